@@ -1,6 +1,6 @@
 /* Requests that met the lock of a transaction over several ranges (txn/locks.h). They wait until
  * the lock is gone, and are then begun anew: nothing of them was done. Whoever waits too long is
- * told whose lock it is, and its router sees to the transaction (range/router/transaction.c). */
+ * told whose lock it is, and its router sees to the transaction (range/router/recovery.c). */
 #ifndef FLOTILLA_RANGE_LOCK_WAIT_H
 #define FLOTILLA_RANGE_LOCK_WAIT_H
 

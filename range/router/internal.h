@@ -399,7 +399,7 @@ void router_key_queue_join(struct router_call *call, const struct txn_command *c
 bool router_key_queue_waits(struct router_part *part, const struct txn_command *command);
 void router_key_queue_leave(struct router_call *call); /* it is in one */
 
-/* ---- transaction.c ---- */
+/* ---- transaction.c, recovery.c ---- */
 struct txn_lock;
 /* False: no range is known for a key. */
 bool router_transaction_begin(struct router_part *part, struct slice *ret_missing);

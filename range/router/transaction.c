@@ -13,12 +13,12 @@
  * twice. A transaction that was rolled back for others' sake is tried again as a new one, as old as
  * the first. What there is to do after the client was answered goes on by itself; if this router
  * dies, whoever meets a lock goes on from CHECK at the anchor. */
+#include "range/router/transaction.h"
+
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "range/router/internal.h"
 #include "range/router/metrics.h"
-#include "txn/locks.h"
 #include "txn/transaction.h"
 
 /* Questions that fail again and again are left to whoever meets the locks. */
@@ -27,60 +27,6 @@
 #define RESENDS_MAX 3u
 /* Enough for a transaction of two parts; thousands may be open. */
 #define ARENA_BLOCK_BYTES 4096u
-
-enum phase { PREWRITE, CHECK, FINISH, RELEASE, FORGET };
-
-enum hold {
-    HOLD_UNKNOWN,
-    HOLD_LOCKED,
-    HOLD_NEVER, /* it locks nothing, and never will (unless all is over, which the anchor knows) */
-};
-
-/* What lies in one range. */
-struct hold_part {
-    struct router_transaction *transaction;
-    struct slice key;         /* its record's */
-    struct slice first, last; /* keys that it locks; empty: none that would have to be released */
-    struct slice next;        /* RELEASE: the first key of the next range */
-    enum hold hold;
-    bool untouched; /* its range has not even heard of it */
-    uint32_t resends;
-    uint64_t lock_ts;
-    uint32_t number_count, next_number; /* results of its adds */
-    int64_t *numbers;
-    struct txn_command command; /* its guards and operations, and which those are of the whole */
-    uint32_t *guard_of, *op_of;
-};
-
-struct router_transaction {
-    struct bytesmap_node by_id; /* in router->transactions */
-    struct router *router;
-    struct router_call *call; /* that waits for it; NULL: it was answered, or is another router's */
-    struct arena arena;
-    enum phase phase;
-    uint32_t open;       /* questions that are not answered */
-    uint32_t failures;   /* of questions that had to be answered */
-    bool recovers;       /* another router began it */
-    struct txn_lock met; /* recovers: the lock that was in the way */
-    struct txn_id id;
-    uint64_t age;
-    struct slice anchor, request_id;
-    bool inserts;
-    uint64_t fingerprint;
-    uint32_t part_count; /* [0] is the anchor's */
-    struct hold_part *parts;
-    uint32_t guard_count; /* of the whole */
-    uint32_t number_count;
-    uint32_t *number_parts; /* whose each result is */
-    /* ---- what became of it ---- */
-    uint64_t commit_ts;         /* 0: not committed, as far as is known */
-    bool kept;                  /* the anchor has said so */
-    bool told;                  /* `outcome` is what its client hears */
-    struct txn_outcome outcome; /* of a commit, or a refusal for good */
-    enum router_code failed;    /* a part could not be asked; OK: none was */
-    struct buf why;
-    bool all_released;
-};
 
 static void advance(struct router_transaction *transaction);
 
@@ -146,7 +92,7 @@ static void prewrite(struct hold_part *part) {
     buf_done(&numbers);
 }
 
-static void check_unknown(struct router_transaction *transaction) {
+void coordinator_check(struct router_transaction *transaction) {
     begin_phase(transaction, CHECK);
     for (uint32_t i = 0; i < transaction->part_count; i++)
         if (transaction->parts[i].hold == HOLD_UNKNOWN)
@@ -258,7 +204,7 @@ static bool merge_numbers(struct router_transaction *transaction, struct txn_out
     return true;
 }
 
-static void set_committed(struct router_transaction *transaction, uint64_t commit_ts) {
+void coordinator_set_committed(struct router_transaction *transaction, uint64_t commit_ts) {
     transaction->commit_ts = commit_ts;
     transaction->outcome = (struct txn_outcome){.result = TXN_DONE, .commit_ts = commit_ts};
     transaction->told = merge_numbers(transaction, &transaction->outcome);
@@ -318,14 +264,14 @@ static void decide(struct router_transaction *transaction) {
         give_back(transaction);
         end(transaction);
     } else if (count_holds(transaction, HOLD_LOCKED) == transaction->part_count) {
-        set_committed(transaction, greatest_lock_ts(transaction));
+        coordinator_set_committed(transaction, greatest_lock_ts(transaction));
         ASSERT(transaction->told); /* every lock has told its results */
         answer(transaction);
         finish(transaction);
     } else if (count_holds(transaction, HOLD_NEVER) > 0) {
         finish(transaction);
     } else if (transaction->failures++ < FAILURES_MAX) {
-        check_unknown(transaction);
+        coordinator_check(transaction);
     } else {
         end(transaction); /* its client hears UNKNOWN */
     }
@@ -350,7 +296,7 @@ static void advance(struct router_transaction *transaction) {
 
 /* ---- answers ---- */
 
-static void keep_numbers(struct hold_part *part, const struct txn_outcome *outcome) {
+void coordinator_keep_numbers(struct hold_part *part, const struct txn_outcome *outcome) {
     part->number_count = outcome->number_count;
     if (outcome->number_count == 0) return;
     part->numbers = ARENA_NEW_ARRAY(&part->transaction->arena, int64_t, outcome->number_count);
@@ -399,8 +345,7 @@ static bool is_older(const struct router_transaction *transaction, const struct 
     return memcmp(transaction->id.bytes, lock->id.bytes, sizeof(lock->id.bytes)) < 0;
 }
 
-/* NULL: this router has nothing to do with it. */
-static const struct router_transaction *holder_of(const struct router *router,
+const struct router_transaction *coordinator_find(const struct router *router,
                                                   const struct txn_lock *lock) {
     struct bytesmap_node *node =
         bytesmap_get(&router->transactions, slice_make(lock->id.bytes, sizeof(lock->id.bytes)));
@@ -410,7 +355,7 @@ static const struct router_transaction *holder_of(const struct router *router,
 /* A client's next write meets the locks of its last one. That one is committed and waits for
  * nobody, so asking again is safe, and cheaper than a roll-back. Not so in a crowd. */
 static bool follows_commit(const struct hold_part *part, const struct txn_lock *lock) {
-    const struct router_transaction *holder = holder_of(part->transaction->router, lock);
+    const struct router_transaction *holder = coordinator_find(part->transaction->router, lock);
     return holder && holder->commit_ts > 0 && part->resends < RESENDS_MAX &&
            part_of(part->transaction->call)->pauses == 0;
 }
@@ -451,79 +396,13 @@ static void on_prewritten(struct hold_part *part, const struct router_reply *rep
     } else if (outcome->result == TXN_DONE) {
         part->hold = HOLD_LOCKED;
         part->lock_ts = outcome->commit_ts;
-        keep_numbers(part, outcome);
+        coordinator_keep_numbers(part, outcome);
     } else if (outcome->result == TXN_ENDED) {
         part->hold = HOLD_NEVER;
     } else if (outcome->result != TXN_REFUSED_WRONG_RANGE) {
         part->hold = HOLD_NEVER;
         keep_refusal(part, outcome);
     }
-}
-
-/* Another router's transaction: its anchor says what else there is. */
-static void learn_parts(struct router_transaction *transaction,
-                        const struct txn_prewritten *prewritten) {
-    struct arena *arena = &transaction->arena;
-    struct hold_part *parts = ARENA_NEW_ARRAY(arena, struct hold_part, prewritten->other_count + 1);
-    struct decoder others = decoder_make(prewritten->others);
-    struct decoder numbers = decoder_make(prewritten->numbers);
-    parts[0] = transaction->parts[0];
-    for (uint32_t i = 1; i <= prewritten->other_count; i++)
-        parts[i] = (struct hold_part){.transaction = transaction,
-                                      .key = arena_copy(arena, decode_bytes(&others))};
-    transaction->parts = parts;
-    transaction->part_count = prewritten->other_count + 1;
-    transaction->number_count = prewritten->number_count;
-    transaction->number_parts = ARENA_NEW_ARRAY(arena, uint32_t, prewritten->number_count + 1);
-    for (uint32_t i = 0; i < prewritten->number_count; i++)
-        transaction->number_parts[i] = (uint32_t)decode_varint(&numbers);
-    transaction->request_id = arena_copy(arena, prewritten->request_id);
-    transaction->inserts = prewritten->inserts;
-    transaction->fingerprint = prewritten->fingerprint;
-}
-
-/* Only the lock that was met is known. */
-static void release_met(struct router_transaction *transaction) {
-    struct hold_part *parts = ARENA_NEW_ARRAY(&transaction->arena, struct hold_part, 2);
-    parts[0] = transaction->parts[0];
-    parts[1] = (struct hold_part){.transaction = transaction,
-                                  .key = transaction->met.part,
-                                  .first = transaction->met.key,
-                                  .last = transaction->met.key,
-                                  .hold = HOLD_LOCKED};
-    transaction->parts = parts;
-    transaction->part_count = 2;
-}
-
-static void on_locked_part(struct hold_part *part, const struct txn_outcome *outcome) {
-    struct router_transaction *transaction = part->transaction;
-    struct txn_prewritten prewritten;
-    struct slice detail = arena_copy(&transaction->arena, outcome->detail);
-    if (txn_prewritten_decode(detail, &transaction->arena, &prewritten) != STATUS_OK) return;
-    part->hold = HOLD_LOCKED;
-    part->lock_ts = outcome->commit_ts;
-    part->first = prewritten.first;
-    part->last = prewritten.last;
-    keep_numbers(part, &prewritten.outcome);
-    if (transaction->recovers && part == transaction->parts && prewritten.other_count > 0)
-        learn_parts(transaction, &prewritten);
-}
-
-static void on_checked(struct hold_part *part, const struct router_reply *reply) {
-    struct router_transaction *transaction = part->transaction;
-    if (reply->code != ROUTER_OK) return;
-    const struct txn_outcome *outcome = reply->outcome;
-    bool anchor = part == transaction->parts;
-    if (outcome->result == TXN_DONE) {
-        on_locked_part(part, outcome);
-        return;
-    }
-    if (outcome->result != TXN_ENDED && outcome->result != TXN_COMMITTED) return;
-    part->hold = outcome->result == TXN_COMMITTED ? HOLD_LOCKED : HOLD_NEVER;
-    if (!anchor) return;
-    transaction->kept = true;
-    if (outcome->result == TXN_COMMITTED) set_committed(transaction, outcome->commit_ts);
-    if (transaction->recovers) release_met(transaction);
 }
 
 /* The anchor's own locks are gone, unless a part of its keys is in another range by now. */
@@ -550,7 +429,7 @@ static void on_finished(struct hold_part *part, const struct router_reply *reply
     }
     transaction->kept = true;
     if (outcome->result == TXN_COMMITTED) {
-        if (transaction->commit_ts == 0) set_committed(transaction, outcome->commit_ts);
+        if (transaction->commit_ts == 0) coordinator_set_committed(transaction, outcome->commit_ts);
         pass_over_anchor(part, outcome->detail);
     } else if (outcome->result == TXN_ENDED) {
         if (transaction->commit_ts > 0)
@@ -579,7 +458,7 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
     struct router_transaction *transaction = part->transaction;
     if (!transaction->router->closing) {
         if (transaction->phase == PREWRITE) on_prewritten(part, reply);
-        if (transaction->phase == CHECK) on_checked(part, reply);
+        if (transaction->phase == CHECK) coordinator_on_checked(part, reply);
         if (transaction->phase == FINISH) on_finished(part, reply);
         if (transaction->phase == RELEASE) on_released(part, reply);
     }
@@ -588,7 +467,7 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
 
 /* ---- beginning ---- */
 
-static struct router_transaction *make(struct router *router, const struct txn_id *id) {
+struct router_transaction *coordinator_new(struct router *router, const struct txn_id *id) {
     struct router_transaction *transaction = MEMORY_NEW(struct router_transaction);
     transaction->router = router;
     arena_init(&transaction->arena, ARENA_BLOCK_BYTES);
@@ -596,81 +475,6 @@ static struct router_transaction *make(struct router *router, const struct txn_i
     bytesmap_put(&router->transactions, &transaction->by_id,
                  slice_make(transaction->id.bytes, sizeof(id->bytes)));
     return transaction;
-}
-
-/* The parts of a command while it is cut. */
-struct cut {
-    struct router_transaction *transaction;
-    const struct txn_command *whole;
-    const uint32_t *guard_of;    /* its guards are pieces of these of the client */
-    const struct route **routes; /* of the parts */
-    uint32_t *part_of;           /* guards, then operations */
-};
-
-static bool cut_key(struct cut *cut, uint32_t at, struct slice key, struct slice *ret_missing) {
-    struct router_transaction *transaction = cut->transaction;
-    const struct route *route = route_cache_find(&transaction->router->cache, key);
-    uint32_t i = 0;
-    if (!route) {
-        *ret_missing = key;
-        return false;
-    }
-    while (i < transaction->part_count && cut->routes[i] != route)
-        i++;
-    if (i == transaction->part_count) cut->routes[transaction->part_count++] = route;
-    cut->part_of[at] = i;
-    return true;
-}
-
-/* False: no range is known for a key. The anchor's part comes first. */
-static bool cut_keys(struct cut *cut, struct slice *ret_missing) {
-    const struct txn_command *whole = cut->whole;
-    struct slice anchor = txn_command_anchor(whole);
-    cut->routes[0] = route_cache_find(&cut->transaction->router->cache, anchor);
-    cut->transaction->part_count = 1;
-    for (uint32_t i = 0; i < whole->guard_count; i++)
-        if (!cut_key(cut, i, whole->guards[i].key, ret_missing)) return false;
-    for (uint32_t i = 0; i < whole->op_count; i++)
-        if (!cut_key(cut, whole->guard_count + i, whole->ops[i].key, ret_missing)) return false;
-    return true;
-}
-
-static void fill_parts(const struct cut *cut) {
-    struct router_transaction *transaction = cut->transaction;
-    const struct txn_command *whole = cut->whole;
-    struct arena *arena = &transaction->arena;
-    uint32_t guards = whole->guard_count, ops = whole->op_count;
-    transaction->parts = ARENA_NEW_ARRAY(arena, struct hold_part, transaction->part_count);
-    transaction->number_parts = ARENA_NEW_ARRAY(arena, uint32_t, ops + 1);
-    for (uint32_t i = 0; i < transaction->part_count; i++) {
-        uint32_t guard_count = 0, op_count = 0;
-        for (uint32_t at = 0; at < guards + ops; at++)
-            if (cut->part_of[at] == i) at < guards ? guard_count++ : op_count++;
-        transaction->parts[i] = (struct hold_part){
-            .transaction = transaction,
-            .command = {.guards = ARENA_NEW_ARRAY(arena, struct txn_guard, guard_count + 1),
-                        .ops = ARENA_NEW_ARRAY(arena, struct txn_op, op_count + 1)},
-            .guard_of = ARENA_NEW_ARRAY(arena, uint32_t, guard_count + 1),
-            .op_of = ARENA_NEW_ARRAY(arena, uint32_t, op_count + 1)};
-    }
-    for (uint32_t i = 0; i < guards; i++) {
-        struct hold_part *part = &transaction->parts[cut->part_of[i]];
-        part->guard_of[part->command.guard_count] = cut->guard_of[i];
-        part->command.guards[part->command.guard_count++] = whole->guards[i];
-    }
-    for (uint32_t i = 0; i < ops; i++) {
-        uint32_t at = cut->part_of[guards + i];
-        struct hold_part *part = &transaction->parts[at];
-        part->op_of[part->command.op_count] = i;
-        part->command.ops[part->command.op_count++] = whole->ops[i];
-        if (whole->ops[i].kind == TXN_OP_ADD && !whole->ops[i].escrow)
-            transaction->number_parts[transaction->number_count++] = at;
-    }
-    for (uint32_t i = 0; i < transaction->part_count; i++) {
-        struct hold_part *part = &transaction->parts[i];
-        txn_command_span(&part->command, &part->first, &part->last);
-        part->key = i == 0 ? transaction->anchor : part->first;
-    }
 }
 
 static void draw_id(struct router *router, struct txn_id *id) {
@@ -683,30 +487,13 @@ bool router_transaction_begin(struct router_part *part, struct slice *ret_missin
     struct router_call *call = part->call;
     struct txn_id id;
     draw_id(call->router, &id);
-    struct router_transaction *transaction = make(call->router, &id);
-    struct arena *arena = &transaction->arena;
-    struct txn_command whole;
-    enum status status = txn_command_decode(arena_copy(arena, call->command), arena, &whole);
-    ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
-    transaction->guard_count = whole.guard_count;
-    const uint32_t *guard_of = router_intervals_cut(&call->router->cache, arena, &whole);
-    uint32_t keys = whole.guard_count + whole.op_count;
-    struct cut cut = {.transaction = transaction,
-                      .whole = &whole,
-                      .guard_of = guard_of,
-                      .routes = ARENA_NEW_ARRAY(arena, const struct route *, keys + 1),
-                      .part_of = ARENA_NEW_ARRAY(arena, uint32_t, keys)};
-    transaction->anchor = txn_command_anchor(&whole);
-    if (!cut_keys(&cut, ret_missing)) {
+    struct router_transaction *transaction = coordinator_new(call->router, &id);
+    if (!coordinator_cut(transaction, call->command, ret_missing)) {
         *ret_missing = arena_copy(&call->arena, *ret_missing);
         end(transaction);
         return false;
     }
     transaction->age = call->begun_us;
-    transaction->request_id = whole.request_id;
-    transaction->inserts = txn_command_inserts(&whole);
-    transaction->fingerprint = txn_command_fingerprint(call->command);
-    fill_parts(&cut);
     call->was_uncertain = part->uncertain;
     call->transaction = transaction;
     transaction->call = call;
@@ -717,21 +504,4 @@ bool router_transaction_begin(struct router_part *part, struct slice *ret_missin
         prewrite(&transaction->parts[i]);
     close_one(transaction);
     return true;
-}
-
-void router_transaction_recover(struct router *router, const struct txn_lock *lock) {
-    if (holder_of(router, lock)) return; /* it is seen to */
-    struct router_transaction *transaction = make(router, &lock->id);
-    struct arena *arena = &transaction->arena;
-    transaction->recovers = true;
-    transaction->age = lock->age;
-    transaction->anchor = arena_copy(arena, lock->anchor);
-    transaction->met = (struct txn_lock){.key = arena_copy(arena, lock->key),
-                                         .part = arena_copy(arena, lock->part)};
-    transaction->parts = ARENA_NEW_ARRAY(arena, struct hold_part, 1);
-    transaction->parts[0] =
-        (struct hold_part){.transaction = transaction, .key = transaction->anchor};
-    transaction->part_count = 1;
-    metric_add(&metric_router_transactions_recovered_total, 1);
-    check_unknown(transaction);
 }

@@ -1,0 +1,89 @@
+/* Transaction recovery: what the answers to CHECK say, and how a router takes over the transaction
+ * of another one. From there on it coordinates as if it had begun it (transaction.c). */
+#include "range/router/metrics.h"
+#include "range/router/transaction.h"
+#include "txn/transaction.h"
+
+/* Another router's transaction: its anchor says what else there is. */
+static void learn_parts(struct router_transaction *transaction,
+                        const struct txn_prewritten *prewritten) {
+    struct arena *arena = &transaction->arena;
+    struct hold_part *parts = ARENA_NEW_ARRAY(arena, struct hold_part, prewritten->other_count + 1);
+    struct decoder others = decoder_make(prewritten->others);
+    struct decoder numbers = decoder_make(prewritten->numbers);
+    parts[0] = transaction->parts[0];
+    for (uint32_t i = 1; i <= prewritten->other_count; i++)
+        parts[i] = (struct hold_part){.transaction = transaction,
+                                      .key = arena_copy(arena, decode_bytes(&others))};
+    transaction->parts = parts;
+    transaction->part_count = prewritten->other_count + 1;
+    transaction->number_count = prewritten->number_count;
+    transaction->number_parts = ARENA_NEW_ARRAY(arena, uint32_t, prewritten->number_count + 1);
+    for (uint32_t i = 0; i < prewritten->number_count; i++)
+        transaction->number_parts[i] = (uint32_t)decode_varint(&numbers);
+    transaction->request_id = arena_copy(arena, prewritten->request_id);
+    transaction->inserts = prewritten->inserts;
+    transaction->fingerprint = prewritten->fingerprint;
+}
+
+/* Only the lock that was met is known. */
+static void release_met(struct router_transaction *transaction) {
+    struct hold_part *parts = ARENA_NEW_ARRAY(&transaction->arena, struct hold_part, 2);
+    parts[0] = transaction->parts[0];
+    parts[1] = (struct hold_part){.transaction = transaction,
+                                  .key = transaction->met.part,
+                                  .first = transaction->met.key,
+                                  .last = transaction->met.key,
+                                  .hold = HOLD_LOCKED};
+    transaction->parts = parts;
+    transaction->part_count = 2;
+}
+
+static void on_locked_part(struct hold_part *part, const struct txn_outcome *outcome) {
+    struct router_transaction *transaction = part->transaction;
+    struct txn_prewritten prewritten;
+    struct slice detail = arena_copy(&transaction->arena, outcome->detail);
+    if (txn_prewritten_decode(detail, &transaction->arena, &prewritten) != STATUS_OK) return;
+    part->hold = HOLD_LOCKED;
+    part->lock_ts = outcome->commit_ts;
+    part->first = prewritten.first;
+    part->last = prewritten.last;
+    coordinator_keep_numbers(part, &prewritten.outcome);
+    if (transaction->recovers && part == transaction->parts && prewritten.other_count > 0)
+        learn_parts(transaction, &prewritten);
+}
+
+void coordinator_on_checked(struct hold_part *part, const struct router_reply *reply) {
+    struct router_transaction *transaction = part->transaction;
+    if (reply->code != ROUTER_OK) return;
+    const struct txn_outcome *outcome = reply->outcome;
+    bool anchor = part == transaction->parts;
+    if (outcome->result == TXN_DONE) {
+        on_locked_part(part, outcome);
+        return;
+    }
+    if (outcome->result != TXN_ENDED && outcome->result != TXN_COMMITTED) return;
+    part->hold = outcome->result == TXN_COMMITTED ? HOLD_LOCKED : HOLD_NEVER;
+    if (!anchor) return;
+    transaction->kept = true;
+    if (outcome->result == TXN_COMMITTED)
+        coordinator_set_committed(transaction, outcome->commit_ts);
+    if (transaction->recovers) release_met(transaction);
+}
+
+void router_transaction_recover(struct router *router, const struct txn_lock *lock) {
+    if (coordinator_find(router, lock)) return; /* it is seen to */
+    struct router_transaction *transaction = coordinator_new(router, &lock->id);
+    struct arena *arena = &transaction->arena;
+    transaction->recovers = true;
+    transaction->age = lock->age;
+    transaction->anchor = arena_copy(arena, lock->anchor);
+    transaction->met = (struct txn_lock){.key = arena_copy(arena, lock->key),
+                                         .part = arena_copy(arena, lock->part)};
+    transaction->parts = ARENA_NEW_ARRAY(arena, struct hold_part, 1);
+    transaction->parts[0] =
+        (struct hold_part){.transaction = transaction, .key = transaction->anchor};
+    transaction->part_count = 1;
+    metric_add(&metric_router_transactions_recovered_total, 1);
+    coordinator_check(transaction);
+}

@@ -1,0 +1,83 @@
+/* The coordinator's state of one attempt of a transaction. Private to the files named below; the
+ * rest of the router calls what internal.h declares. */
+#ifndef FLOTILLA_RANGE_ROUTER_TRANSACTION_H
+#define FLOTILLA_RANGE_ROUTER_TRANSACTION_H
+
+#include "range/router/internal.h"
+#include "txn/locks.h"
+
+enum phase { PREWRITE, CHECK, FINISH, RELEASE, FORGET };
+
+enum hold {
+    HOLD_UNKNOWN,
+    HOLD_LOCKED,
+    HOLD_NEVER, /* it locks nothing, and never will (unless all is over, which the anchor knows) */
+};
+
+/* What lies in one range. */
+struct hold_part {
+    struct router_transaction *transaction;
+    struct slice key;         /* its record's */
+    struct slice first, last; /* keys that it locks; empty: none that would have to be released */
+    struct slice next;        /* RELEASE: the first key of the next range */
+    enum hold hold;
+    bool untouched; /* its range has not even heard of it */
+    uint32_t resends;
+    uint64_t lock_ts;
+    uint32_t number_count, next_number; /* results of its adds */
+    int64_t *numbers;
+    struct txn_command command; /* its guards and operations, and which those are of the whole */
+    uint32_t *guard_of, *op_of;
+};
+
+struct router_transaction {
+    struct bytesmap_node by_id; /* in router->transactions */
+    struct router *router;
+    struct router_call *call; /* that waits for it; NULL: it was answered, or is another router's */
+    struct arena arena;
+    enum phase phase;
+    uint32_t open;       /* questions that are not answered */
+    uint32_t failures;   /* of questions that had to be answered */
+    bool recovers;       /* another router began it */
+    struct txn_lock met; /* recovers: the lock that was in the way */
+    struct txn_id id;
+    uint64_t age;
+    struct slice anchor, request_id;
+    bool inserts;
+    uint64_t fingerprint;
+    uint32_t part_count; /* [0] is the anchor's */
+    struct hold_part *parts;
+    uint32_t guard_count; /* of the whole */
+    uint32_t number_count;
+    uint32_t *number_parts; /* whose each result is */
+    /* ---- what became of it ---- */
+    uint64_t commit_ts;         /* 0: not committed, as far as is known */
+    bool kept;                  /* the anchor has said so */
+    bool told;                  /* `outcome` is what its client hears */
+    struct txn_outcome outcome; /* of a commit, or a refusal for good */
+    enum router_code failed;    /* a part could not be asked; OK: none was */
+    struct buf why;
+    bool all_released;
+};
+
+/* ---- transaction.c ---- */
+/* It is in router->transactions until it is freed, which it is when its last phase is over. */
+struct router_transaction *coordinator_new(struct router *router, const struct txn_id *id);
+/* The holder of a lock; NULL: this router has nothing to do with it. */
+const struct router_transaction *coordinator_find(const struct router *router,
+                                                  const struct txn_lock *lock);
+/* Begins CHECK for the parts that are unknown. The transaction may be freed on return. */
+void coordinator_check(struct router_transaction *transaction);
+void coordinator_keep_numbers(struct hold_part *part, const struct txn_outcome *outcome);
+void coordinator_set_committed(struct router_transaction *transaction, uint64_t commit_ts);
+
+/* ---- transaction_cut.c ---- */
+/* Copies the encoded command and makes the parts. False: no range is known for `ret_missing`, which
+ * lies in the transaction's arena. */
+bool coordinator_cut(struct router_transaction *transaction, struct slice command,
+                     struct slice *ret_missing);
+
+/* ---- recovery.c ---- */
+void coordinator_on_checked(struct hold_part *part, const struct router_reply *reply);
+
+#endif
