@@ -158,6 +158,17 @@ static bool check_disk(const struct admission *call) {
     return false;
 }
 
+/* INVALID, as a node of an older program says: routers then do without (router/recovery.c). */
+static bool check_phase(const struct admission *call, enum txn_phase phase) {
+    if (phase < TXN_HEARTBEAT ||
+        range_store_version(call->worker->store) >= RANGE_VERSION_MAINTENANCE)
+        return true;
+    range_refuse_text(
+        call->worker, call->client, call->request.call_id, RANGE_REPLY_INVALID,
+        SLICE_LITERAL("locks with a time to live need cluster version 4; upgrade all nodes"));
+    return false;
+}
+
 /* What reaches the log is evaluated by every replica, so it is decoded and checked in full here. */
 static void admit_write(struct admission *call) {
     if (!check_disk(call)) return;
@@ -184,6 +195,7 @@ static void admit_write(struct admission *call) {
                           "is heard"));
         return;
     }
+    if (command.part && !check_phase(call, command.part->phase)) return;
     if (!check_command(call, &command) || !check_room(call, bytes.len) || !check_time(call)) return;
     struct slice lock;
     if (command.part && range_lock_wait_bars(call->replica, &command, &lock)) {

@@ -47,7 +47,7 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 #define RANGE_LOCK_PATIENCE_US 100000u
 /* A lock of this age may be an orphan. A range names such locks to one router at a time, so often
  * and with so many bytes at most. */
-#define RANGE_ORPHAN_AGE_MS 300u
+#define RANGE_ORPHAN_AGE_MS TXN_LOCK_TTL_MS
 #define RANGE_ORPHANS_EVERY_US 100000u
 #define RANGE_ORPHANS_BYTES_MAX (256u << 10)
 /* Requests that wait for locks and are shown to operators, per worker. */

@@ -97,6 +97,7 @@ range_sources = files(
   'router/get.c',
   'router/intervals.c',
   'router/key_queue.c',
+  'router/heartbeat.c',
   'router/interactive.c',
   'router/nodes.c',
   'router/overload.c',

@@ -28,9 +28,12 @@
  * has:
  *
  *   phase u8 ‖ transaction id (16) ‖ age varint ‖ anchor ‖ key (varint length, bytes) ‖ by phase:
- *     PREWRITE         only where key is the anchor: fingerprint u64 ‖ count of other parts varint
- * ‖ their keys (bytes of all) ‖ count of results varint ‖ whose (bytes of all) CHECK, FORGET
- * nothing FINISH           fingerprint u64 ‖ commit timestamp varint ‖ inserts u8 ‖ outcome (varint
+ *     PREWRITE         only where key is the anchor: fingerprint u64 ‖ count of other parts
+ *                      varint ‖ their keys (bytes of all) ‖ count of results varint ‖ whose (bytes)
+ *     CHECK, FORGET    nothing
+ *     HEARTBEAT        nothing
+ *     PUSH             alive_ts varint ‖ expired u8
+ *     FINISH           fingerprint u64 ‖ commit timestamp varint ‖ inserts u8 ‖ outcome (varint
  *                      length, bytes)
  *     RELEASE          commit timestamp varint ‖ from (varint length, bytes)
  *
@@ -109,6 +112,11 @@ static void encode_part(struct buf *out, const struct txn_part *part) {
         return;
     case TXN_CHECK:
     case TXN_FORGET:
+    case TXN_HEARTBEAT:
+        return;
+    case TXN_PUSH:
+        encode_varint(out, part->alive_ts);
+        encode_u8(out, part->expired);
         return;
     case TXN_FINISH:
         encode_u64(out, part->fingerprint);
@@ -237,6 +245,13 @@ static void decode_finish(struct decoder *in, struct txn_part *part) {
     if (inserts > 1 || !sound || !is_at_anchor(part)) in->failed = true;
 }
 
+static void decode_push(struct decoder *in, struct txn_part *part) {
+    part->alive_ts = decode_varint(in);
+    uint8_t expired = decode_u8(in);
+    part->expired = expired;
+    if (expired > 1) in->failed = true;
+}
+
 static void decode_part(struct decoder *in, struct txn_part *part) {
     *part = (struct txn_part){.phase = (enum txn_phase)decode_u8(in)};
     struct slice id = decode_fixed(in, sizeof(part->id.bytes));
@@ -251,6 +266,10 @@ static void decode_part(struct decoder *in, struct txn_part *part) {
         return;
     case TXN_CHECK:
     case TXN_FORGET:
+    case TXN_HEARTBEAT:
+        return;
+    case TXN_PUSH:
+        decode_push(in, part);
         return;
     case TXN_FINISH:
         decode_finish(in, part);

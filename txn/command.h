@@ -55,6 +55,9 @@ enum txn_phase {
     TXN_FINISH,       /* at the anchor: committed or rolled back, for good */
     TXN_RELEASE,      /* elsewhere: locks become versions, or go */
     TXN_FORGET,       /* at the anchor: nobody can ask for the outcome any more */
+    /* Since cluster version 4: */
+    TXN_HEARTBEAT, /* at the anchor: the coordinator is alive */
+    TXN_PUSH,      /* at the anchor: CHECK, unless the coordinator is alive */
 };
 
 /* Of one attempt of a transaction; chosen at random. */
@@ -82,6 +85,9 @@ struct txn_part {
     bool inserts;         /* FINISH: the whole request does (txn_command_inserts) */
     struct slice outcome; /* FINISH: what its retries shall hear, encoded; empty: it may be tried
                              again */
+    /* ---- PUSH ---- */
+    uint64_t alive_ts; /* the coordinator's last sign of life that the sender knows */
+    bool expired;      /* its time to live has passed by the sender's clock */
 };
 
 struct txn_command {
@@ -113,6 +119,7 @@ enum txn_result {
     TXN_LOCKED = 10,    /* detail: by whom (txn_lock_encode); nothing was evaluated */
     TXN_ENDED = 11,     /* the attempt is rolled back, or will be: it locks nothing here any more */
     TXN_COMMITTED = 12, /* commit_ts: when */
+    TXN_ALIVE = 13,     /* to PUSH. commit_ts: the last sign of life; number: ms left to live */
 };
 
 struct txn_outcome {

@@ -23,6 +23,9 @@
  * means, too. Summing up so many of them is a step of a round. */
 #define TXN_ESCROWS_MAX 2048u
 #define TXN_ESCROWS_PER_STEP 64u
+/* Time to live of a transaction after a prewrite or heartbeat, by commit timestamps. Part of what
+ * PUSH means. It outlasts an election. */
+#define TXN_LOCK_TTL_MS 500u
 /* Request records are honoured for this long, by commit timestamps (so identically on every
  * replica). */
 #define TXN_REQUEST_WINDOW_MS (24u * 60u * 60u * 1000u)

@@ -32,7 +32,7 @@ static inline enum status decode_head(struct decoder *in, struct txn_outcome *ou
     uint64_t index = decode_varint(in);
     outcome->number = decode_zigzag(in);
     uint64_t count = decode_varint(in);
-    if (in->failed || flags > (FLAG_REPLAYED | FLAG_DETAIL) || outcome->result > TXN_COMMITTED)
+    if (in->failed || flags > (FLAG_REPLAYED | FLAG_DETAIL) || outcome->result > TXN_ALIVE)
         return STATUS_CORRUPTION;
     if (index > TXN_COMMAND_PARTS_MAX || count > TXN_COMMAND_PARTS_MAX || count > decoder_left(in))
         return STATUS_CORRUPTION;
@@ -103,6 +103,8 @@ const char *txn_result_text(enum txn_result result) {
         return "the transaction is rolled back";
     case TXN_COMMITTED:
         return "the transaction is committed";
+    case TXN_ALIVE:
+        return "the coordinator of the transaction is alive";
     }
     return "unknown result";
 }

@@ -8,6 +8,7 @@
 #include "txn/request_record.h"
 
 #define RECORD_FORMAT_VERSION 1u
+#define HEARTBEAT_SUFFIX 'h'
 
 enum part_state { NO_RECORD = 0, PREWRITTEN = 1, COMMITTED = 2, ENDED = MVCC_TRANSACTION_ENDED };
 
@@ -77,10 +78,17 @@ static struct slice record_key(const struct txn_evaluation *eval) {
     return slice_from_buf(key);
 }
 
-static enum status read_record(const struct txn_evaluation *eval, struct part_record *ret_record) {
+static struct slice heartbeat_key(const struct txn_evaluation *eval) {
+    (void)record_key(eval); /* it is in part_key */
+    encode_u8(&eval->apply->part_key, HEARTBEAT_SUFFIX);
+    return slice_from_buf(&eval->apply->part_key);
+}
+
+static enum status read_row(const struct txn_evaluation *eval, struct slice key,
+                            struct part_record *ret_record) {
     struct slice bytes;
     *ret_record = (struct part_record){0};
-    enum status status = txn_overlay_read_record(&eval->apply->overlay, record_key(eval), &bytes);
+    enum status status = txn_overlay_read_record(&eval->apply->overlay, key, &bytes);
     if (status != STATUS_OK || bytes.len == 0) return status;
     struct decoder in = decoder_make(bytes);
     uint8_t version = decode_u8(&in);
@@ -95,17 +103,25 @@ static enum status read_record(const struct txn_evaluation *eval, struct part_re
     return version == RECORD_FORMAT_VERSION ? STATUS_OK : STATUS_UNSUPPORTED;
 }
 
-static void write_record(const struct txn_evaluation *eval, enum part_state state, uint64_t ts,
-                         struct slice detail) {
+static enum status read_record(const struct txn_evaluation *eval, struct part_record *ret_record) {
+    return read_row(eval, record_key(eval), ret_record);
+}
+
+static void write_row(const struct txn_evaluation *eval, struct slice key,
+                      struct part_record record) {
     struct txn_apply *apply = eval->apply;
     struct buf *value = &apply->part_value;
     buf_clear(value);
     encode_u8(value, RECORD_FORMAT_VERSION);
-    encode_u64(value, ts);
-    encode_u8(value, (uint8_t)state);
-    buf_append(value, detail);
-    txn_overlay_write_record(&apply->overlay, apply->batch, record_key(eval),
-                             slice_from_buf(value));
+    encode_u64(value, record.ts);
+    encode_u8(value, (uint8_t)record.state);
+    buf_append(value, record.detail);
+    txn_overlay_write_record(&apply->overlay, apply->batch, key, slice_from_buf(value));
+}
+
+static void write_record(const struct txn_evaluation *eval, enum part_state state, uint64_t ts,
+                         struct slice detail) {
+    write_row(eval, record_key(eval), (struct part_record){state, ts, detail});
 }
 
 /* From now on the attempt locks nothing here, whatever is still on its way. */
@@ -296,6 +312,30 @@ static enum status check(struct txn_evaluation *eval) {
     return STATUS_OK;
 }
 
+static enum status heartbeat(struct txn_evaluation *eval) {
+    uint64_t now_ts = eval->command->commit_ts;
+    write_row(eval, heartbeat_key(eval), (struct part_record){.state = ENDED, .ts = now_ts});
+    tell(eval, TXN_DONE, now_ts);
+    return STATUS_OK;
+}
+
+/* The oracle's time stands still while its clock is behind, so the sender's clock counts, too. */
+static enum status push(struct txn_evaluation *eval) {
+    const struct txn_part *part = eval->command->part;
+    struct part_record record, beat;
+    enum status status = read_row(eval, heartbeat_key(eval), &beat);
+    if (status == STATUS_OK) status = read_record(eval, &record);
+    if (status != STATUS_OK) return status;
+    bool renewed = beat.ts > part->alive_ts;
+    uint64_t alive_ts = renewed ? beat.ts : part->alive_ts;
+    uint64_t silent_ms = (eval->command->commit_ts - alive_ts) >> MVCC_TS_COUNTER_BITS;
+    bool expired = silent_ms >= TXN_LOCK_TTL_MS || (part->expired && !renewed);
+    if (expired || record.state == COMMITTED || record.state == ENDED) return check(eval);
+    tell(eval, TXN_ALIVE, alive_ts);
+    eval->outcome->number = (int64_t)(TXN_LOCK_TTL_MS - silent_ms);
+    return STATUS_OK;
+}
+
 /* Writes what the retries of the request shall hear. */
 static enum status remember(struct txn_evaluation *eval) {
     struct decoder in = decoder_make(eval->command->part->outcome);
@@ -413,6 +453,10 @@ enum status txn_transaction_evaluate(struct txn_evaluation *eval) {
         return release(eval);
     case TXN_FORGET:
         return forget(eval);
+    case TXN_HEARTBEAT:
+        return heartbeat(eval);
+    case TXN_PUSH:
+        return push(eval);
     }
     ASSERT(!"a phase"); /* the decoder lets no other through */
     return STATUS_CORRUPTION;

@@ -9,9 +9,12 @@
  *             their timestamps, whether anybody has noticed or not.
  *   CHECK     asks whether a part is locked. If it is not, it never will be.
  *   FINISH    at the anchor's range: says that it is committed, or rolled back. The first one
- * counts. It is rolled back only when a part is known never to be locked. RELEASE   in the other
- * ranges: their locks become versions, or go. FORGET    at the anchor's range, when all locks are
- * gone.
+ *             counts. It is rolled back only when a part is known never to be locked.
+ *   RELEASE   in the other ranges: their locks become versions, or go.
+ *   FORGET    at the anchor's range, when all locks are gone.
+ *   HEARTBEAT at the anchor's range, before its prewrite too: renews the time to live.
+ *   PUSH      at the anchor's range, by who has met a lock: ALIVE while the transaction is
+ *             undecided and has time to live, else as CHECK.
  *
  * The record of a part lies with its key, so that a split takes it along:
  *
@@ -20,7 +23,10 @@
  *     PREWRITTEN  that of its locks; then struct txn_prewritten as bytes
  *     COMMITTED   that of the commit: until FORGET, in the anchor's range alone
  *     ENDED       that of the end: a message that is late finds that nothing is to be locked. It
- *                 goes as request records do */
+ *                 goes as request records do
+ *
+ * The last heartbeat is a row of its own: the key of the anchor's record ‖ 'h'. Its value is that
+ * of ENDED, so it expires likewise. */
 #ifndef FLOTILLA_TXN_TRANSACTION_H
 #define FLOTILLA_TXN_TRANSACTION_H
 

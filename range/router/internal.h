@@ -37,7 +37,7 @@
 #include "range/router/limits.h"
 #include "range/router/router.h"
 
-enum timer_kind { TIMER_CALL, TIMER_PART, TIMER_SEARCH, TIMER_REFRESH };
+enum timer_kind { TIMER_CALL, TIMER_PART, TIMER_SEARCH, TIMER_REFRESH, TIMER_HEARTBEAT };
 
 struct router_timer {
     struct heap_node node; /* key: when it is due, us */
@@ -247,6 +247,9 @@ struct router {
  * fires the timers that are due. Entries from inside a callback leave that to the outermost one. */
 void router_enter(struct router *router, uint64_t now_us);
 void router_settle(struct router *router);
+/* Inside an entry point: as router_submit, but nothing is sent before the pause is over. */
+void router_submit_after(struct router *router, const struct router_request *request,
+                         uint64_t pause_us, router_done_fn *done, void *ctx);
 void router_timer_set(struct router *router, struct router_timer *timer, uint64_t at_us);
 void router_timer_clear(struct router *router, struct router_timer *timer);
 /* Doubles from `min` to `max` with the attempts; between half of it and all of it, by chance. */
@@ -405,8 +408,17 @@ struct txn_lock;
 bool router_transaction_begin(struct router_part *part, struct slice *ret_missing);
 /* The call is over, or goes on by itself. */
 void router_transaction_leave(struct router_call *call);
-/* A lock has stood in the way for long: its transaction is finished, whoever began it. */
+/* A lock has stood in the way for long: its transaction is finished, unless that is alive. */
 void router_transaction_recover(struct router *router, const struct txn_lock *lock);
+
+/* ---- heartbeat.c ---- */
+struct router_heartbeat;
+/* Keeps the locks of that transaction alive until it is stopped, which frees it, and must come
+ * before the router's end. It borrows the anchor for so long. */
+struct router_heartbeat *router_heartbeat_start(struct router *router, const struct txn_id *id,
+                                                struct slice anchor);
+void router_heartbeat_stop(struct router_heartbeat *heartbeat);
+void router_heartbeat_timer(struct router_timer *timer);
 
 /* ---- watch.c ---- */
 bool router_watch_begin(struct router_call *call, const struct router_request *request);

@@ -47,6 +47,8 @@
 /* A transaction that goes out of the way of an older one does so as often, with growing pauses,
  * before it asks whether that one lives. */
 #define ROUTER_LOCK_PAUSES_MAX 6u
+/* From the answer to a heartbeat until the next one. */
+#define ROUTER_HEARTBEAT_US (TXN_LOCK_TTL_MS * 1000u / 4)
 
 /* What a client is told to wait when the router's own bounds are reached. */
 #define ROUTER_RETRY_AFTER_US 10000u

@@ -50,7 +50,12 @@ static uint32_t retry_after_us(struct router *router, struct route *route) {
     return (uint32_t)prng_between(&router->prng, us / 2 + 1, us + us / 2);
 }
 
-/* What may have been done already goes on until it is known: its client is told nothing sooner. */
+/* What may have been done already goes on until it is known: its client is told nothing sooner. So
+ * does what frees locks. */
+static bool persists(const struct router_part *part) {
+    return part->uncertain || part->call->phase > TXN_PREWRITE;
+}
+
 bool router_overload_refuses(struct router_part *part, struct route *route) {
     struct router_call *call = part->call;
     struct router *router = call->router;
@@ -59,7 +64,7 @@ bool router_overload_refuses(struct router_part *part, struct route *route) {
     part->range_id = route->descriptor.range_id;
     part->obstacle = OBSTACLE_BUSY;
     call->retry_after_us = retry_after_us(router, route);
-    if (part->uncertain)
+    if (persists(part))
         router_part_pause(part, call->retry_after_us);
     else
         router_call_expire(call, part);
@@ -68,7 +73,7 @@ bool router_overload_refuses(struct router_part *part, struct route *route) {
 
 /* Whether a part that was told BUSY is worth another attempt after the pause. */
 bool router_overload_may_retry(struct router_part *part, struct route *route, uint64_t pause_us) {
-    if (part->uncertain) return true;
+    if (persists(part)) return true;
     if (part->busy > ROUTER_BUSY_MAX ||
         pause_us + ROUTER_ANSWER_MARGIN_US_MAX >= left_us(part->call))
         return false;

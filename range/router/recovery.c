@@ -1,5 +1,9 @@
 /* Transaction recovery: what the answers to CHECK say, and how a router takes over the transaction
- * of another one. From there on it coordinates as if it had begun it (transaction.c). */
+ * of another one. From there on it coordinates as if it had begun it (transaction.c).
+ *
+ * It begins with PUSH at the anchor. If the transaction has time to live, a second one follows when
+ * that is over. A heartbeat in between ends the recovery. Time decides only when the parts are
+ * checked, never what the outcome is. */
 #include "range/router/metrics.h"
 #include "range/router/transaction.h"
 #include "txn/transaction.h"
@@ -71,19 +75,51 @@ void coordinator_on_checked(struct hold_part *part, const struct router_reply *r
     if (transaction->recovers) release_met(transaction);
 }
 
+static void on_pushed(void *ctx, const struct router_reply *reply);
+
+static void push(struct router_transaction *transaction, uint64_t pause_us) {
+    const struct txn_part part = {.phase = TXN_PUSH,
+                                  .id = transaction->id,
+                                  .anchor = transaction->anchor,
+                                  .key = transaction->anchor,
+                                  .alive_ts = transaction->met.ts,
+                                  .expired = transaction->waited};
+    const struct txn_command command = {.part = &part};
+    const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
+    router_submit_after(transaction->router, &request, pause_us, on_pushed, transaction);
+}
+
+/* INVALID: the cluster knows no heartbeats yet, and the anchor is checked like any part. */
+static void on_pushed(void *ctx, const struct router_reply *reply) {
+    struct router_transaction *transaction = ctx;
+    bool answered = reply->code == ROUTER_OK;
+    if (answered ? reply->outcome->result != TXN_ALIVE : reply->code == ROUTER_INVALID) {
+        metric_add(&metric_router_transactions_recovered_total, 1);
+        coordinator_on_checked(transaction->parts, reply);
+        coordinator_decide(transaction);
+    } else if (answered && !transaction->waited) {
+        uint64_t left_ms = (uint64_t)reply->outcome->number;
+        transaction->waited = true;
+        transaction->met.ts = reply->outcome->commit_ts;
+        push(transaction, (left_ms < TXN_LOCK_TTL_MS ? left_ms : TXN_LOCK_TTL_MS) * 1000);
+    } else {
+        coordinator_free(transaction); /* who meets the lock again asks again */
+    }
+}
+
 void router_transaction_recover(struct router *router, const struct txn_lock *lock) {
     if (coordinator_find(router, lock)) return; /* it is seen to */
+    if (router->transactions.count >= router->config.outstanding_max) return;
     struct router_transaction *transaction = coordinator_new(router, &lock->id);
     struct arena *arena = &transaction->arena;
     transaction->recovers = true;
     transaction->age = lock->age;
     transaction->anchor = arena_copy(arena, lock->anchor);
-    transaction->met = (struct txn_lock){.key = arena_copy(arena, lock->key),
-                                         .part = arena_copy(arena, lock->part)};
+    transaction->met = (struct txn_lock){
+        .key = arena_copy(arena, lock->key), .ts = lock->ts, .part = arena_copy(arena, lock->part)};
     transaction->parts = ARENA_NEW_ARRAY(arena, struct hold_part, 1);
     transaction->parts[0] =
         (struct hold_part){.transaction = transaction, .key = transaction->anchor};
     transaction->part_count = 1;
-    metric_add(&metric_router_transactions_recovered_total, 1);
-    coordinator_check(transaction);
+    push(transaction, 0);
 }

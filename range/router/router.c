@@ -105,6 +105,9 @@ static void fire(struct router *router, struct router_timer *timer) {
     case TIMER_SEARCH:
         route_search_timer(router, CONTAINER_OF(timer, struct route, timer));
         break;
+    case TIMER_HEARTBEAT:
+        router_heartbeat_timer(timer);
+        break;
     case TIMER_REFRESH:
         router_refresh_timer(router);
         break;
@@ -167,15 +170,23 @@ static bool call_begin(struct router_call *call, const struct router_request *re
     return false;
 }
 
-static void submit(struct router *router, const struct router_request *request,
-                   router_done_fn *done, void *ctx) {
+/* What keeps or frees locks is always admitted: the calls that fill the router may be waiting for
+ * them. Its amount is bounded by the prewrites and recoveries that were admitted. */
+static bool is_exempt(const struct router_request *request) {
+    const struct txn_part *part = request->op == ROUTER_WRITE ? request->command->part : NULL;
+    return part && part->phase != TXN_PREWRITE;
+}
+
+void router_submit_after(struct router *router, const struct router_request *request,
+                         uint64_t pause_us, router_done_fn *done, void *ctx) {
     const struct router_config *config = &router->config;
     if (router->closing) {
         answer_at_once(done, ctx, ROUTER_UNAVAILABLE, "the router is shutting down");
         return;
     }
-    if (router->outstanding >= config->outstanding_max ||
-        router->outstanding_bytes >= config->outstanding_bytes_max) {
+    bool full = router->outstanding >= config->outstanding_max ||
+                router->outstanding_bytes >= config->outstanding_bytes_max;
+    if (full && !is_exempt(request)) {
         answer_at_once(done, ctx, ROUTER_BUSY,
                        "too many requests are under way in the router; retry after a pause");
         return;
@@ -186,17 +197,22 @@ static void submit(struct router *router, const struct router_request *request,
     call->ctx = ctx;
     if (!call_begin(call, request)) return;
     router_call_charge(call);
-    uint64_t deadline_us = request->deadline_us > 0 ? request->deadline_us
-                                                    : router->now_us + config->default_timeout_us;
+    uint64_t deadline_us = request->deadline_us > 0
+                               ? request->deadline_us
+                               : router->now_us + pause_us + config->default_timeout_us;
     router_timer_set(router, &call->deadline, deadline_us);
     if (deadline_us <= router->now_us) return; /* settle expires it, and nothing is sent */
-    router_part_ready(CONTAINER_OF(call->parts.next, struct router_part, in_call));
+    struct router_part *part = CONTAINER_OF(call->parts.next, struct router_part, in_call);
+    if (pause_us > 0)
+        router_part_pause(part, pause_us);
+    else
+        router_part_ready(part);
 }
 
 void router_submit(struct router *router, const struct router_request *request, uint64_t now_us,
                    router_done_fn *done, void *ctx) {
     router_enter(router, now_us);
-    submit(router, request, done, ctx);
+    router_submit_after(router, request, 0, done, ctx);
     router_settle(router);
 }
 

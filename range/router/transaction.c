@@ -12,7 +12,7 @@
  * Each question is a write of its own, which the router sees through as any other; it may be asked
  * twice. A transaction that was rolled back for others' sake is tried again as a new one, as old as
  * the first. What there is to do after the client was answered goes on by itself; if this router
- * dies, whoever meets a lock goes on from CHECK at the anchor. */
+ * dies, whoever meets a lock goes on from CHECK at the anchor (recovery.c). */
 #include "range/router/transaction.h"
 
 #include <inttypes.h>
@@ -92,7 +92,7 @@ static void prewrite(struct hold_part *part) {
     buf_done(&numbers);
 }
 
-void coordinator_check(struct router_transaction *transaction) {
+static void check_unknown(struct router_transaction *transaction) {
     begin_phase(transaction, CHECK);
     for (uint32_t i = 0; i < transaction->part_count; i++)
         if (transaction->parts[i].hold == HOLD_UNKNOWN)
@@ -143,6 +143,7 @@ static void forget(struct router_transaction *transaction) {
 
 void router_transaction_leave(struct router_call *call) {
     if (!call->transaction) return;
+    router_heartbeat_stop(call->transaction->heartbeat);
     call->transaction->call = NULL;
     call->transaction = NULL;
 }
@@ -178,7 +179,7 @@ static void give_back(struct router_transaction *transaction) {
                                               router->config.backoff_max_us, part->pauses++));
 }
 
-static void end(struct router_transaction *transaction) {
+void coordinator_free(struct router_transaction *transaction) {
     if (transaction->call) router_transaction_leave(transaction->call);
     ASSERT(bytesmap_remove(&transaction->router->transactions, transaction->by_id.key));
     buf_done(&transaction->why);
@@ -248,7 +249,7 @@ static void after_finish(struct router_transaction *transaction) {
         if (transaction->failures++ < FAILURES_MAX)
             finish(transaction);
         else
-            end(transaction);
+            coordinator_free(transaction);
     } else if (transaction->commit_ts > 0) {
         go_on_committed(transaction);
     } else {
@@ -257,12 +258,12 @@ static void after_finish(struct router_transaction *transaction) {
     }
 }
 
-static void decide(struct router_transaction *transaction) {
+void coordinator_decide(struct router_transaction *transaction) {
     if (transaction->kept) { /* the anchor was asked, and knew */
         after_finish(transaction);
     } else if (is_untouched(transaction)) {
         give_back(transaction);
-        end(transaction);
+        coordinator_free(transaction);
     } else if (count_holds(transaction, HOLD_LOCKED) == transaction->part_count) {
         coordinator_set_committed(transaction, greatest_lock_ts(transaction));
         ASSERT(transaction->told); /* every lock has told its results */
@@ -271,9 +272,9 @@ static void decide(struct router_transaction *transaction) {
     } else if (count_holds(transaction, HOLD_NEVER) > 0) {
         finish(transaction);
     } else if (transaction->failures++ < FAILURES_MAX) {
-        coordinator_check(transaction);
+        check_unknown(transaction);
     } else {
-        end(transaction); /* its client hears UNKNOWN */
+        coordinator_free(transaction); /* its client hears UNKNOWN */
     }
 }
 
@@ -281,16 +282,16 @@ static void advance(struct router_transaction *transaction) {
     bool forgets = transaction->phase == RELEASE && transaction->commit_ts > 0 &&
                    transaction->all_released && !transaction->recovers;
     if (transaction->router->closing) {
-        end(transaction);
+        coordinator_free(transaction);
     } else if (transaction->phase == PREWRITE || transaction->phase == CHECK) {
-        decide(transaction);
+        coordinator_decide(transaction);
     } else if (transaction->phase == FINISH) {
         after_finish(transaction);
     } else if (forgets) {
         forget(transaction);
     } else {
         give_back(transaction);
-        end(transaction);
+        coordinator_free(transaction);
     }
 }
 
@@ -432,7 +433,8 @@ static void on_finished(struct hold_part *part, const struct router_reply *reply
         if (transaction->commit_ts == 0) coordinator_set_committed(transaction, outcome->commit_ts);
         pass_over_anchor(part, outcome->detail);
     } else if (outcome->result == TXN_ENDED) {
-        if (transaction->commit_ts > 0)
+        /* Recovery hears this of a commit, too, when its coordinator has said FORGET since. */
+        if (transaction->commit_ts > 0 && !transaction->recovers)
             log_error("router_transaction_rolled_back",
                       "commit_ts=%" PRIu64 " reason=\"all its parts were locked\"",
                       transaction->commit_ts);
@@ -490,13 +492,14 @@ bool router_transaction_begin(struct router_part *part, struct slice *ret_missin
     struct router_transaction *transaction = coordinator_new(call->router, &id);
     if (!coordinator_cut(transaction, call->command, ret_missing)) {
         *ret_missing = arena_copy(&call->arena, *ret_missing);
-        end(transaction);
+        coordinator_free(transaction);
         return false;
     }
     transaction->age = call->begun_us;
     call->was_uncertain = part->uncertain;
     call->transaction = transaction;
     transaction->call = call;
+    transaction->heartbeat = router_heartbeat_start(call->router, &id, transaction->anchor);
     part->state = PART_TRANSACTION;
     part->uncertain = true;
     begin_phase(transaction, PREWRITE);

@@ -34,12 +34,14 @@ struct router_transaction {
     struct bytesmap_node by_id; /* in router->transactions */
     struct router *router;
     struct router_call *call; /* that waits for it; NULL: it was answered, or is another router's */
+    struct router_heartbeat *heartbeat; /* as long as `call` */
     struct arena arena;
     enum phase phase;
     uint32_t open;       /* questions that are not answered */
     uint32_t failures;   /* of questions that had to be answered */
     bool recovers;       /* another router began it */
     struct txn_lock met; /* recovers: the lock that was in the way */
+    bool waited;         /* recovers: for the time to live that was left at met.ts */
     struct txn_id id;
     uint64_t age;
     struct slice anchor, request_id;
@@ -63,11 +65,12 @@ struct router_transaction {
 /* ---- transaction.c ---- */
 /* It is in router->transactions until it is freed, which it is when its last phase is over. */
 struct router_transaction *coordinator_new(struct router *router, const struct txn_id *id);
+void coordinator_free(struct router_transaction *transaction); /* no question is open */
+/* Goes on from what the parts have answered. It may be freed on return. */
+void coordinator_decide(struct router_transaction *transaction);
 /* The holder of a lock; NULL: this router has nothing to do with it. */
 const struct router_transaction *coordinator_find(const struct router *router,
                                                   const struct txn_lock *lock);
-/* Begins CHECK for the parts that are unknown. The transaction may be freed on return. */
-void coordinator_check(struct router_transaction *transaction);
 void coordinator_keep_numbers(struct hold_part *part, const struct txn_outcome *outcome);
 void coordinator_set_committed(struct router_transaction *transaction, uint64_t commit_ts);
 

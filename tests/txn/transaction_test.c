@@ -393,3 +393,25 @@ Test(txn_transaction, commit_without_an_outcome_stops_nobody) {
     cr_assert_eq(range_run(&range, &build).result, TXN_COMMITTED);
     range_done(&range);
 }
+
+/* Before the anchor's prewrite, which only an expired time to live keeps out. */
+Test(txn_transaction, heartbeats_renew_the_time_to_live) {
+    const uint64_t most = (uint64_t)(TXN_LOCK_TTL_MS - 10) << MVCC_TS_COUNTER_BITS;
+    struct range_under_test range;
+    struct txn_part push = part_of('1', TXN_PUSH, "a"), beat = part_of('1', TXN_HEARTBEAT, "a");
+    range_init(&range);
+    push.alive_ts = prewrite(&range, '1', "b").commit_ts;
+    for (int i = 0; i < 3; i++) {
+        range.next_ts += most;
+        struct txn_outcome outcome = ask(&range, &push);
+        cr_assert(outcome.result == TXN_ALIVE && outcome.number == 10);
+        cr_assert_eq(ask(&range, &beat).result, TXN_DONE);
+        range_end_round(&range);
+    }
+    range.next_ts += 2 * most;
+    cr_assert_eq(ask(&range, &push).result, TXN_ENDED);
+    cr_assert_eq(ask(&range, &beat).result, TXN_DONE);
+    cr_assert_eq(ask(&range, &push).result, TXN_ENDED, "a late heartbeat revives nothing");
+    cr_assert_eq(prewrite(&range, '1', "a").result, TXN_ENDED);
+    range_done(&range);
+}
