@@ -185,8 +185,11 @@ static void begin(struct bench_append_client *client, const struct router_port *
     client->steps_left = client->verifies ? BENCH_APPEND_SLOTS : 1 + draw(client, STEPS_MAX);
     client->for_update = !client->verifies && draw(client, 8) == 0;
     struct buf id = {0};
-    buf_printf(&id, "append-%" PRIx64 "-%" PRIu64, append->run, ++append->last_number);
+    /* The id is the anchor: they lie in all ranges of the lists. */
+    buf_printf(&id, "%.16s/%u-%" PRIx64 "-%" PRIu64, append->prefix,
+               draw(client, BENCH_APPEND_SLOTS), append->run, ++append->last_number);
     const struct router_txn_options options = {.request_id = slice_from_buf(&id),
+                                               .fresh_id = true,
                                                .call_timeout_us = append->call_timeout_us,
                                                .snapshot_isolation = append->snapshot_isolation ||
                                                                      client->for_update};

@@ -141,6 +141,7 @@ static void request(void *ctx, const struct bench_op *op, struct router_request 
     }
     if (op->read && workload->config.scan_rows > 0) {
         ret_request->op = ROUTER_SCAN;
+        ret_request->per_range = true; /* a single page: it needs no timestamp for the next */
         ret_request->start = workload->key_slice;
         ret_request->end = SLICE_LITERAL(KEY_VALUE_END);
         ret_request->row_limit = workload->config.scan_rows;

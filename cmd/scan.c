@@ -80,17 +80,12 @@ static void page_done(void *ctx, const struct router_reply *reply) {
     struct scan *scan = ctx;
     const struct scan_options *options = scan->options;
     struct buf out = {0};
-    bool last = !reply->more || (options->limit > 0 && reply->row_count >= options->limit);
-    if (scan->at == 0 && !last && !options->per_range && !options->kv.stale) {
-        scan->at = RANGE_AT_NOW;       /* several pages need a timestamp */
-        if (reply->as_of == 0) return; /* this one had none: it is read again */
-    }
     for (uint32_t i = 0; i < reply->row_count; i++)
         append_row(scan, &reply->rows[i], &out);
     scan->cut_off = !kv_print_take(scan->session, &out);
     scan->rows += reply->row_count;
     scan->more = reply->more;
-    if (scan->at > 0) scan->at = reply->as_of; /* the next pages are of the same moment */
+    if (!options->kv.stale) scan->at = reply->as_of; /* the next pages are of the same moment */
     if (reply->more) buf_assign(scan->options->reverse ? &scan->end : &scan->start, reply->resume);
 }
 

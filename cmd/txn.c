@@ -18,7 +18,7 @@
 struct txn_options {
     struct common_options common;
     char *router, *request_id, *status;
-    uint64_t timeout_ms, at;
+    uint64_t timeout_ms, deadline_ms, at;
     bool hex, snapshot_isolation, read_only;
 };
 
@@ -32,15 +32,18 @@ static const struct config_option txn_option_table[] = {
                "no writes; any amount of reads"),
     TXN_OPTION("at", CONFIG_U64, at, "0", "", 0, UINT64_MAX, "read-only, as of that version"),
     TXN_OPTION("request-id", CONFIG_TEXT, request_id, "", "", 0, 0,
-               "of this attempt alone; default: a fresh one"),
+               "of the runs under one id, one commits at most; default: a fresh one"),
     TXN_OPTION("status", CONFIG_TEXT, status, "", "", 0, 0,
-               "run nothing: settle the outcome of --request-id, whose anchor is this KEY"),
+               "run nothing: settle the outcome of --request-id, whose anchor is this KEY (of a "
+               "transaction: the id again)"),
     TXN_OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0,
                "keys and values are hexadecimal, given and printed"),
     TXN_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
                "addresses of routers, or of nodes, comma-separated; the first that answers"),
     TXN_OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 3600000,
-               "for each statement; the whole has 5 minutes"),
+               "for each statement"),
+    TXN_OPTION("deadline-ms", CONFIG_U64, deadline_ms, "300000", "ms", 1, 300000,
+               "for the whole transaction"),
     TXN_OPTION("log-level", CONFIG_TEXT, common.log_level, "error", "", 0, 0,
                "what to log: debug, info, warn, error or none"),
 };
@@ -59,7 +62,7 @@ static const struct config_table txn_table = {
                 "conflict, a refusal, no commit), 2: called wrongly, 3: not committed in time, 4: "
                 "unknown; the text says how to go on.",
     .examples = "  printf 'get limit\\nadd used 5\\ncommit\\n' | flotilla txn\n"
-                "  flotilla txn --request-id order-4711 --status used\n",
+                "  flotilla txn --request-id order-4711 --status order-4711\n",
     .options = txn_option_table,
     .option_count = OPTION_COUNT(txn_option_table),
 };
@@ -80,7 +83,8 @@ static struct flotilla_bytes bytes_of(struct slice slice) {
 static int say_unknown(const struct flotilla_report *report) {
     struct buf text = {0};
     buf_printf(&text,
-               "unknown whether it is committed: %s. Settle it with flotilla txn "
+               "unknown whether it is committed: %s. Run it again under its request id, or settle "
+               "it with flotilla txn "
                "--request-id '%s' --hex --status ",
                report->text, (const char *)report->request_id.data);
     kv_append_word(&text, slice_make(report->anchor.data, report->anchor.len), true);
@@ -101,7 +105,8 @@ static int check(const struct shell *shell, enum flotilla_code code) {
 static int say_outcome(const struct shell *shell, enum flotilla_code code) {
     const struct flotilla_report *report = flotilla_last(shell->db);
     if (code != FLOTILLA_OK) return check(shell, code);
-    printf("committed: version %" PRIu64 ", request id %s\n", report->version,
+    printf("committed%s: version %" PRIu64 ", request id %s\n",
+           report->replayed ? " by an earlier attempt" : "", report->version,
            (const char *)report->request_id.data);
     return CMD_OK;
 }
@@ -201,6 +206,7 @@ static int run_statement(struct shell *shell, char *line) {
 static int run_transaction(struct shell *shell) {
     const struct txn_options *given = shell->options;
     const struct flotilla_options options = {.request_id = flotilla_text(given->request_id),
+                                             .timeout_ms = (uint32_t)given->deadline_ms,
                                              .step_timeout_ms = (uint32_t)given->timeout_ms,
                                              .snapshot_isolation = given->snapshot_isolation,
                                              .read_only = given->read_only,

@@ -10,13 +10,14 @@ import queue
 import random
 import sys
 import time
+import uuid
 
 import grpc
 from flotilla.v1 import kv_pb2 as kv
 from flotilla.v1 import kv_pb2_grpc
 
 Outcome = kv.Outcome
-WORTH_A_RETRY = (Outcome.CONFLICT, Outcome.UNAVAILABLE, Outcome.ABORTED)
+WORTH_A_RETRY = (Outcome.CONFLICT, Outcome.UNAVAILABLE, Outcome.UNKNOWN)
 
 
 class Failed(Exception):
@@ -53,7 +54,7 @@ class Transaction:
                 state = Outcome.INVALID if wrong else Outcome.UNAVAILABLE
                 outcome = Outcome(state=state, text=answer.read.text)
         except grpc.RpcError as error:
-            state = Outcome.UNKNOWN if "commit" in step and self.anchor else Outcome.UNAVAILABLE
+            state = Outcome.UNKNOWN if "commit" in step else Outcome.UNAVAILABLE
             outcome = Outcome(state=state, text=error.details())
         if outcome.state in (Outcome.OPEN, Outcome.COMMITTED):
             return answer
@@ -69,16 +70,7 @@ class Transaction:
         return self.step(write=kv.WriteRequest(operations=[kv.Operation(key=key, **action)]))
 
     def commit(self):
-        """Returns the version."""
-        try:
-            return self.step(commit=kv.Commit()).outcome.version
-        except Failed as failure:
-            if failure.outcome.state != Outcome.UNKNOWN:
-                raise
-        outcome = settle(self.store, self.request_id, self.anchor)
-        if outcome.state != Outcome.COMMITTED:
-            raise Failed(self, outcome)
-        return outcome.version
+        return self.step(commit=kv.Commit()).outcome
 
 
 def attempts(timeout_s):
@@ -104,19 +96,28 @@ def settle(store, request_id, anchor, timeout_s=60):
     return outcome
 
 
-def run(store, body, timeout_s=60, **options):
-    """Runs body(txn) until it commits, once at most. Returns its result and the attempts."""
+def run(store, body, timeout_s=60, request_id=None, **options):
+    """Runs body(txn) until it commits; under one request id, so once at most. Returns its result
+    and the attempts. The result is None if an earlier attempt had committed, unheard."""
+    request_id = request_id or uuid.uuid4().hex.encode()
+    unheard = None
     for attempt in attempts(timeout_s):
         try:
-            with Transaction(store, timeout_s, **options) as txn:
+            with Transaction(store, timeout_s, request_id=request_id, **options) as txn:
                 result = body(txn)
-                txn.commit()
-                return result, attempt
+                return None if txn.commit().replayed else result, attempt
         except Failed as failure:
-            if failure.outcome.state not in WORTH_A_RETRY:
-                raise
             last = failure
-    raise last
+            if failure.outcome.state == Outcome.UNKNOWN:
+                unheard = failure
+            if failure.outcome.state not in WORTH_A_RETRY:
+                break
+    if not unheard:
+        raise last
+    outcome = settle(store, request_id, unheard.txn.anchor)
+    if outcome.state != Outcome.COMMITTED:
+        raise Failed(unheard.txn, outcome) from last
+    return None, attempt
 
 
 def move(txn, source, target, amount):
@@ -135,8 +136,9 @@ def main():
     with grpc.insecure_channel(address) as channel:
         moved, count = run(kv_pb2_grpc.KeyValueStub(channel),
                            lambda txn: move(txn, source.encode(), target.encode(), int(amount)))
-    print(f"{'moved' if moved else 'not covered'}, attempts: {count}")
-    return 0 if moved else 1
+    said = {True: "moved", False: "not covered", None: "committed by an earlier attempt"}[moved]
+    print(f"{said}, attempts: {count}")
+    return 1 if moved is False else 0
 
 
 if __name__ == "__main__":

@@ -187,12 +187,12 @@ static void admit_write(struct admission *call) {
         return;
     }
     if (range_store_version(call->worker->store) < RANGE_VERSION_TRANSACTIONS &&
-        (command.part || txn_command_has_escrow(&command))) {
-        range_refuse_text(
-            call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
-            SLICE_LITERAL("an escrow or a write over several ranges needs nodes that all know "
-                          "transactions; upgrade the others, or wait until placement "
-                          "is heard"));
+        (command.part || txn_command_has_escrow(&command) || txn_command_is_attempt(&command))) {
+        range_refuse_text(call->worker, call->client, call->request.call_id,
+                          RANGE_REPLY_UNAVAILABLE,
+                          SLICE_LITERAL("an escrow or a transaction needs nodes that all know "
+                                        "transactions; upgrade the others, or wait until placement "
+                                        "is heard"));
         return;
     }
     if (command.part && !check_phase(call, command.part->phase)) return;

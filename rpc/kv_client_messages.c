@@ -22,6 +22,10 @@ static Flotilla__V1__Guard *write_guard(struct arena *arena, const struct txn_gu
         guard->condition_case = FLOTILLA__V1__GUARD__CONDITION_VERSION;
         guard->version = from->version;
         break;
+    case TXN_GUARD_ANCHOR:
+        guard->condition_case = FLOTILLA__V1__GUARD__CONDITION_ANCHOR;
+        guard->anchor = from->version;
+        break;
     case TXN_GUARD_UNCHANGED:
         guard->condition_case = FLOTILLA__V1__GUARD__CONDITION_UNCHANGED;
         guard->unchanged = KV_NEW(arena, Flotilla__V1__Unchanged, flotilla__v1__unchanged);
@@ -190,6 +194,7 @@ static void read_outcome(struct arena *arena, const Flotilla__V1__WriteResponse 
     struct txn_outcome *outcome = arena_alloc(arena, sizeof(*outcome));
     *outcome = (struct txn_outcome){.result = (enum txn_result)write->refusal,
                                     .replayed = write->replayed,
+                                    .other_attempt = write->other_attempt,
                                     .commit_ts = write->version,
                                     .index = write->index,
                                     .number = write->number,

@@ -120,6 +120,26 @@ static void read_keys(struct arena *arena, const ProtobufCBinaryData *from, size
     request->key_count = count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
 }
 
+/* A page token:  version u8 ‖ as_of u64 ‖ resume key (varint length, bytes) */
+#define PAGE_TOKEN_VERSION 1u
+
+static bool read_page_token(struct slice token, struct router_request *request, struct buf *error) {
+    if (token.len == 0) return true;
+    struct decoder in = decoder_make(token);
+    uint8_t version = decode_u8(&in);
+    uint64_t as_of = decode_u64(&in);
+    *(request->reverse ? &request->end : &request->start) = decode_bytes(&in);
+    if (version != PAGE_TOKEN_VERSION || !decoder_finished(&in)) {
+        buf_printf(error, "the page_token is not the next_page_token of an answer");
+        return false;
+    }
+    if (as_of > 0 && request->read_mode != RANGE_READ_STALE) {
+        request->read_mode = RANGE_READ_AT;
+        request->at = as_of;
+    }
+    return true;
+}
+
 static bool read_scan(const Flotilla__V1__ScanRequest *scan, struct router_request *request,
                       struct buf *error) {
     request->op = ROUTER_SCAN;
@@ -130,7 +150,8 @@ static bool read_scan(const Flotilla__V1__ScanRequest *scan, struct router_reque
     request->keys_only = scan->keys_only;
     request->row_limit = scan->row_limit;
     request->byte_limit = scan->byte_limit;
-    return read_mode(scan->mode, scan->at, scan->max_age_ms, request, error);
+    return read_mode(scan->mode, scan->at, scan->max_age_ms, request, error) &&
+           read_page_token(rpc_slice_from_bytes(scan->page_token), request, error);
 }
 
 static bool read_guard(const Flotilla__V1__Guard *from, size_t index, struct txn_guard *guard,
@@ -147,6 +168,10 @@ static bool read_guard(const Flotilla__V1__Guard *from, size_t index, struct txn
     case FLOTILLA__V1__GUARD__CONDITION_VERSION:
         guard->kind = TXN_GUARD_VERSION;
         guard->version = from->version;
+        return true;
+    case FLOTILLA__V1__GUARD__CONDITION_ANCHOR:
+        guard->kind = TXN_GUARD_ANCHOR;
+        guard->version = from->anchor;
         return true;
     case FLOTILLA__V1__GUARD__CONDITION_UNCHANGED:
         guard->kind = TXN_GUARD_UNCHANGED;
@@ -200,7 +225,9 @@ static struct txn_command *new_command(struct arena *arena, ProtobufCBinaryData 
 
 static bool read_write(struct arena *arena, const Flotilla__V1__WriteRequest *write,
                        struct router_request *request, struct buf *error) {
-    if (write->n_guards + write->n_operations > TXN_COMMAND_PARTS_MAX) {
+    bool anchored = write->n_guards > 0 &&
+                    write->guards[0]->condition_case == FLOTILLA__V1__GUARD__CONDITION_ANCHOR;
+    if (write->n_guards + write->n_operations > TXN_COMMAND_PARTS_MAX + anchored) {
         buf_printf(error, "the write has %zu guards and operations; the limit is %u",
                    write->n_guards + write->n_operations, TXN_COMMAND_PARTS_MAX);
         return false;
@@ -298,12 +325,23 @@ static Flotilla__V1__BatchGetResponse *write_values(struct arena *arena,
     return response;
 }
 
+static ProtobufCBinaryData write_page_token(struct arena *arena, const struct router_reply *reply) {
+    struct buf token = {0};
+    encode_u8(&token, PAGE_TOKEN_VERSION);
+    encode_u64(&token, reply->as_of);
+    encode_bytes(&token, reply->resume);
+    struct slice kept = arena_copy(arena, slice_from_buf(&token));
+    buf_done(&token);
+    return rpc_bytes_from_slice(kept);
+}
+
 static Flotilla__V1__ScanResponse *write_rows(struct arena *arena,
                                               const struct router_reply *reply) {
     Flotilla__V1__ScanResponse *response =
         KV_NEW(arena, Flotilla__V1__ScanResponse, flotilla__v1__scan_response);
     response->more = reply->more;
     if (reply->more) response->resume = rpc_bytes_from_slice(reply->resume);
+    if (reply->more) response->next_page_token = write_page_token(arena, reply);
     response->as_of = reply->as_of;
     response->n_rows = reply->row_count;
     response->rows = ARENA_NEW_ARRAY(arena, Flotilla__V1__Row *, reply->row_count);
@@ -325,6 +363,7 @@ static Flotilla__V1__WriteResponse *write_outcome(struct arena *arena,
     if (outcome->result != TXN_DONE)
         response->text = kv_printable(arena, slice_from_text(txn_result_text(outcome->result)));
     response->replayed = outcome->replayed;
+    response->other_attempt = outcome->other_attempt;
     response->version = outcome->commit_ts;
     response->index = outcome->index;
     response->number = outcome->number;

@@ -61,6 +61,7 @@ static Flotilla__V1__Outcome *write_outcome(struct arena *arena,
     Flotilla__V1__Outcome *message = KV_NEW(arena, Flotilla__V1__Outcome, flotilla__v1__outcome);
     message->state = (Flotilla__V1__Outcome__State)outcome->state;
     message->version = outcome->commit_ts;
+    message->replayed = outcome->replayed;
     message->refusal = (Flotilla__V1__Refusal)outcome->refusal;
     message->key = rpc_bytes_from_slice(outcome->key);
     message->text = kv_printable(arena, outcome->text);
@@ -139,6 +140,7 @@ static void begin(struct session *session, const Flotilla__V1__Begin *message) {
         snprintf(fresh, sizeof(fresh), "%016" PRIx64 "%016" PRIx64, prng_seed_from_system(),
                  prng_seed_from_system());
         options.request_id = slice_from_text(fresh);
+        options.fresh_id = true;
     }
     session->txn = router_txn_new(&session->service->port, &options);
     answer(session, NULL, NULL);
@@ -164,6 +166,8 @@ static void read_or_write(struct session *session, const Flotilla__V1__TransactR
         STATUS_OK)
         return;
     const struct txn_command *command = request.command;
+    if (request.op == ROUTER_SCAN && step->scan->page_token.len > 0)
+        request.read_mode = RANGE_READ_LINEARIZABLE; /* the token names the snapshot */
     if (request.read_mode != RANGE_READ_LINEARIZABLE || request.per_range) {
         buf_printf(error, "a transaction reads its snapshot: leave out mode, at and per_range");
     } else if (request.op != ROUTER_WRITE) {

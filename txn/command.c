@@ -12,7 +12,7 @@
  *   guard      kind u8 ‖ key (varint length, bytes) ‖ by kind:
  *     EXISTS, ABSENT   nothing
  *     EQUALS           value (varint length, bytes)
- *     VERSION          version varint
+ *     VERSION, ANCHOR  version varint
  *     UNCHANGED        end (varint length, bytes; empty: just the key) ‖ version varint
  *
  *   operation  kind u8 ‖ key (varint length, bytes) ‖ by kind:
@@ -63,6 +63,7 @@ static void encode_guard(struct buf *out, const struct txn_guard *guard) {
     case TXN_GUARD_EQUALS:
         encode_bytes(out, guard->value);
         break;
+    case TXN_GUARD_ANCHOR:
     case TXN_GUARD_VERSION:
         encode_varint(out, guard->version);
         break;
@@ -159,6 +160,7 @@ static void decode_guard(struct decoder *in, struct txn_guard *guard) {
     case TXN_GUARD_EQUALS:
         guard->value = decode_bytes(in);
         return;
+    case TXN_GUARD_ANCHOR:
     case TXN_GUARD_VERSION:
         guard->version = decode_varint(in);
         return;
@@ -197,8 +199,9 @@ static void decode_op(struct decoder *in, struct txn_op *op) {
 /* The counts come from outside: they are believed only as far as the bytes that are there can hold
  * them, so that a short forged command cannot ask for much memory. */
 static bool counts_are_plausible(const struct decoder *in, uint64_t guards, uint64_t ops) {
-    if (in->failed || guards > TXN_COMMAND_PARTS_MAX || ops > TXN_COMMAND_PARTS_MAX) return false;
-    if (guards + ops > TXN_COMMAND_PARTS_MAX) return false;
+    const uint64_t most = TXN_COMMAND_PARTS_MAX + 1; /* with an ANCHOR guard */
+    if (in->failed || guards > most || ops > TXN_COMMAND_PARTS_MAX) return false;
+    if (guards + ops > most) return false;
     return (guards + ops) * PART_BYTES_MIN <= decoder_left(in);
 }
 
@@ -407,7 +410,7 @@ static const struct txn_op *first_insert(const struct txn_command *command) {
 
 bool txn_command_inserts(const struct txn_command *command) {
     if (command->part && command->part->phase == TXN_FINISH) return command->part->inserts;
-    return first_insert(command) != NULL;
+    return !txn_command_is_attempt(command) && first_insert(command) != NULL;
 }
 
 bool txn_command_has_escrow(const struct txn_command *command) {
@@ -419,6 +422,7 @@ bool txn_command_has_escrow(const struct txn_command *command) {
 struct slice txn_command_anchor(const struct txn_command *command) {
     if (command->part)
         return command->part->phase == TXN_RELEASE ? command->part->from : command->part->key;
+    if (txn_command_is_attempt(command)) return command->guards[0].key;
     const struct txn_op *insert = first_insert(command);
     if (insert) return insert->key;
     if (command->op_count > 0) return command->ops[0].key;

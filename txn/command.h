@@ -22,6 +22,9 @@ enum txn_guard_kind {
     /* No version (nor deletion) newer than `version` in [key, end). Where nothing is left that
      * could tell, because `version` is below the range's safe point: TXN_REFUSED_TOO_OLD. */
     TXN_GUARD_UNCHANGED,
+    /* Always holds. As the first guard it makes `key` the anchor, and the command one attempt of
+     * its request (attempt.h); `version` is the attempt's snapshot. */
+    TXN_GUARD_ANCHOR,
 };
 
 struct txn_guard {
@@ -29,7 +32,7 @@ struct txn_guard {
     struct slice key;
     struct slice end;   /* UNCHANGED: exclusive; empty: just `key` */
     struct slice value; /* EQUALS */
-    uint64_t version;   /* VERSION, UNCHANGED: a commit timestamp */
+    uint64_t version;   /* VERSION, UNCHANGED, ANCHOR: a commit timestamp */
 };
 
 enum txn_op_kind {
@@ -124,10 +127,11 @@ enum txn_result {
 
 struct txn_outcome {
     enum txn_result result;
-    bool replayed;         /* answered from the request record: an earlier attempt had decided */
-    uint64_t commit_ts;    /* DONE: version of everything written */
-    uint32_t index;        /* which guard or operation refused */
-    int64_t number;        /* BOUND: present value */
+    bool replayed;      /* answered from the request record: an earlier attempt had decided */
+    bool other_attempt; /* replayed, and index and numbers may be of another command (attempt.h) */
+    uint64_t commit_ts; /* DONE: version of everything written */
+    uint32_t index;     /* which guard or operation refused */
+    int64_t number;     /* BOUND: present value */
     uint32_t number_count; /* DONE: results of the adds but escrows, in order */
     int64_t *numbers;
     struct slice detail; /* of LOCKED, and of answers to CHECK and RELEASE (transaction.h) */
@@ -162,12 +166,22 @@ void txn_command_span(const struct txn_command *command, struct slice *ret_first
                       struct slice *ret_last);
 /* Every key and every interval lies in [start, end); empty end: no end. */
 bool txn_command_within(const struct txn_command *command, struct slice start, struct slice end);
-/* The key that the request record lies next to, and by which the command is routed: the first that
- * is inserted (there the record costs no row of its own: request_record.h), else that of the first
- * operation, or of the first guard where there are no operations. */
+/* The key that the request record lies next to, and by which the command is routed: that of an
+ * ANCHOR guard, else the first that is inserted (there the record costs no row of its own:
+ * request_record.h), else that of the first operation, or of the first guard where there are no
+ * operations. */
 struct slice txn_command_anchor(const struct txn_command *command);
 bool txn_command_inserts(const struct txn_command *command); /* so its anchor is a key it inserts */
 bool txn_command_has_escrow(const struct txn_command *command);
+
+static inline bool txn_command_is_attempt(const struct txn_command *command) {
+    return command->guard_count > 0 && command->guards[0].kind == TXN_GUARD_ANCHOR;
+}
+
+/* Of guards and operations together: an ANCHOR guard does not count against the client. */
+static inline uint32_t txn_command_parts_max(const struct txn_command *command) {
+    return TXN_COMMAND_PARTS_MAX + txn_command_is_attempt(command);
+}
 
 void txn_outcome_encode(struct buf *out, const struct txn_outcome *outcome);
 enum status txn_outcome_decode(struct decoder *in, struct arena *arena,

@@ -49,6 +49,11 @@ static enum status check_guard(const struct txn_guard *guard, uint32_t index, st
     case TXN_GUARD_ABSENT:
     case TXN_GUARD_VERSION:
         return STATUS_OK;
+    case TXN_GUARD_ANCHOR:
+        if (index == 0) return STATUS_OK;
+        name_part(error, &part);
+        buf_printf(error, "only the first guard may name the anchor");
+        return STATUS_INVALID;
     case TXN_GUARD_EQUALS:
         return check_value(&part, guard->value, error);
     case TXN_GUARD_UNCHANGED:
@@ -99,7 +104,7 @@ static enum status check_counts(const struct txn_command *command, struct buf *e
         buf_printf(error, "the command has neither guards nor operations");
         return STATUS_INVALID;
     }
-    if (parts > TXN_COMMAND_PARTS_MAX) {
+    if (parts > txn_command_parts_max(command)) {
         buf_printf(error, "the command has %lu guards and operations; the limit is %u", parts,
                    TXN_COMMAND_PARTS_MAX);
         return STATUS_TOO_LARGE;
@@ -145,7 +150,8 @@ uint64_t txn_command_encoded_bytes(const struct txn_command *command) {
         bytes += 1 + bytes_bytes(guard->key);
         if (guard->kind == TXN_GUARD_EQUALS) bytes += bytes_bytes(guard->value);
         if (guard->kind == TXN_GUARD_UNCHANGED) bytes += bytes_bytes(guard->end);
-        if (guard->kind == TXN_GUARD_UNCHANGED || guard->kind == TXN_GUARD_VERSION)
+        if (guard->kind == TXN_GUARD_UNCHANGED || guard->kind == TXN_GUARD_VERSION ||
+            guard->kind == TXN_GUARD_ANCHOR)
             bytes += varint_bytes(guard->version);
     }
     for (uint32_t i = 0; i < command->op_count; i++) {

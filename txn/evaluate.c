@@ -3,7 +3,7 @@
  *   1. A key outside the range: refused, nothing is recorded (by now the request belongs
  *      elsewhere).
  *   2. A request record that is still live: its outcome is the answer, or, for a different command
- *      under the same id, a refusal that leaves the record alone.
+ *      under the same id, a refusal that leaves the record alone. (Attempts differ: attempt.h.)
  *   3. A key that a transaction over several ranges has locked: nothing is evaluated, nor recorded;
  *      whoever asked tries again.
  *   4. Guards, in order; the first that does not hold refuses.
@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "txn/attempt.h"
 #include "txn/escrow.h"
 #include "txn/evaluation.h"
 #include "txn/request_record.h"
@@ -160,6 +161,9 @@ static enum status guard_holds(struct txn_evaluation *eval, uint32_t index, bool
     struct slice value;
     bool exists = txn_overlay_value(key, &value);
     switch (guard->kind) {
+    case TXN_GUARD_ANCHOR:
+        *ret_holds = true;
+        return STATUS_OK;
     case TXN_GUARD_EXISTS:
         *ret_holds = exists;
         return STATUS_OK;
@@ -380,10 +384,14 @@ static enum status find_record(struct txn_evaluation *eval, struct txn_request_r
 enum status txn_evaluation_replay(struct txn_evaluation *eval, bool *ret_found) {
     struct txn_request_record record;
     enum status status = find_record(eval, &record, ret_found);
+    if (*ret_found && txn_attempt_supersedes(eval->command, &record)) *ret_found = false;
     if (status != STATUS_OK || !*ret_found) return status;
     if (record.fingerprint == eval->fingerprint || txn_is_status_probe(eval->command)) {
         *eval->outcome = record.outcome;
         eval->outcome->replayed = true;
+    } else if (txn_attempt_shares(eval->command, &record)) {
+        *eval->outcome = record.outcome;
+        eval->outcome->replayed = eval->outcome->other_attempt = true;
     } else {
         refuse(eval, TXN_REFUSED_REQUEST_ID_REUSED, 0);
     }
@@ -393,6 +401,7 @@ enum status txn_evaluation_replay(struct txn_evaluation *eval, bool *ret_found) 
 void txn_evaluation_remember(struct txn_evaluation *eval) {
     struct txn_apply *apply = eval->apply;
     struct txn_request_record record = record_of(eval);
+    if (txn_command_is_attempt(eval->command)) txn_attempt_mark(&record);
     buf_clear(&apply->record_value);
     txn_request_record_encode(&apply->record_value, &record);
     struct slice key = slice_from_buf(&apply->record_key);

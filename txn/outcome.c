@@ -1,17 +1,20 @@
 /* Outcomes as bytes, on the wire and inside request records.
  *
- *   result u8 ‖ flags u8 (bit 0: replayed, bit 1: with a detail) ‖ commit_ts varint ‖ index varint
- * ‖ number zigzag ‖ number_count varint ‖ numbers (zigzag each) ‖ detail (varint length, bytes) */
+ *   result u8 ‖ flags u8 (bit 0: replayed, bit 1: with a detail, bit 2: of another attempt) ‖
+ *   commit_ts varint ‖ index varint ‖ number zigzag ‖ number_count varint ‖
+ *   numbers (zigzag each) ‖ detail (varint length, bytes) */
 #include "txn/command.h"
 
 #define FLAG_REPLAYED 1u
 #define FLAG_DETAIL 2u
+#define FLAG_OTHER_ATTEMPT 4u
 
 _Static_assert(TXN_COMMAND_STEPS_MAX == 20000u, "the text of TXN_REFUSED_WORK says so");
 
 void txn_outcome_encode(struct buf *out, const struct txn_outcome *outcome) {
     encode_u8(out, (uint8_t)outcome->result);
     encode_u8(out, (uint8_t)((outcome->replayed ? FLAG_REPLAYED : 0) |
+                             (outcome->other_attempt ? FLAG_OTHER_ATTEMPT : 0) |
                              (outcome->detail.len > 0 ? FLAG_DETAIL : 0)));
     encode_varint(out, outcome->commit_ts);
     encode_varint(out, outcome->index);
@@ -28,11 +31,13 @@ static inline enum status decode_head(struct decoder *in, struct txn_outcome *ou
     *outcome = (struct txn_outcome){.result = (enum txn_result)decode_u8(in)};
     uint8_t flags = decode_u8(in);
     outcome->replayed = flags & FLAG_REPLAYED;
+    outcome->other_attempt = flags & FLAG_OTHER_ATTEMPT;
     outcome->commit_ts = decode_varint(in);
     uint64_t index = decode_varint(in);
     outcome->number = decode_zigzag(in);
     uint64_t count = decode_varint(in);
-    if (in->failed || flags > (FLAG_REPLAYED | FLAG_DETAIL) || outcome->result > TXN_ALIVE)
+    if (in->failed || flags > (FLAG_REPLAYED | FLAG_DETAIL | FLAG_OTHER_ATTEMPT) ||
+        outcome->result > TXN_ALIVE)
         return STATUS_CORRUPTION;
     if (index > TXN_COMMAND_PARTS_MAX || count > TXN_COMMAND_PARTS_MAX || count > decoder_left(in))
         return STATUS_CORRUPTION;

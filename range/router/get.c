@@ -163,10 +163,21 @@ static void want_fewer(struct router_call *call) {
     }
 }
 
+static bool is_complete(const struct router_call *call, const struct range_reply *reply) {
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < reply->row_count; i++)
+        bytes += row_bytes(&reply->rows[i]);
+    return reply->row_count == call->key_count && bytes <= ROUTER_REPLY_BYTES_MAX;
+}
+
 enum status router_get_reply(struct router_part *part, const struct range_reply *reply) {
     struct router_call *call = part->call;
     uint32_t count = reply->row_count;
     if (count == 0 || count > part->last - part->first) return STATUS_CORRUPTION;
+    if (!is_complete(call, reply) && router_call_make_snapshot(call)) {
+        router_part_ready(part); /* what comes in pieces needs a timestamp */
+        return STATUS_OK;
+    }
     take_rows(call, part, reply);
     if (call->row_bytes > ROUTER_REPLY_BYTES_MAX) want_fewer(call);
     if (call->answered == call->wanted) {

@@ -4,7 +4,9 @@
  * 2. Serializable: whatever a read has shown of the stored state is under a guard, absence too. The
  *    guards hold at the commit timestamp, so the same reads would have given the same there.
  * 3. Snapshot isolation: every key that is written is under a guard; the first committer wins.
- * 4. All that it keeps is charged against the limits of one write, and never given back. */
+ * 4. All that it keeps is charged against the limits of one write, and never given back.
+ * 5. The anchor depends on the request id alone, so all attempts meet at one record
+ * (txn/attempt.h). */
 #include "range/router/interactive.h"
 
 #include "base/assert.h"
@@ -31,8 +33,7 @@ struct router_txn {
     struct conflict_span *last_span;
     struct bytesmap guarded_keys;
     uint32_t span_count;
-    struct slice first_guarded; /* the anchor where nothing is written */
-    bool validates;             /* something was read for update */
+    bool validates; /* something was read for update */
     size_t charged_parts, charged_bytes;
     /* ---- the call that is under way ---- */
     enum { CALL_NONE, CALL_AWAITED, CALL_ABANDONED } call;
@@ -107,15 +108,10 @@ void router_txn_free(struct router_txn *txn) {
         memory_free(txn);
 }
 
-static struct slice anchor_of(const struct router_txn *txn) {
-    if (txn->writes.last) return txn->writes.last->anchor->key;
-    return txn->validates ? txn->first_guarded : SLICE_EMPTY;
-}
-
 struct router_txn_view router_txn_view(const struct router_txn *txn) {
     return (struct router_txn_view){.outcome = txn->outcome,
                                     .request_id = txn->options.request_id,
-                                    .anchor = anchor_of(txn),
+                                    .anchor = txn->options.request_id,
                                     .start_ts = txn->start_ts,
                                     .deadline_us = txn->deadline_us,
                                     .savepoint = txn->writes.serial,
@@ -183,7 +179,7 @@ static void add_span(struct router_txn *txn, struct slice key, struct slice end_
                                    .end = arena_copy(&txn->arena, end_key),
                                    .previous = txn->last_span};
     if (end_key.len == 0) bytesmap_put(&txn->guarded_keys, &span->by_key, span->key);
-    if (txn->span_count++ == 0) txn->first_guarded = span->key;
+    txn->span_count++;
     txn->last_span = span;
 }
 
@@ -299,7 +295,13 @@ static void end_refused(struct router_txn *txn, const struct txn_outcome *outcom
     const struct txn_command *command = &txn->command;
     enum router_txn_state state = ROUTER_TXN_REFUSED;
     struct buf text = {0};
-    if (outcome->result == TXN_REFUSED_GUARD || outcome->result == TXN_REFUSED_TOO_OLD) {
+    bool conflict = outcome->result == TXN_REFUSED_GUARD || outcome->result == TXN_REFUSED_TOO_OLD;
+    if (outcome->other_attempt) {
+        if (conflict) state = ROUTER_TXN_CONFLICT;
+        buf_printf(&text, "an attempt under this request id was not committed: %s",
+                   conflict ? "a conflict; run the transaction again"
+                            : txn_result_text(outcome->result));
+    } else if (conflict) {
         state = ROUTER_TXN_CONFLICT;
         if (outcome->index < command->guard_count)
             txn->outcome.key = command->guards[outcome->index].key;
@@ -312,13 +314,14 @@ static void end_refused(struct router_txn *txn, const struct txn_outcome *outcom
         state = ROUTER_TXN_TOO_LARGE;
         buf_printf(&text, "%s", txn_result_text(outcome->result));
     } else if (outcome->result == TXN_REFUSED_REQUEST_ID_REUSED) {
-        buf_printf(&text, "the request id was used before, or its status was asked for; each "
-                          "attempt needs its own");
+        buf_printf(&text, "the request id is used up, by another write or by the question for its "
+                          "status; take a new one");
     } else {
         if (outcome->index < command->op_count) txn->outcome.key = command->ops[outcome->index].key;
         buf_printf(&text, "key %s: %s", log_bytes(txn->outcome.key),
                    txn_result_text(outcome->result));
     }
+    if (conflict) txn->outcome.replayed = false;
     if (state == ROUTER_TXN_REFUSED) txn->outcome.refusal = outcome->result;
     end(txn, state, slice_from_buf(&text));
     buf_done(&text);
@@ -329,16 +332,30 @@ static void end_committed(struct router_txn *txn, uint64_t commit_ts) {
     end(txn, ROUTER_TXN_COMMITTED, SLICE_EMPTY);
 }
 
+static bool is_validated(const struct router_txn *txn) {
+    return txn->writes.count > 0 || txn->validates;
+}
+
+static void end_decided(struct router_txn *txn, const struct txn_outcome *outcome) {
+    /* Attempts that have read nothing may be the same command. */
+    bool replayed = outcome->other_attempt ||
+                    (outcome->replayed && txn->start_ts == 0 && !txn->options.fresh_id);
+    txn->outcome = (struct router_txn_outcome){.replayed = replayed};
+    if (outcome->result != TXN_DONE)
+        end_refused(txn, outcome);
+    else
+        end_committed(txn, replayed || is_validated(txn) ? outcome->commit_ts : txn->start_ts);
+}
+
+/* What is UNKNOWN stays so until it is decided. */
 static void on_commit(void *ctx, const struct router_reply *reply) {
     struct router_txn *txn = ctx;
     enum router_code code = reply->code;
     if (!take_answer(txn)) return;
     bool passing = code == ROUTER_BUSY || code == ROUTER_TIMEOUT || code == ROUTER_UNAVAILABLE;
-    if (code == ROUTER_OK && reply->outcome->result == TXN_DONE)
-        end_committed(txn, reply->outcome->commit_ts);
-    else if (code == ROUTER_OK)
-        end_refused(txn, reply->outcome);
-    else if (code == ROUTER_UNKNOWN)
+    if (code == ROUTER_OK)
+        end_decided(txn, reply->outcome);
+    else if (code == ROUTER_UNKNOWN && is_open(txn))
         end(txn, ROUTER_TXN_UNKNOWN, reply->text);
     else if (goes_on(txn))
         end(txn, passing ? ROUTER_TXN_UNAVAILABLE : ROUTER_TXN_INVALID, reply->text);
@@ -354,7 +371,8 @@ static void guard_writes(struct router_txn *txn) {
 
 static bool make_command(struct router_txn *txn) {
     if (txn->options.snapshot_isolation) guard_writes(txn);
-    uint32_t guard_count = txn->span_count, op_count = txn->writes.count;
+    uint32_t guard_count = 1 + (is_validated(txn) ? txn->span_count : 0),
+             op_count = txn->writes.count;
     struct txn_command *command = &txn->command;
     *command = (struct txn_command){
         .request_id = txn->options.request_id,
@@ -362,20 +380,31 @@ static bool make_command(struct router_txn *txn) {
         .op_count = op_count,
         .guards = ARENA_NEW_ARRAY(&txn->arena, struct txn_guard, guard_count + 1),
         .ops = ARENA_NEW_ARRAY(&txn->arena, struct txn_op, op_count + 1)};
-    for (const struct conflict_span *span = txn->last_span; span; span = span->previous)
+    command->guards[0] =
+        (struct txn_guard){.kind = TXN_GUARD_ANCHOR,
+                           .key = txn->options.request_id,
+                           .version = txn->start_ts > 0 ? txn->start_ts : UINT64_MAX};
+    for (const struct conflict_span *span = txn->last_span; guard_count > 1; span = span->previous)
         command->guards[--guard_count] = (struct txn_guard){.kind = TXN_GUARD_UNCHANGED,
                                                             .key = span->key,
                                                             .end = span->end,
                                                             .version = txn->start_ts};
     for (const struct router_buffered *write = txn->writes.last; write; write = write->previous)
         command->ops[--op_count] = write->op;
-    ASSERT(slice_equal(txn_command_anchor(command), anchor_of(txn)));
     return is_open(txn) && check_command(txn, command);
 }
 
+/* One without writes may have seen those of an earlier attempt, or that one may still be under way.
+ */
+static bool needs_anchor(const struct router_txn *txn) {
+    return is_validated(txn) || !(txn->options.fresh_id || txn->options.read_only);
+}
+
 void router_txn_commit(struct router_txn *txn, router_txn_done_fn *done, void *ctx) {
-    if (goes_on(txn) && anchor_of(txn).len == 0) end_committed(txn, txn->start_ts);
-    if (!is_open(txn) || !make_command(txn)) {
+    if (goes_on(txn) && !needs_anchor(txn)) end_committed(txn, txn->start_ts);
+    bool again = txn->outcome.state == ROUTER_TXN_UNKNOWN &&
+                 txn->port.now_us(txn->port.ctx) < txn->deadline_us;
+    if (!again && (!is_open(txn) || !make_command(txn))) {
         done(ctx, &txn->outcome);
         return;
     }

@@ -28,7 +28,10 @@ struct router_port {
 };
 
 struct router_txn_options {
-    struct slice request_id;  /* of this attempt alone; copied. Needed unless it is read-only */
+    /* Copied; needed unless it is read-only. Of the attempts under one id, one commits at most. As
+     * a key it is their anchor. */
+    struct slice request_id;
+    bool fresh_id; /* no other attempt may commit: one without writes need not ask the anchor */
     uint64_t timeout_us;      /* for all of it; 0: ROUTER_TXN_TIMEOUT_US_MAX */
     uint64_t call_timeout_us; /* for each read and the commit; 0: the default */
     bool snapshot_isolation;  /* what is written must be unchanged, instead of what was read */
@@ -39,12 +42,12 @@ struct router_txn_options {
 enum router_txn_state {
     ROUTER_TXN_OPEN = 0,
     ROUTER_TXN_COMMITTED,
-    ROUTER_TXN_UNKNOWN, /* router_txn_status settles it */
+    ROUTER_TXN_UNKNOWN, /* settled by committing again, another attempt, or router_txn_status */
     /* ---- not committed; another attempt may succeed ---- */
     ROUTER_TXN_CONFLICT,
     ROUTER_TXN_UNAVAILABLE, /* overload, no quorum */
-    ROUTER_TXN_ABORTED,     /* all that router_txn_status knows */
     /* ---- not committed ---- */
+    ROUTER_TXN_ABORTED, /* all that router_txn_status knows */
     ROUTER_TXN_REFUSED, /* by an insert or an add, or for its request id */
     ROUTER_TXN_DEADLINE,
     ROUTER_TXN_TOO_LARGE,
@@ -53,7 +56,8 @@ enum router_txn_state {
 
 struct router_txn_outcome {
     enum router_txn_state state;
-    uint64_t commit_ts;      /* COMMITTED; without writes, that of the snapshot (0: no reads) */
+    uint64_t commit_ts; /* COMMITTED; without writes, that of the snapshot (0: no reads) */
+    bool replayed; /* COMMITTED, REFUSED: an earlier attempt was; this one has changed nothing */
     enum txn_result refusal; /* REFUSED */
     struct slice key;        /* CONFLICT, REFUSED: which; of an interval, its start */
     struct slice text;       /* for people; empty when OPEN or COMMITTED */
@@ -65,7 +69,7 @@ typedef void router_txn_done_fn(void *ctx, const struct router_txn_outcome *outc
 struct router_txn_view {
     struct router_txn_outcome outcome;
     struct slice request_id;
-    struct slice anchor; /* of a commit now; empty: that would send nothing */
+    struct slice anchor; /* the same from its beginning on */
     uint64_t start_ts;   /* 0: nothing was read yet */
     uint64_t deadline_us;
     uint64_t savepoint; /* names the present for router_txn_roll_back_to */
@@ -89,12 +93,13 @@ void router_txn_read(struct router_txn *txn, const struct router_request *reques
 void router_txn_write(struct router_txn *txn, const struct txn_op *op);
 /* Drops the writes made since the savepoint. Reads stay: the caller may have acted on them. */
 void router_txn_roll_back_to(struct router_txn *txn, uint64_t savepoint);
-/* Ends the transaction. Of one that has ended it tells the outcome again. */
+/* Ends the transaction. Of one that has ended it tells the outcome again; an UNKNOWN one is sent
+ * again, until its deadline. */
 void router_txn_commit(struct router_txn *txn, router_txn_done_fn *done, void *ctx);
 
 /* What became of a transaction or write of the last TXN_REQUEST_WINDOW_MS: COMMITTED, or ABORTED,
  * and then it never will be. UNKNOWN: ask again. INVALID: the question is. Arguments are copied;
- * the deadline is as in a request. */
+ * the deadline is as in a request. An empty anchor is that of an interactive transaction. */
 void router_txn_status(const struct router_port *port, struct slice request_id, struct slice anchor,
                        uint64_t deadline_us, router_txn_done_fn *done, void *ctx);
 

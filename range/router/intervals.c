@@ -18,20 +18,20 @@ static uint32_t count_pieces(const struct route_cache *cache, const struct txn_c
     uint32_t count = command->guard_count;
     for (uint32_t i = 0; i < command->guard_count; i++) {
         struct txn_guard rest = command->guards[i], piece;
-        while (count <= TXN_COMMAND_PARTS_MAX && cut_piece(cache, &rest, &piece))
+        while (count <= txn_command_parts_max(command) && cut_piece(cache, &rest, &piece))
             count++;
     }
     return count;
 }
 
 bool router_intervals_fit(const struct route_cache *cache, const struct txn_command *command) {
-    return count_pieces(cache, command) + command->op_count <= TXN_COMMAND_PARTS_MAX;
+    return count_pieces(cache, command) + command->op_count <= txn_command_parts_max(command);
 }
 
 const uint32_t *router_intervals_cut(const struct route_cache *cache, struct arena *arena,
                                      struct txn_command *command) {
     uint32_t count = count_pieces(cache, command), at = 0;
-    ASSERT_CMP(count, <=, TXN_COMMAND_PARTS_MAX);
+    ASSERT_CMP(count, <=, txn_command_parts_max(command));
     struct txn_guard *pieces = ARENA_NEW_ARRAY(arena, struct txn_guard, count + 1);
     uint32_t *guard_of = ARENA_NEW_ARRAY(arena, uint32_t, count + 1);
     for (uint32_t i = 0; i < command->guard_count; i++) {

@@ -41,7 +41,9 @@ void router_key_queue_join(struct router_call *call, const struct txn_command *c
 
 bool router_key_queue_waits(struct router_part *part, const struct txn_command *command) {
     struct router_call *call = part->call;
-    if (call->router->key_queues.count == 0 || command->guard_count > 0) return false;
+    if (call->router->key_queues.count == 0 ||
+        command->guard_count > txn_command_is_attempt(command))
+        return false;
     for (uint32_t i = 0; i < command->op_count && !call->key_queue; i++)
         if (!command->ops[i].escrow && join_existing(call, command->ops[i].key)) break;
     if (!call->key_queue || call->key_queue->calls.next == &call->in_key_queue) return false;

@@ -50,7 +50,8 @@ static void on_probed(void *ctx, const struct router_reply *reply) {
 
 void router_txn_status(const struct router_port *port, struct slice request_id, struct slice anchor,
                        uint64_t deadline_us, router_txn_done_fn *done, void *ctx) {
-    if (request_id.len == 0 || request_id.len > TXN_REQUEST_ID_BYTES_MAX || anchor.len == 0 ||
+    if (anchor.len == 0) anchor = request_id;
+    if (request_id.len == 0 || request_id.len > TXN_REQUEST_ID_BYTES_MAX ||
         anchor.len > TXN_KEY_BYTES_MAX) {
         const struct router_txn_outcome outcome = {
             .state = ROUTER_TXN_INVALID,

@@ -1,7 +1,7 @@
 /* SCAN: rows of [start, end) in order, range after range, one piece at a time. What remains to be
  * read is always [call.start, call.end), so a piece that has to be asked again, of whichever range
  * by then, needs no special care. At a timestamp, which is the default over several
- * ranges, all of them are one consistent cut, and so are the pages that follow at the same
+ * ranges or pages, all of them are one consistent cut, and so are the pages that follow at the same
  * timestamp.
  *
  * A node ends a piece early when it has looked at much, live or not (range/limits.h). If there was
@@ -53,6 +53,7 @@ void router_scan_fit(struct router_part *part, const struct route *route) {
     struct slice end = slice_from_buf(&route->descriptor.end);
     bool starts_here = slice_compare(call->start, start) >= 0;
     bool ends_here = end.len == 0 || (call->end.len > 0 && slice_compare(call->end, end) <= 0);
+    if (!starts_here || !ends_here) (void)router_call_make_snapshot(call); /* its mode tells */
     call->piece_start = starts_here ? call->start : arena_copy(&call->arena, start);
     call->piece_end = ends_here ? call->end : arena_copy(&call->arena, end);
 }
@@ -139,13 +140,6 @@ bool router_scan_answer_early(struct router_call *call) {
     return true;
 }
 
-/* A page that its first range fills needs no timestamp. One that goes on begins again with one. */
-static bool begins_again(struct router_call *call) {
-    bool one_range =
-        slice_equal(call->piece_start, call->start) && slice_equal(call->piece_end, call->end);
-    return !one_range && router_call_make_snapshot(call);
-}
-
 enum status router_scan_reply(struct router_part *part, const struct range_reply *reply) {
     struct router_call *call = part->call;
     if (!rows_are_sound(call, reply)) return STATUS_CORRUPTION;
@@ -158,7 +152,8 @@ enum status router_scan_reply(struct router_part *part, const struct range_reply
     call->row_bytes += bytes;
     bool full = call->row_count + reply->row_count >= call->row_limit ||
                 call->row_bytes >= call->byte_limit || (reply->more && reply->row_count > 0);
-    if (!full && begins_again(call)) {
+    /* What one answer of one range holds needs no timestamp. All else begins again with one. */
+    if (reply->more && router_call_make_snapshot(call)) {
         call->row_bytes = 0;
         router_part_ready(part);
         return STATUS_OK;

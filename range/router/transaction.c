@@ -105,6 +105,10 @@ static void finish(struct router_transaction *transaction) {
                               .commit_ts = transaction->commit_ts,
                               .inserts = transaction->inserts};
     struct txn_command command = {.request_id = transaction->request_id};
+    if (txn_command_is_attempt(&transaction->parts->command)) { /* its conflict is not for good */
+        command.guards = transaction->parts->command.guards;
+        command.guard_count = 1;
+    }
     struct buf outcome = {0};
     if (transaction->told) txn_outcome_encode(&outcome, &transaction->outcome);
     fields.outcome = slice_from_buf(&outcome);
@@ -367,7 +371,7 @@ static void meet_lock(struct hold_part *part, struct slice detail) {
     struct router_transaction *transaction = part->transaction;
     struct txn_lock lock;
     if (txn_lock_decode(detail, &lock) != STATUS_OK || !transaction->call) return;
-    if (transaction->guard_count == 0)
+    if (transaction->guard_count == txn_command_is_attempt(&transaction->parts->command))
         router_key_queue_join(transaction->call, &part->command, lock.key);
     bool older = is_older(transaction, &lock);
     if (older || part_of(transaction->call)->pauses >= ROUTER_LOCK_PAUSES_MAX)

@@ -23,8 +23,7 @@ void router_buffer_add(struct router_write_buffer *buffer, struct arena *arena,
                                       .serial = ++buffer->serial,
                                       .previous = buffer->last,
                                       .shadowed = shadowed,
-                                      .base = &write->op,
-                                      .anchor = buffer->last ? buffer->last->anchor : &write->op};
+                                      .base = &write->op};
     write->op.key = arena_copy(arena, op->key);
     write->op.value = arena_copy(arena, op->value);
     if (op->kind == TXN_OP_ADD) {
@@ -32,8 +31,6 @@ void router_buffer_add(struct router_write_buffer *buffer, struct arena *arena,
         write->base = shadowed ? shadowed->base : NULL;
         write->added = (shadowed ? shadowed->added : 0) + op->delta;
     }
-    if (op->kind == TXN_OP_INSERT && write->anchor->kind != TXN_OP_INSERT)
-        write->anchor = &write->op;
     bytesmap_put(&buffer->by_key, &write->by_key, write->op.key);
     buffer->last = write;
     buffer->count++;

@@ -14,7 +14,6 @@ struct router_buffered {
     struct router_buffered *shadowed; /* the previous one of its key */
     const struct txn_op *base;        /* the key's last write that is no add; NULL: there is none */
     __int128 added;                   /* since then */
-    const struct txn_op *anchor;      /* of the writes up to this one (txn_command_anchor) */
 };
 
 struct router_write_buffer {

@@ -13,6 +13,7 @@
 #define PAUSE_US_MIN 2000u
 #define PAUSE_DOUBLINGS_MAX 7u
 #define SETTLE_STEPS 4u
+#define FRESH_ID_BYTES 33u
 
 struct flotilla {
     struct rpc_loop *loop;
@@ -133,6 +134,7 @@ static enum flotilla_code report(struct flotilla *db, const struct router_txn_vi
     db->report = (struct flotilla_report){.text = copy_terminated(arena, view->outcome.text).data,
                                           .key = copy_terminated(arena, view->outcome.key),
                                           .version = view->outcome.commit_ts,
+                                          .replayed = view->outcome.replayed,
                                           .request_id = copy_terminated(arena, view->request_id),
                                           .anchor = copy_terminated(arena, view->anchor)};
     db->code = codes[view->outcome.state];
@@ -160,25 +162,37 @@ static enum flotilla_code report_step(struct flotilla_txn *txn, const struct rou
 
 /* ---- beginning and ending ---- */
 
-struct flotilla_txn *flotilla_begin(struct flotilla *db, const struct flotilla_options *options) {
+static void draw_id(struct flotilla *db, char ret_id[FRESH_ID_BYTES]) {
+    snprintf(ret_id, FRESH_ID_BYTES, "%016" PRIx64 "%016" PRIx64, prng_seed_from_system(),
+             prng_next(&db->prng));
+}
+
+/* `fresh` is the request id unless one is given. */
+static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_options *options,
+                                  const char *fresh) {
     const struct flotilla_options given = options ? *options : (struct flotilla_options){0};
     struct flotilla_txn *txn = MEMORY_NEW(struct flotilla_txn);
-    char fresh[33];
-    snprintf(fresh, sizeof(fresh), "%016" PRIx64 "%016" PRIx64, prng_seed_from_system(),
-             prng_next(&db->prng));
     txn->db = db;
     txn->step_timeout_us = given.step_timeout_ms > 0 ? given.step_timeout_ms * UINT64_C(1000)
                                                      : ROUTER_TXN_CALL_TIMEOUT_US_DEFAULT;
     const struct router_txn_options own = {.request_id = given.request_id.len > 0
                                                              ? slice_of(given.request_id)
                                                              : slice_from_text(fresh),
+                                           .fresh_id = given.request_id.len == 0,
                                            .timeout_us = given.timeout_ms * UINT64_C(1000),
                                            .call_timeout_us = txn->step_timeout_us,
                                            .snapshot_isolation = given.snapshot_isolation,
                                            .read_only = given.read_only,
                                            .at = given.at};
     txn->txn = router_txn_new(&db->port, &own);
+    (void)report_step(txn, NULL); /* the first use tells it again */
     return txn;
+}
+
+struct flotilla_txn *flotilla_begin(struct flotilla *db, const struct flotilla_options *options) {
+    char fresh[FRESH_ID_BYTES];
+    draw_id(db, fresh);
+    return begin(db, options, fresh);
 }
 
 void flotilla_txn_free(struct flotilla_txn *txn) {
@@ -201,9 +215,8 @@ static void on_outcome(void *ctx, const struct router_txn_outcome *outcome) {
     ending->db->answered = true;
 }
 
-static enum flotilla_code settle(struct ending *ending, uint64_t timeout_us) {
+static enum flotilla_code settle(struct ending *ending, uint64_t deadline_us) {
     struct flotilla *db = ending->db;
-    uint64_t deadline_us = now_us(db) + timeout_us;
     uint32_t attempts = 0;
     do {
         router_txn_status(&db->port, ending->view.request_id, ending->view.anchor, deadline_us,
@@ -214,9 +227,14 @@ static enum flotilla_code settle(struct ending *ending, uint64_t timeout_us) {
 
 enum flotilla_code flotilla_commit(struct flotilla_txn *txn) {
     struct ending ending = {.db = txn->db, .view = router_txn_view(txn->txn)};
-    router_txn_commit(txn->txn, on_outcome, &ending);
-    enum flotilla_code code = await(txn->db);
-    return code == FLOTILLA_UNKNOWN ? settle(&ending, SETTLE_STEPS * txn->step_timeout_us) : code;
+    struct flotilla *db = txn->db;
+    uint64_t until_us = now_us(db) + (1 + SETTLE_STEPS) * txn->step_timeout_us;
+    for (uint32_t attempts = 0;; attempts++) {
+        router_txn_commit(txn->txn, on_outcome, &ending);
+        if (await(db) != FLOTILLA_UNKNOWN || !back_off(db, attempts, until_us)) return db->code;
+        /* Not before: the question for the status uses the request id up. */
+        if (now_us(db) >= ending.view.deadline_us) return settle(&ending, until_us);
+    }
 }
 
 enum flotilla_code flotilla_status(struct flotilla *db, struct flotilla_bytes request_id,
@@ -225,25 +243,27 @@ enum flotilla_code flotilla_status(struct flotilla *db, struct flotilla_bytes re
     struct ending ending = {.db = db,
                             .view = {.request_id = arena_copy(&arena, slice_of(request_id)),
                                      .anchor = arena_copy(&arena, slice_of(anchor))}};
-    enum flotilla_code code = settle(&ending, timeout_ms * UINT64_C(1000));
+    enum flotilla_code code = settle(&ending, now_us(db) + timeout_ms * UINT64_C(1000));
     arena_done(&arena);
     return code;
 }
 
 static bool may_succeed_later(enum flotilla_code code) {
-    return code == FLOTILLA_CONFLICT || code == FLOTILLA_UNAVAILABLE || code == FLOTILLA_ABORTED;
+    return code == FLOTILLA_CONFLICT || code == FLOTILLA_UNAVAILABLE;
 }
 
 enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_options *options,
                                 enum flotilla_code (*body)(struct flotilla_txn *txn, void *ctx),
                                 void *ctx) {
     struct flotilla_options own = options ? *options : (struct flotilla_options){0};
-    if (own.request_id.len > 0)
-        return report_invalid(db, "flotilla_run makes a request id for each attempt; give none");
+    char fresh[FRESH_ID_BYTES], given[TXN_REQUEST_ID_BYTES_MAX];
+    draw_id(db, fresh);
+    if (own.request_id.len > 0 && own.request_id.len <= sizeof(given)) /* it may be a report's */
+        own.request_id.data = memcpy(given, own.request_id.data, own.request_id.len);
     if (own.timeout_ms == 0) own.timeout_ms = ROUTER_TXN_TIMEOUT_US_MAX / 1000;
     uint64_t deadline_us = now_us(db) + own.timeout_ms * UINT64_C(1000);
     for (uint32_t attempts = 1;; attempts++) {
-        struct flotilla_txn *txn = flotilla_begin(db, &own);
+        struct flotilla_txn *txn = begin(db, &own, fresh);
         enum flotilla_code code = body(txn, ctx);
         if (code == FLOTILLA_OK) code = flotilla_commit(txn);
         flotilla_txn_free(txn);

@@ -20,12 +20,12 @@ struct flotilla_txn;
 
 enum flotilla_code {
     FLOTILLA_OK = 0,
-    FLOTILLA_UNKNOWN, /* it may be committed; flotilla_status settles that */
+    FLOTILLA_UNKNOWN, /* it may be committed; run it again under its id, or ask flotilla_status */
     /* ---- not committed; another attempt may succeed ---- */
     FLOTILLA_CONFLICT,
     FLOTILLA_UNAVAILABLE, /* after a read, the transaction is still open */
-    FLOTILLA_ABORTED,     /* by the question for its status */
     /* ---- not committed ---- */
+    FLOTILLA_ABORTED, /* by the question for its status, which uses the request id up */
     FLOTILLA_REFUSED, /* by an insert or an add, or for its request id */
     FLOTILLA_DEADLINE,
     FLOTILLA_TOO_LARGE,
@@ -44,10 +44,12 @@ struct flotilla_row {
 
 /* Zeros, or NULL, are the defaults. */
 struct flotilla_options {
-    struct flotilla_bytes request_id; /* of one attempt, up to 64 bytes; default: a random one */
-    uint32_t timeout_ms;              /* of all; default and at most: 5 minutes */
-    uint32_t step_timeout_ms;         /* of each request to the cluster; default: 5 s */
-    bool snapshot_isolation;          /* default: strict serializability */
+    /* Up to 64 bytes; default: a random one. Of the attempts under one id, one commits at most. As
+     * a key it is the anchor: an id that begins like the keys that are written saves a range. */
+    struct flotilla_bytes request_id;
+    uint32_t timeout_ms;      /* of all; default and at most: 5 minutes */
+    uint32_t step_timeout_ms; /* of each request to the cluster; default: 5 s */
+    bool snapshot_isolation;  /* default: strict serializability */
     bool read_only;
     uint64_t at; /* read-only, as of this version; default: as of the first read */
 };
@@ -59,6 +61,7 @@ struct flotilla_report {
     uint64_t version;                         /* of a commit */
     struct flotilla_bytes request_id, anchor; /* for flotilla_status */
     uint32_t attempts;                        /* of flotilla_run */
+    bool replayed; /* the outcome is an earlier attempt's; this one has changed nothing */
 };
 
 struct flotilla_bytes flotilla_text(const char *text); /* borrows */
@@ -70,14 +73,14 @@ const struct flotilla_report *flotilla_last(const struct flotilla *db);
 
 /* Runs `body` in a transaction and commits, unless it returns an error. Does so again, after a
  * random pause, while another attempt may succeed and timeout_ms has not passed: never after
- * UNKNOWN. So one attempt commits at most. Each has a random request id; to give one is INVALID. */
+ * UNKNOWN. All attempts have one request id, and one commits at most. */
 enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_options *options,
                                 enum flotilla_code (*body)(struct flotilla_txn *txn, void *ctx),
                                 void *ctx);
 
-/* Never NULL: bad options show at the first use. */
+/* Never NULL: bad options show at the first use. flotilla_last names request id and anchor. */
 struct flotilla_txn *flotilla_begin(struct flotilla *db, const struct flotilla_options *options);
-/* When the answer is lost it asks for the status, for four step time-outs; then it is UNKNOWN. */
+/* When the answer is lost it asks again, for four step time-outs; then it is UNKNOWN. */
 enum flotilla_code flotilla_commit(struct flotilla_txn *txn);
 void flotilla_txn_free(struct flotilla_txn *txn); /* rolls back what is open; NULL is fine */
 /* Of a transaction or write of the last 24 hours. OK: committed. ABORTED: not, and it never will

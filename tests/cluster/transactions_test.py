@@ -50,7 +50,8 @@ class Stream(unittest.TestCase):
         self.assertEqual([row.key for row in answers[4].read.scan.rows], [b"m/2"])
         self.assertEqual([row.found for row in answers[5].read.batch_get.results], [False, True])
         last = answers[-1]
-        self.assertEqual((last.outcome.state, last.anchor), (kv.Outcome.COMMITTED, b"m/2"))
+        self.assertEqual(last.outcome.state, kv.Outcome.COMMITTED)
+        self.assertEqual({answer.anchor for answer in answers}, {last.request_id})
         self.assertEqual(example.settle(store, last.request_id, last.anchor), last.outcome)
 
     def test_wrong_steps_and_a_closed_stream_roll_back(self):
@@ -97,6 +98,33 @@ class Stream(unittest.TestCase):
             self.assertEqual(store.BatchGet(batch, timeout=30).as_of == 0, per_range)
             self.assertEqual(store.Scan(scan, timeout=30).as_of == 0, per_range)
 
+    def test_pages_and_pieces_are_one_cut(self):
+        keys = [b"cut/%d" % i for i in range(5)]
+        for reverse in (False, True):
+            store.Write(kv.WriteRequest(operations=[{"key": k, "put": b"old"} for k in keys]))
+            request, values = kv.ScanRequest(start=b"cut/", end=b"cut0", row_limit=2), []
+            request.reverse = reverse
+            while not values or request.page_token:
+                page = store.Scan(request, timeout=30)
+                values += [row.value for row in page.rows]
+                request.page_token = page.next_page_token
+                put(keys[2], b"new")
+            self.assertEqual(values, [b"old"] * 5)
+        with self.assertRaisesRegex(example.grpc.RpcError, "page_token"):
+            store.Scan(kv.ScanRequest(page_token=b"cut/2"), timeout=30)
+        put(b"huge", bytes(1 << 20))
+        self.assertTrue(store.BatchGet(kv.BatchGetRequest(keys=[b"huge"] * 3), timeout=30).as_of)
+
+    def test_running_it_again_elsewhere_with_other_keys_changes_nothing(self):
+        def body(txn):
+            return txn.write(b"a/once", add=kv.Add(delta=1))
+        self.assertIsNotNone(example.run(store, body, request_id=b"once")[0])
+        self.assertIsNone(example.run(store, body, request_id=b"once")[0])
+        node = f"127.0.0.1:{c.nodes[0].port}"
+        other = launch(cluster.BIN, "txn", "--router", node, "--request-id", "once")
+        self.assertIn("committed by an earlier", finish(other, "insert z/once 1\ncommit\n")[1])
+        self.assertEqual((get(b"a/once"), get(b"z/once")), (b"1", b""))
+
 
 class Programs(unittest.TestCase):
     def test_examples_spend_a_balance_once(self):
@@ -113,13 +141,18 @@ class Programs(unittest.TestCase):
         code, out = finish(shell("--request-id", "one"), 'put "b 1" x y\nadd y 4\nsavepoint\n'
                            "delete y\nget y\nundo\nlock y\nscan b c\ncommit\n")
         self.assertEqual((code, out.splitlines()[:3]), (0, ["y", "y\t4", "b 1\tx y"]))
-        self.assertEqual(finish(shell("--request-id", "one", "--status", "b 1")),
+        self.assertEqual(finish(shell("--request-id", "one", "--status", "one")),
                          (0, out.splitlines()[3] + "\n"))
-        self.assertEqual(finish(shell("--request-id", "two", "--status", "y"))[0], 1)
+        self.assertEqual(finish(shell("--request-id", "two", "--status", "two"))[0], 1)
         self.assertEqual(finish(shell("--request-id", "two"), "put y 5\ncommit\n")[0], 1)
         self.assertEqual(finish(shell(), "put y 5\n")[0], 1)
         self.assertEqual(finish(shell(), "put y 5\nshred\ncommit\n")[0], 2)
         self.assertEqual(get(b"y"), b"4")
+
+    def test_ten_thousand_keys_and_no_more(self):
+        puts = "".join(f"put wide/{i} 1\n" for i in range(10000))
+        self.assertEqual(finish(shell("--timeout-ms", "60000"), puts + "commit\n")[0], 0)
+        self.assertIn("up to 10000", finish(shell(), puts + "put wider 1\ncommit\n")[1])
 
     def test_shell_names_a_conflict(self):
         process = shell()

@@ -37,7 +37,7 @@ static const char *stored(void) {
 static void begin_with(struct router_txn_options options) {
     static uint32_t number;
     number++;
-    options.request_id = slice_make(&number, sizeof(number));
+    if (options.request_id.len == 0) options.request_id = slice_make(&number, sizeof(number));
     router_txn_free(txn);
     txn = router_txn_new(&port, &options);
 }
@@ -222,7 +222,6 @@ Test(router_interactive, rolls_back_to_a_savepoint) {
     uint64_t savepoint = router_txn_view(txn).savepoint;
     change(TXN_OP_PUT, "a", "6");
     change(TXN_OP_INSERT, "q", "7");
-    cr_assert(slice_equal(router_txn_view(txn).anchor, SLICE_LITERAL("q")));
     router_txn_roll_back_to(txn, savepoint);
     cr_assert_str_eq(get("a", false), "a=5,");
     cr_assert_eq(commit(), ROUTER_TXN_COMMITTED);
@@ -295,14 +294,89 @@ Test(router_interactive, status_waits_for_a_locked_anchor) {
     (void)get("a", true);
     (void)get("q", true);
     router_txn_commit(txn, on_outcome, NULL);
-    for (int i = 0; i < 100000 && txn_locks_count(fake.locks) < 2; i++)
+    for (int i = 0; i < 100000 && txn_locks_count(fake.locks) < 3; i++)
         fake_run(&fake, fake.now_us + 1);
     fake_new_router(&fake);
     cr_assert_eq(told.state, ROUTER_TXN_UNKNOWN);
     cr_assert_eq(status(), ROUTER_TXN_COMMITTED);
 }
 
-/* Outside of transactions: only what spans ranges pays for a timestamp. */
+/* Reads "a" and adds to it. Ids from "g" on lie in another range. */
+static void begin_attempt(const char *id) {
+    begin_with((struct router_txn_options){.request_id = slice_from_text(id)});
+    cr_assert(slice_equal(router_txn_view(txn).anchor, slice_from_text(id)));
+    (void)get("a", false);
+    add("a", 1);
+}
+
+static const char *const ids[] = {"b-id", "r-id"};
+
+Test(router_interactive, attempts_that_differ_commit_once) {
+    for (size_t i = 0; i < 2; i++) {
+        begin_attempt(ids[i]);
+        cr_assert(commit() == ROUTER_TXN_COMMITTED && !told.replayed);
+        uint64_t commit_ts = told.commit_ts;
+        for (int variant = 0; variant < 3; variant++) {
+            begin_attempt(ids[i]);
+            if (variant > 0) router_txn_roll_back_to(txn, 0);
+            if (variant == 2) change(TXN_OP_INSERT, "i", "5");
+            cr_assert(commit() == ROUTER_TXN_COMMITTED && told.replayed);
+            cr_assert_eq(told.commit_ts, commit_ts);
+        }
+    }
+    cr_assert_str_eq(stored(), "a=3,h=2,q=3,");
+    cr_assert_eq(txn_locks_count(fake.locks), 0);
+}
+
+static void lose_a_race(const char *id) {
+    begin_attempt(id);
+    (void)get("c", false);
+    store("c", "0");
+    cr_assert_eq(commit(), ROUTER_TXN_CONFLICT);
+    cr_assert(slice_equal(told.key, SLICE_LITERAL("c")));
+}
+
+Test(router_interactive, conflict_ends_older_attempts_and_not_the_request_id) {
+    for (size_t i = 0; i < 2; i++) {
+        begin_attempt(ids[i]);
+        struct router_txn *late = txn;
+        txn = NULL;
+        lose_a_race(ids[i]);
+        lose_a_race(ids[i]);
+        router_txn_free(txn);
+        txn = late;
+        cr_assert_eq(commit(), ROUTER_TXN_CONFLICT);
+        begin_attempt(ids[i]);
+        cr_assert(commit() == ROUTER_TXN_COMMITTED && !told.replayed);
+        cr_assert_eq(status(), ROUTER_TXN_COMMITTED);
+    }
+    cr_assert_str_eq(stored(), "a=3,c=0,h=2,q=3,");
+}
+
+Test(router_interactive, status_after_a_conflict_is_for_good) {
+    for (size_t i = 0; i < 2; i++) {
+        lose_a_race(ids[i]);
+        cr_assert_eq(status(), ROUTER_TXN_ABORTED);
+        begin_attempt(ids[i]);
+        cr_assert_eq(commit(), ROUTER_TXN_REFUSED);
+    }
+}
+
+Test(router_interactive, recovered_commit_replaces_a_conflict) {
+    lose_a_race("r-id");
+    begin_attempt("r-id");
+    router_txn_commit(txn, on_outcome, NULL);
+    for (int i = 0; i < 100000 && txn_locks_count(fake.locks) < 3; i++)
+        fake_run(&fake, fake.now_us + 1);
+    fake_new_router(&fake);
+    cr_assert_eq(told.state, ROUTER_TXN_UNKNOWN);
+    (void)commit(); /* it may have to outwait the locks */
+    fake_run(&fake, fake.now_us + 4 * FAKE_SECOND);
+    cr_assert(told.state == ROUTER_TXN_COMMITTED && !told.replayed);
+    cr_assert_str_eq(stored(), "a=2,c=0,h=2,q=3,");
+}
+
+/* Outside of transactions: only what spans ranges or pages pays for a timestamp. */
 Test(router_interactive, plain_reads_of_several_ranges_are_one_cut) {
     const struct slice keys[] = {SLICE_LITERAL("a"), SLICE_LITERAL("b"), SLICE_LITERAL("q")};
     for (uint32_t i = 0; i < 8; i++) {
@@ -317,9 +391,10 @@ Test(router_interactive, plain_reads_of_several_ranges_are_one_cut) {
         cr_assert_eq(answer.code, ROUTER_OK);
         cr_assert_eq(answer.as_of > 0, spans && !per_range, "%u", i);
     }
-    fake_scan(&fake, "", "", false, 1, &answer);
+    store("c", "4");
+    fake_scan(&fake, "", "g", false, 1, &answer);
     run();
-    cr_assert(answer.row_count == 1 && answer.as_of == 0);
+    cr_assert(answer.row_count == 1 && answer.more && answer.as_of > 0);
     fake_split(&fake, keys[1]); /* which the router learns by a refusal */
     fake_get(&fake, (const char *[]){"a", "b"}, 2, &answer);
     run();

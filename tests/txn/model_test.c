@@ -65,6 +65,8 @@ static bool model_guard(const struct model *model, const struct txn_guard *guard
         return !key->exists;
     case TXN_GUARD_EQUALS:
         return key->exists && slice_equal(text(key->value), guard->value);
+    case TXN_GUARD_ANCHOR:
+        return true;
     case TXN_GUARD_VERSION:
         return guard->version == (key->exists ? key->newest_ts : 0);
     case TXN_GUARD_UNCHANGED:
