@@ -313,6 +313,7 @@ bool range_apply_round(struct range_worker *worker) {
     uint64_t begin_us = clock_monotonic_us(worker->store->clock);
     txn_apply_begin(worker->apply.txn, worker->apply.batch);
     apply_jobs(worker);
+    txn_apply_flush(worker->apply.txn);
     bool full = round_is_full(worker);
     LIST_FOR_EACH (node, &worker->apply.round) {
         struct range_replica *replica = CONTAINER_OF(node, struct range_replica, apply.in_round);

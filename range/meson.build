@@ -98,6 +98,7 @@ range_sources = files(
   'router/intervals.c',
   'router/key_queue.c',
   'router/heartbeat.c',
+  'router/linger.c',
   'router/interactive.c',
   'router/nodes.c',
   'router/overload.c',

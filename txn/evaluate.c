@@ -56,6 +56,7 @@ void txn_apply_free(struct txn_apply *apply) {
     buf_done(&apply->part_value);
     buf_done(&apply->lock_key);
     buf_done(&apply->lock_row);
+    memory_free(apply->lock_changes);
     memory_free(apply);
 }
 
@@ -68,12 +69,13 @@ void txn_apply_begin(struct txn_apply *apply, struct storage_batch *batch) {
 
 void txn_apply_end(struct txn_apply *apply) {
     ASSERT(apply->batch);
+    ASSERT_CMP(apply->lock_change_count, ==, 0); /* txn_apply_flush */
     txn_overlay_reset(&apply->overlay);
     apply->batch = NULL;
 }
 
 void txn_apply_forget(struct txn_apply *apply) {
-    txn_cache_clear(&apply->overlay.cache);
+    txn_overlay_clear_caches(&apply->overlay);
 }
 
 static void refuse(struct txn_evaluation *eval, enum txn_result result, uint32_t index) {

@@ -28,6 +28,8 @@ uint64_t txn_apply_deletions(const struct txn_apply *apply);
 
 /* Starts a round whose effects go to `batch`. The batch may hold other things too. */
 void txn_apply_begin(struct txn_apply *apply, struct storage_batch *batch);
+/* Adds the rows of locks to the batch. To be called before the batch is written. */
+void txn_apply_flush(struct txn_apply *apply);
 /* The caller has written the batch to the engine: the overlay is dropped, but for the newest
  * versions of keys that change often. */
 void txn_apply_end(struct txn_apply *apply);

@@ -15,6 +15,9 @@ struct txn_apply {
     struct buf record_key, record_value, note;
     struct buf part_key, part_value; /* transaction.c */
     struct buf lock_key, lock_row;   /* lock_rows.c */
+    /* Those that the batch has not heard of yet: */
+    struct txn_lock_change *lock_changes;
+    size_t lock_change_count, lock_change_cap;
 };
 
 /* The command at hand and its verdict so far. `result` other than DONE ends the evaluation. */

@@ -13,7 +13,14 @@ void txn_overlay_init(struct txn_overlay *overlay, struct storage_engine *engine
     overlay->staged_last_link = &overlay->staged_first;
 }
 
+void txn_overlay_clear_caches(struct txn_overlay *overlay) {
+    txn_cache_clear(&overlay->cache);
+    txn_row_cache_clear(&overlay->open_records);
+    txn_row_cache_clear(&overlay->open_locks);
+}
+
 void txn_overlay_done(struct txn_overlay *overlay) {
+    txn_overlay_clear_caches(overlay);
     txn_cache_done(&overlay->cache);
     bytesmap_done(&overlay->keys);
     bytesmap_done(&overlay->records);
@@ -310,14 +317,37 @@ void txn_overlay_know_record(struct txn_overlay *overlay, struct slice record_ke
     know_record(overlay, &overlay->records, record_key, value);
 }
 
+static bool read_cached(struct txn_overlay *overlay, const struct txn_row_cache *cache,
+                        struct slice key, struct slice *ret_value) {
+    if (!txn_row_cache_get(cache, key, ret_value)) return false;
+    *ret_value = arena_copy(&overlay->arena, *ret_value);
+    return true;
+}
+
+enum status txn_overlay_read_part(struct txn_overlay *overlay, struct slice record_key,
+                                  struct slice *ret_value) {
+    if (read_cached(overlay, &overlay->open_records, record_key, ret_value)) return STATUS_OK;
+    return txn_overlay_read_record(overlay, record_key, ret_value);
+}
+
+void txn_overlay_write_part(struct txn_overlay *overlay, struct storage_batch *batch,
+                            struct slice record_key, struct slice value, bool open) {
+    txn_overlay_write_record(overlay, batch, record_key, value);
+    if (open)
+        txn_row_cache_put(&overlay->open_records, record_key, value);
+    else
+        txn_row_cache_remove(&overlay->open_records, record_key);
+}
+
 enum status txn_overlay_read_lock(struct txn_overlay *overlay, struct slice encoded_key,
                                   struct slice *ret_value) {
+    if (read_cached(overlay, &overlay->open_locks, encoded_key, ret_value)) return STATUS_OK;
     return read_record(overlay, &overlay->locks, STORAGE_LOCK, encoded_key, ret_value);
 }
 
-void txn_overlay_write_lock(struct txn_overlay *overlay, struct storage_batch *batch,
-                            struct slice encoded_key, struct slice value) {
-    storage_batch_put(batch, STORAGE_LOCK, encoded_key, value);
+void txn_overlay_know_lock(struct txn_overlay *overlay, struct slice encoded_key,
+                           struct slice value) {
+    txn_row_cache_put(&overlay->open_locks, encoded_key, value);
     know_record(overlay, &overlay->locks, encoded_key, value);
 }
 

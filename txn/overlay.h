@@ -16,6 +16,7 @@
 #include "storage/mvcc.h"
 #include "txn/newest_cache.h"
 #include "txn/number.h"
+#include "txn/row_cache.h"
 
 struct txn_overlay_key {
     struct bytesmap_node node;  /* by user key */
@@ -47,7 +48,8 @@ struct txn_overlay {
     uint32_t sorted_count, sorted_cap;
     const struct txn_overlay_key *sorted_until;
     struct txn_overlay_key *staged_first, **staged_last_link;
-    uint64_t deletions; /* written since it was made */
+    uint64_t deletions;                            /* written since it was made */
+    struct txn_row_cache open_records, open_locks; /* of this round and earlier ones */
 };
 
 struct txn_overlay_record {
@@ -57,6 +59,8 @@ struct txn_overlay_record {
 
 void txn_overlay_init(struct txn_overlay *overlay, struct storage_engine *engine);
 void txn_overlay_done(struct txn_overlay *overlay);
+/* Forgets what earlier rounds have left in the caches. */
+void txn_overlay_clear_caches(struct txn_overlay *overlay);
 /* Forgets the round, whose batch is in the engine; the cache learns what was written. */
 void txn_overlay_reset(struct txn_overlay *overlay);
 
@@ -94,11 +98,16 @@ enum status txn_overlay_read_record(struct txn_overlay *overlay, struct slice re
                                     struct slice *ret_value) MUST_CHECK;
 void txn_overlay_write_record(struct txn_overlay *overlay, struct storage_batch *batch,
                               struct slice record_key, struct slice value);
-/* Rows of `lock`, by their keys, likewise. */
+/* The record of a part of a transaction, likewise. `open`: it is likely to be read again. */
+enum status txn_overlay_read_part(struct txn_overlay *overlay, struct slice record_key,
+                                  struct slice *ret_value) MUST_CHECK;
+void txn_overlay_write_part(struct txn_overlay *overlay, struct storage_batch *batch,
+                            struct slice record_key, struct slice value, bool open);
+/* Rows of `lock`, by their keys; lock_rows.c writes them to the batch. */
 enum status txn_overlay_read_lock(struct txn_overlay *overlay, struct slice encoded_key,
                                   struct slice *ret_value) MUST_CHECK;
-void txn_overlay_write_lock(struct txn_overlay *overlay, struct storage_batch *batch,
-                            struct slice encoded_key, struct slice value);
+void txn_overlay_know_lock(struct txn_overlay *overlay, struct slice encoded_key,
+                           struct slice value);
 /* Only for the round's own commands: the record is in a note of the batch already. */
 void txn_overlay_know_record(struct txn_overlay *overlay, struct slice record_key,
                              struct slice value);

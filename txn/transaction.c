@@ -88,7 +88,7 @@ static enum status read_row(const struct txn_evaluation *eval, struct slice key,
                             struct part_record *ret_record) {
     struct slice bytes;
     *ret_record = (struct part_record){0};
-    enum status status = txn_overlay_read_record(&eval->apply->overlay, key, &bytes);
+    enum status status = txn_overlay_read_part(&eval->apply->overlay, key, &bytes);
     if (status != STATUS_OK || bytes.len == 0) return status;
     struct decoder in = decoder_make(bytes);
     uint8_t version = decode_u8(&in);
@@ -116,7 +116,9 @@ static void write_row(const struct txn_evaluation *eval, struct slice key,
     encode_u64(value, record.ts);
     encode_u8(value, (uint8_t)record.state);
     buf_append(value, record.detail);
-    txn_overlay_write_record(&apply->overlay, apply->batch, key, slice_from_buf(value));
+    const struct txn_part *part = eval->command->part;
+    bool open = record.state != ENDED && slice_equal(part->key, part->anchor);
+    txn_overlay_write_part(&apply->overlay, apply->batch, key, slice_from_buf(value), open);
 }
 
 static void write_record(const struct txn_evaluation *eval, enum part_state state, uint64_t ts,
@@ -371,11 +373,13 @@ static enum status roll_back(struct txn_evaluation *eval, enum part_state state)
 static enum status commit(struct txn_evaluation *eval) {
     const struct txn_part *part = eval->command->part;
     bool replayed = false;
-    enum status status = remove_locks(eval, part->commit_ts);
-    if (status == STATUS_OK && eval->command->request_id.len > 0 && part->outcome.len > 0) {
+    enum status status = STATUS_OK;
+    /* Before the locks go: an anchor without versions has no note to be searched for. */
+    if (eval->command->request_id.len > 0 && part->outcome.len > 0) {
         status = txn_evaluation_replay(eval, &replayed);
         if (status == STATUS_OK && !replayed) status = remember(eval);
     }
+    if (status == STATUS_OK) status = remove_locks(eval, part->commit_ts);
     if (status != STATUS_OK) return status;
     write_record(eval, COMMITTED, part->commit_ts, SLICE_EMPTY);
     tell(eval, TXN_COMMITTED, part->commit_ts);

@@ -37,7 +37,14 @@
 #include "range/router/limits.h"
 #include "range/router/router.h"
 
-enum timer_kind { TIMER_CALL, TIMER_PART, TIMER_SEARCH, TIMER_REFRESH, TIMER_HEARTBEAT };
+enum timer_kind {
+    TIMER_CALL,
+    TIMER_PART,
+    TIMER_SEARCH,
+    TIMER_REFRESH,
+    TIMER_HEARTBEAT,
+    TIMER_LINGER
+};
 
 struct router_timer {
     struct heap_node node; /* key: when it is due, us */
@@ -199,6 +206,13 @@ struct router_late {
     uint64_t node_id, range_id;
 };
 
+/* Clean-up that waits for a request to travel with (linger.c). */
+struct router_linger {
+    struct list_node transactions;
+    struct router_timer timer; /* when the first has waited long enough */
+    uint64_t suspended_until_us;
+};
+
 struct router {
     struct router_config config; /* zeros replaced by the defaults */
     struct router_io io;
@@ -217,6 +231,7 @@ struct router {
     struct list_node calls;
     struct bytesmap key_queues; /* of contended keys */
     struct bytesmap transactions;
+    struct router_linger linger;
     struct list_node ready, unrouted, paused; /* parts */
     struct list_node searching;               /* routes */
     struct list_node unflushed;               /* nodes with a frame */
@@ -419,6 +434,11 @@ struct router_heartbeat *router_heartbeat_start(struct router *router, const str
                                                 struct slice anchor);
 void router_heartbeat_stop(struct router_heartbeat *heartbeat);
 void router_heartbeat_timer(struct router_timer *timer);
+
+/* ---- linger.c: each of these sends what lingers ---- */
+void router_linger_flush(struct router *router);
+void router_linger_suspend(struct router *router); /* somebody may be waiting for a lock */
+void router_linger_on_request(struct router *router, const struct router_request *request);
 
 /* ---- watch.c ---- */
 bool router_watch_begin(struct router_call *call, const struct router_request *request);

@@ -84,4 +84,9 @@ _Static_assert(ROUTER_FRAME_BYTES + TXN_COMMAND_BYTES_MAX + (1u << 20) <= (16u <
 _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX <= ROUTER_REPLY_BYTES_MAX,
                "one row always fits");
 
+/* How long a step of clean-up waits for a request to travel with, and how long none that removes
+ * locks does after a read or a conflict (linger.c). */
+#define ROUTER_LINGER_US 2000u
+#define ROUTER_LINGER_SUSPEND_US 20000u
+
 #endif

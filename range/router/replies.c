@@ -200,6 +200,7 @@ static void on_locked(struct router_part *part, struct slice detail) {
     struct route *route = route_cache_by_id(&router->cache, part->range_id);
     struct txn_lock lock;
     if (route && !router_part_stale(part)) hear_leader(router, route, part->node_id);
+    router_linger_suspend(router);
     if (call->phase != 0) { /* the transaction knows better what to do */
         struct txn_outcome outcome = {.result = TXN_LOCKED, .detail = detail};
         struct router_reply reply = {.code = ROUTER_OK, .outcome = &outcome};

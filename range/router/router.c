@@ -22,6 +22,8 @@ struct router *router_new(const struct router_config *config, const struct route
     prng_init(&router->prng, config->seed);
     router->next_attempt_id = 1;
     router->refresh_timer.kind = TIMER_REFRESH;
+    router->linger.timer.kind = TIMER_LINGER;
+    list_init(&router->linger.transactions);
     list_init(&router->calls);
     list_init(&router->ready);
     list_init(&router->unrouted);
@@ -51,6 +53,7 @@ void router_free(struct router *router) {
     ASSERT_CMP(router->depth, ==, 0); /* not inside a callback */
     router->closing = true;
     router->depth++; /* what callbacks submit now is refused, and nothing else happens */
+    router_linger_flush(router);
     while (!list_empty(&router->calls))
         router_call_abandon(CONTAINER_OF(router->calls.next, struct router_call, in_router),
                             SLICE_LITERAL("the router is shutting down"));
@@ -107,6 +110,9 @@ static void fire(struct router *router, struct router_timer *timer) {
         break;
     case TIMER_HEARTBEAT:
         router_heartbeat_timer(timer);
+        break;
+    case TIMER_LINGER:
+        router_linger_flush(router);
         break;
     case TIMER_REFRESH:
         router_refresh_timer(router);
@@ -184,6 +190,7 @@ void router_submit_after(struct router *router, const struct router_request *req
         answer_at_once(done, ctx, ROUTER_UNAVAILABLE, "the router is shutting down");
         return;
     }
+    if (router->transactions.count > 0) router_linger_on_request(router, request);
     bool full = router->outstanding >= config->outstanding_max ||
                 router->outstanding_bytes >= config->outstanding_bytes_max;
     if (full && !is_exempt(request)) {

@@ -245,7 +245,7 @@ static void go_on_committed(struct router_transaction *transaction) {
         router_transaction_leave(call);
         router_call_abandon(call, SLICE_LITERAL("the write was done, and its results were lost"));
     }
-    release(transaction);
+    coordinator_linger(transaction, release);
 }
 
 static void after_finish(struct router_transaction *transaction) {
@@ -272,7 +272,7 @@ void coordinator_decide(struct router_transaction *transaction) {
         coordinator_set_committed(transaction, greatest_lock_ts(transaction));
         ASSERT(transaction->told); /* every lock has told its results */
         answer(transaction);
-        finish(transaction);
+        coordinator_linger(transaction, finish);
     } else if (count_holds(transaction, HOLD_NEVER) > 0) {
         finish(transaction);
     } else if (transaction->failures++ < FAILURES_MAX) {
@@ -292,7 +292,7 @@ static void advance(struct router_transaction *transaction) {
     } else if (transaction->phase == FINISH) {
         after_finish(transaction);
     } else if (forgets) {
-        forget(transaction);
+        coordinator_linger(transaction, forget);
     } else {
         give_back(transaction);
         coordinator_free(transaction);

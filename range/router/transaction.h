@@ -30,6 +30,8 @@ struct hold_part {
     uint32_t *guard_of, *op_of;
 };
 
+typedef void coordinator_step_fn(struct router_transaction *transaction);
+
 struct router_transaction {
     struct bytesmap_node by_id; /* in router->transactions */
     struct router *router;
@@ -60,6 +62,9 @@ struct router_transaction {
     enum router_code failed;    /* a part could not be asked; OK: none was */
     struct buf why;
     bool all_released;
+    /* ---- while it lingers ---- */
+    struct list_node in_linger;
+    coordinator_step_fn *next_step;
 };
 
 /* ---- transaction.c ---- */
@@ -79,6 +84,10 @@ void coordinator_set_committed(struct router_transaction *transaction, uint64_t 
  * lies in the transaction's arena. */
 bool coordinator_cut(struct router_transaction *transaction, struct slice command,
                      struct slice *ret_missing);
+
+/* ---- linger.c ---- */
+/* Takes the next step of a committed transaction, now or soon. It may be freed on return. */
+void coordinator_linger(struct router_transaction *transaction, coordinator_step_fn *step);
 
 /* ---- recovery.c ---- */
 void coordinator_on_checked(struct hold_part *part, const struct router_reply *reply);

@@ -23,6 +23,7 @@ static uint64_t evaluate_twice(const struct txn_command *command, struct slice e
         if (i == 0 || !one_round) txn_apply_begin(apply, batch);
         ASSERT(txn_evaluate(apply, &everything, encoded, &stamped, arena, &outcome) == STATUS_OK);
         if (i == 0 && one_round) continue;
+        txn_apply_flush(apply);
         ASSERT(storage_write(engine, batch, STORAGE_BUFFERED) == STATUS_OK);
         storage_batch_clear(batch);
         txn_apply_end(apply);

@@ -35,6 +35,7 @@ static void apply_round(void *ctx) {
 }
 
 static void write_round(struct apply_load *load) {
+    txn_apply_flush(load->apply);
     enum status status = storage_write(load->engine, load->batch, STORAGE_BUFFERED);
     ASSERT_CMP(status, ==, STATUS_OK);
     storage_batch_clear(load->batch);

@@ -227,6 +227,7 @@ static void run_command(struct fake *fake, const struct fake_range *range,
     cr_assert_eq(txn_evaluate(fake->apply, &span, slice_from_buf(&encoded), &command, &fake->arena,
                               &reply->outcome),
                  STATUS_OK);
+    txn_apply_flush(fake->apply);
     cr_assert_eq(storage_write(fake->engine, fake->batch, STORAGE_BUFFERED), STATUS_OK);
     storage_batch_clear(fake->batch);
     txn_apply_end(fake->apply);
@@ -505,6 +506,7 @@ void fake_split(struct fake *fake, struct slice key) {
         add_range(fake, key, slice_from_buf(&left->descriptor.end), left->leader);
     txn_apply_begin(fake->apply, fake->batch);
     txn_apply_split(fake->apply, slice_from_buf(&left->descriptor.start), key);
+    txn_apply_flush(fake->apply);
     cr_assert_eq(storage_write(fake->engine, fake->batch, STORAGE_BUFFERED), STATUS_OK);
     storage_batch_clear(fake->batch);
     txn_apply_end(fake->apply);

@@ -268,6 +268,44 @@ Test(router_transaction, client_does_not_conflict_with_its_last_write) {
     fake_done(&fake);
 }
 
+static void await(struct fake *fake, const struct answer *answer) {
+    while (answer->times == 0)
+        fake_run(fake, fake->now_us + 10);
+    cr_assert_eq(answer->code, ROUTER_OK);
+}
+
+/* One frame per transaction; the last ones are cleaned up without a request, too. */
+Test(router_transaction, clean_up_travels_with_the_next_request) {
+    struct fake fake;
+    struct transfer next;
+    fake_start_warm(&fake, 1);
+    fake.delay_min_us = fake.delay_max_us = 100;
+    uint64_t frames = fake.nodes[1].frames;
+    for (char i = '0'; i <= '9'; i++) {
+        transfer(&fake, &next, (char[]){'a', i, 0}, (char[]){'h', i, 0}, 0, "");
+        await(&fake, &next.answer);
+    }
+    cr_assert_eq(fake.nodes[1].frames - frames, 10);
+    cr_assert_eq(txn_locks_count(fake.locks), 3);
+    run(&fake);
+    cr_assert_eq(txn_locks_count(fake.locks), 0);
+    fake_done(&fake);
+}
+
+Test(router_transaction, clean_up_does_not_linger_before_a_reader) {
+    struct fake fake;
+    struct transfer last;
+    struct answer read;
+    fake_start_warm(&fake, 1);
+    fake.delay_min_us = fake.delay_max_us = 100;
+    transfer(&fake, &last, "a", "h", 0, "");
+    await(&fake, &last.answer);
+    fake_get(&fake, (const char *[]){"q"}, 1, &read);
+    fake_run(&fake, fake.now_us + 5 * fake.delay_max_us);
+    cr_assert_eq(txn_locks_count(fake.locks), 0);
+    fake_done(&fake);
+}
+
 /* They collide when all begin together, and no more after that. */
 Test(router_transaction, crowd_on_one_pair_takes_turns) {
     static struct transfer crowd[32];

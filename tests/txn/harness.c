@@ -107,6 +107,7 @@ struct txn_outcome range_run(struct range_under_test *range, const struct build 
 
 void range_end_round(struct range_under_test *range) {
     if (!range->in_round) return;
+    txn_apply_flush(range->apply);
     cr_assert_eq(storage_write(range->engine, range->batch, STORAGE_BUFFERED), STATUS_OK);
     storage_batch_clear(range->batch);
     txn_apply_end(range->apply);

@@ -236,3 +236,29 @@ Test(txn_shared, escrows_commit_in_any_order) {
     cr_assert(txn_locks_count(range.locks) == 0 && count > STEPS / 10);
     check_versions(done, count);
 }
+
+/* The later add is held back, and becomes a version in the same round. */
+Test(txn_shared, lock_that_ends_in_its_round_is_never_stored) {
+    uint64_t first_ts = escrow(1, 1, 9).commit_ts, second_ts = escrow(2, 1, 9).commit_ts;
+    restart();
+    cr_assert_eq(txn_locks_count(range.locks), 2);
+    release(2, second_ts);
+    release(1, first_ts);
+    size_t others = storage_batch_count(range.batch);
+    txn_apply_flush(range.apply);
+    cr_assert_eq(storage_batch_count(range.batch) - others, 2);
+    restart();
+    cr_assert_eq(txn_locks_count(range.locks), 0);
+    cr_assert_str_eq(range_value(&range, "k"), "2");
+}
+
+/* The split deletes the row of the interval and puts it again. */
+Test(txn_shared, stored_lock_that_changes_and_ends_in_one_round_is_deleted) {
+    cr_assert_eq(guard(1, "c", "p"), TXN_DONE);
+    restart();
+    cr_assert_eq(put("d"), TXN_LOCKED);
+    txn_apply_split(range.apply, SLICE_EMPTY, text("m"));
+    release(1, 0);
+    restart();
+    cr_assert_eq(txn_locks_count(range.locks), 0);
+}

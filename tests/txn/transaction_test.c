@@ -134,6 +134,24 @@ Test(txn_transaction, check_prevents_what_is_late) {
     two_done(&two);
 }
 
+/* The range goes to another worker, which commits, and comes back. */
+Test(txn_transaction, cached_record_is_dropped_when_others_may_have_written_it) {
+    struct range_under_test range;
+    range_init(&range);
+    uint64_t commit_ts = prewrite(&range, '1', "a").commit_ts;
+    range_end_round(&range);
+    struct txn_apply *first = range.apply;
+    range.apply = txn_apply_new(range.engine, range.locks);
+    cr_assert_eq(finish(&range, '1', commit_ts, TXN_DONE).result, TXN_COMMITTED);
+    range_end_round(&range);
+    cr_assert_str_eq(range_value(&range, "a"), "1");
+    txn_apply_free(range.apply);
+    range.apply = first;
+    txn_apply_forget(first);
+    cr_assert_eq(check(&range, '1', "a").result, TXN_COMMITTED);
+    range_done(&range);
+}
+
 /* An answer that was lost is given again, also after the locks went to the disk. */
 Test(txn_transaction, prewrite_may_come_twice) {
     struct two_ranges two;
