@@ -336,6 +336,18 @@ static uint32_t last_before(const struct placement_spans *spans, struct slice en
     return begins_before || at == 0 ? at : at - 1;
 }
 
+/* Where a page begins that has to reach `last` (exclusive): that end was asked for. */
+static uint32_t first_that_fits(const struct placement_spans *spans, uint32_t last,
+                                uint32_t limit) {
+    uint32_t at = last;
+    for (size_t key_bytes = 0; at > 0 && last - at < limit; at--) {
+        const struct placement_descriptor *descriptor = &spans->pieces[at - 1]->descriptor;
+        key_bytes += descriptor->start.len + descriptor->end.len;
+        if (key_bytes >= PLACEMENT_PAGE_KEY_BYTES) break;
+    }
+    return at;
+}
+
 void placement_view_page(struct placement_view *view, const struct placement_ranges_query *query,
                          uint64_t now_us, uint64_t silence_us,
                          struct placement_range_map *ret_map) {
@@ -347,7 +359,7 @@ void placement_view_page(struct placement_view *view, const struct placement_ran
     if (query->before) {
         last = last_before(spans, query->start) + 1;
         if (last > spans->count) last = spans->count;
-        at = last > limit ? last - limit : 0;
+        at = first_that_fits(spans, last, limit);
     }
     uint32_t count = 0;
     size_t key_bytes = 0;
@@ -360,7 +372,7 @@ void placement_view_page(struct placement_view *view, const struct placement_ran
     }
     ret_map->range_count = count;
     ret_map->ranges = view->entries;
-    ret_map->more = at < last && !query->before;
+    ret_map->more = at < last;
     ret_map->next =
         ret_map->more ? slice_from_buf(&spans->pieces[at]->descriptor.start) : SLICE_EMPTY;
 }
