@@ -114,7 +114,7 @@ bool plan_memory_watch(struct plan_memory *memory, const struct plan_node *node,
     bool restarted = node->alive && started_ms > conduct->started_ms + PLAN_RESTART_MARGIN_MS;
     if (conduct->faults > 0 && now_ms - conduct->fault_ms >= PLAN_FAULT_MS) conduct->faults = 0;
     if (node->state == PLAN_NODE_UP && conduct->was_well && (!well || restarted)) conduct->faults++;
-    if (node->state == PLAN_NODE_UP && !well) conduct->fault_ms = now_ms;
+    if (node->state == PLAN_NODE_UP && (!well || restarted)) conduct->fault_ms = now_ms;
     if (restarted) conduct->started_ms = started_ms;
     conduct->was_well = well;
     if (conduct->faults < 2) return true;
