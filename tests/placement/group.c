@@ -5,7 +5,9 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/memory.h"
+#include "placement/driver.h"
 #include "raft/raft.h"
+#include "tests/placement/same_state.h"
 
 static uint64_t monotonic_us(void *ctx) {
     return ((struct group *)ctx)->now_us;
@@ -131,6 +133,31 @@ static bool crash_point(struct group *group, struct group_member *member) {
     return true;
 }
 
+/* A restart would load what the member has applied, and others at that index have the same. */
+static void check_applied(const struct group *group, struct group_member *member) {
+    static struct placement_driver stored;
+    const struct placement_driver *driver = member->driver;
+    struct buf bytes = {0};
+    uint64_t member_id;
+    if (driver->sync_needed || driver->applied.index == member->checked_index) return;
+    member->checked_index = driver->applied.index;
+    assert_state_is_stored(&driver->state, member->engine);
+    ASSERT(!raft_log_get_state(&driver->host.log, RAFT_LOG_APPLY_STATE, &bytes));
+    ASSERT(!placement_driver_read_apply_state(&stored, slice_from_buf(&bytes), &member_id));
+    buf_done(&bytes);
+    ASSERT_CMP(stored.applied.index, ==, driver->applied.index);
+    ASSERT_CMP(stored.applied.term, ==, driver->applied.term);
+    ASSERT_CMP(stored.log_base.index + 1, ==, driver->host.log.first_index);
+    ASSERT_CMP(stored.log_base.term, ==, driver->log_base.term);
+    for (uint32_t i = 0; i < group->count; i++) {
+        const struct placement_driver *other = group->members[i].driver;
+        if (!other || other->applied.index != driver->applied.index) continue;
+        assert_same_state(&driver->state, &other->state);
+        ASSERT_CMP(stored.conf.voters.count, ==, other->conf.voters.count);
+        ASSERT_CMP(stored.conf.learners.count, ==, other->conf.learners.count);
+    }
+}
+
 /* One turn; false when the member is down or has nothing to do. */
 static bool work(struct group *group, struct group_member *member) {
     struct placement_driver *driver = member->driver;
@@ -145,6 +172,7 @@ static bool work(struct group *group, struct group_member *member) {
     }
     if (crash_point(group, member)) return false;
     placement_driver_check(driver);
+    check_applied(group, member);
     return true;
 }
 

@@ -23,6 +23,7 @@ struct group_member {
     struct storage_engine *engine;
     struct placement_driver *driver; /* NULL: down */
     bool joined;                     /* no founder */
+    uint64_t checked_index;          /* applied index at which its state was compared last */
 };
 
 struct group {

@@ -152,3 +152,33 @@ Test(placement_member_plan, records_go_when_their_members_are_out) {
     add(false, false)->fate = PLACEMENT_MEMBER_REMOVED;
     cr_assert_str_eq(plan(1), "erase 4");
 }
+
+Test(placement_member_plan, the_lead_goes_to_a_voter_that_stays_and_has_everything) {
+    voters(3);
+    looks[0].fate = PLACEMENT_MEMBER_REMOVED;
+    looks[1].fate = PLACEMENT_MEMBER_REPLACED;
+    looks[2].caught = false;
+    cr_assert_str_eq(plan(1), "");
+    learner()->fate = PLACEMENT_MEMBER_REPLACED;
+    cr_assert_str_eq(plan(1), "-4", "others need not wait for the leader");
+}
+
+Test(placement_member_plan, a_learner_that_leaves_makes_nobody_vote) {
+    voters(3);
+    learner()->fate = PLACEMENT_MEMBER_REMOVED;
+    (void)learner();
+    cr_assert_str_eq(plan(1), "-4");
+    cr_assert_str_eq(plan(5), "");
+    cr_assert_str_eq(plan(9), "");
+}
+
+Test(placement_member_plan, who_stands_by_counts_as_one_voter_that_is_heard) {
+    voters(3);
+    looks[2].heard = false;
+    learner()->caught = false;
+    cr_assert_not(placement_member_may_leave(looks, look_count, 2));
+    looks[3].caught = true;
+    cr_assert(placement_member_may_leave(looks, look_count, 2));
+    add(true, false)->heard = false;
+    cr_assert_not(placement_member_may_leave(looks, look_count, 2));
+}

@@ -11,6 +11,12 @@ test_sources = files(
   'backup_test.c',
   'wall_clock_test.c',
 )
+test_sources += files(
+  'calls.c', 'same_state.c',
+  'admin_requests_test.c', 'heartbeat_test.c', 'joining_test.c', 'leadership_test.c',
+  'recovery_test.c', 'registration_test.c',
+  'formats_test.c', 'reports_test.c', 'state_limits_test.c', 'survey_test.c',
+)
 if test_sources.length() > 0
   test('placement', executable('test_placement', test_sources, dependencies: [criterion_dep, placement_dep]), timeout: 300)
 endif
@@ -20,6 +26,7 @@ plan_test_sources = files(
   'plan_balance_test.c',
   'plan_drain_test.c',
   'plan_fixture.c',
+  'plan_cases.c', 'plan_choices_test.c', 'plan_history_test.c', 'plan_round_test.c',
   'plan_merge_test.c',
   'plan_operators_test.c',
   'plan_repair_test.c',
