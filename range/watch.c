@@ -283,7 +283,10 @@ static bool look_at_all(struct range_replica *replica) {
     bool all = true;
     LIST_FOR_EACH_SAFE (link, &replica->watches.waiting) {
         struct range_pending *pending = range_pending_of(link);
-        if (pending->looked && has_seen_all(pending)) continue;
+        if (pending->looked && has_seen_all(pending)) {
+            limit_wait_for_lock(pending); /* one may have come right behind what it has seen */
+            continue;
+        }
         if (replica->worker->watches.steps >= range_read_steps_max(replica->worker)) return false;
         if (!look_at_waiting(pending)) all = false;
     }
