@@ -10,6 +10,7 @@
 #include "range/worker.h"
 #include "storage/memory_engine.h"
 #include "storage/mvcc.h"
+#include "tests/range/cluster_accounts.h"
 
 /* A worker sleeps at least so long between turns, so that messages gather as they do in a process
  * that has other things to do. */
@@ -36,6 +37,7 @@ struct session {
     struct node *node;
     uint64_t incarnation;
     uint32_t refs;
+    uint32_t unanswered; /* calls */
 };
 
 struct driver { /* of one worker */
@@ -185,6 +187,7 @@ static void session_send(struct range_session *base, struct slice frame) {
     struct event *event =
         event_new(session->node->cluster, EVENT_REPLIES, session->node->id, 0, frame);
     event->incarnation = session->incarnation;
+    session->unanswered -= cluster_count_calls(frame);
 }
 
 static void session_retain(struct range_session *base) {
@@ -261,6 +264,7 @@ static void deliver_to_node(struct cluster *cluster, struct node *node, struct e
     } else if (event->kind == EVENT_SNAPSHOT) {
         status = range_store_snapshot_frame(node->store, event->from, frame);
     } else if (event->kind == EVENT_REQUESTS) {
+        node->session->unanswered += cluster_count_calls(frame);
         status = range_store_requests(node->store, &node->session->base, frame);
         if (status == STATUS_BUSY) range_store_refuse_frame(&node->session->base, frame, 1000);
     } else {
@@ -323,6 +327,7 @@ static void worker_turn(struct node *node, uint32_t index) {
         driver->sync_done_us = cluster->now_us + cluster->config.sync_us;
     }
     node->in_turn = node->working = false;
+    if (!driver->syncing) cluster_check_accounts(worker);
     give_ids(node);
     driver->rest_until_us = cluster->now_us + TURN_US + cluster->config.work_us + node->slow_us;
     if (!driver->syncing) range_worker_check(worker);
@@ -518,7 +523,9 @@ void cluster_set_node(struct cluster *cluster, uint64_t id, uint32_t election_ti
 static void stop_node(struct cluster *cluster, uint64_t id) {
     struct node *node = &cluster->nodes[id];
     if (!node->store) return;
-    range_store_free(node->store);
+    bool all_admitted = cluster_mailboxes_empty(node->store);
+    range_store_free(node->store); /* answers whoever waits */
+    if (all_admitted) ASSERT_CMP(node->session->unanswered, ==, 0);
     node->store = NULL;
     session_release(&node->session->base);
     node->session = NULL;

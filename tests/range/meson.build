@@ -4,6 +4,9 @@ test_sources += files('lock_wait_test.c', 'router_transaction_test.c')
 test_sources += files('ids_test.c', 'promise_test.c')
 test_sources += files('checksum_test.c', 'unsafe_recovery_test.c')
 test_sources += files('forget_test.c', 'read_at_test.c')
+test_sources += files('cluster_accounts.c', 'solo.c', 'admission_test.c', 'applying_test.c',
+  'history_test.c', 'peers_test.c', 'proposal_test.c', 'serving_test.c', 'watching_test.c',
+  'formats_test.c', 'worker_test.c')
 test_sources += files('catch_up_test.c', 'cluster_locks.c')
 test_sources += files('removal_test.c', 'split_race_test.c', 'split_test.c', 'watch_test.c')
 test_sources += files('merge_test.c', 'migration_test.c')
