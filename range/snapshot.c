@@ -1,6 +1,7 @@
 #include "range/snapshot.h"
 
 #include "base/assert.h"
+#include "storage/limits.h"
 
 #define FLAG_LAST 1u
 #define CHECKED_OFFSET 10u /* version, kind, checksum */
@@ -143,7 +144,7 @@ bool range_snapshot_next(struct decoder *records, struct range_snapshot_item *re
     item.value = decode_bytes(records);
     bool sane =
         item.family == STORAGE_DATA || item.family == STORAGE_LOCK || item.family == STORAGE_META;
-    if (!sane || item.key.len == 0) records->failed = true;
+    if (!sane || item.key.len == 0 || item.key.len > STORAGE_KEY_BYTES_MAX) records->failed = true;
     if (records->failed) return false;
     *ret_item = item;
     return true;

@@ -474,24 +474,6 @@ static void keep_span(const struct range_replica *replica) {
         range_spans_release(spans, holder);
 }
 
-static void installed(struct range_job *job) {
-    struct range_snapshot_receive *receive = range_incoming_of_job(job);
-    struct range_replica *replica = receive->replica;
-    struct range_work work = receive->work;
-    note_installed(receive, false);
-    adopt(replica, receive);
-    keep_span(replica);
-    settle_proposed(replica, replica->applied.applied.index);
-    range_life_enter(replica, RANGE_ACTIVE);
-    range_merge_follow(replica);
-    range_watch_changed(replica);
-    range_forget_follow(replica);
-    replica->snapshots.finished = receive->snapshot_id;
-    range_incoming_answer(receive, RANGE_SNAPSHOT_INSTALLED);
-    range_incoming_end(receive);
-    range_work_release(&work);
-}
-
 static void reach_to(struct buf *end, struct slice other) {
     bool further =
         end->len > 0 && (other.len == 0 || slice_compare(other, slice_from_buf(end)) > 0);
@@ -513,6 +495,35 @@ static void find_reach(const struct range_replica *replica, const struct range_d
     }
     buf_done(&start);
     buf_done(&end);
+}
+
+/* Their rows went with the installation. To be called while those keys are still held. */
+static void forget_locks_behind(const struct range_replica *replica,
+                                const struct range_descriptor *kept) {
+    struct range_descriptor behind = {.range_id = kept->range_id, .start = kept->end};
+    find_reach(replica, kept, &behind.end);
+    if (!slice_equal(slice_from_buf(&behind.start), slice_from_buf(&behind.end)))
+        range_lock_reload(replica->worker, &behind);
+    buf_done(&behind.end);
+}
+
+static void installed(struct range_job *job) {
+    struct range_snapshot_receive *receive = range_incoming_of_job(job);
+    struct range_replica *replica = receive->replica;
+    struct range_work work = receive->work;
+    forget_locks_behind(replica, &receive->descriptor);
+    note_installed(receive, false);
+    adopt(replica, receive);
+    keep_span(replica);
+    settle_proposed(replica, replica->applied.applied.index);
+    range_life_enter(replica, RANGE_ACTIVE);
+    range_merge_follow(replica);
+    range_watch_changed(replica);
+    range_forget_follow(replica);
+    replica->snapshots.finished = receive->snapshot_id;
+    range_incoming_answer(receive, RANGE_SNAPSHOT_INSTALLED);
+    range_incoming_end(receive);
+    range_work_release(&work);
 }
 
 /* What was held and the snapshot has not: it is not among the staged content's spans. */

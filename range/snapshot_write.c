@@ -66,6 +66,7 @@ static enum status prepare(struct range_snapshot_writer *writer) {
 
 enum status range_snapshot_writer_take(struct range_snapshot_writer *writer, struct slice body) {
     struct range_snapshot_chunk chunk;
+    if (writer->whole) return STATUS_INVALID; /* nothing follows the last chunk */
     if (range_snapshot_decode_chunk(body, &chunk) != STATUS_OK) return STATUS_INVALID;
     writer->checksum = range_snapshot_chain(
         writer->checksum, slice_make(chunk.records.at, decoder_left(&chunk.records)));
