@@ -16,6 +16,8 @@
  * that has other things to do. */
 #define TURN_US 10u
 #define WORKERS_MAX 4u
+/* What was not written stays unwritten, so a look at the engine every few turns finds it. */
+#define DURABLE_CHECK_TURNS 16u
 
 enum event_kind { EVENT_RAFT, EVENT_SNAPSHOT, EVENT_REQUESTS, EVENT_REPLIES, EVENT_TIMESTAMPS };
 
@@ -42,6 +44,7 @@ struct session {
 
 struct driver { /* of one worker */
     bool syncing;
+    uint32_t turns;
     uint64_t sync_done_us, rest_until_us;
 };
 
@@ -328,6 +331,8 @@ static void worker_turn(struct node *node, uint32_t index) {
     }
     node->in_turn = node->working = false;
     if (!driver->syncing) cluster_check_accounts(worker);
+    if (!driver->syncing && ++driver->turns % DURABLE_CHECK_TURNS == 0)
+        cluster_check_durable(worker);
     give_ids(node);
     driver->rest_until_us = cluster->now_us + TURN_US + cluster->config.work_us + node->slow_us;
     if (!driver->syncing) range_worker_check(worker);

@@ -99,6 +99,8 @@ bool cluster_newest(struct cluster *cluster, uint64_t range_id,
  * none.) False when they do not agree within `us`. */
 bool cluster_converge(struct cluster *cluster, uint64_t us);
 uint64_t cluster_hash(struct cluster *cluster, uint64_t node, uint64_t range_id);
+/* Between turns: asserts that the worker's replicas are what a restart would load. */
+void cluster_check_durable(const struct range_worker *worker);
 
 /* ---- clients ---- */
 struct cluster_call {

@@ -10,6 +10,10 @@ test_sources += files('cluster_accounts.c', 'solo.c', 'admission_test.c', 'apply
 test_sources += files('catch_up_test.c', 'cluster_locks.c')
 test_sources += files('removal_test.c', 'split_race_test.c', 'split_test.c', 'watch_test.c')
 test_sources += files('merge_test.c', 'migration_test.c')
+test_sources += files('cluster_durable.c', 'script.c', 'merge_rules_test.c', 'split_rules_test.c')
+test_sources += files('receive_rules_test.c', 'send_rules_test.c', 'change_rules_test.c')
+test_sources += files('order_rules_test.c', 'worker_rules_test.c', 'restart_rules_test.c')
+test_sources += files('format_rules_test.c', 'plan_rules_test.c')
 test_sources += files('orders_test.c', 'replica_goal_test.c')
 test_sources += files('router_interactive_test.c', 'router_watch_test.c', 'split_point_test.c')
 if test_sources.length() > 0

@@ -179,6 +179,10 @@ Test(range_unsafe, a_freeze_whose_merge_was_lost_is_thawed) {
     struct range_replica *right = replica_on(3, 2);
     right->range_state.freeze =
         (struct range_freeze){.left_id = 1, .merge_id = 99, .at = right->applied.applied};
+    struct storage_batch *batch = storage_batch_new(right->worker->store->engine);
+    range_replica_put_record(right, batch);
+    cr_assert_eq(storage_write(right->worker->store->engine, batch, STORAGE_SYNCED), STATUS_OK);
+    storage_batch_free(batch);
     recover();
     finish(1);
 }
