@@ -14,7 +14,7 @@
  *
  * Commit goes through these states; `-- x --` is a point of no return:
  *
- *   1. finish and fsync the files, copy them, fsync their directory      STAGED
+ *   1. finish and fsync the files, their tails and their directory       STAGED
  *   2. write the mark, synced                           -- decided --     MARKED
  *   3. for each family: install the copy of its file                      FAMILY (once each)
  *   4. write the batch and the deletion of the mark in one synced write   APPLIED
@@ -37,13 +37,13 @@
  *   installed.
  *
  * RocksDB stamps its sequence number into the file that it installs, and refuses a stamped file the
- * second time. So it is given a copy to install, which it takes over by a link, and the staged file
- * stays as it was: handing over the file itself would save writing the content twice but could not
- * be redone (the crash test shows it).
+ * second time. The stamp is among the properties, at the file's end. So the end is saved beside it
+ * (.tail), and RocksDB is given a second name of the file (.copy): the content is written once.
+ * Only a redo makes a real copy, and puts the saved end over it.
  *
  * What others feel of it. RocksDB stops all writes while it installs a file. It would also copy the
  * file and write out a memtable that has rows of the span in that time, or make everybody's syncs
- * wait behind one for all of the file: so the copy is ours, memtables with many rows are written
+ * wait behind one for all of the file: so it takes a link, memtables with many rows are written
  * out before, and what is staged goes to the disk in small pieces. */
 #include <dirent.h>
 #include <errno.h>
@@ -67,6 +67,9 @@
 
 /* So much goes to the disk at a time: somebody else's sync waits for it, some milliseconds. */
 #define PIECE_BYTES (2u << 20)
+
+/* Holds the properties, the meta-index and the footer of a table: about 1 KiB. */
+#define TAIL_BYTES 8192
 
 struct rocksdb_ingest {
     struct storage_ingest base;
@@ -106,6 +109,11 @@ static const char *file_path(struct buf *out, const struct rocksdb_engine *engin
 static const char *copy_path(struct buf *out, const struct rocksdb_engine *engine, uint64_t id,
                              unsigned family) {
     return staged_path(out, engine, id, family, "copy");
+}
+
+static const char *tail_path(struct buf *out, const struct rocksdb_engine *engine, uint64_t id,
+                             unsigned family) {
+    return staged_path(out, engine, id, family, "tail");
 }
 
 static const char *staging_path(struct buf *out, const struct rocksdb_engine *engine) {
@@ -227,23 +235,55 @@ static ssize_t copy_piece(int from, int to, char *buffer) {
     return got > 0 && fdatasync(to) < 0 ? -1 : got;
 }
 
-/* Anew, whatever is there under the name of the copy: it may be a table of the database by now. */
-static enum status copy_file(struct rocksdb_engine *engine, uint64_t id, unsigned family) {
-    struct buf from_path = {0}, to_path = {0};
-    const char *staged = file_path(&from_path, engine, id, family);
-    const char *copy = copy_path(&to_path, engine, id, family);
+/* To so many bytes before the end; they become fewer if the file is shorter. */
+static bool seek_end(int fd, off_t *bytes) {
+    off_t size = lseek(fd, 0, SEEK_END);
+    if (size < *bytes) *bytes = size;
+    return size >= 0 && lseek(fd, size - *bytes, SEEK_SET) >= 0;
+}
+
+/* Puts the last `bytes` of a file, or all of a shorter one, over the end of another, and syncs
+ * that. It is made if it is not there. */
+static enum status copy_end(struct rocksdb_engine *engine, const char *from_path,
+                            const char *to_path, off_t bytes) {
     char *buffer = memory_alloc(PIECE_BYTES);
-    enum status status = STATUS_OK;
-    ssize_t copied = -1;
-    (void)unlink(copy); /* mostly there is none; if it stays, it cannot be made */
-    int from = open(staged, O_RDONLY | O_CLOEXEC);
-    int to = from < 0 ? -1 : open(copy, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-    while (to >= 0 && (copied = copy_piece(from, to, buffer)) > 0) {
-    }
-    if (copied < 0) status = system_error(engine, "copy", staged);
+    int from = open(from_path, O_RDONLY | O_CLOEXEC);
+    int to = from < 0 ? -1 : open(to_path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+    ssize_t copied = to >= 0 && seek_end(from, &bytes) && seek_end(to, &bytes) ? 1 : -1;
+    while (copied > 0)
+        copied = copy_piece(from, to, buffer);
+    enum status status = copied < 0 ? system_error(engine, "copy", from_path) : STATUS_OK;
     if (from >= 0) (void)close(from); /* only read */
     if (to >= 0) (void)close(to);     /* synced */
     memory_free(buffer);
+    return status;
+}
+
+/* For a redo: the file as it was before RocksDB stamped it. What is there under the name of the
+ * copy may be a table of the database by now. Older versions saved no tail, and left the file
+ * unstamped. */
+static enum status copy_file(struct rocksdb_engine *engine, uint64_t id, unsigned family) {
+    struct buf from_path = {0}, to_path = {0};
+    const char *copy = copy_path(&to_path, engine, id, family);
+    enum status status = STATUS_OK;
+    if (unlink(copy) < 0 && errno != ENOENT) status = system_error(engine, "remove", copy);
+    if (status == STATUS_OK)
+        status = copy_end(engine, file_path(&from_path, engine, id, family), copy, INT64_MAX);
+    const char *tail = tail_path(&from_path, engine, id, family);
+    if (status == STATUS_OK && access(tail, F_OK) == 0)
+        status = copy_end(engine, tail, copy, TAIL_BYTES);
+    buf_done(&from_path);
+    buf_done(&to_path);
+    return status;
+}
+
+static enum status link_file(struct rocksdb_engine *engine, uint64_t id, unsigned family) {
+    struct buf from_path = {0}, to_path = {0};
+    const char *staged = file_path(&from_path, engine, id, family);
+    enum status status =
+        copy_end(engine, staged, tail_path(&to_path, engine, id, family), TAIL_BYTES);
+    if (status == STATUS_OK && link(staged, copy_path(&to_path, engine, id, family)) < 0)
+        status = copy_file(engine, id, family); /* a file system without links */
     buf_done(&from_path);
     buf_done(&to_path);
     return status;
@@ -257,7 +297,7 @@ static enum status finish_files(struct rocksdb_ingest *ingest) {
         char *error = NULL;
         rocksdb_sstfilewriter_finish(ingest->writers[family], &error);
         enum status status = rocksdb_engine_take_error(engine, error);
-        if (status == STATUS_OK) status = copy_file(engine, ingest->id, family);
+        if (status == STATUS_OK) status = link_file(engine, ingest->id, family);
         if (status == STATUS_OK) status = rocksdb_spans_flush(engine, (enum storage_family)family);
         if (status != STATUS_OK) return status;
         ingest->families |= (uint8_t)(1u << family);
@@ -368,6 +408,7 @@ static void remove_files(struct rocksdb_engine *engine, uint64_t id) {
     for (unsigned family = 0; family < STORAGE_FAMILY_COUNT; family++) {
         (void)unlink(file_path(&path, engine, id, family));
         (void)unlink(copy_path(&path, engine, id, family));
+        (void)unlink(tail_path(&path, engine, id, family));
     }
     buf_done(&path);
     reached(engine, ROCKSDB_INGEST_FINISHED);
