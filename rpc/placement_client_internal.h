@@ -86,7 +86,7 @@ struct placement_cursor {
 struct placement_oracle {
     struct placement_cursor cursor; /* of the loop's thread */
     pthread_mutex_t mutex;          /* guards asks, number and stream: workers ask directly */
-    struct placement_ask asks[PLACEMENT_CLIENT_WORKERS_MAX];
+    struct placement_ask asks[PLACEMENT_CLIENT_WORKERS_MAX + 1]; /* and the probe */
     uint64_t number;
     struct rpc_stream *stream; /* NULL: down */
     uint32_t member;           /* whom it leads to */
@@ -175,6 +175,8 @@ void placement_heartbeats_init(struct placement_client *client);
 void placement_heartbeats_done(struct placement_client *client);
 void placement_oracle_init(struct placement_client *client);
 void placement_oracle_start(struct placement_client *client); /* registered: knows the cluster */
+/* Asks for a timestamp that nobody uses, to notice a silent member before a write has to. */
+void placement_oracle_probe(struct placement_client *client);
 void placement_oracle_done(struct placement_client *client);
 
 /* As the same process, unless that is under way. `done` gets the client as its ctx. */

@@ -19,7 +19,8 @@
 
 /* An ask's id: number ‖ worker. */
 #define WORKER_BITS 8u
-_Static_assert(PLACEMENT_CLIENT_WORKERS_MAX <= 1u << WORKER_BITS, "the worker fits in the id");
+#define PROBE PLACEMENT_CLIENT_WORKERS_MAX /* in the place of a worker */
+_Static_assert(PROBE < 1u << WORKER_BITS, "the worker fits in the id");
 
 /* The mutex is held. A stream that takes nothing is about to close, and everything is asked again
  * on the next one. */
@@ -71,7 +72,7 @@ static void ask_later(struct placement_client *client) {
 static bool take_ask(struct placement_oracle *oracle, uint32_t worker, uint64_t number,
                      const Flotilla__V1__TimestampGrant *grant, bool *ret_sound) {
     bool current = false;
-    if (worker >= PLACEMENT_CLIENT_WORKERS_MAX) return false;
+    if (worker > PROBE) return false;
     pthread_mutex_lock(&oracle->mutex);
     struct placement_ask *ask = &oracle->asks[worker];
     if (ask->count && ask->number == number) {
@@ -149,7 +150,7 @@ static void on_grants(void *ctx, struct rpc_stream *stream, struct slice bytes) 
         }
         oracle->backoff = (struct placement_backoff){0};
         if (oracle->logged_us) note_return(client);
-        range_store_timestamps(store, worker, grant->first, grant->count);
+        if (worker != PROBE) range_store_timestamps(store, worker, grant->first, grant->count);
     }
     /* Once, however many workers' asks were refused: with as many of them as members, the next one
      * to be asked would be the same for ever. */
@@ -176,7 +177,7 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
 static void ask_all(struct placement_client *client) {
     struct placement_oracle *oracle = &client->oracle;
     pthread_mutex_lock(&oracle->mutex);
-    for (uint32_t worker = 0; worker < PLACEMENT_CLIENT_WORKERS_MAX; worker++) {
+    for (uint32_t worker = 0; worker <= PROBE; worker++) {
         if (oracle->asks[worker].count) send_ask(oracle, worker);
     }
     pthread_mutex_unlock(&oracle->mutex);
@@ -213,7 +214,7 @@ static void fire(struct rpc_timer *timer) {
 static bool has_old_ask(struct placement_oracle *oracle, uint64_t now_us) {
     uint64_t oldest = UINT64_MAX;
     pthread_mutex_lock(&oracle->mutex);
-    for (uint32_t worker = 0; worker < PLACEMENT_CLIENT_WORKERS_MAX; worker++) {
+    for (uint32_t worker = 0; worker <= PROBE; worker++) {
         const struct placement_ask *ask = &oracle->asks[worker];
         if (ask->count && ask->number < oldest) oldest = ask->number;
     }
@@ -237,6 +238,16 @@ static void look(struct rpc_timer *timer) {
         rpc_stream_close(oracle->stream, RPC_CANCELLED, "the member does not answer");
     }
     rpc_timer_start(client->loop, timer, now_us + LOOK_US);
+}
+
+void placement_oracle_probe(struct placement_client *client) {
+    struct placement_oracle *oracle = &client->oracle;
+    pthread_mutex_lock(&oracle->mutex);
+    if (client->member_count > 1 && oracle->asks[PROBE].count == 0) {
+        oracle->asks[PROBE].count = 1;
+        send_ask(oracle, PROBE);
+    }
+    pthread_mutex_unlock(&oracle->mutex);
 }
 
 void placement_oracle_init(struct placement_client *client) {

@@ -69,11 +69,13 @@ struct route {
     uint64_t unheard_us;   /* when it was first sent one since then; 0: nothing waits */
     /* ---- the search for the leader (search.c) ---- */
     bool searching;
-    struct list_node in_searching; /* router.searching */
-    uint64_t probe_id;             /* attempt whose answer the search waits for; 0: none */
-    uint64_t preferred_node;       /* to be asked next; 0: the next replica */
-    uint32_t candidate;            /* replica to be asked next */
-    uint32_t asked, absent;        /* replicas asked in this round; how many have no such range */
+    struct list_node in_searching;       /* router.searching */
+    uint64_t probe_id;                   /* attempt whose answer the search waits for; 0: none */
+    uint64_t probes[ROUTER_PROBES_KEPT]; /* the last attempts that it stopped waiting for */
+    uint32_t probes_total;
+    uint64_t preferred_node; /* to be asked next; 0: the next replica */
+    uint32_t candidate;      /* replica to be asked next */
+    uint32_t asked, absent;  /* replicas asked in this round; how many have no such range */
     uint32_t rounds;
     struct router_timer timer; /* next round, or the patience with the probe */
     struct buf complaint;      /* what a node that was UNAVAILABLE said; empty: nothing */

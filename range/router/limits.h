@@ -30,6 +30,8 @@
 #define ROUTER_STALE_PAUSES_MAX 4u
 /* How long a search waits for one replica before it asks the next one as well. */
 #define ROUTER_SEARCH_PATIENCE_US 100000u
+/* So many questions that went unanswered are asked again at once when the leader is found. */
+#define ROUTER_PROBES_KEPT 8u
 /* Hints ("not me, node 3") followed at once in a row without anyone answering as leader. */
 #define ROUTER_HINTS_MAX 2u
 /* A node that could not be reached is tried again after this, should nobody say that it is up. */

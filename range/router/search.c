@@ -43,6 +43,25 @@ void route_search_stop(struct router *router, struct route *route) {
     route->probe_id = 0;
 }
 
+static void leave_probe(struct route *route) {
+    if (route->probe_id != 0)
+        route->probes[route->probes_total++ % ROUTER_PROBES_KEPT] = route->probe_id;
+    route->probe_id = 0;
+}
+
+/* Who asked a silent replica for everybody shall not be the last to be served. */
+static void recall_probes(struct router *router, struct route *route) {
+    leave_probe(route);
+    for (uint32_t i = 0; i < route->probes_total && i < ROUTER_PROBES_KEPT; i++) {
+        struct idmap_node *attempt = idmap_get(&router->attempts, route->probes[i]);
+        if (!attempt) continue;
+        struct router_part *probe = CONTAINER_OF(attempt, struct router_part, attempt);
+        if (probe->node_id != route->leader_node && router_part_repeatable(probe))
+            router_timer_set(router, &probe->timer, router->now_us);
+    }
+    route->probes_total = 0;
+}
+
 void route_found(struct router *router, struct route *route, uint64_t leader_node) {
     route->leader_node = leader_node;
     router_silence_heard(route);
@@ -50,6 +69,7 @@ void route_found(struct router *router, struct route *route, uint64_t leader_nod
     route->silent_node = 0;
     route->hinted_node = 0;
     buf_clear(&route->complaint);
+    recall_probes(router, route);
     route_search_stop(router, route);
 }
 
@@ -146,7 +166,7 @@ void route_probe_failed(struct router *router, struct route *route, uint64_t att
 /* Silence of the probe, which stays where it is if others can ask or it must not run twice. */
 static void lose_patience(struct router *router, struct route *route) {
     struct idmap_node *attempt = idmap_get(&router->attempts, route->probe_id);
-    route->probe_id = 0;
+    leave_probe(route);
     if (!attempt) return;
     struct router_part *probe = CONTAINER_OF(attempt, struct router_part, attempt);
     if (probe->state == PART_SENT) route->silent_node = probe->node_id;

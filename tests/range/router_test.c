@@ -240,6 +240,25 @@ Test(router, a_silent_replica_does_not_hold_up_the_search) {
     fake_done(&fake);
 }
 
+Test(router, who_asked_a_silent_replica_is_served_with_the_others) {
+    struct fake fake;
+    struct answer answers[4];
+    static const char *const ids[] = {"a", "b", "c", "d"};
+    fake_start_warm(&fake, 1);
+    fake_freeze(&fake, 2);
+    fake_lead(&fake, "h", 3);
+    fake_range_of(&fake, slice_from_text("h"))->hint = 0;
+    uint64_t began_us = fake.now_us;
+    for (int i = 0; i < 4; i++)
+        fake_put(&fake, "h", "v", ids[i], &answers[i]);
+    fake_run(&fake, began_us + FAKE_SECOND);
+    for (int i = 0; i < 4; i++) {
+        cr_assert(answers[i].times == 1 && answers[i].code == ROUTER_OK);
+        cr_assert_lt(answers[i].at_us - began_us, 150000);
+    }
+    fake_done(&fake);
+}
+
 /* ... but the silent replica may be the leader: what must not run twice stays with it. */
 Test(router, a_write_without_an_id_stays_with_a_silent_replica) {
     struct fake fake;
