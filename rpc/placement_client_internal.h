@@ -175,8 +175,6 @@ void placement_heartbeats_init(struct placement_client *client);
 void placement_heartbeats_done(struct placement_client *client);
 void placement_oracle_init(struct placement_client *client);
 void placement_oracle_start(struct placement_client *client); /* registered: knows the cluster */
-/* Asks for a timestamp that nobody uses, to notice a silent member before a write has to. */
-void placement_oracle_probe(struct placement_client *client);
 void placement_oracle_done(struct placement_client *client);
 
 /* As the same process, unless that is under way. `done` gets the client as its ctx. */

@@ -247,9 +247,6 @@ static void send_heartbeat(struct placement_client *client, bool leaving) {
     if (!list.more) heartbeats->round = 0;
     placement_client_call(client, PLACEMENT_METHOD("Heartbeat"), &request.base, on_answer, NULL,
                           client);
-    /* A node that has begun to lead reports at once. The cut that made it lead may have taken
-     * placement's leader too: that is found out while routers still look for this node. */
-    if (list.leaders > 0) placement_oracle_probe(client);
     buf_done(&list.gone);
     arena_done(&list.arena);
 }

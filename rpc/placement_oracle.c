@@ -227,20 +227,10 @@ static bool has_old_ask(struct placement_oracle *oracle, uint64_t now_us) {
     return old;
 }
 
-/* A stream to a frozen process stays open until its keepalive fails: seconds. */
-static void look(struct rpc_timer *timer) {
-    struct placement_client *client = CONTAINER_OF(timer, struct placement_client, oracle.look);
-    struct placement_oracle *oracle = &client->oracle;
-    uint64_t now_us = rpc_loop_now_us(client->loop);
-    if (has_old_ask(oracle, now_us) && client->member_count > 1 && !oracle->silent &&
-        now_us - oracle->seen_us >= SILENT_US) {
-        oracle->silent = true;
-        rpc_stream_close(oracle->stream, RPC_CANCELLED, "the member does not answer");
-    }
-    rpc_timer_start(client->loop, timer, now_us + LOOK_US);
-}
-
-void placement_oracle_probe(struct placement_client *client) {
+/* A timestamp that nobody uses. A node that has begun to lead reports at once, and the cut that
+ * made it lead may have taken placement's leader too. A heartbeat without an answer lets it find
+ * that out before the first write comes. */
+static void probe(struct placement_client *client) {
     struct placement_oracle *oracle = &client->oracle;
     pthread_mutex_lock(&oracle->mutex);
     if (client->member_count > 1 && oracle->asks[PROBE].count == 0) {
@@ -248,6 +238,20 @@ void placement_oracle_probe(struct placement_client *client) {
         send_ask(oracle, PROBE);
     }
     pthread_mutex_unlock(&oracle->mutex);
+}
+
+/* A stream to a frozen process stays open until its keepalive fails: seconds. */
+static void look(struct rpc_timer *timer) {
+    struct placement_client *client = CONTAINER_OF(timer, struct placement_client, oracle.look);
+    struct placement_oracle *oracle = &client->oracle;
+    uint64_t now_us = rpc_loop_now_us(client->loop);
+    if (client->heartbeats.in_flight) probe(client);
+    if (has_old_ask(oracle, now_us) && client->member_count > 1 && !oracle->silent &&
+        now_us - oracle->seen_us >= SILENT_US) {
+        oracle->silent = true;
+        rpc_stream_close(oracle->stream, RPC_CANCELLED, "the member does not answer");
+    }
+    rpc_timer_start(client->loop, timer, now_us + LOOK_US);
 }
 
 void placement_oracle_init(struct placement_client *client) {

@@ -280,9 +280,7 @@ Test(rpc_scripted_placement, the_member_that_a_refusal_names_is_asked_next) {
     WAIT(fake_store_answers(&store, 0) == 1);
 }
 
-/* A frozen member keeps its connections, and until the others have elected they still name it: it
- * is left for the next, and not gone back to at once. */
-Test(rpc_scripted_placement, a_member_that_does_not_answer_is_left) {
+static void restart_with_three_members(void) {
     char members[4 * sizeof(address)];
     (void)snprintf(members, sizeof(members), "%s,[::ffff:127.0.0.1]:%u,%s", address,
                    rpc_server_port(server), address);
@@ -291,6 +289,22 @@ Test(rpc_scripted_placement, a_member_that_does_not_answer_is_left) {
     registered = false;
     start_client(members);
     cr_assert_eq(client->oracle.cursor.at, 0);
+}
+
+Test(rpc_scripted_placement, a_silent_member_is_left_before_any_write_asks) {
+    restart_with_three_members();
+    hold_beats = true;
+    placement_client_beat(client);
+    WAIT(client->oracle.cursor.at == 1);
+    answer_beat(held_beat, NULL);
+    held_beat = NULL;
+    hold_beats = false;
+}
+
+/* A frozen member keeps its connections, and until the others have elected they still name it: it
+ * is left for the next, and not gone back to at once. */
+Test(rpc_scripted_placement, a_member_that_does_not_answer_is_left) {
+    restart_with_three_members();
     ask(0, 4);
     WAIT(ask_count == 2);
     cr_assert_eq(client->oracle.cursor.at, 1);
