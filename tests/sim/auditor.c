@@ -212,7 +212,7 @@ static void act(struct sim *sim, struct sim_timer *timer) {
 }
 
 void sim_auditor_start(struct sim *sim) {
-    if (sim->config.retention_ms == 0) return;
+    if (sim->config.retention_ms == 0 || sim->config.programs) return;
     struct sim_auditor *auditor = MEMORY_NEW(struct sim_auditor);
     auditor->sim = sim;
     auditor->history = memory_engine_new();

@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "tests/sim/programs.h"
+
 #define RETRY_US 20000u
 /* Of a page's limit, about (range/request.h): key, value, what is around them. */
 #define SCAN_ROW_BYTES 60u
@@ -35,7 +37,10 @@ void sim_clients_split_keys(const struct sim *sim, struct buf *out) {
     uint32_t ranges = sim->config.ranges, groups = sim->config.groups;
     for (uint32_t i = 1; i < ranges; i++) {
         if (i > 1) buf_append_byte(out, ',');
-        sim_clients_cut(sim, i * groups / ranges, out);
+        if (sim->config.programs)
+            buf_append(out, sim_program_key(i * SIM_PROGRAM_RANGE_KEYS));
+        else
+            sim_clients_cut(sim, i * groups / ranges, out);
     }
 }
 

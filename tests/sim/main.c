@@ -37,10 +37,10 @@ static const char *const usage =
     "Scenarios:\n";
 
 static const char *const every_scenario[] = {
-    "mixed",     "calm",      "network", "machines",    "disks",     "leases",
-    "snapshots", "placement", "oracle",  "elections",   "handovers", "clocks",
-    "overdrawn", "members",   "nights",  "backlogs",    "detours",   "splits",
-    "merges",    "retention", "life",    "transactions"};
+    "mixed",        "calm",      "network",    "machines",   "disks",  "leases",    "snapshots",
+    "placement",    "oracle",    "elections",  "handovers",  "clocks", "overdrawn", "members",
+    "nights",       "backlogs",  "detours",    "splits",     "merges", "retention", "life",
+    "transactions", "workloads", "contention", "crashpoints"};
 
 struct arguments {
     uint64_t seeds, from, minutes, seconds, jobs;

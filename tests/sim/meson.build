@@ -10,6 +10,7 @@ sim_sources = files(
   'rules.c', 'rules_bounds.c', 'rules_leases.c', 'rules_membership.c', 'rules_operator.c', 'rules_placement.c', 'rules_wire.c',
   'scenario.c', 'sim.c', 'watchers.c')
 sim_sources += files('transactions.c', '../../bench/append.c', '../../bench/history.c')
+sim_sources += files('crash_points.c', 'programs.c', 'rules_locks.c', 'serial.c', 'workloads.c')
 # Neither gRPC nor RocksDB: if this does not link, the layering is broken.
 sim_deps = [base_dep, storage_dep, raft_dep, txn_dep, range_dep, placement_dep]
 
@@ -21,7 +22,7 @@ test('simulated_clusters', flotilla_sim, timeout: 300, suite: 'program',
   args: ['--scenario', 'all', '--seconds', '6', '--jobs', '1', '--seeds', sanitized ? '24' : '200'])
 
 if criterion_dep.found()
-  test('sim', executable('test_sim', sim_sources + files('history_test.c', 'linearizability_test.c', 'sim_test.c'),
+  test('sim', executable('test_sim', sim_sources + files('history_test.c', 'linearizability_test.c', 'serial_test.c', 'sim_test.c'),
     dependencies: [criterion_dep] + sim_deps, implicit_include_directories: false,
     include_directories: root_inc), timeout: 300)
 endif

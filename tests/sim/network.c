@@ -1,5 +1,6 @@
 /* Messages between hosts. What is lost, delayed, repeated or cut is decided when it is sent; what
  * arrives at a paused process waits there in order, as in its sockets. */
+#include "tests/sim/programs.h"
 #include "tests/sim/world.h"
 
 /* Streams keep their order, as TCP does. Those between nodes are opened anew now and then, and
@@ -65,6 +66,11 @@ static void drop(struct sim_timer *timer) {
 static void arrive(struct sim *sim, struct sim_timer *timer) {
     struct sim_message *message = CONTAINER_OF(timer, struct sim_message, timer);
     struct sim_host *to = sim->hosts[message->to];
+    if (sim->gate && sim_crash_points_hold(sim, message)) {
+        sim->messages_under_way--;
+        sim_message_free(message);
+        return;
+    }
     if (to->up && to->paused) {
         list_push_back(&to->backlog, &message->in_backlog);
         return;

@@ -27,7 +27,7 @@ static uint64_t incarnation(const struct sim_node *node) {
  * what it would not understand. */
 static bool is_old(const struct sim_node *node) {
     return node->host.sim->options.seed % 4 == 0 && node->host.number == 1 &&
-           node->host.incarnation == 1;
+           node->host.incarnation == 1 && !node->host.sim->config.programs;
 }
 
 static uint32_t range_version(const struct sim_node *node) {

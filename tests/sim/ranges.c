@@ -6,6 +6,7 @@
  *   in the end every key has one range, and nothing is left of those that were absorbed */
 #include <inttypes.h>
 
+#include "tests/sim/programs.h"
 #include "tests/sim/rules.h"
 #include "tests/sim/transactions.h"
 
@@ -170,7 +171,10 @@ static void ask(struct sim *sim) {
     struct sim_router *router = &sim->routers[prng_below(&sim->prng, SIM_ROUTERS)];
     if (splitter->asked || !router->host.up || router->host.paused) return;
     buf_clear(&splitter->key);
-    if (sim->config.transactions)
+    if (sim->config.programs)
+        buf_append(&splitter->key,
+                   sim_program_key((uint32_t)prng_between(&sim->prng, 1, SERIAL_KEYS - 1)));
+    else if (sim->config.transactions)
         sim_transactions_cut(sim, &splitter->key);
     else
         sim_clients_cut(sim, (uint32_t)prng_between(&sim->prng, 1, sim->config.groups - 1),
@@ -192,7 +196,9 @@ static void ask(struct sim *sim) {
 static void act(struct sim *sim, struct sim_timer *timer) {
     if (!sim->hurting) return;
     /* The other places are for ranges that split by themselves. */
-    if (sim->config.transactions && sim->range_count >= SIM_RANGES_MAX / 2) return;
+    if ((sim->config.transactions || sim->config.programs) &&
+        sim->range_count >= SIM_RANGES_MAX / 2)
+        return;
     ask(sim);
     sim_timer_start(sim, timer, sim->now_us + sim_around(sim, sim->config.split_pause_us));
 }

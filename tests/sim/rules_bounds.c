@@ -25,10 +25,11 @@ static bool worker_rests(const struct range_worker *worker) {
     /* Whoever watched is gone; the range finds out when the time is over. */
     return worker->clients.pending_count == worker->watches.count &&
            worker->clients.pending_bytes == 0 && worker->clients.held_bytes == 0 &&
-           worker->apply.job_count == 0 && list_empty(&worker->removals.leaving) &&
-           worker->creations.count == 0 && worker->snapshots.send_count == 0 &&
-           worker->snapshots.receive_count == 0 && list_empty(&worker->clients.dirty) &&
-           list_empty(&worker->outbox.dirty) && heap_min(&worker->clients.deadlines) == NULL;
+           worker->lock_waits.count == 0 && worker->apply.job_count == 0 &&
+           list_empty(&worker->removals.leaving) && worker->creations.count == 0 &&
+           worker->snapshots.send_count == 0 && worker->snapshots.receive_count == 0 &&
+           list_empty(&worker->clients.dirty) && list_empty(&worker->outbox.dirty) &&
+           heap_min(&worker->clients.deadlines) == NULL;
 }
 
 bool sim_rules_at_rest(struct sim *sim) {
@@ -43,7 +44,7 @@ bool sim_rules_at_rest(struct sim *sim) {
         const struct router *router = sim->routers[i].router;
         if (router->outstanding > 0 || router->outstanding_bytes > 0) return false;
     }
-    return sim->messages_under_way < MESSAGES_AT_REST_MAX;
+    return sim_rules_routers_rest(sim) && sim->messages_under_way < MESSAGES_AT_REST_MAX;
 }
 
 /* Compaction keeps what it is told to, more for those that get a snapshot, and what comes together

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "range/limits.h"
+#include "tests/sim/programs.h"
 #include "tests/sim/world.h"
 
 #define BIT(fault) (1u << SIM_FAULT_##fault)
@@ -40,6 +41,7 @@ struct scenario {
     bool forgets;         /* history is short, and is read */
     bool transactions;    /* interactive ones, between whose keys ranges are split */
     bool plans;           /* placement moves replicas and leaders; nodes come and go for good */
+    enum sim_programs_kind programs;
 };
 
 static const struct scenario scenarios[] = {
@@ -118,6 +120,16 @@ static const struct scenario scenarios[] = {
      .splits = true,
      .merges = true,
      .transactions = true},
+    {.name = "workloads",
+     .what = "write skew, long fork, phantoms ...; ranges split, merge, move, forget; any fault",
+     .faults = EVERYTHING,
+     .programs = SIM_PROGRAMS_WORKLOADS},
+    {.name = "contention",
+     .what = "the same without faults: everybody is served soon, and nothing is left behind",
+     .programs = SIM_PROGRAMS_WORKLOADS},
+    {.name = "crashpoints",
+     .what = "a kill, a new leader, a split, a merge ... after each message of a transaction",
+     .programs = SIM_PROGRAMS_CRASH_POINTS},
     {.name = "retention",
      .what = "short histories, dropped here and there, read at moments; ranges that are split",
      .faults = BIT(CRASH) | BIT(CRASH_ALL) | BIT(KILL) | BIT(PARTITION) | BIT(LOSS) | BIT(PAUSE) |
@@ -155,7 +167,7 @@ bool sim_scenario_exists(const char *name) {
 
 void sim_scenario_list(void) {
     for (size_t i = 0; i < sizeof(scenarios) / sizeof(scenarios[0]); i++)
-        printf("    %-10s %s\n", scenarios[i].name, scenarios[i].what);
+        printf("    %-12s %s\n", scenarios[i].name, scenarios[i].what);
 }
 
 /* Each fault gets a weight of its own, and half of them none: so that seeds differ in kind. */
@@ -255,6 +267,29 @@ static void choose_transactions(struct sim *sim) {
     config->split_pause_us = prng_between(&sim->prng, 60000, 300000);
 }
 
+/* They have the cluster for themselves. */
+static void choose_programs(struct sim *sim) {
+    struct sim_config *config = &sim->config;
+    config->nodes = 3;
+    config->ranges = SERIAL_KEYS / SIM_PROGRAM_RANGE_KEYS;
+    config->groups = config->clients = 4;
+    config->bank = config->watchers = false;
+    config->command_steps_max = 0;
+    if (config->programs == SIM_PROGRAMS_CRASH_POINTS) sim_crash_points_configure(sim);
+    if (config->faultless) {
+        config->attempt_timeout_us = 500000;
+        return;
+    }
+    config->merges = true;
+    config->split_pause_us = prng_between(&sim->prng, 60000, 600000);
+    config->weights[SIM_FAULT_ROUTER] += 15;
+    if (sim_chance(sim, 500)) config->retention_ms = prng_between(&sim->prng, 100, 1500);
+    if (sim_chance(sim, 750)) return;
+    config->nodes = 4;
+    config->order_pause_us = prng_between(&sim->prng, 300000, 2000000);
+    config->careful_operator = true;
+}
+
 /* What is done in one piece. */
 static void choose_pieces(struct sim *sim) {
     struct sim_config *config = &sim->config;
@@ -340,7 +375,9 @@ void sim_config_make(struct sim *sim) {
         config->fault_pause_us = prng_between(&sim->prng, 50000, 600000);
         if (sim_chance(sim, 700)) config->weights[SIM_FAULT_HICCUP] = 40;
     }
-    if (!speed) choose_limits(sim, scenario);
+    config->programs = scenario->programs;
+    config->faultless = scenario->faults == 0;
+    if (!speed && !(config->programs && config->faultless)) choose_limits(sim, scenario);
     config->watchers = !speed && sim->options.seed % 4 < 2; /* with quiet ranges and without */
     config->bank = !speed && !config->leases_fail && sim->options.seed % 8 < 4;
     /* Clients cannot know which deleted keys still count. */
@@ -349,6 +386,7 @@ void sim_config_make(struct sim *sim) {
         config->night_hours =
             sim_chance(sim, 500) ? 23 : (uint32_t)prng_between(&sim->prng, 25, 100);
     if (scenario->transactions) choose_transactions(sim);
+    if (scenario->programs) choose_programs(sim);
     if (scenario->plans) choose_fates(sim);
     if (!scenario->members) return;
     config->order_pause_us = prng_between(&sim->prng, 10000, 200000);

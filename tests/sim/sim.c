@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "range/metrics.h"
+#include "tests/sim/programs.h"
 #include "tests/sim/transactions.h"
 #include "tests/sim/world.h"
 
@@ -131,7 +132,7 @@ static void look_at_memory(struct sim *sim) {
         sim_broken(sim, "memory does not grow without bound", "%" PRIu64 " MiB are in use", mib);
 }
 
-static void run_us(struct sim *sim, uint64_t us) {
+void sim_run_us(struct sim *sim, uint64_t us) {
     uint64_t end_us = sim->now_us + us;
     while (step(sim, end_us)) {
     }
@@ -146,7 +147,7 @@ static void run_us(struct sim *sim, uint64_t us) {
 
 static bool clients_idle(struct sim *sim) {
     return sim_clients_idle(sim) && sim_bank_idle(sim) && sim_transactions_idle(sim) &&
-           sim->errands == 0;
+           sim_programs_idle(sim) && sim->errands == 0;
 }
 
 static void run_for(struct sim *sim, uint64_t at_most_us, bool (*condition)(struct sim *sim),
@@ -158,14 +159,15 @@ static void run_for(struct sim *sim, uint64_t at_most_us, bool (*condition)(stru
             sim_bank_note_busy(sim);
             sim_members_note(sim);
             sim_rules_note_ranges(sim);
+            sim_rules_note_locks(sim);
             sim_broken(sim, rule, "not within %u s of virtual time",
                        (unsigned)(at_most_us / SIM_SECOND_US));
         }
-        run_us(sim, 20000);
+        sim_run_us(sim, 20000);
     }
 }
 
-static void run_until(struct sim *sim, bool (*condition)(struct sim *sim), const char *rule) {
+void sim_run_until(struct sim *sim, bool (*condition)(struct sim *sim), const char *rule) {
     run_for(sim, FINISH_US, condition, rule);
 }
 
@@ -174,14 +176,14 @@ static void run_until(struct sim *sim, bool (*condition)(struct sim *sim), const
 static void lose_a_leader(struct sim *sim) {
     static const char *const led = "ranges are led again after the loss of a node";
     uint64_t range_id = sim_some_range(sim);
-    run_until(sim, sim_rules_led, "ranges that nobody uses keep a leader");
+    sim_run_until(sim, sim_rules_led, "ranges that nobody uses keep a leader");
     struct sim_host *host = &sim_rules_leader(sim, range_id)->host;
     sim_host_stop(host, SIM_END_CRASH);
-    run_until(sim, sim_rules_led, led);
+    sim_run_until(sim, sim_rules_led, led);
     if (sim->config.quiesce_ticks > 0)
-        run_until(sim, sim_rules_quiet, "ranges go quiet without a node that is lost");
+        sim_run_until(sim, sim_rules_quiet, "ranges go quiet without a node that is lost");
     sim_host_start(host);
-    run_until(sim, sim_rules_converged, "a node that was away while ranges rest catches up");
+    sim_run_until(sim, sim_rules_converged, "a node that was away while ranges rest catches up");
 }
 
 /* The end of a day: everybody is answered, and everything is switched off. In the morning the
@@ -193,7 +195,7 @@ static void pass_night(struct sim *sim) {
     sim_nemesis_heal(sim, 0);
     sim_clients_rest(sim);
     sim_bank_finish(sim);
-    run_until(sim, clients_idle, "with everybody healthy every request comes to an end");
+    sim_run_until(sim, clients_idle, "with everybody healthy every request comes to an end");
     for (uint32_t i = 0; i < sim->host_count; i++) {
         sim_timer_stop(sim, &sim->hosts[i]->restart);
         if (sim->hosts[i]->up)
@@ -203,8 +205,8 @@ static void pass_night(struct sim *sim) {
     sim_note(sim, "%u hours pass", sim->config.night_hours);
     for (uint32_t i = 0; i < sim->host_count; i++)
         sim_host_start(sim->hosts[i]);
-    run_until(sim, sim_rules_led, "what was switched off goes on");
-    run_until(sim, sim_rules_wall_believed, "right clocks are believed, however late it is");
+    sim_run_until(sim, sim_rules_led, "what was switched off goes on");
+    sim_run_until(sim, sim_rules_wall_believed, "right clocks are believed, however late it is");
     sim_clients_go_on(sim);
     sim_bank_go_on(sim);
 }
@@ -229,6 +231,8 @@ static void create(struct sim *sim) {
     for (uint32_t i = 0; i < SIM_ROUTERS; i++)
         sim_host_init(sim, &sim->routers[i].host, SIM_ROUTER, i + 1);
     sim_clients_new(sim);
+    sim_programs_new(sim);
+    if (sim->config.programs) sim_clients_rest(sim);
     sim_bank_start(sim);
     sim_transactions_start(sim);
     for (uint32_t i = 0; i < sim->config.spares; i++)
@@ -256,6 +260,7 @@ static void destroy(struct sim *sim) {
     sim_auditor_free(sim);
     sim_clients_free(sim);
     sim_bank_free(sim);
+    sim_programs_free(sim);
     sim_transactions_free(sim);
     for (uint32_t i = 0; i < SIM_ROUTERS; i++)
         sim_watcher_free(&sim->routers[i]);
@@ -271,8 +276,23 @@ static uint64_t metric_of(const struct metric *metric) {
 /* One of three is a minority, but not of one or two, as which an operator may have left a range. */
 static uint32_t nodes_away(struct sim *sim) {
     uint32_t away = (uint32_t)prng_below(&sim->prng, 2);
+    if (sim->config.programs && sim->config.faultless) return 0;
     if (sim->config.plans) return 0; /* somebody may be gone already */
     return sim->operator&& !sim->config.careful_operator ? 0 : away;
+}
+
+static void hurt(struct sim *sim) {
+    sim_nemesis_start(sim);
+    sim_operator_start(sim);
+    sim_splitter_start(sim);
+    sim_fates_start(sim);
+    sim_workloads_start(sim);
+    if (sim->config.night_hours > 0) {
+        sim_run_us(sim, sim->options.hurt_us / 2);
+        pass_night(sim);
+        sim_nemesis_start(sim);
+    }
+    sim_run_us(sim, sim->options.hurt_us * sim->config.long_life);
 }
 
 void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
@@ -285,45 +305,45 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     create(sim);
     sim_auditor_start(sim);
     sim_planning_start(sim);
-    run_us(sim, PEACE_AT_START_US);
-    sim_nemesis_start(sim);
-    sim_operator_start(sim);
-    sim_splitter_start(sim);
-    sim_fates_start(sim);
-    if (sim->config.night_hours > 0) {
-        run_us(sim, options->hurt_us / 2);
-        pass_night(sim);
-        sim_nemesis_start(sim);
-    }
-    run_us(sim, options->hurt_us * sim->config.long_life);
+    sim_run_us(sim, PEACE_AT_START_US);
+    if (sim->config.programs == SIM_PROGRAMS_CRASH_POINTS)
+        sim_crash_points_run(sim);
+    else
+        hurt(sim);
 
     uint32_t away = sim_nodes_upgrade(sim) ? 0 : nodes_away(sim);
     sim_nemesis_heal(sim, away);
     sim_clients_finish(sim);
     sim_transactions_finish(sim);
     sim_bank_finish(sim);
-    run_until(sim, clients_idle, "with a healthy majority every request comes to an end");
+    sim_run_until(sim, clients_idle, "with a healthy majority every request comes to an end");
     sim_nemesis_heal(sim, 0);
-    run_until(sim, sim_operator_tidied, "every range gets the replicas that it should have");
+    sim_run_until(sim, sim_operator_tidied, "every range gets the replicas that it should have");
     if (sim->config.plans) {
         run_for(sim, MOVES_END_US, sim_rules_placed_at_rest, "moves stop and stay stopped");
         sim_rules_spread(sim);
     }
-    run_until(sim, sim_rules_removed_are_gone, "replicas that were removed are gone");
+    sim_run_until(sim, sim_rules_removed_are_gone, "replicas that were removed are gone");
     sim_clients_verify_begin(sim);
     sim_bank_verify_begin(sim);
     sim_transactions_verify_begin(sim);
-    run_until(sim, clients_idle, "everything can be read in the end");
+    sim_run_until(sim, clients_idle, "everything can be read in the end");
     sim_transactions_judge(sim);
-    run_until(sim, sim_rules_converged, "replicas catch up");
+    if (sim->config.faultless && sim->config.programs == SIM_PROGRAMS_WORKLOADS) {
+        sim_run_until(sim, sim_rules_unlocked, "coordinators that live leave no lock");
+        sim_run_until(sim, sim_rules_records_ended, "coordinators that live end their records");
+    }
+    sim_programs_judge(sim);
+    if (sim->config.faultless) sim_run_until(sim, sim_rules_unlocked, "no lock is left");
+    sim_run_until(sim, sim_rules_converged, "replicas catch up");
     sim_rules_compare_content(sim);
     sim_ranges_check_spans(sim);
-    run_until(sim, sim_watchers_heard_all, "watches tell everything");
+    sim_run_until(sim, sim_watchers_heard_all, "watches tell everything");
     sim_watchers_finish(sim);
-    run_until(sim, sim_rules_at_rest, "nothing is held for requests that are over");
+    sim_run_until(sim, sim_rules_at_rest, "nothing is held for requests that are over");
     sim_rules_bounds(sim);
     if (sim->config.quiesce_ticks > 0)
-        run_until(sim, sim_rules_quiet, "ranges that nobody uses go quiet");
+        sim_run_until(sim, sim_rules_quiet, "ranges that nobody uses go quiet");
     lose_a_leader(sim);
     *ret_result = (struct sim_result){0};
     sim_clients_judge(sim, &ret_result->histories, &ret_result->undecided);

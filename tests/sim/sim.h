@@ -55,6 +55,11 @@ struct sim_options {
     X(txns_in_conflict, "that met a conflict")                   \
     X(txns_settled, "that were settled by their status")         \
     X(write_skews, "snapshot-isolated runs with write skew")     \
+    X(programs_committed, "programs committed")                  \
+    X(programs_refused, "programs refused for a reason")         \
+    X(programs_resent, "copies of their requests")               \
+    X(programs_asked, "answers about their status")              \
+    X(crash_points, "crash points")                              \
     X(busy, "requests refused by a full queue")                  \
     X(memory_mib, "MiB at most, all processes, summed over seeds")
 

@@ -293,7 +293,11 @@ enum sim_fault {
     SIM_FAULT_COUNT,
 };
 
+enum sim_programs_kind { SIM_PROGRAMS_NONE, SIM_PROGRAMS_WORKLOADS, SIM_PROGRAMS_CRASH_POINTS };
+
 struct sim_config {
+    enum sim_programs_kind programs; /* who starts those of programs.h */
+    bool faultless;                  /* nothing is hurt at random */
     uint32_t nodes, members, ranges, workers, clients;
     uint32_t groups; /* of keys that stay together: at least as many as ranges at birth */
     uint32_t effects_bytes;
@@ -396,9 +400,14 @@ struct sim {
     struct sim_auditor *auditor;           /* NULL: history is kept for ever, and nobody reads it */
     uint32_t errands; /* what operators have asked of routers, and was not answered */
     struct sim_rules *rules;
+    struct sim_programs *programs;
+    struct sim_gate *gate; /* NULL: no messages are held (crash_points.c) */
 };
 
 /* sim.c */
+/* They run the world: not for its timers. A condition that does not come true breaks the rule. */
+void sim_run_us(struct sim *sim, uint64_t us);
+void sim_run_until(struct sim *sim, bool (*condition)(struct sim *sim), const char *rule);
 void sim_timer_start(struct sim *sim, struct sim_timer *timer, uint64_t at_us); /* or moves it */
 void sim_timer_stop(struct sim *sim, struct sim_timer *timer);
 void sim_trace(struct sim *sim, uint64_t what, struct slice bytes); /* into the hash */
@@ -666,6 +675,11 @@ void sim_rules_orders(struct sim *sim, const struct sim_member *member,
 /* Nothing has been wanted for a while, and nobody is missed. */
 bool sim_rules_placed_at_rest(struct sim *sim);
 void sim_rules_spread(struct sim *sim); /* replicas and leaders are */
+/* rules_locks.c */
+bool sim_rules_routers_rest(struct sim *sim); /* they have no transaction, and no queue for a key */
+bool sim_rules_unlocked(struct sim *sim);     /* no node has a lock, in memory or on disk */
+bool sim_rules_records_ended(struct sim *sim); /* of transactions: all that are left will expire */
+void sim_rules_note_locks(struct sim *sim);    /* for the report */
 /* rules_bounds.c: nothing is held any more for requests, messages and snapshots. */
 bool sim_rules_at_rest(struct sim *sim);
 void sim_rules_bounds(struct sim *sim);

@@ -1,0 +1,269 @@
+/* Something happens between any two messages of a transaction: by enumeration, not by chance.
+ *
+ * A seed names a case: a transaction, what happens to its ranges, who comes through the other
+ * router, and whether the coordinator is killed. Any CASES seeds in a row have them all. The
+ * coordinator's requests and their replies are held, and delivered one by one. The case is played
+ * after none of them, after one, after two, and so on until the transaction is over before. Chance
+ * only orders the messages of different streams, and picks the range and the cut. */
+#include "tests/sim/programs.h"
+#include "tests/sim/rules.h"
+
+#define COORDINATOR 0u
+#define OTHER_ROUTER 1u
+#define RETENTION_MS 100u
+#define VISIT_US_MAX (3 * SIM_SECOND_US)
+#define POINTS_MAX 40u
+/* Far more than a round of consensus, and less than any time-out. */
+#define ROUND_US 5000u
+
+/* At birth the ranges have a to d, e to h, and i to l. */
+static const char *const setup =
+    "write put:a=1 delete:b delete:c put:d=1 put:e=1 delete:g put:h=1 put:i=1";
+static const char *const rival = "write escrow:a=1 put:c escrow:d=1 escrow:e=1 put:g add:h=1 put:i";
+static const struct shape {
+    const char *program;
+    bool refused;
+} shapes[] = {
+    {"write add:d=1 add:e=2 delete:a add:h=3 put:i", false},
+    {"write escrow:a=1 escrow:d=1 escrow:e=1 escrow:h=1 insert:g", false},
+    {"serializable get:a-h put:a", false},
+    {"write exists:d put:a insert:e put:i", true},
+    {"anonymous add:a=1 add:d=1", false},
+};
+
+enum event { NO_EVENT, LEADER_TRANSFER, LEADER_CRASH, SPLIT, MERGE, COLLECTION, EVENTS };
+enum visitor { NOBODY, READER, WRITER, RETRY, STATUS, VISITORS };
+
+#define SHAPES (sizeof(shapes) / sizeof(shapes[0]))
+#define CASES (SHAPES * EVENTS * VISITORS * 2)
+/* Prime to CASES: a few seeds in a row differ in every respect. */
+#define STRIDE 77u
+_Static_assert(CASES == 300, "README.md names the number");
+
+struct crash_case {
+    const struct shape *shape;
+    enum event event;
+    enum visitor visitor;
+    bool kills;
+};
+
+struct sim_gate {
+    struct list_node held; /* messages of one call each, as they arrived */
+    uint32_t count;
+    const struct sim_program *program;
+};
+
+static struct crash_case case_of(const struct sim *sim) {
+    uint64_t number = sim->options.seed % CASES * STRIDE % CASES;
+    return (struct crash_case){.shape = &shapes[number % SHAPES],
+                               .event = (enum event)(number / SHAPES % EVENTS),
+                               .visitor = (enum visitor)(number / SHAPES / EVENTS % VISITORS),
+                               .kills = number >= CASES / 2};
+}
+
+void sim_crash_points_configure(struct sim *sim) {
+    struct sim_config *config = &sim->config;
+    config->members = 1;
+    config->delay_min_us = config->sync_us = 100;
+    config->delay_max_us = 200;
+    if (case_of(sim).event == COLLECTION) config->retention_ms = RETENTION_MS;
+}
+
+/* ---- the coordinator's messages ---- */
+
+bool sim_crash_points_hold(struct sim *sim, const struct sim_message *message) {
+    struct sim_gate *gate = sim->gate;
+    uint32_t coordinator = sim->routers[COORDINATOR].host.index;
+    if (!(message->kind == SIM_REQUESTS && message->from == coordinator) &&
+        !(message->kind == SIM_REPLIES && message->to == coordinator))
+        return false;
+    if (gate->program->command.len == 0) return false; /* it still reads */
+    struct decoder calls;
+    struct slice call;
+    ASSERT(range_frame_open(slice_from_buf(&message->frame), &calls) == STATUS_OK);
+    while (range_frame_next(&calls, &call)) {
+        struct sim_message *single = MEMORY_NEW(struct sim_message);
+        *single = *message;
+        single->frame = (struct buf){0};
+        range_frame_begin(&single->frame);
+        encode_u32(&single->frame, (uint32_t)call.len);
+        buf_append(&single->frame, call);
+        list_init(&single->in_backlog);
+        list_push_back(&gate->held, &single->in_backlog);
+        gate->count++;
+    }
+    return true;
+}
+
+/* The first one of any stream. */
+static void deliver_one(struct sim *sim, struct sim_gate *gate) {
+    struct list_node *drawn = gate->held.next;
+    for (uint64_t skips = prng_below(&sim->prng, gate->count); skips > 0; skips--)
+        drawn = drawn->next;
+    const struct sim_message *stream = CONTAINER_OF(drawn, struct sim_message, in_backlog);
+    LIST_FOR_EACH (node, &gate->held) {
+        struct sim_message *message = CONTAINER_OF(node, struct sim_message, in_backlog);
+        if (message->from != stream->from || message->to != stream->to) continue;
+        list_remove(node);
+        gate->count--;
+        sim->messages_under_way++;
+        sim_deliver(sim, message);
+        return;
+    }
+}
+
+static bool is_over(struct sim *sim) {
+    return sim_programs_idle(sim) && sim_rules_routers_rest(sim);
+}
+
+static bool holds_or_is_over(struct sim *sim) {
+    return sim->gate->count > 0 || is_over(sim);
+}
+
+/* False: the transaction has no more messages than that. */
+static bool deliver(struct sim *sim, uint32_t count) {
+    for (uint32_t i = 0;; i++) {
+        sim_run_us(sim, ROUND_US);
+        sim_run_until(sim, holds_or_is_over, "a coordinator goes on");
+        if (sim->gate->count == 0) return false;
+        if (i == count) return true;
+        deliver_one(sim, sim->gate);
+    }
+}
+
+/* ---- what happens between them ---- */
+
+static void on_changed(void *ctx, const struct router_reply *reply) {
+    *(int *)ctx = (int)reply->code;
+}
+
+static void ask_until_done(struct sim *sim, const struct router_request *request) {
+    struct sim_router *router = &sim->routers[OTHER_ROUTER];
+    for (int attempts = 0, code = -1; code != ROUTER_OK; attempts++) {
+        if (attempts == 100)
+            sim_broken(sim, "locks hold up no split, merge or transfer", "answer %d", code);
+        code = -1;
+        router_submit(router->router, request, sim_host_now_us(&router->host), on_changed, &code);
+        sim_router_settle(router);
+        while (code < 0)
+            sim_run_us(sim, ROUND_US);
+    }
+}
+
+static void change_ranges(struct sim *sim, enum router_op op, uint32_t key) {
+    ask_until_done(sim, &(struct router_request){.op = op, .split_key = sim_program_key(key)});
+    *(op == ROUTER_SPLIT ? &sim->life.splits : &sim->life.merges) += 1;
+}
+
+static void change_leaders(struct sim *sim, bool crashes) {
+    if (crashes) {
+        struct sim_host *host = &sim_rules_leader(sim, sim_some_range(sim))->host;
+        sim_host_stop(host, SIM_END_CRASH);
+        sim_host_start(host);
+    } else {
+        SIM_EACH_RANGE(sim, slot, range_id) {
+            uint64_t next = sim_rules_leader(sim, range_id)->node_id % sim->config.nodes + 1;
+            ask_until_done(sim, &(struct router_request){
+                                    .op = ROUTER_TRANSFER, .range_id = range_id, .to_node = next});
+            sim->life.transfers_routed++;
+        }
+    }
+    sim_run_until(sim, sim_rules_led, "ranges are led again");
+}
+
+/* Writes beside the transaction's keys give the safe points a reason to move. */
+static void collect_garbage(struct sim *sim) {
+    sim_program_start(sim, "write put:l", OTHER_ROUTER);
+    sim_program_start(sim, "write put:f", OTHER_ROUTER);
+    sim_program_start(sim, "write put:b", OTHER_ROUTER);
+    sim_run_us(sim, 2 * RETENTION_MS * 1000);
+}
+
+static bool other_router_rests(struct sim *sim) {
+    struct router_view view;
+    router_view(sim->routers[OTHER_ROUTER].router, &view);
+    return view.outstanding == 0;
+}
+
+static void visit(struct sim *sim, enum visitor visitor, struct sim_program *program) {
+    uint64_t began_us = sim->now_us;
+    if (visitor == READER) sim_program_start(sim, "stale get:e", OTHER_ROUTER);
+    if (visitor == READER) sim_program_start(sim, "read get:h", OTHER_ROUTER);
+    if (visitor == READER) sim_program_start(sim, "serializable get:adeghi", OTHER_ROUTER);
+    if (visitor == WRITER) sim_program_start(sim, rival, OTHER_ROUTER);
+    if (visitor == RETRY) sim_program_resend(program, OTHER_ROUTER);
+    if (visitor == STATUS) sim_program_ask_status(program, OTHER_ROUTER);
+    sim_run_us(sim, ROUND_US);
+    sim_run_until(sim, other_router_rests, "a silent coordinator holds nobody up");
+    if (sim->now_us > began_us + VISIT_US_MAX)
+        sim_broken(sim, "a silent coordinator holds nobody up for long", "%u ms",
+                   (unsigned)((sim->now_us - began_us) / 1000));
+}
+
+/* ---- one point ---- */
+
+static void run_alone(struct sim *sim, const char *text, uint32_t router) {
+    sim_program_start(sim, text, router);
+    sim_run_until(sim, is_over, "every request comes to an end");
+}
+
+static void check_outcome(struct sim *sim, const struct crash_case *play,
+                          struct sim_program *program) {
+    bool undisturbed = play->visitor == NOBODY && play->event == NO_EVENT;
+    bool is_told = program->txn.mode != SERIAL_ANONYMOUS || undisturbed;
+    bool may_abort = play->shape->refused || play->visitor == WRITER || play->visitor == STATUS ||
+                     play->event == COLLECTION;
+    if (!play->kills && is_told &&
+        (program->txn.end == SERIAL_OPEN || (program->txn.end == SERIAL_ABORTED && !may_abort)))
+        sim_broken(sim, "a coordinator that lives sees its request through", "#%u",
+                   program->txn.number);
+    if (!play->kills)
+        sim_run_until(sim, sim_rules_unlocked, "a coordinator that lives leaves no lock");
+    if (!play->kills)
+        sim_run_until(sim, sim_rules_records_ended, "a coordinator that lives ends its records");
+    sim_program_ask_status(program, OTHER_ROUTER);
+    sim_run_until(sim, is_over, "a status is told");
+    sim_program_resend(program, COORDINATOR);
+    run_alone(sim, "read get:abcdefghi", OTHER_ROUTER);
+}
+
+/* False: it was the last one. */
+static bool play_point(struct sim *sim, const struct crash_case *play, uint32_t point) {
+    struct sim_host *coordinator = &sim->routers[COORDINATOR].host;
+    uint32_t cut = SIM_PROGRAM_RANGE_KEYS * (uint32_t)prng_between(&sim->prng, 1, 2);
+    if (play->event == SPLIT)
+        cut -= (uint32_t)prng_between(&sim->prng, 1, SIM_PROGRAM_RANGE_KEYS - 1);
+    run_alone(sim, setup, COORDINATOR);
+    struct sim_program *program = sim_program_start(sim, play->shape->program, COORDINATOR);
+    struct sim_gate gate = {.program = program};
+    program->passive = true;
+    list_init(&gate.held);
+    sim->gate = &gate;
+    bool more = deliver(sim, point);
+    sim_note(sim, "#%u after %u messages: event %d, visitor %d", program->txn.number, point,
+             (int)play->event, (int)play->visitor);
+    if (play->kills) sim_host_stop(coordinator, SIM_END_KILL);
+    if (play->event == LEADER_TRANSFER || play->event == LEADER_CRASH)
+        change_leaders(sim, play->event == LEADER_CRASH);
+    if (play->event == SPLIT) change_ranges(sim, ROUTER_SPLIT, cut);
+    if (play->event == MERGE) change_ranges(sim, ROUTER_MERGE, cut);
+    if (play->event == COLLECTION) collect_garbage(sim);
+    visit(sim, play->visitor, program);
+    sim->gate = NULL;
+    while (gate.count > 0)
+        deliver_one(sim, &gate);
+    if (play->kills) sim_host_start(coordinator);
+    sim_run_until(sim, is_over, "every request comes to an end");
+    check_outcome(sim, play, program);
+    if (play->event == SPLIT) change_ranges(sim, ROUTER_MERGE, cut);
+    if (play->event == MERGE) change_ranges(sim, ROUTER_SPLIT, cut);
+    sim->life.crash_points++;
+    return more;
+}
+
+void sim_crash_points_run(struct sim *sim) {
+    const struct crash_case play = case_of(sim);
+    for (uint32_t point = 0; play_point(sim, &play, point); point++)
+        if (point == POINTS_MAX)
+            sim_broken(sim, "a transaction takes few messages", "more than %u", POINTS_MAX);
+}
