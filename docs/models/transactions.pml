@@ -12,11 +12,14 @@
  *                  otherwise each writes both keys
  *   SINGLE         a command of range 1 alone writes key 1
  *   READER         a snapshot of both keys
+ *   ELSEWHERE      a third range commits two writes, and tells their clients
+ *   COLLECTOR      the safe point of range 1 is raised
+ *   NEW_LEADER     range 1 gets another leader, once
  *   STAMPS         timestamps that are given out, at most
  *   REPEATS        messages that come twice, or again because the answer was lost
  * Each other name is a broken variant: it takes one rule away, and spin must find what happens. */
 
-#ifdef RETRIED
+#if defined(RETRIED) && !defined(RETRY_UNDER_A_NEW_ID)
 #define REQUEST(a) (a == 0 -> 0 : a - 1)
 #else
 #define REQUEST(a) a
@@ -53,6 +56,8 @@ byte outcome[ATTEMPTS], commit_stamp[ATTEMPTS]; /* the record, in range 0 */
 byte request_done[ATTEMPTS]; /* by request: attempt + 1 that did it */
 byte version[ATTEMPTS * 2];                     /* commit timestamp of what it wrote; 0: nothing */
 byte newest[2];                                 /* read or written at this timestamp */
+byte safe_point;                                /* of range 1 */
+bool elsewhere, new_leader;                     /* it has happened */
 
 /* What anybody who looked for the locks of an attempt has found. */
 #define PRESENT 1
@@ -141,7 +146,11 @@ inline take_stamp(into) {
     kept_stamp = 0
 #else
     now++;
+#ifdef STAMP_FROM_WHAT_WAS_SEEN_HERE /* above all that these two ranges know */
+    into = now - (elsewhere -> 2 : 0)
+#else
     into = now
+#endif
 #endif
 }
 
@@ -210,6 +219,7 @@ inline release(a, r) {
     if
     :: outcome[a] != ABORTED ->
            assert(newest[r] < VERSION_STAMP(a, r));
+           assert(r == 0 || safe_point < VERSION_STAMP(a, r));
            newest[r] = VERSION_STAMP(a, r);
            if
            :: WRITES(a, r) ->
@@ -324,6 +334,25 @@ inline single_steps() {
 }
 #endif
 
+#ifdef COLLECTS_PAST_LOCKS
+#define COLLECTABLE now
+#else
+#define COLLECTABLE (lock[1] == 0 -> now : lock_stamp[PART((lock[1] - 1), 1)] - 1)
+#endif
+
+#ifdef NEW_LEADER
+byte inherited; /* commands up to this timestamp were stamped by the old leader */
+
+/* What the old leader has stamped is in the new one's log, or lost and sent again. */
+inline hand_over(a) {
+    if
+    :: message[PART(a, 1)] == STAMPED -> message[PART(a, 1)] = SENT; stamp[PART(a, 1)] = 0
+    :: message[PART(a, 1)] == STAMPED -> inherited = MAX(inherited, stamp[PART(a, 1)])
+    :: else -> skip
+    fi
+}
+#endif
+
 #ifdef READER
 byte read_stamp;
 bool has_read[2];
@@ -333,6 +362,9 @@ byte saw[2]; /* a bit per attempt */
 
 #ifdef READS_PAST_THE_PENDING
 #define NONE_PENDING(r) true
+#elif defined(NEW_LEADER_READS_AT_ONCE)
+#define OWN(a, r) (BEHIND(a, r, read_stamp + 1) && (r == 0 || stamp[PART(a, r)] > inherited))
+#define NONE_PENDING(r) (!OWN(0, r) && !OWN(1, r))
 #else
 #define NONE_PENDING(r) FIRST(r, read_stamp + 1)
 #endif
@@ -377,6 +409,15 @@ init {
     :: atomic { read_stamp == 0 && now < STAMPS -> now++; read_stamp = now }
     :: reader_steps(0)
     :: reader_steps(1)
+#endif
+#ifdef ELSEWHERE
+    :: atomic { !elsewhere && now < STAMPS -> elsewhere = true; now = now + 2; told_stamp = now }
+#endif
+#ifdef COLLECTOR
+    :: atomic { safe_point == 0 && NONE_ON_THEIR_WAY(1) -> safe_point = COLLECTABLE }
+#endif
+#ifdef NEW_LEADER
+    :: atomic { !new_leader -> new_leader = true; hand_over(0); hand_over(1) }
 #endif
 #ifdef STAMPED_BEFORE_IT_CAME
     :: atomic { kept_stamp == 0 && now < STAMPS -> now++; kept_stamp = now }
