@@ -71,6 +71,15 @@ class Demo(unittest.TestCase):
         self.assertNotIn("\033", err, "no colours outside a terminal")
         print(out.strip())
 
+    def test_transactions(self):
+        for workload in "bank", "counterparties":
+            demo = self.launch("--seconds", "2", "--ranges", "4", "--workload", workload)
+            out, err = demo.communicate(timeout=90)
+            self.assertEqual(demo.returncode, 0, out + err)
+            figures = json.loads(out.splitlines()[-1])
+            cluster.expect_clean(figures)
+            self.assertGreater(figures["acked"], 0)
+
     def test_one_node(self):
         demo = self.launch("--seconds", "2", "--nodes", "1", "--ranges", "2")
         out, err = demo.communicate(timeout=60)

@@ -1,0 +1,84 @@
+#!/usr/bin/python3
+"""Each load of transactions runs while the coordinator and a leader are killed, paused and cut
+off. It goes on after every fault, and verifies the data in the end."""
+
+import signal
+import sys
+
+import cluster
+from cluster import Cluster, free_port, wait_until
+from proxy import EVERYBODY, Proxy
+
+RESERVATIONS = ["--rate", 300, "--clients", 2, "--in-flight", 4, "--timeout-ms", 1000]
+LOADS = {  # options of the cluster, and of the load
+    "bank": ({"ranges": 4, "issuers": 4}, [*RESERVATIONS, "--issuers", 4, "--limit", 1000]),
+    "counterparties": ({"ranges": 4, "issuers": 8}, [*RESERVATIONS, "--issuers", 8]),
+    "hot-pair": ({"ranges": 2, "issuers": 2}, RESERVATIONS),
+    "append": ({"split_keys": "append/1,append/3,append/6"}, ["--think-ms", 10]),
+}
+
+
+def wait_for_progress(c, bench):
+    """Every load makes new keys when it commits."""
+    def keys():
+        assert bench.running(), bench.tail(40)
+        return cluster.run(["scan", "--keys-only", "--router", c.router_address])[1].count("\n")
+    before = wait_until("there are keys", keys, 60, 0.1)
+    wait_until("transactions commit", lambda: keys() > before + 8, 60, 0.1)
+
+
+def faults(c, proxies):
+    """Yields whenever the load must go on."""
+    def leader():
+        c.wait_led()
+        return c.leader_of("")[1]
+
+    for victim in c.router, c.nodes[leader()]:
+        victim.kill()
+        victim.start()
+        yield f"{victim.name} was killed"
+
+    paused = leader()
+    c.router.pause()
+    c.nodes[paused].pause()
+    c.wait_led(except_node=c.node_id(paused))
+    c.router.resume()
+    c.nodes[paused].resume()
+    yield "the router and a leader were paused"
+
+    cut = leader()
+    proxies[cut].cut(c.router.child.pid)
+    yield "the router is cut off from a leader"
+
+    for index, proxy in enumerate(proxies):
+        proxy.cut(EVERYBODY if index == cut else c.nodes[cut].child.pid, silent=True)
+    c.wait_led(except_node=c.node_id(cut))
+    for proxy in proxies:
+        proxy.heal()
+    yield "a leader was cut off from the other nodes"
+
+
+def run(load):
+    shape, options = LOADS[load]
+    c = Cluster(nodes=3, **shape)
+    proxies = [Proxy(free_port(), node.port) for node in c.nodes]
+    for node, proxy in zip(c.nodes, proxies):
+        node.arguments += ["--advertise", f"127.0.0.1:{proxy.port}"]
+    with c:
+        bench = c.bench(load, "--duration-s", 600, *options)
+        wait_for_progress(c, bench)
+        for fault in faults(c, proxies):
+            print(f"{load}: {fault}", flush=True)
+            wait_for_progress(c, bench)
+        bench.child.send_signal(signal.SIGINT)  # ends the run, settles, verifies
+        figures = c.finish_bench(bench)
+        print(figures)
+        if load == "append":
+            assert figures["strictly_serializable"], figures
+        else:
+            cluster.expect_clean(figures)
+
+
+if __name__ == "__main__":
+    for name in sys.argv[1:] or LOADS:
+        run(name)
