@@ -8,6 +8,7 @@ import socket
 import threading
 
 CHUNK = 1 << 16
+EVERYBODY = "everybody"  # instead of a process
 
 
 def sockets_of(pid):
@@ -24,6 +25,8 @@ def sockets_of(pid):
 
 def local_ports_of(pid):
     """The local TCP ports of a process."""
+    if pid == EVERYBODY:
+        return range(1 << 16)
     inodes = sockets_of(pid)
     ports = set()
     for name in ("tcp", "tcp6"):  # dual-stack sockets are in the second, whatever they speak

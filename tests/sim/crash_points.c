@@ -212,7 +212,7 @@ static void check_outcome(struct sim *sim, const struct crash_case *play,
     bool undisturbed = play->visitor == NOBODY && play->event == NO_EVENT;
     bool is_told = program->txn.mode != SERIAL_ANONYMOUS || undisturbed;
     bool may_abort = play->shape->refused || play->visitor == WRITER || play->visitor == STATUS ||
-                     play->event == COLLECTION;
+                     play->event == COLLECTION || program->first;
     if (!play->kills && is_told &&
         (program->txn.end == SERIAL_OPEN || (program->txn.end == SERIAL_ABORTED && !may_abort)))
         sim_broken(sim, "a coordinator that lives sees its request through", "#%u",
@@ -237,6 +237,8 @@ static bool play_point(struct sim *sim, const struct crash_case *play, uint32_t 
     struct sim_program *program = sim_program_start(sim, play->shape->program, COORDINATOR);
     struct sim_gate gate = {.program = program};
     program->passive = true;
+    if (program->txn.mode == SERIAL_SERIALIZABLE && play->visitor == RETRY)
+        sim_program_allow_reruns(program);
     list_init(&gate.held);
     sim->gate = &gate;
     bool more = deliver(sim, point);

@@ -2,7 +2,7 @@
  *
  *   all answers about one request agree: the first, those to its copies, and those of Status
  *   a write that was told "nothing was changed" never commits
- *   a write without a request id is done once at most
+ *   a write without a request id is done once at most, and so is one of the attempts under an id
  *   without faults every request is decided at the first asking, and soon */
 #include "tests/sim/programs.h"
 
@@ -14,6 +14,7 @@
 #include "txn/number.h"
 
 #define RETRY_US 20000u
+#define WITNESSES_AT_ONCE 16u
 #define CALL_US (20 * SIM_SECOND_US)
 
 _Static_assert(SERIAL_OWN_VERSION == ROUTER_TXN_OWN_VERSION, "versions are kept as they are told");
@@ -125,6 +126,16 @@ static void stop_running(struct sim_program *program) {
     program->running = false;
 }
 
+static void settle_request(struct sim_program *program, enum serial_end end, uint64_t commit_ts) {
+    struct sim_program *first = program->first;
+    require(program,
+            first->request.end == SERIAL_OPEN ||
+                (first->request.end == end && first->request.commit_ts == commit_ts),
+            "the attempts under one request id have one outcome");
+    first->request.end = end;
+    first->request.commit_ts = commit_ts;
+}
+
 static void settle(struct sim_program *program, enum serial_end end, uint64_t commit_ts) {
     struct sim *sim = program->sim;
     struct serial_txn *txn = &program->txn;
@@ -132,6 +143,10 @@ static void settle(struct sim_program *program, enum serial_end end, uint64_t co
         require(program, txn->end == end && txn->commit_ts == commit_ts,
                 "all answers about a request agree");
         return;
+    }
+    if (program->first && commit_ts > 0) {
+        settle_request(program, end, commit_ts);
+        program->first->request.done = true;
     }
     txn->end = end;
     txn->commit_ts = commit_ts;
@@ -157,7 +172,7 @@ static void blame(struct sim_program *program, enum txn_result refusal, uint32_t
 }
 
 static void on_unknown(struct sim_program *program) {
-    if (program->passive || program->txn.mode == SERIAL_ANONYMOUS)
+    if (program->passive || program->witness[0])
         stop_running(program);
     else
         go_on_after(program, RETRY_US);
@@ -226,16 +241,28 @@ static void on_status(void *ctx, const struct router_txn_outcome *outcome) {
     struct sim_program *program = ctx;
     bool committed = outcome->state == ROUTER_TXN_COMMITTED;
     if (outcome->state == ROUTER_TXN_UNKNOWN) {
-        on_unknown(program);
+        if (!program->first) on_unknown(program);
         return;
     }
     require(program, committed || outcome->state == ROUTER_TXN_ABORTED, "a status is one of two");
     program->sim->life.programs_asked++;
-    settle(program, committed ? SERIAL_COMMITTED : SERIAL_ABORTED, outcome->commit_ts);
+    enum serial_end end = committed ? SERIAL_COMMITTED : SERIAL_ABORTED;
+    if (program->first)
+        settle_request(program, end, outcome->commit_ts);
+    else
+        settle(program, end, outcome->commit_ts);
+}
+
+static void rerun(const struct sim_program *program, uint32_t router) {
+    struct sim_program *next = sim_program_start(program->sim, program->text, router);
+    sim_program_allow_reruns(next);
+    next->first = program->first;
+    memcpy(next->request_id, program->request_id, sizeof(next->request_id));
 }
 
 void sim_program_resend(struct sim_program *program, uint32_t router) {
-    if (program->may_commit == 0 || program->txn.mode == SERIAL_ANONYMOUS) return;
+    if (program->first) rerun(program, router);
+    if (program->may_commit == 0 || program->witness[0]) return;
     struct arena arena = {0};
     struct txn_command command;
     ASSERT(txn_command_decode(slice_from_buf(&program->command), &arena, &command) == STATUS_OK);
@@ -250,7 +277,7 @@ void sim_program_ask_status(struct sim_program *program, uint32_t router) {
     if (program->command.len == 0 || program->txn.mode == SERIAL_ANONYMOUS) return;
     const struct router_port port = port_of(program);
     program->router = router;
-    program->status_asked = true;
+    (program->first ? program->first : program)->status_asked = true;
     router_txn_status(&port, slice_from_text(program->request_id), slice_from_buf(&program->anchor),
                       0, on_status, program);
 }
@@ -361,7 +388,14 @@ static struct txn_guard make_guard(const struct sim_programs *programs, struct s
                               .version = step->version};
 }
 
-/* Without a request id it counts up a key of that name, which tells its outcome in the end. */
+static struct txn_op count_witness(const struct sim_program *program) {
+    return (struct txn_op){.kind = TXN_OP_ADD,
+                           .escrow = true,
+                           .key = slice_from_text(program->witness),
+                           .delta = 1,
+                           .maximum = INT64_MAX};
+}
+
 static void send_write(struct sim_program *program, struct arena *arena) {
     struct serial_txn *txn = &program->txn;
     struct txn_guard guards[SERIAL_STEPS_MAX];
@@ -378,8 +412,7 @@ static void send_write(struct sim_program *program, struct arena *arena) {
     if (txn->mode == SERIAL_WRITE)
         command.request_id = id;
     else
-        ops[command.op_count++] = (struct txn_op){
-            .kind = TXN_OP_ADD, .escrow = true, .key = id, .delta = 1, .maximum = INT64_MAX};
+        ops[command.op_count++] = count_witness(program);
     program->anchor = buf_from_slice(txn_command_anchor(&command));
     submit(program, &(struct router_request){.op = ROUTER_WRITE, .command = &command}, on_written,
            program);
@@ -400,11 +433,27 @@ static bool needs_commit(const struct serial_txn *txn) {
     return serial_written(txn) != 0;
 }
 
+static void on_refused(struct sim_program *program, const struct router_txn_outcome *outcome) {
+    const struct sim_program *first = program->first ? program->first : program;
+    bool fenced = outcome->refusal == TXN_REFUSED_REQUEST_ID_REUSED && first->status_asked;
+    require(program, outcome->state == ROUTER_TXN_REFUSED, "what clients ask is valid");
+    if (!fenced && !outcome->replayed)
+        blame(program, outcome->refusal, steps_with(&program->txn, outcome->key));
+    if (program->first) settle_request(program, SERIAL_ABORTED, 0);
+    settle(program, SERIAL_ABORTED, 0);
+}
+
 static void on_commit(void *ctx, const struct router_txn_outcome *outcome) {
     struct sim_program *program = ctx;
     struct serial_txn *txn = &program->txn;
     bool sent = program->command.len > 0;
-    if (outcome->state == ROUTER_TXN_COMMITTED) {
+    require(program, program->first || !outcome->replayed, "an only attempt hears of no other");
+    if (outcome->state == ROUTER_TXN_COMMITTED && outcome->replayed) {
+        settle_request(program, SERIAL_COMMITTED, outcome->commit_ts);
+        /* One that has read nothing may hear so of its own commit. */
+        if (txn->read_ts > 0) settle(program, SERIAL_ABORTED, 0);
+        stop_running(program);
+    } else if (outcome->state == ROUTER_TXN_COMMITTED) {
         require(program, sent || (!needs_commit(txn) && outcome->commit_ts == txn->read_ts),
                 "only a transaction that merely reads commits at its snapshot");
         settle(program, SERIAL_COMMITTED, sent ? outcome->commit_ts : 0);
@@ -413,14 +462,12 @@ static void on_commit(void *ctx, const struct router_txn_outcome *outcome) {
     } else if (outcome->state == ROUTER_TXN_UNAVAILABLE) {
         on_unchanged(program);
     } else if (outcome->state == ROUTER_TXN_CONFLICT) {
-        if (!may_be_forgotten(program->sim, txn->read_ts))
+        bool of_another = program->first && outcome->key.len == 0;
+        if (!of_another && !may_be_forgotten(program->sim, txn->read_ts))
             blame(program, TXN_REFUSED_GUARD, steps_with(txn, outcome->key));
         settle(program, SERIAL_ABORTED, 0);
     } else {
-        require(program, outcome->state == ROUTER_TXN_REFUSED, "what clients ask is valid");
-        if (outcome->refusal != TXN_REFUSED_REQUEST_ID_REUSED || !program->status_asked)
-            blame(program, outcome->refusal, steps_with(txn, outcome->key));
-        settle(program, SERIAL_ABORTED, 0);
+        on_refused(program, outcome);
     }
     router_txn_free(program->interactive);
     program->interactive = NULL;
@@ -430,6 +477,7 @@ static void on_commit(void *ctx, const struct router_txn_outcome *outcome) {
 static void interact(struct sim_program *program, struct arena *arena) {
     const struct router_port port = port_of(program);
     const struct router_txn_options options = {.request_id = slice_from_text(program->request_id),
+                                               .fresh_id = !program->first,
                                                .snapshot_isolation =
                                                    program->txn.mode == SERIAL_SNAPSHOT};
     if (!program->interactive) program->interactive = router_txn_new(&port, &options);
@@ -446,6 +494,8 @@ static void interact(struct sim_program *program, struct arena *arena) {
         const struct txn_op op = make_op(step, arena);
         router_txn_write(txn, &op);
     }
+    const struct txn_op witness = count_witness(program);
+    if (program->first) router_txn_write(txn, &witness);
     program->anchor = buf_from_slice(router_txn_view(txn).anchor);
     router_txn_commit(txn, on_commit, program);
 }
@@ -478,6 +528,15 @@ static uint64_t floor_of(const struct sim_programs *programs, const struct seria
     return floor_ts;
 }
 
+static void name_witness(struct sim_program *program) {
+    (void)snprintf(program->witness, sizeof(program->witness), "x/%u", program->txn.number);
+}
+
+void sim_program_allow_reruns(struct sim_program *program) {
+    program->first = program;
+    name_witness(program);
+}
+
 struct sim_program *sim_program_start(struct sim *sim, const char *text, uint32_t router) {
     struct sim_programs *programs = sim->programs;
     struct sim_program *program = MEMORY_NEW(struct sim_program);
@@ -486,8 +545,13 @@ struct sim_program *sim_program_start(struct sim *sim, const char *text, uint32_
     program->running = true;
     program->timer.fire = act;
     program->txn.number = ++programs->count;
-    (void)snprintf(program->request_id, sizeof(program->request_id), "x/%u", programs->count);
+    (void)snprintf(program->request_id, sizeof(program->request_id), "w%c/%u",
+                   'a' + (int)prng_below(&sim->prng, SERIAL_KEYS),
+                   programs->count); /* in any range */
+    ASSERT_CMP(strlen(text), <, sizeof(program->text));
+    memcpy(program->text, text, strlen(text));
     serial_parse(&program->txn, text, programs->hot, &sim->prng);
+    if (program->txn.mode == SERIAL_ANONYMOUS) name_witness(program);
     program->txn.floor_ts = floor_of(programs, &program->txn);
     list_init(&program->in_all);
     list_push_back(&programs->all, &program->in_all);
@@ -521,11 +585,26 @@ bool sim_programs_idle(struct sim *sim) {
 
 static void on_counted(void *ctx, const struct router_reply *reply) {
     struct sim_program *program = ctx;
-    require(program, reply->code == ROUTER_OK, "everything can be read in the end");
+    if (reply->code != ROUTER_OK) return;
+    program->witness[0] = 0; /* it has told */
     uint64_t version = reply->rows[0].version;
     require(program, version == 0 || slice_equal(reply->rows[0].value, SLICE_LITERAL("1")),
             "a write without a request id is done once at most");
     settle(program, version > 0 ? SERIAL_COMMITTED : SERIAL_ABORTED, version);
+}
+
+/* True: all have told. */
+static bool ask_witnesses(struct sim *sim) {
+    uint32_t asked = 0;
+    if (sim->programs->calls > 0) return false;
+    LIST_FOR_EACH (node, &sim->programs->all) {
+        struct sim_program *program = CONTAINER_OF(node, struct sim_program, in_all);
+        struct slice key = slice_from_text(program->witness);
+        const struct router_request request = {.op = ROUTER_GET, .keys = &key, .key_count = 1};
+        if (key.len > 0 && asked++ < WITNESSES_AT_ONCE)
+            submit(program, &request, on_counted, program);
+    }
+    return asked == 0;
 }
 
 static void run_to_commit(struct sim *sim, const char *text) {
@@ -547,15 +626,13 @@ void sim_programs_judge(struct sim *sim) {
     run_to_commit(sim, "read get:abcdefghijkl");
     run_to_commit(sim, "write put:a put:b put:c put:d put:e put:f");
     run_to_commit(sim, "write put:g put:h put:i put:j put:k put:l");
+    sim_run_until(sim, ask_witnesses, "everything can be read in the end");
     const struct serial_txn **txns = memory_zalloc(programs->count * sizeof(struct serial_txn *));
     LIST_FOR_EACH (node, &programs->all) {
-        struct sim_program *program = CONTAINER_OF(node, struct sim_program, in_all);
-        struct slice key = slice_from_text(program->request_id);
-        const struct router_request request = {.op = ROUTER_GET, .keys = &key, .key_count = 1};
+        const struct sim_program *program = CONTAINER_OF(node, struct sim_program, in_all);
         txns[program->txn.number - 1] = &program->txn;
-        if (program->txn.mode != SERIAL_ANONYMOUS) continue;
-        submit(program, &request, on_counted, program);
-        sim_run_until(sim, sim_programs_idle, "everything can be read in the end");
+        require(program, program->request.done == (program->request.end == SERIAL_COMMITTED),
+                "a request that is said to be committed has an attempt that is");
     }
     const struct serial_txn *culprit;
     const char *rule = serial_check(txns, programs->count, &culprit);

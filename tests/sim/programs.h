@@ -11,12 +11,21 @@
 
 struct sim_program {
     struct serial_txn txn;
+    char text[128];
     struct sim *sim;
     struct sim_timer timer;
     struct list_node in_all;
     uint32_t router; /* from 0 */
     bool passive;    /* it leaves an unknown outcome to whoever started it */
     char request_id[24];
+    /* A key that it alone counts up, where no request id can tell its outcome; else empty. */
+    char witness[24];
+    struct sim_program *first; /* of the attempts under its request id; NULL: it is never rerun */
+    struct {                   /* of `first`: what was told about all attempts */
+        enum serial_end end;
+        uint64_t commit_ts;
+        bool done; /* one of them is known to be that commit */
+    } request;
     struct router_txn *interactive; /* NULL: it is none, or over */
     uint32_t next_step;
     uint64_t savepoint;
@@ -48,6 +57,8 @@ void sim_programs_free(struct sim *sim);
 struct slice sim_program_key(uint32_t key); /* up to SERIAL_KEYS, which is behind all */
 /* It begins with the next event. */
 struct sim_program *sim_program_start(struct sim *sim, const char *text, uint32_t router);
+/* For an interactive one that has not begun: resending it will run it anew, under the same id. */
+void sim_program_allow_reruns(struct sim_program *program);
 /* Its write once more, or the question for its status, whatever else is under way. Nothing happens
  * unless a write with a request id was sent. */
 void sim_program_resend(struct sim_program *program, uint32_t router);

@@ -51,6 +51,7 @@ struct generator {
     const struct workload *workload;
     uint32_t running_max, mixed_per_mille, repeat_per_mille;
     uint64_t began_us;
+    uint32_t ahead; /* programs that were started before their time */
 };
 
 static void draw_words(struct sim *sim, struct buf *text, const char *const *words, size_t count) {
@@ -96,7 +97,10 @@ static void start_program(struct sim *sim, const struct generator *generator) {
         workload = &workloads[prng_below(&sim->prng, COUNT(workloads))];
     const char *text = workload->programs[prng_below(&sim->prng, COUNT(workload->programs))];
     if (!text) draw_program(sim, &drawn);
-    sim_program_start(sim, text ? text : (const char *)drawn.data, router);
+    struct sim_program *program =
+        sim_program_start(sim, text ? text : (const char *)drawn.data, router);
+    if (program->txn.mode >= SERIAL_SERIALIZABLE && sim_chance(sim, 400))
+        sim_program_allow_reruns(program);
     buf_done(&drawn);
 }
 
@@ -142,7 +146,7 @@ static void act(struct sim *sim, struct sim_timer *timer) {
         start_program(sim, generator);
         bool ahead =
             programs->count > (sim->now_us - generator->began_us) * PROGRAMS_PER_S / SIM_SECOND_US;
-        if (ahead && programs->count % BURST == 0)
+        if (ahead && ++generator->ahead % BURST == 0)
             pause_us = BURST * SIM_SECOND_US / PROGRAMS_PER_S;
     }
     sim_timer_start(sim, timer, sim->now_us + sim_around(sim, pause_us));
