@@ -296,7 +296,8 @@ static void end_refused(struct router_txn *txn, const struct txn_outcome *outcom
     enum router_txn_state state = ROUTER_TXN_REFUSED;
     struct buf text = {0};
     bool conflict = outcome->result == TXN_REFUSED_GUARD || outcome->result == TXN_REFUSED_TOO_OLD;
-    if (outcome->other_attempt) {
+    /* The record of a conflict does not say whose it is; that of an only attempt is its own. */
+    if (outcome->other_attempt && !(conflict && txn->options.fresh_id)) {
         if (conflict) state = ROUTER_TXN_CONFLICT;
         buf_printf(&text, "an attempt under this request id was not committed: %s",
                    conflict ? "a conflict; run the transaction again"
