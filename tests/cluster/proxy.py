@@ -106,13 +106,16 @@ class Proxy:
         with self.lock:
             self.pairs.append((caller, target))
         other = {caller: target, target: caller}
+        judged_pid, cut = None, False  # asking the kernel at every chunk would starve the others
         with contextlib.suppress(OSError):
             while True:
                 for end in select.select([caller, target], [], [])[0]:
                     data = end.recv(CHUNK)
                     if not data:
                         raise OSError("closed")
-                    if not self._is_cut(caller):
+                    if judged_pid != self.cut_pid:
+                        judged_pid, cut = self.cut_pid, self._is_cut(caller)
+                    if not cut:
                         other[end].sendall(data)
         with self.lock:
             self.pairs.remove((caller, target))
