@@ -220,6 +220,18 @@ static void read_done(void *ctx, const struct router_reply *reply) {
     complain(read->session, reply->text);
 }
 
+bool kv_parse_priority(const char *command, const char *text, enum txn_priority *ret_priority) {
+    static const char *const names[] = {
+        [TXN_PRIORITY_NORMAL] = "normal", [TXN_PRIORITY_LOW] = "low", [TXN_PRIORITY_HIGH] = "high"};
+    for (unsigned i = 0; i <= TXN_PRIORITY_HIGH; i++) {
+        if (strcmp(text, names[i]) != 0) continue;
+        *ret_priority = (enum txn_priority)i;
+        return true;
+    }
+    common_complain_text(command, "--priority is low, normal or high, not '%s'", text);
+    return false;
+}
+
 bool kv_parse_at(const struct kv_session *session, uint64_t *ret_at) {
     const char *text = session->options->at, *end = text;
     *ret_at = 0;
@@ -384,7 +396,8 @@ static void attempt(struct write_ctx *write) {
     uint64_t now_us = rpc_loop_now_us(session->loop);
     uint64_t part_us = session->options->timeout_ms * 1000 / ATTEMPTS_PLANNED;
     if (part_us < ATTEMPT_US_MIN) part_us = ATTEMPT_US_MIN;
-    struct router_request request = {.op = ROUTER_WRITE, .command = write->command};
+    struct router_request request = {
+        .op = ROUTER_WRITE, .command = write->command, .priority = session->options->priority};
     request.deadline_us =
         now_us + part_us < session->deadline_us ? now_us + part_us : session->deadline_us;
     submit_and_wait(session, &request, write_done, write);

@@ -21,6 +21,7 @@ struct kv_options {
     uint64_t timeout_ms;
     bool hex, json, stale;
     struct config_list operands;
+    enum txn_priority priority; /* of writes; set by the command */
 };
 
 /* Entries for the option table of a struct with a member `kv`. */
@@ -51,6 +52,12 @@ struct kv_options {
     KV_ENTRY(type, "request-id", CONFIG_TEXT, request_id, "", "", 0, 0, \
              "to settle an earlier attempt, or an id of your own; default: a fresh one")
 
+#define KV_PRIORITY(type)                                                           \
+    {                                                                               \
+        "priority", CONFIG_TEXT, offsetof(type, priority), "normal", "", 0, 0,      \
+            "low, normal or high: in a conflict over locks the lower one gives way" \
+    }
+
 struct kv_session;
 
 /* Loads the options into `target`, whose member is `options`, and runs the command. */
@@ -75,6 +82,8 @@ void kv_print_json_take(struct kv_session *session, cJSON *object); /* on a line
 /* ---- requests ---- */
 /* --at as a timestamp, RANGE_AT_NOW, or 0: none. False: said what is wrong. */
 bool kv_parse_at(const struct kv_session *session, uint64_t *ret_at);
+/* False: said what is wrong. */
+bool kv_parse_priority(const char *command, const char *text, enum txn_priority *ret_priority);
 /* Sends a read and waits, up to --timeout-ms; `done` gets the answer if it is one. The exit code:
  * OK, or said why. */
 int kv_read(struct kv_session *session, struct router_request *request, router_done_fn *done,

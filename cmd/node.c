@@ -151,8 +151,8 @@ struct node_process {
     struct rpc_reflection *reflection;
     struct rpc_node *node;
     struct placement_client *placement;
-    struct router_runtime *router; /* NULL: clients are not served */
-    struct kv_service *service;    /* the same */
+    struct router_runtime *router; /* for clients, and for orphan locks */
+    struct kv_service *service;    /* NULL: clients are not served */
     struct signals *signals;
     struct range_oracle oracle;
     struct range_store *store;
@@ -348,10 +348,8 @@ static void registered(void *ctx, enum status status, struct slice text,
                                                     });
     disk_watch_start(&process->disk, process->loop, process->options.data_dir,
                      process->options.reserve_free_bytes, process->store);
-    if (process->router) {
-        router_runtime_set_store(process->router, identity->node_id, process->store);
-        kv_service_set_ready(process->service, true);
-    }
+    router_runtime_set_store(process->router, identity->node_id, process->store);
+    if (process->service) kv_service_set_ready(process->service, true);
     tell_ready(process);
 out:
     buf_done(&error);
@@ -393,17 +391,16 @@ static void range_map_came(void *ctx, bool born) {
 
 /* The node as a router: a client that talks to it saves a hop, and two for what it leads itself. */
 static enum status open_router(struct node_process *process, struct buf *error) {
-    if (!process->options.serve_clients) return STATUS_OK;
     struct router_runtime_config config = {
         .placement = process->options.placement,
         .client = process->placement,
         .beside_store = true,
         .router = {.seed = prng_seed_from_system(), .slow_us = process->options.slow_ms * 1000},
-        .mapped = range_map_came,
+        .mapped = process->options.serve_clients ? range_map_came : NULL,
         .ctx = process,
     };
     enum status status = router_runtime_new(process->loop, &config, error, &process->router);
-    if (status != STATUS_OK) return status;
+    if (status != STATUS_OK || !process->options.serve_clients) return status;
     process->service =
         kv_service_new(process->loop, process->server, router_runtime_router(process->router));
     /* The port is open while placement is asked who this is; the router is not asked before that

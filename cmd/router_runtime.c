@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "range/orphans.h"
 #include "rpc/node_client.h"
 #include "rpc/placement_client.h"
 
@@ -28,6 +29,10 @@ struct router_runtime {
     uint64_t known_version;
     bool news_asked;
     uint64_t news_version; /* that the news under way lead to; 0: no page of them came yet */
+    /* ---- beside a store ---- */
+    struct range_store *store;
+    struct range_orphan_sweep sweep;
+    struct rpc_timer sweep_timer;
 };
 
 static enum status send(void *ctx, uint64_t node_id, struct slice frame) {
@@ -185,15 +190,30 @@ enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtim
     return STATUS_OK;
 }
 
+static void sweep_orphans(struct rpc_timer *timer) {
+    struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, sweep_timer);
+    uint64_t now_us = rpc_loop_now_us(runtime->loop);
+    struct buf locks = {0};
+    range_orphans_sweep(runtime->store, &runtime->sweep, &locks);
+    router_resolve_locks(runtime->router, slice_from_buf(&locks), now_us);
+    buf_done(&locks);
+    rpc_timer_start(runtime->loop, timer, now_us + RANGE_ORPHAN_SWEEP_US);
+}
+
 void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
                               struct range_store *store) {
     rpc_node_client_set_store(runtime->nodes, node_id, store);
     router_set_near_node(runtime->router, node_id);
     ask_first_map(&runtime->first_timer);
+    runtime->store = store;
+    runtime->sweep_timer.fire = sweep_orphans;
+    sweep_orphans(&runtime->sweep_timer);
 }
 
 void router_runtime_unset_store(struct router_runtime *runtime) {
-    if (runtime) rpc_node_client_unset_store(runtime->nodes);
+    if (!runtime) return;
+    rpc_timer_stop(runtime->loop, &runtime->sweep_timer);
+    rpc_node_client_unset_store(runtime->nodes);
 }
 
 void router_runtime_free(struct router_runtime *runtime) {

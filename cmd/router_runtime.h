@@ -26,7 +26,8 @@ struct router_runtime_config {
 /* INVALID with a sentence: an address is unreadable. */
 enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtime_config *config,
                                struct buf *error, struct router_runtime **ret_runtime) MUST_CHECK;
-/* The store of this process, as node `node_id`: what it leads is asked without the network. */
+/* The store of this process, as node `node_id`: what it leads is asked without the network, and
+ * its orphan locks are resolved. */
 void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
                               struct range_store *store);
 /* Before range_store_free. NULL is fine, and a runtime without a store. */

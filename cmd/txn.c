@@ -17,7 +17,7 @@
 
 struct txn_options {
     struct common_options common;
-    char *router, *request_id, *status;
+    char *router, *priority, *request_id, *status;
     uint64_t timeout_ms, deadline_ms, at;
     bool hex, snapshot_isolation, read_only;
 };
@@ -36,6 +36,7 @@ static const struct config_option txn_option_table[] = {
     TXN_OPTION("status", CONFIG_TEXT, status, "", "", 0, 0,
                "run nothing: settle the outcome of --request-id, whose anchor is this KEY (of a "
                "transaction: the id again)"),
+    KV_PRIORITY(struct txn_options),
     TXN_OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0,
                "keys and values are hexadecimal, given and printed"),
     TXN_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
@@ -205,10 +206,13 @@ static int run_statement(struct shell *shell, char *line) {
 
 static int run_transaction(struct shell *shell) {
     const struct txn_options *given = shell->options;
+    enum txn_priority priority;
+    if (!kv_parse_priority("txn", given->priority, &priority)) return CMD_USAGE;
     const struct flotilla_options options = {.request_id = flotilla_text(given->request_id),
                                              .timeout_ms = (uint32_t)given->deadline_ms,
                                              .step_timeout_ms = (uint32_t)given->timeout_ms,
                                              .snapshot_isolation = given->snapshot_isolation,
+                                             .priority = (enum flotilla_priority)priority,
                                              .read_only = given->read_only,
                                              .at = given->at};
     char *line = NULL;

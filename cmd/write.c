@@ -1,4 +1,4 @@
-/* `flotilla write`: guards and operations on keys of one range, all or nothing. */
+/* `flotilla write`: guards and operations, all or nothing. */
 #include "cmd/commands.h"
 #include "cmd/kv.h"
 #include "cmd/write_parts.h"
@@ -6,6 +6,7 @@
 struct write_options {
     struct kv_options kv;
     struct config_list parts;
+    char *priority;
 };
 
 #define WRITE_PART(name, help) \
@@ -18,6 +19,7 @@ static const struct config_option write_option_table[] = {
     WRITE_PART("insert", "'KEY VALUE': sets it, refused when the key has one"),
     WRITE_PART("delete", "'KEY': removes it"),
     WRITE_PART("add", "'KEY DELTA [min N] [max N] [escrow]': adds to a number, within bounds"),
+    KV_PRIORITY(struct write_options),
     KV_REQUEST_ID(struct write_options),
     KV_OPTIONS(struct write_options),
 };
@@ -26,7 +28,7 @@ static const struct config_table write_table = {
     .command = "write",
     .synopsis =
         "Checks all guards, then does all operations in their order, at one instant, or nothing. "
-        "The keys must lie in one range. A VALUE is all that follows the blank behind the key; - "
+        "The keys may lie in any ranges. A VALUE is all that follows the blank behind the key; - "
         "is standard input (once). A KEY with blanks stands in double quotes, where \\\", \\\\ and "
         "\\xHH mean a quote, a backslash and a byte. Prints the sums of the adds, then the "
         "version. "
@@ -49,6 +51,7 @@ static int run(struct kv_session *session, void *target) {
     struct write_parts parts;
     struct buf error = {0}, input = {0};
     int exit_code = CMD_USAGE;
+    if (!kv_parse_priority("write", options->priority, &options->kv.priority)) return CMD_USAGE;
     if (write_parts_parse(&options->parts, options->kv.hex, &parts, &error) != STATUS_OK) {
         common_complain("write", &error);
     } else if (!parts.input || kv_read_input(session, &input)) {

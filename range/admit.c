@@ -159,13 +159,13 @@ static bool check_disk(const struct admission *call) {
 }
 
 /* INVALID, as a node of an older program says: routers then do without (router/recovery.c). */
-static bool check_phase(const struct admission *call, enum txn_phase phase) {
-    if (phase < TXN_HEARTBEAT ||
+static bool check_part(const struct admission *call, const struct txn_part *part) {
+    if ((part->phase < TXN_HEARTBEAT && !part->budgeted) ||
         range_store_version(call->worker->store) >= RANGE_VERSION_MAINTENANCE)
         return true;
     range_refuse_text(
         call->worker, call->client, call->request.call_id, RANGE_REPLY_INVALID,
-        SLICE_LITERAL("locks with a time to live need cluster version 4; upgrade all nodes"));
+        SLICE_LITERAL("this step of a transaction needs cluster version 4; upgrade all nodes"));
     return false;
 }
 
@@ -195,7 +195,7 @@ static void admit_write(struct admission *call) {
                                         "is heard"));
         return;
     }
-    if (command.part && !check_phase(call, command.part->phase)) return;
+    if (command.part && !check_part(call, command.part)) return;
     if (!check_command(call, &command) || !check_room(call, bytes.len) || !check_time(call)) return;
     struct slice lock;
     if (command.part && range_lock_wait_bars(call->replica, &command, &lock)) {

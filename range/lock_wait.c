@@ -1,12 +1,14 @@
 /* Deadlocks. A command of one range and a read hold nothing while they wait. A prewrite holds the
  * locks of its transaction's other parts, so it waits only for younger transactions; for an older
  * one it is refused, and its coordinator rolls back and tries again, as old as it was (wait-die,
- * Rosenkrantz and others 1978). So no circle closes, and nobody is refused for ever. */
+ * Rosenkrantz and others 1978). So no circle closes, and nobody is refused for ever. A higher
+ * priority counts as older (txn/priority.h). */
 #include "range/lock_wait.h"
 
 #include "base/assert.h"
 #include "range/contention.h"
 #include "range/metrics.h"
+#include "range/orphans.h"
 #include "range/read_index.h"
 #include "range/worker.h"
 #include "storage/mvcc.h"
@@ -41,11 +43,6 @@ static uint64_t orphans_ts(const struct range_worker *worker) {
     return (now_ms - RANGE_ORPHAN_AGE_MS) << MVCC_TS_COUNTER_BITS;
 }
 
-static void name_orphan(void *ctx, const struct txn_lock *lock) {
-    struct buf *text = ctx;
-    if (text->len < RANGE_ORPHANS_BYTES_MAX) txn_lock_encode(text, lock);
-}
-
 void range_lock_refuse(struct range_pending *pending, struct slice detail) {
     struct range_replica *replica = pending->replica;
     struct range_worker *worker = replica->worker;
@@ -56,8 +53,7 @@ void range_lock_refuse(struct range_pending *pending, struct slice detail) {
     if (worker->now_us >= replica->lock_waits.orphans_due_us &&
         txn_lock_decode(detail, &met) == STATUS_OK && met.ts <= old_ts) {
         replica->lock_waits.orphans_due_us = worker->now_us + RANGE_ORPHANS_EVERY_US;
-        txn_locks_each_holder(worker->store->locks, slice_from_buf(&replica->descriptor.start),
-                              slice_from_buf(&replica->descriptor.end), old_ts, name_orphan, &text);
+        range_orphans_append(worker->store, &replica->descriptor, old_ts, &text);
     }
     metric_add(&metric_range_refused_locked_total, 1);
     range_pending_refuse_text(pending, RANGE_REPLY_LOCKED, slice_from_buf(&text));

@@ -40,6 +40,7 @@ range_sources = files(
   'migration.c',
   'neighbour.c',
   'orders.c',
+  'orphans.c',
   'outbox.c',
   'overload.c',
   'owners.c',

@@ -165,6 +165,7 @@ static void move_to_proposed(struct range_replica *replica, uint32_t count, stru
 static bool propose_entry(struct range_replica *replica, uint32_t count, uint64_t first_ts) {
     struct range_worker *worker = replica->worker;
     struct buf *entry = &worker->scratch;
+    bool budgeted = range_store_version(worker->store) >= RANGE_VERSION_MAINTENANCE;
     buf_clear(entry);
     range_entry_begin(entry, replica->descriptor.epoch.span_version, count);
     const struct list_node *link = replica->commands.waiting.next;
@@ -172,6 +173,7 @@ static bool propose_entry(struct range_replica *replica, uint32_t count, uint64_
         const struct range_pending *pending = range_pending_of((struct list_node *)link);
         size_t at = range_entry_add(entry, pending->bytes);
         txn_command_stamp(entry->data + at, pending->bytes.len, first_ts + i);
+        if (budgeted) txn_command_set_budgeted(entry->data + at);
     }
     struct payload *payload = payload_copy(slice_from_buf(entry));
     struct raft_log_id id;

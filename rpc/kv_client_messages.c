@@ -148,6 +148,7 @@ void kv_request_to_proto(struct arena *arena, const struct router_request *reque
     case ROUTER_WRITE:
         ret_call->request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE;
         ret_call->write = write_command(arena, request->command);
+        ret_call->write->priority = (Flotilla__V1__Priority)request->priority;
         break;
     case ROUTER_TRANSFER:
     case ROUTER_CHANGE_REPLICAS:

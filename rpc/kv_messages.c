@@ -232,6 +232,12 @@ static bool read_write(struct arena *arena, const Flotilla__V1__WriteRequest *wr
                    write->n_guards + write->n_operations, TXN_COMMAND_PARTS_MAX);
         return false;
     }
+    if ((unsigned)write->priority > TXN_PRIORITY_HIGH) {
+        buf_printf(error, "priority %d is unknown; it is low, normal or high",
+                   (int)write->priority);
+        return false;
+    }
+    request->priority = (enum txn_priority)write->priority;
     struct txn_command *command =
         new_command(arena, write->request_id, write->n_guards, write->n_operations);
     for (size_t i = 0; i < write->n_guards; i++)

@@ -134,6 +134,7 @@ static void begin(struct session *session, const Flotilla__V1__Begin *message) {
                                          .timeout_us = message->timeout_us,
                                          .call_timeout_us = message->step_timeout_us,
                                          .snapshot_isolation = message->snapshot_isolation,
+                                         .priority = (enum txn_priority)message->priority,
                                          .read_only = message->read_only,
                                          .at = message->at};
     if (options.request_id.len == 0) {

@@ -2,7 +2,7 @@
  * fingerprints.
  *
  *   offset  bytes     field
- *   0       1         format version (1 or 2)
+ *   0       1         format version (1 to 4)
  *   1       8         commit_ts, little-endian; 0 until the leader stamps it
  *   9       varint+n  request id: length, bytes; length 0: not idempotent
  *           varint    guard count
@@ -37,6 +37,9 @@
  *                      length, bytes)
  *     RELEASE          commit timestamp varint ‖ from (varint length, bytes)
  *
+ * Version 4 has the layout of version 3. Its FINISH and RELEASE have a budget of steps. Routers
+ * send version 3, and the leader makes it version 4.
+ *
  * The fingerprint covers everything from offset 9 on. A future format version must keep encoding
  * what version 1 can say in such a way that the fingerprint of it stays the same, as version 2
  * does: a retry may come through a newer router. */
@@ -47,6 +50,7 @@
 #define COMMAND_FORMAT_UNBOUNDED 1u
 #define COMMAND_FORMAT_VERSION 2u
 #define COMMAND_FORMAT_PART 3u
+#define COMMAND_FORMAT_BUDGETED 4u
 #define OP_ADD_ESCROW 5u
 #define COMMIT_TS_OFFSET 1u
 #define CONTENT_OFFSET 9u
@@ -133,7 +137,8 @@ static void encode_part(struct buf *out, const struct txn_part *part) {
 }
 
 static uint8_t format_of(const struct txn_command *command) {
-    if (command->part) return COMMAND_FORMAT_PART;
+    if (command->part)
+        return command->part->budgeted ? COMMAND_FORMAT_BUDGETED : COMMAND_FORMAT_PART;
     return command->unbounded ? COMMAND_FORMAT_UNBOUNDED : COMMAND_FORMAT_VERSION;
 }
 
@@ -292,12 +297,13 @@ static inline __attribute__((always_inline)) enum status
 decode_head(struct decoder *in, struct txn_command *command, struct txn_part *part) {
     uint8_t version = decode_u8(in);
     if (in->failed) return STATUS_CORRUPTION;
-    if (version < COMMAND_FORMAT_UNBOUNDED || version > COMMAND_FORMAT_PART)
+    if (version < COMMAND_FORMAT_UNBOUNDED || version > COMMAND_FORMAT_BUDGETED)
         return STATUS_UNSUPPORTED;
     *command = (struct txn_command){.commit_ts = decode_u64(in),
                                     .unbounded = version == COMMAND_FORMAT_UNBOUNDED};
-    if (__builtin_expect(version == COMMAND_FORMAT_PART, false)) {
+    if (__builtin_expect(version >= COMMAND_FORMAT_PART, false)) {
         decode_part(in, part);
+        part->budgeted = version == COMMAND_FORMAT_BUDGETED;
         command->part = part;
     }
     command->request_id = decode_bytes(in);
@@ -351,10 +357,14 @@ enum status txn_command_decode(struct slice bytes, struct arena *arena,
 
 void txn_command_stamp(uint8_t *encoded, size_t len, uint64_t commit_ts) {
     ASSERT_CMP(len, >, CONTENT_OFFSET);
-    ASSERT_CMP(encoded[0], <=, COMMAND_FORMAT_PART);
+    ASSERT_CMP(encoded[0], <=, COMMAND_FORMAT_BUDGETED);
     if (encoded[0] < COMMAND_FORMAT_VERSION) encoded[0] = COMMAND_FORMAT_VERSION;
     for (unsigned i = 0; i < 8; i++)
         encoded[COMMIT_TS_OFFSET + i] = (uint8_t)(commit_ts >> (8 * i));
+}
+
+void txn_command_set_budgeted(uint8_t *encoded) {
+    if (encoded[0] == COMMAND_FORMAT_PART) encoded[0] = COMMAND_FORMAT_BUDGETED;
 }
 
 uint64_t txn_command_commit_ts(struct slice encoded) {

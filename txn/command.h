@@ -71,7 +71,7 @@ struct txn_id {
 struct txn_part {
     enum txn_phase phase;
     struct txn_id id;
-    uint64_t age;        /* of the request, over all its attempts; the smaller one is older */
+    uint64_t age;        /* of the request, over all its attempts, with its priority (priority.h) */
     struct slice anchor; /* of the whole request (txn_command_anchor) */
     struct slice key;    /* of the part: its record lies there; at the anchor's range the anchor */
     struct slice from;   /* RELEASE: the first key of the range that is asked */
@@ -83,7 +83,7 @@ struct txn_part {
     struct slice numbers;  /* which part has each of them, as varints: 0 the anchor's, 1 the first
                               of the others */
     /* ---- FINISH, RELEASE ---- */
-    bool commits;
+    bool budgeted;        /* format version 4: it removes only so many locks (TXN_RELEASE_SHARE) */
     uint64_t commit_ts;   /* of the transaction; 0: it is rolled back */
     bool inserts;         /* FINISH: the whole request does (txn_command_inserts) */
     struct slice outcome; /* FINISH: what its retries shall hear, encoded; empty: it may be tried
@@ -156,6 +156,8 @@ enum status txn_command_decode(struct slice bytes, struct arena *arena,
 /* Whether txn_command_decode would take it, without its memory; and its timestamp. */
 enum status txn_command_walk(struct slice bytes, uint64_t *ret_commit_ts) MUST_CHECK;
 void txn_command_stamp(uint8_t *encoded, size_t len, uint64_t commit_ts);
+/* Makes a part `budgeted`; other commands stay as they are. Once all replicas know that format. */
+void txn_command_set_budgeted(uint8_t *encoded);
 uint64_t txn_command_commit_ts(struct slice encoded); /* of one that can be decoded */
 /* Identity of what was asked, apart from commit_ts: detects a request id reused for something else.
  */

@@ -127,11 +127,12 @@ static enum status stage_add(struct txn_overlay *overlay, const struct txn_lock 
 }
 
 /* Restores invariant 2. Adds of one timestamp make one version. */
-static enum status fold(const struct txn_evaluation *eval, struct slice key) {
+static enum status fold(struct txn_evaluation *eval, struct slice key) {
     struct txn_apply *apply = eval->apply;
     struct txn_lock lock;
     bool found = find_lowest(eval, key, &lock);
     while (found && lock.kind == TXN_LOCK_ADDED) {
+        eval->steps++;
         uint64_t commit_ts = lock.ts;
         enum status status = stage_add(&apply->overlay, &lock);
         if (status != STATUS_OK) return status;
@@ -143,8 +144,7 @@ static enum status fold(const struct txn_evaluation *eval, struct slice key) {
     return STATUS_OK;
 }
 
-enum status txn_escrow_end(const struct txn_evaluation *eval, struct txn_lock lock,
-                           uint64_t commit_ts) {
+enum status txn_escrow_end(struct txn_evaluation *eval, struct txn_lock lock, uint64_t commit_ts) {
     txn_lock_delete(eval->apply, &lock);
     if (commit_ts > 0) {
         lock.kind = TXN_LOCK_ADDED;

@@ -13,7 +13,7 @@ enum txn_result txn_escrow_judge(const struct txn_evaluation *eval, const struct
 /* Locks the keys of eval->escrows like `lock`, which is an ESCROW or ADDED. */
 void txn_escrow_take(const struct txn_evaluation *eval, struct txn_lock lock);
 /* Commits an ESCROW at `commit_ts`; 0: rolls it back. Nothing may be staged. */
-enum status txn_escrow_end(const struct txn_evaluation *eval, struct txn_lock lock,
+enum status txn_escrow_end(struct txn_evaluation *eval, struct txn_lock lock,
                            uint64_t commit_ts) MUST_CHECK;
 
 #endif

@@ -27,10 +27,11 @@ struct txn_evaluation {
     const struct txn_command *command;
     struct arena *arena; /* of the outcome's numbers and detail, and of records */
     struct txn_outcome *outcome;
-    uint64_t fingerprint; /* of a command with a request id */
-    uint64_t steps;       /* spent so far */
-    bool record_staged;   /* its record goes with the anchor's row */
-    bool *escrows;        /* by operation: it is judged by escrow.c and not staged; NULL: none is */
+    uint64_t fingerprint;    /* of a command with a request id */
+    uint64_t steps;          /* spent so far */
+    struct slice unreleased; /* the first lock that the budget has left; empty: none */
+    bool record_staged;      /* its record goes with the anchor's row */
+    bool *escrows; /* by operation: it is judged by escrow.c and not staged; NULL: none is */
 };
 
 /* Answers from a live record of the request id. *ret_found stays false when there is none. */

@@ -19,6 +19,9 @@
 #define TXN_COMMAND_STEPS_MAX 20000u
 #define TXN_INTERVAL_STEPS 16u
 #define TXN_STEP_BYTES 1024u
+/* FINISH and RELEASE stop once they have taken this share of those steps: one for each lock, for
+ * each TXN_STEP_BYTES of its value, and for each add that it held back. */
+#define TXN_RELEASE_SHARE 10u
 /* Adds of one key that are open or held back (escrow.c); the next one waits. Part of what a command
  * means, too. Summing up so many of them is a step of a round. */
 #define TXN_ESCROWS_MAX 2048u

@@ -312,6 +312,19 @@ void txn_locks_each_holder(struct txn_locks *locks, struct slice start, struct s
     release(locks);
 }
 
+bool txn_locks_any_since(struct txn_locks *locks, struct slice start, struct slice end,
+                         uint64_t ts) {
+    const struct txn_lock_filter old = {.at = ts};
+    const struct index *points = &locks->points, *intervals = &locks->intervals;
+    if (ts == 0) return false;
+    hold(locks);
+    bool found =
+        search(points, first_from(points, start), first_behind(points, end), &old) ||
+        search(intervals, first_from(intervals, start), first_behind(intervals, end), &old);
+    release(locks);
+    return found;
+}
+
 uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct slice end) {
     uint64_t lowest = UINT64_MAX;
     if (txn_locks_count(locks) == 0) return lowest;

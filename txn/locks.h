@@ -94,6 +94,9 @@ void txn_locks_each(struct txn_locks *locks, struct slice key, txn_lock_fn *each
 /* Likewise one lock of each transaction that holds any in [start, end) since `ts` or before. */
 void txn_locks_each_holder(struct txn_locks *locks, struct slice start, struct slice end,
                            uint64_t ts, txn_lock_fn *each, void *ctx);
+/* Whether there is such a lock; it looks at those of the span alone. */
+bool txn_locks_any_since(struct txn_locks *locks, struct slice start, struct slice end,
+                         uint64_t ts);
 /* The lowest timestamp at which anything of [start, end) may still commit; UINT64_MAX: nothing is
  * locked for writing there. */
 uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct slice end);

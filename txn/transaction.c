@@ -138,7 +138,8 @@ static void tell(const struct txn_evaluation *eval, enum txn_result result, uint
 static void tell_span(const struct txn_evaluation *eval) {
     struct buf detail = {0};
     encode_bytes(&detail, eval->span->start);
-    encode_bytes(&detail, eval->span->end);
+    encode_bytes(&detail, eval->unreleased.len > 0 ? eval->unreleased : eval->span->end);
+    eval->outcome->index = eval->unreleased.len > 0;
     eval->outcome->detail = arena_copy(eval->arena, slice_from_buf(&detail));
     buf_done(&detail);
 }
@@ -239,7 +240,26 @@ static enum status remove_lock(struct txn_evaluation *eval, struct txn_lock *loc
     return status;
 }
 
-/* All locks that the transaction has in this range become versions of `commit_ts`; 0: they go. */
+/* Whatever the budget says: from now on the request's record speaks for the attempt. */
+static enum status unlock_anchor(struct txn_evaluation *eval, uint64_t commit_ts) {
+    const struct txn_part *part = eval->command->part;
+    struct txn_lock lock;
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK &&
+           txn_locks_first_of(eval->apply->locks, part->anchor, eval->span->end, &part->id,
+                              eval->arena, &lock) &&
+           slice_equal(lock.key, part->anchor) && (commit_ts == 0 || commit_ts >= lock.ts))
+        status = remove_lock(eval, &lock, commit_ts);
+    return status;
+}
+
+static bool is_budget_spent(const struct txn_evaluation *eval) {
+    return eval->command->part->budgeted &&
+           eval->steps > eval->apply->steps_max / TXN_RELEASE_SHARE;
+}
+
+/* The locks that the transaction has in this range become versions of `commit_ts`; 0: they go. In
+ * key order, as far as the budget goes. */
 static enum status remove_locks(struct txn_evaluation *eval, uint64_t commit_ts) {
     const struct txn_span *span = eval->span;
     struct txn_lock lock;
@@ -248,7 +268,13 @@ static enum status remove_locks(struct txn_evaluation *eval, uint64_t commit_ts)
            txn_locks_first_of(eval->apply->locks, span->start, span->end, &eval->command->part->id,
                               eval->arena, &lock)) {
         if (commit_ts > 0 && commit_ts < lock.ts) break; /* no router of ours says so */
+        if (is_budget_spent(eval)) {
+            eval->unreleased = lock.key;
+            return eval->command->part->phase == TXN_FINISH ? unlock_anchor(eval, commit_ts)
+                                                            : STATUS_OK;
+        }
         status = remove_lock(eval, &lock, commit_ts);
+        eval->steps += 1 + lock.value.len / TXN_STEP_BYTES;
     }
     return status;
 }
@@ -361,7 +387,7 @@ static enum status keep_refusal(struct txn_evaluation *eval, bool *ret_kept) {
 static enum status roll_back(struct txn_evaluation *eval, enum part_state state) {
     const struct txn_command *command = eval->command;
     enum status status = STATUS_OK;
-    if (state == PREWRITTEN) status = remove_locks(eval, 0);
+    if (state == PREWRITTEN || command->part->budgeted) status = remove_locks(eval, 0);
     if (status == STATUS_OK && state != ENDED) end(eval);
     bool kept = true;
     if (status == STATUS_OK && command->part->outcome.len > 0 && command->request_id.len > 0)

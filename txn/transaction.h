@@ -49,7 +49,10 @@ enum status txn_prewritten_decode(struct slice bytes, struct arena *arena,
                                   struct txn_prewritten *ret_prewritten) MUST_CHECK;
 
 /* The span of the range that answered, which is the detail of answers to FINISH and RELEASE: a part
- * that was split since has locks beside it. Empty end: to the end. Borrows. */
+ * that was split since has locks beside it. Empty end: to the end. Borrows.
+ *
+ * When the budget of steps is spent, the span ends at the first lock that is left, and the
+ * outcome's `index` is 1. */
 enum status txn_answered_span_decode(struct slice bytes, struct slice *ret_start,
                                      struct slice *ret_end) MUST_CHECK;
 

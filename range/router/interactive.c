@@ -68,6 +68,8 @@ static bool goes_on(struct router_txn *txn) {
 }
 
 static const char *check_options(const struct router_txn_options *options) {
+    if ((unsigned)options->priority > TXN_PRIORITY_HIGH)
+        return "the priority is low, normal or high";
     if (options->timeout_us > ROUTER_TXN_TIMEOUT_US_MAX)
         return "a transaction may be given up to 5 minutes";
     if (options->request_id.len > TXN_REQUEST_ID_BYTES_MAX ||
@@ -121,6 +123,7 @@ struct router_txn_view router_txn_view(const struct router_txn *txn) {
 
 /* The transaction may be gone when this returns. */
 static void submit(struct router_txn *txn, struct router_request request, router_done_fn *done) {
+    request.priority = txn->options.priority;
     request.deadline_us = txn->port.now_us(txn->port.ctx) + txn->options.call_timeout_us;
     if (request.deadline_us > txn->deadline_us) request.deadline_us = txn->deadline_us;
     txn->call = CALL_AWAITED;

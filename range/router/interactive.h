@@ -37,6 +37,7 @@ struct router_txn_options {
     bool snapshot_isolation;  /* what is written must be unchanged, instead of what was read */
     bool read_only;           /* it may read any amount */
     uint64_t at;              /* read-only, at this timestamp; 0: the first read takes one */
+    enum txn_priority priority;
 };
 
 enum router_txn_state {

@@ -185,6 +185,7 @@ struct router_call {
     uint32_t row_limit, byte_limit;
     /* ---- WRITE; SPLIT: the key ---- */
     struct slice command, anchor;
+    uint64_t age;                       /* of all its attempts (txn/priority.h) */
     struct router_key_queue *key_queue; /* NULL: it is in none */
     struct list_node in_key_queue;
     struct slice missing; /* a key of which no range is known, if not the anchor */
@@ -221,6 +222,8 @@ struct router {
     struct prng prng;
     uint64_t now_us; /* of the entry point */
     uint64_t next_attempt_id;
+    /* A Lamport clock for ages: it counts writes, and follows the timestamps in their answers. */
+    uint64_t logical_ts;
     uint64_t routes_made; /* for their serials */
     uint64_t near_node;   /* 0: none */
     uint64_t stale_reads; /* sent to no near node: whose turn it is */

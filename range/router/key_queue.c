@@ -1,4 +1,4 @@
-/* Transactions of this router that want a contended key for themselves take turns, as they came.
+/* Transactions of this router that want a contended key for themselves take turns, oldest first.
  * Otherwise each would lock some parts, give way and roll back, and get in the way of the one that
  * could commit.
  *
@@ -15,11 +15,20 @@ struct router_key_queue {
     uint8_t key[];
 };
 
+/* Behind the first one at least, which keeps its turn. */
+static void insert_by_age(struct list_node *calls, struct router_call *call) {
+    struct list_node *before = calls->prev;
+    while (before != calls->next &&
+           CONTAINER_OF(before, struct router_call, in_key_queue)->age > call->age)
+        before = before->prev;
+    list_insert_before(before->next, &call->in_key_queue);
+}
+
 static bool join_existing(struct router_call *call, struct slice key) {
     struct bytesmap_node *node = bytesmap_get(&call->router->key_queues, key);
     if (!node) return false;
     call->key_queue = CONTAINER_OF(node, struct router_key_queue, by_key);
-    list_push_back(&call->key_queue->calls, &call->in_key_queue);
+    insert_by_age(&call->key_queue->calls, call);
     return true;
 }
 

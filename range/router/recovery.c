@@ -123,3 +123,13 @@ void router_transaction_recover(struct router *router, const struct txn_lock *lo
     transaction->part_count = 1;
     push(transaction, 0);
 }
+
+void router_resolve_locks(struct router *router, struct slice locks, uint64_t now_us) {
+    struct decoder in = decoder_make(locks);
+    struct txn_lock lock;
+    router_enter(router, now_us);
+    while (router->outstanding < router->config.outstanding_max / 2 &&
+           txn_lock_decode_next(&in, &lock) == STATUS_OK)
+        router_transaction_recover(router, &lock);
+    router_settle(router);
+}

@@ -188,9 +188,7 @@ static void recover_orphans(struct router *router, struct slice detail) {
     struct decoder in = decoder_make(detail);
     struct txn_lock lock;
     if (txn_lock_decode_next(&in, &lock) != STATUS_OK) return;
-    while (router->outstanding < router->config.outstanding_max / 2 &&
-           txn_lock_decode_next(&in, &lock) == STATUS_OK)
-        router_transaction_recover(router, &lock);
+    router_resolve_locks(router, decode_fixed(&in, decoder_left(&in)), router->now_us);
 }
 
 /* The node has waited for a while. */

@@ -10,6 +10,7 @@
 #define FLOTILLA_RANGE_ROUTER_H
 
 #include "range/request.h"
+#include "txn/priority.h"
 
 struct router;
 
@@ -89,6 +90,7 @@ struct router_request {
     bool reverse, keys_only;
     uint32_t row_limit, byte_limit;    /* SCAN; 0: the most there may be (range/request.h) */
     const struct txn_command *command; /* WRITE */
+    enum txn_priority priority;        /* WRITE over several ranges */
     uint64_t range_id;                 /* operators */
     uint64_t to_node;                  /* TRANSFER */
     /* CHANGE_REPLICAS: one step, for the descriptor of this epoch and no other. BUSY: it was not
@@ -159,6 +161,9 @@ void router_set_ranges(struct router *router, const struct router_range *ranges,
                        uint64_t now_us);
 /* Placement has never heard of a range with this id. */
 void router_no_range(struct router *router, uint64_t range_id, uint64_t now_us);
+/* Locks that may be orphans (range/orphans.h; borrowed): their transactions are finished unless
+ * they are alive. A router that is half full leaves the rest for the next time. */
+void router_resolve_locks(struct router *router, struct slice locks, uint64_t now_us);
 
 /* ---- reports ---- */
 struct router_view {

@@ -410,7 +410,7 @@ static void on_prewritten(struct hold_part *part, const struct router_reply *rep
     }
 }
 
-/* The anchor's own locks are gone, unless a part of its keys is in another range by now. */
+/* The anchor's own locks are gone, unless some are in another range by now, or over the budget. */
 static void pass_over_anchor(struct hold_part *part, struct slice detail) {
     struct slice start, end_key;
     if (part->first.len == 0 || txn_answered_span_decode(detail, &start, &end_key) != STATUS_OK)
@@ -454,7 +454,8 @@ static void on_released(struct hold_part *part, const struct router_reply *reply
     if (reply->code != ROUTER_OK ||
         txn_answered_span_decode(reply->outcome->detail, &start, &end_key) != STATUS_OK) {
         part->transaction->all_released = false;
-    } else if (end_key.len > 0 && slice_compare(part->last, end_key) >= 0) {
+    } else if (end_key.len > 0 &&
+               (reply->outcome->index > 0 || slice_compare(part->last, end_key) >= 0)) {
         release_from(part, arena_copy(&part->transaction->arena, end_key));
     }
 }
@@ -499,7 +500,7 @@ bool router_transaction_begin(struct router_part *part, struct slice *ret_missin
         coordinator_free(transaction);
         return false;
     }
-    transaction->age = call->begun_us;
+    transaction->age = call->age;
     call->was_uncertain = part->uncertain;
     call->transaction = transaction;
     transaction->call = call;

@@ -16,6 +16,7 @@ bool router_write_begin(struct router_call *call, const struct router_request *r
     txn_command_encode(&router->encoded, command);
     call->command = arena_copy(&call->arena, slice_from_buf(&router->encoded));
     call->anchor = arena_copy(&call->arena, txn_command_anchor(command));
+    if (!command->part) call->age = txn_age(request->priority, ++router->logical_ts);
     call->phase = command->part ? command->part->phase : 0;
     call->has_request_id = command->request_id.len > 0 || command->part != NULL;
     (void)router_part_new(call); /* the call's list has it */
@@ -88,6 +89,8 @@ enum status router_write_reply(struct router_part *part, const struct range_repl
                                                   router->config.backoff_max_us, part->pauses++));
         return STATUS_OK;
     }
+    if (reply->outcome.commit_ts > router->logical_ts)
+        router->logical_ts = reply->outcome.commit_ts;
     struct router_reply done = {.code = ROUTER_OK, .outcome = &reply->outcome};
     router_call_finish(call, &done);
     return STATUS_OK;

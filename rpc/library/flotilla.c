@@ -182,6 +182,7 @@ static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_opt
                                            .timeout_us = given.timeout_ms * UINT64_C(1000),
                                            .call_timeout_us = txn->step_timeout_us,
                                            .snapshot_isolation = given.snapshot_isolation,
+                                           .priority = (enum txn_priority)given.priority,
                                            .read_only = given.read_only,
                                            .at = given.at};
     txn->txn = router_txn_new(&db->port, &own);

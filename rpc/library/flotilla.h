@@ -42,6 +42,9 @@ struct flotilla_row {
     bool found;
 };
 
+/* Of two transactions that want one lock, the one of lower priority gives way. */
+enum flotilla_priority { FLOTILLA_PRIORITY_NORMAL, FLOTILLA_PRIORITY_LOW, FLOTILLA_PRIORITY_HIGH };
+
 /* Zeros, or NULL, are the defaults. */
 struct flotilla_options {
     /* Up to 64 bytes; default: a random one. Of the attempts under one id, one commits at most. As
@@ -52,6 +55,7 @@ struct flotilla_options {
     bool snapshot_isolation;  /* default: strict serializability */
     bool read_only;
     uint64_t at; /* read-only, as of this version; default: as of the first read */
+    enum flotilla_priority priority;
 };
 
 /* More about the last call that returned a code; valid until the next one on the connection. */

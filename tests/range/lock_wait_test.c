@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "range/contention.h"
+#include "range/orphans.h"
 #include "tests/range/cluster.h"
 #include "txn/locks.h"
 
@@ -157,6 +158,51 @@ Test(range_lock_wait, old_locks_are_named_together) {
     while (txn_lock_decode_next(&in, &lock) == STATUS_OK)
         named |= 1u << (lock.id.bytes[0] - 1);
     cr_assert_eq(named, (1u << 20) - 1);
+}
+
+static bool sweep_finds(uint64_t node, struct range_orphan_sweep *sweep) {
+    struct buf locks = {0};
+    range_orphans_sweep(cluster_store(cluster, node), sweep, &locks);
+    bool found = locks.len > 0;
+    buf_done(&locks);
+    return found;
+}
+
+Test(range_lock_wait, second_sweep_of_the_leader_finds_a_lock_that_nobody_meets) {
+    start(0);
+    cr_assert_gt(done_at(escrow(1)), 0);
+    cluster_run_us(cluster, SECOND);
+    for (uint64_t node = 1; node <= 3; node++) {
+        struct range_orphan_sweep sweep = {0};
+        cr_assert_not(sweep_finds(node, &sweep));
+        cr_assert_eq(sweep_finds(node, &sweep), node == cluster_leader(cluster, 1));
+    }
+}
+
+/* Commits three large values; whether the answer says that locks are left. */
+static bool large_release_stops_early(void) {
+    static uint8_t value[TXN_VALUE_BYTES_MAX];
+    struct txn_part part = part_of(1, TXN_PREWRITE);
+    struct txn_op ops[3];
+    for (size_t i = 0; i < 3; i++)
+        ops[i] = (struct txn_op){.kind = TXN_OP_PUT,
+                                 .key = slice_make("kkk", i + 1),
+                                 .value = slice_make(value, sizeof(value))};
+    struct cluster_call *call = send_take(
+        1, cluster_command(&(struct txn_command){.op_count = 3, .ops = ops, .part = &part}));
+    cr_assert(cluster_await(cluster, call, SECOND));
+    release(1, done_at(call));
+    return calls[call_count - 1]->reply.outcome.index > 0;
+}
+
+Test(range_lock_wait, release_has_a_budget) {
+    start(0);
+    cr_assert(large_release_stops_early());
+}
+
+Test(range_lock_wait, budget_needs_all_nodes_to_know_it) {
+    start(RANGE_VERSION_TRANSACTIONS);
+    cr_assert_not(large_release_stops_early());
 }
 
 static void count_wait(void *ctx, const struct range_contention *wait) {

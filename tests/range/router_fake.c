@@ -220,7 +220,13 @@ static void run_command(struct fake *fake, const struct fake_range *range,
     struct txn_command command;
     buf_assign(&encoded, request->command);
     txn_command_stamp(encoded.data, encoded.len, fake->next_ts++);
+    txn_command_set_budgeted(encoded.data);
     cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &fake->arena, &command), STATUS_OK);
+    if (fake->lacks_heartbeats && command.part && command.part->phase >= TXN_HEARTBEAT) {
+        reply->code = RANGE_REPLY_INVALID;
+        buf_done(&encoded);
+        return;
+    }
     struct txn_span span = {.start = slice_from_buf(&range->descriptor.start),
                             .end = slice_from_buf(&range->descriptor.end)};
     txn_apply_begin(fake->apply, fake->batch);

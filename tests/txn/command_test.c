@@ -74,9 +74,10 @@ Test(txn_command, refuses_bytes_that_are_not_a_command) {
         encoded.data[0] = (uint8_t)version;
         bool known = version == 1 || version == 2;
         cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &arena, &decoded),
-                     known          ? STATUS_OK
-                     : version == 3 ? STATUS_CORRUPTION /* a part of a transaction */
-                                    : STATUS_UNSUPPORTED);
+                     known ? STATUS_OK
+                     : version == 3 || version == 4
+                         ? STATUS_CORRUPTION /* a part of a transaction */
+                         : STATUS_UNSUPPORTED);
         cr_assert(!known || decoded.unbounded == (version == 1));
     }
     buf_done(&encoded);
