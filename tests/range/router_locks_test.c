@@ -178,11 +178,11 @@ Test(router_locks, recovery_after_forget_reports_no_roll_back) {
 static bool gives_way(enum txn_priority priority) {
     static struct answer slow;
     begin_slow(&slow);
-    uint32_t finished = evaluated[TXN_FINISH];
+    uint32_t released = evaluated[TXN_RELEASE];
     add("ah", priority, &answer);
     run(MOMENT_US);
     uint64_t age = last_age;
-    bool gave_way = evaluated[TXN_FINISH] > finished;
+    bool gave_way = evaluated[TXN_RELEASE] > released;
     fake_thaw(&fake, 2);
     expect_end(TXN_DONE);
     cr_assert_eq(last_age, age, "every attempt is as old as the first");

@@ -671,3 +671,21 @@ Test(rpc_kv, a_pipe_of_garbage_is_closed) {
     buf_done(&raw.messages);
     rpc_client_free(channel);
 }
+
+Test(rpc_kv_messages, priority_travels_with_a_write) {
+    struct arena arena;
+    struct buf error = {0};
+    Flotilla__V1__PipeCall call;
+    const struct txn_command command = {0};
+    struct router_request got,
+        sent = {.op = ROUTER_WRITE, .command = &command, .priority = TXN_PRIORITY_HIGH};
+    arena_init(&arena, 0);
+    kv_request_to_proto(&arena, &sent, &call);
+    cr_assert_eq(call.write->priority, FLOTILLA__V1__PRIORITY__PRIORITY_HIGH);
+    cr_assert_eq(kv_request_from_proto(&arena, &call, &got, &error), STATUS_OK);
+    cr_assert_eq(got.priority, TXN_PRIORITY_HIGH);
+    call.write->priority++;
+    cr_assert_eq(kv_request_from_proto(&arena, &call, &got, &error), STATUS_INVALID);
+    buf_done(&error);
+    arena_done(&arena);
+}
