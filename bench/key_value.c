@@ -47,7 +47,9 @@ void key_value_init(struct key_value *workload, const struct key_value_config *c
 void key_value_done(struct key_value *workload) {
     memory_free(workload->written);
     buf_done(&workload->key);
-    buf_done(&workload->value);
+    buf_done(&workload->second_key);
+    buf_done(&workload->values[0]);
+    buf_done(&workload->values[1]);
     buf_done(&workload->request_id);
 }
 
@@ -80,7 +82,8 @@ static bool next(void *ctx, struct bench_op *op) {
         op->subject = workload->preload_next++;
     } else {
         op->subject = choose_key(workload);
-        op->read = prng_below(&workload->prng, 100) < workload->config.read_percent;
+        op->read = prng_below(&workload->prng, 100) < workload->config.read_percent ||
+                   workload->config.read_modify_write;
     }
     op->entry = workload->sequence++;
     return true;
@@ -129,11 +132,50 @@ static bool value_belongs(struct slice key_digits, struct slice value) {
            slice_has_prefix(value, key_digits);
 }
 
+static uint32_t keys_per_write(const struct key_value *workload) {
+    return workload->config.pair_distance > 0 ? 2 : 1;
+}
+
+static uint64_t key_number(const struct key_value *workload, const struct bench_op *op,
+                           uint32_t which) {
+    return which == 0 ? op->subject
+                      : (op->subject + workload->config.pair_distance) % workload->config.keys;
+}
+
+static void describe_write(struct key_value *workload, const struct bench_op *op) {
+    const struct key_value_config *config = &workload->config;
+    uint32_t count = keys_per_write(workload);
+    for (uint32_t i = 0; i < count; i++) {
+        struct buf *value = &workload->values[i];
+        buf_clear(value);
+        append_value(value, key_number(workload, op, i), op->entry, value_bytes(config, op));
+        if (config->random_values) randomize_value(value, op);
+        workload->writes[i] = (struct txn_op){
+            .kind = TXN_OP_PUT, .key = workload->keys[i], .value = slice_from_buf(value)};
+        workload->guards[i] = (struct txn_guard){
+            .kind = TXN_GUARD_VERSION, .key = workload->keys[i], .version = op->versions[i]};
+    }
+    buf_clear(&workload->request_id);
+    if (config->request_ids)
+        buf_printf(&workload->request_id, "%016" PRIx64 "-%" PRIu64, config->run, op->entry);
+    bool guarded = config->read_modify_write && !workload->preloading;
+    workload->command = (struct txn_command){.request_id = slice_from_buf(&workload->request_id),
+                                             .guard_count = guarded ? count : 0,
+                                             .guards = workload->guards,
+                                             .op_count = count,
+                                             .ops = workload->writes};
+}
+
 static void request(void *ctx, const struct bench_op *op, struct router_request *ret_request) {
     struct key_value *workload = ctx;
     buf_clear(&workload->key);
     append_key(&workload->key, op->subject);
-    workload->key_slice = slice_from_buf(&workload->key);
+    workload->keys[0] = slice_from_buf(&workload->key);
+    if (workload->config.pair_distance > 0) {
+        buf_clear(&workload->second_key);
+        append_key(&workload->second_key, key_number(workload, op, 1));
+        workload->keys[1] = slice_from_buf(&workload->second_key);
+    }
     if (op->read && workload->config.stale_reads) ret_request->read_mode = RANGE_READ_STALE;
     if (op->read && workload->config.snapshot_reads) {
         ret_request->read_mode = RANGE_READ_AT;
@@ -142,31 +184,34 @@ static void request(void *ctx, const struct bench_op *op, struct router_request 
     if (op->read && workload->config.scan_rows > 0) {
         ret_request->op = ROUTER_SCAN;
         ret_request->per_range = true; /* a single page: it needs no timestamp for the next */
-        ret_request->start = workload->key_slice;
+        ret_request->start = workload->keys[0];
         ret_request->end = SLICE_LITERAL(KEY_VALUE_END);
         ret_request->row_limit = workload->config.scan_rows;
         return;
     }
     if (op->read) {
         ret_request->op = ROUTER_GET;
-        ret_request->key_count = 1;
-        ret_request->keys = &workload->key_slice;
+        ret_request->key_count = workload->config.read_modify_write ? keys_per_write(workload) : 1;
+        ret_request->keys = workload->keys;
         return;
     }
-    buf_clear(&workload->value);
-    append_value(&workload->value, op->subject, op->entry, value_bytes(&workload->config, op));
-    if (workload->config.random_values) randomize_value(&workload->value, op);
-    buf_clear(&workload->request_id);
-    if (workload->config.request_ids)
-        buf_printf(&workload->request_id, "%016" PRIx64 "-%" PRIu64, workload->config.run,
-                   op->entry);
-    workload->write = (struct txn_op){
-        .kind = TXN_OP_PUT, .key = workload->key_slice, .value = slice_from_buf(&workload->value)};
-    workload->command = (struct txn_command){.request_id = slice_from_buf(&workload->request_id),
-                                             .op_count = 1,
-                                             .ops = &workload->write};
+    describe_write(workload, op);
     ret_request->op = ROUTER_WRITE;
     ret_request->command = &workload->command;
+}
+
+static enum bench_step read_modify_write(void *ctx, struct bench_op *op,
+                                         const struct router_reply *reply) {
+    struct key_value *workload = ctx;
+    if (!op->read) {
+        op->read = reply->outcome && reply->outcome->result == TXN_REFUSED_GUARD;
+        return op->read ? BENCH_STEP_CONFLICT : BENCH_STEP_JUDGE;
+    }
+    for (uint32_t i = 0; i < reply->row_count && i < keys_per_write(workload); i++)
+        op->versions[i] = reply->rows[i].version;
+    op->read = false;
+    op->entry = workload->sequence++; /* other guards, another request id */
+    return BENCH_STEP_NEXT;
 }
 
 static bool judge_read(struct key_value *workload, const struct bench_op *op,
@@ -238,7 +283,9 @@ static bool judge(void *ctx, const struct bench_op *op, const struct router_repl
 }
 
 static void decided(void *ctx, const struct bench_op *op, enum bench_outcome outcome) {
-    if (!op->read && outcome == BENCH_DONE) mark_written(ctx, op->subject);
+    if (op->read || outcome != BENCH_DONE) return;
+    for (uint32_t i = 0; i < keys_per_write(ctx); i++)
+        mark_written(ctx, key_number(ctx, op, i));
 }
 
 static bool next_of_run(void *ctx, struct bench_op *op) {
@@ -259,6 +306,8 @@ struct bench_workload key_value_workload(struct key_value *workload) {
     return (struct bench_workload){.ctx = workload,
                                    .next = next_of_run,
                                    .request = request,
+                                   .step = workload->config.read_modify_write ? read_modify_write
+                                                                              : NULL,
                                    .judge = judge,
                                    .decided = decided};
 }

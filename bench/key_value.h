@@ -24,12 +24,14 @@ struct key_value_config {
     uint32_t value_bytes_most; /* sizes are drawn from value_bytes to this; 0: all are equal */
     bool random_values;        /* they do not compress */
     enum key_distribution distribution;
-    double zipf_exponent;  /* ZIPF */
-    uint32_t read_percent; /* 0: put, 100: get */
-    uint32_t scan_rows;    /* a read fetches so many rows from its key on; 0: its key alone */
-    bool request_ids;      /* writes carry a request id */
-    bool snapshot_reads;   /* each at a timestamp of now */
-    bool stale_reads;      /* they need not show what was acknowledged, only what was written */
+    double zipf_exponent;   /* ZIPF */
+    uint32_t read_percent;  /* 0: put, 100: get */
+    uint32_t scan_rows;     /* a read fetches so many rows from its key on; 0: its key alone */
+    uint32_t pair_distance; /* a write puts the key so much further on, too; 0: none */
+    bool read_modify_write; /* a write reads its keys first, and guards their versions */
+    bool request_ids;       /* writes carry a request id */
+    bool snapshot_reads;    /* each at a timestamp of now */
+    bool stale_reads;       /* they need not show what was acknowledged, only what was written */
     uint64_t seed, run;
 };
 
@@ -43,9 +45,10 @@ struct key_value {
     uint8_t *written; /* a bit per key: some put of it was acknowledged */
     uint64_t misses;  /* reads of keys that nobody is known to have written */
     /* The attempt that is being described. */
-    struct buf key, value, request_id;
-    struct slice key_slice;
-    struct txn_op write;
+    struct buf key, second_key, values[2], request_id;
+    struct slice keys[2];
+    struct txn_guard guards[2];
+    struct txn_op writes[2];
     struct txn_command command;
 };
 

@@ -167,6 +167,12 @@ static void send_again_later(struct slot *slot, uint64_t pause_us, uint64_t now_
     heap_push(&slot->load->waiting, &slot->wait_node, now_us + pause_us);
 }
 
+/* It is part of the same attempt, which is counted anew when it is sent. */
+static void send_next_request(struct slot *slot, uint64_t now_us) {
+    if (--slot->attempts > 0) slot->load->totals.retries--;
+    send_again_later(slot, 0, now_us);
+}
+
 static uint64_t backoff_us(struct slot *slot, uint64_t max_us) {
     uint32_t doublings = slot->attempts < 10 ? slot->attempts : 10;
     uint64_t pause_us = (uint64_t)BENCH_BACKOFF_MIN_US << doublings;
@@ -190,8 +196,13 @@ static void attempt_answered(struct slot *slot, const struct router_reply *reply
     enum bench_outcome outcome;
     /* Rejected for now, decided by nobody: the keys moved while the command was on its way. */
     bool moved = reply->outcome && reply->outcome->result == TXN_REFUSED_WRONG_RANGE;
-    if (moved)
+    enum bench_step step = BENCH_STEP_JUDGE;
+    if (!moved && load->workload.step)
+        step = load->workload.step(load->workload.ctx, &slot->op, reply);
+    if (moved || step == BENCH_STEP_CONFLICT)
         send_again_later(slot, backoff_us(slot, BENCH_BACKOFF_MAX_US), now_us);
+    else if (step == BENCH_STEP_NEXT)
+        send_next_request(slot, now_us);
     else if (load->workload.judge(load->workload.ctx, &slot->op, reply, &outcome, &error))
         decide(slot, outcome, now_us);
     else

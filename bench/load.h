@@ -25,12 +25,20 @@ enum bench_outcome {
 
 /* What an operation is, in the words of its workload. */
 struct bench_op {
-    uint64_t sequence; /* 0, 1, 2 ... in the order of issue */
-    uint64_t subject;  /* issuer or key number */
-    uint64_t entry;    /* the workload's own */
+    uint64_t sequence;    /* 0, 1, 2 ... in the order of issue */
+    uint64_t subject;     /* issuer or key number */
+    uint64_t entry;       /* the workload's own */
+    uint64_t versions[2]; /* that an earlier request of it has read */
     bool read;
     bool must_exist; /* a read of what was acknowledged before the read was issued */
     bool watched;    /* counts for the watched gap too */
+};
+
+/* What follows an answer. */
+enum bench_step {
+    BENCH_STEP_JUDGE,    /* it was the last one of its operation */
+    BENCH_STEP_NEXT,     /* another request, at once */
+    BENCH_STEP_CONFLICT, /* another request, after a back-off */
 };
 
 struct bench_workload {
@@ -40,6 +48,8 @@ struct bench_workload {
     /* The request of an attempt; slices are valid until the next call. The deadline is set by the
      * engine. */
     void (*request)(void *ctx, const struct bench_op *op, struct router_request *ret_request);
+    /* Advances an operation of several requests. NULL: each is one. */
+    enum bench_step (*step)(void *ctx, struct bench_op *op, const struct router_reply *reply);
     /* A successful write's outcome: done, refused by right, or neither (false, with a text). */
     bool (*judge)(void *ctx, const struct bench_op *op, const struct router_reply *reply,
                   enum bench_outcome *ret_outcome, struct buf *error);

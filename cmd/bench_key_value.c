@@ -10,10 +10,10 @@
 struct key_value_options {
     struct common_options common;
     struct load_options load;
-    uint64_t keys, value_bytes, read_percent, scan_rows;
+    uint64_t keys, value_bytes, read_percent, scan_rows, pair_distance;
     char *distribution;
     double zipf;
-    bool random_values, preload, request_ids, stale_reads, snapshot_reads;
+    bool random_values, preload, request_ids, stale_reads, snapshot_reads, read_modify_write;
 };
 
 #define KV_OPTION(name, kind, field, fallback, unit, minimum, maximum, help)                     \
@@ -37,6 +37,11 @@ struct key_value_options {
                       "share of reads"),                                                           \
             KV_OPTION("scan-rows", CONFIG_U64, scan_rows, default_scan_rows, "", 0, 10000,         \
                       "rows that a read fetches from its key on; 0: its key alone"),               \
+            KV_OPTION("pair-distance", CONFIG_U64, pair_distance, "0", "keys", 0, BENCH_KEYS_MAX,  \
+                      "a write also puts the key so much further on, both or none; 0: one key"),   \
+            KV_OPTION("read-modify-write", CONFIG_BOOL, read_modify_write, "false", "", 0, 0,      \
+                      "every operation reads its keys and writes them if they are unchanged; "     \
+                      "else it backs off and begins again (not for etcd)"),                        \
             KV_OPTION("preload", CONFIG_BOOL, preload, default_preload, "", 0, 0,                  \
                       "write every key once before the run"),                                      \
             KV_OPTION("request-ids", CONFIG_BOOL, request_ids, "false", "", 0, 0,                  \
@@ -188,6 +193,11 @@ static int run_key_value(const struct config_table *table, const char *unit,
                              options->distribution);
         return CMD_USAGE;
     }
+    if (options->read_modify_write && options->scan_rows > 0) {
+        common_complain_text(table->command,
+                             "--read-modify-write reads single keys; give --scan-rows 0");
+        return CMD_USAGE;
+    }
     enum status status = load_run_open(&run, table->command, unit, &options->load, &error);
     if (status != STATUS_OK) {
         common_complain(table->command, &error);
@@ -204,6 +214,8 @@ static int run_key_value(const struct config_table *table, const char *unit,
                                               .zipf_exponent = options->zipf,
                                               .read_percent = (uint32_t)options->read_percent,
                                               .scan_rows = (uint32_t)options->scan_rows,
+                                              .pair_distance = (uint32_t)options->pair_distance,
+                                              .read_modify_write = options->read_modify_write,
                                               .request_ids = options->request_ids,
                                               .snapshot_reads = options->snapshot_reads,
                                               .stale_reads = options->stale_reads,

@@ -166,8 +166,19 @@ bool kv_read_input(const struct kv_session *session, struct buf *ret_bytes) {
     return right;
 }
 
+/* How many bytes at the front are ASCII that is printed as it is. */
+static size_t plain_ascii_len(struct slice bytes) {
+    size_t len = 0;
+    while (len < bytes.len && bytes.data[len] >= 0x20 && bytes.data[len] < 0x7f &&
+           bytes.data[len] != '\\')
+        len++;
+    return len;
+}
+
 void kv_append_word(struct buf *out, struct slice bytes, bool hex) {
-    for (size_t at = 0; at < bytes.len;) {
+    size_t at = hex ? 0 : plain_ascii_len(bytes);
+    buf_append(out, slice_make(bytes.data, at));
+    while (at < bytes.len) {
         uint32_t code_point = 0;
         struct slice rest = slice_make(bytes.data + at, bytes.len - at);
         size_t len = hex ? 0 : slice_decode_utf8(rest, &code_point);

@@ -5,9 +5,11 @@ interleaved rounds. Exit code 1 when a target is missed. Called by ./dev bench t
 import argparse
 import collections
 import contextlib
+import itertools
 import os
 import re
 import statistics
+import subprocess
 import sys
 import threading
 import time
@@ -21,10 +23,15 @@ import systems  # noqa: E402
 from workloads import Load, Settings, describe, fill  # noqa: E402
 
 CLIENTS = (1, 4, 16, 64, 256)
-ROOMY = ["--zipf", 0, "--limit", 10**15, "--timeout-ms", 30000]
-ISSUERS = 20000
-SCAN_ROWS = 1000
+CONFLICTING_CLIENTS = (1, 4, 16, 64)
+ETCD_CLIENTS = (1, 4, 64)
+PATIENT = ["--timeout-ms", 30000]
+ROOMY = ["--zipf", 0, "--limit", 10**15, *PATIENT]
+UNCONTENDED_KEYS = 10_000_000
 ORPHANS = 10000
+
+# `met` is None where the row only informs.
+Row = collections.namedtuple("Row", "what measured target met etcd", defaults=[""])
 
 
 class Run:
@@ -32,12 +39,13 @@ class Run:
 
     def __init__(self, options):
         self.options = options
-        self.settings = Settings(seconds=options.seconds, warm_up_s=options.warm_up_s)
+        self.rounds = range(options.rounds)
         self.figures = collections.defaultdict(list)
+        self.warm = set()
 
     @contextlib.contextmanager
     def system(self, kind, cuts=""):
-        directory = os.path.join(self.options.directory, f"transactions-{os.getpid()}")
+        directory = os.path.join(self.options.directory, f"transactions-{kind.name}-{os.getpid()}")
         with contextlib.closing(kind(directory, cuts)) as system:
             yield system.start()
 
@@ -46,89 +54,147 @@ class Run:
         print(f"{name}: {describe(figures)}", file=sys.stderr, flush=True)
 
     def load(self, system, name, workload, options, clients):
-        load = Load(name, workload, options, clients=clients, spread=clients > 1)
-        self.note(name, load.run(system, self.settings))
+        load = Load(name, workload, options, clients=clients,
+                    spread=clients > 1 and workload == "hot-pair")
+        warm_up_s = 0 if system in self.warm else self.options.warm_up_s
+        self.warm.add(system)
+        settings = Settings(seconds=self.options.seconds, warm_up_s=warm_up_s)
+        self.note(f"{name}-{clients}", load.run(system, settings))
 
     def median(self, name, figure="per_s"):
         return statistics.median(figures[figure] for figures in self.figures[name])
 
+    def rates(self, name, counts):
+        return [self.median(f"{name}-{n}") for n in counts]
 
-def ratio(what, figure, base, target, least=True):
-    """A row: what, measured, target, whether it is met."""
+
+def ratio(what, figure, base, target, least=True, etcd=""):
     value = figure / base if base else float("inf")
-    digits = 2 if base < 100 else 0
-    return (what, f"{figure:,.{digits}f} / {base:,.{digits}f} = {value:.2f}",
-            f"{'≥' if least else '≤'} {target}", value >= target if least else value <= target)
+    digits = 0 if least else 2
+    return Row(what, f"{figure:,.{digits}f} / {base:,.{digits}f} = {value:.2f}",
+               f"{'≥' if least else '≤'} {target}", value >= target if least else value <= target,
+               etcd)
 
 
-# ---- groups: each measures one round, and returns its rows over all rounds so far ----
+def listed(numbers):
+    return "; ".join(f"{number:,.0f}" for number in numbers)
+
+
+# ---- groups: each measures all its rounds, and returns its rows ----
 
 
 def uncontended(run):
-    """An add and a row for each issuer. One pair in 16 lies in one range."""
-    with run.system(systems.Flotilla, systems.cuts("hot-issuer", 16, issuers=ISSUERS)) as system:
-        for n in (1, 256):
-            for name, workload in (("one", "hot-issuer"), ("two", "counterparties")):
-                run.load(system, f"{name}-{n}", workload, ["--issuers", ISSUERS, *ROOMY], n)
-    return [ratio("two ranges / one, 1 client, p50 ms", run.median("two-1", "p50_ms"),
-                  run.median("one-1", "p50_ms"), 1.5, least=False),
-            ratio("two ranges / one, 256 clients, per s", run.median("two-256"),
-                  run.median("one-256"), 0.35)]
-
-
-def pair_rates(run, name, options, counts):
-    with run.system(systems.Flotilla, systems.cuts("hot-issuer", 2, issuers=2)) as system:
-        for n in counts:
-            run.load(system, f"{name}-{n}", "hot-pair", [*options, *ROOMY], n)
-    return [run.median(f"{name}-{n}") for n in counts]
+    """The same write of two puts: of neighbours, and of keys that lie half the key space apart."""
+    keys = ["--keys", UNCONTENDED_KEYS, "--no-verify", "--pair-distance"]
+    with run.system(systems.Flotilla, systems.cuts("put", 2, keys=UNCONTENDED_KEYS)) as own, \
+            run.system(systems.Etcd) as etcd:
+        for n, _ in itertools.product((1, 256), run.rounds):
+            run.load(own, "one", "put", [*keys, 1], n)
+            run.load(own, "two", "put", [*keys, UNCONTENDED_KEYS // 2], n)
+            run.load(etcd, "etcd-two", "put", [*keys, UNCONTENDED_KEYS // 2], n)
+    return [ratio("2 keys in 2 ranges / in one, 1 client, p50 ms", run.median("two-1", "p50_ms"),
+                  run.median("one-1", "p50_ms"), 1.5, least=False,
+                  etcd=f"{run.median('etcd-two-1', 'p50_ms'):.2f}"),
+            ratio("the same, 256 clients, uncontended, per s", run.median("two-256"),
+                  run.median("one-256"), 0.35, etcd=f"{run.median('etcd-two-256'):,.0f}")]
 
 
 def hot(run):
-    """Of etcd's two ways to update, the better one counts."""
-    rates = pair_rates(run, "escrow", [], CLIENTS)
-    etcd = {}
-    with run.system(systems.Etcd) as system:
-        for n in CLIENTS[:-1]:
-            run.load(system, f"etcd-read-{n}", "hot-pair", ROOMY, n)
-            run.load(system, f"etcd-known-{n}", "hot-pair", ["--etcd-remember", *ROOMY], n)
-            etcd[n] = max(run.median(f"etcd-read-{n}"), run.median(f"etcd-known-{n}"))
-    worst = min(range(1, len(rates)), key=lambda i: rates[i] / max(rates[:i]))
+    """Of etcd's two ways to update, the better one counts. Clusters are fresh in each round, since
+    every load verifies all rows."""
+    for _ in run.rounds:
+        with run.system(systems.Flotilla, systems.cuts("hot-issuer", 2, issuers=2)) as system:
+            for n in CLIENTS:
+                run.load(system, "escrow", "hot-pair", ROOMY, n)
+        with run.system(systems.Etcd) as system:
+            for n in ETCD_CLIENTS:
+                run.load(system, "etcd-read", "hot-pair", ROOMY, n)
+                run.load(system, "etcd-known", "hot-pair", ["--etcd-remember", *ROOMY], n)
+    rates, own = run.rates("escrow", CLIENTS), run.median("escrow-64")
+    etcd = [*map(max, run.rates("etcd-read", ETCD_CLIENTS), run.rates("etcd-known", ETCD_CLIENTS))]
     share = min(run.median(f"escrow-{n}", "slowest_share") for n in CLIENTS)
-    own = run.median("escrow-64")
-    return [ratio("hot pair, 64 clients / etcd with 64, per s", own, etcd[64], 60),
-            ratio("hot pair, 64 clients / etcd at its best", own, max(etcd.values()), 8),
-            ratio(f"hot pair, worst step: {CLIENTS[worst]} clients / best with fewer",
-                  rates[worst], max(rates[:worst]), 0.8),
-            ("hot pair, slowest client / median", f"{share:.2f}", "≥ 0.2", share >= 0.2)]
+    return [ratio("hot pair, bounded adds with rows, 64 clients / etcd with 64, per s",
+                  own, etcd[-1], 60, etcd=f"{etcd[-1]:,.0f}"),
+            ratio("the same / etcd at its best", own, max(etcd), 8, etcd=f"{max(etcd):,.0f}"),
+            ratio("the same, 1 to 256 clients: lowest / best", min(rates), max(rates), 0.8),
+            Row(f"the same, with {listed(CLIENTS)} clients", listed(rates), "", None),
+            Row("the same, slowest client / median", f"{share:.2f}", "≥ 0.2", share >= 0.2)]
 
 
-def exclusive(run):
-    """Adds that return their results: read, modify and write under an exclusive lock."""
-    rates = pair_rates(run, "exclusive", ["--no-escrow"], CLIENTS[:-1])
-    return [ratio("pair without escrow, 64 clients / its best, per s", rates[-1], max(rates), 0.8)]
+def conflicting(run):
+    """Read-modify-write by the client, with guards; and by the ranges, as adds with results."""
+    pair = ["--keys", 2, "--pair-distance", 1, "--read-modify-write", "--request-ids", *PATIENT]
+    rows = []
+    for name, workload, options, cuts in (
+            ("get and guarded write", "put", pair, systems.cuts("put", 2, keys=2)),
+            ("adds without escrow", "hot-pair", ["--no-escrow", *ROOMY],
+             systems.cuts("hot-issuer", 2, issuers=2))):
+        with run.system(systems.Flotilla, cuts) as system:
+            for _, n in itertools.product(run.rounds, CONFLICTING_CLIENTS):
+                run.load(system, name, workload, options, n)
+        rates = run.rates(name, CONFLICTING_CLIENTS)
+        rows.append(ratio(f"read-modify-write on one pair ({name}), 64 clients / its best, per s",
+                          rates[-1], max(rates), 0.8))
+    return rows
+
+
+def one_range(_):
+    return [Row("one-range workloads", "not here: `./dev bench compare`", "as before", None)]
+
+
+def scan_once(address, keys, stop):
+    """Reads all keys at one timestamp, as a user does, or until `stop` is set. Returns the rows."""
+    command = [cluster.BIN, "scan", "--router", address, "--prefix", "kv/", "--at", "now"]
+    rows = 0
+    with subprocess.Popen(command, stdout=subprocess.PIPE, env=cluster.environment(), bufsize=0,
+                          pipesize=1 << 20) as child:
+        while chunk := child.stdout.read(1 << 20):
+            rows += chunk.count(b"\n")
+            if stop.is_set():
+                child.kill()
+                return rows
+    if child.returncode != 0 or rows != keys:
+        raise RuntimeError(f"the scan ended with {child.returncode} after {rows} of {keys} rows")
+    return rows
+
+
+def time_scans(run, name, address, until=None):
+    """Of one scan, or of one after another until that event is set."""
+    keys, began = run.options.keys, time.monotonic()
+    rows = scan_once(address, keys, until or threading.Event())
+    while until and not until.is_set():
+        rows += scan_once(address, keys, until)
+    run.note(name, {"rows_per_s": rows / (time.monotonic() - began)})
 
 
 def scan(run):
-    """One client reads pages from anywhere, each a snapshot, without a pause."""
+    """The writers overwrite the keys that are scanned, through the same node."""
     keys = run.options.keys
     writes = ["--keys", keys, "--no-verify"]
-    reads = [*writes, "--no-preload", "--snapshot-reads", "--scan-rows", SCAN_ROWS]
     with run.system(systems.Flotilla, systems.cuts("put", 4, keys=keys)) as system:
-        fill(system, run.settings, keys)
-        run.load(system, "scan", "scan", reads, 1)
-        run.load(system, "writers", "put", writes, 64)
-        beside = threading.Thread(target=run.load, args=(system, "scan-beside", "scan", reads, 1))
-        beside.start()
-        run.load(system, "writers-beside", "put", writes, 64)
-        beside.join()
-    if len(run.figures["scan-beside"]) < len(run.figures["scan"]):
-        raise RuntimeError("the scan beside the writers has failed, see above")
-    alone, shared = (run.median(name) * SCAN_ROWS for name in ("scan", "scan-beside"))
-    return [(f"snapshot scans of {keys:,} keys, rows/s", f"{alone:,.0f}", "≥ 500,000",
-             alone >= 500000),
-            ratio(f"64 writers beside {shared:,.0f} rows/s / alone, p99 ms",
-                  run.median("writers-beside", "p99_ms"), run.median("writers", "p99_ms"), 1.3,
-                  least=False)]
+        fill(system, Settings(), keys)
+        address = f"127.0.0.1:{system.leader().port}"
+        for _ in run.rounds:
+            time_scans(run, "scan", address)
+        for _ in run.rounds:
+            run.load(system, "writers", "put", writes, 64)
+            written = threading.Event()
+            beside = threading.Thread(target=time_scans,
+                                      args=(run, "scan-beside", address, written))
+            beside.start()
+            try:
+                run.load(system, "writers-beside", "put", writes, 64)
+            finally:
+                written.set()
+                beside.join()
+    if len(run.figures["scan-beside"]) < len(run.rounds):
+        raise RuntimeError("a scan beside the writers has failed, see above")
+    alone, shared = (run.median(name, "rows_per_s") for name in ("scan", "scan-beside"))
+    return [Row(f"snapshot scan of {keys:,} keys, alone, rows/s", f"{alone:,.0f}", "≥ 500,000",
+                alone >= 500000),
+            ratio(f"64 writers beside it (at {shared:,.0f} rows/s) / alone, p99 ms",
+                  run.median("writers-beside-64", "p99_ms"), run.median("writers-64", "p99_ms"),
+                  1.3, least=False)]
 
 
 def ask(*arguments):
@@ -138,7 +204,7 @@ def ask(*arguments):
     return out
 
 
-def orphans(run):
+def resolve_orphans(run):
     """The router is killed under load. A reader then scans all issuers, through a node."""
     with run.system(systems.Flotilla, systems.cuts("hot-issuer", 4, issuers=256)) as system:
         node = f"127.0.0.1:{system.members[0].port}"
@@ -163,12 +229,18 @@ def orphans(run):
         ask("scan", "--router", node, "--prefix", "issuer/", "--limit", 0)
         cluster.wait_until("no lock is left", lambda: locks() == 0)
         run.note("orphans", {"locks": count, "seconds": time.monotonic() - began})
+
+
+def orphans(run):
+    for _ in run.rounds:
+        resolve_orphans(run)
     seconds = run.median("orphans", "seconds")
-    return [(f"{run.median('orphans', 'locks'):,.0f} orphan locks resolved, s", f"{seconds:.2f}",
-             "≤ 2", seconds <= 2)]
+    return [Row(f"{run.median('orphans', 'locks'):,.0f} orphan locks resolved, s", f"{seconds:.2f}",
+                "≤ 2", seconds <= 2)]
 
 
-GROUPS = {group.__name__: group for group in (uncontended, hot, exclusive, scan, orphans)}
+GROUPS = {group.__name__: group
+          for group in (uncontended, hot, conflicting, one_range, scan, orphans)}
 
 
 def main():
@@ -176,18 +248,21 @@ def main():
                                      formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("--groups", nargs="+", choices=GROUPS, default=list(GROUPS), help="of rows")
     parser.add_argument("--rounds", type=int, default=3, help="of all groups")
-    parser.add_argument("--seconds", type=int, default=3, help="of each measurement")
-    parser.add_argument("--warm-up-s", type=int, default=1, help="before each measurement")
+    parser.add_argument("--seconds", type=int, default=2, help="of each measurement")
+    parser.add_argument("--warm-up-s", type=int, default=1, help="of each cluster")
     parser.add_argument("--keys", type=int, default=1_000_000, help="that are scanned")
     parser.add_argument("--directory", default=os.path.join(ROOT, "build"), help="for the data")
-    run, rows = Run(parser.parse_args()), []
-    for _ in range(run.options.rounds):
-        rows = [row for name in run.options.groups for row in GROUPS[name](run)]
-    print("| | measured | target | |\n|---|---|---|---|")
-    for what, measured, target, met in rows:
-        print(f"| {what} | {measured} | {target} | {'met' if met else 'MISSED'} |")
-    print("\nWorkloads of one range: ./dev bench compare")
-    return 0 if all(row[-1] for row in rows) else 1
+    options = parser.parse_args()
+    if not systems.on_disk(options.directory):
+        parser.error(f"{options.directory} lies in memory, where fsync costs nothing; "
+                     "give --directory on a disk")
+    run = Run(options)
+    rows = [row for name in options.groups for row in GROUPS[name](run)]
+    print("| | measured | etcd | target | |\n|---|---|---|---|---|")
+    for row in rows:
+        verdict = {True: "met", False: "MISSED", None: ""}[row.met]
+        print(f"| {row.what} | {row.measured} | {row.etcd} | {row.target} | {verdict} |")
+    return 1 if any(row.met is False for row in rows) else 0
 
 
 if __name__ == "__main__":

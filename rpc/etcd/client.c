@@ -91,8 +91,8 @@ bool etcd_call_send(struct etcd_call *call, const char *method, const ProtobufCM
 
 /* ---- puts and reads ---- */
 
-static void on_put(void *ctx, const struct rpc_status *status, struct slice bytes) {
-    struct etcd_call *call = ctx;
+static void on_written(struct etcd_call *call, const ProtobufCMessageDescriptor *type,
+                       const struct rpc_status *status, struct slice bytes) {
     struct etcd_client *client = call->client;
     struct buf error = {0};
     ProtobufCMessage *message = NULL;
@@ -101,16 +101,27 @@ static void on_put(void *ctx, const struct rpc_status *status, struct slice byte
         return;
     }
     arena_reset(&client->reply_arena);
-    if (rpc_message_unpack_response(&client->reply_arena, &etcdserverpb__put_response__descriptor,
-                                    bytes, &error, &message) != STATUS_OK) {
+    if (rpc_message_unpack_response(&client->reply_arena, type, bytes, &error, &message) !=
+        STATUS_OK) {
         etcd_call_finish_code(call, ROUTER_UNKNOWN, "etcd's answer to a put is unreadable");
         buf_done(&error);
         return;
     }
-    const Etcdserverpb__PutResponse *response = (const Etcdserverpb__PutResponse *)(void *)message;
+    const Etcdserverpb__ResponseHeader *header =
+        type == &etcdserverpb__put_response__descriptor
+            ? ((const Etcdserverpb__PutResponse *)(void *)message)->header
+            : ((const Etcdserverpb__TxnResponse *)(void *)message)->header;
     struct txn_outcome outcome = {.result = TXN_DONE};
-    if (response->header) outcome.commit_ts = (uint64_t)response->header->revision;
+    if (header) outcome.commit_ts = (uint64_t)header->revision;
     etcd_call_finish(call, &(struct router_reply){.code = ROUTER_OK, .outcome = &outcome});
+}
+
+static void on_put(void *ctx, const struct rpc_status *status, struct slice bytes) {
+    on_written(ctx, &etcdserverpb__put_response__descriptor, status, bytes);
+}
+
+static void on_put_pair(void *ctx, const struct rpc_status *status, struct slice bytes) {
+    on_written(ctx, &etcdserverpb__txn_response__descriptor, status, bytes);
 }
 
 static void on_rows(struct etcd_call *call, enum router_op op, const struct rpc_status *status,
@@ -152,9 +163,14 @@ static void refuse(enum router_code code, const char *text, router_done_fn *done
 static void dispatch(struct etcd_call *call, const struct router_request *request) {
     Etcdserverpb__RangeRequest range;
     Etcdserverpb__PutRequest put;
+    struct etcd_put_pair pair;
     if (request->op == ROUTER_WRITE) {
         if (etcd_put_of(request->command, &put)) {
             (void)etcd_call_send(call, ETCD_PUT, &put.base, on_put); /* answered if too late */
+            return;
+        }
+        if (etcd_put_pair_of(request->command, &pair)) {
+            (void)etcd_call_send(call, ETCD_TXN, &pair.request.base, on_put_pair); /* likewise */
             return;
         }
         if (etcd_update_of(request->command, &call->update)) {

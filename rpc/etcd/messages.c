@@ -73,6 +73,20 @@ static Etcdserverpb__RequestOp *put_op(Etcdserverpb__RequestOp *op, Etcdserverpb
     return op;
 }
 
+bool etcd_put_pair_of(const struct txn_command *command, struct etcd_put_pair *ret_pair) {
+    const struct txn_op *ops = command->ops;
+    if (command->guard_count != 0 || command->op_count != 2 || ops[0].kind != TXN_OP_PUT ||
+        ops[1].kind != TXN_OP_PUT)
+        return false;
+    for (uint32_t i = 0; i < 2; i++)
+        ret_pair->on_success[i] =
+            put_op(&ret_pair->ops[i], &ret_pair->puts[i], ops[i].key, ops[i].value);
+    etcdserverpb__txn_request__init(&ret_pair->request);
+    ret_pair->request.n_success = 2;
+    ret_pair->request.success = ret_pair->on_success;
+    return true;
+}
+
 static Etcdserverpb__RequestOp *range_op(Etcdserverpb__RequestOp *op,
                                          Etcdserverpb__RangeRequest *range, struct slice key) {
     etcdserverpb__request_op__init(op);

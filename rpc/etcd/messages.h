@@ -25,6 +25,16 @@ struct etcd_update {
     struct etcd_leg legs[ETCD_LEGS_MAX];
 };
 
+/* Two blind puts in one transaction. It points into itself, so it must not move. */
+struct etcd_put_pair {
+    Etcdserverpb__TxnRequest request;
+    Etcdserverpb__RequestOp ops[2], *on_success[2];
+    Etcdserverpb__PutRequest puts[2];
+};
+
+/* False: the command is something else. */
+bool etcd_put_pair_of(const struct txn_command *command, struct etcd_put_pair *ret_pair);
+
 /* A counter as some revision of the store had it; absent: 0 at revision 0. */
 struct etcd_counter {
     int64_t number;
