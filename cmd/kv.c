@@ -166,12 +166,17 @@ bool kv_read_input(const struct kv_session *session, struct buf *ret_bytes) {
     return right;
 }
 
-/* How many bytes at the front are ASCII that is printed as it is. */
+/* A front part that is ASCII and printed as it is. By blocks, which compilers test at once. */
 static size_t plain_ascii_len(struct slice bytes) {
+    enum { BLOCK = 16 };
     size_t len = 0;
-    while (len < bytes.len && bytes.data[len] >= 0x20 && bytes.data[len] < 0x7f &&
-           bytes.data[len] != '\\')
-        len++;
+    for (; len + BLOCK <= bytes.len; len += BLOCK) {
+        const uint8_t *block = bytes.data + len;
+        uint8_t special = 0;
+        for (size_t i = 0; i < BLOCK; i++)
+            special |= (uint8_t)((block[i] < 0x20) | (block[i] >= 0x7f) | (block[i] == '\\'));
+        if (special) break;
+    }
     return len;
 }
 

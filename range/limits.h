@@ -105,6 +105,10 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
  * machine that has other things to do: a write, which takes three turns, waits for tens of
  * milliseconds at worst, and a heartbeat for less. */
 #define RANGE_READ_STEPS_MAX 4096u
+/* The share of a snapshot scan beside writers: so many steps for a page, until so long after one
+ * found writes under way. Its pages are one cut however short they are. */
+#define RANGE_SCAN_SHARE_STEPS 256u
+#define RANGE_SCAN_SHARE_US 100000u
 #define RANGE_GET_STEPS 2u /* of a key that is looked up */
 
 /* ---- watches ---- */

@@ -217,6 +217,14 @@ static bool meets_lock(const struct range_replica *replica, const struct range_r
 
 /* ---- scans ---- */
 
+static uint64_t scan_steps_max(struct range_worker *worker, const struct range_request *request) {
+    uint64_t steps = range_read_steps_max(worker);
+    if (request->read_mode != RANGE_READ_AT || steps <= RANGE_SCAN_SHARE_STEPS) return steps;
+    if (worker->load.pace.queued > 0)
+        worker->reads.share_until_us = worker->now_us + RANGE_SCAN_SHARE_US;
+    return worker->now_us < worker->reads.share_until_us ? RANGE_SCAN_SHARE_STEPS : steps;
+}
+
 static void serve_scan(struct range_replica *replica, struct range_client *client,
                        const struct range_request *request) {
     struct range_worker *worker = replica->worker;
@@ -227,7 +235,8 @@ static void serve_scan(struct range_replica *replica, struct range_client *clien
                         .keys_only = request->keys_only,
                         .reverse = request->reverse};
     struct slice start = request->start, end = request->end;
-    struct mvcc_pace pace = {.steps_left = range_read_steps_max(worker)};
+    uint64_t steps_max = scan_steps_max(worker, request);
+    struct mvcc_pace pace = {.steps_left = steps_max};
     struct slice behind = SLICE_EMPTY; /* where a lock has ended it */
     range_split_load_read(replica, start);
     if (clamp_span(&replica->descriptor, &start, &end)) {
@@ -239,7 +248,7 @@ static void serve_scan(struct range_replica *replica, struct range_client *clien
         if (status != STATUS_OK)
             range_worker_fatal(worker, "scan", range_replica_id(replica), status);
     }
-    worker->reads.steps += range_read_steps_max(worker) - pace.steps_left;
+    worker->reads.steps += steps_max - pace.steps_left;
     struct range_reply reply = reply_to(replica, request);
     reply.rows = scan.rows;
     reply.row_count = scan.count;

@@ -32,10 +32,11 @@ struct range_replica_reads {
 /* Of a worker. */
 struct range_worker_reads {
     struct list_node reading;
-    uint64_t steps;         /* that reads have taken in this turn */
-    bool left;              /* some could be served, were it not for the steps */
-    uint64_t context;       /* last one given out */
-    struct list_node timed; /* struct range_pending: wait for the oracle (read_at.c) */
+    uint64_t steps;          /* that reads have taken in this turn */
+    bool left;               /* some could be served, were it not for the steps */
+    uint64_t context;        /* last one given out */
+    struct list_node timed;  /* struct range_pending: wait for the oracle (read_at.c) */
+    uint64_t share_until_us; /* snapshot scans keep to RANGE_SCAN_SHARE_STEPS */
 };
 
 /* True when the read was answered at once. */

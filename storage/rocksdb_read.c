@@ -21,6 +21,9 @@ struct rocksdb_engine_iterator {
     rocksdb_readoptions_t *options;
     rocksdb_iterator_t *native;
     struct buf lower, upper; /* RocksDB borrows them from here */
+    /* Where it stands. A scan asks for that many times per row. */
+    bool valid;
+    struct slice key;
 };
 
 static struct rocksdb_engine_snapshot *snapshot_of(const struct storage_snapshot *snapshot) {
@@ -139,38 +142,49 @@ void rocksdb_engine_iterator_free(struct storage_iterator *base) {
     memory_free(iterator);
 }
 
+static void note_position(struct rocksdb_engine_iterator *iterator) {
+    iterator->valid = rocksdb_iter_valid(iterator->native);
+    if (iterator->valid)
+        iterator->key.data =
+            (const uint8_t *)rocksdb_iter_key(iterator->native, &iterator->key.len);
+}
+
 void rocksdb_engine_iterator_seek_first(struct storage_iterator *iterator) {
     rocksdb_iter_seek_to_first(iterator_of(iterator)->native);
+    note_position(iterator_of(iterator));
 }
 
 void rocksdb_engine_iterator_seek_last(struct storage_iterator *iterator) {
     rocksdb_iter_seek_to_last(iterator_of(iterator)->native);
+    note_position(iterator_of(iterator));
 }
 
 void rocksdb_engine_iterator_seek(struct storage_iterator *iterator, struct slice key) {
     rocksdb_iter_seek(iterator_of(iterator)->native, (const char *)key.data, key.len);
+    note_position(iterator_of(iterator));
 }
 
 void rocksdb_engine_iterator_seek_for_prev(struct storage_iterator *iterator, struct slice key) {
     rocksdb_iter_seek_for_prev(iterator_of(iterator)->native, (const char *)key.data, key.len);
+    note_position(iterator_of(iterator));
 }
 
 void rocksdb_engine_iterator_next(struct storage_iterator *iterator) {
     rocksdb_iter_next(iterator_of(iterator)->native);
+    note_position(iterator_of(iterator));
 }
 
 void rocksdb_engine_iterator_prev(struct storage_iterator *iterator) {
     rocksdb_iter_prev(iterator_of(iterator)->native);
+    note_position(iterator_of(iterator));
 }
 
 bool rocksdb_engine_iterator_valid(const struct storage_iterator *iterator) {
-    return rocksdb_iter_valid(iterator_of(iterator)->native);
+    return iterator_of(iterator)->valid;
 }
 
 struct slice rocksdb_engine_iterator_key(const struct storage_iterator *iterator) {
-    size_t len = 0;
-    const char *key = rocksdb_iter_key(iterator_of(iterator)->native, &len);
-    return slice_make(key, len);
+    return iterator_of(iterator)->key;
 }
 
 struct slice rocksdb_engine_iterator_value(const struct storage_iterator *iterator) {

@@ -418,6 +418,9 @@ const uint32_t *router_intervals_cut(const struct route_cache *cache, struct are
 /* `command`, a part of the call, has met a lock on `key`: its next attempts take turns there. */
 void router_key_queue_join(struct router_call *call, const struct txn_command *command,
                            struct slice key);
+/* Joins a queue that one of the command's keys has already, unless the call is in one. */
+void router_key_queue_join_any(struct router_call *call, const struct txn_command *command);
+bool router_key_queue_has_turn(const struct router_call *call);
 /* Before an attempt. True: it is paused until its turn has come. */
 bool router_key_queue_waits(struct router_part *part, const struct txn_command *command);
 void router_key_queue_leave(struct router_call *call); /* it is in one */

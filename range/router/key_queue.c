@@ -38,6 +38,11 @@ static bool excludes_others(const struct txn_command *command, struct slice key)
     return false;
 }
 
+void router_key_queue_join_any(struct router_call *call, const struct txn_command *command) {
+    for (uint32_t i = 0; i < command->op_count && !call->key_queue; i++)
+        if (!command->ops[i].escrow && join_existing(call, command->ops[i].key)) break;
+}
+
 void router_key_queue_join(struct router_call *call, const struct txn_command *command,
                            struct slice key) {
     if (call->key_queue || !excludes_others(command, key) || join_existing(call, key)) return;
@@ -48,21 +53,24 @@ void router_key_queue_join(struct router_call *call, const struct txn_command *c
     ASSERT(join_existing(call, key));
 }
 
+bool router_key_queue_has_turn(const struct router_call *call) {
+    return call->key_queue && call->key_queue->calls.next == &call->in_key_queue;
+}
+
 bool router_key_queue_waits(struct router_part *part, const struct txn_command *command) {
     struct router_call *call = part->call;
     if (call->router->key_queues.count == 0 ||
         command->guard_count > txn_command_is_attempt(command))
         return false;
-    for (uint32_t i = 0; i < command->op_count && !call->key_queue; i++)
-        if (!command->ops[i].escrow && join_existing(call, command->ops[i].key)) break;
-    if (!call->key_queue || call->key_queue->calls.next == &call->in_key_queue) return false;
+    router_key_queue_join_any(call, command);
+    if (!call->key_queue || router_key_queue_has_turn(call)) return false;
     router_part_pause(part, LOOK_AGAIN_US);
     return true;
 }
 
 void router_key_queue_leave(struct router_call *call) {
     struct router_key_queue *queue = call->key_queue;
-    bool had_turn = queue->calls.next == &call->in_key_queue;
+    bool had_turn = router_key_queue_has_turn(call);
     list_remove(&call->in_key_queue);
     call->key_queue = NULL;
     if (list_empty(&queue->calls)) {

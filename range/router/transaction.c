@@ -358,11 +358,21 @@ const struct router_transaction *coordinator_find(const struct router *router,
 }
 
 /* A client's next write meets the locks of its last one. That one is committed and waits for
- * nobody, so asking again is safe, and cheaper than a roll-back. Not so in a crowd. */
+ * nobody, so asking again is safe, and cheaper than a roll-back. In a crowd it is so only for
+ * the one whose turn it is. */
 static bool follows_commit(const struct hold_part *part, const struct txn_lock *lock) {
     const struct router_transaction *holder = coordinator_find(part->transaction->router, lock);
+    const struct router_call *call = part->transaction->call;
     return holder && holder->commit_ts > 0 && part->resends < RESENDS_MAX &&
-           part_of(part->transaction->call)->pauses == 0;
+           (call->key_queue ? router_key_queue_has_turn(call) : part_of(call)->pauses == 0);
+}
+
+/* Those that want the same keys share one queue, whichever key each found locked first. */
+static void join_queue(const struct hold_part *part, struct slice key) {
+    const struct router_transaction *transaction = part->transaction;
+    for (uint32_t i = 0; i < transaction->part_count && !transaction->call->key_queue; i++)
+        router_key_queue_join_any(transaction->call, &transaction->parts[i].command);
+    router_key_queue_join(transaction->call, &part->command, key);
 }
 
 /* The older one waits, the younger one goes out of the way (range/lock_wait.c); but nobody goes out
@@ -372,7 +382,7 @@ static void meet_lock(struct hold_part *part, struct slice detail) {
     struct txn_lock lock;
     if (txn_lock_decode(detail, &lock) != STATUS_OK || !transaction->call) return;
     if (transaction->guard_count == txn_command_is_attempt(&transaction->parts->command))
-        router_key_queue_join(transaction->call, &part->command, lock.key);
+        join_queue(part, lock.key);
     bool older = is_older(transaction, &lock);
     if (older || part_of(transaction->call)->pauses >= ROUTER_LOCK_PAUSES_MAX)
         router_transaction_recover(transaction->router, &lock);

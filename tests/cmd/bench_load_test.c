@@ -445,3 +445,31 @@ Test(bench_key_value, scans_are_judged_row_by_row) {
     cr_expect(!judge_rows(&workload, false, &shapeless, 1), "no key of this workload");
     key_value_done(&workload);
 }
+
+Test(bench_key_value, read_modify_write_guards_both_keys_and_reads_again_after_a_conflict) {
+    struct key_value workload;
+    key_value_init(&workload, &(struct key_value_config){.keys = 2,
+                                                         .value_bytes = 20,
+                                                         .pair_distance = 1,
+                                                         .read_modify_write = true});
+    struct bench_workload run = key_value_workload(&workload);
+    struct bench_op op = {0};
+    cr_assert(run.next(run.ctx, &op));
+    for (uint64_t attempt = 0; attempt < 2; attempt++) {
+        struct router_request get = {0}, write = {0};
+        run.request(run.ctx, &op, &get);
+        cr_assert(get.op == ROUTER_GET && get.key_count == 2);
+        struct range_row rows[] = {{.version = 5}, {.version = 7 + attempt}};
+        struct router_reply reply = {.rows = rows, .row_count = 2};
+        cr_assert_eq(run.step(run.ctx, &op, &reply), BENCH_STEP_NEXT);
+        run.request(run.ctx, &op, &write);
+        const struct txn_command *command = write.command;
+        cr_assert(command->guard_count == 2 && command->guards[1].version == 7 + attempt);
+        cr_assert(command->op_count == 2 && !slice_equal(command->ops[0].key, command->ops[1].key));
+        struct txn_outcome outcome = {.result = attempt ? TXN_DONE : TXN_REFUSED_GUARD};
+        reply = (struct router_reply){.outcome = &outcome};
+        cr_assert_eq(run.step(run.ctx, &op, &reply),
+                     attempt ? BENCH_STEP_JUDGE : BENCH_STEP_CONFLICT);
+    }
+    key_value_done(&workload);
+}

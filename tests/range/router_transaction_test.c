@@ -325,7 +325,7 @@ Test(router_transaction, crowd_on_one_pair_takes_turns) {
         }
     }
     int64_t retried = atomic_load(&metric_router_transactions_retried_total.value);
-    cr_assert_lt(retried, 100, "%ld", retried);
+    cr_assert_lt(retried, 40, "%ld", retried);
     fake_done(&fake);
 }
 

@@ -368,3 +368,20 @@ Test(range_serving, a_read_does_not_wait_for_escrows_that_came_after_it) {
     escrow("second", TXN_RELEASE, second);
     expect_rows(reply, "=2 ");
 }
+
+Test(range_serving, a_snapshot_scan_takes_short_pages_beside_writers) {
+    solo_start();
+    struct range_request scan = solo_scan("a", "b");
+    scan.read_mode = RANGE_READ_AT;
+    scan.at = solo_write(solo_put_many('a', 1000, "v"));
+    cr_assert_eq(solo_ask(scan)->row_count, 1000);
+    solo.peers_held = true;
+    SOLO_EXPECT(solo_ask(solo_put("h", "v")), SOLO_WAITS);
+    const struct range_reply *page = solo_ask(scan);
+    cr_assert(page->more && page->row_count > 0 && page->row_count <= RANGE_SCAN_SHARE_STEPS);
+    solo_resume();
+    cr_assert(solo_ask(scan)->more);
+    cr_assert_eq(solo_ask(solo_scan("a", "b"))->row_count, 1000, "it has no timestamp to go on at");
+    solo_run_us(RANGE_SCAN_SHARE_US);
+    cr_assert_eq(solo_ask(scan)->row_count, 1000);
+}

@@ -199,6 +199,11 @@ Test(rpc_etcd_messages, other_commands_are_neither_puts_nor_updates) {
     cr_expect(!etcd_put_of(&guarded, &put_request));
     cr_expect(!etcd_put_of(&pair, &put_request));
     cr_expect(!etcd_update_of(&pair, &update));
+    struct etcd_put_pair puts;
+    cr_assert(etcd_put_pair_of(&pair, &puts));
+    cr_expect(puts.request.n_success == 2 && puts.puts[1].key.data[0] == 'l');
+    guarded.op_count = 2;
+    cr_expect(!etcd_put_pair_of(&guarded, &puts));
 }
 
 /* ---- puts and reads ---- */
