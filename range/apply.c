@@ -90,8 +90,20 @@ static struct range_pending *waiting_for(struct range_replica *replica, struct r
     return first->position == position ? first : NULL;
 }
 
+/* One look at the node's locks serves all commands of an entry. */
+static struct txn_span span_of(const struct range_replica *replica) {
+    struct txn_locks *locks = replica->worker->store->locks;
+    struct txn_span span = {.start = slice_from_buf(&replica->descriptor.start),
+                            .end = slice_from_buf(&replica->descriptor.end),
+                            .safe_point = replica->range_state.safe_point};
+    span.unlocked = txn_locks_count(locks) == 0 ||
+                    !txn_locks_any_since(locks, span.start, span.end, UINT64_MAX);
+    return span;
+}
+
+/* `span` NULL: it has changed since the entry was proposed. */
 static void apply_command(struct range_replica *replica, const struct raft_entry *entry,
-                          struct slice encoded, bool span_changed, struct txn_outcome *ret) {
+                          struct slice encoded, struct txn_span *span, struct txn_outcome *ret) {
     struct range_worker *worker = replica->worker;
     struct txn_command command;
     enum status status = txn_command_decode(encoded, &worker->arena, &command);
@@ -104,14 +116,12 @@ static void apply_command(struct range_replica *replica, const struct raft_entry
                          command.commit_ts, replica->apply.state.last_commit_ts);
     uint64_t before_ts = replica->apply.state.last_commit_ts;
     replica->apply.state.last_commit_ts = command.commit_ts;
-    if (span_changed) {
+    if (!span) {
         *ret = (struct txn_outcome){.result = TXN_REFUSED_WRONG_RANGE};
         return;
     }
-    struct txn_span span = {.start = slice_from_buf(&replica->descriptor.start),
-                            .end = slice_from_buf(&replica->descriptor.end),
-                            .safe_point = replica->range_state.safe_point};
-    status = txn_evaluate(worker->apply.txn, &span, encoded, &command, &worker->arena, ret);
+    if (command.part) span->unlocked = false;
+    status = txn_evaluate(worker->apply.txn, span, encoded, &command, &worker->arena, ret);
     if (status != STATUS_OK)
         range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
     /* What a transaction writes is older than what was written since its keys were locked. */
@@ -158,6 +168,7 @@ static bool apply_commands(struct range_replica *replica, const struct raft_entr
     enum status status = range_entry_decode(body, &commands);
     if (status != STATUS_OK) fail_to_decode(replica, entry, "its commands", status);
     bool span_changed = commands.span_version != replica->descriptor.epoch.span_version;
+    struct txn_span span = span_of(replica);
     uint32_t first = pass_applied(replica, &commands), i = first;
     size_t bytes_before = worker->apply.round_bytes;
     uint64_t deletions_before = txn_apply_deletions(worker->apply.txn);
@@ -165,7 +176,7 @@ static bool apply_commands(struct range_replica *replica, const struct raft_entr
         struct txn_outcome outcome = {0};
         struct slice command = range_entry_next(&commands);
         arena_reset(&worker->arena);
-        apply_command(replica, entry, command, span_changed, &outcome);
+        apply_command(replica, entry, command, span_changed ? NULL : &span, &outcome);
         range_overload_apply(replica, entry, command.len);
         struct range_pending *pending = waiting_for(replica, entry->id, i);
         if (pending && span_changed)

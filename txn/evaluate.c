@@ -499,7 +499,7 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
         refuse(&eval, TXN_REFUSED_WRONG_RANGE, 0);
         goto out;
     }
-    if (has_locks(apply)) txn_evaluation_meet_locks(&eval);
+    if (!span->unlocked && has_locks(apply)) txn_evaluation_meet_locks(&eval);
     if (outcome.result == TXN_LOCKED) goto out;
     status = decide(&eval);
     if (outcome.result == TXN_LOCKED) goto out; /* by escrows that may go either way */

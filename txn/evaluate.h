@@ -46,6 +46,7 @@ void txn_apply_split(struct txn_apply *apply, struct slice start, struct slice k
 struct txn_span {
     struct slice start, end; /* empty end: no end */
     uint64_t safe_point;     /* deletions up to this commit timestamp may be forgotten (sweep.h) */
+    bool unlocked;           /* the caller knows that it has no locks: none is looked for */
 };
 
 /* Evaluates one command, adds its effects and its request record to the batch. `encoded` is what

@@ -107,6 +107,28 @@ Test(range_lock_wait, escrows_do_not_overtake_a_write_that_waits) {
     cr_assert_lt(done_at(put), done_at(escrow(2)));
 }
 
+/* They arrive in any order, and gather for few entries. */
+Test(range_lock_wait, write_meets_the_first_lock_of_its_own_entry) {
+    start(0);
+    struct txn_part part = part_of(1, TXN_PREWRITE);
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = part.key};
+    uint64_t leader = cluster_leader(cluster, 1);
+    for (int i = 0; i < 30; i++) {
+        struct buf command = cluster_command(
+            &(struct txn_command){.op_count = 1, .ops = &op, .part = i == 15 ? &part : NULL});
+        struct range_request request = {.kind = RANGE_WRITE,
+                                        .range_id = 1,
+                                        .timeout_us = SECOND,
+                                        .command = slice_from_buf(&command)};
+        calls[call_count++] = cluster_send(cluster, leader, &request);
+        buf_done(&command);
+    }
+    cluster_run_us(cluster, SECOND / 2);
+    for (int i = 0; i < 30; i++)
+        cr_assert(calls[i]->reply.code == RANGE_REPLY_LOCKED ||
+                  done_at(calls[i]) <= done_at(calls[15]));
+}
+
 Test(range_lock_wait, escrow_needs_all_nodes_to_know_it) {
     start(RANGE_VERSION_TRANSACTIONS - 1);
     cr_assert_eq(escrow(0)->reply.code, RANGE_REPLY_UNAVAILABLE);
