@@ -69,13 +69,8 @@ static const struct {
 } actions[] = {
     [RANGE_UNSAFE_SHRINK] = {"shrink", "has its majority; nothing is lost"},
     [RANGE_UNSAFE_FORCE] = {"force", "has lost its majority"},
-    [RANGE_UNSAFE_OVERLAPS] = {"overlaps", "CANNOT BE RECOVERED: its survivors have missed a split "
-                                           "whose right half lives on other nodes"},
-    [RANGE_UNSAFE_STRANDED] = {"stranded", "CANNOT BE RECOVERED: it was leaving its survivors for "
-                                           "the lost nodes"},
-    [RANGE_UNSAFE_GAP] =
-        {"no-survivor",
-         "no replica survives; ALL THEIR DATA IS LOST, an empty range takes their place"},
+    [RANGE_UNSAFE_GAP] = {"no-survivor", "no replica of their range survives; ALL THEIR DATA IS "
+                                         "LOST, an empty range takes their place"},
 };
 
 struct recovery {
@@ -221,6 +216,8 @@ static void tell_step(const struct range_unsafe_step *step, FILE *text, cJSON *o
     json_append_escaped(&line, step->end);
     buf_printf(&line, "): %s", actions[step->verdict].text);
     if (step->verdict == RANGE_UNSAFE_FORCE) describe_loss(step->chosen, &line);
+    if (step->verdict == RANGE_UNSAFE_FORCE && step->request.start.len > 0)
+        buf_printf(&line, "; it has missed a split, and leaves other keys to newer ranges");
     fprintf(text, "  %.*s\n", (int)line.len, (const char *)line.data);
     buf_done(&line);
 }
@@ -290,11 +287,29 @@ static bool was_shown(const struct recovery *recovery, const struct range_unsafe
 static uint64_t node_for(const struct recovery *recovery, const struct range_unsafe_step *step) {
     if (step->verdict == RANGE_UNSAFE_SHRINK || step->verdict == RANGE_UNSAFE_FORCE)
         return step->chosen->node_id;
-    bool fills =
-        step->verdict == RANGE_UNSAFE_GAP && was_shown(recovery, step) &&
-        count_steps(recovery, RANGE_UNSAFE_FORCE) + count_steps(recovery, RANGE_UNSAFE_OVERLAPS) ==
-            0;
+    bool fills = step->verdict == RANGE_UNSAFE_GAP && was_shown(recovery, step) &&
+                 count_steps(recovery, RANGE_UNSAFE_FORCE) == 0;
     return fills && recovery->session.node_count > 0 ? recovery->session.nodes[0].node_id : 0;
+}
+
+/* Adds their number to `left`. */
+static bool discard_obsolete(struct recovery *recovery, size_t *left) {
+    if (count_steps(recovery, RANGE_UNSAFE_FORCE) > 0) return true;
+    for (size_t i = 0; i < recovery->survivors.count; i++) {
+        const struct range_survivor *survivor = &recovery->survivors.items[i];
+        const struct range_maintenance request = {.kind = RANGE_MAINTAIN_DISCARD,
+                                                  .range_id = survivor->descriptor.range_id,
+                                                  .span_version =
+                                                      survivor->descriptor.epoch.span_version};
+        bool waits;
+        if (!range_unsafe_is_obsolete(&recovery->survivors, i, recovery->steps,
+                                      recovery->step_count, &recovery->loss, &waits))
+            continue;
+        if (!waits && !maintenance_ask_node(&recovery->session, survivor->node_id, &request))
+            return false;
+        ++*left;
+    }
+    return true;
 }
 
 static bool take_steps(struct recovery *recovery) {
@@ -304,6 +319,7 @@ static bool take_steps(struct recovery *recovery) {
     recovery->loss.floor = find_floor(recovery);
     while (survey(recovery)) {
         size_t left = 0;
+        if (!discard_obsolete(recovery, &left)) return false;
         for (size_t i = 0; i < recovery->step_count; i++) {
             const struct range_unsafe_step *step = &recovery->steps[i];
             uint64_t node_id = node_for(recovery, step);

@@ -87,6 +87,14 @@ static bool check_frozen(const struct admission *call) {
     return false;
 }
 
+/* A leader that unsafe recovery has forced may still have keys that a newer range serves. */
+static bool check_recovered(const struct admission *call) {
+    if (!range_fence_takes_majority(&call->worker->store->fence, &call->replica->descriptor))
+        return true;
+    refuse(call, RANGE_REPLY_BUSY);
+    return false;
+}
+
 static bool check_room(const struct admission *call, size_t bytes) {
     const struct range_worker *worker = call->worker;
     const struct range_replica *replica = call->replica;
@@ -422,6 +430,7 @@ static void admit_call(struct admission *call) {
         return;
     }
     if (!check_epoch(call) || !check_leader(call) || !check_frozen(call)) return;
+    if (!check_recovered(call)) return;
     if (call->request.kind == RANGE_WRITE)
         admit_write(call);
     else if (call->request.kind == RANGE_TRANSFER)

@@ -28,6 +28,7 @@
 #include "range/entry_kinds.h"
 #include "range/metrics.h"
 #include "range/role.h"
+#include "range/unsafe_recovery.h"
 #include "range/worker.h"
 #include "txn/evaluate.h"
 
@@ -332,11 +333,12 @@ bool range_apply_round(struct range_worker *worker) {
         if (replica->apply.record_changed) range_replica_put_record(replica, worker->apply.batch);
     }
     range_positions_put(worker, worker->apply.batch);
-    enum status status =
-        storage_write(worker->store->engine, worker->apply.batch, STORAGE_BUFFERED);
+    enum status status = storage_write(worker->store->engine, worker->apply.batch,
+                                       worker->apply.ceded ? STORAGE_SYNCED : STORAGE_BUFFERED);
     if (status != STATUS_OK) range_worker_fatal(worker, "write of effects", 0, status);
     txn_apply_end(worker->apply.txn);
     storage_batch_clear(worker->apply.batch);
+    if (worker->apply.ceded) range_raise_epoch_release(worker);
     finish_round(worker);
     uint64_t end_us = clock_monotonic_us(worker->store->clock);
     metric_observe(&metric_range_apply_latency_us, end_us - begin_us);

@@ -36,7 +36,8 @@ struct range_replica_apply {
 
 /* Of a worker. */
 struct range_worker_apply {
-    struct storage_batch *batch; /* effects, apply states, compaction: buffered */
+    struct range_descriptor *ceded; /* keys that a range gives up in this round; owned; or NULL */
+    struct storage_batch *batch;    /* effects, apply states, compaction: buffered */
     struct txn_apply *txn;
     struct range_apply_job *jobs;
     uint32_t job_count, job_cap;

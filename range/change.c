@@ -172,6 +172,19 @@ static bool undo_if_stranded(struct range_replica *replica, const struct range_d
     return true;
 }
 
+/* A joint configuration was left, and its survivors have stayed: the core gets them back. Each of
+ * them does the same, since all note the lost nodes before any is forced to commit. */
+static void readmit_voters(struct range_replica *replica) {
+    for (uint32_t i = 0; i < replica->descriptor.replica_count; i++) {
+        const struct range_replica_ref *ref = &replica->descriptor.replicas[i];
+        const struct raft_conf_change add = {
+            .transition = RAFT_TRANSITION_AUTO,
+            .count = 1,
+            .changes = {{.kind = RAFT_CONF_ADD_VOTER, .id = ref->replica_id}}};
+        if (ref->role == RANGE_VOTER) raft_apply_conf_change(replica->raft, &add, &replica->conf);
+    }
+}
+
 void range_change_apply(struct range_replica *replica, const struct raft_entry *entry) {
     struct raft_conf_change change;
     struct range_membership membership;
@@ -183,11 +196,14 @@ void range_change_apply(struct range_replica *replica, const struct raft_entry *
         range_apply_fail(replica, entry, "its change of replicas: %s", status_text(status));
     struct range_descriptor before = {0};
     range_descriptor_copy(&before, &replica->descriptor);
+    bool kept =
+        leaves && range_fence_keep_survivors(&replica->worker->store->fence, &replica->descriptor);
     if (!range_state_binds(&replica->range_state) &&
         range_membership_advance(&replica->descriptor, &change, leaves ? NULL : &membership) &&
         !undo_if_stranded(replica, &before)) {
         range_merge_forget(replica);
         raft_apply_conf_change(replica->raft, &change, &replica->conf);
+        if (kept) readmit_voters(replica);
         struct raft_conf_state conf = range_conf_from_descriptor(&replica->descriptor);
         ASSERT(range_conf_equal(&conf, &replica->conf));
         range_change_follow(replica, &before);

@@ -21,7 +21,7 @@ static const struct range_entry_type types[RANGE_ENTRY_KIND_COUNT] = {
                                 range_safe_point_apply},
     [RANGE_ENTRY_CHECKSUM] = {"checksum", range_checksum_check, range_checksum_alone,
                               range_checksum_apply},
-    [RANGE_ENTRY_RAISE_EPOCH] = {"raise_epoch", range_raise_epoch_check, NULL,
+    [RANGE_ENTRY_RAISE_EPOCH] = {"raise_epoch", range_raise_epoch_check, range_raise_epoch_alone,
                                  range_raise_epoch_apply},
 };
 

@@ -51,6 +51,30 @@ bool range_fence_has(const struct range_fence *fence, uint64_t node_id) {
     return false;
 }
 
+bool range_fence_takes_majority(const struct range_fence *fence,
+                                const struct range_descriptor *descriptor) {
+    int incoming = 0, outgoing = 0; /* surviving voters less lost ones */
+    if (atomic_load(&fence->count) == 0) return false;
+    for (uint32_t i = 0; i < descriptor->replica_count; i++) {
+        const struct range_replica_ref *ref = &descriptor->replicas[i];
+        int vote = range_fence_has(fence, ref->node_id) ? -1 : 1;
+        if (range_replica_stays_voter(ref)) incoming += vote;
+        if (ref->role != RANGE_LEARNER && ref->role != RANGE_VOTER_INCOMING) outgoing += vote;
+    }
+    return incoming <= 0 || outgoing <= 0;
+}
+
+bool range_fence_keep_survivors(const struct range_fence *fence,
+                                struct range_descriptor *descriptor) {
+    struct range_replica_ref *refs = descriptor->replicas;
+    for (uint32_t i = 0; i < descriptor->replica_count; i++)
+        if (refs[i].role != RANGE_VOTER_OUTGOING && !range_fence_has(fence, refs[i].node_id))
+            return false;
+    for (uint32_t i = 0; i < descriptor->replica_count; i++)
+        if (!range_fence_has(fence, refs[i].node_id)) refs[i].role = RANGE_VOTER;
+    return true;
+}
+
 bool range_fence_strands(const struct range_fence *fence, const struct range_descriptor *before,
                          const struct range_descriptor *after) {
     uint32_t survivors = 0;

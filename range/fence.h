@@ -28,5 +28,11 @@ bool range_fence_has(const struct range_fence *fence, uint64_t node_id);
 /* Whether this change of replicas would leave the range to lost nodes, and delete its last copy. */
 bool range_fence_strands(const struct range_fence *fence, const struct range_descriptor *before,
                          const struct range_descriptor *after);
+/* Whether the voters of a half of its configuration have no majority without lost nodes. */
+bool range_fence_takes_majority(const struct range_fence *fence,
+                                const struct range_descriptor *descriptor);
+/* If all that survives of a joint configuration is outgoing, makes that voters, and says so. */
+bool range_fence_keep_survivors(const struct range_fence *fence,
+                                struct range_descriptor *descriptor);
 
 #endif

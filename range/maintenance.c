@@ -68,6 +68,7 @@ enum status range_store_maintain(struct range_store *store, struct slice bytes, 
     switch (request.kind) {
     case RANGE_MAINTAIN_CHECKSUM:
     case RANGE_MAINTAIN_RECOVER:
+    case RANGE_MAINTAIN_DISCARD:
         range_inbox_maintenance(store, request.range_id, bytes);
         break;
     case RANGE_MAINTAIN_CHECKSUM_RESULT:
@@ -93,6 +94,8 @@ void range_maintenance_take(struct range_worker *worker, struct slice bytes) {
     if (!replica || replica->life != RANGE_ACTIVE) return;
     if (request.kind == RANGE_MAINTAIN_CHECKSUM)
         range_checksum_propose(replica, request.check_id);
+    else if (request.kind == RANGE_MAINTAIN_DISCARD)
+        range_unsafe_recovery_discard(replica, &request);
     else
         range_unsafe_recovery_step(replica, &request);
 }

@@ -2,7 +2,7 @@
  * may be repeated. Those that name a range are answered at once and may come to nothing: who asks
  * looks at what has happened, and asks again.
  *
- *   request   kind u8 ‖ range id, check id, node id, floor varints ‖ thaw u8
+ *   request   kind u8 ‖ range id, check id, node id, floor, span version varints ‖ thaw u8
  *             ‖ start, end: varint length ‖ bytes
  *   reply     CHECKSUM_RESULT: state u8 ‖ unless UNKNOWN: index, hash, rows varints ‖ descriptor
  *             REPLICAS: (replica id, term, last term, last index, last commit timestamp varints ‖
@@ -25,8 +25,9 @@ enum range_maintenance_kind {
     RANGE_MAINTAIN_CHECKSUM_RESULT, /* check_id */
     RANGE_MAINTAIN_REPLICAS,
     RANGE_MAINTAIN_FENCE,   /* node_id (fence.h) */
-    RANGE_MAINTAIN_RECOVER, /* range_id, floor, thaw: one step (unsafe_recovery.h) */
+    RANGE_MAINTAIN_RECOVER, /* range_id, floor and all behind it: one step (unsafe_recovery.h) */
     RANGE_MAINTAIN_CREATE,  /* start, end, floor: an empty range, unless this node has such keys */
+    RANGE_MAINTAIN_DISCARD, /* range_id, span_version: deletes a replica that has no majority */
 };
 
 struct range_maintenance {
@@ -35,8 +36,10 @@ struct range_maintenance {
     /* Above every term and epoch that the lost replicas may have told anybody of; 0: the range has
      * its majority, and nothing is forced. */
     uint64_t floor;
-    bool thaw;               /* no left neighbour will ever end a merge that has frozen the range */
-    struct slice start, end; /* decoded: borrowed from the bytes */
+    uint64_t span_version; /* that the plan has seen: the epoch is raised from no other */
+    bool thaw;             /* no left neighbour will ever end a merge that has frozen the range */
+    /* Decoded: borrowed from the bytes. RECOVER: keys that newer ranges have; empty start: none. */
+    struct slice start, end;
 };
 
 enum range_checksum_state {

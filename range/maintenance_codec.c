@@ -9,6 +9,7 @@ void range_maintenance_encode(struct buf *out, const struct range_maintenance *r
     encode_varint(out, request->check_id);
     encode_varint(out, request->node_id);
     encode_varint(out, request->floor);
+    encode_varint(out, request->span_version);
     encode_u8(out, request->thaw);
     encode_bytes(out, request->start);
     encode_bytes(out, request->end);
@@ -21,6 +22,7 @@ enum status range_maintenance_decode(struct slice bytes, struct range_maintenanc
     request.check_id = decode_varint(&in);
     request.node_id = decode_varint(&in);
     request.floor = decode_varint(&in);
+    request.span_version = decode_varint(&in);
     request.thaw = decode_u8(&in) != 0;
     request.start = decode_bytes(&in);
     request.end = decode_bytes(&in);
@@ -29,7 +31,7 @@ enum status range_maintenance_decode(struct slice bytes, struct range_maintenanc
         (request.kind == RANGE_MAINTAIN_CREATE && request.floor == 0))
         return STATUS_CORRUPTION;
     if (!decoder_finished(&in) || request.kind < RANGE_MAINTAIN_CHECKSUM ||
-        request.kind > RANGE_MAINTAIN_CREATE || request.floor > RANGE_FLOOR_MAX)
+        request.kind > RANGE_MAINTAIN_DISCARD || request.floor > RANGE_FLOOR_MAX)
         return STATUS_CORRUPTION;
     *ret_request = request;
     return STATUS_OK;

@@ -55,6 +55,8 @@ enum status range_split_propose(struct range_replica *replica, struct slice key,
     uint64_t right_id;
     if (!range_replica_may_propose(replica) || descriptor->joint || range_merge_binds(replica))
         return STATUS_BUSY;
+    /* Unsafe recovery tells by span_version which of two ranges has missed a split. */
+    if (range_fence_takes_majority(&replica->worker->store->fence, descriptor)) return STATUS_BUSY;
     if (!range_ids_take(replica->worker->store, &right_id)) return STATUS_BUSY;
     struct buf body = {0};
     encode_varint(&body, descriptor->epoch.span_version);

@@ -49,18 +49,16 @@ static const struct range_survivor *choose(const struct range_survivors *survivo
 static enum range_unsafe_verdict judge(const struct range_descriptor *descriptor,
                                        const struct range_unsafe_loss *loss) {
     int incoming = 0, outgoing = 0; /* surviving voters less lost ones, of each half */
-    bool any_lost = false, any_stays = false;
+    bool any_lost = false;
     for (uint32_t i = 0; i < descriptor->replica_count; i++) {
         const struct range_replica_ref *ref = &descriptor->replicas[i];
         bool lost = range_unsafe_is_lost(loss, ref->node_id);
         any_lost = any_lost || lost;
-        any_stays = any_stays || (!lost && ref->role != RANGE_VOTER_OUTGOING);
         if (range_replica_stays_voter(ref)) incoming += lost ? -1 : 1;
         if (ref->role != RANGE_LEARNER && ref->role != RANGE_VOTER_INCOMING)
             outgoing += lost ? -1 : 1;
     }
     if (!any_lost) return RANGE_UNSAFE_INTACT;
-    if (!any_stays) return RANGE_UNSAFE_STRANDED;
     return incoming > 0 && outgoing > 0 ? RANGE_UNSAFE_SHRINK : RANGE_UNSAFE_FORCE;
 }
 
@@ -70,13 +68,14 @@ static struct range_unsafe_step step_for(const struct range_descriptor *newest,
                                          const struct range_survivor *chosen,
                                          const struct range_unsafe_step *left,
                                          const struct range_unsafe_loss *loss) {
-    struct range_unsafe_step step = {
-        .verdict = judge(newest, loss),
-        .start = slice_from_buf(&newest->start),
-        .end = slice_from_buf(&newest->end),
-        .descriptor = newest,
-        .chosen = chosen,
-        .request = {.kind = RANGE_MAINTAIN_RECOVER, .range_id = newest->range_id}};
+    struct range_unsafe_step step = {.verdict = judge(newest, loss),
+                                     .start = slice_from_buf(&newest->start),
+                                     .end = slice_from_buf(&newest->end),
+                                     .descriptor = newest,
+                                     .chosen = chosen,
+                                     .request = {.kind = RANGE_MAINTAIN_RECOVER,
+                                                 .range_id = newest->range_id,
+                                                 .span_version = newest->epoch.span_version}};
     if (step.verdict != RANGE_UNSAFE_FORCE) return step;
     step.request.floor = loss->floor;
     step.request.thaw = !left || left->verdict == RANGE_UNSAFE_INTACT;
@@ -105,35 +104,112 @@ static void mark_waiting_gaps(const struct range_survivors *survivors,
             !range_descriptor_replica(newest, survivor->replica_id))
             continue; /* it will never catch up */
         for (size_t j = at + 1; j < count && range_descriptor_contains(own, steps[j].start); j++)
-            steps[j].waits = steps[j].verdict == RANGE_UNSAFE_GAP;
+            if (steps[j].verdict == RANGE_UNSAFE_GAP) steps[j].waits = true;
     }
+}
+
+/* A walk along the keys. */
+struct walk {
+    const struct range_unsafe_loss *loss;
+    struct range_unsafe_step *steps;
+    size_t count;
+    /* Steps of ranges that have missed splits and may reach beyond the walk; the newest last. */
+    struct range_unsafe_step **stale;
+    size_t stale_count;
+};
+
+/* The newest of them that has the key; NULL: none. */
+static struct range_unsafe_step *stale_at(const struct walk *walk, struct slice key) {
+    for (size_t i = walk->stale_count; i-- > 0;)
+        if (range_descriptor_contains(walk->stale[i]->descriptor, key)) return walk->stale[i];
+    return NULL;
+}
+
+/* Keys in which no range begins. Old data of them is better than none. An empty `to`: no end. */
+static void cover(struct walk *walk, struct slice from, struct slice to) {
+    struct range_unsafe_step *stale;
+    while ((stale = stale_at(walk, from))) {
+        bool reaches = to.len > 0 && range_descriptor_contains(stale->descriptor, to);
+        if (stale->request.end.len == 0) stale->request.end = from;
+        struct range_unsafe_step *rest = &walk->steps[walk->count++];
+        *rest = *stale;
+        rest->waits = true;
+        rest->start = from;
+        rest->end = from = reaches ? to : slice_from_buf(&stale->descriptor->end);
+        if (slice_equal(from, to)) return;
+    }
+    walk->stale_count = 0;
+    walk->steps[walk->count++] = gap(from, to, walk->loss->floor);
+}
+
+static void add_range(struct walk *walk, const struct range_descriptor *newest,
+                      const struct range_survivor *chosen) {
+    struct range_unsafe_step *left = walk->count > 0 ? &walk->steps[walk->count - 1] : NULL;
+    struct slice start = slice_from_buf(&newest->start), from = left ? left->end : SLICE_EMPTY;
+    bool within = left && range_descriptor_contains(left->descriptor, start);
+    const struct range_unsafe_step *holder = within ? left : stale_at(walk, start);
+    bool absorbed = holder && holder->descriptor->epoch.span_version > newest->epoch.span_version;
+    if (absorbed) return;
+    if (within && left->verdict == RANGE_UNSAFE_FORCE) {
+        left->end = left->request.start = start;
+        walk->stale[walk->stale_count++] = left;
+    } else if (!within && !slice_equal(from, start)) {
+        cover(walk, from, start);
+    }
+    struct range_unsafe_step *step = &walk->steps[walk->count++];
+    *step = step_for(newest, chosen, left, walk->loss);
+    if (step > walk->steps && step[-1].waits) step->request.thaw = false; /* its left neighbour */
 }
 
 struct range_unsafe_step *range_unsafe_plan(struct range_survivors *survivors,
                                             const struct range_unsafe_loss *loss,
                                             size_t *ret_count) {
-    struct range_unsafe_step *steps = memory_alloc((2 * survivors->count + 1) * sizeof(*steps));
-    struct range_unsafe_step *left = NULL;
-    size_t count = 0;
+    /* Every step but the first begins where a survivor begins or ends. */
+    struct walk walk = {.loss = loss,
+                        .steps = memory_alloc((2 * survivors->count + 1) * sizeof(*walk.steps)),
+                        .stale = memory_alloc((survivors->count + 1) * sizeof(*walk.stale))};
     if (survivors->count > 0)
         qsort(survivors->items, survivors->count, sizeof(*survivors->items), compare_survivors);
     for (size_t at = 0; at < survivors->count;) {
         const struct range_descriptor *newest = &survivors->items[at].descriptor;
-        const struct range_survivor *chosen = choose(survivors, &at);
-        struct slice start = slice_from_buf(&newest->start), from = left ? left->end : SLICE_EMPTY;
-        if (left && range_descriptor_contains(left->descriptor, start)) {
-            bool absorbed = left->descriptor->epoch.span_version > newest->epoch.span_version;
-            if (absorbed) continue;
-            if (left->verdict == RANGE_UNSAFE_FORCE) left->verdict = RANGE_UNSAFE_OVERLAPS;
-        } else if (!slice_equal(from, start)) {
-            steps[count++] = gap(from, start, loss->floor);
-        }
-        steps[count] = step_for(newest, chosen, left, loss);
-        left = &steps[count++];
+        add_range(&walk, newest, choose(survivors, &at));
     }
-    if (!left || left->end.len > 0)
-        steps[count++] = gap(left ? left->end : SLICE_EMPTY, SLICE_EMPTY, loss->floor);
-    mark_waiting_gaps(survivors, steps, count);
-    *ret_count = count;
-    return steps;
+    struct slice end = walk.count > 0 ? walk.steps[walk.count - 1].end : SLICE_EMPTY;
+    if (walk.count == 0 || end.len > 0) cover(&walk, end, SLICE_EMPTY);
+    mark_waiting_gaps(survivors, walk.steps, walk.count);
+    memory_free(walk.stale);
+    *ret_count = walk.count;
+    return walk.steps;
+}
+
+/* The newest descriptor of its range, if that lives and lists it; else NULL. */
+static const struct range_descriptor *listed_in(const struct range_survivor *survivor,
+                                                const struct range_unsafe_step *steps,
+                                                size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        const struct range_descriptor *newest = steps[i].descriptor;
+        if (newest && newest->range_id == survivor->descriptor.range_id &&
+            range_descriptor_replica(newest, survivor->replica_id))
+            return newest;
+    }
+    return NULL;
+}
+
+bool range_unsafe_is_obsolete(const struct range_survivors *survivors, size_t at,
+                              const struct range_unsafe_step *steps, size_t count,
+                              const struct range_unsafe_loss *loss, bool *ret_waits) {
+    const struct range_survivor *survivor = &survivors->items[at];
+    if (judge(&survivor->descriptor, loss) != RANGE_UNSAFE_FORCE ||
+        listed_in(survivor, steps, count))
+        return false;
+    *ret_waits = false;
+    while (at-- > 0) {
+        const struct range_survivor *left = &survivors->items[at];
+        const struct range_descriptor *newest =
+            left->node_id == survivor->node_id ? listed_in(left, steps, count) : NULL;
+        if (!newest) continue;
+        *ret_waits = left->descriptor.epoch.span_version < newest->epoch.span_version;
+        break;
+    }
+    return true;
 }

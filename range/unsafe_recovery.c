@@ -23,10 +23,19 @@ static void propose_thaw(struct range_replica *replica) {
                               &(struct range_merge){.id = freeze->merge_id});
 }
 
-static void propose_epoch(struct range_replica *replica, uint64_t floor) {
+static void propose_epoch(struct range_replica *replica, const struct range_maintenance *request) {
     struct buf body = {0};
     struct raft_log_id id;
-    encode_u64(&body, floor);
+    uint64_t rest_id = 0;
+    if (request->start.len > 0 &&
+        (replica->descriptor.joint || !range_ids_take(replica->worker->store, &rest_id)))
+        return;
+    encode_u64(&body, request->floor);
+    if (rest_id != 0) {
+        encode_varint(&body, rest_id);
+        encode_bytes(&body, request->start);
+        encode_bytes(&body, request->end);
+    }
     (void)!range_admin_propose(replica, RANGE_ENTRY_RAISE_EPOCH, slice_from_buf(&body), true, &id);
     buf_done(&body);
 }
@@ -63,8 +72,17 @@ void range_unsafe_recovery_step(struct range_replica *replica,
         return;
     }
     if (range_state_binds(&replica->range_state)) return;
-    if (replica->descriptor.epoch.conf_version < request->floor)
-        propose_epoch(replica, request->floor);
+    /* Its log may have brought a merge since the plan was made, and keys of a newer range. */
+    if (replica->descriptor.epoch.span_version != request->span_version) return;
+    if (replica->descriptor.epoch.conf_version < request->floor || request->start.len > 0)
+        propose_epoch(replica, request);
     else
         propose_removal(replica, &lost);
+}
+
+void range_unsafe_recovery_discard(struct range_replica *replica,
+                                   const struct range_maintenance *request) {
+    if (replica->descriptor.epoch.span_version == request->span_version &&
+        range_fence_takes_majority(&replica->worker->store->fence, &replica->descriptor))
+        range_remove_begin(replica);
 }

@@ -8,21 +8,33 @@
  *   RAISE_EPOCH  above what routers and placement may remember of the history that was lost
  *   a change     removes the lost replicas; a learner that leads becomes a voter
  *
- *   RAISE_EPOCH := floor u64 */
+ *   RAISE_EPOCH := floor u64 [‖ range id varint ‖ start, end: varint length ‖ bytes]
+ *
+ * The second part is for a range that has missed splits. It cedes [start, end), which newer ranges
+ * have, and deletes its rows there. What it has behind `end` becomes a range of that id with the
+ * old span_version, and is recovered in its turn. */
 #ifndef FLOTILLA_RANGE_UNSAFE_RECOVERY_H
 #define FLOTILLA_RANGE_UNSAFE_RECOVERY_H
 
 #include "range/maintenance.h"
 
 struct range_replica;
+struct range_worker;
 
 /* Does what is next, if that can be done now. To be repeated until no replica is a lost one. */
 void range_unsafe_recovery_step(struct range_replica *replica,
                                 const struct range_maintenance *request);
+/* Removes a replica that the plan has found obsolete, unless it has changed since. */
+void range_unsafe_recovery_discard(struct range_replica *replica,
+                                   const struct range_maintenance *request);
 
 /* struct range_entry_type (raise_epoch.c) */
 enum status range_raise_epoch_check(struct slice body, struct buf *why) MUST_CHECK;
+bool range_raise_epoch_alone(struct slice body);
 void range_raise_epoch_apply(struct range_replica *replica, const struct raft_entry *entry,
                              struct slice body);
+
+/* The round in which keys were ceded (apply.ceded) is durable: others may hold them now. */
+void range_raise_epoch_release(struct range_worker *worker);
 
 #endif

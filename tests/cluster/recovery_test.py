@@ -169,6 +169,36 @@ def test_three_of_five_are_lost():
         assert admin(c, "check", "--json")["consistent"] == 5
 
 
+def test_a_survivor_has_missed_splits():
+    """Node 1 has [, m) and [m, ) as they were. Node 4 has the newer [d, g) and [m, t)."""
+    with Cluster(split_keys="m", placement_options=QUICK) as c:
+        for key in "aehnz":
+            kv(c, "put", key, "old")
+        wait_applied(c)
+        c.nodes.append(c.make_node(4).start())
+        behind, *lost = (c.nodes[c.index_of(node_id)] for node_id in (1, 2, 3))
+        behind.kill()
+        c.wait_led(except_node=1)
+        for key in "gdt":
+            split(c, key)
+        for key, at in (("e", 1), ("n", 3)):
+            kv(c, "put", key, "new")
+            admin(c, "move-replica", "--range", c.status()["ranges"][at]["id"], "--from", 1, "--to", 4)
+        for node in lost:
+            node.kill()
+        behind.start()
+        wait_down(c, {2, 3})
+        plan = admin(c, "unsafe-recover", 2, 3, "--yes", "--json", "--timeout-s", 40)["plan"]
+        assert [(s["start"], s.get("node")) for s in plan] == [
+            ("", 1), ("d", 4), ("g", 1), ("m", 4), ("t", None)], plan
+        for key, value in zip("aehn", ("old", "new") * 2):
+            assert value in kv(c, "get", key)
+            kv(c, "put", key, "again")
+        kv(c, "write", "--insert", "z new")
+        admin(c, "add-replica", "--range", plan[1]["id"], "--node", 1)
+        assert admin(c, "check", "--json")["consistent"] == 5
+
+
 def announce_open(directory):
     """As the engine does before RocksDB replaces its logs (storage/rocksdb_synced.c)."""
     checksum = ctypes.CDLL(ctypes.util.find_library("xxhash")).XXH3_64bits
@@ -229,7 +259,8 @@ def test_check():
 if __name__ == "__main__":
     cluster.need_binary()
     for test in (test_backup_and_restore, test_a_lost_node_is_newer_than_the_backup,
-                 test_unsafe_recover, test_three_of_five_are_lost, test_check):
+                 test_unsafe_recover, test_three_of_five_are_lost,
+                 test_a_survivor_has_missed_splits, test_check):
         if test.__name__ in sys.argv[1:] or len(sys.argv) == 1:
             test()
             print("ok", test.__name__)

@@ -168,11 +168,13 @@ def program_of(check):
         return "tests/raft/raft_simulate"
     if re.fullmatch(r"sim(:[a-z]+)?", check):
         return "tests/sim/flotilla_sim"
+    if re.fullmatch(r"cluster:[a-z_]+(/\w+)?", check):
+        return "cmd/flotilla"
     unit = re.fullmatch(r"test_([a-z]+)(_[a-z]+)?(:[a-z_]+(/\w+)?)?", check)
     if unit:
         return f"tests/{unit.group(1)}/test_{unit.group(1)}{unit.group(2) or ''}"
     raise Failure(f"unknown check '{check}': there are raft, sim, sim:SCENARIO, test_FOLDER, "
-                  "test_FOLDER:SUITE, test_FOLDER:SUITE/TEST")
+                  "test_FOLDER:SUITE, test_FOLDER:SUITE/TEST, cluster:NAME, cluster:NAME/TEST")
 
 
 def build(copy, check):
@@ -203,6 +205,9 @@ def command_of(check, copy, first, count):
     program = str(copy / BUILD / program_of(check))
     if check == "raft":
         return [program, str(first), str(count)]
+    if check.startswith("cluster:"):
+        name, *tests = check.partition(":")[2].split("/")
+        return ["env", f"FLOTILLA_BIN={program}", f"tests/cluster/{name}_test.py", *tests]
     if check.startswith("test_"):
         suite, _, test = (check.partition(":")[2] or "*").partition("/")
         return [program, "-j1", "--fail-fast", f"--filter={suite}/{test or '*'}"]
@@ -221,7 +226,8 @@ def reason_in(output):
     """The line that says what was noticed: an assertion says more than its consequence."""
     output = re.sub(r"\x1b\[[0-9;]*m", "", output)
     for pattern in (r"(assert_failed .*)", r"(fatal .*)", r"broken rule: (.*\n.*)",
-                    r"^(seed \d+ at .*)", r"\[FAIL\]\S* (.*)", r"(CRASH!.*)"):
+                    r"^(seed \d+ at .*)", r"\[FAIL\]\S* (.*)", r"(CRASH!.*)",
+                    r"^(AssertionError.*)"):
         found = re.search(pattern, output, re.MULTILINE)
         if found:
             return " ".join(found.group(1).split())[:160]
@@ -297,7 +303,7 @@ def run_checks(patch, checks, copy, judge, seeds):
     for check in checks:
         build(copy, check)
         to_confirm = check
-        if check.startswith("test_"):
+        if check.startswith(("test_", "cluster:")):
             good, output = passes(check, copy, 1, 1)
             seed, ran, reason = (0, 1, "" if good else reason_in(output))
             to_confirm = failed_test(check, output)

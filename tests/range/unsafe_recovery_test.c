@@ -89,7 +89,8 @@ static bool take_steps(void) {
     ask_all((struct range_maintenance){.kind = RANGE_MAINTAIN_REPLICAS});
     steps = range_unsafe_plan(&survivors, &loss, &step_count);
     for (size_t i = 0; i < step_count; i++) {
-        if (steps[i].verdict == RANGE_UNSAFE_FORCE || steps[i].verdict == RANGE_UNSAFE_SHRINK)
+        if (!steps[i].waits &&
+            (steps[i].verdict == RANGE_UNSAFE_FORCE || steps[i].verdict == RANGE_UNSAFE_SHRINK))
             ask(steps[i].chosen->node_id, steps[i].request);
         done = done && steps[i].verdict == RANGE_UNSAFE_INTACT;
     }
@@ -128,14 +129,18 @@ static struct range_replica *replica_on(uint64_t node, uint64_t range_id) {
     return range_worker_find(range_store_owner(cluster_store(cluster, node), range_id), range_id);
 }
 
-/* Of range 1; nobody waits for the answer. */
-static void begin(struct range_request request, uint64_t run_us) {
-    request.range_id = 1;
+/* Nobody waits for the answer. */
+static void begin_in(uint64_t range_id, struct range_request request, uint64_t run_us) {
+    request.range_id = range_id;
     request.timeout_us = 5 * SECOND;
-    request.epoch = replica_on(1, 1)->descriptor.epoch;
+    request.epoch = replica_on(1, range_id)->descriptor.epoch;
     struct cluster_call *call = cluster_send(cluster, 1, &request);
     cluster_run_us(cluster, run_us);
     cluster_call_free(cluster, call);
+}
+
+static void begin(struct range_request request, uint64_t run_us) {
+    begin_in(1, request, run_us);
 }
 
 static void add_learner(void) {
@@ -227,6 +232,124 @@ Test(range_unsafe, the_last_copy_does_not_follow_its_own_removal) {
     lose(4);
     cr_assert_gt(raft_last_id(replica_on(3, 1)->raft).index,
                  replica_on(3, 1)->applied.applied.index);
+    recover();
+    finish(1);
+}
+
+/* One survivor or two, all of them on their way out. */
+Test(range_unsafe, a_range_that_was_leaving_its_survivors_stays) {
+    struct range_replica_change changes[] = {
+        {RANGE_PROMOTE, 4}, {RANGE_REMOVE, 3}, {RANGE_REMOVE, 2}};
+    uint32_t joint[2] = {0};
+    for (uint64_t moment = 0; moment < 24; moment++) {
+        uint32_t two = moment % 2;
+        start(moment / 2);
+        add_learner();
+        begin((struct range_request){.kind = RANGE_CHANGE_REPLICAS,
+                                     .change_count = 2 + two,
+                                     .changes = changes},
+              moment * HOP_US / 4);
+        lose(1);
+        lose(4);
+        if (!two) lose(2);
+        cluster_run_us(cluster, SECOND / 10);
+        if (!replica_on(3, 1)) { /* it had left */
+            cluster_free(cluster);
+            continue;
+        }
+        joint[two] += replica_on(3, 1)->descriptor.joint;
+        recover();
+        finish(1);
+    }
+    cr_assert(joint[0] > 0 && joint[1] > 0);
+}
+
+/* Node 3 misses all of it: the keys from `key` on are split off range 1, and copied to node 4. */
+static uint64_t split_off_to_node_4(struct slice key) {
+    struct range_replica_change changes[] = {
+        {RANGE_ADD_LEARNER, 4}, {RANGE_PROMOTE, 4}, {RANGE_REMOVE, 3}};
+    begin((struct range_request){.kind = RANGE_SPLIT, .split_key = key}, SECOND / 10);
+    uint64_t right_id = replica_on(1, 1)->splits.sibling.range_id;
+    for (uint32_t i = 0; i < 3; i++)
+        begin_in(right_id,
+                 (struct range_request){
+                     .kind = RANGE_CHANGE_REPLICAS, .change_count = 1, .changes = &changes[i]},
+                 SECOND);
+    cr_assert(replica_on(4, right_id));
+    return right_id;
+}
+
+/* Node 3 has all of range 1 as it was; node 4 has a newer [m, t). Nobody has the newer [t, …). */
+Test(range_unsafe, a_range_that_missed_splits_cedes_only_what_newer_ones_have) {
+    for (uint64_t seed = 0; seed < 2; seed++) {
+        start(seed);
+        add(1, cluster_key(1, "a"));
+        add(1, cluster_key(1, "n"));
+        cluster_run_us(cluster, SECOND / 10);
+        cluster_isolate(cluster, 3, true);
+        begin((struct range_request){.kind = RANGE_SPLIT, .split_key = cluster_key(1, "t")},
+              SECOND);
+        uint64_t middle = split_off_to_node_4(cluster_key(1, "m"));
+        add(middle, cluster_key(1, "n"));
+        cluster_run_us(cluster, SECOND / 10);
+        lose_all_but(3);
+        cluster_heal(cluster);
+        recover();
+        cluster_crash(cluster, 3);
+        cluster_start(cluster, 3);
+        recover();
+        cr_assert_eq(step_count, 4);
+        cr_assert_not(range_descriptor_contains(steps[0].descriptor, cluster_key(1, "n")));
+        cr_assert_eq(cluster_read_number(cluster, 1, cluster_key(1, "a")), 1);
+        cr_assert_eq(cluster_read_number(cluster, middle, cluster_key(1, "n")), 2);
+        finish(1);
+    }
+}
+
+/* Node 3 falls behind in the middle of a merge. The others finish it, and split elsewhere. */
+Test(range_unsafe, a_half_done_merge_meets_a_newer_range) {
+    uint32_t frozen = 0;
+    for (uint64_t moment = 0; moment < 60; moment++) {
+        start(moment);
+        begin((struct range_request){.kind = RANGE_MERGE, .split_key = cluster_key(2, "")},
+              moment * HOP_US / 2);
+        cluster_isolate(cluster, 3, true);
+        cluster_run_us(cluster, 3 * SECOND);
+        uint64_t cut_in = replica_on(1, 2) ? 1 : 1 + moment / 2 % 2;
+        frozen += !replica_on(1, 2) && replica_on(3, 2);
+        add(split_off_to_node_4(cluster_key(cut_in, "m")), cluster_key(cut_in, "x"));
+        cluster_run_us(cluster, SECOND / 10);
+        lose_all_but(3);
+        cluster_heal(cluster);
+        recover();
+        expect_served(cut_in, 2);
+        expect_served(3 - cut_in, 1);
+        cluster_free(cluster);
+    }
+    cr_assert_gt(frozen, 0);
+}
+
+/* A router with an old map would write to keys that it is about to cede. */
+Test(range_unsafe, a_forced_leader_serves_nothing_before_the_plan_has_seen_it) {
+    const struct range_maintenance outdated = {
+        .kind = RANGE_MAINTAIN_RECOVER, .range_id = 1, .floor = FLOOR};
+    start(1);
+    lose_all_but(3);
+    fence();
+    for (int i = 0; i < 3; i++) {
+        ask(3, outdated);
+        cluster_run_us(cluster, SECOND);
+    }
+    cr_assert_eq(cluster_leader(cluster, 1), 3);
+    struct buf command = cluster_add(cluster_key(1, "x"), 1, SLICE_EMPTY);
+    const struct range_request write = {.kind = RANGE_WRITE,
+                                        .range_id = 1,
+                                        .epoch = replica_on(3, 1)->descriptor.epoch,
+                                        .command = slice_from_buf(&command)};
+    struct cluster_call *call = cluster_send(cluster, 3, &write);
+    cluster_run_us(cluster, SECOND);
+    cluster_call_free(cluster, call);
+    buf_done(&command);
     recover();
     finish(1);
 }
@@ -347,7 +470,7 @@ Test(range_unsafe, no_key_gets_two_owners) {
     survives("d", "k", 1); /* has missed a split */
     survives("g", "k", 2);
     survives("p", "t", 1);
-    const enum range_unsafe_verdict expected[] = {RANGE_UNSAFE_FORCE, RANGE_UNSAFE_OVERLAPS,
+    const enum range_unsafe_verdict expected[] = {RANGE_UNSAFE_FORCE, RANGE_UNSAFE_FORCE,
                                                   RANGE_UNSAFE_FORCE, RANGE_UNSAFE_GAP,
                                                   RANGE_UNSAFE_FORCE, RANGE_UNSAFE_GAP};
     lost_ids[0] = 2;
@@ -356,6 +479,7 @@ Test(range_unsafe, no_key_gets_two_owners) {
     cr_assert_eq(step_count, 6);
     for (size_t i = 0; i < step_count; i++) {
         cr_expect_eq(steps[i].verdict, expected[i], "step %zu", i);
+        if (i > 0) cr_expect(slice_equal(steps[i - 1].end, steps[i].start), "step %zu", i);
         cr_expect_eq(steps[i].request.thaw, i == 0, "its left neighbour may yet absorb it");
     }
 }
@@ -375,4 +499,22 @@ Test(range_unsafe, a_gap_waits_for_a_replica_that_still_has_its_keys) {
         for (size_t i = 0; i < step_count; i++)
             cr_expect_eq(steps[i].waits, i == 1 && replica_id == 2, "step %zu", i);
     }
+}
+
+/* Node 3 has the merged range. Node 1 has the right one, and a left one that may yet absorb it. */
+Test(range_unsafe, an_absorbed_replica_is_discarded_once_nobody_needs_it) {
+    survives("", "", 3);
+    survives("", "d", 1);
+    survives("d", "", 2);
+    survivors.items[0].node_id = survivors.items[0].replica_id = 3;
+    survivors.items[0].descriptor.replicas[1] = (struct range_replica_ref){3, 3, RANGE_VOTER};
+    survivors.items[1].descriptor.range_id = 1;
+    lost_ids[0] = 2;
+    loss = (struct range_unsafe_loss){.node_ids = lost_ids, .count = 1};
+    steps = range_unsafe_plan(&survivors, &loss, &step_count);
+    bool waits;
+    cr_assert_not(range_unsafe_is_obsolete(&survivors, 1, steps, step_count, &loss, &waits));
+    cr_assert(range_unsafe_is_obsolete(&survivors, 2, steps, step_count, &loss, &waits) && waits);
+    survivors.items[1].replica_id = 9; /* it was removed */
+    cr_assert(range_unsafe_is_obsolete(&survivors, 2, steps, step_count, &loss, &waits) && !waits);
 }
