@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The life of a cluster in about a minute, under verified load: it grows, and nodes come, go, fail
+"""The life of a cluster in two minutes, under verified load: it grows, and nodes come, go, fail
 and restart. Each chapter uses an operator's commands, and waits for its outcome. Commentary goes to
 standard error, one line of JSON to standard output. Called by ./dev demo --story."""
 
@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
 
 import cluster  # noqa: E402
 
-HOT_START, HOT_END = "issuer/MUNI-77/", "issuer/MUNI-770"
+HOT_KEYS = "issuer/MUNI-77/"
 # A range's size leaves out what is in the write buffer.
 NODE_OPTIONS = ["--workers", 1, "--split-bytes", 1 << 20, "--write-buffer-bytes", 2 << 20]
 FILL_KEYS, FILL_VALUE_BYTES = 512, 16 << 10
@@ -24,11 +24,12 @@ RANGES_MIN = 6  # that the fill makes
 
 
 class Story:
-    def __init__(self, nodes):
+    def __init__(self, nodes, rate):
+        self.options = [*NODE_OPTIONS, "--split-operations-per-s", max(rate // 4, 1)]
         self.began = time.monotonic()
         self.c = cluster.Cluster(
             nodes=nodes, split_keys="", issuers=16, members=3, schedulers=True,
-            node_options=NODE_OPTIONS, placement_options=["--node-heartbeat-ms", 250])
+            node_options=self.options, placement_options=["--node-heartbeat-ms", 250])
         for node in self.c.nodes:
             node.arguments += ["--name", node.name]
         self.load = None
@@ -53,7 +54,7 @@ class Story:
 
     def start_node(self):
         number = len(self.c.nodes) + 1
-        self.c.nodes.append(self.c.make_node(number, [*NODE_OPTIONS, "--name", f"node{number}"]))
+        self.c.nodes.append(self.c.make_node(number, [*self.options, "--name", f"node{number}"]))
         self.say(f"  node{number} starts, empty")
         return self.c.nodes[-1].start()
 
@@ -69,13 +70,16 @@ class Story:
             status["ranges"]) >= RANGES_MIN and all(n["replicas"] for n in status["nodes"]))
 
     def hot_issuer(self):
-        """The issuer MUNI-77 is hot. It is given a range, and so a log, of its own."""
-        def hottest():
+        """The issuer MUNI-77 is hot. By itself it gets a range of its own, and a leader with room."""
+        def has_room():
             ranges = self.c.admin("hot", "--limit", "1")["ranges"]
-            return ranges and (ranges[0]["start"], ranges[0]["end"]) == (HOT_START, HOT_END)
-        for key in (HOT_START, HOT_END):
-            self.admin("range", "split", "--key", key)
-        cluster.wait_until("its range is the hottest", hottest, 90, poll_s=0.3)
+            if not ranges or not ranges[0]["hot_key"]:
+                return False
+            hot = ranges[0]
+            leaders = {n["id"]: n["leaders"] for n in self.wait_healthy()["nodes"]}
+            return (hot["start"] <= HOT_KEYS < hot["end"] and
+                    leaders[hot["leader_node"]] == min(leaders.values()))
+        cluster.wait_until("it is alone in its range, whose leader has room", has_room, 180, 0.5)
         for one in self.admin("hot", "--limit", "2")["ranges"]:
             self.say(f"  range {one['id']} [{one['start']}, {one['end']}): "
                      f"{one['writes_per_s']} writes/s, led by node {one['leader_node']}")
@@ -157,7 +161,7 @@ def main():
     parser.add_argument("--nodes", type=int, default=5, choices=range(3, 8), help="default 5")
     parser.add_argument("--rate", type=int, default=300, help="reservations a second; default 300")
     arguments = parser.parse_args()
-    story = Story(arguments.nodes)
+    story = Story(arguments.nodes, arguments.rate)
     try:
         with story.c:
             try:

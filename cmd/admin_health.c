@@ -8,8 +8,6 @@
 #include "cmd/admin.h"
 #include "cmd/admin_ask.h"
 
-#define DISK_FREE_PERCENT_MIN 5u
-
 struct verdict {
     cJSON *findings;
     struct buf *lines;
@@ -32,6 +30,7 @@ static void find(struct verdict *verdict, const cJSON *node, const char *what,
         buf_printf(verdict->lines, ", since %.1f s ago", since_ms_ago->valuedouble / 1000);
     } else {
         json_add_null(object, "since_ms_ago");
+        buf_printf(verdict->lines, ", not known since when");
     }
     buf_printf(verdict->lines, "\n  what to do: %s\n", advice);
 }
@@ -40,7 +39,8 @@ static void judge_node(struct verdict *verdict, const cJSON *node) {
     const cJSON *seen = admin_item(node, "seen_ms_ago");
     bool alive = cJSON_IsTrue(admin_item(node, "alive"));
     if (cJSON_IsTrue(admin_item(node, "set_back")))
-        find(verdict, node, "has a data directory that was set back in time", NULL,
+        find(verdict, node, "has a data directory that was set back in time",
+             admin_item(node, "set_back_ms"),
              "`flotilla admin node decommission` it, and start it with an empty directory");
     else if (!alive && cJSON_IsTrue(admin_item(node, "answers")))
         find(verdict, node, "runs, but placement does not hear it", seen,
@@ -52,8 +52,15 @@ static void judge_node(struct verdict *verdict, const cJSON *node) {
         find(verdict, node, "does not serve clients", NULL,
              "read its log; check its --advertise and the network to it");
     if (admin_number(node, "disk_free_bytes") <
-        admin_number(node, "disk_bytes") / 100 * DISK_FREE_PERCENT_MIN)
-        find(verdict, node, "has a disk that is nearly full", NULL, "free space, or add a node");
+        admin_number(node, "disk_bytes") / 100 * PLACEMENT_DISK_FREE_PERCENT_MIN)
+        find(verdict, node, "has a disk that is nearly full", admin_item(node, "disk_full_ms"),
+             "free space, or add a node");
+}
+
+/* Only the leading member knows. */
+static const cJSON *since(const cJSON *status, const char *alarm) {
+    if (admin_number(status, "leader_member") != admin_number(status, "member")) return NULL;
+    return admin_item(admin_item(status, "alarms_ms"), alarm);
 }
 
 static void judge_counts(struct verdict *verdict, const cJSON *status) {
@@ -73,7 +80,7 @@ static void judge_counts(struct verdict *verdict, const cJSON *status) {
         char what[96];
         uint64_t count = admin_number(status, counts[i].name);
         (void)snprintf(what, sizeof(what), "%" PRIu64 " %s", count, counts[i].what); /* it fits */
-        if (count) find(verdict, NULL, what, NULL, counts[i].advice);
+        if (count) find(verdict, NULL, what, since(status, counts[i].name), counts[i].advice);
     }
 }
 
@@ -92,7 +99,7 @@ void admin_judge_health(cJSON *status, struct buf *lines) {
         judge_counts(&verdict, status);
     }
     if (admin_number(status, "members_silent"))
-        find(&verdict, NULL, "a member of placement is silent", NULL,
+        find(&verdict, NULL, "a member of placement is silent", since(status, "members_silent"),
              "start or replace it: `flotilla admin members list`");
     bool healthy = cJSON_GetArraySize(verdict.findings) == 0;
     json_add_bool(status, "healthy", healthy);

@@ -24,8 +24,8 @@ struct members_options {
 
 #define MEMBERS_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
     ADMIN_OPTION(struct members_options, name, kind, field, fallback, unit, minimum, maximum, help)
-#define MEMBERS_SHARED                                                               \
-    MEMBERS_OPTION("timeout-s", CONFIG_U64, timeout_s, "30", "s", 1, 86400,          \
+#define MEMBERS_SHARED(timeout)                                                      \
+    MEMBERS_OPTION("timeout-s", CONFIG_U64, timeout_s, timeout, "s", 1, 86400,       \
                    "give up after so long; what was begun goes on"),                 \
         ADMIN_JSON(struct members_options), ADMIN_PLACEMENT(struct members_options), \
         COMMON_OPTIONS(struct members_options)
@@ -33,7 +33,7 @@ struct members_options {
 
 static const struct config_option list_options[] = {
     ADMIN_WATCH(struct members_options),
-    MEMBERS_SHARED,
+    MEMBERS_SHARED("30"),
 };
 
 static const struct config_table list_table = {
@@ -48,14 +48,15 @@ static const struct config_table list_table = {
 static const struct config_option add_options[] = {
     MEMBERS_OPTION("address", CONFIG_ADDRESS, member, NULL, "", 0, 0,
                    "where the new member serves"),
-    MEMBERS_SHARED,
+    MEMBERS_SHARED("600"),
 };
 
 static const struct config_table add_table = {
     .command = "admin members add",
-    .synopsis = "Says how to start a new member, which joins by itself, and waits until it has the "
-                "whole log. It votes when that makes the number of voters odd.",
-    .examples = "  flotilla admin members add --address db4.example:7001 --timeout-s 600\n",
+    .synopsis =
+        "Says how to start a new member, and tells how far it is until it has joined, has the "
+        "whole log, and votes. One that would make the number of voters even stands by.",
+    .examples = "  flotilla admin members add --address db4.example:7001\n",
     .options = add_options,
     .option_count = OPTION_COUNT(add_options),
 };
@@ -65,7 +66,7 @@ static const struct config_option remove_options[] = {
     CONFIRM_OPTION(struct members_options),
     MEMBERS_OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
                    "although fewer than a majority of the others is there"),
-    MEMBERS_SHARED,
+    MEMBERS_SHARED("30"),
 };
 
 static const struct config_table remove_table = {
@@ -80,7 +81,7 @@ static const struct config_table remove_table = {
 
 static const struct config_option transfer_options[] = {
     MEMBERS_MEMBER("id, name or address of the member that is to lead"),
-    MEMBERS_SHARED,
+    MEMBERS_SHARED("30"),
 };
 
 static const struct config_table transfer_table = {
@@ -102,8 +103,10 @@ struct members_command {
     struct buf text; /* what the last answer that was no success said */
     uint64_t member; /* the id of the one that is meant; 0: not known yet */
     /* Of the last list: */
-    bool caught_up;     /* a member at the address is heard, and has the log */
-    bool serves, there; /* the member that is meant is in it */
+    bool caught_up;      /* a member at the address is heard, has the log and its role */
+    bool serves, there;  /* the member that is meant is in it */
+    bool vote_due;       /* learners are about to be promoted */
+    struct buf progress; /* the line of the member that is meant */
     uint64_t leader;
     struct buf lines;
     cJSON *json;
@@ -170,9 +173,20 @@ static void match_name(struct members_command *command,
     if (!name.len || !(slice_equal(name, member->address) || slice_equal(name, member->name)))
         return;
     if (!command->member) command->member = member->member_id;
-    if (command->serves && member->alive && member->behind_entries == 0 &&
+    print_member(&command->progress, member, command->serves);
+    if (command->serves && member->alive && member->behind_entries == 0 && !command->vote_due &&
         member->fate == PLACEMENT_MEMBER_STAYS)
         command->caught_up = true;
+}
+
+/* While one is silent the others may have to wait for it, for any length of time. */
+static bool is_vote_due(const struct placement_member_list *list) {
+    uint32_t voters = 0;
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (!list->members[i].alive) return false;
+        voters += list->members[i].voter;
+    }
+    return voters % 2 == 0 || (voters < PLACEMENT_MEMBERS_MAX && voters + 2 <= list->count);
 }
 
 static void listed(void *ctx, enum status status, struct slice text,
@@ -184,7 +198,9 @@ static void listed(void *ctx, enum status status, struct slice text,
     snprintf(cluster, sizeof(cluster), "%016" PRIx64, list->cluster_id);
     command->serves = list->serves;
     command->leader = list->leader;
-    command->there = false;
+    command->there = command->caught_up = false;
+    command->vote_due = is_vote_due(list);
+    buf_clear(&command->progress);
     buf_clear(&command->lines);
     if (!list->serves)
         buf_printf(&command->lines, "no member leads: this is what member %" PRIu64 " knows\n",
@@ -237,13 +253,20 @@ static int run_list(struct members_command *command) {
 static int run_add(struct members_command *command) {
     const struct members_options *options = &command->options;
     if (read_list(command) != STATUS_OK) return complain(command);
+    struct buf told = {0};
     if (!command->caught_up)
         fprintf(stderr,
                 "waiting for it; on its machine, with an empty directory:\n"
                 "  flotilla placement --data-dir DIR --listen %s --join %s\n",
                 options->member, options->placement);
-    while (!command->caught_up && pause_ends_in_time(command))
-        (void)read_list(command); /* the next may be answered */
+    while (!command->caught_up && pause_ends_in_time(command)) {
+        if (read_list(command) != STATUS_OK) continue; /* the next may be answered */
+        struct slice line = slice_from_buf(&command->progress);
+        if (line.len == 0 || slice_equal(line, slice_from_buf(&told))) continue;
+        fprintf(stderr, "%.*s", (int)line.len, (const char *)line.data);
+        buf_assign(&told, line);
+    }
+    buf_done(&told);
     if (command->caught_up) return print_list(command);
     common_complain_text(add_table.command,
                          "no member at %s has caught up within %" PRIu64

@@ -15,7 +15,8 @@
 
 struct ask_options {
     struct common_options common;
-    char *placement, *start, *end, *spread_over, *replicas_in, *leader_in, *to, *from, *key;
+    char *placement, *start, *end, *spread_over, *to, *from, *key;
+    char *replicas_in, *followers_in, *leader_in;
     uint64_t timeout_ms, timeout_s, replicas, range;
     bool json, wait, watch, yes, force;
     struct config_list operands;
@@ -39,16 +40,20 @@ struct ask_options {
     OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0, \
            "also when a range then stands still as soon as one more node fails")
 
+#define FORCE_CROWDING                                     \
+    OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0, \
+           "also when replicas then share a place: it is the last node of its zone, say")
+
 static const struct config_option plain_options[] = {SHARED};
 static const struct config_option watch_options[] = {ADMIN_WATCH(struct ask_options), SHARED};
-static const struct config_option wait_options[] = {WAIT, SHARED};
+static const struct config_option remove_options[] = {FORCE_CROWDING, WAIT, SHARED};
 static const struct config_option drain_options[] = {
     OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
            "succeed although ranges lose their quorum when it is stopped"),
     WAIT, SHARED};
 static const struct config_option forget_options[] = {CONFIRM_OPTION(struct ask_options), SHARED};
 static const struct config_option decommission_options[] = {CONFIRM_OPTION(struct ask_options),
-                                                            TIMEOUT, SHARED};
+                                                            FORCE_CROWDING, TIMEOUT, SHARED};
 static const struct config_option scatter_options[] = {RANGE, WAIT, SHARED};
 
 static const struct config_option operator_options[] = {
@@ -70,6 +75,8 @@ static const struct config_option rule_options[] = {
            "level down to which replicas are in different places, such as zone; none: all levels"),
     OPTION("replicas-in", CONFIG_TEXT, replicas_in, "", "", 0, 0,
            "where all of them are, such as region=eu"),
+    OPTION("followers-in", CONFIG_TEXT, followers_in, "", "", 0, 0,
+           "instead: where all but the leader's are; needs --leader-in"),
     OPTION("leader-in", CONFIG_TEXT, leader_in, "", "", 0, 0,
            "where the range is led, such as zone=a"),
     FORCE,
@@ -129,6 +136,9 @@ static struct placement_admin_request request_of(const struct session *session) 
                                                .spread_over = slice_from_text(options->spread_over),
                                                .replicas_in = slice_from_text(options->replicas_in),
                                                .leader_in = slice_from_text(options->leader_in)};
+    request.rule.followers_only = options->followers_in && options->followers_in[0];
+    if (request.rule.followers_only)
+        request.rule.replicas_in = slice_from_text(options->followers_in);
     return request;
 }
 
@@ -280,12 +290,28 @@ static bool find_nodes(struct session *session, struct placement_admin_request *
     return true;
 }
 
+/* By the answer about the node. A removal that was begun is resumed without a second warning. */
+static bool may_remove(const struct session *session) {
+    const cJSON *json = session->asker.json, *node = admin_first(json, "nodes");
+    uint64_t ranges = admin_number(json, "isolation_needs");
+    if (ranges == 0 || session->options.force || strcmp(admin_text(node, "state"), "removing") == 0)
+        return true;
+    common_complain_text(session->asker.command,
+                         "no other node can stand in for node %s (%s): %" PRIu64
+                         " ranges would have replicas that share a place and fail together; add a "
+                         "node there first, or give --force",
+                         session->node_id, admin_text(node, "labels"), ranges);
+    return false;
+}
+
 static int carry_out(struct session *session) {
     const struct ask_options *options = &session->options;
     const struct ask *asked = session->ask;
     struct admin_asker *asker = &session->asker;
     struct placement_admin_request request = request_of(session);
     if (!find_nodes(session, &request)) return CMD_FAILED;
+    if ((asked->goal == FORGOTTEN || asked->goal == HAS_NOTHING) && !may_remove(session))
+        return CMD_FAILED;
     if (asked->goal == FORGOTTEN || asked->table.options == forget_options) {
         const cJSON *node = admin_first(asker->json, "nodes");
         if (strcmp(admin_text(node, "state"), "forgotten") == 0) return print(session);
@@ -293,6 +319,10 @@ static int carry_out(struct session *session) {
                      "node %s (%s) and its data directory will never return", session->node_id,
                      admin_text(node, "name")))
             return CMD_FAILED;
+    }
+    if (request.rule.followers_only && options->replicas_in[0]) {
+        common_complain_text(asker->command, "give --replicas-in or --followers-in, not both");
+        return CMD_USAGE;
     }
     if (request.rule.replicas == 1 && !options->force) {
         common_complain_text(
@@ -381,7 +411,7 @@ static const struct ask ask_undrain =
                "removal that is under way.",
                "  flotilla admin node undrain db3\n");
 static const struct ask ask_remove = NODE_STATE(
-    "admin node remove", wait_options, "removing", HAS_NOTHING,
+    "admin node remove", remove_options, "removing", HAS_NOTHING,
     "Moves everything away from a node that is to go. It may be stopped, and forgotten, when that "
     "is done. One that is away is replaced at once, without waiting for --replace-after.",
     "  flotilla admin node remove db3\n"
@@ -578,6 +608,7 @@ static const struct ask ask_rule = {
         "It takes the place of the rule that begins at the same key.",
         "  flotilla admin rules set --start issuer/ --end issuer0 --replicas 5\n"
         "  flotilla admin rules set --start eu/ --end eu0 --replicas-in region=eu\n"
+        "  flotilla admin rules set --leader-in zone=a --followers-in zone=b\n"
         "  flotilla admin rules set --start eu/ --replicas 0\n")},
     .what = PLACEMENT_ADMIN_RULE_SET,
 };

@@ -1,18 +1,21 @@
 /* What `flotilla admin` prints, but for status (status_print.c). The JSON of each:
  *
  *   nodes       {nodes: [as in status], complete (the counts are: every node has reported)};
- *               a forgotten one has id, name, state only; of one node also quorum_needs (ranges)
+ *               a forgotten one has id, name, state only; of one node also quorum_needs and
+ *               isolation_needs (ranges)
  *   operators   {operators: [{id, range, scheduler, reason, step, steps: [{kind, to_node, from_node
  *               (0: none)}], ms, outcome (null: under way), why}], total}
  *   schedulers  {schedulers: [{name, paused}]}
  *   settings    {settings: [{key, value (null: not set), default, help}]}
- *   rules       {rules: [{start, end, replicas, spread_over, replicas_in, leader_in}]}
+ *   rules       {rules: [{start, end, replicas, spread_over, replicas_in, followers_in,
+ *               leader_in}]}
  *
  * Keys of ranges are text in which any byte but printable ASCII, and the backslash, is \xHH. */
 #include "placement/admin_print.h"
 
 #include <inttypes.h>
 
+#include "placement/admin_ranges.h"
 #include "placement/driver.h"
 
 /* Of those that ended, when all are asked for. */
@@ -76,6 +79,9 @@ void placement_answer_nodes(struct placement_driver *driver, struct slice only,
     if (node)
         json_add_u64(answer->json, "quorum_needs",
                      count_dependent(&driver->planning.survey.view, node->node_id));
+    if (node)
+        json_add_u64(answer->json, "isolation_needs",
+                     placement_count_isolated_by(driver, node->node_id));
     if (node && node->state == PLACEMENT_NODE_GONE) answer_forgotten(node, nodes, answer->lines);
     uint64_t skipped = placement_state_find_skipped(&driver->state, only);
     if (skipped) answer_skipped(skipped, nodes, answer->lines);
@@ -209,7 +215,10 @@ void placement_answer_rules(struct placement_driver *driver, struct placement_an
         json_add_escaped(object, "end", rule->end);
         json_add_u64(object, "replicas", rule->replicas);
         json_add_escaped(object, "spread_over", rule->spread_over);
-        json_add_escaped(object, "replicas_in", rule->replicas_in);
+        json_add_escaped(object, "replicas_in",
+                         rule->followers_only ? SLICE_EMPTY : rule->replicas_in);
+        json_add_escaped(object, "followers_in",
+                         rule->followers_only ? rule->replicas_in : SLICE_EMPTY);
         json_add_escaped(object, "leader_in", rule->leader_in);
         buf_printf(answer->lines, "[");
         json_append_escaped(answer->lines, rule->start);
@@ -217,7 +226,8 @@ void placement_answer_rules(struct placement_driver *driver, struct placement_an
         json_append_escaped(answer->lines, rule->end);
         buf_printf(answer->lines, "): %u replicas", rule->replicas);
         print_word("spread over", rule->spread_over, answer->lines);
-        print_word("all in", rule->replicas_in, answer->lines);
+        print_word(rule->followers_only ? "followers in" : "all in", rule->replicas_in,
+                   answer->lines);
         print_word("led in", rule->leader_in, answer->lines);
         buf_printf(answer->lines, "\n");
     }

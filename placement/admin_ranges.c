@@ -1,8 +1,8 @@
 /* The JSON of a page:
  *
  *   {ranges: [{id, start, end, leader_node (0: unknown), leader_term, conf_version, span_version,
- *              joint, nodes: [id], roles: [name], bytes, writes_per_s, reads_per_s (null without a
- *              leader), hot_key, problem (null: none), severity (0: none)}],
+ *              joint, nodes: [id], roles: [name], bytes, log_bytes, writes_per_s, reads_per_s
+ *              (null without a leader), hot_key, problem (null: none), severity (0: none)}],
  *    next (the start of the next page in hexadecimal; absent on the last)} */
 #include "placement/admin_ranges.h"
 
@@ -37,10 +37,6 @@ static const char *const problem_texts[] = {
 
 /* ---- places ---- */
 
-static bool is_in(const struct plan_node *node, uint32_t level, uint32_t place) {
-    return level == 0 || node->places[level - 1] == place;
-}
-
 static bool is_usable(const struct plan_node *node) {
     return node->alive && !node->unfit && node->state == PLAN_NODE_UP;
 }
@@ -49,10 +45,10 @@ static bool votes(const struct plan_replica *replica) {
     return replica->role != PLAN_LEARNER && replica->node != PLAN_NOWHERE;
 }
 
-static bool may_take(const struct plan_view *view, const struct plan_range *range, uint32_t node) {
-    const struct plan_rule *rule = &view->rules[range->rule];
+static bool may_take(const struct plan_view *view, const struct plan_range *range,
+                     const struct plan_replica *replica, uint32_t node) {
     return is_usable(&view->nodes[node]) && !plan_replica_at(range, node) &&
-           is_in(&view->nodes[node], rule->replicas_level, rule->replicas_place);
+           plan_rule_allows(view, range, node, replica->node);
 }
 
 /* How much the replica would share with the other voters if it were on `node`. */
@@ -70,8 +66,32 @@ static bool has_better_place(const struct plan_view *view, const struct plan_ran
                              const struct plan_replica *replica) {
     uint32_t now = crowding(view, range, replica, replica->node);
     for (uint32_t node = 0; now > 0 && node < view->node_count; node++)
-        if (may_take(view, range, node) && crowding(view, range, replica, node) < now) return true;
+        if (may_take(view, range, replica, node) && crowding(view, range, replica, node) < now)
+            return true;
     return false;
+}
+
+static bool has_only_worse_places(const struct plan_view *view, const struct plan_range *range,
+                                  const struct plan_replica *replica) {
+    uint32_t now = crowding(view, range, replica, replica->node);
+    bool any = false;
+    for (uint32_t node = 0; node < view->node_count; node++) {
+        if (!may_take(view, range, replica, node)) continue;
+        if (crowding(view, range, replica, node) <= now) return false;
+        any = true;
+    }
+    return any;
+}
+
+uint32_t placement_count_isolated_by(const struct placement_driver *driver, uint64_t node_id) {
+    const struct plan_view *view = &driver->planning.survey.view;
+    uint32_t node = plan_node_index(view, node_id), count = 0;
+    for (uint32_t i = 0; i < view->range_count; i++) {
+        const struct plan_replica *replica = plan_replica_at(&view->ranges[i], node);
+        count +=
+            replica && votes(replica) && has_only_worse_places(view, &view->ranges[i], replica);
+    }
+    return count;
 }
 
 static enum problem problem_of(const struct plan_view *view, const struct plan_range *range) {
@@ -84,7 +104,7 @@ static enum problem problem_of(const struct plan_view *view, const struct plan_r
         if (!votes(replica)) continue;
         const struct plan_node *node = &view->nodes[replica->node];
         live += node->alive && !node->unfit;
-        misplaced = misplaced || !is_in(node, rule->replicas_level, rule->replicas_place);
+        misplaced = misplaced || !plan_rule_allows(view, range, replica->node, replica->node);
         crowded = crowded || has_better_place(view, range, replica);
     }
     if (2 * live <= voters) return PROBLEM_NO_QUORUM;
@@ -93,7 +113,7 @@ static enum problem problem_of(const struct plan_view *view, const struct plan_r
     if (crowded) return PROBLEM_NOT_ISOLATED;
     if (misplaced) return PROBLEM_REPLICA_MISPLACED;
     if (voters > rule->replicas) return PROBLEM_OVER_REPLICATED;
-    return is_in(&view->nodes[range->leader], rule->leader_level, rule->leader_place)
+    return plan_is_in(&view->nodes[range->leader], rule->leader_level, rule->leader_place)
                ? PROBLEM_NONE
                : PROBLEM_LEADER_MISPLACED;
 }
@@ -126,6 +146,7 @@ static void add_figures(cJSON *object, const struct plan_view *view, const struc
     enum problem problem = problem_of(view, row);
     json_add_u64(object, "leader_node", led ? view->nodes[row->leader].node_id : 0);
     placement_add_known(object, "bytes", led ? row->bytes : UINT64_MAX);
+    placement_add_known(object, "log_bytes", led ? row->log_bytes : UINT64_MAX);
     placement_add_known(object, "writes_per_s", led ? row->writes_per_s : UINT64_MAX);
     placement_add_known(object, "reads_per_s", led ? row->reads_per_s : UINT64_MAX);
     json_add_bool(object, "hot_key", led && row->hot_key);
@@ -177,7 +198,8 @@ static uint32_t draw_node(const struct plan_view *view, const struct plan_range 
     uint32_t chosen = replica->node, candidates = 1;
     uint32_t now = crowding(view, range, replica, replica->node);
     for (uint32_t node = 0; node < view->node_count; node++) {
-        if (!may_take(view, range, node) || crowding(view, range, replica, node) > now) continue;
+        if (!may_take(view, range, replica, node) || crowding(view, range, replica, node) > now)
+            continue;
         if (prng_below(prng, ++candidates) == 0) chosen = node;
     }
     return chosen;
@@ -195,7 +217,8 @@ uint32_t placement_scatter(const struct plan_view *view, const struct plan_range
         struct plan_replica *replica = &after.replicas[i];
         if (!votes(replica)) continue;
         const struct plan_node *from = &view->nodes[replica->node];
-        bool pinned = rule->leader_level && is_in(from, rule->leader_level, rule->leader_place);
+        bool pinned =
+            rule->leader_level && plan_is_in(from, rule->leader_level, rule->leader_place);
         uint32_t to = draw_node(view, &after, replica, &prng);
         if (!pinned && !plan_replica_at(range, to) && count + 1 < PLAN_STEPS_MAX) {
             ret_steps[count++] = (struct plan_step){
@@ -203,7 +226,7 @@ uint32_t placement_scatter(const struct plan_view *view, const struct plan_range
             replica->node = to;
         }
         const struct plan_node *node = &view->nodes[replica->node];
-        if (is_usable(node) && is_in(node, rule->leader_level, rule->leader_place) &&
+        if (is_usable(node) && plan_is_in(node, rule->leader_level, rule->leader_place) &&
             prng_below(&prng, ++candidates) == 0)
             leader = node->node_id;
     }

@@ -15,4 +15,8 @@ void placement_answer_ranges(struct placement_driver *driver, struct slice start
 uint32_t placement_scatter(const struct plan_view *view, const struct plan_range *range,
                            uint64_t seed, struct plan_step ret_steps[PLAN_STEPS_MAX]);
 
+/* Ranges whose replica on the node could only go where it shares more of a place with the others:
+ * the node is the last of its zone, say. */
+uint32_t placement_count_isolated_by(const struct placement_driver *driver, uint64_t node_id);
+
 #endif

@@ -104,14 +104,18 @@ struct placement_admin_wait {
 struct placement_admin_waits {
     uint32_t count;
     struct placement_admin_wait items[PLACEMENT_ADMIN_WAITS_MAX]; /* ascending by id.index */
+    /* The last proposal that sets which schedulers are paused, and what it sets. */
+    struct raft_log_id paused_id;
+    uint32_t paused;
 };
 
 /* What the leading member plans (driver_plan.c). */
 struct placement_planning {
     struct planner *planner; /* NULL: this member does not serve */
     struct placement_survey survey;
-    uint64_t next_us;                    /* of the next round */
-    uint64_t logged_begun, logged_ended; /* operator id, and number of the last that was logged */
+    uint64_t next_us;                     /* of the next round */
+    uint64_t logged_begun, logged_ended;  /* operator id, and number of the last that was logged */
+    uint64_t alarms_us[PLACEMENT_ALARMS]; /* since when (alarms.c); 0: it does not hold */
 };
 
 struct placement_driver {
@@ -215,6 +219,7 @@ void placement_driver_hear_member(struct placement_driver *driver, uint64_t memb
                                   uint64_t wall_ms);
 const struct placement_heard_clock *
 placement_driver_member_clock(const struct placement_driver *driver, uint64_t member_id);
+bool placement_driver_misses_member(const struct placement_driver *driver); /* one is silent */
 /* Whether its frames are to be taken: members, and those that this one may not have heard of yet.
  */
 bool placement_driver_knows_member(const struct placement_driver *driver, uint64_t member_id);

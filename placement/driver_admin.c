@@ -98,6 +98,18 @@ static void tell_backup(const struct admin_call *call) {
 
 /* ---- what changes something ---- */
 
+static void note_paused(struct placement_driver *driver, const struct placement_command *command,
+                        struct raft_log_id id) {
+    struct placement_admin_waits *waits = &driver->admin_waits;
+    if (command->kind != PLACEMENT_SETTING_SET ||
+        !slice_equal(command->setting.key, SLICE_LITERAL("paused")))
+        return;
+    waits->paused_id = id;
+    waits->paused = driver->config.settings.paused;
+    if (command->setting.value.len) /* it was checked */
+        (void)placement_parse_schedulers(command->setting.value, &waits->paused);
+}
+
 static void propose(const struct admin_call *call, const struct placement_command *command) {
     struct placement_driver *driver = call->driver;
     struct placement_admin_waits *waits = &driver->admin_waits;
@@ -111,6 +123,7 @@ static void propose(const struct admin_call *call, const struct placement_comman
     } else if (placement_driver_propose(driver, command, &id) != STATUS_OK) {
         refuse(call, STATUS_UNAVAILABLE);
     } else {
+        note_paused(driver, command, id);
         waits->items[waits->count++] = (struct placement_admin_wait){
             .id = id, .what = call->request->what, .done = call->done, .ctx = call->ctx};
     }
@@ -269,6 +282,9 @@ static void set_scheduler(const struct admin_call *call) {
         return;
     }
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
+    /* What this leader has proposed before is applied before, or neither is. */
+    if (driver->admin_waits.paused_id.term == driver->serving_term)
+        settings.plan.paused = driver->admin_waits.paused;
     uint32_t paused = pause ? settings.plan.paused | chosen : settings.plan.paused & ~chosen;
     placement_schedulers_print(paused, &names);
     set_setting(call, SLICE_LITERAL("paused"), slice_from_buf(&names));
@@ -318,9 +334,13 @@ static void set_rule(const struct admin_call *call) {
         buf_printf(&driver->text, "a rule names one of the levels that the setting `levels` has, "
                                   "as in --spread-over zone, --replicas-in region=eu");
     else if (is_list(rule->replicas_in) || is_list(rule->leader_in))
-        buf_printf(&driver->text, "--replicas-in and --leader-in take one label each");
-    else if (leads_elsewhere(&settings, rule))
-        buf_printf(&driver->text, "the leader is a replica: --leader-in must be in --replicas-in");
+        buf_printf(&driver->text,
+                   "--replicas-in, --followers-in and --leader-in take one label each");
+    else if (rule->followers_only && !rule->leader_in.len)
+        buf_printf(&driver->text, "--followers-in needs --leader-in; --replicas-in pins them all");
+    else if (!rule->followers_only && leads_elsewhere(&settings, rule))
+        buf_printf(&driver->text, "the leader is a replica: --leader-in must be in --replicas-in; "
+                                  "--followers-in pins only the others");
     if (driver->text.len)
         refuse(call, STATUS_INVALID);
     else

@@ -50,6 +50,13 @@ static bool is_heard(const struct placement_driver *driver, uint64_t member_id,
            (heard && driver->now_us - heard->heard_us < within_us);
 }
 
+bool placement_driver_misses_member(const struct placement_driver *driver) {
+    const struct placement_members *members = &driver->state.members;
+    for (uint32_t i = 0; i < members->count; i++)
+        if (!is_heard(driver, members->items[i].member_id, HEARD_US)) return true;
+    return false;
+}
+
 static bool in_configuration(const struct placement_driver *driver, uint64_t member_id) {
     struct raft_id_set members;
     raft_conf_state_members(&driver->conf, &members);

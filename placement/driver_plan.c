@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "placement/alarms.h"
 #include "placement/driver.h"
 #include "placement/metrics.h"
 
@@ -71,6 +72,7 @@ void placement_driver_plan(struct placement_driver *driver) {
     planner_round(planning->planner, &planning->survey.view);
     log_ended(planning);
     log_begun(planning);
+    placement_alarms_follow(driver);
     metric_set(&metric_placement_operators, planner_operator_count(planning->planner));
     uint64_t pause_us = ROUND_US + (uint64_t)planning->survey.view.range_count * ROUND_US_PER_RANGE;
     planning->next_us = driver->now_us + (pause_us < ROUND_US_MAX ? pause_us : ROUND_US_MAX);

@@ -1,6 +1,7 @@
 /* Reports: the range map for routers, the status for the operator. */
 #include <inttypes.h>
 
+#include "placement/alarms.h"
 #include "placement/driver.h"
 
 struct slice placement_driver_leader_address(const struct placement_driver *driver) {
@@ -171,6 +172,8 @@ static void node_status(const struct placement_driver *driver, const struct plac
     const struct placement_view_node *seen =
         CONTAINER_OF(found, const struct placement_view_node, by_id);
     ret->set_back = seen->set_back;
+    ret->set_back_ms = placement_alarm_ms(driver, seen->set_back_us);
+    ret->disk_full_ms = placement_alarm_ms(driver, seen->disk_full_us);
     if (!seen->seen) return;
     ret->seen_ms_ago = (driver->now_us - seen->seen_us) / 1000;
     ret->alive = !ret->down && ret->seen_ms_ago <= 2 * driver->config.node_heartbeat_ms;
@@ -213,6 +216,8 @@ void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
     }
     status.nodes = nodes;
     status.ranges = ranges;
+    for (uint32_t i = 0; i < PLACEMENT_ALARMS; i++)
+        status.alarms_ms[i] = placement_alarm_ms(driver, driver->planning.alarms_us[i]);
     if (driver->planning.planner) {
         status.operator_count = planner_operator_count(driver->planning.planner);
         status.problems = planner_problems(driver->planning.planner, &status.problem_count,

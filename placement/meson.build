@@ -3,6 +3,7 @@ subdir('plan')
 placement_sources = files(
   'admin_print.c',
   'admin_ranges.c',
+  'alarms.c',
   'birth.c',
   'backup.c',
   'restore.c',

@@ -256,6 +256,19 @@ struct placement_range_map {
 };
 
 /* ---- status ---- */
+
+/* What may be wrong with a cluster as a whole. */
+enum placement_alarm {
+    PLACEMENT_ALARM_NO_LEADER,
+    PLACEMENT_ALARM_UNDER_REPLICATED,
+    PLACEMENT_ALARM_PROBLEMS,
+    PLACEMENT_ALARM_CLOCK,
+    PLACEMENT_ALARM_MEMBER,
+    PLACEMENT_ALARMS,
+};
+/* A disk with less free space is nearly full. */
+#define PLACEMENT_DISK_FREE_PERCENT_MIN 5u
+
 struct placement_node_status {
     uint64_t node_id;
     struct slice address, version;
@@ -275,6 +288,7 @@ struct placement_node_status {
     uint64_t behind_entries;
     struct placement_store_figures figures; /* as last reported; old ones unless alive */
     uint64_t writes_per_s, reads_per_s;     /* of the ranges that it leads */
+    uint64_t set_back_ms, disk_full_ms;     /* for how long, as far as this leader has seen */
 };
 
 /* Borrowed from the driver until its next call. */
@@ -303,6 +317,7 @@ struct placement_status {
     uint32_t problem_count, problem_total; /* told, and there */
     const struct plan_problem *problems;   /* placement/plan/plan.h */
     uint64_t unreported_node;              /* planning waits for its report; 0: it does not */
+    uint64_t alarms_ms[PLACEMENT_ALARMS];  /* for how long each has held, under this leader */
 };
 
 #endif

@@ -150,10 +150,13 @@ enum status placement_options_set_rule(struct placement_option_set *options,
 
 /* ---- bytes ---- */
 
+#define FOLLOWERS_ONLY UINT64_C(64)
+_Static_assert(PLACEMENT_REPLICAS_MAX < FOLLOWERS_ONLY, "the flag is no count");
+
 void placement_rule_encode(struct buf *out, const struct placement_rule *rule) {
     encode_bytes(out, rule->start);
     encode_bytes(out, rule->end);
-    encode_varint(out, rule->replicas);
+    encode_varint(out, rule->replicas | (rule->followers_only ? FOLLOWERS_ONLY : 0));
     encode_bytes(out, rule->spread_over);
     encode_bytes(out, rule->replicas_in);
     encode_bytes(out, rule->leader_in);
@@ -162,6 +165,8 @@ void placement_rule_encode(struct buf *out, const struct placement_rule *rule) {
 void placement_rule_decode(struct decoder *in, struct placement_rule *ret_rule) {
     struct placement_rule rule = {.start = decode_bytes(in), .end = decode_bytes(in)};
     uint64_t replicas = decode_varint(in);
+    rule.followers_only = (replicas & FOLLOWERS_ONLY) != 0;
+    replicas &= ~FOLLOWERS_ONLY;
     rule.spread_over = decode_bytes(in);
     rule.replicas_in = decode_bytes(in);
     rule.leader_in = decode_bytes(in);

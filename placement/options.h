@@ -20,6 +20,7 @@ struct placement_rule {
     struct slice spread_over; /* a level: in different places down to it. Empty: as usual */
     struct slice replicas_in; /* "zone=a": all replicas are there; empty: anywhere */
     struct slice leader_in;   /* likewise */
+    bool followers_only;      /* replicas_in does not hold for the leader's replica */
 };
 
 /* A rule that is kept: its slices point into `bytes`. */
@@ -51,8 +52,8 @@ enum status placement_options_set_rule(struct placement_option_set *options,
 const struct placement_rule *placement_options_rule(const struct placement_option_set *options,
                                                     struct slice start);
 
-/* start, end: varint length ‖ bytes, each ‖ replicas varint ‖ spread over, replicas in, leader in:
- * likewise. */
+/* start, end: varint length ‖ bytes, each ‖ replicas varint, plus 64 for followers only ‖
+ * spread over, replicas in, leader in: likewise. */
 void placement_rule_encode(struct buf *out, const struct placement_rule *rule);
 /* Borrows. Checks what a rule must be to be kept; a failure sticks to the decoder. */
 void placement_rule_decode(struct decoder *in, struct placement_rule *ret_rule);

@@ -9,7 +9,8 @@
  *   nodes:  [{id, name, labels, state (up, draining, removing), address, version, range_version,
  * alive, down (neither: late, may be either), set_back, seen_ms_ago (null: never), replicas,
  * leaders, behind_entries, data_bytes, disk_free_bytes, disk_bytes, writes_per_s, reads_per_s
- * (null: not known), problems}]
+ * (null: not known), set_back_ms, disk_full_ms (for how long), problems}],
+ *   alarms_ms: {name of a count: for how long it has been above 0}
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
  * above 2^53, as the timestamps are, are strings (base/json.h). */
@@ -195,7 +196,21 @@ void placement_status_add_node(const struct placement_status *status,
     placement_add_known(object, "disk_bytes", known ? node->figures.capacity_bytes : UINT64_MAX);
     placement_add_known(object, "writes_per_s", node->alive ? node->writes_per_s : UINT64_MAX);
     placement_add_known(object, "reads_per_s", node->alive ? node->reads_per_s : UINT64_MAX);
+    json_add_u64(object, "set_back_ms", node->set_back_ms);
+    json_add_u64(object, "disk_full_ms", node->disk_full_ms);
     add_problems(status, node->node_id, json_add_array(object, "problems"));
+}
+
+static void add_alarms(const struct placement_status *status, cJSON *object) {
+    static const char *const names[PLACEMENT_ALARMS] = {
+        [PLACEMENT_ALARM_NO_LEADER] = "ranges_without_leader",
+        [PLACEMENT_ALARM_UNDER_REPLICATED] = "ranges_under_replicated",
+        [PLACEMENT_ALARM_PROBLEMS] = "problems_total",
+        [PLACEMENT_ALARM_CLOCK] = "clock_ahead_ms",
+        [PLACEMENT_ALARM_MEMBER] = "members_silent",
+    };
+    for (uint32_t i = 0; i < PLACEMENT_ALARMS; i++)
+        json_add_u64(object, names[i], status->alarms_ms[i]);
 }
 
 void placement_status_print_json(const struct placement_status *status, struct buf *out) {
@@ -220,6 +235,7 @@ void placement_status_print_json(const struct placement_status *status, struct b
     json_add_u64(object, "range_version", status->range_version);
     json_add_u64(object, "operators", status->operator_count);
     json_add_u64(object, "problems_total", status->problem_total);
+    add_alarms(status, json_add_object(object, "alarms_ms"));
     add_problems(status, 0, json_add_array(object, "problems"));
     cJSON *nodes = json_add_array(object, "nodes");
     for (uint32_t i = 0; i < status->node_count; i++)

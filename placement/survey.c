@@ -132,6 +132,7 @@ static void take_rules(struct placement_survey *survey, const struct placement_s
                                      &row->replicas_place);
         (void)placement_survey_place(settings, rule->leader_in, &row->leader_level,
                                      &row->leader_place);
+        row->followers_only = rule->followers_only && row->leader_level != 0;
     }
     survey->view.rule_count = count;
 }
@@ -163,6 +164,7 @@ bool placement_survey_range(const struct placement_survey *survey,
         .conf_version = descriptor->epoch.conf_version,
         .span_version = descriptor->epoch.span_version,
         .bytes = range->data_bytes,
+        .log_bytes = range->log_bytes,
         .writes_per_s = range->writes_per_s,
         .reads_per_s = range->reads_per_s,
         .hot_key = range->hot_key,

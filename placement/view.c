@@ -156,6 +156,7 @@ static void merge_leadership(struct placement_view *view, struct placement_view_
     if (range->leader_node != node_id) return;
     range->leader_beat = view->beats;
     range->data_bytes = report->data_bytes;
+    range->log_bytes = report->log_bytes;
     range->writes_per_s = report->writes_per_s;
     range->reads_per_s = report->reads_per_s;
     range->hot_key = report->hot_key;

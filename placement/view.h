@@ -27,7 +27,7 @@ struct placement_view_range {
     uint64_t changed;                    /* version of the map in which its leader is new */
     uint64_t surveyed;                   /* number of the survey that met it last (survey.h) */
     /* As its leader said last (struct placement_replica_report). */
-    uint64_t data_bytes;
+    uint64_t data_bytes, log_bytes;
     uint32_t writes_per_s, reads_per_s;
     bool hot_key;
     uint32_t applied_count;
@@ -58,6 +58,7 @@ struct placement_view_node {
     struct placement_store_figures figures;
     bool slow; /* slow.c writes both */
     uint32_t slow_score_ms;
+    uint64_t set_back_us, disk_full_us; /* since when (alarms.c); 0: it is not */
 };
 
 struct placement_view {

@@ -83,11 +83,26 @@ bool range_split_load_point(struct range_replica *replica, struct buf *ret_key) 
     return at > 0;
 }
 
+/* One group has most of the load: the border between it and others that are in use, and wait in
+ * the same log. The samples are sorted. False: there are no others. */
+static bool find_border(const struct range_heat_log *hot, struct buf *ret_key) {
+    uint32_t next = hot->count / 2;
+    const struct buf *group = &hot->groups[next];
+    buf_assign(ret_key, slice_from_buf(group));
+    if (compare(&hot->groups[0], group) != 0) return true;
+    while (next < hot->count && compare(&hot->groups[next], group) == 0)
+        next++;
+    if (next == hot->count) return false;
+    buf_assign(ret_key, slice_from_buf(&hot->groups[next]));
+    return true;
+}
+
 static void cut(struct range_replica *replica) {
     struct raft_log_id id;
     struct buf key = {0}, text = {0};
     uint64_t rate = replica->rates.operations_per_s;
-    replica->heat.single = !range_split_load_point(replica, &key);
+    replica->heat.single =
+        !range_split_load_point(replica, &key) && !find_border(replica->heat.hot, &key);
     if (replica->heat.single) {
         tell_single(replica, replica->heat.hot, rate);
     } else if (range_split_propose(replica, slice_from_buf(&key), &text, &id) == STATUS_OK) {

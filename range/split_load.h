@@ -1,7 +1,7 @@
 /* Ranges that have too much to do. A leader looks once a second how much it did (rates.h); if that
  * stays above what its operator says (split_operations_per_s), samples of the keys tell where the
- * load is cut in two. One key that has it all cannot be helped that way: it is named in the log and
- * left alone. */
+ * load is cut in two. A key that has most of it is cut off from the others. Then no split helps any
+ * more: it is named in the log, and placement gives its leader room. */
 #ifndef FLOTILLA_RANGE_SPLIT_LOAD_H
 #define FLOTILLA_RANGE_SPLIT_LOAD_H
 

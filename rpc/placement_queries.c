@@ -217,6 +217,7 @@ void placement_client_admin(struct placement_client *client,
     rule.spread_over = placement_text(arena, asked->rule.spread_over);
     rule.replicas_in = placement_text(arena, asked->rule.replicas_in);
     rule.leader_in = placement_text(arena, asked->rule.leader_in);
+    rule.followers_only = asked->rule.followers_only;
     if (asked->what == PLACEMENT_ADMIN_RULE_SET) request.rule = &rule;
     placement_client_call(client, PLACEMENT_METHOD("Admin"), &request.base, on_admin, query_free,
                           query);

@@ -324,6 +324,7 @@ static void serve_admin(void *ctx, struct rpc_call *call, struct slice bytes) {
             .spread_over = slice_from_text(rule->spread_over),
             .replicas_in = slice_from_text(rule->replicas_in),
             .leader_in = slice_from_text(rule->leader_in),
+            .followers_only = rule->followers_only,
         };
     struct late_call *late = MEMORY_NEW(struct late_call);
     *late = (struct late_call){service->driver, call};

@@ -136,11 +136,15 @@ struct find {
     uint32_t back; /* a range that `from` gets to lead in exchange; PLAN_NOWHERE: none */
 };
 
+static bool may_hand_over(const struct plan_round *round, uint32_t range, uint32_t to) {
+    return plan_may_lead(round, range, to) && plan_has_room_to_lead(round, range, to);
+}
+
 static void try_transfer(const struct plan_round *round, uint32_t range, uint32_t to, double cost,
                          struct find *best) {
     uint32_t from = round->view->ranges[range].leader;
     double worth = plan_gain_of_transfer(round, range, to) / cost;
-    if (worth <= best->worth || !plan_may_lead(round, range, to)) return;
+    if (worth <= best->worth || !may_hand_over(round, range, to)) return;
     if (!plan_range_free(round, range)) return;
     *best = (struct find){worth, range, to, from, false, PLAN_NOWHERE};
 }
@@ -181,7 +185,7 @@ static void search_exchanges(const struct plan_round *round, uint32_t node, stru
             double amount = leader_load(round, seats[i]) - leader_load(round, seats[j]);
             double worth = gain(round, PLAN_MEASURE_LOAD, amount, to, node) / cost;
             if (worth <= best->worth || !plan_range_free(round, seats[j])) continue;
-            if (!plan_may_lead(round, seats[i], to) || !plan_may_lead(round, seats[j], node))
+            if (!may_hand_over(round, seats[i], to) || !may_hand_over(round, seats[j], node))
                 continue;
             *best = (struct find){worth, seats[i], to, node, false, seats[j]};
         }
@@ -212,8 +216,10 @@ static bool may_relocate(const struct plan_round *round, uint32_t range, uint32_
     const struct plan_range *row = &view->ranges[range];
     struct plan_obstacles obstacles = {0};
     if (row->leader == from && !plan_is_wanted_leader(round, range, to)) return false;
+    if (row->leader == from && plan_hot_key_load(round, range) > 0) return false;
     if (plan_replica_at(row, to) || !plan_range_healthy(round, range)) return false;
-    if (!plan_may_move(round, range, to, from) || !plan_may_take(round, range, to, &obstacles))
+    if (!plan_may_move(round, range, to, from) ||
+        !plan_may_take(round, range, to, from, &obstacles))
         return false;
     if (plan_isolation(round, range, to, from) > plan_isolation(round, range, from, from))
         return false;
@@ -232,7 +238,8 @@ static void search_new_leaders(const struct plan_round *round, uint32_t to, uint
         uint32_t range = round->seats[i];
         const struct plan_range *row = &view->ranges[range];
         if (!plan_is_wanted_leader(round, range, to)) continue;
-        double gained = row->leader == from ? plan_gain_of_transfer(round, range, to) : 0;
+        if (row->leader != from || !plan_has_room_to_lead(round, range, to)) continue;
+        double gained = plan_gain_of_transfer(round, range, to);
         double cost = COST_OF_TRANSFER / round->tallies[to].scale[PLAN_MEASURE_LEADERS] +
                       cost_of_move(round, range, to);
         for (uint32_t j = 0; j < row->replica_count && gained > cost; j++) {
@@ -431,6 +438,11 @@ void plan_level(struct plan_round *round, enum plan_scheduler scheduler,
     if (transfers) begun += even_out(round, scheduler, measure, BY_TRANSFER);
     /* Copying is the last resort where transfers help, too. */
     if (moves && (!transfers || (round->transfers == 0 && !are_leaders_away(round))))
+        begun += even_out(round, scheduler, measure, BY_MOVE);
+    /* In a small cluster that has grown and shrunk, all that a node lacks may have left it lately.
+     */
+    if (measure == PLAN_MEASURE_REPLICAS && moves && round->moves == 0 && round->transfers == 0 &&
+        unevenness(round, measure) > UNEVEN && plan_memory_forget_outdated(&round->planner->memory))
         begun += even_out(round, scheduler, measure, BY_MOVE);
     /* Nothing helps, and nothing is under way that would: it is as even as it gets. */
     if (begun == 0 && round->moves == 0 && round->transfers == 0)

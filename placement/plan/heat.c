@@ -6,6 +6,10 @@
 #define SMOOTH_MS 120000.0
 /* Ranges that vanish in a row by merges, and are looked past to find the next one. */
 #define LOOK_AHEAD 64u
+/* A new leader takes ten seconds to find the hot key again. */
+#define HOT_KEY_MS 60000u
+/* With fewer requests no key is hot, whatever was reported before the range went quiet. */
+#define HOT_KEY_PER_S_MIN 10.0
 
 void plan_heats_done(struct plan_heats *heats) {
     memory_free(heats->rows);
@@ -36,6 +40,18 @@ static void follow(struct plan_heat *heat, const struct plan_range *range, doubl
     if (load > heat->peak_now) heat->peak_now = load;
 }
 
+static void follow_hot_key(struct plan_heat *heat, const struct plan_range *range,
+                           uint64_t now_ms) {
+    bool was_hot = heat->hot_key;
+    if (range->hot_key && (double)range->writes_per_s + range->reads_per_s >= HOT_KEY_PER_S_MIN)
+        heat->hot_key_until_ms = now_ms + HOT_KEY_MS;
+    heat->hot_key = now_ms < heat->hot_key_until_ms;
+    if (was_hot || !heat->hot_key) return;
+    /* Its node has watched it for long enough, and a range that was just split off has no past. */
+    heat->writes_per_s = range->writes_per_s;
+    heat->reads_per_s = range->reads_per_s;
+}
+
 /* Ranges keep their order from view to view: what is new was split off, what is gone was merged. So
  * one walk along both finds every range without a table. */
 void plan_heats_update(struct plan_heats *heats, const struct plan_view *view) {
@@ -62,6 +78,7 @@ void plan_heats_update(struct plan_heats *heats, const struct plan_view *view) {
                 .peak_now = (double)range->writes_per_s + range->reads_per_s,
             };
         }
+        follow_hot_key(&heats->spare[i], range, view->now_ms);
     }
     struct plan_heat *rows = heats->rows;
     heats->rows = heats->spare;

@@ -11,6 +11,8 @@ struct plan_heat {
     uint64_t since_ms;                /* when the planner saw the range first */
     double writes_per_s, reads_per_s; /* smoothed over some minutes */
     double peak_now, peak_before;     /* requests per s, of this and the last period */
+    uint64_t hot_key_until_ms;        /* the last report of a hot key counts so long */
+    bool hot_key;                     /* it still does */
 };
 
 struct plan_heats {

@@ -94,6 +94,13 @@ bool plan_memory_left_lately(const struct plan_memory *memory, uint64_t range_id
     return left && now_ms - left->left_ms < PLAN_RETURN_MS;
 }
 
+bool plan_memory_forget_outdated(struct plan_memory *memory) {
+    size_t before = memory->left.count;
+    while (memory->left.count > 0 && oldest_left(memory)->left_ms <= memory->shape_ms)
+        forget_left(memory, oldest_left(memory));
+    return memory->left.count < before;
+}
+
 static struct plan_conduct *conduct_of(struct plan_memory *memory, const struct plan_node *node,
                                        uint64_t started_ms) {
     struct plan_conduct *conduct =

@@ -115,7 +115,8 @@ static bool may_take_all(const struct plan_round *round, uint32_t range,
         struct plan_obstacles obstacles = {0};
         uint32_t to = plan_node_index(round->view, operator_->steps[i].to);
         uint32_t from = plan_node_index(round->view, operator_->steps[i].from);
-        if (!plan_may_take(round, range, to, &obstacles) || !plan_may_move(round, range, to, from))
+        if (!plan_may_take(round, range, to, from, &obstacles) ||
+            !plan_may_move(round, range, to, from))
             return false;
         if (plan_memory_left_lately(&round->planner->memory, operator_->range_id,
                                     operator_->steps[i].to, round->view->now_ms))

@@ -62,7 +62,7 @@ struct plan_replica {
 struct plan_range {
     uint64_t range_id;
     uint64_t conf_version, span_version;
-    uint64_t bytes;                     /* approximate */
+    uint64_t bytes, log_bytes;          /* of data, and of its leader's log; approximate */
     uint32_t writes_per_s, reads_per_s; /* averages of the last minute, from its leader */
     bool hot_key;                       /* nearly all of its load is on one key: no split helps */
     uint32_t rule;                      /* index into plan_view.rules */
@@ -80,6 +80,7 @@ struct plan_rule {
      * Levels count from 1 here. */
     uint32_t replicas_level, replicas_place;
     uint32_t leader_level, leader_place;
+    bool followers_only; /* the leader's replica need not be in replicas_place */
 };
 
 struct plan_settings {

@@ -9,6 +9,8 @@
 
 /* A node that has just started is given no leaders for so long: it may stop again at once. */
 #define SETTLE_MS 30000u
+/* Of a hot key's load: what its transfer has to gain. */
+#define HOT_KEY_MARGIN 0.25
 
 bool plan_paused(const struct plan_round *round, enum plan_scheduler scheduler) {
     return (round->view->settings.paused >> scheduler & 1) != 0;
@@ -59,6 +61,18 @@ bool plan_range_healthy(const struct plan_round *round, uint32_t range) {
     return plan_live_voters(round, range) == row->replica_count && plan_range_free(round, range);
 }
 
+double plan_hot_key_load(const struct plan_round *round, uint32_t range) {
+    if (!round->heats[range].hot_key || plan_paused(round, PLAN_HOT)) return 0;
+    return round->heats[range].writes_per_s + round->heats[range].reads_per_s;
+}
+
+bool plan_has_room_to_lead(const struct plan_round *round, uint32_t range, uint32_t to) {
+    double load = plan_hot_key_load(round, range);
+    uint32_t from = round->view->ranges[range].leader;
+    return load == 0 || round->tallies[to].hot_key_load + (1 + HOT_KEY_MARGIN) * load <
+                            round->tallies[from].hot_key_load;
+}
+
 /* ---- what nodes have ---- */
 
 static void classify(struct plan_round *round, uint32_t node) {
@@ -91,6 +105,7 @@ static void count_leader(struct plan_round *round, uint32_t range, uint32_t node
     const struct plan_heat *heat = &round->heats[range];
     struct plan_tally *tally = &round->tallies[node];
     tally->has[PLAN_MEASURE_LEADERS] += sign;
+    tally->hot_key_load += sign * plan_hot_key_load(round, range);
     tally->has[PLAN_MEASURE_LOAD] += sign * (heat->writes_per_s + heat->reads_per_s);
 }
 
@@ -100,7 +115,8 @@ static void count_move(struct plan_round *round, uint32_t range, uint32_t to, ui
     if (to != PLAN_NOWHERE) {
         count_replica(round, range, to, 1);
         round->tallies[to].coming++;
-        round->tallies[to].coming_bytes += (double)round->view->ranges[range].bytes;
+        round->tallies[to].coming_bytes +=
+            (double)round->view->ranges[range].bytes + (double)round->view->ranges[range].log_bytes;
         if (leader != PLAN_NOWHERE) round->tallies[leader].sending++;
     }
     if (from == PLAN_NOWHERE) return;
@@ -170,6 +186,15 @@ static void follow_eligibility(struct plan_round *round) {
         planner->unrest[measure].accepted = 0;
 }
 
+static void follow_shape(struct plan_round *round) {
+    struct plan_memory *memory = &round->planner->memory;
+    uint64_t shape = round->view->range_count;
+    for (uint32_t i = 0; i < round->view->node_count; i++)
+        if (round->tallies[i].stays) shape = shape * 31 + round->view->nodes[i].node_id;
+    if (shape != memory->shape) memory->shape_ms = round->view->now_ms;
+    memory->shape = shape;
+}
+
 void plan_round_begin(struct plan_round *round, struct planner *planner,
                       const struct plan_view *view) {
     plan_heats_update(&planner->heats, view);
@@ -187,6 +212,7 @@ void plan_round_begin(struct plan_round *round, struct planner *planner,
         round->tallies[i].present_bytes = round->tallies[i].has[PLAN_MEASURE_BYTES];
     for (uint32_t i = 0; i < planner->entry_count; i++)
         count_operator(round, planner->entries[i]);
+    follow_shape(round);
     plan_share(round);
     follow_eligibility(round);
 }

@@ -25,6 +25,7 @@ struct plan_tally {
     double scale[PLAN_MEASURES]; /* in which a distance from what is due is measured; above 0 */
     double present_bytes;        /* of its replicas, without what is under way */
     double coming_bytes;
+    double hot_key_load;      /* requests per s, of the hot keys that it leads */
     uint32_t coming, leaving; /* replicas on their way */
     uint32_t sending;         /* of ranges that it leads, to others */
     bool stays; /* its replicas are counted on: it is there, or away for a short time */
@@ -61,6 +62,12 @@ bool plan_range_healthy(const struct plan_round *round, uint32_t range);
 bool plan_node_answers(const struct plan_round *round, uint32_t node); /* PLAN_NOWHERE: no */
 uint32_t plan_live_voters(const struct plan_round *round, uint32_t range);
 
+/* Requests per s of a range that no split can relieve; 0: it is not such a one. */
+double plan_hot_key_load(const struct plan_round *round, uint32_t range);
+/* Whether balancing may let `to` lead. A hot key goes only where hot keys have clearly less load:
+ * shares follow its leader, so the one measure of imbalance would not keep it from wandering. */
+bool plan_has_room_to_lead(const struct plan_round *round, uint32_t range, uint32_t to);
+
 /* Begin an operator of one step; indices of nodes, PLAN_NOWHERE for none. The reason is made of the
  * format. False: the limits of what may be under way do not allow it now. */
 bool plan_move(struct plan_round *round, enum plan_scheduler scheduler, uint32_t range, uint32_t to,
@@ -89,13 +96,20 @@ uint32_t plan_shared_places(const struct plan_node *a, const struct plan_node *b
  * Sharing a wide place weighs more than all narrower ones together. */
 uint32_t plan_isolation(const struct plan_round *round, uint32_t range, uint32_t to, uint32_t from);
 
+/* Levels count from 1; every node is in level 0. */
+bool plan_is_in(const struct plan_node *node, uint32_t level, uint32_t place);
+/* Whether the range's rule allows a replica on `node` in place of the one on `from`, which may be
+ * the same node, or PLAN_NOWHERE. */
+bool plan_rule_allows(const struct plan_view *view, const struct plan_range *range, uint32_t node,
+                      uint32_t from);
+
 /* Why no node may take a replica. */
 struct plan_obstacles {
     uint32_t away, full, elsewhere, crowded, busy; /* nodes, by the first obstacle of each */
 };
-/* Whether the node could have a replica of the range, if nothing else were under way; false without
- * an obstacle: it has one. */
-bool plan_may_take(const struct plan_round *round, uint32_t range, uint32_t node,
+/* Whether the node could have the replica that is on `from`, if nothing else were under way; false
+ * without an obstacle: it has one. */
+bool plan_may_take(const struct plan_round *round, uint32_t range, uint32_t node, uint32_t from,
                    struct plan_obstacles *obstacles);
 /* The node with most room, of those where the range is isolated best; PLAN_NOWHERE: there is none,
  * or each is busy. It never makes isolation worse than it is with `from`, when that one answers. */

@@ -26,9 +26,11 @@ static uint32_t least_crowding(const struct plan_round *round, const struct plan
         uint32_t best = PLAN_NOWHERE, best_cost = UINT32_MAX;
         for (uint32_t node = 0; node < view->node_count; node++) {
             uint32_t cost = 0;
-            bool out = !round->tallies[node].takes ||
-                       (rule->replicas_level &&
-                        view->nodes[node].places[rule->replicas_level - 1] != rule->replicas_place);
+            const struct plan_node *row = &view->nodes[node];
+            bool wanted = rule->followers_only && count == 0
+                              ? plan_is_in(row, rule->leader_level, rule->leader_place)
+                              : plan_is_in(row, rule->replicas_level, rule->replicas_place);
+            bool out = !round->tallies[node].takes || !wanted;
             for (uint32_t i = 0; i < count && !out; i++) {
                 cost += plan_shared_places(&view->nodes[node], &view->nodes[taken[i]],
                                            rule->spread_over);
@@ -60,8 +62,7 @@ static bool move_home(struct plan_round *round, uint32_t range) {
     if (rule->replicas_level == 0) return false;
     for (uint32_t i = 0; i < row->replica_count; i++) {
         uint32_t node = row->replicas[i].node;
-        if (round->view->nodes[node].places[rule->replicas_level - 1] == rule->replicas_place)
-            continue;
+        if (plan_rule_allows(round->view, row, node, node)) continue;
         struct plan_obstacles obstacles;
         struct plan_wish wish = {.range = range, .from = node, .crowded = true};
         uint32_t to = plan_target_for(round, &wish, &obstacles);

@@ -187,30 +187,62 @@ static void lift_limits(struct member *members, uint32_t count, double replicas)
         members[i].high = 1;
 }
 
-static void share_rule(struct plan_round *round, uint32_t rule_index, const struct sums *sums) {
+/* Which replicas of a rule's ranges are shared out. */
+enum pool { POOL_ALL, POOL_LEADERS, POOL_FOLLOWERS };
+
+static bool is_in_pool(const struct plan_node *node, const struct plan_rule *rule, enum pool pool) {
+    bool home = plan_is_in(node, rule->replicas_level, rule->replicas_place);
+    if (pool != POOL_LEADERS) return home;
+    return !home && plan_is_in(node, rule->leader_level, rule->leader_place);
+}
+
+/* False: it has no node. */
+static bool share_pool(struct plan_round *round, const struct plan_rule *rule, enum pool pool,
+                       const struct sums *sums) {
     const struct plan_view *view = round->view;
-    const struct plan_rule *rule = &view->rules[rule_index];
     struct member *members = memory_zalloc((view->node_count + 1) * sizeof(members[0]));
     uint32_t count = 0;
     for (uint32_t i = 0; i < view->node_count; i++) {
         const struct plan_node *node = &view->nodes[i];
-        if (!round->tallies[i].stays) continue;
-        if (rule->replicas_level && node->places[rule->replicas_level - 1] != rule->replicas_place)
-            continue;
+        if (!round->tallies[i].stays || !is_in_pool(node, rule, pool)) continue;
         members[count] = (struct member){.node = i, .high = disk_part(round, i, sums)};
         memcpy(members[count++].places, node->places, sizeof(node->places));
     }
     if (count > 0) {
-        double replicas = fmin(rule->replicas, count);
+        double replicas =
+            pool == POOL_LEADERS ? 1 : fmin(rule->replicas - (pool == POOL_FOLLOWERS), count);
         lift_limits(members, count, replicas);
         qsort(members, count, sizeof(members[0]), compare_places);
         share_among_places(members, count, 0, rule->spread_over, replicas,
                            (struct bounds){replicas, replicas});
-        share_leaders(round, rule, members, count);
+        if (pool != POOL_FOLLOWERS) share_leaders(round, rule, members, count);
         for (uint32_t i = 0; i < count; i++)
-            add_share(round, &members[i], replicas, sums);
+            add_share(round, &members[i], pool == POOL_ALL ? replicas : rule->replicas, sums);
     }
     memory_free(members);
+    return count > 0;
+}
+
+static void share_rule(struct plan_round *round, uint32_t rule_index, const struct sums *sums) {
+    const struct plan_rule *rule = &round->view->rules[rule_index];
+    bool apart = rule->followers_only && share_pool(round, rule, POOL_LEADERS, sums);
+    (void)share_pool(round, rule, apart ? POOL_FOLLOWERS : POOL_ALL,
+                     sums); /* else nobody is due any */
+}
+
+/* The leader of a hot key is due fewer leaders: a quarter when that key alone is its share of the
+ * load. Otherwise the count of leaders would hold the other ranges there. */
+static void make_room_for_hot_keys(struct plan_round *round) {
+    double before = 0, after = 0;
+    for (uint32_t i = 0; i < round->view->node_count; i++) {
+        struct plan_tally *tally = &round->tallies[i];
+        double strain = 1 + tally->hot_key_load / fmax(tally->due[PLAN_MEASURE_LOAD], 1);
+        before += tally->due[PLAN_MEASURE_LEADERS];
+        tally->due[PLAN_MEASURE_LEADERS] /= strain * strain;
+        after += tally->due[PLAN_MEASURE_LEADERS];
+    }
+    for (uint32_t i = 0; i < round->view->node_count && after > 0; i++)
+        round->tallies[i].due[PLAN_MEASURE_LEADERS] *= before / after;
 }
 
 /* Distances are measured in what a node is due; one that is due next to nothing by a fifth of what
@@ -235,5 +267,6 @@ void plan_share(struct plan_round *round) {
     for (uint32_t i = 0; i < round->view->rule_count; i++)
         if (sums[i].ranges > 0) share_rule(round, i, &sums[i]);
     memory_free(sums);
+    make_room_for_hot_keys(round);
     set_scales(round);
 }

@@ -34,6 +34,24 @@ uint32_t plan_isolation(const struct plan_round *round, uint32_t range, uint32_t
     return cost;
 }
 
+bool plan_is_in(const struct plan_node *node, uint32_t level, uint32_t place) {
+    return level == 0 || node->places[level - 1] == place;
+}
+
+bool plan_rule_allows(const struct plan_view *view, const struct plan_range *range, uint32_t node,
+                      uint32_t from) {
+    const struct plan_rule *rule = &view->rules[range->rule];
+    if (plan_is_in(&view->nodes[node], rule->replicas_level, rule->replicas_place)) return true;
+    if (!rule->followers_only) return false;
+    for (uint32_t i = 0; i < range->replica_count; i++) {
+        uint32_t other = range->replicas[i].node;
+        if (other == from || other == PLAN_NOWHERE || range->replicas[i].role == PLAN_LEARNER)
+            continue;
+        if (plan_is_in(&view->nodes[other], rule->leader_level, rule->leader_place)) return false;
+    }
+    return plan_is_in(&view->nodes[node], rule->leader_level, rule->leader_place);
+}
+
 static bool has_room(const struct plan_round *round, uint32_t node, uint64_t bytes) {
     const struct plan_node *row = &round->view->nodes[node];
     if (row->capacity_bytes == 0) return true;
@@ -42,19 +60,17 @@ static bool has_room(const struct plan_round *round, uint32_t node, uint64_t byt
     return used <= FULL_FRACTION * (double)row->capacity_bytes;
 }
 
-bool plan_may_take(const struct plan_round *round, uint32_t range, uint32_t node,
+bool plan_may_take(const struct plan_round *round, uint32_t range, uint32_t node, uint32_t from,
                    struct plan_obstacles *obstacles) {
     const struct plan_range *row = &round->view->ranges[range];
-    const struct plan_rule *rule = &round->view->rules[row->rule];
     const struct plan_replica *replica = plan_replica_at(row, node);
     uint32_t *obstacle = NULL;
     if (replica && replica->role != PLAN_LEARNER) return false;
     if (!round->tallies[node].takes)
         obstacle = &obstacles->away;
-    else if (rule->replicas_level &&
-             round->view->nodes[node].places[rule->replicas_level - 1] != rule->replicas_place)
+    else if (!plan_rule_allows(round->view, row, node, from))
         obstacle = &obstacles->elsewhere;
-    else if (!has_room(round, node, row->bytes))
+    else if (!has_room(round, node, row->bytes + row->log_bytes))
         obstacle = &obstacles->full;
     if (obstacle) ++*obstacle;
     return !obstacle;
@@ -91,7 +107,7 @@ uint32_t plan_target_for(struct plan_round *round, const struct plan_wish *wish,
     for (uint32_t node = 0; node < round->view->node_count; node++) {
         if (wish->level && round->view->nodes[node].places[wish->level - 1] != wish->place)
             continue;
-        if (!plan_may_take(round, range, node, &obstacles)) continue;
+        if (!plan_may_take(round, range, node, from, &obstacles)) continue;
         uint32_t isolation = plan_isolation(round, range, node, from);
         if (isolation > best_isolation) {
             obstacles.crowded++;

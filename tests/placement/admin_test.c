@@ -283,3 +283,30 @@ Test(placement_admin, no_node_is_forgotten_by_an_outdated_map) {
     cr_assert_eq(set_node("4", "state", "forgotten"), STATUS_UNAVAILABLE);
     cr_assert(strstr(answer.text, "has no leader"), "%s", answer.text);
 }
+
+static void expect_done(void *ctx, const struct placement_admin_reply *reply) {
+    cr_assert_eq(reply->status, STATUS_OK);
+}
+
+Test(placement_admin, two_pauses_at_once_both_count) {
+    const struct placement_admin_request first = {.what = PLACEMENT_ADMIN_SCHEDULER_SET,
+                                                  .key = SLICE_LITERAL("hot"),
+                                                  .value = SLICE_LITERAL("paused")};
+    cr_assert_eq(want(PLACEMENT_ADMIN_SCHEDULER_SET, "", "all", "running"), STATUS_OK);
+    placement_driver_admin(group_wait_leader(&group)->driver, &first, group.now_us, expect_done,
+                           NULL);
+    cr_assert_eq(want(PLACEMENT_ADMIN_SCHEDULER_SET, "", "merge", "paused"), STATUS_OK);
+    cr_assert_eq(want(PLACEMENT_ADMIN_SETTINGS, "", "paused", ""), STATUS_OK);
+    cr_assert(strstr(answer.json, "\"hot,merge\""), "%s", answer.json);
+}
+
+Test(placement_admin, status_knows_since_when_ranges_lack_replicas) {
+    group_run(&group, 10000000); /* no node reports */
+    uint64_t before_ms = group_status(&group).alarms_ms[PLACEMENT_ALARM_UNDER_REPLICATED];
+    cr_assert(before_ms > 5000 && before_ms < 10000);
+    cr_assert_geq(group_status(&group).alarms_ms[PLACEMENT_ALARM_NO_LEADER], before_ms);
+    for (uint64_t node = 1; node <= 3; node++)
+        group_beat(&group, node);
+    group_run(&group, 300000);
+    cr_assert_eq(group_status(&group).alarms_ms[PLACEMENT_ALARM_UNDER_REPLICATED], 0);
+}

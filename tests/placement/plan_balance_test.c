@@ -279,3 +279,47 @@ Test(plan_balance, kilobytes_move_nothing) {
         cluster.ranges[i].bytes = i % 6 ? 0 : 4096;
     cr_assert_eq(cluster_settle(&cluster, 100), 0);
 }
+
+/* Idle ranges weigh nothing as load, and two hot keys would share one thread's time. */
+Test(plan_balance, hot_keys_are_led_apart_by_nodes_that_lead_little_else) {
+    for (uint32_t i = 0; i <= 6; i += 6) {
+        cluster.ranges[i].reads_per_s = 30000;
+        cluster.ranges[i].hot_key = true;
+    }
+    cr_assert_lt(cluster_settle(&cluster, 100), 100);
+    cr_assert_neq(cluster.ranges[0].leader, cluster.ranges[6].leader);
+    for (uint32_t i = 0; i <= 6; i += 6)
+        cr_assert_leq(cluster_leaders_on(&cluster, cluster.ranges[i].leader + 1), 5);
+    for (uint32_t i = 0; i < 600; i++) {
+        cluster.ranges[0].hot_key = i > 10; /* a new leader does not know at first */
+        cr_assert_eq(cluster_settle(&cluster, 1), 0, "second %u", i);
+    }
+}
+
+/* Every range that it lacks has left it a moment ago. */
+Test(plan_balance, a_node_whose_removal_is_called_off_is_filled_again) {
+    cluster_end(&cluster);
+    cluster_begin(&cluster, 3, 16, 3);
+    cluster.view.node_count = 4;
+    cluster.nodes[3] = cluster.nodes[2];
+    cluster.nodes[3].node_id = 4;
+    cluster.nodes[0].state = PLAN_NODE_REMOVING;
+    cr_assert_lt(cluster_settle(&cluster, 100), 100);
+    cr_assert_eq(cluster_replicas_on(&cluster, 1), 0);
+    cluster.nodes[0].state = PLAN_NODE_UP;
+    cr_assert_lt(cluster_settle(&cluster, 100), 100);
+    cr_assert_geq(cluster_replicas_on(&cluster, 1), 11);
+}
+
+Test(plan_balance, a_replica_needs_room_for_its_log_too) {
+    cluster_end(&cluster);
+    cluster_begin(&cluster, 4, 1, 3);
+    cluster.nodes[3].capacity_bytes = cluster.nodes[3].available_bytes = 512 * CLUSTER_MIB;
+    cluster.nodes[2].state = PLAN_NODE_REMOVING;
+    cluster.ranges[0].log_bytes = 500 * CLUSTER_MIB;
+    cluster_round(&cluster);
+    cr_assert(cluster_says(&cluster, "above 85%"));
+    cluster.ranges[0].log_bytes = 0;
+    cr_assert_lt(cluster_settle(&cluster, 10), 10);
+    cr_assert(cluster_has(&cluster, 1, 4));
+}

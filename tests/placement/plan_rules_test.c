@@ -87,3 +87,32 @@ Test(plan_rules, balancing_keeps_leaders_where_they_are_pinned) {
             cr_assert_eq(cluster.nodes[cluster.ranges[j].leader].places[0], 3);
     }
 }
+
+static void expect_leader_in_1_and_followers_in_2(void) {
+    cr_assert_lt(cluster_settle(&cluster, 300), 300);
+    for (uint32_t i = 0; i < 45; i++)
+        for (uint32_t j = 0; j < 3; j++) {
+            uint32_t node = cluster.ranges[i].replicas[j].node;
+            cr_assert_eq(cluster.nodes[node].places[0], node == cluster.ranges[i].leader ? 1 : 2,
+                         "range %u", i + 1);
+        }
+}
+
+/* Balanced within each zone, and also after a node of leaders has gone. */
+Test(plan_rules, followers_are_pinned_apart_from_the_leader) {
+    for (uint32_t i = 0; i < 9; i++)
+        cluster.nodes[i].places[0] = i / 3 + 1;
+    cluster.rules[0] = (struct plan_rule){.replicas = 3,
+                                          .spread_over = 1,
+                                          .leader_level = 1,
+                                          .leader_place = 1,
+                                          .replicas_level = 1,
+                                          .replicas_place = 2,
+                                          .followers_only = true};
+    expect_leader_in_1_and_followers_in_2();
+    for (uint64_t node = 1; node <= 6; node++)
+        cr_assert_geq(cluster_replicas_on(&cluster, node), node <= 3 ? 14 : 28);
+    cluster.nodes[0].state = PLAN_NODE_REMOVING;
+    expect_leader_in_1_and_followers_in_2();
+    cr_assert_eq(cluster_replicas_on(&cluster, 1), 0);
+}

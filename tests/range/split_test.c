@@ -440,3 +440,23 @@ Test(range_split, load_of_several_keys_is_cut_and_that_of_one_is_not) {
     range_descriptor_done(&newest);
     cluster_free(cluster);
 }
+
+/* No cut halves this load. */
+Test(range_split, a_hot_issuer_is_cut_off_from_its_neighbours) {
+    for (uint32_t side = 0; side < 2; side++) {
+        const char *keys[12] = {side ? "issuer/3/exposure" : "issuer/1/exposure"};
+        for (uint32_t i = 1; i < 12; i++)
+            keys[i] = "issuer/2/exposure";
+        struct cluster_config config = cluster_config_default(31);
+        config.split_operations_per_s = 20;
+        struct cluster *cluster = cluster_of(config);
+        cr_assert(load(cluster, keys, 12));
+        cluster_run_us(cluster, SECOND);
+        struct range_descriptor newest = {0};
+        cr_assert(cluster_newest(cluster, 1, &newest));
+        cr_assert(slice_equal(slice_from_buf(&newest.end),
+                              slice_from_text(side ? "issuer/3/" : "issuer/2/")));
+        range_descriptor_done(&newest);
+        cluster_free(cluster);
+    }
+}

@@ -9,7 +9,6 @@
 #include <inttypes.h>
 
 #include "placement/driver.h"
-#include "placement/plan/planner.h"
 #include "tests/sim/rules.h"
 
 /* Silence that ended so short a time ago still explains what is done about it. */
@@ -186,17 +185,6 @@ static void check_even(struct sim *sim, const char *what, const struct sim_node 
                a->host.number, has_a, what, b->host.number, has_b);
 }
 
-/* No replica returns to a node within the hour, for evenness either (docs/placement.md). */
-static bool may_give(struct sim *sim, const struct sim_node *from, const struct sim_node *to) {
-    const struct planner *planner = sim_rules_placement_leader(sim)->driver->planning.planner;
-    SIM_EACH_RANGE(sim, slot, range_id) {
-        if (sim_replica_on(from, range_id) && !sim_replica_on(to, range_id) &&
-            !plan_memory_left_lately(&planner->memory, range_id, to->node_id, planner->now_ms))
-            return true;
-    }
-    return false;
-}
-
 void sim_rules_spread(struct sim *sim) {
     struct share shares[SIM_NODES_MAX] = {0};
     SIM_EACH_RANGE(sim, slot, range_id) {
@@ -213,7 +201,7 @@ void sim_rules_spread(struct sim *sim) {
             if (a->fate != SIM_LIVES || b->fate != SIM_LIVES) continue;
             bool both_lead = sim->rules->placed.faults[i] <= FAULTS_MAX &&
                              sim->rules->placed.faults[j] <= FAULTS_MAX;
-            if ((!sim->config.zones || sim_zone(a) == sim_zone(b)) && may_give(sim, a, b))
+            if (!sim->config.zones || sim_zone(a) == sim_zone(b))
                 check_even(sim, "replicas", a, shares[i].replicas, b, shares[j].replicas);
             if (both_lead) check_even(sim, "leaders", a, shares[i].leaders, b, shares[j].leaders);
         }

@@ -1,0 +1,81 @@
+#!/usr/bin/python3
+"""What `flotilla admin` refuses, warns of and waits for. Arguments: only the tests of those names."""
+
+import sys
+
+import cluster
+from cluster import Cluster, Process, run, wait_until
+
+QUICK = ["--node-heartbeat-ms", 200]
+
+
+def attempt(c, *arguments):
+    code, out, err = run(["admin", *arguments, "--placement", c.placement_address], 120)
+    return code, out + err
+
+
+def refused(c, *arguments):
+    code, text = attempt(c, *arguments)
+    assert code == 1, (arguments, code, text)
+    return text
+
+
+def zones():
+    """The range is on nodes 1 to 3, each in a zone of its own; node 4 is beside node 2."""
+    with Cluster(nodes=4, split_keys="", placement_options=QUICK) as c:
+        for node, zone in enumerate("abcb", 1):
+            c.admin("node", "label", node, f"zone={zone}")
+        wait_until("the labels count", lambda: [
+            c.admin("nodes", n)["isolation_needs"] for n in (2, 3)] == [0, 1], 60, 0.2)
+        assert "--force" in refused(c, "node", "remove", 3, "--no-wait")
+        assert "zone=c" in refused(c, "node", "decommission", 3, "--yes", "--timeout-s", 1)
+        assert "--yes" in refused(c, "node", "decommission", 2, "--timeout-s", 1)
+        assert all(node["state"] == "up" for node in c.admin("nodes")["nodes"])
+        c.admin("node", "remove", 3, "--no-wait", "--force")
+        assert "not done" in refused(c, "node", "remove", 3, "--timeout-s", 1)
+        c.admin("node", "undrain", 3)
+
+        assert "--leader-in" in refused(c, "rules", "set", "--followers-in", "zone=b")
+        rules = c.admin("rules", "set", "--leader-in", "zone=a", "--followers-in", "zone=b")
+        assert rules["rules"][0]["followers_in"] == "zone=b", rules
+        assert "outside" in refused(c, "rules", "check")
+        c.admin("range", "transfer-leader", "--range", 1, "--to-node", 1)
+        c.admin("schedulers", "resume", "all")
+        wait_until("the rule holds", lambda: attempt(c, "rules", "check")[0] == 0, 120, 0.3)
+        assert sorted(c.admin("ranges")["ranges"][0]["nodes"]) == [1, 2, 4]
+
+
+def a_node_is_away():
+    with Cluster(split_keys="", placement_options=QUICK) as c:
+        c.nodes[0].kill()
+        c.wait_led(except_node=c.node_id(0))
+        status = c.wait_status("it has been missed for a while", lambda s: not s[
+            "ranges_without_leader"] and s["alarms_ms"]["ranges_under_replicated"] > 300)
+        lacking = [f for f in status["findings"] if "under-replicated" in f["what"]]
+        assert not status["healthy"] and (lacking[0]["since_ms_ago"] or 0) > 300, status
+        follower = next(n["id"] for n in status["nodes"] if not n["down"] and not n["leaders"])
+        assert "not done" in refused(c, "node", "drain", follower, "--timeout-s", 1)
+        c.admin("unsafe-recover", c.node_id(0), "--dry-run", "--yes")
+        assert len(c.admin("nodes")["nodes"]) == 3
+
+
+def members_are_added():
+    with Cluster(nodes=1, split_keys="", placement_options=QUICK) as c:
+        for number, role in ((2, "listens"), (3, "votes")):
+            member = c.make_member(number)
+            address = f"127.0.0.1:{member.port}"
+            command = Process(f"add{number}", c.directory, [
+                "admin", "members", "add", "--address", address, "--timeout-s", 60,
+                "--placement", c.placement_address]).launch()
+            wait_until("it says how to start one", lambda: "--join" in command.log())
+            c.members.append(member.start())
+            assert command.wait() == 0, command.log()
+            assert f"{address}: {role}" in command.log() or "SILENT" in command.log(), command.log()
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    for test in (zones, a_node_is_away, members_are_added):
+        if test.__name__ in sys.argv[1:] or len(sys.argv) == 1:
+            test()
+            print("ok", test.__name__)
