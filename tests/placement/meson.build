@@ -12,7 +12,7 @@ test_sources = files(
   'wall_clock_test.c',
 )
 test_sources += files(
-  'calls.c', 'same_state.c',
+  'calls.c', 'same_state.c', 'admin_lists_test.c',
   'admin_requests_test.c', 'heartbeat_test.c', 'joining_test.c', 'leadership_test.c',
   'recovery_test.c', 'registration_test.c',
   'formats_test.c', 'reports_test.c', 'state_limits_test.c', 'survey_test.c',
@@ -27,6 +27,7 @@ plan_test_sources = files(
   'plan_drain_test.c',
   'plan_fixture.c',
   'plan_cases.c', 'plan_choices_test.c', 'plan_history_test.c', 'plan_round_test.c',
+  'plan_levelling_test.c',
   'plan_merge_test.c',
   'plan_operators_test.c',
   'plan_repair_test.c',

@@ -1,0 +1,103 @@
+/* The answers by which people and their programs decide, and what scattering may choose. */
+#include "placement/admin_ranges.h"
+#include "tests/placement/calls.h"
+
+#define SAYS(part, what_, ...)                                                                  \
+    (call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_##what_, __VA_ARGS__}, \
+                &result),                                                                       \
+     strstr(result.text, part) != NULL)
+#define RANGE_SAYS(part) SAYS(part, RANGES, .start = TEXT("m"))
+#define SET_RULE(...) \
+    commit_command((struct placement_command){.kind = PLACEMENT_RULE_SET, .rule = {__VA_ARGS__}})
+
+static struct result result;
+
+TestSuite(placement_admin_lists, .init = calls_begin, .fini = calls_end);
+
+static void stop_node(uint64_t node_id) {
+    call_heartbeat((struct placement_heartbeat_request){.node_id = node_id, .leaving = true});
+}
+
+Test(placement_admin_lists, a_range_shows_its_worst_problem) {
+    cr_assert(RANGE_SAYS("no leader") && RANGE_SAYS("\"bytes\":null"));
+    call_as_leader(1, &driver->state.ranges[1].descriptor);
+    commit_command((struct placement_command){.kind = PLACEMENT_NODE_SET,
+                                              .node = {1, PLACEMENT_NODE_LABELS, TEXT("zone=a")}});
+    SET_RULE(.replicas = 3, .leader_in = TEXT("zone=a"));
+    cr_assert(RANGE_SAYS("\"problem\":null,\"severity\":0"));
+    cr_assert(RANGE_SAYS(
+        "\"start\":\"m\",\"end\":\"\",\"conf_version\":1,\"span_version\":1,\"joint\":false"));
+    cr_assert(RANGE_SAYS("\"nodes\":[2,3,1],\"roles\":[\"voter\"") &&
+              RANGE_SAYS("\"leader_term\":1,\"leader_node\":1"));
+    SET_RULE(.replicas = 3, .leader_in = TEXT("zone=b"));
+    cr_assert(RANGE_SAYS("the leader is outside"));
+    SET_RULE(.replicas = 1, .leader_in = TEXT("zone=b"));
+    cr_assert(RANGE_SAYS("more voters"));
+    SET_RULE(.replicas = 3, .replicas_in = TEXT("zone=a"));
+    cr_assert(RANGE_SAYS("a replica is outside"));
+    stop_node(2);
+    cr_assert(RANGE_SAYS("fewer live voters"));
+    placement_view_node(&driver->view, 3)->set_back = true;
+    cr_assert(RANGE_SAYS("no majority"));
+}
+
+/* A rolling restart goes by this count. */
+Test(placement_admin_lists, a_node_shows_the_ranges_whose_quorum_needs_it) {
+    struct placement_descriptor descriptor = driver->state.ranges[1].descriptor;
+    descriptor.epoch.conf_version++;
+    descriptor.replicas[0].role = PLACEMENT_LEARNER; /* on node 2 */
+    call_as_leader(1, &descriptor);
+    group_run(&group, 250000);
+    cr_assert(SAYS("\"complete\":false,\"quorum_needs\":0", NODES, .node = TEXT("1")));
+    stop_node(3);
+    group_run(&group, 250000);
+    cr_assert(SAYS("\"quorum_needs\":1", NODES, .node = TEXT("1")));
+    cr_assert(SAYS("\"quorum_needs\":0", NODES, .node = TEXT("3")));
+    cr_assert(RANGE_SAYS("no majority"));
+}
+
+Test(placement_admin_lists, an_operator_is_found_by_id_with_its_outcome) {
+    cr_assert(SAYS("\"outcome\":null", OPERATOR_ADD, .range_id = 1, .key = TEXT("split")));
+    cr_assert(SAYS("\"kind\":\"lead\",\"to_node\":3,\"from_node\":0", OPERATOR_ADD, .range_id = 2,
+                   .key = TEXT("lead"), .to_node = 3));
+    uint64_t id = planner_operator(driver->planning.planner, 1)->operator_id;
+    cr_assert(SAYS("\"range\":2", OPERATORS, .operator_id = 0));
+    const struct placement_order_refusal refusals[] = {{id, TEXT("too small")},
+                                                       {id + 1, TEXT("behind")}};
+    call_heartbeat((struct placement_heartbeat_request){
+        .node_id = 1, .refusal_count = 2, .refusals = refusals});
+    cr_assert(SAYS("\"outcome\":\"refused\",\"why\":\"too small\"", OPERATORS, .operator_id = id));
+    cr_assert(!strstr(result.text, "behind") && SAYS("behind", OPERATORS, .operator_id = 0));
+}
+
+/* The nodes 1 to 3 have voters, 4 has a learner, 5 and 6 may take one, 7 to 10 may not. */
+Test(placement_admin_lists, scatter_draws_from_all_usable_nodes_and_no_others) {
+    struct plan_node nodes[10];
+    struct plan_rule rule = {.replicas = 3, .replicas_level = 1};
+    const struct plan_view view = {.node_count = COUNT(nodes), .nodes = nodes, .rules = &rule};
+    const struct plan_range range = {
+        .replica_count = 5, .replicas = {{0}, {1}, {2}, {3, PLAN_LEARNER}, {PLAN_NOWHERE}}};
+    struct plan_step steps[PLAN_STEPS_MAX];
+    for (uint32_t i = 0; i < COUNT(nodes); i++)
+        nodes[i] = (struct plan_node){
+            .node_id = i + 1, .alive = i != 6, .unfit = i == 7, .places = {i == 8, i}};
+    nodes[2].state = nodes[9].state = PLAN_NODE_DRAINING;
+    for (uint32_t pinned = 0; pinned <= 1; pinned++) {
+        uint32_t sources = 0, targets = 0, leaders = 0; /* bit i: node i */
+        rule.leader_level = 2 * pinned;                 /* to node 1 */
+        for (uint64_t seed = 1; seed <= 100; seed++) {
+            uint32_t count = placement_scatter(&view, &range, seed, steps), taken = 0;
+            for (uint32_t i = 0; i + 1 < count; i++) {
+                cr_assert(!(taken >> steps[i].to & 1) && steps[i].from != steps[count - 1].to);
+                taken |= 1u << steps[i].to;
+                sources |= 1u << steps[i].from;
+            }
+            targets |= taken;
+            leaders |= 1u << steps[count - 1].to;
+        }
+        cr_assert(targets == 0x60 && sources == (pinned ? 0xc : 0xe) &&
+                  leaders == (pinned ? 0x2 : 0x66));
+    }
+    rule.leader_place = 99;
+    cr_assert_eq(placement_scatter(&view, &range, 1, steps), 0);
+}
