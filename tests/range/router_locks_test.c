@@ -140,6 +140,7 @@ Test(router_locks, recovery_waits_until_heartbeats_end) {
     cr_assert_eq(txn_locks_count(fake.locks), 2);
     resolve();
     run(TTL_US + MOMENT_US);
+    cr_assert_eq(evaluated[TXN_FORGET], 0, "its coordinator may still ask for the outcome");
     cr_assert_eq(txn_locks_count(fake.locks), 0);
 }
 
