@@ -70,7 +70,7 @@ class Story:
             status["ranges"]) >= RANGES_MIN and all(n["replicas"] for n in status["nodes"]))
 
     def hot_issuer(self):
-        """The issuer MUNI-77 is hot. By itself it gets a range of its own, and a leader with room."""
+        """The issuer MUNI-77 is hot. By itself it gets its own range, and a leader with room."""
         def has_room():
             ranges = self.c.admin("hot", "--limit", "1")["ranges"]
             if not ranges or not ranges[0]["hot_key"]:

@@ -183,7 +183,8 @@ def test_a_survivor_has_missed_splits():
             split(c, key)
         for key, at in (("e", 1), ("n", 3)):
             kv(c, "put", key, "new")
-            admin(c, "move-replica", "--range", c.status()["ranges"][at]["id"], "--from", 1, "--to", 4)
+            admin(c, "move-replica", "--range", c.status()["ranges"][at]["id"],
+                  "--from", 1, "--to", 4)
         for node in lost:
             node.kill()
         behind.start()

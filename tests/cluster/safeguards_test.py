@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What `flotilla admin` refuses, warns of and waits for. Arguments: only the tests of those names."""
+"""What `flotilla admin` refuses, warns of and waits for. Arguments name the tests to run."""
 
 import sys
 
