@@ -61,7 +61,7 @@ static void check_step(uint32_t range, const struct plan_step *step, enum plan_m
     cr_assert(measure != PLAN_MEASURE_LEADERS && !given.planner->mass_loss);
     cr_assert(!there && plan_replica_at(row, from) &&
               plan_live_voters(&now, range) == row->replica_count);
-    cr_assert(plan_may_take(&now, range, to, &(struct plan_obstacles){0}));
+    cr_assert(plan_may_take(&now, range, to, from, &(struct plan_obstacles){0}));
     cr_assert_leq(plan_isolation(&now, range, to, from), plan_isolation(&now, range, from, from));
     cr_assert(row->leader != from || plan_is_wanted_leader(&now, range, to));
     cr_assert(now.tallies[to].coming <= 2 && now.tallies[from].leaving <= 2 &&
