@@ -77,7 +77,7 @@ def build():
     return mutants
 
 
-def checks(seeds):
+def checks(seeds, scenario):
     """Commands by name. A test whose text has changed gets another name."""
     found = {}
     for suite in CORE:
@@ -86,8 +86,8 @@ def checks(seeds):
                 digest = hashlib.sha1(test[0].encode()).hexdigest()[:6]
                 found[f"{test[1]}/{test[2]} {digest}"] = [OUT / suite, test[1], test[2]]
     for seed in range(1, seeds + 1):
-        found[f"seed {seed}"] = [OUT / "sim", "--scenario", "all", "--seconds", "6", "--jobs", "1",
-                                 "--seeds", "1", "--from", str(seed)]
+        found[f"seed {seed} of {scenario}"] = [OUT / "sim", "--scenario", scenario, "--jobs", "1",
+                                               "--seconds", "6", "--seeds", "1", "--from", str(seed)]
     return found
 
 
@@ -152,6 +152,7 @@ def parse_arguments():
     parser.add_argument("--seconds", type=float, default=0.25,
                         help="processor time for each mutant in this run; 0 only lists")
     parser.add_argument("--seeds", type=int, default=40, help="seeds of the simulator to try")
+    parser.add_argument("--scenario", default="all", help="of those seeds")
     parser.add_argument("--tests", default="", help="try only checks that match this expression")
     parser.add_argument("--fresh", action="store_true",
                         help="forget earlier runs: needed after the swept code has changed")
@@ -165,7 +166,7 @@ def main():
     mutants = [mutant for mutant in build() if mutant.path.startswith(tuple(arguments.paths))]
     if not mutants:
         sys.exit(f"nothing to sweep there: name files or folders below {', '.join(CORE)}")
-    state, commands = OUT / "state", checks(arguments.seeds)
+    state, commands = OUT / "state", checks(arguments.seeds, arguments.scenario)
     sweep = pickle.loads(state.read_bytes()) if state.exists() and not arguments.fresh else Sweep()
     chosen = {name: commands[name] for name in commands if re.search(arguments.tests, name)}
     try:
