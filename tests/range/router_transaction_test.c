@@ -226,6 +226,64 @@ Test(router_transaction, late_prewrites_do_not_contradict_a_failure) {
     fake_done(&fake);
 }
 
+/* The write was done as one command, unheard. After a split it is a transaction, which no range
+ * takes: that does not make it "nothing was changed". */
+Test(router_transaction, failed_attempt_does_not_hide_an_unknown_one) {
+    struct fake fake;
+    struct transfer unheard;
+    fake_start_warm(&fake, 1);
+    put(&fake, "a", "50");
+    fake.faults.lose_reply = 100;
+    transfer(&fake, &unheard, "a", "c", 20, "one");
+    fake_run(&fake, fake.now_us + FAKE_SECOND / 100);
+    fake.faults.lose_reply = 0;
+    fake_split(&fake, slice_from_text("b"));
+    while (atomic_load(&metric_router_transactions_total.value) == 0 && unheard.answer.times == 0)
+        fake_run(&fake, fake.now_us + 10);
+    fake.faults.busy = 100;
+    fake_run(&fake, fake.now_us + 10 * FAKE_SECOND);
+    cr_assert_eq(unheard.answer.code, ROUTER_UNKNOWN, "%s", unheard.answer.text);
+    fake.faults.busy = 0;
+    cr_assert_str_eq(rows(&fake), "a=30,c=20,");
+    fake_done(&fake);
+}
+
+Test(router_transaction, write_that_no_range_takes_is_told_so) {
+    struct fake fake;
+    struct transfer refused;
+    fake_start_warm(&fake, 1);
+    fake.faults.busy = 100;
+    transfer(&fake, &refused, "a", "h", 0, "one");
+    fake_run(&fake, fake.now_us + 10 * FAKE_SECOND);
+    cr_assert_eq(refused.answer.code, ROUTER_BUSY, "%s", refused.answer.text);
+    cr_assert(refused.answer.text[0] && refused.answer.retry_after_us > 0);
+    fake_done(&fake);
+}
+
+/* Guards and operations are counted together, as the client has them. */
+Test(router_transaction, names_what_was_too_much_work) {
+    struct fake fake;
+    struct answer answer;
+    char large[4 * TXN_STEP_BYTES] = {0};
+    fake_start_warm(&fake, 1);
+    put(&fake, "q", memset(large, '1', sizeof(large) - 1));
+    txn_apply_set_steps_max(fake.apply, 4);
+    struct txn_guard guards[] = {{.kind = TXN_GUARD_ABSENT, .key = slice_from_text("a")},
+                                 {.kind = TXN_GUARD_ABSENT, .key = slice_from_text("r")}};
+    struct txn_op ops[] = {{.kind = TXN_OP_DELETE, .key = slice_from_text("a")},
+                           {.kind = TXN_OP_DELETE, .key = slice_from_text("q")}};
+    struct txn_command command = {.guard_count = 2, .guards = guards, .op_count = 2, .ops = ops};
+    struct router_request request = {.op = ROUTER_WRITE, .command = &command};
+    fake_submit(&fake, &request, &answer);
+    run(&fake);
+    cr_assert(answer.outcome.result == TXN_REFUSED_WORK && answer.outcome.index == 3);
+    guards[1].key = slice_from_text("q");
+    fake_submit(&fake, &request, &answer);
+    run(&fake);
+    cr_assert(answer.outcome.result == TXN_REFUSED_WORK && answer.outcome.index == 1);
+    fake_done(&fake);
+}
+
 /* One request meets one of 10,000 locks. */
 Test(router_transaction, settles_all_orphans_that_are_named) {
     static struct transfer begun[5000];

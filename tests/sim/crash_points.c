@@ -12,6 +12,7 @@
 #define OTHER_ROUTER 1u
 #define RETENTION_MS 100u
 #define VISIT_US_MAX (3 * SIM_SECOND_US)
+#define PHASE_TIMEOUT_US 100000u
 #define POINTS_MAX 40u
 /* Far more than a round of consensus, and less than any time-out. */
 #define ROUND_US 5000u
@@ -31,14 +32,24 @@ static const struct shape {
     {"anonymous add:a=1 add:d=1", false},
 };
 
-enum event { NO_EVENT, LEADER_TRANSFER, LEADER_CRASH, SPLIT, MERGE, COLLECTION, EVENTS };
+enum event {
+    NO_EVENT,
+    LEADER_TRANSFER,
+    LEADER_CRASH,
+    SPLIT,
+    MERGE,
+    COLLECTION,
+    LOST_REQUESTS,
+    LOST_REPLIES,
+    EVENTS
+};
 enum visitor { NOBODY, READER, WRITER, RETRY, STATUS, VISITORS };
 
 #define SHAPES (sizeof(shapes) / sizeof(shapes[0]))
 #define CASES (SHAPES * EVENTS * VISITORS * 2)
 /* Prime to CASES: a few seeds in a row differ in every respect. */
-#define STRIDE 77u
-_Static_assert(CASES == 300, "README.md names the number");
+#define STRIDE 117u
+_Static_assert(CASES == 400, "README.md names the number");
 
 struct crash_case {
     const struct shape *shape;
@@ -61,11 +72,16 @@ static struct crash_case case_of(const struct sim *sim) {
                                .kills = number >= CASES / 2};
 }
 
+static bool loses_messages(enum event event) {
+    return event == LOST_REQUESTS || event == LOST_REPLIES;
+}
+
 void sim_crash_points_configure(struct sim *sim) {
     struct sim_config *config = &sim->config;
     config->members = 1;
     config->delay_min_us = config->sync_us = 100;
     config->delay_max_us = 200;
+    if (loses_messages(case_of(sim).event)) config->phase_timeout_us = PHASE_TIMEOUT_US;
     if (case_of(sim).event == COLLECTION) config->retention_ms = RETENTION_MS;
 }
 
@@ -159,6 +175,10 @@ static void change_leaders(struct sim *sim, bool crashes) {
     if (crashes) {
         struct sim_host *host = &sim_rules_leader(sim, sim_some_range(sim))->host;
         sim_host_stop(host, SIM_END_CRASH);
+        for (uint32_t i = 0; i < SIM_ROUTERS; i++) /* no stream outlives its machine unnoticed */
+            sim_send(sim, SIM_STREAM_DOWN, host->index, sim->routers[i].host.index, SLICE_EMPTY,
+                     NULL, 0);
+        sim_run_us(sim, ROUND_US);
         sim_host_start(host);
     } else {
         SIM_EACH_RANGE(sim, slot, range_id) {
@@ -177,6 +197,25 @@ static void collect_garbage(struct sim *sim) {
     sim_program_start(sim, "write put:f", OTHER_ROUTER);
     sim_program_start(sim, "write put:b", OTHER_ROUTER);
     sim_run_us(sim, 2 * RETENTION_MS * 1000);
+}
+
+/* Those of one node, or of all, for longer than the coordinator waits. The others pass. */
+static void lose_messages(struct sim *sim, enum sim_message_kind kind) {
+    uint32_t node = sim_rules_leader(sim, sim_some_range(sim))->host.index;
+    bool all = sim_chance(sim, 300);
+    for (uint64_t end_us = sim->now_us + 2 * PHASE_TIMEOUT_US; sim->now_us < end_us;) {
+        LIST_FOR_EACH_SAFE (link, &sim->gate->held) {
+            struct sim_message *message = CONTAINER_OF(link, struct sim_message, in_backlog);
+            if (message->kind != kind || !(all || message->from == node || message->to == node))
+                continue;
+            list_remove(link);
+            sim->gate->count--;
+            sim_message_free(message);
+        }
+        while (sim->gate->count > 0)
+            deliver_one(sim, sim->gate);
+        sim_run_us(sim, ROUND_US);
+    }
 }
 
 static bool other_router_rests(struct sim *sim) {
@@ -209,17 +248,17 @@ static void run_alone(struct sim *sim, const char *text, uint32_t router) {
 
 static void check_outcome(struct sim *sim, const struct crash_case *play,
                           struct sim_program *program) {
+    bool persists = !play->kills && !loses_messages(play->event);
     bool undisturbed = play->visitor == NOBODY && play->event == NO_EVENT;
     bool is_told = program->txn.mode != SERIAL_ANONYMOUS || undisturbed;
     bool may_abort = play->shape->refused || play->visitor == WRITER || play->visitor == STATUS ||
                      play->event == COLLECTION || program->first;
-    if (!play->kills && is_told &&
+    if (persists && is_told &&
         (program->txn.end == SERIAL_OPEN || (program->txn.end == SERIAL_ABORTED && !may_abort)))
         sim_broken(sim, "a coordinator that lives sees its request through", "#%u",
                    program->txn.number);
-    if (!play->kills)
-        sim_run_until(sim, sim_rules_unlocked, "a coordinator that lives leaves no lock");
-    if (!play->kills)
+    if (persists) sim_run_until(sim, sim_rules_unlocked, "a coordinator that lives leaves no lock");
+    if (persists)
         sim_run_until(sim, sim_rules_records_ended, "a coordinator that lives ends its records");
     sim_program_ask_status(program, OTHER_ROUTER);
     sim_run_until(sim, is_over, "a status is told");
@@ -250,6 +289,8 @@ static bool play_point(struct sim *sim, const struct crash_case *play, uint32_t 
     if (play->event == SPLIT) change_ranges(sim, ROUTER_SPLIT, cut);
     if (play->event == MERGE) change_ranges(sim, ROUTER_MERGE, cut);
     if (play->event == COLLECTION) collect_garbage(sim);
+    if (loses_messages(play->event))
+        lose_messages(sim, play->event == LOST_REQUESTS ? SIM_REQUESTS : SIM_REPLIES);
     visit(sim, play->visitor, program);
     sim->gate = NULL;
     while (gate.count > 0)

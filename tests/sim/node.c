@@ -109,6 +109,7 @@ static void refuse(void *ctx, uint64_t from_node) {
 }
 
 void sim_node_start(struct sim_node *node) {
+    node->sweep = (struct range_orphan_sweep){0};
     memset(node->drivers, 0, sizeof(node->drivers));
     memset(node->asks, 0, sizeof(node->asks));
     node->book = (struct sim_book){0};

@@ -89,6 +89,7 @@ static void submit_to(struct sim_program *program, uint32_t index, struct router
     }
     if (sim->programs->hasty) timeout_us = sim_around(sim, 4000u << prng_below(&sim->prng, 10));
     uint64_t host_us = sim_host_now_us(&router->host);
+    request.priority = program->priority;
     request.deadline_us = host_us + timeout_us;
     router_submit(router->router, &request, host_us, on_call, call);
     sim_router_settle(router);
@@ -231,6 +232,9 @@ static void on_written(void *ctx, const struct router_reply *reply) {
     } else {
         if (outcome->result == TXN_REFUSED_REQUEST_ID_REUSED)
             require(program, program->status_asked, "a copy of a request is known as one");
+        else if (outcome->result == TXN_REFUSED_WORK)
+            require(program, program->sim->config.command_steps_max > 0,
+                    "programs are little work");
         else if (plain)
             keep_refusal(program, outcome);
         settle(program, SERIAL_ABORTED, 0);
@@ -461,6 +465,8 @@ static void on_commit(void *ctx, const struct router_txn_outcome *outcome) {
         on_unknown(program);
     } else if (outcome->state == ROUTER_TXN_UNAVAILABLE) {
         on_unchanged(program);
+    } else if (outcome->state == ROUTER_TXN_TOO_LARGE && program->sim->config.command_steps_max) {
+        settle(program, SERIAL_ABORTED, 0);
     } else if (outcome->state == ROUTER_TXN_CONFLICT) {
         bool of_another = program->first && outcome->key.len == 0;
         if (!of_another && !may_be_forgotten(program->sim, txn->read_ts))
@@ -477,6 +483,7 @@ static void on_commit(void *ctx, const struct router_txn_outcome *outcome) {
 static void interact(struct sim_program *program, struct arena *arena) {
     const struct router_port port = port_of(program);
     const struct router_txn_options options = {.request_id = slice_from_text(program->request_id),
+                                               .priority = program->priority,
                                                .fresh_id = !program->first,
                                                .snapshot_isolation =
                                                    program->txn.mode == SERIAL_SNAPSHOT};

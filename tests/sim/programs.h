@@ -16,7 +16,8 @@ struct sim_program {
     struct sim_timer timer;
     struct list_node in_all;
     uint32_t router; /* from 0 */
-    bool passive;    /* it leaves an unknown outcome to whoever started it */
+    enum txn_priority priority;
+    bool passive; /* it leaves an unknown outcome to whoever started it */
     char request_id[24];
     /* A key that it alone counts up, where no request id can tell its outcome; else empty. */
     char witness[24];
@@ -69,6 +70,7 @@ void sim_programs_judge(struct sim *sim);
 
 /* workloads.c: starts programs for as long as the cluster is hurt */
 void sim_workloads_start(struct sim *sim);
+void sim_workloads_judge(struct sim *sim); /* runs the healed cluster: what have they left? */
 
 /* crash_points.c */
 void sim_crash_points_configure(struct sim *sim);

@@ -48,6 +48,8 @@ void sim_router_start(struct sim_router *router) {
     struct router_config config = {.seed = prng_next(&router->host.sim->prng),
                                    .attempt_timeout_us =
                                        router->host.sim->config.attempt_timeout_us};
+    if (router->host.number == 1)
+        config.default_timeout_us = router->host.sim->config.phase_timeout_us;
     struct router_io io = {.ctx = router, .send = send_requests, .refresh = refresh};
     router->book = (struct sim_book){0};
     router->map_asked = false;

@@ -448,6 +448,7 @@ void sim_rules_after_turn(struct sim *sim, struct sim_node *node, uint32_t index
             continue;
         }
         check_replica(sim, node, replica);
+        sim_rules_lock_waits(sim, replica);
         entries += replica->host.log.last_index + 1 - replica->host.log.first_index;
         if (sim->auditor) sim_auditor_applied(sim, node, replica);
     }

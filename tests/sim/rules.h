@@ -178,4 +178,7 @@ void sim_rules_membership_free(struct range_rules *rules);
 void sim_rules_placed(struct sim *sim, const struct range_descriptor *from,
                       const struct range_descriptor *to);
 
+/* rules_locks.c */
+void sim_rules_lock_waits(struct sim *sim, const struct range_replica *replica);
+
 #endif

@@ -71,3 +71,48 @@ void sim_rules_note_locks(struct sim *sim) {
             txn_locks_each_holder(node->store->locks, SLICE_EMPTY, SLICE_EMPTY, UINT64_MAX,
                                   note_lock, node);
 }
+
+/* ---- after every turn ---- */
+
+/* A read goes on with the round that frees its key. A command may let another one go first. */
+static bool has_reason_to_wait(const struct range_pending *pending, const struct txn_lock *awaited,
+                               struct arena *arena) {
+    const struct range_replica *replica = pending->replica;
+    struct txn_locks *locks = replica->worker->store->locks;
+    bool reads = pending->state == RANGE_PENDING_LOCKED_READ;
+    const struct txn_lock_filter filter = {.writes_only = reads};
+    struct txn_lock holder;
+    if (txn_locks_find(locks, awaited->key, &filter, arena, &holder)) return true;
+    if (reads) return false;
+    return txn_locks_covering(locks, slice_from_buf(&replica->descriptor.start), awaited->key,
+                              false, arena, &holder) ||
+           !list_empty(&replica->commands.waiting) || !list_empty(&replica->commands.proposed);
+}
+
+static bool waits_for_an_older_one(const struct range_pending *pending,
+                                   const struct txn_lock *awaited, struct arena *arena) {
+    struct txn_command command;
+    if (pending->state != RANGE_PENDING_LOCKED_COMMAND) return false;
+    ASSERT(txn_command_decode(pending->bytes, arena, &command) == STATUS_OK);
+    return command.part && command.part->phase == TXN_PREWRITE && command.part->age > awaited->age;
+}
+
+void sim_rules_lock_waits(struct sim *sim, const struct range_replica *replica) {
+    LIST_FOR_EACH (link, &replica->lock_waits.waiting) {
+        const struct range_pending *pending = range_pending_of(link);
+        const char *rule = NULL;
+        struct txn_lock awaited;
+        struct arena arena;
+        arena_init(&arena, 1024);
+        ASSERT(txn_lock_decode(range_item_bytes(pending->lock), &awaited) == STATUS_OK);
+        bool writes = pending->state == RANGE_PENDING_LOCKED_COMMAND;
+        /* Under faults the one that went first may have failed: then the next tick looks. */
+        if ((!writes || sim->config.faultless) && !has_reason_to_wait(pending, &awaited, &arena))
+            rule = "nobody waits for a key that is free";
+        if (writes && !replica->leads) rule = "commands wait at the leader";
+        if (waits_for_an_older_one(pending, &awaited, &arena))
+            rule = "a prewrite waits only for younger ones";
+        if (rule) sim_broken(sim, rule, "%s: key %s", replica->log_prefix, log_bytes(awaited.key));
+        arena_done(&arena);
+    }
+}

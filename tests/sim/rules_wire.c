@@ -338,6 +338,9 @@ void sim_rules_replies(struct sim *sim, const struct sim_node *node, const struc
         status = range_reply_decode(encoded, &arena, &descriptor, &reply);
         ASSERT(status == STATUS_OK);
         range_descriptor_done(&descriptor);
+        struct txn_lock lock;
+        if (reply.code == RANGE_REPLY_LOCKED && txn_lock_decode(reply.text, &lock) != STATUS_OK)
+            sim_broken(sim, "who meets a lock is told whose it is", "node %u", node->host.number);
         const struct call_rules *call = call_slot(sim, node, router, reply.call_id);
         if (reply.code != RANGE_REPLY_OK || call->call_id != reply.call_id ||
             call->router_incarnation != router_incarnation)

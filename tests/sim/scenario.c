@@ -280,6 +280,9 @@ static void choose_programs(struct sim *sim) {
         config->attempt_timeout_us = 500000;
         return;
     }
+    if (sim_chance(sim, 500)) config->phase_timeout_us = prng_between(&sim->prng, 30000, 200000);
+    if (sim_chance(sim, 300))
+        config->command_steps_max = (uint32_t)prng_between(&sim->prng, 10, 40);
     config->merges = true;
     config->split_pause_us = prng_between(&sim->prng, 60000, 600000);
     config->weights[SIM_FAULT_ROUTER] += 15;

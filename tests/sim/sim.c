@@ -329,17 +329,15 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     sim_transactions_verify_begin(sim);
     sim_run_until(sim, clients_idle, "everything can be read in the end");
     sim_transactions_judge(sim);
-    if (sim->config.faultless && sim->config.programs == SIM_PROGRAMS_WORKLOADS) {
-        sim_run_until(sim, sim_rules_unlocked, "coordinators that live leave no lock");
-        sim_run_until(sim, sim_rules_records_ended, "coordinators that live end their records");
-    }
+    sim_workloads_judge(sim);
     sim_programs_judge(sim);
-    if (sim->config.faultless) sim_run_until(sim, sim_rules_unlocked, "no lock is left");
     sim_run_until(sim, sim_rules_converged, "replicas catch up");
     sim_rules_compare_content(sim);
     sim_ranges_check_spans(sim);
     sim_run_until(sim, sim_watchers_heard_all, "watches tell everything");
     sim_watchers_finish(sim);
+    sim_orphans_start(sim);
+    sim_run_until(sim, sim_rules_unlocked, "no lock is left");
     sim_run_until(sim, sim_rules_at_rest, "nothing is held for requests that are over");
     sim_rules_bounds(sim);
     if (sim->config.quiesce_ticks > 0)

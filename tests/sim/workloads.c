@@ -50,6 +50,7 @@ struct generator {
     struct sim_timer timer;
     const struct workload *workload;
     uint32_t running_max, mixed_per_mille, repeat_per_mille;
+    bool priorities;
     uint64_t began_us;
     uint32_t ahead; /* programs that were started before their time */
 };
@@ -101,6 +102,7 @@ static void start_program(struct sim *sim, const struct generator *generator) {
         sim_program_start(sim, text ? text : (const char *)drawn.data, router);
     if (program->txn.mode >= SERIAL_SERIALIZABLE && sim_chance(sim, 400))
         sim_program_allow_reruns(program);
+    if (generator->priorities) program->priority = (enum txn_priority)prng_below(&sim->prng, 3);
     buf_done(&drawn);
 }
 
@@ -166,6 +168,16 @@ void sim_workloads_start(struct sim *sim) {
         programs->hot &= ~(1u << prng_below(&sim->prng, SERIAL_KEYS));
     programs->hasty = !sim->config.faultless;
     programs->patience_us = sim->config.faultless ? PATIENCE_US : 0;
+    generator->priorities = sim_chance(sim, 300);
+    if (!sim->config.faultless && sim_chance(sim, 500)) sim_orphans_start(sim);
     sim_note(sim, "workload: %s", generator->workload->name);
     sim_timer_start(sim, &generator->timer, sim->now_us);
+}
+
+void sim_workloads_judge(struct sim *sim) {
+    if (sim->orphans.fire)
+        sim_run_until(sim, sim_rules_unlocked, "locks end though nobody meets them");
+    if (sim->config.programs != SIM_PROGRAMS_WORKLOADS || !sim->config.faultless) return;
+    sim_run_until(sim, sim_rules_unlocked, "coordinators that live leave no lock");
+    sim_run_until(sim, sim_rules_records_ended, "coordinators that live end their records");
 }

@@ -20,6 +20,7 @@
 #include "placement/placement.h"
 #include "placement/plan/plan.h"
 #include "range/drain.h"
+#include "range/orphans.h"
 #include "range/router/router.h"
 #include "range/store.h"
 #include "storage/memory_engine.h"
@@ -205,6 +206,7 @@ struct sim_node {
     uint32_t address;             /* 0: none yet */
     bool moves;                   /* with the next start, to another one */
     /* Of the process: */
+    struct range_orphan_sweep sweep;
     struct sim_book book;
     uint64_t unreachable_us;   /* when the store may be told again that frames found no way */
     struct range_store *store; /* NULL: not registered in this incarnation */
@@ -326,7 +328,9 @@ struct sim_config {
     uint32_t member_log_entries_kept; /* of placement */
     bool raft_in_order;               /* frames of Raft's streams, as over one connection */
     uint64_t attempt_timeout_us;      /* of routers */
-    uint32_t quiesce_ticks;           /* 0: ranges never go quiet */
+    uint64_t
+        phase_timeout_us;   /* of the first router, for what has no deadline; 0: as in production */
+    uint32_t quiesce_ticks; /* 0: ranges never go quiet */
     bool lease_reads;
     bool settings_differ; /* election time-outs and lease reads, of nodes, anew at each start */
     uint32_t replication_factor;
@@ -391,7 +395,7 @@ struct sim {
     uint64_t range_ids[SIM_RANGES_MAX + 2];
     bool absorbed[SIM_RANGES_MAX + 2]; /* by place: somebody has absorbed it into its neighbour */
     bool hurting;                      /* faults may begin */
-    struct sim_timer nemesis, fates;
+    struct sim_timer nemesis, fates, orphans;
     struct sim_clients *clients;
     struct sim_transactions *transactions; /* NULL: there are none */
     struct sim_bank *bank;                 /* NULL: there is none */
@@ -675,6 +679,8 @@ void sim_rules_orders(struct sim *sim, const struct sim_member *member,
 /* Nothing has been wanted for a while, and nobody is missed. */
 bool sim_rules_placed_at_rest(struct sim *sim);
 void sim_rules_spread(struct sim *sim); /* replicas and leaders are */
+/* orphans.c: from now on nodes hand the locks that nobody meets to routers; again: no effect */
+void sim_orphans_start(struct sim *sim);
 /* rules_locks.c */
 bool sim_rules_routers_rest(struct sim *sim); /* they have no transaction, and no queue for a key */
 bool sim_rules_unlocked(struct sim *sim);     /* no node has a lock, in memory or on disk */

@@ -171,6 +171,13 @@ Test(txn_shared, prewrite_behind_its_roll_back_locks_nothing) {
     cr_assert_eq(escrow(1, 1, 9).result, TXN_ENDED);
 }
 
+/* A split was applied between its admission and its turn. */
+Test(txn_shared, prewrite_locks_nothing_beyond_its_range) {
+    range.span = (struct txn_span){.end = text("m")};
+    cr_assert_eq(guard(1, "c", "p"), TXN_REFUSED_WRONG_RANGE);
+    cr_assert_eq(txn_locks_count(range.locks), 0);
+}
+
 /* ---- in any order ---- */
 
 #define STEPS 6000u
