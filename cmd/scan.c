@@ -5,7 +5,9 @@
 #include "cmd/commands.h"
 #include "cmd/kv.h"
 
-#define PAGE_ROWS 1000u
+/* The first page may have to be read twice. The others are about what a node reads in one turn. */
+#define FIRST_PAGE_ROWS 1000u
+#define PAGE_ROWS 4000u
 
 struct scan_options {
     struct kv_options kv;
@@ -95,6 +97,7 @@ static int read_pages(struct scan *scan) {
     scan->more = true;
     while (exit_code == CMD_OK && scan->more && scan->rows < limit && !scan->cut_off) {
         uint64_t left = limit - scan->rows;
+        uint32_t page_rows = scan->rows == 0 ? FIRST_PAGE_ROWS : PAGE_ROWS;
         struct router_request request = {
             .op = ROUTER_SCAN,
             .at = scan->at,
@@ -103,7 +106,7 @@ static int read_pages(struct scan *scan) {
             .end = slice_from_buf(&scan->end),
             .reverse = scan->options->reverse,
             .keys_only = scan->options->keys_only,
-            .row_limit = left < PAGE_ROWS ? (uint32_t)left : PAGE_ROWS,
+            .row_limit = left < page_rows ? (uint32_t)left : page_rows,
         };
         exit_code = kv_read(scan->session, &request, page_done, scan);
     }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "cmd/common.h"
+#include "cmd/kv.h"
 
 static void text_of(struct buf *buf) {
     buf_append_byte(buf, 0);
@@ -97,4 +98,18 @@ Test(common, data_directories_lie_beside_each_other) {
     expect_nested(root, "node1/engine/other", "node1");
     snprintf(command, sizeof(command), "rm -r %s", root);
     cr_expect_eq(system(command), 0);
+}
+
+Test(cmd_words, special_bytes_are_escaped_anywhere_in_a_long_word) {
+    for (const char *special = "\x1f\\\x7f\xff"; *special; special++) {
+        for (size_t at = 0; at < 40; at++) {
+            char word[40];
+            struct buf out = {0};
+            memset(word, 'a', sizeof(word));
+            word[at] = *special;
+            kv_append_word(&out, slice_make(word, sizeof(word)), false);
+            cr_assert(out.len == sizeof(word) + 3 && out.data[at + 1] == 'x');
+            buf_done(&out);
+        }
+    }
 }
