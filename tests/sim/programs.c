@@ -87,7 +87,11 @@ static void submit_to(struct sim_program *program, uint32_t index, struct router
         on_call(call, &(struct router_reply){.code = ROUTER_UNAVAILABLE});
         return;
     }
-    if (sim->programs->hasty) timeout_us = sim_around(sim, 4000u << prng_below(&sim->prng, 10));
+    if (sim_chance(sim, sim->programs->hasty_per_mille)) {
+        timeout_us =
+            sim_around(sim, 4000u << prng_below(&sim->prng, sim->config.faultless ? 3 : 10));
+        call->due_us = 0;
+    }
     uint64_t host_us = sim_host_now_us(&router->host);
     request.priority = program->priority;
     request.deadline_us = host_us + timeout_us;
@@ -628,7 +632,7 @@ static void run_to_commit(struct sim *sim, const char *text) {
 void sim_programs_judge(struct sim *sim) {
     struct sim_programs *programs = sim->programs;
     if (programs->count == 0) return;
-    programs->hasty = false;
+    programs->hasty_per_mille = 0;
     sim_run_until(sim, sim_rules_routers_rest, "routers end their transactions");
     run_to_commit(sim, "read get:abcdefghijkl");
     run_to_commit(sim, "write put:a put:b put:c put:d put:e put:f");

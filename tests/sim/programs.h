@@ -47,7 +47,7 @@ struct sim_programs {
     /* Requests must be decided at the first asking, within so long;
      * 0: faults may come between. */
     uint64_t patience_us;
-    bool hasty; /* clients give routers little time, now and then */
+    uint32_t hasty_per_mille; /* of requests: their deadline is near, and they may fail */
     /* ---- what clients have been told ---- */
     uint64_t newest_ts, key_ts[SERIAL_KEYS];
     struct serial_row rows[SERIAL_KEYS];

@@ -2,6 +2,7 @@
  * made at random. A seed takes its own workload and mixes others in. Meanwhile requests that are
  * under way, or just over, are sent again and asked for through the other router. */
 #include "tests/sim/programs.h"
+#include "tests/sim/rules.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define PROGRAMS_PER_S 50u
@@ -128,6 +129,19 @@ static void delay_a_router(struct sim *sim) {
     *until_us = sim->now_us + sim_around(sim, 10000u << prng_below(&sim->prng, 7));
 }
 
+/* Followers may not have heard yet that a lock is gone. */
+static bool has_locked_leader(struct sim *sim) {
+    SIM_EACH_RANGE(sim, slot, range_id) {
+        const struct sim_node *node = sim_rules_leader(sim, range_id);
+        if (!node) continue;
+        const struct range_descriptor *range = &sim_replica_on(node, range_id)->descriptor;
+        if (txn_locks_lowest(node->store->locks, slice_from_buf(&range->start),
+                             slice_from_buf(&range->end)) != UINT64_MAX)
+            return true;
+    }
+    return false;
+}
+
 static void drop(struct sim_timer *timer) {
     memory_free(CONTAINER_OF(timer, struct generator, timer));
 }
@@ -140,6 +154,10 @@ static void act(struct sim *sim, struct sim_timer *timer) {
         drop(timer);
         return;
     }
+    /* Before the next burst clears away what the last one has left. */
+    if (sim->config.faultless && sim_programs_idle(sim) && sim_rules_routers_rest(sim) &&
+        has_locked_leader(sim))
+        sim_broken(sim, "coordinators that live leave no lock", "between two bursts");
     uint64_t pause_us = 1000;
     if (programs->running < generator->running_max &&
         programs->calls < 2 * generator->running_max) {
@@ -166,7 +184,7 @@ void sim_workloads_start(struct sim *sim) {
     generator->repeat_per_mille = sim_chance(sim, 500) ? 50 : 400;
     for (int hot = (int)prng_between(&sim->prng, 3, 8); __builtin_popcount(programs->hot) > hot;)
         programs->hot &= ~(1u << prng_below(&sim->prng, SERIAL_KEYS));
-    programs->hasty = !sim->config.faultless;
+    programs->hasty_per_mille = sim->config.faultless ? 150 : 1000;
     programs->patience_us = sim->config.faultless ? PATIENCE_US : 0;
     generator->priorities = sim_chance(sim, 300);
     if (!sim->config.faultless && sim_chance(sim, 500)) sim_orphans_start(sim);
