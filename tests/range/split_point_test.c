@@ -101,3 +101,45 @@ Test(range_split_point, nothing_is_not_cut) {
     struct rows rows = begin();
     cr_assert_str_eq(point(&rows), "");
 }
+
+/* The first and the last key share nothing, and all the others share much. */
+Test(range_split_point, finds_the_middle_behind_a_long_prefix) {
+    struct rows rows = begin();
+    char key[32];
+    put(&rows, "a", 1);
+    put(&rows, "z", 1);
+    for (int i = 0; i < 100; i++) {
+        (void)snprintf(key, sizeof(key), "keys%02d", i);
+        put(&rows, key, 100);
+    }
+    int at = atoi(point(&rows) + 4);
+    cr_assert(at > 45 && at < 55, "at %d", at);
+}
+
+Test(range_split_point, looks_at_its_own_keys_alone) {
+    struct rows rows = begin();
+    rows.descriptor.start = buf_from_slice(SLICE_LITERAL("c"));
+    rows.descriptor.end = buf_from_slice(SLICE_LITERAL("m"));
+    put(&rows, "a", 4000);
+    put(&rows, "c", 10);
+    put(&rows, "m", 4000);
+    cr_assert_str_eq(point(&rows), "");
+}
+
+Test(range_split_point, a_failed_read_is_not_taken_for_a_range_that_cannot_be_cut) {
+    enum status status = STATUS_IO;
+    for (uint64_t reads = 0; status != STATUS_OK; reads++) {
+        struct rows rows = begin();
+        struct buf key = {0};
+        put(&rows, "a/1/x", 1000);
+        put(&rows, "a/1/y", 10);
+        put(&rows, "b/1/x", 10);
+        cr_assert_eq(storage_write(rows.engine, rows.batch, STORAGE_BUFFERED), STATUS_OK);
+        memory_engine_fail(rows.engine, MEMORY_ENGINE_READ, reads, STATUS_IO);
+        status = range_split_point(rows.engine, &rows.descriptor, &key);
+        cr_assert_eq(status, memory_engine_failed(rows.engine) ? STATUS_IO : STATUS_OK);
+        buf_done(&key);
+        memory_engine_fail_after(rows.engine, 0, STATUS_OK);
+        cr_assert_str_eq(point(&rows), "b/1/");
+    }
+}
