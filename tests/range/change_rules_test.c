@@ -1,6 +1,8 @@
 /* Each rule by itself of how replicas join and go, and of what a node says for those that are not
  * here: no more, or not yet. */
 #include "raft/internal.h"
+#include "raft/message_codec.h"
+#include "range/stray.h"
 #include "range/unsafe_recovery.h"
 #include "tests/range/script.h"
 #include "txn/locks.h"
@@ -177,7 +179,7 @@ Test(range_change_rules, one_may_go_with_work_on_its_way_to_the_disk_and_the_eng
     range_replica_touch(follower);
     range_ready_take(follower->worker);
     cr_assert(follower->unsynced && follower->worker->apply.job_count == 1);
-    range_liveness_look_again(follower);
+    list_push_back(&follower->worker->liveness.waking, &follower->waking.in_waking);
     script_remove(follower);
 }
 
@@ -319,7 +321,10 @@ Test(range_change_rules, a_tombstone_goes_after_three_confirmations_of_its_own) 
     for (uint64_t id = 2; id <= 3; id++) {
         script_remove(script_follower(id, "c", "m"));
         cr_assert(outlasts(script_find(id), 2));
+        struct range_worker *worker = script_find(id)->worker;
+        worker->report.sampled = &script_find(id)->in_all;
         cr_assert_not(outlasts(script_find(id), 1));
+        cr_assert_eq(worker->report.sampled, &worker->all);
     }
     cr_assert_eq(script.store->owners.by_range.count, 0);
     script_restart();
@@ -395,6 +400,33 @@ Test(range_change_rules, early_messages_are_bounded_in_number_and_size) {
     cr_assert(range_early_keep(script.store->workers[0], 2, &envelope));
 }
 
+Test(range_change_rules, nothing_is_said_for_an_initial_range_or_to_a_malformed_message) {
+    for (int flaw = 4; flaw >= 0; flaw--) {
+        struct raft_message message = {RAFT_MSG_HEARTBEAT, flaw == 1 ? 0 : REPLICA(2), REPLICA(1),
+                                       flaw == 2 ? 0 : TERM};
+        struct buf bytes = {0};
+        raft_encode_message(&bytes, &message);
+        if (flaw == 3) buf_append_byte(&bytes, 0);
+        struct range_raft_envelope envelope = {2, RANGE_INITIAL_CONF_VERSION + (flaw != 4),
+                                               slice_from_buf(&bytes)};
+        range_stray_message(script.store->workers[0], 2, &envelope);
+        buf_done(&bytes);
+        script_jump(ELECTION_US);
+        cr_assert_eq(script.sent_count, flaw == 0, "flaw %d", flaw);
+    }
+}
+
+Test(range_change_rules, a_removal_during_a_disk_write_is_not_taken_for_durable) {
+    struct range_replica *replica = script_follower(2, "c", "m");
+    struct range_worker *worker = replica->worker;
+    range_remove_begin(replica);
+    range_remove_durable(worker);
+    cr_assert(range_spans_holds(&script.store->spans, 2) && !range_replica_is_idle(replica));
+    script_forget();
+    script_hear(3, 2, MESSAGE(VOTE)); /* it comes before the deletion is staged */
+    cr_assert(replica->life == RANGE_TOMBSTONE && script.sent_count == 0);
+}
+
 /* ---- unsafe recovery ---- */
 
 static void fence(uint64_t node) {
@@ -404,8 +436,11 @@ static void fence(uint64_t node) {
 
 static void recover(struct range_replica *replica, uint64_t floor, bool thaw) {
     for (int step = 0; step < 8; step++) {
-        range_unsafe_recovery_step(replica,
-                                   &(struct range_maintenance){.floor = floor, .thaw = thaw});
+        range_unsafe_recovery_step(
+            replica,
+            &(struct range_maintenance){.floor = floor,
+                                        .thaw = thaw,
+                                        .span_version = replica->descriptor.epoch.span_version});
         script_pass(ELECTION_US);
     }
 }
@@ -466,4 +501,55 @@ Test(range_change_rules, the_only_survivor_does_not_apply_its_removal) {
     fence(2);
     recover(replica, 100, false);
     cr_assert(replica->leads && replica->descriptor.replica_count == 1);
+}
+
+Test(range_change_rules, a_fence_takes_the_majority_of_either_half) {
+    const char *taken[] = {"vlv", "viv", "vov", "v-i", "v-o"}, *kept[] = {"vvv", "v-l", "vvio"};
+    fence(3);
+    fence(4);
+    for (size_t i = 0; i < COUNT(taken) + COUNT(kept); i++) {
+        struct range_descriptor descriptor =
+            script_range(2, "", "", i < COUNT(taken) ? taken[i] : kept[i - COUNT(taken)]);
+        cr_assert_eq(range_fence_takes_majority(&script.store->fence, &descriptor),
+                     i < COUNT(taken));
+    }
+}
+
+Test(range_change_rules, recovery_acts_on_the_span_that_its_plan_has_seen) {
+    struct range_replica *replica = leader_of("vvv");
+    struct range_maintenance seen = {.span_version = SPAN}, outdated = {.span_version = SPAN - 1};
+    uint64_t last = script_last_index(replica);
+    fence(3);
+    range_unsafe_recovery_step(replica, &outdated);
+    range_unsafe_recovery_discard(replica, &seen); /* it has its majority */
+    fence(2);
+    range_unsafe_recovery_discard(replica, &outdated);
+    script_ask(replica, (struct range_request){.kind = RANGE_SPLIT, .split_key = BYTES('e')});
+    cr_assert(replica->raft && script_last_index(replica) == last);
+    range_unsafe_recovery_discard(replica, &seen);
+    cr_assert_null(replica->raft);
+}
+
+Test(range_change_rules, ceded_keys_lose_rows_and_locks_and_the_rest_is_a_range) {
+    struct range_replica *replica = leader_of("vvv");
+    script_lock(replica, "d");
+    script_lock(replica, "f");
+    script_lock(replica, "k");
+    script_count(replica, "g");
+    uint8_t merge = script_commit(replica, RANGE_ENTRY_MERGE_BEGIN, BYTES(SPAN, CONF, 9, 1, 1));
+    script_commit(replica, RANGE_ENTRY_MERGE_END, BYTES(merge));
+    script_commit(replica, RANGE_ENTRY_RAISE_EPOCH,
+                  BYTES(20, 0, 0, 0, 0, 0, 0, 0, 2, 1, 'e', 1, 'h'));
+    cr_assert_eq(replica->descriptor.epoch.span_version, SPAN, "the rest cannot have its id");
+    fence(3);
+    range_unsafe_recovery_step(
+        replica,
+        &(struct range_maintenance){.span_version = SPAN, .start = BYTES('e'), .end = BYTES('h')});
+    script_run();
+    struct range_descriptor rest = script_range(SCRIPT_FIRST_ID, "h", "m", "vvv");
+    rest.epoch.conf_version++;
+    cr_assert(range_descriptor_equal(&script_find(SCRIPT_FIRST_ID)->descriptor, &rest));
+    cr_assert(script_has_rows("c", "e") && !script_has_rows("e", "h") && script_has_rows("h", "m"));
+    cr_assert(txn_locks_count(script.store->locks) == 2 && !range_merge_binds(replica));
+    cr_assert_eq(script_count(script_elect(script_create(script_range(4, "e", "h", "v"))), "g"), 1);
 }

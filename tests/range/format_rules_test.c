@@ -269,3 +269,16 @@ Test(range_format_rules, snapshot_frames) {
     cr_assert_eq(range_snapshot_decode_chunk(BYTES(2), &chunk), STATUS_CORRUPTION);
     cr_assert_eq(range_snapshot_decode_chunk(BYTES(1, U64(1)), &chunk), STATUS_CORRUPTION);
 }
+
+Test(range_format_rules, ceded_keys) {
+    static const uint8_t low[TXN_KEY_BYTES_MAX + 1] = {1}, high[TXN_KEY_BYTES_MAX + 1] = {2};
+    entry_kind = RANGE_ENTRY_RAISE_EPOCH;
+    cr_assert_eq(entry(BYTES(U64(9), 4, 1, 'c', 0)), STATUS_OK);
+    for (int flaw = 0; flaw < 5; flaw++) {
+        struct buf bytes = buf_from_slice(BYTES(U64(9), flaw != 1));
+        encode_bytes(&bytes, slice_make(low, TXN_KEY_BYTES_MAX + (flaw == 2)));
+        encode_bytes(&bytes, slice_make(flaw == 3 ? low : high, TXN_KEY_BYTES_MAX + (flaw == 4)));
+        cr_assert_eq(entry(slice_from_buf(&bytes)), flaw ? STATUS_CORRUPTION : STATUS_OK);
+        buf_done(&bytes);
+    }
+}

@@ -101,6 +101,34 @@ Test(range_merge_rules, needs_a_neighbour_here_and_a_cluster_that_knows_merges) 
     cr_assert_eq(propose(), STATUS_UNAVAILABLE, "it is gone by now");
 }
 
+Test(range_merge_rules, does_not_begin_with_a_neighbour_that_is_being_born_or_frozen) {
+    uint64_t holder;
+    left = script_leader(LEFT, "c", "m");
+    cr_assert(range_spans_take(&script.store->spans, RIGHT, BYTES('m'), BYTES('t'), &holder));
+    cr_assert_eq(range_merge_propose(left, BYTES('m'), &(struct buf){0}, NULL), STATUS_BUSY);
+    led_by(1, 1);
+    freeze(1);
+    cr_assert_eq(propose(), STATUS_BUSY);
+    create("vvv", "vvv");
+    script_elect(left);
+    right->descriptor.joint = true; /* as when two learners go in one step */
+    struct buf text = {0};
+    cr_assert_eq(range_merge_propose(left, BYTES('m'), &text, NULL), STATUS_INVALID);
+    buf_done(&text);
+}
+
+Test(range_merge_rules, a_request_behind_the_beginning_is_not_taken_for_the_merge) {
+    led_by(1, 1);
+    script.silent[2] = script.silent[3] = true;
+    uint8_t merge = begin();
+    const struct range_reply *reply =
+        script_ask(left, (struct range_request){.kind = RANGE_SPLIT, .split_key = BYTES('e')});
+    script_hear(2, LEFT,
+                (struct raft_message){
+                    .kind = RAFT_MSG_APPEND_RESPONSE, .term = TERM, .log.index = merge + 1u});
+    cr_assert_eq(reply->code, RANGE_REPLY_BUSY);
+}
+
 Test(range_merge_rules, waits_while_either_range_is_in_another_merge) {
     led_by(1, 1);
     uint8_t other =

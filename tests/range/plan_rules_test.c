@@ -139,8 +139,8 @@ static struct range_survivor on(uint64_t node, uint64_t range_id, const char *st
     return survivor;
 }
 
-/* Intact, Shrink, Force, Overlaps, X: stranded, each with its node and 't' for a thaw; Gap with its
- * keys and 'w' if it waits. In whichever order the survivors come. */
+/* Intact, Shrink, Force or Gap; the node; the keys to be ceded or filled; 't' for a thaw, 'w' if it
+ * waits. In whichever order the survivors come. */
 static void expect_plan(const char *expected, const struct range_survivor *given, size_t count) {
     const struct range_unsafe_loss loss = {(const uint64_t[]){3, 4, 5}, 3, 100};
     for (int reversed = 0; reversed < 2; reversed++) {
@@ -152,13 +152,13 @@ static void expect_plan(const char *expected, const struct range_survivor *given
             range_unsafe_plan(&(struct range_survivors){count, count, items}, &loss, &step_count);
         struct buf said = {0};
         for (const struct range_unsafe_step *step = steps; step < steps + step_count; step++) {
-            char verdict = "ISFOXG"[step->verdict];
+            char verdict = "ISFG"[step->verdict];
             buf_append_byte(&said, (uint8_t)verdict);
             if (step->chosen) buf_printf(&said, "%u", (unsigned)step->chosen->node_id);
             buf_append(&said, step->request.start);
             buf_append(&said, step->request.end);
             buf_printf(&said, "%s%s ", step->request.thaw ? "t" : "", step->waits ? "w" : "");
-            cr_assert_eq(step->request.floor, strchr("FOG", verdict) ? 100 : 0);
+            cr_assert_eq(step->request.floor, strchr("FG", verdict) ? 100 : 0);
         }
         said.data[said.len - 1] = 0;
         cr_assert_str_eq((const char *)said.data, expected);
@@ -174,7 +174,7 @@ static void expect_plan(const char *expected, const struct range_survivor *given
 Test(range_plan_rules, a_range_is_forced_when_either_half_has_lost_its_majority) {
     const char *rows[][2] = {{"vv", "I1"},   {"vvv", "S1"},  {"v-l", "S1"},  {"v-v--v", "S1"},
                              {"vlv", "F1t"}, {"viv", "F1t"}, {"vov", "F1t"}, {"v-i", "F1t"},
-                             {"v-o", "F1t"}, {"vvio", "S1"}, {"oov", "X1"},  {"d-v", "F1t"}};
+                             {"v-o", "F1t"}, {"vvio", "S1"}, {"oov", "F1t"}, {"d-v", "F1t"}};
     for (size_t i = 0; i < COUNT(rows); i++)
         EXPECT_PLAN(rows[i][1], on(1, 2, "", "", rows[i][0], 1));
 }
@@ -199,7 +199,7 @@ Test(range_plan_rules, every_key_gets_one_owner) {
     EXPECT_PLAN("Gc I1 Gfm F1t Gs", on(1, 2, "c", "f", "v", 1), on(1, 3, "m", "s", "v-v", 1));
     EXPECT_PLAN("S1 F1", on(1, 2, "", "m", "vvv", 1), on(1, 3, "m", "", "v-v", 1));
     EXPECT_PLAN("F1t", on(1, 2, "", "", "v-v", 3), on(2, 3, "m", "", "-vv", 2));
-    EXPECT_PLAN("O1t F2", on(1, 2, "", "", "v-v", 1), on(2, 3, "m", "", "-vv", 2));
+    EXPECT_PLAN("F1mt F2", on(1, 2, "", "", "v-v", 1), on(2, 3, "m", "", "-vv", 2));
     EXPECT_PLAN("S1 F2", on(1, 2, "", "", "vvv", 1), on(2, 3, "m", "", "-vv", 2));
 }
 
@@ -210,4 +210,32 @@ Test(range_plan_rules, a_gap_waits_for_a_member_that_is_yet_to_split) {
     EXPECT_PLAN("Gc I2 Gf", behind, on(2, 2, "c", "f", "-v", 2));
     EXPECT_PLAN("Gc I2 Gf", behind, on(2, 9, "c", "f", "vv", 2));
     EXPECT_PLAN("I2 Gf", behind, on(2, 9, "", "f", "vv", 2));
+}
+
+Test(range_plan_rules, a_range_that_missed_splits_keeps_what_no_newer_one_has) {
+    const struct range_survivor stale = on(1, 2, "", "s", "v-v", 2),
+                                newer = on(2, 3, "c", "f", "-v", 3);
+    EXPECT_PLAN("F1cft I2 F1cftw Gs", stale, newer);
+    EXPECT_PLAN("F1cft I2 F1cftw Gs", stale, newer, on(2, 4, "k", "m", "-v", 1));
+    EXPECT_PLAN("F1cft I2 F1cftw F2 F1cftw Gs", stale, newer, on(2, 4, "k", "m", "-vv", 3));
+    EXPECT_PLAN("F1cft I2 F1cftw Gsx I2", stale, newer, on(2, 4, "x", "", "-v", 1));
+}
+
+Test(range_plan_rules, an_obsolete_replica_waits_for_its_own_nodes_neighbour_alone) {
+    const struct range_unsafe_loss loss = {(const uint64_t[]){3}, 1, 100};
+    for (uint64_t row = 0; row < 4; row++) {
+        struct range_survivor items[] = {on(1, 2, "c", "", "vv", 5), on(2, 2, "c", "m", "vv", 1),
+                                         on(row == 1 ? 2 : 1, 3, "m", "",
+                                            row == 2   ? "vvv"
+                                            : row == 1 ? "-vv"
+                                                       : "v-v",
+                                            row == 3 ? 9 : 2)};
+        struct range_survivors survivors = {3, 3, items};
+        size_t count;
+        struct range_unsafe_step *steps = range_unsafe_plan(&survivors, &loss, &count);
+        bool waits = row != 1;
+        cr_assert_eq(range_unsafe_is_obsolete(&survivors, 2, steps, count, &loss, &waits), row < 2);
+        if (row < 2) cr_assert_eq(waits, row == 1);
+        memory_free(steps);
+    }
 }

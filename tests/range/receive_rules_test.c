@@ -321,8 +321,8 @@ Test(range_receive_rules, records_lie_in_the_range_in_order_and_add_up) {
         if (flaw == 7) chunk(BYTES(STORAGE_LOCK, 9), false);
         if (flaw == 8) stream.totals.record_count++;
         if (flaw == 9) stream.totals.stream_checksum++;
-        if (flaw >= 8) finish();
-        chunk(SLICE_EMPTY, flaw == 10); /* flaw 10: a second last one */
+        if (flaw == 10) finish(); /* a chunk follows the last one */
+        chunk(SLICE_EMPTY, flaw >= 8);
         script.background_held = false;
         cr_assert_eq(answer(), RANGE_SNAPSHOT_REFUSED, "flaw %d", flaw);
         cr_assert(receives() == 0 && !script_find(2));
@@ -354,11 +354,13 @@ Test(range_receive_rules, a_disk_that_fails_stops_the_node) {
 Test(range_receive_rules, the_replica_becomes_all_that_the_header_says) {
     for (int exists = 0; exists < 2; exists++) {
         script_reset();
+        script.store->config.quiesce_ticks = 15;
         if (exists) script_follower(2, "c", "m");
         prepare_with(script_range(2, "c", "m", "vv-l"));
         stream.header.range_state =
             (struct range_state){.safe_point = 70, .merge = {.id = 40, .right_id = 9}};
         cr_assert(header() == RANGE_SNAPSHOT_CONTINUE && finish() == RANGE_SNAPSHOT_INSTALLED);
+        cr_assert_not_null(idmap_get(&script_find(2)->worker->outbox.peers, 4), "it gets beats");
         for (int restarts = 0; restarts < 2; restarts++) {
             const struct range_replica *replica = script_find(2);
             cr_assert(range_descriptor_equal(&replica->descriptor, &stream.header.descriptor));
@@ -388,7 +390,7 @@ Test(range_receive_rules, a_birth_keeps_its_vote_and_hears_what_was_said_meanwhi
 Test(range_receive_rules, what_was_known_of_the_old_content_is_forgotten) {
     struct range_replica *replica = script_leader(2, "c", "m");
     script_lock(replica, "e");
-    script_put(replica, "d");
+    script_count(replica, "d");
     replica->forgetting.last_deletion_ts = 0;
     begin(2, "c", "m");
     cr_assert_eq(finish(), RANGE_SNAPSHOT_INSTALLED);
@@ -396,6 +398,8 @@ Test(range_receive_rules, what_was_known_of_the_old_content_is_forgotten) {
     cr_assert_eq(replica->forgetting.last_deletion_ts, UINT64_MAX);
     cr_assert_eq(replica->apply.entry_commands, RANGE_ENTRY_APPLIED_UNKNOWN);
     cr_assert_eq(txn_locks_count(script.store->locks), 0);
+    script.next_ts = 9000;
+    cr_assert_eq(script_count(script_elect(replica), "d"), 1);
 }
 
 Test(range_receive_rules, proposals_that_it_may_hold_are_unknown) {
@@ -431,7 +435,7 @@ static void create_four(void) {
     script_follower(2, "c", "f");
     script_put(script_leader(4, "f", "m"), "g");
     script_put(script_leader(5, "m", "t"), "s");
-    script_put(script_leader(6, "t", ""), "z");
+    script_lock(script_leader(6, "t", ""), "z");
 }
 
 Test(range_receive_rules, after_missed_merges_all_who_were_absorbed_go) {
@@ -444,6 +448,7 @@ Test(range_receive_rules, after_missed_merges_all_who_were_absorbed_go) {
         cr_assert(!script_has_rows("c", "n") && script_has_rows("n", "o") &&
                   !script_has_rows("o", "t"));
         cr_assert_eq(script_has_rows("t", ""), i < 2);
+        cr_assert_eq(txn_locks_count(script.store->locks), i < 2);
         script_restart();
         cr_assert(!script_find(4)->raft && (script_find(6)->raft != NULL) == (i < 2));
         cr_assert_eq(script_put(script_find(5), "n")->descriptor->range_id, 2);
@@ -507,4 +512,42 @@ Test(range_receive_rules, an_absorbed_replica_stays_for_a_neighbour_that_is_bein
     notice.descriptor.epoch.span_version = 99;
     script_notify(5, notice);
     cr_assert_not_null(absorbed->raft);
+}
+
+Test(range_receive_rules, may_reach_into_keys_that_nobody_holds_here) {
+    script_follower(2, "c", "f");
+    begin(2, "c", "t");
+    row(STORAGE_DATA, "n", 8);
+    cr_assert(finish() == RANGE_SNAPSHOT_INSTALLED && script_has_rows("n", "o"));
+}
+
+Test(range_receive_rules, a_birth_is_installed_once_however_many_syncs_pass) {
+    struct range_replica *busy = script_leader(4, "m", "");
+    begin(2, "c", "m");
+    finish_but_hold();
+    script_put(busy, "n");
+    script.background_held = false;
+    cr_assert_eq(answer(), RANGE_SNAPSHOT_INSTALLED);
+}
+
+/* The frame is sealed anew, as a sender that is out of its mind would. */
+static enum range_snapshot_verdict send_cut_short(struct buf *frame) {
+    size_t len = frame->len - 1;
+    uint64_t checksum = checksum64(slice_make(frame->data + 10, len - 10));
+    frame->len = 2;
+    encode_u64(frame, checksum);
+    frame->len = len;
+    return send_take(frame);
+}
+
+Test(range_receive_rules, bodies_that_cannot_be_read_are_refused) {
+    struct buf frame = {0};
+    prepare(2, "c", "m");
+    range_snapshot_encode_header(&frame, 2, stream.id, &stream.header);
+    cr_assert_eq(send_take(&frame), RANGE_SNAPSHOT_REFUSED, "it has no Raft message");
+    range_snapshot_encode_header(&frame, 2, stream.id, &stream.header);
+    cr_assert_eq(send_cut_short(&frame), RANGE_SNAPSHOT_REFUSED);
+    begin(2, "c", "m");
+    range_snapshot_encode_chunk(&frame, 2, stream.id, 1, &stream.totals, SLICE_EMPTY);
+    cr_assert_eq(send_cut_short(&frame), RANGE_SNAPSHOT_REFUSED);
 }

@@ -113,9 +113,7 @@ static void answer(const struct script_sent *sent) {
     const struct raft_message *asked = &sent->message;
     struct raft_message response = {.from = asked->to, .to = asked->from, .term = asked->term};
     bool votes = own.electing == sent->range_id;
-    if (script.silent[sent->node] &&
-        (!script.silent_range || script.silent_range == sent->range_id))
-        return;
+    if (script.silent[sent->node]) return;
     if (asked->kind == RAFT_MSG_APPEND) {
         response.kind = RAFT_MSG_APPEND_RESPONSE;
         response.log.index = asked->log.index + asked->entry_count;
@@ -454,15 +452,25 @@ const struct range_reply *script_ask(const struct range_replica *replica,
     return reply;
 }
 
-static const struct range_reply *put(const struct range_replica *leader, const char *key,
-                                     struct txn_part *part) {
-    struct txn_op op = {.kind = TXN_OP_PUT, .key = slice_from_text(key), .value = BYTES('1')};
-    struct buf bytes =
-        cluster_command(&(struct txn_command){.op_count = 1, .ops = &op, .part = part});
+const struct range_reply *script_write(const struct range_replica *leader,
+                                       struct txn_command command) {
+    struct buf bytes = cluster_command(&command);
     const struct range_reply *reply = script_ask(
         leader, (struct range_request){.kind = RANGE_WRITE, .command = slice_from_buf(&bytes)});
     buf_done(&bytes);
     return reply;
+}
+
+static const struct range_reply *put(const struct range_replica *leader, const char *key,
+                                     struct txn_part *part) {
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = slice_from_text(key), .value = BYTES('1')};
+    return script_write(leader, (struct txn_command){.op_count = 1, .ops = &op, .part = part});
+}
+
+int64_t script_count(const struct range_replica *leader, const char *key) {
+    struct txn_op op = {.kind = TXN_OP_ADD, .key = slice_from_text(key), .delta = 1, .maximum = 99};
+    return script_write(leader, (struct txn_command){.op_count = 1, .ops = &op})
+        ->outcome.numbers[0];
 }
 
 const struct range_reply *script_put(const struct range_replica *leader, const char *key) {

@@ -47,7 +47,6 @@ extern struct script {
     struct range_store *store;
     uint64_t now_us, next_ts;
     bool silent[SCRIPT_NODES + 1]; /* by node: it answers nothing */
-    uint64_t silent_range;         /* not 0: `silent` holds for this range alone */
     bool oracle_held, background_held;
     /* What the store has sent since script_forget. */
     struct script_sent sent[SCRIPT_SENT_MAX];
@@ -109,6 +108,9 @@ void script_forget(void);
 const struct range_reply *script_ask(const struct range_replica *replica,
                                      struct range_request request);
 const struct range_reply *script_put(const struct range_replica *leader, const char *key);
+const struct range_reply *script_write(const struct range_replica *leader,
+                                       struct txn_command command);
+int64_t script_count(const struct range_replica *leader, const char *key); /* adds 1; the sum */
 void script_lock(const struct range_replica *leader, const char *key);
 struct script_waiters {
     const struct range_reply *write, *locked, *watch;

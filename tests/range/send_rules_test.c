@@ -271,3 +271,10 @@ Test(range_send_rules, its_replica_stays_with_its_worker_meanwhile) {
     script_run();
     cr_assert_eq(leader->worker->index, 1);
 }
+
+Test(range_send_rules, the_cores_message_may_outlive_its_cut) {
+    struct raft_snapshot snapshot = {.id.index = cut_index};
+    range_snapshot_abort_sends(leader);
+    range_snapshot_start(leader, &(struct raft_message){.to = REPLICA(4), .snapshot = &snapshot});
+    cr_assert_eq(script_progress(leader, 4)->state, RAFT_PROGRESS_PROBE);
+}

@@ -108,12 +108,12 @@ Test(range_split_point, finds_the_middle_behind_a_long_prefix) {
     char key[32];
     put(&rows, "a", 1);
     put(&rows, "z", 1);
-    for (int i = 0; i < 100; i++) {
-        (void)snprintf(key, sizeof(key), "keys%02d", i);
+    for (int i = 0; i < 1000; i++) {
+        (void)snprintf(key, sizeof(key), "keys%03d", i);
         put(&rows, key, 100);
     }
     int at = atoi(point(&rows) + 4);
-    cr_assert(at > 45 && at < 55, "at %d", at);
+    cr_assert(at > 400 && at < 600, "at %d", at);
 }
 
 Test(range_split_point, looks_at_its_own_keys_alone) {

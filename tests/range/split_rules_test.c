@@ -258,9 +258,11 @@ static struct range_replica *loaded(const char *keys) {
 }
 
 Test(range_split_rules, load_is_cut_nearest_to_its_middle_unless_one_key_has_it) {
-    const char *rows[][2] = {{"jihgfedcba", "f"}, {"aabbbbcdde", "c"}, {"aabbccccdd", "c"},
-                             {"aabbbbbbbb", "b"}, {"aaaaaaaabb", "b"}, {"abbbbbbbbb", ""},
-                             {"aaaaaaaaab", ""}};
+    const char *rows[][2] = {{"jihgfedcba", "f"},           {"aabbbbcdde", "c"},
+                             {"aabbccccdd", "c"},           {"aabbbbbbbb", "b"},
+                             {"aaaaaaaabb", "b"},           {"abbbbbbbbb", "b"},
+                             {"aaaaaaaaab", "b"},           {"abbbbbbbcc", "c"},
+                             {"abbbbbbbbbbbbbbbbbcc", "b"}, {"aaaaaaaaaa", ""}};
     for (size_t i = 0; i < COUNT(rows); i++) {
         struct range_replica *replica = loaded(rows[i][0]);
         look(replica, 100, HOT_LOOKS);
@@ -306,4 +308,47 @@ Test(range_split_rules, an_order_without_a_key_cuts_the_load) {
                       &(struct range_order){1, 2, RANGE_ORDER_SPLIT, .span_version = SPAN});
     script_pass(TICK_US);
     cr_assert(slice_equal(slice_from_buf(&replica->descriptor.end), BYTES('z')));
+}
+
+Test(range_split_rules, a_locked_interval_is_locked_in_both_halves) {
+    struct range_replica *parent = script_leader(2, "c", "t");
+    struct txn_part part = {.phase = TXN_PREWRITE,
+                            .id.bytes = {1},
+                            .anchor = BYTES('a'),
+                            .key = BYTES('d'),
+                            .from = BYTES('d')};
+    struct txn_guard guard = {TXN_GUARD_UNCHANGED, BYTES('d'), BYTES('p'), .version = 5};
+    cr_assert_eq(
+        script_write(parent,
+                     (struct txn_command){.guard_count = 1, .guards = &guard, .part = &part})
+            ->code,
+        RANGE_REPLY_OK);
+    struct range_replica *right = split(parent, 4, 1);
+    cr_assert(script_put(parent, "e")->code == UNANSWERED &&
+              script_put(right, "n")->code == UNANSWERED);
+    cr_assert_eq(script_put(right, "p")->code, RANGE_REPLY_OK);
+}
+
+Test(range_split_rules, a_new_leader_proposes_none_before_it_has_applied_its_own_term) {
+    struct range_replica *parent = script_create(script_range(2, "c", "t", "vvv"));
+    script.silent[2] = script.silent[3] = true;
+    cr_assert_eq(raft_start_election(parent->raft, RAFT_CAMPAIGN_TRANSFER), STATUS_OK);
+    script_hear(2, 2, (struct raft_message){.kind = RAFT_MSG_VOTE_RESPONSE, .term = TERM});
+    cr_assert_eq(script_ask(parent, SPLIT_AT('m'))->code, RANGE_REPLY_BUSY);
+    script.silent[2] = false;
+    script_pass(ELECTION_US / 2);
+    cr_assert(range_replica_may_propose(parent));
+    script_follow(parent, 2);
+    cr_assert_not(range_replica_may_propose(parent));
+}
+
+Test(range_split_rules, a_node_that_declines_while_the_half_is_born_does_not_lead_it) {
+    struct range_replica *parent = script_elect(script_create(script_range(2, "c", "t", "v")));
+    struct buf text = {0};
+    cr_assert_eq(range_split_propose(parent, BYTES('m'), &text, &(struct raft_log_id){0}),
+                 STATUS_OK);
+    script_turn(parent->worker);
+    range_store_decline(script.store);
+    script_run();
+    cr_assert_not(script_find(SCRIPT_FIRST_ID)->leads);
 }

@@ -129,6 +129,22 @@ Test(range_worker_rules, requests_in_the_log_and_reads_move_too) {
     }
 }
 
+Test(range_worker_rules, a_worker_remembers_no_value_of_a_replica_that_comes_back) {
+    struct range_replica *replica = script_leader(2, "c", "m");
+    for (int64_t count = 1; count <= 3; count++) {
+        cr_assert_eq(script_count(replica, "d"), count);
+        cr_assert(migrates(replica));
+    }
+}
+
+Test(range_worker_rules, a_raft_message_in_the_old_mailbox_is_passed_on) {
+    struct range_replica *replica = script_follower(2, "c", "m");
+    range_store_unreachable(script.store, 5); /* something is queued, so messages do not follow */
+    cr_assert(migrates(replica));
+    script_follow(replica, 3);
+    cr_assert_eq(range_replica_leader_node(replica), 3);
+}
+
 Test(range_worker_rules, a_neighbour_is_held_only_between_its_turns) {
     struct range_replica *replica = script_follower(3, "c", "m");
     struct range_neighbour held;
