@@ -339,7 +339,10 @@ void sim_rules_replies(struct sim *sim, const struct sim_node *node, const struc
         ASSERT(status == STATUS_OK);
         range_descriptor_done(&descriptor);
         struct txn_lock lock;
-        if (reply.code == RANGE_REPLY_LOCKED && txn_lock_decode(reply.text, &lock) != STATUS_OK)
+        /* A lock for update is not named: nobody could recover its holder. */
+        bool may_claim = sim->config.transactions || sim->config.programs == SIM_PROGRAMS_WORKLOADS;
+        if (reply.code == RANGE_REPLY_LOCKED && (reply.text.len > 0 || !may_claim) &&
+            txn_lock_decode(reply.text, &lock) != STATUS_OK)
             sim_broken(sim, "who meets a lock is told whose it is", "node %u", node->host.number);
         const struct call_rules *call = call_slot(sim, node, router, reply.call_id);
         if (reply.code != RANGE_REPLY_OK || call->call_id != reply.call_id ||
