@@ -101,3 +101,29 @@ Test(placement_admin_lists, scatter_draws_from_all_usable_nodes_and_no_others) {
     rule.leader_place = 99;
     cr_assert_eq(placement_scatter(&view, &range, 1, steps), 0);
 }
+
+Test(placement_admin_lists, alarms_count_while_their_cause_lasts) {
+    announce_founders(PLACEMENT_COMMAND_VERSION);
+    for (int wrong = 1; wrong >= 0; wrong--) {
+        struct placement_descriptor descriptor = driver->state.ranges[1].descriptor;
+        descriptor.epoch.conf_version = wrong ? 2 : 3;
+        if (wrong) descriptor.replicas[0].role = PLACEMENT_LEARNER;
+        call_as_leader(1, &descriptor);
+        call_heartbeat(
+            (struct placement_heartbeat_request){.node_id = 1, .figures = {1000, wrong ? 49 : 50}});
+        placement_view_node(&driver->view, 2)->set_back = group.cut[follower(0)->id] = wrong;
+        group_run(&group, 600000);
+        struct placement_status status = group_status(&group);
+        cr_assert_eq(status.nodes[0].disk_full_ms > 0, wrong);
+        cr_assert_eq(status.nodes[1].set_back_ms > 0, wrong);
+        cr_assert_eq(status.alarms_ms[PLACEMENT_ALARM_MEMBER] > 0, wrong);
+        cr_assert_eq(status.alarms_ms[PLACEMENT_ALARM_UNDER_REPLICATED] > 0, wrong);
+    }
+}
+
+Test(placement_admin_lists, a_repeated_request_is_told_its_own_operator) {
+    cr_assert(SAYS("\"range\":1", OPERATOR_ADD, .range_id = 1, .key = TEXT("split")));
+    for (int i = 0; i < 2; i++)
+        cr_assert(!SAYS("\"range\":1", OPERATOR_ADD, .range_id = 2, .key = TEXT("split")) &&
+                  !result.status);
+}

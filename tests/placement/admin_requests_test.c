@@ -51,7 +51,7 @@ Test(placement_admin_requests, every_question_has_its_own_answer) {
               !strstr(result.text, "10.0.0.1"));
     cr_assert(!ASK(RANGES, .start = TEXT("m")) && strstr(result.text, "\"id\":2") &&
               !strstr(result.text, "\"id\":1"));
-    cr_assert(!ASK(BACKUP, .force = false) && strstr(result.text, "\"backup\""));
+    cr_assert(!ASK(BACKUP, .force = false) && strstr(result.text, "\"backup\":\"666c6f"));
     cr_assert(!ASK(SETTING_SET, .key = TEXT("moves"), .value = TEXT("7")) &&
               !strstr(result.text, "levels"));
     cr_assert(!SET_STATE("2", "draining", false) && !strstr(result.text, "10.0.0.1"));
@@ -231,4 +231,24 @@ Test(placement_admin_requests, orders_of_a_later_leader_have_higher_ids) {
     report_all();
     cr_assert_eq(ADD("lead", .to_node = 3), STATUS_OK);
     cr_assert_gt(only_order().operator_id, earlier + 1000000);
+}
+
+static void resume(enum plan_scheduler scheduler, uint32_t running_before) {
+    struct placement_settings settings;
+    cr_assert_eq(ASK(SCHEDULER_SET, .key = slice_from_text(plan_scheduler_name(scheduler))),
+                 STATUS_OK);
+    placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
+    cr_assert_eq(settings.plan.paused ^ driver->config.settings.paused,
+                 running_before | 1u << scheduler);
+}
+
+Test(placement_admin_requests, resuming_one_scheduler_leaves_the_others_as_they_are) {
+    resume(PLAN_HOT, 0);
+    cr_assert_eq(ASK(SETTING_SET, .key = TEXT("moves"), .value = TEXT("7")), STATUS_OK);
+    cr_assert_eq(ASK(RULE_SET, .rule = {.start = TEXT("paused"), .replicas = 3}), STATUS_OK);
+    resume(PLAN_DRAIN, 1u << PLAN_HOT);
+    cr_assert_eq(ASK(SETTING_SET, .key = TEXT("paused")), STATUS_OK);
+    resume(PLAN_MERGE, 0);
+    transfer_lead_to(follower(0));
+    resume(PLAN_HOT, 1u << PLAN_MERGE);
 }

@@ -304,3 +304,10 @@ Test(placement_formats, a_plain_state_is_written_in_the_old_format) {
     }
     cr_assert(decoder_finished(&in));
 }
+
+Test(placement_formats, only_what_people_set_needs_the_newer_version) {
+    for (enum placement_command_kind kind = PLACEMENT_FORM; kind <= PLACEMENT_RULE_SET; kind++)
+        cr_assert_eq(placement_command_version(&(struct placement_command){.kind = kind}) >
+                         PLACEMENT_COMMAND_VERSION_FIRST,
+                     kind >= PLACEMENT_NODE_SET);
+}

@@ -353,3 +353,18 @@ Test(placement_leadership, a_restarted_member_does_not_vote_at_once) {
     cr_assert_eq(raft_step(member->driver->raft, &vote), STATUS_OK);
     cr_assert_eq(raft_term(member->driver->raft), driver->serving_term);
 }
+
+Test(placement_leadership, the_cluster_is_surveyed_a_few_times_a_second) {
+    group_run(&group, 1000000);
+    cr_assert(driver->planning.survey.number >= 3 && driver->planning.survey.number <= 6);
+}
+
+Test(placement_leadership, a_replica_on_an_unknown_node_has_no_clock) {
+    struct placement_descriptor descriptor = driver->state.ranges[0].descriptor;
+    descriptor.epoch.conf_version++;
+    descriptor.replicas[2].node_id = 9;
+    transfer_lead_to(follower(0));
+    call_as_leader(1, &descriptor);
+    group_run(&group, 300000);
+    cr_assert(driver->wall.confirmed);
+}

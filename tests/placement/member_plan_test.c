@@ -182,3 +182,12 @@ Test(placement_member_plan, who_stands_by_counts_as_one_voter_that_is_heard) {
     add(true, false)->heard = false;
     cr_assert_not(placement_member_may_leave(looks, look_count, 2));
 }
+
+Test(placement_member_plan, no_more_are_promoted_than_make_five) {
+    voters(3);
+    for (int i = 0; i < 3; i++)
+        (void)learner();
+    cr_assert_str_eq(plan(1), "+4 +5");
+    looks[0].fate = looks[1].fate = PLACEMENT_MEMBER_REMOVED;
+    cr_assert_str_eq(plan(1), "lead 3");
+}

@@ -91,17 +91,29 @@ Test(plan_choices, a_range_without_a_leader_gets_no_operator) {
 
 Test(plan_choices, drain_moves_leaders_first_and_says_what_stands_in_the_way) {
     static const struct choice choices[] = {
-        {"ddu", "123", "1:>3"},    {"dnu", "123", "1:>3"},
-        {"dun", "123", "1:>2"},    {"dnd", "123", "1:>2"},
-        {"dun", "12'3", "1:>3"},   {"duu", "123 213", "1:>3"},
-        {"dan", "123", "1:>3", 1}, {"udu", "123", ""},
-        {"ud", "12", ""},          {"udauu", "12345", ""},
-        {"uuad", "1234'", ""},     {"uda", "123", "", 1},
-        {"uuad", "123", ""},       {"rudu", "123", "1:>2"},
-        {"ru", "1", "1:+2-1"},     {"du", "1", "", 1},
-        {"urru", "123", "1:+4-2"}, {"uruu", "1234'", "", 1},
-        {"uruu", "120", "", 1},    {"duu", "1*2*3", ""},
-        {"uruu", "1*2*3*", ""},    {"urru", "12 12 13", "1:+4-2 2:+4-2"},
+        {"ddu", "123", "1:>3"},
+        {"dnu", "123 3 3 3 3 3 3 3 3", "1:>3"},
+        {"dnu", "123", "1:>3"},
+        {"dun", "123", "1:>2"},
+        {"dnd", "123", "1:>2"},
+        {"dun", "12'3", "1:>3"},
+        {"duu", "123 213", "1:>3"},
+        {"dan", "123", "1:>3", 1},
+        {"udu", "123", ""},
+        {"ud", "12", ""},
+        {"udauu", "12345", ""},
+        {"uuad", "1234'", ""},
+        {"uda", "123", "", 1},
+        {"uuad", "123", ""},
+        {"rudu", "123", "1:>2"},
+        {"ru", "1", "1:+2-1"},
+        {"du", "1", "", 1},
+        {"urru", "123", "1:+4-2"},
+        {"uruu", "1234'", "", 1},
+        {"uruu", "120", "", 1},
+        {"duu", "1*2*3", ""},
+        {"uruu", "1*2*3*", ""},
+        {"urru", "12 12 13", "1:+4-2 2:+4-2"},
     };
     check(PLAN_DRAIN, NULL, choices, COUNT(choices));
 }
@@ -176,6 +188,7 @@ Test(plan_choices, the_smaller_neighbour_follows_if_it_can) {
     static const struct choice choices[] = {
         {"uuu", "123 123 123", "1:M"},
         {"uuu", "123 213", "2:>1"},
+        {"uuuu", "123 124", "2:+3-4>1", 0, "1222"},
         {"uuuu", "123 124", "2:+3-4>1"},
         {"uuou", "123 124", "1:+4-3>1"},
         {"uuoo", "123 124", ""},
@@ -309,4 +322,51 @@ Test(plan_choices, a_mass_loss_lasts_until_the_last_node_is_back) {
         cr_assert_eq(given.planner->mass_loss, back < 2);
         given.nodes[back].alive = true;
     }
+}
+
+static void make_keys_hot(void) {
+    given.ranges[0].hot_key = given.ranges[1].hot_key = true;
+    for (uint32_t i = 0; i < given.view.range_count; i++)
+        given.ranges[i].reads_per_s = 10;
+}
+
+Test(plan_choices, hot_keys_are_led_apart_on_the_node_with_least_load) {
+    static const struct choice choices[] = {{"uuu", "123 123 2", "1:>3"},
+                                            {"uuu", "123 123 3", "1:>2"},
+                                            {"unu", "1023 123", "1:>3"},
+                                            {"uuu", "123* 12", "2:>2"},
+                                            {"uuu", "123 213", ""}};
+    check(PLAN_HOT, make_keys_hot, choices, COUNT(choices));
+}
+
+Test(plan_choices, only_the_leaders_replica_may_be_outside_of_the_followers_place) {
+    give(PLAN_RULES, "uuuuu", "124'0 124");
+    give_zones("11223");
+    given.rules[0] = (struct plan_rule){.replicas = 3,
+                                        .replicas_level = 1,
+                                        .replicas_place = 1,
+                                        .leader_level = 1,
+                                        .leader_place = 2};
+    cr_assert_not(plan_rule_allows(&given.view, &given.ranges[0], 2, 0));
+    given.rules[0].followers_only = true;
+    cr_assert(plan_rule_allows(&given.view, &given.ranges[0], 2, 0));
+    cr_assert_not(plan_rule_allows(&given.view, &given.ranges[0], 4, 0));
+    cr_assert_not(plan_rule_allows(&given.view, &given.ranges[1], 2, 0));
+}
+
+Test(plan_choices, a_leader_is_pinned_without_any_spreading) {
+    give(PLAN_RULES, "uuu", "123");
+    give_zones("231");
+    given.rules[0].spread_over = 0;
+    pin_leaders();
+    expect_planned("1:>3");
+}
+
+Test(plan_choices, a_smaller_left_neighbour_follows_the_right_one) {
+    give(PLAN_MERGE, "uuuu", "123 124");
+    make_small();
+    given.ranges[0].bytes = 1;
+    expect_planned("");
+    expect_planned("1:+4-3>1");
+    cr_assert_eq(planner_operator(given.planner, 1)->bytes, 1);
 }

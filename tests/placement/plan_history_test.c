@@ -112,6 +112,8 @@ Test(plan_history, each_split_of_an_operator_waits_for_its_own_change) {
 }
 
 Test(plan_history, a_merge_ends_when_the_neighbour_is_gone) {
+    given.ranges[3] = given.ranges[2]; /* behind the view */
+    cr_assert_eq(add(3, &(struct plan_step){PLAN_STEP_MERGE}, 1), STATUS_INVALID);
     cr_assert_eq(add(2, &(struct plan_step){PLAN_STEP_MERGE}, 1), STATUS_OK);
     cr_assert_eq(add(3, &(struct plan_step){PLAN_STEP_SPLIT}, 1), STATUS_OK);
     cr_assert_str_eq(planned(), "2:M 3:S");
@@ -193,4 +195,27 @@ Test(plan_history, ranges_keep_their_age_when_others_come_and_go) {
     pass_ms(1);
     for (uint32_t i = 0; i < given.view.range_count; i++)
         cr_assert_eq(given.planner->heats.rows[i].since_ms, began_ms + (i == 3));
+}
+
+Test(plan_history, a_hot_key_counts_at_once_and_for_a_minute_after_its_load) {
+    const struct plan_heats *heats = &given.planner->heats;
+    given.ranges[0].hot_key = true;
+    given.ranges[0].writes_per_s = given.ranges[0].reads_per_s = 5;
+    pass_ms(1);
+    cr_assert(heats->rows[0].writes_per_s == 5 && heats->rows[0].reads_per_s == 5);
+    given.ranges[0].reads_per_s = 0;
+    pass_ms(MINUTE_MS - 1);
+    cr_assert(heats->rows[0].hot_key && heats->rows[0].reads_per_s > 0);
+    pass_ms(1);
+    cr_assert_not(heats->rows[0].hot_key);
+}
+
+Test(plan_history, a_departure_is_outdated_only_by_other_nodes_or_ranges) {
+    pass_ms(1);
+    rest_ms_after(PLAN_HOT, PLAN_FINISHED);
+    pass_ms(1);
+    cr_assert_not(plan_memory_forget_outdated(memory));
+    given.nodes[3].state = PLAN_NODE_REMOVING;
+    pass_ms(1);
+    cr_assert(plan_memory_forget_outdated(memory));
 }

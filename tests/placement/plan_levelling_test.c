@@ -156,7 +156,7 @@ static void give_reads(const uint32_t *thousands) {
 
 Test(plan_levelling, both_halves_of_an_exchange_begin_together) {
     give(PLAN_HOT, "uu", "12 12 21 21");
-    give_reads((uint32_t[]){9, 9, 1, 1});
+    give_reads((uint32_t[]){9, 9, 4, 4});
     given.view.settings.transfers_max = 2;
     cr_assert_str_eq(planned(), "1:>2 3:>1");
 }
@@ -166,4 +166,23 @@ Test(plan_levelling, a_hot_range_gets_a_replica_where_it_is_to_be_led) {
     give_reads((uint32_t[]){9, 9, 9, 9});
     given.view.settings.moves_max = 1;
     cr_assert_str_eq(planned(), "1:+3-2>3");
+}
+
+Test(plan_levelling, the_leader_of_a_lone_hot_key_stays) {
+    static const char *const cases[][2] = {{"12 12 12 12", "2:>2"}, {"1 1 1 1", "2:+2-1"}};
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        give(PLAN_HOT, "uu", cases[i][0]);
+        give_reads((uint32_t[]){1, 1, 1, 1});
+        given.ranges[0].hot_key = true;
+        given.view.settings.moves_max = given.view.settings.transfers_max = 1;
+        begin_round();
+        plan_level(&now, PLAN_HOT, i ? PLAN_MEASURE_REPLICAS : PLAN_MEASURE_LEADERS);
+        cr_assert_str_eq(given_operators(), cases[i][1]);
+    }
+}
+
+Test(plan_levelling, little_load_moves_nothing) {
+    give(PLAN_HOT, "uu", "12 12 21 21");
+    given.ranges[0].reads_per_s = given.ranges[1].reads_per_s = 9;
+    cr_assert_str_eq(planned(), "");
 }

@@ -235,3 +235,55 @@ Test(plan_round, shares_spare_small_disks_unless_all_are_small) {
     give(PLAN_BY_HAND, "oooo", "123 234 234 234");
     expect_due(PLAN_MEASURE_REPLICAS, (double[]){3, 3, 3, 3});
 }
+
+Test(plan_round, rows_and_log_on_their_way_take_room) {
+    give(PLAN_BY_HAND, "uu", "1 1");
+    given.ranges[0].log_bytes = given.ranges[1].log_bytes = 36 * CLUSTER_MIB;
+    given.nodes[1].capacity_bytes = given.nodes[1].available_bytes = 230 * CLUSTER_MIB;
+    begin_round();
+    cr_assert(plan_may_take(&now, 1, 1, 0, &(struct plan_obstacles){0}));
+    cr_assert(plan_move(&now, PLAN_DRAIN, 0, 1, 0, "the first"));
+    cr_assert_not(plan_may_take(&now, 1, 1, 0, &(struct plan_obstacles){0}));
+}
+
+Test(plan_round, a_busy_target_gives_way_to_a_fuller_one) {
+    give(PLAN_BY_HAND, "uuuu", "1 2 4 4 4");
+    given.view.settings.node_moves_max = 1;
+    given.nodes[1].state = PLAN_NODE_REMOVING;
+    begin_round();
+    begin_step(1, (struct plan_step)MOVE(3, 2));
+    cr_assert_eq(plan_target(&now, 0, 0, &(struct plan_obstacles){0}), 3);
+}
+
+Test(plan_round, shares_leave_out_who_goes_and_give_every_place_one_replica) {
+    give(PLAN_BY_HAND, "uuur", "123");
+    expect_due(PLAN_MEASURE_REPLICAS, (double[]){1, 1, 1, 0});
+    give(PLAN_BY_HAND, "uuuuuuuuu", "12345");
+    give_zones("123333344");
+    given.rules[0].replicas = 5;
+    expect_due(PLAN_MEASURE_REPLICAS, (double[]){1, 1, 0.4, 0.4});
+}
+
+Test(plan_round, pinned_followers_and_leaders_have_shares_of_their_own) {
+    give(PLAN_BY_HAND, "uuuu", "312");
+    give_zones("1123");
+    given.rules[0] = (struct plan_rule){.replicas = 3,
+                                        .replicas_level = 1,
+                                        .replicas_place = 1,
+                                        .leader_level = 1,
+                                        .leader_place = 2,
+                                        .followers_only = true};
+    expect_due(PLAN_MEASURE_REPLICAS, (double[]){1, 1, 1, 0});
+    given.rules[0].leader_place = 1;
+    expect_due(PLAN_MEASURE_LEADERS, (double[]){0.5, 0.5, 0, 0});
+}
+
+Test(plan_round, the_leader_of_a_hot_key_is_due_fewer_leaders) {
+    give(PLAN_HOT, "uuuu", "123 234 341 412");
+    for (int i = 0; i < 4; i++)
+        given.ranges[i].reads_per_s = 100;
+    given.ranges[0].hot_key = true;
+    expect_due(PLAN_MEASURE_LEADERS, (double[]){4.0 / 13, 16.0 / 13, 16.0 / 13, 16.0 / 13});
+    given.view.settings.paused |= 1u << PLAN_HOT;
+    expect_due(PLAN_MEASURE_LEADERS, (double[]){1, 1, 1, 1});
+}

@@ -218,6 +218,8 @@ Test(placement_recovery, a_restore_skips_ahead_by_the_age_of_the_backup) {
     cr_assert(state->members.count == 0 && state->members.next_id > config.member_id);
     cr_assert(config.member_id > 3 + age_s && raft_term(opened->raft) > 7 + age_s);
     cr_assert_gt(opened->log_base.index, 0, "who joins must get a snapshot");
+    form();
+    cr_assert(placement_driver_may_answer(opened));
 }
 
 Test(placement_recovery, a_backup_of_a_newer_program_is_not_taken_for_damage) {
@@ -234,4 +236,13 @@ Test(placement_recovery, a_backup_of_a_newer_program_is_not_taken_for_damage) {
                      STATUS_UNSUPPORTED);
         placement_state_done(&backup.state);
     }
+}
+
+Test(placement_recovery, records_that_cannot_be_read_are_no_empty_state) {
+    struct placement_state state;
+    form();
+    placement_state_init(&state);
+    memory_engine_fail_after(engine, 0, STATUS_IO);
+    cr_assert_eq(placement_state_load(&state, engine), STATUS_IO);
+    placement_state_done(&state);
 }

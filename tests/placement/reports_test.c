@@ -68,6 +68,7 @@ Test(placement_reports, only_the_present_leader_speaks_for_the_range) {
     REPORT(2, .range_id = 1, .term = 4, .leads = true);
     cr_assert_eq(first->leader_node, 0);
     cr_assert_eq(page((struct placement_ranges_query){.since = version}).range_count, 1);
+    cr_assert_eq(page((struct placement_ranges_query){.since = view.version}).range_count, 0);
     REPORT(1, .range_id = 1, .term = 5, .leads = true);
     cr_assert_eq(first->leader_node, 1);
 }

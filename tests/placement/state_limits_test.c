@@ -167,6 +167,8 @@ Test(placement_state_limits, settings_and_rules_are_bounded_and_kept_in_order) {
     cr_assert_eq(APPLY(RULE_SET, .rule = {TEXT("900"), TEXT("902"), 3}), STATUS_MISMATCH);
     cr_assert_eq(APPLY(RULE_SET, .rule = {TEXT("999")}), STATUS_OK);
     cr_assert_eq(APPLY(RULE_SET, .rule = {TEXT("999")}), STATUS_MISMATCH);
+    cr_assert_eq(APPLY(RULE_SET, .rule = {TEXT("900")}), STATUS_OK);
+    cr_assert_not_null(placement_options_rule(&state.options, TEXT("998")));
 }
 
 Test(placement_state_limits, a_border_is_strictly_inside_the_range) {
@@ -226,4 +228,18 @@ Test(placement_state_limits, split_keys_take_hexadecimal_digits_and_nothing_else
         cr_assert_eq(placement_parse_split_keys(bad[i], &key, &count, &text), STATUS_INVALID);
     cr_assert_eq(placement_parse_split_keys("\\x09\\xaf\\xAF", &key, &count, &text), STATUS_OK);
     cr_assert(reads(slice_from_buf(&key), "\3\x09\xaf\xaf"));
+}
+
+Test(placement_state_limits, a_known_node_cannot_start_with_the_name_of_another) {
+    struct placement_register_request first = group_node(1), second = group_node(2);
+    first.name = second.name = TEXT("twin");
+    cr_assert_eq(APPLY(REGISTER, .registration = second), STATUS_OK);
+    cr_assert_eq(APPLY(REGISTER, .registration = first), STATUS_EXISTS);
+}
+
+Test(placement_state_limits, the_birth_takes_the_range_version_of_its_nodes) {
+    struct placement_register_request request = group_node(1);
+    request.range_version = 3;
+    cr_assert(!APPLY(REGISTER, .registration = request) && state.range_version == 1);
+    cr_assert(!APPLY(BIRTH, .birth = {0}) && state.range_version == 3);
 }

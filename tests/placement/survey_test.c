@@ -81,6 +81,7 @@ Test(placement_survey, silence_counts_from_the_begin_of_the_leadership) {
 Test(placement_survey, labels_and_rules_name_the_same_places) {
     const struct placement_rule rule = {.end = TEXT("m"),
                                         .replicas = 5,
+                                        .followers_only = true,
                                         .spread_over = TEXT("rack"),
                                         .replicas_in = TEXT("region=eu"),
                                         .leader_in = TEXT("zone=a")};
@@ -91,17 +92,22 @@ Test(placement_survey, labels_and_rules_name_the_same_places) {
     cr_assert(nodes[0].places[0] && !nodes[0].places[2]);
     cr_assert(survey.view.rule_count == 2 && survey.rules[0].replicas == 3 &&
               survey.rules[0].spread_over == 4);
-    const struct plan_rule expected = {5, 3, 1, nodes[0].places[0], 2, nodes[0].places[1]};
-    cr_assert_arr_eq(&survey.rules[survey.ranges[0].rule], &expected, sizeof(expected));
+    const struct plan_rule *row = &survey.rules[survey.ranges[0].rule];
+    cr_assert(row->replicas == 5 && row->spread_over == 3 && row->followers_only);
+    cr_assert(row->replicas_level == 1 && row->replicas_place == nodes[0].places[0]);
+    cr_assert(row->leader_level == 2 && row->leader_place == nodes[0].places[1]);
     cr_assert(reads(survey.ranges[0].border, "m"));
+    cr_assert_eq(placement_options_set(&state.options, TEXT("levels"), TEXT("region")), STATUS_OK);
+    row = &after_ms(1)->rules[1];
+    cr_assert(row->leader_level == 0 && !row->followers_only && row->spread_over == 1);
 }
 
 Test(placement_survey, a_range_has_the_figures_of_its_living_leader) {
-    REPORT(1, .leads = true, .term = 1, .data_bytes = 5, .writes_per_s = 6, .reads_per_s = 7,
-           .hot_key = true);
+    REPORT(1, .leads = true, .term = 1, .data_bytes = 5, .log_bytes = 4, .writes_per_s = 6,
+           .reads_per_s = 7, .hot_key = true);
     const struct plan_range *range = after_ms(1)->ranges;
-    cr_assert(range->bytes == 5 && range->writes_per_s == 6 && range->reads_per_s == 7 &&
-              range->hot_key);
+    cr_assert(range->bytes == 5 && range->log_bytes == 4 && range->writes_per_s == 6 &&
+              range->reads_per_s == 7 && range->hot_key);
     cr_assert(range->leader == 0 && range->conf_version == 2 && range->span_version == 3);
     cr_assert(range->replicas[0].role == PLAN_VOTER && range->replicas[1].role == PLAN_LEARNER);
     BEAT(.node_id = 1, .leaving = true);

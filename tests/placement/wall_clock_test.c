@@ -261,3 +261,12 @@ Test(placement_clock, restarts_do_not_add_up_to_a_jump) {
     cr_assert_leq(granted_ms(), before + 50 * 10000);
     group_done(&group);
 }
+
+Test(placement_wall, a_confirmation_neither_lowers_the_limit_nor_counts_time_twice) {
+    struct placement_wall own;
+    placement_wall_begin(&own, 5000, 0);
+    placement_wall_confirm(&own, 1000000, 100);
+    cr_assert_eq(own.limit_ms, 6000);
+    placement_wall_confirm(&own, 2000000, 9000);
+    cr_assert_eq(placement_wall_read(&own, 2000000, UINT32_MAX), 9000 + PLACEMENT_CLOCK_STEP_MS);
+}
