@@ -216,10 +216,18 @@ Test(range_admission, new_commands_wait_for_their_cluster_version) {
     range_store_set_version(solo.store, RANGE_VERSION_LIVING);
     SOLO_EXPECT(solo_ask(solo_lock("a")), RANGE_REPLY_UNAVAILABLE);
     SOLO_EXPECT(solo_ask(escrow), RANGE_REPLY_UNAVAILABLE);
+    struct txn_guard anchor = {.kind = TXN_GUARD_ANCHOR, .key = add.key};
+    struct txn_command attempt = {.guard_count = 1, .guards = &anchor};
+    SOLO_EXPECT(solo_ask(solo_command(attempt)), RANGE_REPLY_UNAVAILABLE);
     solo_write(solo_put("a", "1"));
     range_store_set_version(solo.store, RANGE_VERSION_TRANSACTIONS);
     solo_write(solo_lock("a"));
     solo_write(escrow);
+    struct txn_part part = {.phase = TXN_HEARTBEAT, .anchor = add.key, .key = add.key};
+    struct range_request heartbeat = solo_command((struct txn_command){.part = &part});
+    expect_invalid(heartbeat, "cluster version 4");
+    range_store_set_version(solo.store, RANGE_VERSION_MAINTENANCE);
+    SOLO_EXPECT(solo_ask(heartbeat), RANGE_REPLY_OK);
 }
 
 Test(range_admission, keys_and_bounds_of_reads_are_checked_in_every_mode) {

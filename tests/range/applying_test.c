@@ -249,3 +249,13 @@ Test(range_applying, a_follower_keeps_what_its_leader_keeps_within_the_limit_for
     follow_entries(1, raft_last_id(solo_replica(SOLO_LEFT)->raft).index);
     cr_assert_eq(entries_held(), 0, "never beyond what is applied");
 }
+
+Test(range_applying, nothing_is_applied_behind_the_own_removal) {
+    solo_start();
+    solo.peers_held = true;
+    const struct range_reply *reply = solo_ask(solo_put("a", "1"));
+    solo_replica(SOLO_LEFT)->apply.removed = solo_replica(SOLO_LEFT)->apply.record_changed = true;
+    solo_resume();
+    SOLO_EXPECT(reply, RANGE_REPLY_UNKNOWN);
+    cr_assert_null(solo_replica(SOLO_LEFT));
+}

@@ -38,6 +38,7 @@ static void check_pendings(const struct range_worker *worker) {
         ASSERT(!range_pending_in_log(pending) || !pending->frame);
         ASSERT((pending->lock != NULL) == (pending->state >= RANGE_PENDING_LOCKED_COMMAND));
         ASSERT(!pending->lock || !list_empty(&replica->lock_waits.in_waited));
+        ASSERT(pending->frame || !pending->bytes.data); /* what it borrows is kept */
         watches += pending->state == RANGE_PENDING_WATCH;
         lock_waits += pending->lock != NULL;
     }
@@ -53,6 +54,7 @@ static void check_flushed(const struct range_worker *worker) {
         ASSERT(client->frame.len == 0 && (client->refs > 0 || !list_empty(&client->in_dirty)));
     }
     ASSERT(list_empty(&worker->outbox.dirty) && list_empty(&worker->report.stale));
+    ASSERT_CMP(storage_batch_count(worker->apply.batch), ==, 0);
     ASSERT(worker->ready.work_count == 0 || worker->log_needs_sync);
 }
 

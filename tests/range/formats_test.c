@@ -117,6 +117,16 @@ Test(range_formats, requests) {
         cr_assert(reads_request(open_ended[i]));
 }
 
+Test(range_formats, a_walk_ends_at_a_call_that_is_empty_or_cut) {
+    const struct slice frames[] = {BYTES("\2\0\0\0\0"), BYTES("\2\2\0\0\0x")};
+    for (size_t i = 0; i < SOLO_COUNT(frames); i++) {
+        struct decoder calls;
+        struct slice call;
+        cr_assert_eq(range_frame_open(frames[i], &calls), STATUS_OK);
+        cr_assert(!range_frame_next(&calls, &call) && calls.failed);
+    }
+}
+
 Test(range_formats, replies) {
     const struct slice good[] = {REPLY("\0\4"),
                                  REPLY("\0\5D"),
@@ -262,8 +272,8 @@ Test(range_formats, keys_of_safe_points_and_of_maintenance) {
             with_keys(SLICE_LITERAL("two timestamps.."), cases[i].first, cases[i].second);
         cr_assert_eq(reads_safe_point(body), cases[i].safe_point);
         cr_assert_eq(range_safe_point_alone(body), cases[i].safe_point && i > 0);
-        cr_assert_eq(reads_maintenance(
-                         with_keys(SLICE_LITERAL("\6\0\0\0\1\0"), cases[i].first, cases[i].second)),
+        cr_assert_eq(reads_maintenance(with_keys(SLICE_LITERAL("\6\0\0\0\1\0\0"), cases[i].first,
+                                                 cases[i].second)),
                      cases[i].maintenance);
     }
     expect_exactly(reads_safe_point, SLICE_LITERAL("two timestamps..\1a\1b"));
@@ -277,9 +287,9 @@ static bool reads_checksum(struct slice bytes) {
 }
 
 Test(range_formats, maintenance) {
-    expect_exactly(reads_maintenance, SLICE_LITERAL("\1\2\3\4\5\1\1a\1b"));
-    cr_assert(!reads_maintenance(SLICE_LITERAL("\6\0\0\0\0\0\0\0")) &&
-              !reads_maintenance(SLICE_LITERAL("\7\0\0\0\1\0\0\0")));
+    expect_exactly(reads_maintenance, SLICE_LITERAL("\1\2\3\4\5\6\1\1a\1b"));
+    cr_assert(!reads_maintenance(SLICE_LITERAL("\6\0\0\0\0\0\0\0\0")) &&
+              !reads_maintenance(SLICE_LITERAL("\77\0\0\0\1\0\0\0\0")));
     for (uint32_t i = 0; i < 2; i++) {
         struct buf bytes = {0};
         range_maintenance_encode(&bytes, &(struct range_maintenance){RANGE_MAINTAIN_RECOVER,

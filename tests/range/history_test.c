@@ -352,3 +352,47 @@ Test(range_history, keys_that_were_gained_are_searched_from_the_start) {
     solo.now_us += SOLO_TICK_US;
     solo_expect_fatal("search for deleted keys");
 }
+
+Test(range_history, the_last_step_of_a_safe_point_may_be_a_short_one) {
+    start_with_retention();
+    solo_write(solo_put("h", "1"));
+    uint64_t last = solo_write(solo_put("h", "2"));
+    range_store_hold_history(solo.store, last);
+    solo_run_us(2 * SOLO_SECOND_US);
+    cr_assert_eq(state()->safe_point, last);
+}
+
+Test(range_history, a_follower_leaves_history_to_its_leader) {
+    start_with_retention();
+    solo.peers_held = true;
+    const struct range_reply *reply = solo_ask(solo_put("h", "1"));
+    solo_message(SOLO_MIDDLE, (struct raft_message){
+                                  .kind = RAFT_MSG_HEARTBEAT, .term = 50, .commit = last_index()});
+    solo_settle();
+    SOLO_EXPECT(reply, RANGE_REPLY_OK);
+    cr_assert(list_empty(&solo_replica(SOLO_MIDDLE)->forgetting.in_due));
+}
+
+Test(range_history, a_search_keeps_to_its_range) {
+    start_with_retention();
+    solo_write(solo_put_many('a', 3 * RANGE_SWEEP_SEARCHED_MAX, "1"));
+    solo_safe_point(SOLO_MIDDLE, put_and_delete("h"));
+    solo_run_us(STEP_US);
+    cr_assert(!has_row("h"));
+}
+
+Test(range_history, a_range_that_searches_long_lets_the_others_in) {
+    prepare_long_search();
+    solo_safe_point(SOLO_RIGHT, put_and_delete("q"));
+    solo_run_us(STEP_US + 2 * SOLO_TICK_US);
+    cr_assert(!has_row("q") && has_row("o"));
+}
+
+Test(range_history, a_range_that_waits_for_its_entry_lets_the_others_in) {
+    start_with_retention();
+    solo_write(solo_put("a", "1"));
+    solo_replica(SOLO_LEFT)->forgetting.proposed_index = UINT64_MAX;
+    put_and_delete("h");
+    solo_run_us(2 * SOLO_SECOND_US);
+    cr_assert(!has_row("h"));
+}

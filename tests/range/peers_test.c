@@ -364,3 +364,60 @@ Test(range_peers, a_vote_that_cannot_be_read_is_not_taken_for_none) {
     memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
     solo_expect_fatal("read of a vote");
 }
+
+Test(range_peers, any_one_silent_worker_makes_its_node_away) {
+    solo.config.quiesce_ticks = 5;
+    solo_start();
+    for (uint32_t i = 0; i < 3; i++) {
+        for (uint32_t worker = 0; worker < 3; worker++)
+            solo_beat(2, (struct range_beat){7, worker, 3});
+        solo_run_us(10 * SOLO_TICK_US);
+        for (uint32_t worker = 0; worker < 3; worker++)
+            if (worker != i) solo_beat(2, (struct range_beat){7, worker, 3});
+        solo_run_us(5 * SOLO_TICK_US);
+        expect_liveness(2, false, true);
+    }
+}
+
+Test(range_peers, the_first_beat_of_a_node_is_no_restart) {
+    solo.config.quiesce_ticks = 5;
+    solo_start();
+    solo_run_us(10 * SOLO_TICK_US);
+    solo.peers[2].incarnation = 1;
+    solo_run_us(SOLO_TICK_US);
+    cr_assert(is_quiet(SOLO_LEFT));
+}
+
+Test(range_peers, a_follower_beats_to_nodes_that_it_has_never_spoken_to) {
+    solo.config.quiesce_ticks = 5;
+    cr_assert_eq(solo_open(), STATUS_OK);
+    solo_create(SOLO_LEFT, "", "", false);
+    solo_run_us(6 * SOLO_TICK_US);
+    cr_assert(solo.peers[2].beats == 1 && solo.peers[3].beats == 1);
+}
+
+Test(range_peers, a_leader_that_changes_its_worker_looks_for_whom_it_left_behind) {
+    solo.config.workers = 2;
+    start_quiet();
+    solo.peers[3].incarnation = 0;
+    solo.peers[3].ignores = ~0u;
+    solo_write(solo_put("a", "1"));
+    solo_run_us(30 * SOLO_TICK_US);
+    range_liveness_beat(solo_replica(SOLO_MIDDLE)->worker, 3, &(struct range_beat){1, 0, 1});
+    cr_assert(is_quiet(SOLO_LEFT));
+    solo_migrate(SOLO_LEFT);
+    solo_run_us(SOLO_TICK_US);
+    cr_assert(!is_quiet(SOLO_LEFT));
+}
+
+Test(range_peers, a_message_for_a_later_replica_makes_this_one_ask_whether_it_is_gone) {
+    struct raft_message for_successor = usurpation;
+    for_successor.to = 8;
+    solo_start();
+    solo_depose(SOLO_LEFT);
+    solo.peers[2].frames = 0;
+    deliver(2, frame_of(for_successor));
+    cr_assert(solo.peers[2].frames == 1 && solo_status(SOLO_LEFT).term < usurpation.term);
+    range_outbox_add(solo_replica(SOLO_LEFT), &for_successor); /* nobody knows where that is */
+    cr_assert(list_empty(&solo.worker->outbox.dirty));
+}

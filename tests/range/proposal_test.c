@@ -329,3 +329,41 @@ Test(range_proposal, all_who_wait_go_along_to_another_worker) {
     for (size_t i = 0; i < SOLO_COUNT(replies); i++)
         SOLO_EXPECT(replies[i], RANGE_REPLY_OK);
 }
+
+Test(range_proposal, a_leader_without_a_quorum_answers_admin_requests_as_unknown) {
+    struct range_replica_change change = {RANGE_ADD_LEARNER, 4};
+    solo_start();
+    solo.peers_held = true;
+    const struct range_reply *split = solo_ask((struct range_request){
+        .kind = RANGE_SPLIT, .range_id = SOLO_LEFT, .split_key = SLICE_LITERAL("c")});
+    const struct range_reply *added = solo_ask((struct range_request){.kind = RANGE_CHANGE_REPLICAS,
+                                                                      .range_id = SOLO_MIDDLE,
+                                                                      .change_count = 1,
+                                                                      .changes = &change});
+    solo_run_us(SOLO_SECOND_US / 2);
+    SOLO_EXPECT(split, RANGE_REPLY_UNKNOWN);
+    SOLO_EXPECT(added, RANGE_REPLY_UNKNOWN);
+    cr_assert_eq(range_store_leader_count(solo.store), 0);
+}
+
+Test(range_proposal, a_split_that_was_lost_does_not_hold_up_the_next_leadership) {
+    solo_start();
+    struct raft_log_id last = raft_last_id(solo_replica(SOLO_LEFT)->raft);
+    solo_ignore(RAFT_MSG_APPEND);
+    for (uint32_t i = 0; i < 5; i++)
+        solo_propose(SOLO_LEFT, SLICE_EMPTY);
+    solo_ask((struct range_request){
+        .kind = RANGE_SPLIT, .range_id = SOLO_LEFT, .split_key = SLICE_LITERAL("c")});
+    const struct range_reply *waiting = solo_ask(solo_put("a", "1"));
+    struct raft_entry entry = {.id = {.term = last.term + 1, .index = last.index + 1},
+                               .kind = RAFT_ENTRY_NORMAL};
+    solo_message(SOLO_LEFT, (struct raft_message){.kind = RAFT_MSG_APPEND,
+                                                  .term = entry.id.term,
+                                                  .log = last,
+                                                  .entry_count = 1,
+                                                  .entries = &entry});
+    solo_resume();
+    cr_assert(waiting->leader_node == 2 && waiting->descriptor);
+    solo_elect(SOLO_LEFT);
+    solo_write(solo_put("a", "2"));
+}

@@ -385,3 +385,27 @@ Test(range_serving, a_snapshot_scan_takes_short_pages_beside_writers) {
     solo_run_us(RANGE_SCAN_SHARE_US);
     cr_assert_eq(solo_ask(scan)->row_count, 1000);
 }
+
+Test(range_serving, a_read_that_meets_an_escrow_after_the_leadership_asks_for_no_timestamp) {
+    solo.config.read_steps_max = RANGE_GET_STEPS;
+    solo_start();
+    escrow("first", TXN_PREWRITE, 0);
+    for (uint32_t i = 0; i < 4; i++)
+        solo_send(solo_get("b", RANGE_READ_LINEARIZABLE));
+    const struct range_reply *reply = solo_send(solo_get("a", RANGE_READ_LINEARIZABLE));
+    solo_turn();
+    uint64_t asked = solo.worker->commands.asked;
+    solo_depose(SOLO_LEFT);
+    solo_run_us(RANGE_LOCK_PATIENCE_US);
+    SOLO_EXPECT(reply, RANGE_REPLY_LOCKED);
+    cr_assert_eq(solo.worker->commands.asked, asked);
+}
+
+Test(range_serving, small_reads_share_a_turn) {
+    solo_start();
+    for (uint32_t i = 0; i < 9; i++)
+        solo_send(solo_get("a", RANGE_READ_LINEARIZABLE));
+    const struct range_reply *last = solo_send(solo_get("a", RANGE_READ_LINEARIZABLE));
+    solo_turn();
+    SOLO_EXPECT(last, RANGE_REPLY_OK);
+}

@@ -154,6 +154,7 @@ enum status solo_open(void) {
     buf_done(&error);
     if (status != STATUS_OK) return status;
     solo.worker = range_store_worker(solo.store, 0);
+    ASSERT_CMP(range_store_version(solo.store), ==, RANGE_VERSION_FIRST);
     range_store_set_version(solo.store, RANGE_VERSION_NEWEST);
     range_store_give_ids(solo.store, 1000, 16);
     return STATUS_OK;
@@ -283,13 +284,17 @@ static void judge_last_words(const char *reason) {
 }
 
 void solo_expect_fatal(const char *words) {
+    solo_expect_fatal_in(solo_settle, words);
+}
+
+void solo_expect_fatal_in(void (*action)(void), const char *words) {
     int status;
     pid_t child = fork();
     ASSERT(child >= 0);
     if (child == 0) {
         last_words = words;
         fatal_set_handler(judge_last_words);
-        solo_settle();
+        action();
         _exit(2);
     }
     ASSERT(waitpid(child, &status, 0) == child);

@@ -65,6 +65,7 @@ void solo_resume(void);                        /* nothing is held or ignored any
 void solo_ignore(enum raft_message_kind kind); /* both peers do */
 /* Settling ends the process, with these words. Tried in a child process. */
 void solo_expect_fatal(const char *words);
+void solo_expect_fatal_in(void (*action)(void), const char *words);
 
 /* ---- peers; `from` and `to` are 2 and 1 unless they are given ---- */
 void solo_message(uint64_t range_id, struct raft_message message);

@@ -332,3 +332,17 @@ Test(range_watching, refused_and_repeated_commands_have_no_effect) {
     cr_assert_eq(solo_ask(solo_command(command))->outcome.result, TXN_REFUSED_EXISTS);
     cr_assert_eq(count_effects(done, 9), 0);
 }
+
+Test(range_watching, a_watch_that_expires_before_its_first_look_keeps_its_position) {
+    solo_start();
+    uint64_t first = put_letters("a", "1");
+    put_letters("b", "1");
+    solo_depose(SOLO_LEFT);
+    solo_ignore(RAFT_MSG_APPEND);
+    solo_elect(SOLO_LEFT);
+    struct range_request hasty = solo_watch("a", "f", first);
+    hasty.timeout_us = 1;
+    const struct range_reply *reply = solo_send(hasty);
+    solo_run_us(SOLO_TICK_US);
+    expect_events(reply, "", first);
+}

@@ -487,3 +487,112 @@ Test(range_worker, checks_under_way_keep_their_places_and_the_oldest_result_give
     for (uint32_t i = 0; i < RANGE_CHECKSUMS_MAX; i++)
         cr_assert_eq(result_of(i).state, i == 0 ? RANGE_CHECKSUM_UNKNOWN : RANGE_CHECKSUM_DONE);
 }
+
+/* ---- replicas that stand still or leave ---- */
+
+Test(range_worker, nothing_reaches_a_replica_that_installs_a_snapshot) {
+    solo_start();
+    uint64_t written = solo_write(solo_put("a", "1"));
+    struct range_replica *replica = solo_replica(SOLO_LEFT);
+    solo_propose(SOLO_LEFT, SLICE_EMPTY);
+    uint64_t last_index = raft_last_id(replica->raft).index;
+    replica->life = RANGE_INSTALLING;
+    const struct range_reply *replies[] = {
+        solo_ask(solo_get("a", RANGE_READ_STALE)), solo_ask(solo_get("a", RANGE_READ_LINEARIZABLE)),
+        solo_ask(solo_get_at("a", written)), solo_ask(solo_watch("a", "b", 0))};
+    solo_message(SOLO_LEFT, (struct raft_message){.kind = RAFT_MSG_HEARTBEAT, .term = 50});
+    begin_check(SOLO_LEFT, 1);
+    solo_run_us(SOLO_SECOND_US / 2);
+    for (size_t i = 0; i < SOLO_COUNT(replies); i++)
+        SOLO_EXPECT(replies[i], SOLO_WAITS);
+    cr_assert(replica->leads && raft_last_id(replica->raft).index == last_index);
+    cr_assert_eq(replica->host.log.last_index, last_index - 1);
+}
+
+Test(range_worker, a_replica_that_leaves_is_in_no_list_and_its_promises_stay_unsaid) {
+    solo.config.retention_ms = 1000;
+    solo.config.quiesce_ticks = 5;
+    solo_start();
+    struct range_replica *replica = solo_replica(SOLO_LEFT);
+    solo_write(solo_put("a", "1"));
+    solo_safe_point(SOLO_LEFT, 5);
+    solo.peers_held = true;
+    solo_ask(solo_put("a", "2"));
+    solo_beat(2, (struct range_beat){1, 0, 1});
+    solo_beat(2, (struct range_beat){2, 0, 1});
+    const struct range_reply *read = solo_ask(solo_get_at("a", RANGE_AT_NOW)),
+                             *watch = solo_ask(solo_watch("b", "c", solo.next_ts));
+    range_watch_changed(replica);
+    solo_propose(SOLO_LEFT, SLICE_EMPTY);
+    solo_propose(SOLO_MIDDLE, SLICE_EMPTY);
+    range_ready_take(solo.worker);
+    range_remove_begin(replica);
+    cr_assert(list_empty(&solo.worker->reads.reading) && list_empty(&solo.worker->watches.changed));
+    cr_assert(list_empty(&replica->report.in_stale));
+    solo_resume();
+    SOLO_EXPECT(read, RANGE_REPLY_NOT_LEADER);
+    SOLO_EXPECT(watch, RANGE_REPLY_NOT_LEADER);
+    cr_assert_eq(replica->life, RANGE_TOMBSTONE);
+    cr_assert_eq(solo_status(SOLO_MIDDLE).applied_index, solo_status(SOLO_MIDDLE).last.index);
+    /* What walks all replicas passes over it. */
+    solo_beat(2, (struct range_beat){3, 0, 1});
+    range_store_decline(solo.store);
+    solo_run_us(SOLO_SECOND_US / 2);
+    cr_assert_eq(solo_status(SOLO_LEFT).replica_id, 0);
+    SOLO_EXPECT(solo_ask(solo_get("a", RANGE_READ_STALE)), RANGE_REPLY_NO_RANGE);
+}
+
+static void run_inline(void) {
+    range_store_run_inline(solo.store);
+}
+
+static void keep_position(void) {
+    range_positions_keep(solo_replica(SOLO_LEFT));
+}
+
+Test(range_worker, a_write_that_fails_stops_the_process) {
+    solo_start();
+    solo_propose(SOLO_LEFT, SLICE_EMPTY);
+    solo_send(solo_get("a", RANGE_READ_LINEARIZABLE));
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_WRITE, 0, STATUS_IO);
+    solo_expect_fatal_in(run_inline, "synced write of the log");
+    solo_expect_fatal_in(keep_position, "write of a position");
+}
+
+Test(range_worker, a_fence_outlives_a_restart) {
+    solo_start();
+    maintain((struct range_maintenance){RANGE_MAINTAIN_FENCE, .node_id = 2}, STATUS_OK);
+    memory_engine_crash(solo.engine, 0);
+    cr_assert_eq(solo_open(), STATUS_OK);
+    cr_assert(range_fence_has(&solo.store->fence, 2) && !range_fence_has(&solo.store->fence, 3));
+}
+
+Test(range_worker, requests_leave_no_memory_behind) {
+    solo_start();
+    solo_ask(solo_get("a", RANGE_READ_LINEARIZABLE));
+    const void *end = arena_alloc(&solo.worker->arena, 1);
+    solo_ask(solo_get("a", RANGE_READ_LINEARIZABLE));
+    cr_assert_eq(arena_alloc(&solo.worker->arena, 1), end);
+    for (uint32_t i = 0; i < 5000; i++)
+        solo_send(solo_get("a", RANGE_READ_INDEX));
+    solo_settle();
+    cr_assert_lt(solo.worker->clients.free_count, 5000);
+    cr_assert_lt(solo.reply_frames, 10, "frames of one session are answered together");
+}
+
+static void stop_store(struct range_job *job) {
+    range_store_stop(solo.store);
+}
+
+Test(range_worker, the_background_runs_jobs_until_the_store_stops) {
+    struct range_job forgotten = {0}, stopping = {0}, late = {0};
+    solo_start();
+    range_background_submit(solo.worker, &forgotten, NULL, NULL);
+    range_background_forget(&forgotten);
+    cr_assert(!range_store_has_work(solo.store));
+    range_background_submit(solo.worker, &stopping, stop_store, NULL);
+    range_background_submit(solo.worker, &late, NULL, NULL);
+    range_store_run_background(solo.store);
+    cr_assert(solo.store->background.stopped && range_store_has_work(solo.store));
+    range_background_forget(&late);
+}
