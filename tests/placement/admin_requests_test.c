@@ -1,4 +1,5 @@
 /* Which requests of people are taken, and what becomes of them. */
+#include "placement/plan/planner.h"
 #include "tests/placement/calls.h"
 
 #define ASK(what_, ...)                                                                         \
@@ -251,4 +252,12 @@ Test(placement_admin_requests, resuming_one_scheduler_leaves_the_others_as_they_
     resume(PLAN_MERGE, 0);
     transfer_lead_to(follower(0));
     resume(PLAN_HOT, 1u << PLAN_MERGE);
+}
+
+Test(placement_admin_requests, a_request_takes_over_an_equal_operator_of_the_planner) {
+    const struct plan_operator planned = {
+        .range_id = 1, .scheduler = PLAN_HOT, .step_count = 1, .steps = {{PLAN_STEP_LEAD, 2}}};
+    (void)plan_operators_add(driver->planning.planner, &planned);
+    cr_assert_eq(ADD("lead", .to_node = 2), STATUS_OK);
+    cr_assert_eq(planner_operator(driver->planning.planner, 1)->scheduler, PLAN_BY_HAND);
 }

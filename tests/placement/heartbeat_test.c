@@ -251,3 +251,13 @@ Test(placement_heartbeat, the_status_has_the_load_at_leaders_and_counts_voters_b
     status = group_status(&group);
     cr_assert(status.unreported_node == 2 && !status.nodes[1].alive && status.problem_count > 0);
 }
+
+Test(placement_heartbeat, the_status_follows_who_beats_and_who_leaves) {
+    transfer_lead_to(follower(0));
+    call_as_leader(1, &driver->state.ranges[0].descriptor);
+    BEAT(.node_id = 2, .leaving = true);
+    struct placement_status status = group_status(&group);
+    cr_assert(status.nodes[0].alive && !status.nodes[1].alive && status.ranges_without_leader == 1);
+    placement_driver_status(driver, group.now_us + driver->config.silence_ms * 1000, &status);
+    cr_assert(status.nodes[0].down);
+}

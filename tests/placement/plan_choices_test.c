@@ -21,7 +21,8 @@ static void check(enum plan_scheduler scheduler, void (*prepare)(void),
         give(PLAN_BY_HAND, choice->nodes, choice->ranges);
         if (choice->zones) give_zones(choice->zones);
         if (prepare) prepare();
-        expect_planned("");
+        for (int round = 0; round < 2; round++)
+            expect_planned("");
         given.view.settings.paused = ~(1u << scheduler);
         const char *found = planned();
         cr_expect(strcmp(found, choice->operators) == 0 && given_problems() == choice->problems,
@@ -188,6 +189,7 @@ Test(plan_choices, the_smaller_neighbour_follows_if_it_can) {
     static const struct choice choices[] = {
         {"uuu", "123 123 123", "1:M"},
         {"uuu", "123 213", "2:>1"},
+        {"uuuuu", "123 145", "1:+4-2+5-3>1", 0, "12234"},
         {"uuuu", "123 124", "2:+3-4>1", 0, "1222"},
         {"uuuu", "123 124", "2:+3-4>1"},
         {"uuou", "123 124", "1:+4-3>1"},
@@ -201,6 +203,7 @@ Test(plan_choices, the_smaller_neighbour_follows_if_it_can) {
         {"uuuaa", "123 123 145", "", 1},
         {"uuuu", "123 124 123 124 123 124", "2:+3-4>1 4:+3-4>1"},
     };
+    /* Ranges are old enough from the second round on. */
     check(PLAN_MERGE, make_small, choices, COUNT(choices));
     give(PLAN_MERGE, "uuuu", "123 124");
     make_small();

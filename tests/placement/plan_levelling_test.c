@@ -186,3 +186,15 @@ Test(plan_levelling, little_load_moves_nothing) {
     given.ranges[0].reads_per_s = given.ranges[1].reads_per_s = 9;
     cr_assert_str_eq(planned(), "");
 }
+
+Test(plan_levelling, a_search_in_vain_is_repeated_when_a_node_or_range_becomes_eligible) {
+    give(PLAN_BALANCE_LEADERS, "uu", "12* 12* 12* 12* 12* 12*");
+    cr_assert_str_eq(planned(), "");
+    given.ranges[0].replicas[1].role = PLAN_VOTER;
+    cr_assert_str_eq(planned(), "1:>2");
+    give(PLAN_BALANCE_REPLICAS, "ud", "1 1 1 1 1 1");
+    given.view.settings.moves_max = 1;
+    cr_assert_str_eq(planned(), "");
+    given.nodes[1].state = PLAN_NODE_UP;
+    cr_assert_str_eq(planned(), "1:+2-1");
+}

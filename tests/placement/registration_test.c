@@ -161,3 +161,10 @@ Test(placement_registration, there_is_no_backup_before_the_birth) {
     call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_BACKUP}, &result);
     cr_assert_eq(result.status, STATUS_INVALID);
 }
+
+Test(placement_registration, the_clock_needs_no_witness_before_the_birth) {
+    group.wall_ms += 86400000;
+    call_timestamps(1, &result);
+    cr_assert_eq(settled(&result), STATUS_OK);
+    cr_assert_eq(result.id >> PLACEMENT_TIMESTAMP_COUNTER_BITS, group.wall_ms);
+}
