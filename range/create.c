@@ -10,6 +10,7 @@
 #include "range/incoming.h"
 #include "range/role.h"
 #include "range/worker.h"
+#include "txn/evaluate.h"
 
 struct range_creation {
     struct range_replica *replica;
@@ -112,6 +113,7 @@ void range_create_right_half(struct range_replica *parent, const struct range_de
     struct slice key = slice_from_buf(&right->start);
     range_spans_split(spans, range_replica_id(parent), key, right->range_id);
     if (was_removed_here(worker, right->range_id, parent->replica_id)) {
+        txn_apply_flush(worker->apply.txn); /* else locks of this round would follow the deletion */
         range_remove_put_rows_deletion(right, batch);
         range_spans_release(spans, right->range_id);
         return; /* whoever has the tombstone goes on answering */

@@ -59,6 +59,7 @@ static void cede(struct range_replica *replica, const struct raise *raise) {
     ASSERT(!worker->apply.ceded);
     worker->apply.ceded = MEMORY_NEW(struct range_descriptor);
     cut(replica, raise->start, worker->apply.ceded);
+    txn_apply_flush(worker->apply.txn); /* else locks of this round would follow the deletion */
     range_remove_put_rows_deletion(worker->apply.ceded, worker->apply.batch);
     range_merge_forget(replica);
     range_descriptor_done(&replica->splits.sibling);
