@@ -300,6 +300,14 @@ Test(range_change_rules, only_a_complaint_to_a_follower_hears_what_is_committed)
                  replica->applied.applied.index);
 }
 
+Test(range_change_rules, a_write_in_the_log_of_a_removed_leader_is_unknown_and_no_load) {
+    struct range_replica *leader = leader_of("vvv");
+    script.silent[2] = script.silent[3] = true;
+    const struct range_reply *reply = script_put(leader, "d");
+    script_remove(leader);
+    cr_assert(reply->code == RANGE_REPLY_UNKNOWN && leader->worker->load.pace.queued == 0);
+}
+
 /* ---- collecting tombstones ---- */
 
 /* Whether it is still there after placement has said so often that all are current. */
@@ -524,7 +532,7 @@ Test(range_change_rules, recovery_acts_on_the_span_that_its_plan_has_seen) {
     range_unsafe_recovery_discard(replica, &seen); /* it has its majority */
     fence(2);
     range_unsafe_recovery_discard(replica, &outdated);
-    script_ask(replica, (struct range_request){.kind = RANGE_SPLIT, .split_key = BYTES('e')});
+    cr_assert_eq(range_split_propose(replica, BYTES('e'), &(struct buf){0}, NULL), STATUS_BUSY);
     cr_assert(replica->raft && script_last_index(replica) == last);
     range_unsafe_recovery_discard(replica, &seen);
     cr_assert_null(replica->raft);
@@ -534,8 +542,9 @@ Test(range_change_rules, ceded_keys_lose_rows_and_locks_and_the_rest_is_a_range)
     struct range_replica *replica = leader_of("vvv");
     script_lock(replica, "d");
     script_lock(replica, "f");
-    script_lock(replica, "k");
-    script_count(replica, "g");
+    script_lock_interval(replica, "gg", "k");
+    for (int i = 0; i < 4; i++)
+        script_count(replica, "g"); /* so that its value is cached */
     uint8_t merge = script_commit(replica, RANGE_ENTRY_MERGE_BEGIN, BYTES(SPAN, CONF, 9, 1, 1));
     script_commit(replica, RANGE_ENTRY_MERGE_END, BYTES(merge));
     script_commit(replica, RANGE_ENTRY_RAISE_EPOCH,
@@ -552,4 +561,37 @@ Test(range_change_rules, ceded_keys_lose_rows_and_locks_and_the_rest_is_a_range)
     cr_assert(script_has_rows("c", "e") && !script_has_rows("e", "h") && script_has_rows("h", "m"));
     cr_assert(txn_locks_count(script.store->locks) == 2 && !range_merge_binds(replica));
     cr_assert_eq(script_count(script_elect(script_create(script_range(4, "e", "h", "v"))), "g"), 1);
+}
+
+Test(range_change_rules, a_learner_that_survives_alone_becomes_the_voter) {
+    struct range_replica *replica = script_create(script_range(2, "c", "m", "lv"));
+    fence(2);
+    recover(replica, 100, false);
+    cr_assert(replica->descriptor.replica_count == 1 && replica->conf.voters.ids[0] == REPLICA(1));
+}
+
+Test(range_change_rules, outgoing_survivors_stay_only_when_nobody_else_would) {
+    const char *rows[][2] = {{"ooio", "vvio"}, {"ovio", "ovio"}};
+    fence(3);
+    fence(4);
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct range_descriptor made = script_range(2, "", "", rows[i][0]),
+                                expected = script_range(2, "", "", rows[i][1]);
+        cr_assert_eq(range_fence_keep_survivors(&script.store->fence, &made), i == 0);
+        cr_assert(range_descriptor_equal(&made, &expected));
+    }
+}
+
+Test(range_change_rules, no_epoch_is_proposed_in_a_merge_or_without_an_id_for_the_rest) {
+    for (int merges = 0; merges < 2; merges++) {
+        struct range_replica *replica = leader_of("vvv");
+        uint64_t id;
+        if (merges) script_commit(replica, RANGE_ENTRY_MERGE_BEGIN, BYTES(SPAN, CONF, 9, 1, 1));
+        while (!merges && range_ids_take(script.store, &id)) {
+        }
+        fence(3);
+        range_unsafe_recovery_step(
+            replica, &(struct range_maintenance){.span_version = SPAN, .start = BYTES('e')});
+        cr_assert_eq(script_last_index(replica), replica->applied.applied.index);
+    }
 }

@@ -178,6 +178,11 @@ Test(range_order_rules, the_range_serves_between_transfers_that_fail) {
     }
 }
 
+Test(range_order_rules, a_range_that_cannot_be_cut_says_what_to_do) {
+    order(ORDER(SPLIT, .span_version = SPAN));
+    cr_assert(refused() == 1 && strstr(refusals[0].text, "name a key"));
+}
+
 Test(range_order_rules, a_merge_is_given_up_after_three_rollbacks) {
     script_reset();
     leader = script_leader(2, "c", "m");

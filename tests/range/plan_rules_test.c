@@ -152,6 +152,7 @@ static void expect_plan(const char *expected, const struct range_survivor *given
             range_unsafe_plan(&(struct range_survivors){count, count, items}, &loss, &step_count);
         struct buf said = {0};
         for (const struct range_unsafe_step *step = steps; step < steps + step_count; step++) {
+            cr_assert(step == steps || !step->waits || slice_equal(step->start, step[-1].end));
             char verdict = "ISFG"[step->verdict];
             buf_append_byte(&said, (uint8_t)verdict);
             if (step->chosen) buf_printf(&said, "%u", (unsigned)step->chosen->node_id);

@@ -1,6 +1,7 @@
 /* Each rule of receiving a snapshot by itself. The test is the sender, on node 2. */
 #include "raft/internal.h"
 #include "raft/message_codec.h"
+#include "range/absorb.h"
 #include "range/incoming.h"
 #include "storage/limits.h"
 #include "storage/memory_engine.h"
@@ -390,7 +391,8 @@ Test(range_receive_rules, a_birth_keeps_its_vote_and_hears_what_was_said_meanwhi
 Test(range_receive_rules, what_was_known_of_the_old_content_is_forgotten) {
     struct range_replica *replica = script_leader(2, "c", "m");
     script_lock(replica, "e");
-    script_count(replica, "d");
+    for (int i = 0; i < 4; i++)
+        script_count(replica, "d"); /* so that its value is cached */
     replica->forgetting.last_deletion_ts = 0;
     begin(2, "c", "m");
     cr_assert_eq(finish(), RANGE_SNAPSHOT_INSTALLED);
@@ -550,4 +552,20 @@ Test(range_receive_rules, bodies_that_cannot_be_read_are_refused) {
     begin(2, "c", "m");
     range_snapshot_encode_chunk(&frame, 2, stream.id, 1, &stream.totals, SLICE_EMPTY);
     cr_assert_eq(send_cut_short(&frame), RANGE_SNAPSHOT_REFUSED);
+}
+
+/* A neighbour's worker may become busy after the first replica has been ended. */
+Test(range_receive_rules, goes_on_ending_those_in_its_way_where_it_had_to_stop) {
+    create_four();
+    begin(2, "c", "");
+    script_stall(1, true);
+    cr_assert_eq(finish(), NO_ANSWER);
+    struct range_replica *replica = script_find(2);
+    struct range_descriptor first = script_range(2, "c", "m", "vvv");
+    first.epoch = stream.header.descriptor.epoch;
+    cr_assert(range_absorb_overlapped(replica->worker, &first, replica->snapshots.receive->batch));
+    script_stall(1, false);
+    cr_assert_eq(answer(), RANGE_SNAPSHOT_INSTALLED);
+    script_restart();
+    cr_assert(!script_find(4)->raft && !script_find(5)->raft && !script_find(6)->raft);
 }

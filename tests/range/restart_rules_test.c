@@ -117,3 +117,9 @@ Test(range_restart_rules, a_fence_counts_when_it_is_durable_and_fences_are_bound
                   BYTES(1));
     cr_assert_eq(script_start(), STATUS_CORRUPTION);
 }
+
+Test(range_restart_rules, the_next_entry_may_have_been_applied_in_part) {
+    cr_assert_eq(script_start(), STATUS_OK);
+    cr_assert_eq(script_find(2)->apply.entry_commands, RANGE_ENTRY_APPLIED_UNKNOWN);
+    cr_assert_not_null(script_find(2)->report.published, "the first report lists it");
+}

@@ -477,14 +477,26 @@ const struct range_reply *script_put(const struct range_replica *leader, const c
     return put(leader, key, NULL);
 }
 
-void script_lock(const struct range_replica *leader, const char *key) {
+static struct txn_part prewrite_at(const char *key) {
     struct slice bytes = slice_from_text(key);
-    struct txn_part part = {.phase = TXN_PREWRITE,
-                            .id.bytes = {bytes.data[0]},
-                            .anchor = SLICE_LITERAL("anchor"),
-                            .key = bytes,
-                            .from = bytes};
+    return (struct txn_part){.phase = TXN_PREWRITE,
+                             .id.bytes = {bytes.data[0]},
+                             .anchor = SLICE_LITERAL("anchor"),
+                             .key = bytes,
+                             .from = bytes};
+}
+
+void script_lock(const struct range_replica *leader, const char *key) {
+    struct txn_part part = prewrite_at(key);
     const struct range_reply *reply = put(leader, key, &part);
+    ASSERT(reply->code == RANGE_REPLY_OK && reply->outcome.result == TXN_DONE);
+}
+
+void script_lock_interval(const struct range_replica *leader, const char *start, const char *end) {
+    struct txn_part part = prewrite_at(start);
+    struct txn_guard guard = {TXN_GUARD_UNCHANGED, part.key, slice_from_text(end), .version = 5};
+    const struct range_reply *reply = script_write(
+        leader, (struct txn_command){.guard_count = 1, .guards = &guard, .part = &part});
     ASSERT(reply->code == RANGE_REPLY_OK && reply->outcome.result == TXN_DONE);
 }
 

@@ -112,6 +112,7 @@ const struct range_reply *script_write(const struct range_replica *leader,
                                        struct txn_command command);
 int64_t script_count(const struct range_replica *leader, const char *key); /* adds 1; the sum */
 void script_lock(const struct range_replica *leader, const char *key);
+void script_lock_interval(const struct range_replica *leader, const char *start, const char *end);
 struct script_waiters {
     const struct range_reply *write, *locked, *watch;
 };

@@ -167,7 +167,7 @@ Test(range_split_rules, a_half_that_was_removed_here_stays_away_and_its_rows_go)
         script_restart();
         script_remove(script_follower(5, "m", "t"));
         struct range_replica *parent = script_leader(2, "c", "t");
-        script_lock(parent, "d");
+        script_lock_interval(parent, "d", "mm");
         script_lock(parent, "n");
         cr_assert_eq(split(parent, 5, 1)->life, RANGE_TOMBSTONE);
         cr_assert(script_has_rows("c", "m") && !script_has_rows("m", "t"));
@@ -189,6 +189,7 @@ Test(range_split_rules, creation_leaves_alone_what_is_or_was_here) {
     range_store_create(script.store, &first, true);
     script_run();
     cr_assert_not_null(script_sent(2, RAFT_MSG_PRE_VOTE), "it was to stand at once");
+    cr_assert_eq(raft_role(script_create(script_range(6, "", "c", "vvv"))->raft), RAFT_FOLLOWER);
     cr_assert_null(script_create(script_range(3, "s", "z", "vvv")));
     cr_assert_null(script_create(script_range(3, "t", "z", "-vv")));
     script_remove(script_find(2));
@@ -278,6 +279,9 @@ Test(range_split_rules, load_is_cut_nearest_to_its_middle_unless_one_key_has_it)
 
 Test(range_split_rules, load_has_to_last_without_a_break) {
     struct range_replica *replica = loaded("ab");
+    script.store->config.split_operations_per_s = 0; /* never */
+    look(replica, 100, HOT_LOOKS);
+    script.store->config.split_operations_per_s = 100;
     look(replica, 100, HOT_LOOKS - 1);
     look(replica, 99, 1);
     look(replica, 100, HOT_LOOKS - 1);
@@ -300,29 +304,26 @@ Test(range_split_rules, reads_of_its_own_keys_count_as_load) {
     cr_assert_eq(replica->descriptor.end.data[0], 'b');
 }
 
+static void search_by_order(void) {
+    struct range_worker *worker = script_find(2)->worker;
+    range_orders_take(worker, (struct range_order){1, 2, RANGE_ORDER_SPLIT, .span_version = SPAN});
+    range_orders_tick(worker);
+}
+
 Test(range_split_rules, an_order_without_a_key_cuts_the_load) {
     struct range_replica *replica =
         loaded("abcdefghijklmnopabcdefghijklmnopyzyzyzyzyzyzyzyzyzyzyzyz");
     look(replica, 100, 1);
-    range_store_order(script.store,
-                      &(struct range_order){1, 2, RANGE_ORDER_SPLIT, .span_version = SPAN});
-    script_pass(TICK_US);
+    for (int i = 0; i < 300; i++)
+        script_put(replica, "a"); /* most of the bytes */
+    search_by_order();
+    script_run();
     cr_assert(slice_equal(slice_from_buf(&replica->descriptor.end), BYTES('z')));
 }
 
 Test(range_split_rules, a_locked_interval_is_locked_in_both_halves) {
     struct range_replica *parent = script_leader(2, "c", "t");
-    struct txn_part part = {.phase = TXN_PREWRITE,
-                            .id.bytes = {1},
-                            .anchor = BYTES('a'),
-                            .key = BYTES('d'),
-                            .from = BYTES('d')};
-    struct txn_guard guard = {TXN_GUARD_UNCHANGED, BYTES('d'), BYTES('p'), .version = 5};
-    cr_assert_eq(
-        script_write(parent,
-                     (struct txn_command){.guard_count = 1, .guards = &guard, .part = &part})
-            ->code,
-        RANGE_REPLY_OK);
+    script_lock_interval(parent, "d", "p");
     struct range_replica *right = split(parent, 4, 1);
     cr_assert(script_put(parent, "e")->code == UNANSWERED &&
               script_put(right, "n")->code == UNANSWERED);
@@ -351,4 +352,26 @@ Test(range_split_rules, a_node_that_declines_while_the_half_is_born_does_not_lea
     range_store_decline(script.store);
     script_run();
     cr_assert_not(script_find(SCRIPT_FIRST_ID)->leads);
+}
+
+Test(range_split_rules, a_lopsided_load_names_no_point) {
+    const char *rows[] = {"abbbbbbbbb", "aaaaaaaaab", "aabbbbbbbb"};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct range_replica *replica = loaded(rows[i]);
+        struct buf key = {0};
+        look(replica, 100, 1);
+        cr_assert_eq(range_split_load_point(replica, &key), i == 2);
+        buf_done(&key);
+    }
+}
+
+static void search_by_size(void) {
+    script.store->config.split_bytes = 1;
+    splits_at_size(script_find(2), 1);
+}
+
+Test(range_split_rules, a_failed_read_in_the_search_for_the_middle_stops_the_node) {
+    loaded("ab");
+    memory_engine_fail(script.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
+    cr_assert(script_dies(search_by_size) && script_dies(search_by_order));
 }

@@ -1,4 +1,5 @@
 /* Each rule by itself of which worker has a replica, and of the tables that workers share. */
+#include "raft/internal.h"
 #include "range/incoming.h"
 #include "tests/range/script.h"
 
@@ -131,9 +132,9 @@ Test(range_worker_rules, requests_in_the_log_and_reads_move_too) {
 
 Test(range_worker_rules, a_worker_remembers_no_value_of_a_replica_that_comes_back) {
     struct range_replica *replica = script_leader(2, "c", "m");
-    for (int64_t count = 1; count <= 3; count++) {
+    for (int64_t count = 1; count <= 12; count++) {
         cr_assert_eq(script_count(replica, "d"), count);
-        cr_assert(migrates(replica));
+        if (count % 4 == 0) cr_assert(migrates(replica));
     }
 }
 
@@ -143,6 +144,15 @@ Test(range_worker_rules, a_raft_message_in_the_old_mailbox_is_passed_on) {
     cr_assert(migrates(replica));
     script_follow(replica, 3);
     cr_assert_eq(range_replica_leader_node(replica), 3);
+}
+
+Test(range_worker_rules, a_quiet_leader_that_has_moved_looks_at_its_followers_anew) {
+    struct range_replica *replica = script_leader(2, "c", "m");
+    script_quieten(replica);
+    script_jump(SECOND_US);
+    worker(0)->now_us++;
+    cr_assert(migrates(replica) && replica->waking.look_again);
+    cr_assert_eq(replica->raft->now_us, script.now_us + 1, "its lease is judged by this time");
 }
 
 Test(range_worker_rules, a_neighbour_is_held_only_between_its_turns) {
