@@ -350,3 +350,14 @@ Test(range_admission, a_call_follows_its_range_to_another_worker_or_is_refused) 
         SOLO_EXPECT(reply, crowd == 3 ? RANGE_REPLY_OK : RANGE_REPLY_BUSY);
     }
 }
+
+Test(range_admission, a_transfer_is_answered_when_the_new_leader_is_heard) {
+    solo_start();
+    for (uint32_t i = 0; i < 2; i++) {
+        const struct range_reply *reply = solo_ask(transfer_to(2));
+        solo_depose(SOLO_LEFT);
+        SOLO_EXPECT(reply, RANGE_REPLY_OK);
+        solo_elect(SOLO_LEFT);
+        solo_write(solo_put("a", "1"));
+    }
+}

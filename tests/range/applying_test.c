@@ -259,3 +259,24 @@ Test(range_applying, nothing_is_applied_behind_the_own_removal) {
     SOLO_EXPECT(reply, RANGE_REPLY_UNKNOWN);
     cr_assert_null(solo_replica(SOLO_LEFT));
 }
+
+Test(range_applying, a_lock_holds_for_the_next_command_of_its_own_entry) {
+    solo_start();
+    solo_write(solo_lock("h"));
+    const struct range_reply *lock = solo_send(solo_lock("a")), *put = solo_ask(solo_put("a", "2"));
+    SOLO_EXPECT(put, SOLO_WAITS);
+    solo_write(solo_release("a", lock->outcome.commit_ts));
+    cr_assert_str_eq(solo_value("a"), "2");
+}
+
+Test(range_applying, commands_are_refused_at_the_configured_steps) {
+    struct txn_guard guard = {
+        .kind = TXN_GUARD_UNCHANGED, .key = SLICE_LITERAL("a"), .end = SLICE_LITERAL("b")};
+    solo.config.command_steps_max = 2 * TXN_INTERVAL_STEPS;
+    solo_start();
+    for (uint32_t i = 0; i < 50; i++)
+        guard.version = solo_write(solo_put(solo_key('a', i), "1"));
+    cr_assert_eq(solo_ask(solo_command((struct txn_command){.guard_count = 1, .guards = &guard}))
+                     ->outcome.result,
+                 TXN_REFUSED_WORK);
+}

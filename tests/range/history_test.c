@@ -396,3 +396,26 @@ Test(range_history, a_range_that_waits_for_its_entry_lets_the_others_in) {
     solo_run_us(2 * SOLO_SECOND_US);
     cr_assert(!has_row("h"));
 }
+
+Test(range_history, the_engine_is_asked_for_a_sync_by_the_oldest_safe_point_that_waits) {
+    solo_start();
+    solo_safe_point(SOLO_MIDDLE, 50);
+    solo_run_us(SOLO_SECOND_US / 2);
+    solo_replica(SOLO_LEFT)->range_state.safe_point =
+        solo_replica(SOLO_LEFT)->applied.last_commit_ts = 50;
+    range_forget_follow(solo_replica(SOLO_LEFT));
+    solo_run_us(SOLO_SECOND_US / 2 + SOLO_TICK_US);
+    cr_assert_eq(solo_replica(SOLO_MIDDLE)->forgetting.engine_safe_point, 50);
+}
+
+Test(range_history, a_safe_point_whose_entry_was_refused_is_proposed_again) {
+    start_with_retention();
+    solo_write(solo_put("h", "1"));
+    uint64_t last = solo_write(solo_put("h", "2"));
+    range_store_hold_history(solo.store, last);
+    solo_replica(SOLO_MIDDLE)->range_state.freeze.left_id = SOLO_LEFT;
+    solo_run_us(2 * SOLO_SECOND_US);
+    solo_replica(SOLO_MIDDLE)->range_state.freeze.left_id = 0;
+    solo_run_us(SOLO_SECOND_US);
+    cr_assert_eq(state()->safe_point, last);
+}

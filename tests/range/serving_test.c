@@ -409,3 +409,14 @@ Test(range_serving, small_reads_share_a_turn) {
     solo_turn();
     SOLO_EXPECT(last, RANGE_REPLY_OK);
 }
+
+Test(range_serving, scans_count_against_the_steps_of_a_turn) {
+    solo.config.read_steps_max = 8;
+    solo_start();
+    solo_write(solo_put_many('a', 20, "1"));
+    for (uint32_t i = 0; i < 30; i++)
+        solo_send(solo_scan("a", "b"));
+    const struct range_reply *last = solo_send(solo_scan("a", "b"));
+    solo_turn();
+    SOLO_EXPECT(last, SOLO_WAITS);
+}

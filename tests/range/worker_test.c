@@ -596,3 +596,53 @@ Test(range_worker, the_background_runs_jobs_until_the_store_stops) {
     cr_assert(solo.store->background.stopped && range_store_has_work(solo.store));
     range_background_forget(&late);
 }
+
+Test(range_worker, the_size_of_a_quiet_range_is_its_own_and_is_reported_round_after_round) {
+    solo.config.quiesce_ticks = 5;
+    solo.peers[2].incarnation = solo.peers[3].incarnation = 1;
+    solo_start();
+    solo_run_us(30 * SOLO_TICK_US);
+    solo_write(solo_put_many('a', 200, "1"));
+    solo_run_us(10 * SOLO_TICK_US);
+    cr_assert(solo_status(SOLO_LEFT).quiet && solo_status(SOLO_LEFT).approximate_bytes > 0);
+    solo_run_us(20 * SOLO_TICK_US);
+    cr_assert(solo_status(SOLO_MIDDLE).approximate_bytes == 0 &&
+              solo_status(SOLO_RIGHT).approximate_bytes == 0);
+}
+
+static void send_slowly(void *ctx, uint64_t node, struct slice frame) {
+    solo.now_us += 400;
+}
+
+Test(range_worker, the_length_of_turns_is_their_work_without_the_disk) {
+    solo_start();
+    solo.store->transport.send_raft = send_slowly;
+    solo_propose(SOLO_LEFT, SLICE_EMPTY);
+    cr_assert(range_worker_turn(solo.worker, solo.now_us));
+    solo.now_us += 5000;
+    cr_assert_eq(storage_write(solo.engine, range_worker_batch(solo.worker), STORAGE_SYNCED),
+                 STATUS_OK);
+    range_worker_synced(solo.worker, solo.now_us);
+    cr_assert_eq(solo.worker->turn_us, 2 * 400 / 8);
+    solo.worker->visits.waited = true;
+    solo_turn();
+    cr_assert_eq(solo.worker->turn_us, 100 - 100 / 8);
+    cr_assert(!solo.worker->visits.waited, "it may wait for a neighbour once in every turn");
+}
+
+static uint64_t read_running_clock(void *ctx) {
+    return solo.now_us += 7;
+}
+
+Test(range_worker, a_sync_is_timed_and_timestamps_are_asked_for_before_it) {
+    static const struct clock running = {.monotonic_us = read_running_clock};
+    solo_start();
+    solo.store->clock = &running;
+    solo_propose(SOLO_LEFT, SLICE_EMPTY);
+    cr_assert(is_served_inline("a"));
+    cr_assert(solo.worker->last_sync_us == 7 && range_store_syncs(solo.store).total_us == 7);
+    solo_propose(SOLO_LEFT, SLICE_EMPTY);
+    solo_send(solo_put("h", "1"));
+    cr_assert(range_worker_turn(solo.worker, solo.now_us));
+    cr_assert_eq(solo.timestamps_wanted[0], 1);
+}
