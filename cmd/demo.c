@@ -411,7 +411,8 @@ static void run_load(struct demo *demo) {
  * else than the dead node? A refusal would not show that anything can still be written there. */
 static bool served_after_kill(struct demo *demo) {
     const struct bench_totals *totals = bench_load_totals(demo->load);
-    if (totals->watched_refused > 0) {
+    /* With two issuers it may be the limit of the other one that refuses. */
+    if (totals->watched_refused > 0 && runs(demo, "hot-issuer")) {
         buf_printf(&demo->error, "%" PRIu64 " reservations of the hottest issuer were refused",
                    totals->watched_refused);
         return false;
