@@ -56,6 +56,19 @@ Test(sim, leaves_no_memory_behind) {
     cr_assert_gt(operations, 300);
 }
 
+/* In this process, where the leak sanitizer looks on. A scenario that runs nothing passes, too. */
+Test(sim, runs_programs_and_repeats_them) {
+    struct sim_options options = {.seed = 13, .scenario = "contention", .hurt_us = 2000000};
+    struct sim_result result;
+    log_set_level(LOG_NONE);
+    sim_run(&options, &result);
+    cr_assert(result.life.programs_committed > 20 && result.life.programs_refused > 0);
+    options.scenario = "crashpoints";
+    sim_run(&options, &result);
+    cr_assert_gt(result.life.crash_points, 8);
+    cr_assert_eq(run(13, "workloads").trace_hash, run(13, "workloads").trace_hash);
+}
+
 /* Ten thousand seeds are worth nothing if they are all the same run. */
 Test(sim, makes_another_run_of_another_seed) {
     cr_assert_neq(run(1, "mixed").trace_hash, run(2, "mixed").trace_hash);
