@@ -170,7 +170,10 @@ static void step(struct bench_append_client *client) {
     }
     struct slice key = key_of(client, client->slot);
     const struct router_request get = {.op = ROUTER_GET, .key_count = 1, .keys = &key};
-    router_txn_read(client->txn, &get, client->for_update, on_got, client);
+    if (client->for_update && draw(client, 2))
+        router_txn_lock(client->txn, &get, on_got, client);
+    else
+        router_txn_read(client->txn, &get, client->for_update, on_got, client);
 }
 
 static void begin(struct bench_append_client *client, const struct router_port *port,

@@ -74,7 +74,11 @@ static uint64_t now_us(void *ctx) {
 static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
                    void *done_ctx) {
     const struct run *run = ctx;
-    kv_client_submit(run->connection, request, done, done_ctx);
+    const struct router_reply closed = {.code = ROUTER_UNAVAILABLE};
+    if (run->connection)
+        kv_client_submit(run->connection, request, done, done_ctx);
+    else
+        done(done_ctx, &closed);
 }
 
 static void wake(void *ctx, bool failed) {
@@ -145,6 +149,7 @@ static bool make_history(struct run *run, cJSON *figures) {
                             .client = bench_append_client_new(&run->append, i, &run->runners[i])};
     bool complete = run_phases(run, figures);
     kv_client_free(run->connection);
+    run->connection = NULL; /* open transactions still release their locks */
     for (uint32_t i = 0; i < count; i++) {
         rpc_timer_stop(run->loop, &run->runners[i].timer);
         bench_append_client_free(run->runners[i].client);

@@ -16,7 +16,7 @@ struct transfer {
 static enum flotilla_code move(struct flotilla_txn *txn, void *ctx) {
     struct transfer *transfer = ctx;
     struct flotilla_row from = {.key = flotilla_text(transfer->from)};
-    enum flotilla_code code = flotilla_get(txn, &from, 1);
+    enum flotilla_code code = flotilla_get_for_update(txn, &from, 1);
     if (code != FLOTILLA_OK) return code;
     int64_t balance = from.found ? strtoll(from.value.data, NULL, 10) : 0;
     transfer->covered = balance >= transfer->amount;

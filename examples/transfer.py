@@ -61,8 +61,9 @@ class Transaction:
         self.steps.put(None)
         raise Failed(self, outcome)
 
-    def get(self, key):
-        row = self.step(get=kv.GetRequest(key=key)).read.get
+    def get(self, key, for_update=False):
+        """for_update: waits for the key's lock, which is held until the transaction ends."""
+        row = self.step(get=kv.GetRequest(key=key), for_update=for_update).read.get
         return row.value if row.found else None
 
     def write(self, key, **action):

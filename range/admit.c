@@ -216,7 +216,10 @@ static void admit_write(struct admission *call) {
     pending->arrived_us = call->frame->arrived_us;
     pending->admitted_us = call->worker->now_us;
     pending->has_request_id = command.request_id.len > 0;
-    range_propose_enqueue(pending);
+    if (call->replica->update_locks.queues.count > 0)
+        range_update_locks_write(pending, &command);
+    else
+        range_propose_enqueue(pending);
 }
 
 static bool check_key(const struct admission *call, struct slice key, struct buf *text) {
@@ -256,6 +259,10 @@ static struct range_pending *make_pending_read(const struct admission *call) {
 
 static void admit_read(struct admission *call) {
     if (!check_read(call)) return;
+    if (call->request.claim) {
+        range_update_locks_claim(make_pending(call, RANGE_PENDING_CLAIM), &call->request);
+        return;
+    }
     if (call->request.read_mode == RANGE_READ_AT) {
         if (range_read_serve_at(call->replica, call->client, &call->request)) return;
         if (check_room(call, 0)) range_read_at_enqueue(make_pending_read(call), call->request.at);

@@ -188,6 +188,20 @@ void range_pending_move(struct range_pending *pending, struct range_worker *to) 
     pending->turn = 0;
 }
 
+struct txn_lock range_pending_awaited(const struct range_pending *pending) {
+    struct txn_lock lock;
+    enum status status = txn_lock_decode(range_item_bytes(pending->lock), &lock);
+    ASSERT(status == STATUS_OK); /* it was encoded here */
+    return lock;
+}
+
+void range_pending_end_wait(struct range_pending *pending) {
+    pending->replica->worker->lock_waits.count--;
+    list_remove(&pending->link);
+    range_item_unref(pending->lock);
+    pending->lock = NULL;
+}
+
 static void uncount_command(struct range_pending *pending) {
     struct range_replica *replica = pending->replica;
     ASSERT_CMP(replica->commands.pending_count, >, 0);

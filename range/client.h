@@ -41,9 +41,12 @@ enum range_pending_state {
     RANGE_PENDING_CHANGE,   /* a change of replicas in the log, in replica->changes.requests */
     RANGE_PENDING_ADMIN,    /* an admin command in the log, in replica->admin.requests */
     RANGE_PENDING_WATCH,    /* in replica->watches.waiting */
-    /* In replica->lock_waits.waiting. */
+    /* In replica->lock_waits.waiting; a command also in replica->update_locks.waiting. */
     RANGE_PENDING_LOCKED_COMMAND,
     RANGE_PENDING_LOCKED_READ,
+    /* In replica->update_locks.waiting, for key `position` of `index`; `bytes` is its attempt's id.
+     */
+    RANGE_PENDING_CLAIM,
 };
 
 /* One request that could not be answered at once. From the worker's free list. */
@@ -117,6 +120,9 @@ void range_pending_free(struct range_pending *pending); /* unlinks it everywhere
 void range_pending_release_frame(struct range_pending *pending);
 /* Its replica goes to another worker, which is held (neighbour.h): the request waits there now. */
 void range_pending_move(struct range_pending *pending, struct range_worker *to);
+/* Of one that waits for a lock: which, borrowed from it. */
+struct txn_lock range_pending_awaited(const struct range_pending *pending);
+void range_pending_end_wait(struct range_pending *pending); /* it is in no list then */
 /* These answer and free. */
 void range_pending_refuse(struct range_pending *pending, enum range_reply_code code);
 void range_pending_refuse_text(struct range_pending *pending, enum range_reply_code code,

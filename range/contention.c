@@ -10,14 +10,23 @@ static void encode_wait(struct buf *out, const struct range_pending *pending) {
     struct txn_command command;
     struct slice waiter = SLICE_EMPTY;
     arena_reset(&worker->arena);
-    if (!reads && txn_command_decode(pending->bytes, &worker->arena, &command) == STATUS_OK &&
-        command.part)
+    if (pending->state == RANGE_PENDING_CLAIM)
+        waiter = pending->bytes;
+    else if (!reads && txn_command_decode(pending->bytes, &worker->arena, &command) == STATUS_OK &&
+             command.part)
         waiter = slice_make(command.part->id.bytes, sizeof(command.part->id.bytes));
     encode_varint(out, range_replica_id(pending->replica));
     encode_varint(out, worker->now_us - pending->since_us);
     encode_u8(out, reads);
     encode_bytes(out, waiter);
     buf_append(out, range_item_bytes(pending->lock));
+}
+
+static void encode_waits(struct buf *out, const struct list_node *waiting, uint32_t *count) {
+    LIST_FOR_EACH (link, waiting) {
+        if ((*count)++ >= RANGE_CONTENTION_WAITS_MAX) break;
+        encode_wait(out, range_pending_of(link));
+    }
 }
 
 void range_contention_publish(struct range_worker *worker) {
@@ -27,10 +36,12 @@ void range_contention_publish(struct range_worker *worker) {
     LIST_FOR_EACH (node, &worker->lock_waits.waited) {
         struct range_replica *replica =
             CONTAINER_OF(node, struct range_replica, lock_waits.in_waited);
-        LIST_FOR_EACH (link, &replica->lock_waits.waiting) {
-            if (count++ >= RANGE_CONTENTION_WAITS_MAX) break;
-            encode_wait(&waits, range_pending_of(link));
-        }
+        encode_waits(&waits, &replica->lock_waits.waiting, &count);
+    }
+    LIST_FOR_EACH (node, &worker->lock_waits.claimed) {
+        struct range_update_locks *locks =
+            CONTAINER_OF(node, struct range_update_locks, in_claimed);
+        encode_waits(&waits, &locks->waiting, &count);
     }
     ASSERT(pthread_mutex_lock(&worker->report.lock) == 0);
     buf_done(&worker->lock_waits.published);

@@ -50,6 +50,11 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 #define RANGE_ORPHAN_AGE_MS TXN_LOCK_TTL_MS
 #define RANGE_ORPHANS_EVERY_US 100000u
 #define RANGE_ORPHANS_BYTES_MAX (256u << 10)
+/* Locks for update: the memory of a node's claims, and the queue of one key; beyond: BUSY. And how
+ * long a request waits before it is sent again, which is how deadlocks are seen. */
+#define RANGE_CLAIM_BYTES_MAX (32u << 20)
+#define RANGE_CLAIMS_PER_KEY_MAX 1024u
+#define RANGE_CLAIM_PATIENCE_US 50000u
 /* Requests that wait for locks and are shown to operators, per worker. */
 #define RANGE_CONTENTION_WAITS_MAX 64u
 

@@ -127,13 +127,6 @@ void range_lock_wait_read(struct range_pending *pending, const struct txn_lock *
     buf_done(&detail);
 }
 
-static struct txn_lock awaited_by(const struct range_pending *pending) {
-    struct txn_lock lock;
-    enum status status = txn_lock_decode(range_item_bytes(pending->lock), &lock);
-    ASSERT(status == STATUS_OK); /* it was encoded here */
-    return lock;
-}
-
 static bool would_lock(const struct txn_command *command, struct slice key) {
     for (uint32_t i = 0; i < command->guard_count; i++) {
         int order = slice_compare(command->guards[i].key, key);
@@ -155,7 +148,7 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
         const struct range_pending *pending = range_pending_of(link);
         if (pending->state != RANGE_PENDING_LOCKED_COMMAND) continue;
         if (barriers++ == BARRIERS_MAX) break;
-        struct txn_lock lock = awaited_by(pending);
+        struct txn_lock lock = range_pending_awaited(pending);
         if (is_older(part->age, &part->id, &lock) || txn_id_equal(&part->id, &lock.id) ||
             !would_lock(command, lock.key))
             continue;
@@ -168,16 +161,9 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
 
 /* ---- going on ---- */
 
-static void leave(struct range_pending *pending) {
-    pending->replica->worker->lock_waits.count--;
-    list_remove(&pending->link);
-    range_item_unref(pending->lock);
-    pending->lock = NULL;
-}
-
 static void go_on(struct range_pending *pending) {
     bool reads = pending->state == RANGE_PENDING_LOCKED_READ;
-    leave(pending);
+    range_pending_end_wait(pending);
     if (reads) {
         pending->state = RANGE_PENDING_READ;
         range_read_again(pending);
@@ -239,7 +225,7 @@ void range_lock_wait_look(struct range_replica *replica) {
     arena_reset(&worker->arena);
     LIST_FOR_EACH_SAFE (link, &replica->lock_waits.waiting) {
         struct range_pending *pending = range_pending_of(link);
-        struct txn_lock lock = awaited_by(pending), holder;
+        struct txn_lock lock = range_pending_awaited(pending), holder;
         if (find_holder(pending, &lock, &holder)) {
             holder.key = lock.key;
             if (!txn_id_equal(&holder.id, &lock.id)) follow_holder(pending, &holder);
@@ -273,6 +259,7 @@ void range_lock_wait_tick(struct range_worker *worker) {
 }
 
 void range_lock_wait_refuse_all(struct range_replica *replica, enum range_reply_code code) {
+    range_update_locks_drop(replica, code);
     range_pending_refuse_all(&replica->lock_waits.waiting, code);
     list_remove(&replica->lock_waits.in_waited);
 }

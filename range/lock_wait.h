@@ -21,9 +21,10 @@ struct range_replica_lock_waits {
 
 /* Of a worker. */
 struct range_worker_lock_waits {
-    struct list_node waited; /* replicas */
-    uint32_t count;          /* pending requests of all of them */
-    struct buf published;    /* for operators (contention.c); under worker->report.lock */
+    struct list_node waited;  /* replicas */
+    struct list_node claimed; /* replicas that have locks for update */
+    uint32_t count;           /* pending requests of all of them */
+    struct buf published;     /* for operators (contention.c); under worker->report.lock */
 };
 
 /* A command whose entry was applied without effect: `detail` is that of TXN_LOCKED. The pending
@@ -42,6 +43,7 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
 /* Something was applied: whoever finds no lock any more goes on. */
 void range_lock_wait_look(struct range_replica *replica);
 void range_lock_wait_tick(struct range_worker *worker);
+/* The leader or the span changes: locks for update go, too. */
 void range_lock_wait_refuse_all(struct range_replica *replica, enum range_reply_code code);
 
 /* The rows of the span were replaced otherwise than by commands. */

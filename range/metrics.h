@@ -19,6 +19,8 @@
     X(range_refused_not_leader_total, COUNTER, "requests", "requests refused: not the leader")     \
     X(range_refused_locked_total, COUNTER, "requests", "requests sent back because of a lock")     \
     X(range_lock_waits_total, COUNTER, "waits", "times that a request waited for a lock")          \
+    X(range_update_claims, GAUGE, "claims", "locks for update that are held or waited for")        \
+    X(range_update_deadlocks_total, COUNTER, "transactions", "gave way at a lock for update")      \
     X(range_locks, GAUGE, "locks", "locks and escrows of transactions, in all replicas here")      \
     X(range_expired_total, COUNTER, "requests", "requests whose deadline passed here")             \
     X(range_unknown_total, COUNTER, "requests", "writes answered with an unknown outcome")         \

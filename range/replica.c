@@ -28,6 +28,7 @@ static void attach_parts(struct range_replica *replica) {
     range_propose_attach(replica);
     range_read_attach(replica);
     range_lock_wait_attach(replica);
+    range_update_locks_attach(replica);
     range_transfer_attach(replica);
     range_change_attach(replica);
     range_admin_attach(replica);

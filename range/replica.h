@@ -53,6 +53,7 @@
 #include "range/status.h"
 #include "range/store.h"
 #include "range/transfer.h"
+#include "range/update_locks.h"
 #include "range/watch.h"
 
 struct range_replica {
@@ -101,6 +102,7 @@ struct range_replica {
     struct range_replica_waking waking;
     struct range_replica_reads reads;
     struct range_replica_lock_waits lock_waits;
+    struct range_update_locks update_locks;
     struct range_replica_changes changes;
     struct range_replica_admin admin;
     struct range_replica_splits splits;

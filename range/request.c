@@ -5,6 +5,8 @@
  *             byte_limit varint ‖ start (varint length, bytes) ‖ end (varint length, bytes)
  *             mode := read_mode u8 (with bit 7: a stale one with a greatest age) ‖
  *                     at u64, only for RANGE_READ_AT ‖ greatest age in ms, varint, only with bit 7
+ *             A GET may have a claim instead of a mode: 0x40 ‖ action u8 ‖ holds others u8 ‖
+ *             priority zigzag ‖ age varint ‖ request id (varint length, bytes)
  *   WRITE     the encoded command, to the end of the call
  *   TRANSFER  to_node varint
  *   CHANGE_REPLICAS  count varint ‖ (change u8 ‖ node varint)*
@@ -47,6 +49,7 @@
 #define SCAN_REVERSE 1u
 #define SCAN_KEYS_ONLY 2u
 #define MODE_MAX_AGE 0x80u
+#define MODE_CLAIM 0x40u
 #define REPLY_MORE 1u
 #define WATCH_PREVIOUS_VALUES 1u
 #define WATCH_COMPACTED 1u
@@ -89,6 +92,15 @@ static void encode_read_mode(struct buf *frame, const struct range_request *requ
     if (limited) encode_varint(frame, request->max_age_ms);
 }
 
+static void encode_claim(struct buf *frame, const struct range_claim *claim) {
+    encode_u8(frame, MODE_CLAIM);
+    encode_u8(frame, (uint8_t)claim->action);
+    encode_u8(frame, claim->holds_others);
+    encode_zigzag(frame, claim->priority);
+    encode_varint(frame, claim->age);
+    encode_bytes(frame, claim->request_id);
+}
+
 void range_request_encode(struct buf *frame, const struct range_request *request) {
     size_t length_at = call_begin(frame);
     encode_varint(frame, request->call_id);
@@ -100,7 +112,10 @@ void range_request_encode(struct buf *frame, const struct range_request *request
     switch (request->kind) {
     case RANGE_GET:
         ASSERT_CMP(request->key_count, <=, RANGE_GET_KEYS_MAX);
-        encode_read_mode(frame, request);
+        if (request->claim)
+            encode_claim(frame, request->claim);
+        else
+            encode_read_mode(frame, request);
         encode_varint(frame, request->key_count);
         for (uint32_t i = 0; i < request->key_count; i++)
             encode_bytes(frame, request->keys[i]);
@@ -269,8 +284,7 @@ static uint32_t decode_u32_varint(struct decoder *in) {
     return in->failed ? 0 : (uint32_t)value;
 }
 
-static void decode_read_mode(struct decoder *in, struct range_request *request) {
-    uint8_t mode = decode_u8(in);
+static void decode_read_mode(struct decoder *in, uint8_t mode, struct range_request *request) {
     if (mode == (RANGE_READ_STALE | MODE_MAX_AGE)) {
         request->read_mode = RANGE_READ_STALE;
         request->max_age_ms = decode_varint(in);
@@ -283,9 +297,28 @@ static void decode_read_mode(struct decoder *in, struct range_request *request) 
     if (mode == RANGE_READ_AT && request->at == 0) in->failed = true; /* before everything */
 }
 
+static const struct range_claim *decode_claim(struct decoder *in, struct arena *arena) {
+    struct range_claim *claim = arena_alloc(arena, sizeof(*claim));
+    claim->action = (enum range_claim_action)decode_u8(in);
+    uint8_t holds_others = decode_u8(in);
+    int64_t priority = decode_zigzag(in);
+    claim->holds_others = holds_others;
+    claim->priority = (int32_t)priority;
+    claim->age = decode_varint(in);
+    claim->request_id = decode_bytes(in);
+    if (!range_claim_is_sound(claim) || holds_others > 1 || claim->priority != priority)
+        in->failed = true;
+    return claim;
+}
+
 static void decode_get(struct decoder *in, struct arena *arena, struct range_request *request) {
-    decode_read_mode(in, request);
-    if (!decode_count(in, RANGE_GET_KEYS_MAX, &request->key_count)) return;
+    uint8_t mode = decode_u8(in);
+    if (mode == MODE_CLAIM)
+        request->claim = decode_claim(in, arena);
+    else
+        decode_read_mode(in, mode, request);
+    uint32_t keys_max = request->claim ? RANGE_CLAIM_KEYS_MAX : RANGE_GET_KEYS_MAX;
+    if (!decode_count(in, keys_max, &request->key_count)) return;
     if (request->key_count > 0)
         request->keys = ARENA_NEW_ARRAY(arena, struct slice, request->key_count);
     for (uint32_t i = 0; i < request->key_count; i++)
@@ -293,7 +326,7 @@ static void decode_get(struct decoder *in, struct arena *arena, struct range_req
 }
 
 static void decode_scan(struct decoder *in, struct range_request *request) {
-    decode_read_mode(in, request);
+    decode_read_mode(in, decode_u8(in), request);
     uint8_t flags = decode_u8(in);
     if (flags > (SCAN_REVERSE | SCAN_KEYS_ONLY)) in->failed = true;
     request->reverse = flags & SCAN_REVERSE;

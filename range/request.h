@@ -10,6 +10,7 @@
 #ifndef FLOTILLA_RANGE_REQUEST_H
 #define FLOTILLA_RANGE_REQUEST_H
 
+#include "range/claim.h"
 #include "range/descriptor.h"
 #include "range/watch_message.h"
 #include "txn/command.h"
@@ -96,7 +97,10 @@ struct range_request {
      * left; a descriptor with a higher conf_version settles UNKNOWN. */
     uint32_t change_count;
     struct range_replica_change *changes;
-    const struct range_watch_question *watch; /* WATCH; decoded: in the arena */
+    union {
+        const struct range_watch_question *watch; /* WATCH; decoded: in the arena */
+        const struct range_claim *claim;          /* GET, likewise; NULL: it reads */
+    };
 };
 
 enum range_reply_code {
@@ -111,7 +115,7 @@ enum range_reply_code {
     RANGE_REPLY_UNAVAILABLE =
         8, /* shutting down, no timestamp to be had: text; nothing was proposed */
     /* A transaction has locked a key for long: text is txn_lock_encode of its lock. Nothing was
-     * done for the request. */
+     * done for the request. A lock for update has no timestamp. */
     RANGE_REPLY_LOCKED = 9,
 };
 

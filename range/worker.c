@@ -49,6 +49,7 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
                                  &worker->merges.merging,
                                  &worker->reads.timed,
                                  &worker->lock_waits.waited,
+                                 &worker->lock_waits.claimed,
                                  &worker->forgetting.due,
                                  &worker->forgetting.busy,
                                  &worker->forgetting.unsynced,

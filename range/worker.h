@@ -134,7 +134,8 @@ struct range_store {
     struct range_ids ids;
     struct range_tombstones tombstones;
     struct range_order_reports order_reports;
-    _Atomic uint32_t version; /* that every node of the cluster knows */
+    _Atomic size_t claim_bytes; /* of the locks for update of all its ranges */
+    _Atomic uint32_t version;   /* that every node of the cluster knows */
     struct range_background background;
     _Atomic bool visit_waits;      /* one worker waits for another (neighbour.h) */
     _Atomic uint64_t history_held; /* no safe point passes it; UINT64_MAX: nobody holds it */

@@ -92,11 +92,21 @@ static uint64_t moment(const struct router_request *request) {
     return request->read_mode == RANGE_READ_AT && request->at != RANGE_AT_NOW ? request->at : 0;
 }
 
+static Flotilla__V1__Claim *write_claim(struct arena *arena, const struct range_claim *from) {
+    Flotilla__V1__Claim *claim = KV_NEW(arena, Flotilla__V1__Claim, flotilla__v1__claim);
+    claim->action = (Flotilla__V1__Claim__Action)from->action;
+    claim->request_id = rpc_bytes_from_slice(from->request_id);
+    claim->age = from->age;
+    claim->priority = from->priority;
+    claim->holds_others = from->holds_others;
+    return claim;
+}
+
 static void write_get(struct arena *arena, const struct router_request *request,
                       Flotilla__V1__PipeCall *call) {
     Flotilla__V1__ReadMode mode = (Flotilla__V1__ReadMode)request->read_mode;
     uint64_t at = moment(request);
-    if (request->key_count == 1) {
+    if (request->key_count == 1 && !request->claim) {
         call->request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_GET;
         call->get = KV_NEW(arena, Flotilla__V1__GetRequest, flotilla__v1__get_request);
         call->get->key = rpc_bytes_from_slice(request->keys[0]);
@@ -108,6 +118,7 @@ static void write_get(struct arena *arena, const struct router_request *request,
     call->request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_BATCH_GET;
     call->batch_get = KV_NEW(arena, Flotilla__V1__BatchGetRequest, flotilla__v1__batch_get_request);
     call->batch_get->mode = mode;
+    if (request->claim) call->batch_get->claim = write_claim(arena, request->claim);
     call->batch_get->per_range = request->per_range;
     call->batch_get->at = at;
     call->batch_get->max_age_ms = request->max_age_ms;

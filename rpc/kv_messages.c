@@ -120,6 +120,24 @@ static void read_keys(struct arena *arena, const ProtobufCBinaryData *from, size
     request->key_count = count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
 }
 
+_Static_assert((int)FLOTILLA__V1__CLAIM__ACTION__RELEASE == (int)RANGE_CLAIM_RELEASE,
+               "actions have the same numbers inside and outside");
+
+static bool read_claim(struct arena *arena, const Flotilla__V1__Claim *from,
+                       struct router_request *request, struct buf *error) {
+    if (!from) return true;
+    struct range_claim *claim = arena_alloc(arena, sizeof(*claim));
+    *claim = (struct range_claim){.action = (enum range_claim_action)from->action,
+                                  .holds_others = from->holds_others,
+                                  .priority = from->priority,
+                                  .age = from->age,
+                                  .request_id = rpc_slice_from_bytes(from->request_id)};
+    request->claim = claim;
+    if (range_claim_is_sound(claim)) return true;
+    buf_printf(error, "a claim has a known action, and a request id of 1 to 64 bytes");
+    return false;
+}
+
 /* A page token:  version u8 ‖ as_of u64 ‖ resume key (varint length, bytes) */
 #define PAGE_TOKEN_VERSION 1u
 
@@ -270,7 +288,8 @@ enum status kv_request_from_proto(struct arena *arena, const Flotilla__V1__PipeC
         read_keys(arena, call->batch_get->keys, call->batch_get->n_keys, &request);
         request.per_range = call->batch_get->per_range;
         sound = read_mode(call->batch_get->mode, call->batch_get->at, call->batch_get->max_age_ms,
-                          &request, error);
+                          &request, error) &&
+                read_claim(arena, call->batch_get->claim, &request, error);
         break;
     case FLOTILLA__V1__PIPE_CALL__REQUEST_SCAN:
         sound = read_scan(call->scan, &request, error);

@@ -50,8 +50,8 @@ rpc_dep = declare_dependency(link_with: [rpc_lib, rpc_proto_lib], include_direct
   dependencies: rpc_uses + rpc_private)
 
 # The C client library; its users include <flotilla.h>.
-flotilla_lib = static_library('flotilla', 'library/flotilla.c', implicit_include_directories: false,
-  dependencies: rpc_dep)
+flotilla_lib = static_library('flotilla', 'library/flotilla.c', 'library/renewer.c',
+  implicit_include_directories: false, dependencies: rpc_dep)
 flotilla_dep = declare_dependency(link_with: flotilla_lib, include_directories: 'library')
 
 # A client of etcd's API, for the comparing benchmark: no part of a server.

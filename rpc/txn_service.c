@@ -43,6 +43,8 @@ struct session {
     enum { NEW, IDLE, BUSY, OVER } state;
     struct router_txn *txn; /* IDLE, BUSY */
     struct rpc_timer timer;
+    struct rpc_timer renewal; /* runs from its first lock on */
+    bool locks;
     kv_request_case read_case;
     size_t bytes;
 };
@@ -159,6 +161,19 @@ static Flotilla__V1__PipeCall call_of(const Flotilla__V1__TransactRequest *step)
     return call;
 }
 
+static void renew_later(struct session *session) {
+    struct rpc_loop *loop = session->service->loop;
+    session->locks = true;
+    rpc_timer_start(loop, &session->renewal, rpc_loop_now_us(loop) + RANGE_CLAIM_RENEW_US);
+}
+
+static void on_renewal(struct rpc_timer *timer) {
+    struct session *session = CONTAINER_OF(timer, struct session, renewal);
+    if (!session->txn) return;
+    renew_later(session);
+    router_txn_notify(&session->service->port, router_txn_renewal(session->txn));
+}
+
 static void read_or_write(struct session *session, const Flotilla__V1__TransactRequest *step,
                           struct buf *error) {
     Flotilla__V1__PipeCall call = call_of(step);
@@ -169,12 +184,18 @@ static void read_or_write(struct session *session, const Flotilla__V1__TransactR
     const struct txn_command *command = request.command;
     if (request.op == ROUTER_SCAN && step->scan->page_token.len > 0)
         request.read_mode = RANGE_READ_LINEARIZABLE; /* the token names the snapshot */
-    if (request.read_mode != RANGE_READ_LINEARIZABLE || request.per_range) {
-        buf_printf(error, "a transaction reads its snapshot: leave out mode, at and per_range");
+    if (request.read_mode != RANGE_READ_LINEARIZABLE || request.per_range || request.claim) {
+        buf_printf(error,
+                   "a transaction reads its snapshot: leave out mode, at, per_range and claim");
     } else if (request.op != ROUTER_WRITE) {
         session->read_case = call.request_case;
         wait_for_router(session);
-        router_txn_read(session->txn, &request, step->for_update, on_read, session);
+        if (step->for_update && request.op == ROUTER_GET) {
+            if (!session->locks) renew_later(session);
+            router_txn_lock(session->txn, &request, on_read, session);
+        } else {
+            router_txn_read(session->txn, &request, step->for_update, on_read, session);
+        }
         recharge(session);
     } else if (command->guard_count > 0 || command->request_id.len > 0 || step->for_update) {
         buf_printf(error,
@@ -248,6 +269,7 @@ static void on_timer(struct rpc_timer *timer) {
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct session *session = ctx;
     rpc_timer_stop(session->service->loop, &session->timer);
+    rpc_timer_stop(session->service->loop, &session->renewal);
     router_txn_free(session->txn);
     session->service->count--;
     session->service->bytes -= session->bytes;
@@ -271,7 +293,8 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
         return;
     }
     struct session *session = MEMORY_NEW(struct session);
-    *session = (struct session){.service = service, .stream = stream, .timer.fire = on_timer};
+    *session = (struct session){
+        .service = service, .stream = stream, .timer.fire = on_timer, .renewal.fire = on_renewal};
     service->count++;
     wait_for_client(session);
     rpc_stream_accept(stream, &events, session);

@@ -145,6 +145,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
     if (call->op == ROUTER_GET) {
         request.key_count = part->last - part->first;
         request.keys = keys_in_order(part);
+        request.claim = call->claim;
     }
     range_request_encode(frame, &request);
 }

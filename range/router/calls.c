@@ -227,15 +227,23 @@ static const char *uncertain_advice(const struct router_call *call) {
                                   "(a request id would make a retry safe)";
 }
 
+static void advise(struct buf *text, const struct router_call *call) {
+    buf_printf(text, "%s", uncertain_advice(call));
+    if (call->op == ROUTER_WRITE && call->has_request_id)
+        buf_printf(text, ", or ask Status with the anchor %s", log_bytes(call->anchor));
+}
+
 void router_call_expire(struct router_call *call, const struct router_part *part) {
     struct buf text = {0};
     ASSERT(!list_empty(&call->parts)); /* a call without parts has been answered */
     if (call->op == ROUTER_SCAN && router_scan_answer_early(call)) return;
     if (!part) part = CONTAINER_OF(call->parts.next, struct router_part, in_call);
     enum router_code code = describe_obstacle(part, &text);
+    if (part->locks_met > 0)
+        buf_printf(&text, "; a key was locked (`flotilla admin contention` says by whom)");
     if (router_call_uncertain(call)) {
         code = ROUTER_UNKNOWN;
-        buf_printf(&text, "%s", uncertain_advice(call));
+        advise(&text, call);
     } else if (router_call_changes(call)) {
         buf_printf(&text, "; nothing was changed");
     }
@@ -247,7 +255,7 @@ void router_call_abandon(struct router_call *call, struct slice why) {
     struct buf text = {0};
     buf_append(&text, why);
     bool uncertain = router_call_uncertain(call);
-    if (uncertain) buf_printf(&text, "%s", uncertain_advice(call));
+    if (uncertain) advise(&text, call);
     router_call_fail(call, uncertain ? ROUTER_UNKNOWN : ROUTER_UNAVAILABLE, slice_from_buf(&text));
     buf_done(&text);
 }

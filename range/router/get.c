@@ -15,6 +15,10 @@ static int compare_keys(const void *a, const void *b, void *keys_ctx) {
     return slice_compare(keys[*(const uint32_t *)a], keys[*(const uint32_t *)b]);
 }
 
+static bool acquires(const struct range_claim *claim) {
+    return claim && claim->action == RANGE_CLAIM_ACQUIRE;
+}
+
 static bool check_keys(struct router_call *call, const struct router_request *request) {
     struct buf error = {0};
     if (request->key_count == 0 || request->key_count > RANGE_GET_KEYS_MAX) {
@@ -28,12 +32,24 @@ static bool check_keys(struct router_call *call, const struct router_request *re
         } else if (key.len > TXN_KEY_BYTES_MAX) {
             buf_printf(&error, "key %u (%s) has %zu bytes; the limit is %u", i, log_bytes(key),
                        key.len, TXN_KEY_BYTES_MAX);
+        } else if (i > 0 && acquires(request->claim) &&
+                   slice_compare(request->keys[i - 1], key) >= 0) {
+            buf_printf(&error, "key %u is out of order; locks are acquired in ascending order", i);
         }
     }
     bool sound = error.len == 0;
     if (!sound) router_call_fail(call, ROUTER_INVALID, slice_from_buf(&error));
     buf_done(&error);
     return sound;
+}
+
+static void keep_claim(struct router_call *call, const struct range_claim *claim) {
+    call->claim = arena_alloc(&call->arena, sizeof(*claim));
+    *call->claim = *claim;
+    call->claim->request_id = arena_copy(&call->arena, claim->request_id);
+    call->read_mode = RANGE_READ_LINEARIZABLE;
+    call->per_range = true;
+    call->at = 0;
 }
 
 bool router_get_begin(struct router_call *call, const struct router_request *request) {
@@ -43,6 +59,7 @@ bool router_get_begin(struct router_call *call, const struct router_request *req
     call->per_range = request->per_range;
     call->at = request->at;
     call->max_age_ms = request->max_age_ms;
+    if (request->claim) keep_claim(call, request->claim);
     call->key_count = call->wanted = count;
     call->keys = ARENA_NEW_ARRAY(&call->arena, struct slice, count);
     call->order = ARENA_NEW_ARRAY(&call->arena, uint32_t, count);
@@ -78,9 +95,11 @@ void router_get_fit(struct router_part *part, const struct route *route) {
         bytes += key.len;
         if (!range_descriptor_contains(&route->descriptor, key)) break;
         if (end > part->first && bytes > ROUTER_GET_BYTES_MAX) break;
+        if (call->claim && end - part->first == RANGE_CLAIM_KEYS_MAX) break;
         end++;
     }
     ASSERT_CMP(end, >, part->first);
+    if (acquires(call->claim)) call->wanted = part->last = end;
     if (end == part->last) return;
     if (part->last - part->first == call->key_count)
         (void)router_call_make_snapshot(call); /* its mode tells */

@@ -1,6 +1,7 @@
 /* A transaction is OPEN until `end` gives it its outcome, once.
  *
- * 1. All reads are at start_ts.
+ * 1. All reads are at start_ts, but those under a lock, which are of now. A key is guarded from
+ *    its oldest read on.
  * 2. Serializable: whatever a read has shown of the stored state is under a guard, absence too. The
  *    guards hold at the commit timestamp, so the same reads would have given the same there.
  * 3. Snapshot isolation: every key that is written is under a guard; the first committer wins.
@@ -10,16 +11,19 @@
 #include "range/router/interactive.h"
 
 #include "base/assert.h"
+#include "base/list.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "range/router/lock_set.h"
 #include "range/router/write_buffer.h"
 
 #define ARENA_BLOCK_BYTES 4096u
 
-/* What must be unchanged since start_ts. */
+/* What must be unchanged. */
 struct conflict_span {
     struct bytesmap_node by_key; /* txn.guarded_keys, unless it is an interval */
     struct slice key, end;       /* as in a guard */
+    uint64_t since_ts;
     struct conflict_span *previous;
 };
 
@@ -29,6 +33,8 @@ struct router_txn {
     struct router_txn_outcome outcome;
     struct arena arena; /* of all that it keeps */
     uint64_t start_ts, deadline_us;
+    bool pinned; /* something was read without a lock: start_ts moves no more */
+    struct router_lock_set locks;
     struct router_write_buffer writes;
     struct conflict_span *last_span;
     struct bytesmap guarded_keys;
@@ -39,7 +45,8 @@ struct router_txn {
     enum { CALL_NONE, CALL_AWAITED, CALL_ABANDONED } call;
     struct arena call_arena;
     struct router_request read;
-    bool for_update;
+    bool for_update, under_lock;
+    void (*after_locks)(struct router_txn *txn);
     struct txn_command command;
     router_done_fn *read_done;
     router_txn_done_fn *commit_done;
@@ -56,6 +63,7 @@ static void end(struct router_txn *txn, enum router_txn_state state, struct slic
     ASSERT(is_open(txn));
     txn->outcome.state = state;
     txn->outcome.text = arena_copy(&txn->arena, text);
+    router_lock_set_release(&txn->locks, &txn->port);
 }
 
 /* Every step begins with this. */
@@ -91,23 +99,29 @@ struct router_txn *router_txn_new(const struct router_port *port,
     if (own->timeout_us == 0) own->timeout_us = ROUTER_TXN_TIMEOUT_US_MAX;
     if (own->call_timeout_us == 0) own->call_timeout_us = ROUTER_TXN_CALL_TIMEOUT_US_DEFAULT;
     if (own->call_timeout_us > own->timeout_us) own->call_timeout_us = own->timeout_us;
+    if (own->age == 0) own->age = port->now_us(port->ctx);
     const char *wrong = check_options(own);
     own->request_id = wrong ? SLICE_EMPTY : arena_copy(&txn->arena, options->request_id);
     txn->deadline_us = port->now_us(port->ctx) + (wrong ? 0 : own->timeout_us);
+    int32_t priority = (own->priority == TXN_PRIORITY_HIGH) - (own->priority == TXN_PRIORITY_LOW);
+    txn->locks.claim =
+        (struct range_claim){.request_id = own->request_id, .priority = priority, .age = own->age};
     if (wrong) end(txn, ROUTER_TXN_INVALID, slice_from_text(wrong));
     return txn;
 }
 
 void router_txn_free(struct router_txn *txn) {
     if (!txn) return;
+    struct router_txn last = *txn; /* the release may bring the answer that frees it */
     router_buffer_done(&txn->writes);
     bytesmap_done(&txn->guarded_keys);
-    arena_done(&txn->arena);
     arena_done(&txn->call_arena);
     if (txn->call == CALL_AWAITED)
         txn->call = CALL_ABANDONED;
     else
         memory_free(txn);
+    router_lock_set_release(&last.locks, &last.port);
+    arena_done(&last.arena);
 }
 
 struct router_txn_view router_txn_view(const struct router_txn *txn) {
@@ -144,14 +158,18 @@ _Static_assert(TXN_COMMAND_PARTS_MAX == 10000 && TXN_COMMAND_BYTES_MAX == 10u <<
                    TXN_REQUEST_ID_BYTES_MAX == 64 && ROUTER_TXN_TIMEOUT_US_MAX == 5 * 60000000,
                "texts of this file name the limits");
 
-static bool charge(struct router_txn *txn, size_t bytes) {
-    txn->charged_parts++;
-    txn->charged_bytes += bytes;
-    if (is_open(txn) &&
-        (txn->charged_parts > TXN_COMMAND_PARTS_MAX || txn->charged_bytes > TXN_COMMAND_BYTES_MAX))
+static void end_too_large(struct router_txn *txn) {
+    if (is_open(txn))
         end(txn, ROUTER_TXN_TOO_LARGE,
             SLICE_LITERAL("a transaction has up to 10000 reads and writes, of 10 MiB together: "
                           "divide it, or begin it read-only"));
+}
+
+static bool charge(struct router_txn *txn, size_t bytes) {
+    txn->charged_parts++;
+    txn->charged_bytes += bytes;
+    if (txn->charged_parts > TXN_COMMAND_PARTS_MAX || txn->charged_bytes > TXN_COMMAND_BYTES_MAX)
+        end_too_large(txn);
     return is_open(txn);
 }
 
@@ -180,6 +198,7 @@ static void add_span(struct router_txn *txn, struct slice key, struct slice end_
     struct conflict_span *span = arena_alloc(&txn->arena, sizeof(*span));
     *span = (struct conflict_span){.key = arena_copy(&txn->arena, key),
                                    .end = arena_copy(&txn->arena, end_key),
+                                   .since_ts = txn->start_ts,
                                    .previous = txn->last_span};
     if (end_key.len == 0) bytesmap_put(&txn->guarded_keys, &span->by_key, span->key);
     txn->span_count++;
@@ -203,7 +222,28 @@ static void guard_interval(struct router_txn *txn, struct slice start, struct sl
     if (inclusive) guard_key(txn, end_key);
 }
 
+/* Of a key that was locked, the snapshot may have shown an older value. */
+static void backdate_guards(struct router_txn *txn, const struct router_reply *reply) {
+    for (uint32_t i = 0; txn->locks.held > 0 && i < reply->row_count; i++) {
+        struct bytesmap_node *node = bytesmap_get(&txn->guarded_keys, reply->rows[i].key);
+        if (!node || router_buffer_hides(&txn->writes, node->key)) continue;
+        struct conflict_span *span = CONTAINER_OF(node, struct conflict_span, by_key);
+        if (span->since_ts > txn->start_ts) span->since_ts = txn->start_ts;
+    }
+}
+
+static void guard_locked(struct router_txn *txn, const struct router_reply *reply) {
+    txn->validates = true;
+    for (uint32_t i = 0; i < reply->row_count; i++) {
+        const struct conflict_span *before = txn->last_span;
+        guard_key(txn, reply->rows[i].key);
+        if (txn->last_span != before) txn->last_span->since_ts = reply->as_of;
+    }
+}
+
 static void guard_read(struct router_txn *txn, const struct router_reply *reply) {
+    txn->pinned = true;
+    backdate_guards(txn, reply);
     if (txn->options.read_only || (txn->options.snapshot_isolation && !txn->for_update)) return;
     if (txn->for_update) txn->validates = true;
     if (txn->read.op == ROUTER_SCAN) {
@@ -234,9 +274,11 @@ static void on_read(void *ctx, const struct router_reply *stored) {
     struct arena arena = txn->call_arena; /* the callback may begin the next read */
     arena_init(&txn->call_arena, ARENA_BLOCK_BYTES);
     if (stored->code == ROUTER_OK) {
-        if (txn->start_ts == 0) txn->start_ts = stored->as_of;
+        if (txn->start_ts == 0 || (txn->under_lock && !txn->pinned)) txn->start_ts = stored->as_of;
         router_buffer_overlay(&txn->writes, &txn->read, &arena, &reply);
-        if (reply.code == ROUTER_OK)
+        if (reply.code == ROUTER_OK && txn->under_lock)
+            guard_locked(txn, &reply);
+        else if (reply.code == ROUTER_OK)
             guard_read(txn, &reply);
         else
             end(txn, ROUTER_TXN_INVALID, reply.text);
@@ -253,6 +295,7 @@ static void keep_request(struct router_txn *txn, const struct router_request *re
         keys[i] = arena_copy(arena, request->keys[i]);
     txn->read = *request;
     txn->read.keys = keys;
+    txn->read.claim = NULL;
     txn->read.start = arena_copy(arena, request->start);
     txn->read.end = arena_copy(arena, request->end);
     txn->read.read_mode = RANGE_READ_AT;
@@ -270,9 +313,88 @@ void router_txn_read(struct router_txn *txn, const struct router_request *reques
     }
     keep_request(txn, request);
     txn->for_update = for_update;
+    txn->under_lock = false;
     txn->read_done = done;
     txn->ctx = ctx;
     submit(txn, txn->read, on_read);
+}
+
+/* ---- locks for update ---- */
+
+static void want_lock(struct router_txn *txn, struct slice key) {
+    struct txn_guard guard = {.kind = TXN_GUARD_UNCHANGED, .key = key};
+    const struct txn_command alone = {.guard_count = 1, .guards = &guard};
+    if (is_open(txn) && check_command(txn, &alone) &&
+        !router_lock_set_want(&txn->locks, &txn->arena, key))
+        end_too_large(txn);
+}
+
+static void end_waiting(struct router_txn *txn, enum router_txn_state state, struct slice why) {
+    struct buf text = {0};
+    txn->outcome.key = txn->locks.keys[txn->locks.held];
+    buf_printf(&text, "no lock on key %s: ", log_bytes(txn->outcome.key));
+    buf_append(&text, why);
+    end(txn, state, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+static void on_acquired(void *ctx, const struct router_reply *reply);
+
+/* Goes on with after_locks when all that are wanted are held, or the transaction has ended. */
+static void acquire(struct router_txn *txn) {
+    if (txn->locks.held == txn->locks.count)
+        txn->after_locks(txn);
+    else
+        submit(txn, router_lock_set_request(&txn->locks, RANGE_CLAIM_ACQUIRE), on_acquired);
+}
+
+static void on_acquired(void *ctx, const struct router_reply *reply) {
+    struct router_txn *txn = ctx;
+    if (!take_answer(txn)) return;
+    uint64_t now_us = txn->port.now_us(txn->port.ctx);
+    /* A router tells of a deadline a little before it. */
+    if (now_us >= txn->deadline_us ||
+        (reply->code == ROUTER_TIMEOUT && now_us + RANGE_CLAIM_RENEW_US >= txn->deadline_us))
+        end_waiting(txn, ROUTER_TXN_DEADLINE,
+                    reply->code != ROUTER_OK ? reply->text
+                                             : SLICE_LITERAL("the transaction's deadline passed"));
+    else if (reply->code != ROUTER_OK)
+        end_waiting(txn,
+                    reply->code == ROUTER_INVALID ? ROUTER_TXN_INVALID : ROUTER_TXN_UNAVAILABLE,
+                    reply->text);
+    else if (!router_lock_set_take(&txn->locks, &txn->port, reply))
+        end_waiting(
+            txn, ROUTER_TXN_CONFLICT,
+            SLICE_LITERAL(
+                "its holder waits too, which may be a deadlock; run the transaction again"));
+    acquire(txn);
+}
+
+static void read_locked(struct router_txn *txn) {
+    if (is_open(txn)) {
+        txn->read.at = RANGE_AT_NOW;
+        submit(txn, txn->read, on_read);
+        return;
+    }
+    struct router_reply reply = reply_of_ended(txn);
+    txn->read_done(txn->ctx, &reply);
+}
+
+void router_txn_lock(struct router_txn *txn, const struct router_request *request,
+                     router_done_fn *done, void *ctx) {
+    ASSERT(request->op == ROUTER_GET);
+    if (may_write(txn)) keep_request(txn, request);
+    for (uint32_t i = 0; i < request->key_count; i++)
+        want_lock(txn, request->keys[i]);
+    txn->under_lock = true;
+    txn->read_done = done;
+    txn->ctx = ctx;
+    txn->after_locks = read_locked;
+    acquire(txn);
+}
+
+struct router_request router_txn_renewal(struct router_txn *txn) {
+    return router_lock_set_request(&txn->locks, RANGE_CLAIM_RENEW);
 }
 
 /* ---- writes ---- */
@@ -392,7 +514,7 @@ static bool make_command(struct router_txn *txn) {
         command->guards[--guard_count] = (struct txn_guard){.kind = TXN_GUARD_UNCHANGED,
                                                             .key = span->key,
                                                             .end = span->end,
-                                                            .version = txn->start_ts};
+                                                            .version = span->since_ts};
     for (const struct router_buffered *write = txn->writes.last; write; write = write->previous)
         command->ops[--op_count] = write->op;
     return is_open(txn) && check_command(txn, command);
@@ -404,15 +526,27 @@ static bool needs_anchor(const struct router_txn *txn) {
     return is_validated(txn) || !(txn->options.fresh_id || txn->options.read_only);
 }
 
-void router_txn_commit(struct router_txn *txn, router_txn_done_fn *done, void *ctx) {
-    if (goes_on(txn) && !needs_anchor(txn)) end_committed(txn, txn->start_ts);
+static void send_commit(struct router_txn *txn) {
     bool again = txn->outcome.state == ROUTER_TXN_UNKNOWN &&
                  txn->port.now_us(txn->port.ctx) < txn->deadline_us;
     if (!again && (!is_open(txn) || !make_command(txn))) {
-        done(ctx, &txn->outcome);
+        txn->commit_done(txn->ctx, &txn->outcome);
         return;
     }
+    submit(txn, (struct router_request){.op = ROUTER_WRITE, .command = &txn->command}, on_commit);
+}
+
+/* Who holds locks must not wait for others as a write does: no deadlock would be seen there. */
+static void lock_writes(struct router_txn *txn) {
+    for (const struct router_buffered *write = txn->writes.last; write; write = write->previous)
+        want_lock(txn, write->op.key);
+}
+
+void router_txn_commit(struct router_txn *txn, router_txn_done_fn *done, void *ctx) {
+    if (goes_on(txn) && !needs_anchor(txn)) end_committed(txn, txn->start_ts);
+    if (txn->locks.held > 0) lock_writes(txn);
     txn->commit_done = done;
     txn->ctx = ctx;
-    submit(txn, (struct router_request){.op = ROUTER_WRITE, .command = &txn->command}, on_commit);
+    txn->after_locks = send_commit;
+    acquire(txn);
 }

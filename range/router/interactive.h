@@ -1,12 +1,13 @@
 /* Interactive transactions, by optimistic concurrency control (Kung and Robinson, 1981) as in
  * FoundationDB. Reads see one snapshot and the transaction's own writes. Writes are buffered. The
  * commit is one write, guarded by "what was read is unchanged". Before it the cluster holds nothing
- * for a transaction. The promises are in docs/transactions.md.
+ * for a transaction but the locks for update that it asks for. The promises are in
+ * docs/transactions.md.
  *
  * Deterministic: requests and time go through a port, behind which is a router or a client of one.
  * One owner thread, that of the port. A transaction has one read or commit under way at most;
- * meanwhile it may only be freed. A callback comes exactly once, possibly before its call returns,
- * and may go on with the transaction or free it. */
+ * meanwhile it may only be renewed or freed. A callback comes exactly once, possibly before its
+ * call returns, and may go on with the transaction or free it. */
 #ifndef FLOTILLA_RANGE_ROUTER_INTERACTIVE_H
 #define FLOTILLA_RANGE_ROUTER_INTERACTIVE_H
 
@@ -38,6 +39,7 @@ struct router_txn_options {
     bool read_only;           /* it may read any amount */
     uint64_t at;              /* read-only, at this timestamp; 0: the first read takes one */
     enum txn_priority priority;
+    uint64_t age; /* in deadlocks: a time of the port, another for each attempt; 0: now */
 };
 
 enum router_txn_state {
@@ -89,6 +91,17 @@ struct router_txn_view router_txn_view(const struct router_txn *txn);
  * writes, too. A read that fails may be repeated while the transaction is OPEN. */
 void router_txn_read(struct router_txn *txn, const struct router_request *request, bool for_update,
                      router_done_fn *done, void *ctx);
+/* Locks the keys of a GET, and then reads their newest values for update. It waits until the
+ * transaction's deadline at most. A lock that cannot be had ends the transaction. Locks go when it
+ * ends or is freed, for which the port must still work. */
+void router_txn_lock(struct router_txn *txn, const struct router_request *request,
+                     router_done_fn *done, void *ctx);
+/* What keeps its locks alive, if the owner gives it to router_txn_notify every
+ * RANGE_CLAIM_RENEW_US. No keys: it holds none. The keys stay as they are until it is freed, the
+ * claim until the next call. */
+struct router_request router_txn_renewal(struct router_txn *txn);
+/* Submits a claim whose answer does not matter. */
+void router_txn_notify(const struct router_port *port, struct router_request request);
 /* Buffers a copy. Inserts and bounds are judged at the commit. A write that cannot be taken ends
  * the transaction, so that no commit is without it. */
 void router_txn_write(struct router_txn *txn, const struct txn_op *op);

@@ -168,9 +168,10 @@ struct router_call {
     uint32_t wanted;   /* the answer will be of the first so many keys; it only falls */
     uint32_t answered; /* of these; their rows have keys, the others' have none */
     struct slice *keys;
-    uint32_t *order; /* indexes of keys in key order */
-    uint32_t held;   /* at RANGE_AT_NOW: from this position of `order` on, keys wait for the first
-                        part's timestamp; 0: none do */
+    struct range_claim *claim; /* NULL: it reads */
+    uint32_t *order;           /* indexes of keys in key order */
+    uint32_t held; /* at RANGE_AT_NOW: from this position of `order` on, keys wait for the first
+                      part's timestamp; 0: none do */
     /* ---- GET, SCAN ---- */
     struct range_row *rows;
     uint32_t row_count, row_cap; /* SCAN */

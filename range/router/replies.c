@@ -199,6 +199,8 @@ static void on_locked(struct router_part *part, struct slice detail) {
     struct txn_lock lock;
     if (route && !router_part_stale(part)) hear_leader(router, route, part->node_id);
     router_linger_suspend(router);
+    /* A lock for update expires by itself: there is nothing to recover, and no age to compare. */
+    if (txn_lock_decode(detail, &lock) == STATUS_OK && lock.ts == 0) detail = SLICE_EMPTY;
     if (call->phase != 0) { /* the transaction knows better what to do */
         struct txn_outcome outcome = {.result = TXN_LOCKED, .detail = detail};
         struct router_reply reply = {.code = ROUTER_OK, .outcome = &outcome};
@@ -206,7 +208,7 @@ static void on_locked(struct router_part *part, struct slice detail) {
         recover_orphans(router, detail);
         return;
     }
-    if (txn_lock_decode(detail, &lock) == STATUS_OK && ++part->locks_met >= ROUTER_LOCKS_MET_MAX)
+    if (++part->locks_met >= ROUTER_LOCKS_MET_MAX && txn_lock_decode(detail, &lock) == STATUS_OK)
         router_transaction_recover(router, &lock);
     router_part_pause(part, router_backoff_us(router, router->config.backoff_min_us,
                                               router->config.backoff_max_us, 1));

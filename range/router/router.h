@@ -86,6 +86,9 @@ struct router_request {
                             has to be */
     uint32_t key_count;  /* GET: any number of keys, over any ranges */
     const struct slice *keys;
+    /* GET; not NULL: the keys are locked or released, not read. ACQUIRE is answered for the first
+     * keys alone, those of one range. */
+    const struct range_claim *claim;
     struct slice start, end; /* SCAN, WATCH, over any ranges, in order; empty end: no end */
     bool reverse, keys_only;
     uint32_t row_limit, byte_limit;    /* SCAN; 0: the most there may be (range/request.h) */

@@ -9,6 +9,7 @@
 #include "base/prng.h"
 #include "range/router/interactive.h"
 #include "rpc/kv_client.h"
+#include "rpc/library/renewer.h"
 
 #define PAUSE_US_MIN 2000u
 #define PAUSE_DOUBLINGS_MAX 7u
@@ -22,6 +23,9 @@ struct flotilla {
     struct rpc_timer turn_timer;
     struct prng prng;
     bool answered;
+    struct flotilla_renewer *renewer;
+    struct rpc_turn_hook turn_hook;
+    bool idle;               /* no request is under way */
     enum flotilla_code code; /* of the report */
     struct flotilla_report report;
     struct arena report_arena;
@@ -30,6 +34,7 @@ struct flotilla {
 struct flotilla_txn {
     struct flotilla *db;
     struct router_txn *txn;
+    struct flotilla_renewal renewal;
     uint64_t step_timeout_us;
     struct arena values; /* of the last get */
 };
@@ -67,8 +72,23 @@ static void on_turn(struct rpc_timer *timer) {
 static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
                    void *done_ctx) {
     struct flotilla *db = ctx;
+    db->idle = false;
     kv_client_submit(db->client, request, done, done_ctx);
     rpc_timer_start(db->loop, &db->turn_timer, now_us(db));
+}
+
+static void on_end_of_turn(struct rpc_turn_hook *hook) {
+    struct flotilla *db = CONTAINER_OF(hook, struct flotilla, turn_hook);
+    db->idle = kv_client_outstanding(db->client) == 0;
+}
+
+/* Before a call returns, and the loop stands still: locks are renewed, or their release has left.
+ */
+static void tend_locks(struct flotilla_txn *txn) {
+    struct flotilla *db = txn->db;
+    flotilla_renewer_set(db->renewer, &txn->renewal, txn->txn);
+    if (!db->idle)
+        (void)rpc_loop_run_until(db->loop, &db->idle, RANGE_CLAIM_RENEW_US); /* else they expire */
 }
 
 static enum flotilla_code await(struct flotilla *db) {
@@ -96,6 +116,10 @@ struct flotilla *flotilla_open(const char *addresses) {
     db->client = kv_client_new(db->loop, &config);
     db->port = (struct router_port){.ctx = db, .submit = submit, .now_us = now_us};
     db->turn_timer.fire = on_turn;
+    db->turn_hook.end_of_turn = on_end_of_turn;
+    rpc_loop_add_hook(db->loop, &db->turn_hook);
+    db->idle = true;
+    db->renewer = flotilla_renewer_new(addresses);
     db->report.text = "";
     prng_init(&db->prng, prng_seed_from_system());
     return db;
@@ -104,6 +128,8 @@ struct flotilla *flotilla_open(const char *addresses) {
 void flotilla_close(struct flotilla *db) {
     if (!db) return;
     rpc_timer_stop(db->loop, &db->turn_timer);
+    rpc_loop_remove_hook(db->loop, &db->turn_hook);
+    flotilla_renewer_free(db->renewer);
     kv_client_free(db->client);
     rpc_loop_free(db->loop);
     arena_done(&db->report_arena);
@@ -169,7 +195,7 @@ static void draw_id(struct flotilla *db, char ret_id[FRESH_ID_BYTES]) {
 
 /* `fresh` is the request id unless one is given. */
 static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_options *options,
-                                  const char *fresh) {
+                                  const char *fresh, uint64_t age) {
     const struct flotilla_options given = options ? *options : (struct flotilla_options){0};
     struct flotilla_txn *txn = MEMORY_NEW(struct flotilla_txn);
     txn->db = db;
@@ -178,6 +204,7 @@ static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_opt
     const struct router_txn_options own = {.request_id = given.request_id.len > 0
                                                              ? slice_of(given.request_id)
                                                              : slice_from_text(fresh),
+                                           .age = age,
                                            .fresh_id = given.request_id.len == 0,
                                            .timeout_us = given.timeout_ms * UINT64_C(1000),
                                            .call_timeout_us = txn->step_timeout_us,
@@ -193,12 +220,15 @@ static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_opt
 struct flotilla_txn *flotilla_begin(struct flotilla *db, const struct flotilla_options *options) {
     char fresh[FRESH_ID_BYTES];
     draw_id(db, fresh);
-    return begin(db, options, fresh);
+    return begin(db, options, fresh, 0);
 }
 
 void flotilla_txn_free(struct flotilla_txn *txn) {
     if (!txn) return;
+    flotilla_renewer_set(txn->db->renewer, &txn->renewal, NULL);
     router_txn_free(txn->txn);
+    txn->txn = NULL;
+    tend_locks(txn);
     arena_done(&txn->values);
     memory_free(txn);
 }
@@ -229,10 +259,13 @@ static enum flotilla_code settle(struct ending *ending, uint64_t deadline_us) {
 enum flotilla_code flotilla_commit(struct flotilla_txn *txn) {
     struct ending ending = {.db = txn->db, .view = router_txn_view(txn->txn)};
     struct flotilla *db = txn->db;
-    uint64_t until_us = now_us(db) + (1 + SETTLE_STEPS) * txn->step_timeout_us;
+    uint64_t until_us = 0;
     for (uint32_t attempts = 0;; attempts++) {
         router_txn_commit(txn->txn, on_outcome, &ending);
-        if (await(db) != FLOTILLA_UNKNOWN || !back_off(db, attempts, until_us)) return db->code;
+        enum flotilla_code code = await(db);
+        tend_locks(txn);
+        if (attempts == 0) until_us = now_us(db) + SETTLE_STEPS * txn->step_timeout_us;
+        if (code != FLOTILLA_UNKNOWN || !back_off(db, attempts, until_us)) return db->code;
         /* Not before: the question for the status uses the request id up. */
         if (now_us(db) >= ending.view.deadline_us) return settle(&ending, until_us);
     }
@@ -262,9 +295,10 @@ enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_optio
     if (own.request_id.len > 0 && own.request_id.len <= sizeof(given)) /* it may be a report's */
         own.request_id.data = memcpy(given, own.request_id.data, own.request_id.len);
     if (own.timeout_ms == 0) own.timeout_ms = ROUTER_TXN_TIMEOUT_US_MAX / 1000;
-    uint64_t deadline_us = now_us(db) + own.timeout_ms * UINT64_C(1000);
+    uint64_t begun_us = now_us(db); /* all attempts are about as old, so none starves */
+    uint64_t deadline_us = begun_us + own.timeout_ms * UINT64_C(1000);
     for (uint32_t attempts = 1;; attempts++) {
-        struct flotilla_txn *txn = begin(db, &own, fresh);
+        struct flotilla_txn *txn = begin(db, &own, fresh, begun_us + attempts);
         enum flotilla_code code = body(txn, ctx);
         if (code == FLOTILLA_OK) code = flotilla_commit(txn);
         flotilla_txn_free(txn);
@@ -327,8 +361,12 @@ static enum flotilla_code read_all(struct reading *reading, bool for_update) {
     do {
         reading->request.row_limit =
             reading->rows_left < RANGE_SCAN_ROWS_MAX ? (uint32_t)reading->rows_left : 0;
-        router_txn_read(reading->txn->txn, &reading->request, for_update, on_read, reading);
+        if (for_update)
+            router_txn_lock(reading->txn->txn, &reading->request, on_read, reading);
+        else
+            router_txn_read(reading->txn->txn, &reading->request, false, on_read, reading);
     } while (await(db) == FLOTILLA_OK && reading->rows_left > 0);
+    tend_locks(reading->txn);
     return db->code;
 }
 
@@ -377,6 +415,7 @@ enum flotilla_code flotilla_scan(struct flotilla_txn *txn, const struct flotilla
 
 static enum flotilla_code write_op(struct flotilla_txn *txn, struct txn_op op) {
     router_txn_write(txn->txn, &op);
+    tend_locks(txn);
     return report_step(txn, NULL);
 }
 
@@ -412,5 +451,6 @@ uint64_t flotilla_savepoint(const struct flotilla_txn *txn) {
 
 enum flotilla_code flotilla_roll_back_to(struct flotilla_txn *txn, uint64_t savepoint) {
     router_txn_roll_back_to(txn->txn, savepoint);
+    tend_locks(txn);
     return report_step(txn, NULL);
 }

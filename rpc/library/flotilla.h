@@ -96,7 +96,9 @@ enum flotilla_code flotilla_status(struct flotilla *db, struct flotilla_bytes re
 /* Fills in the rows, up to 10,000, whose keys the caller has set. Values are valid until the
  * transaction's next get or its end. */
 enum flotilla_code flotilla_get(struct flotilla_txn *txn, struct flotilla_row *rows, size_t count);
-/* The same; the commit fails if somebody has changed them, whatever the isolation. Nobody waits. */
+/* Locks the keys until the transaction ends, and gets their newest values. It waits in line, up to
+ * the transaction's deadline; CONFLICT: it gave way in a deadlock. The connection's first lock
+ * starts a thread that renews them. */
 enum flotilla_code flotilla_get_for_update(struct flotilla_txn *txn, struct flotilla_row *rows,
                                            size_t count);
 struct flotilla_interval {

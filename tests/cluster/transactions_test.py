@@ -7,6 +7,7 @@ import shlex
 import subprocess
 import sys
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import cluster
 from cluster import Cluster
@@ -186,6 +187,75 @@ class Programs(unittest.TestCase):
         process.stdout.readline()
         put(b"page/1000", b"new")
         self.assertEqual(finish(process)[1].splitlines()[-1], "page/1000\t" + "old" * 100)
+
+
+class Locks(unittest.TestCase):
+    def setUp(self):
+        self.pool = self.enterContext(ThreadPoolExecutor(8))
+
+    def wait_in_line(self, keys, waited_ms=0):
+        def shown():
+            waits = c.admin("contention")["waits"]
+            return keys <= {wait["key"] for wait in waits if wait["waited_ms"] >= waited_ms}
+        cluster.wait_until(f"somebody waits for {keys}", shown, poll_s=0.3)
+
+    def lock_later(self, key):
+        return self.pool.submit(example.run, store, lambda txn: txn.get(key, for_update=True))
+
+    def shell_with_lock(self, key):
+        process = shell()
+        self.addCleanup(process.kill)
+        print("lock", key, file=process.stdin, flush=True)
+        self.assertEqual(process.stdout.readline(), key + "\n")
+        return process
+
+    def test_are_held_while_their_holders_live(self):
+        """Longer than their time to live: by a router, and by the library."""
+        living, dying = self.shell_with_lock("shell"), self.shell_with_lock("dying")
+        with example.Transaction(store) as txn:
+            txn.get(b"stream", for_update=True)
+            waiters = [self.lock_later(key) for key in (b"stream", b"shell", b"dying")]
+            dying.kill()
+            self.assertEqual(get(b"stream"), b"")
+            self.assertIn("no lock on key stream",
+                          finish(shell("--deadline-ms", "2000"), "lock stream\n")[1])
+            self.wait_in_line({"stream", "shell"}, waited_ms=4000)
+            txn.write(b"stream", put=b"1")
+            txn.commit()
+        self.assertEqual(finish(living, "put shell 2\ncommit\n")[0], 0)
+        self.assertEqual([w.result() for w in waiters], [(b"1", 1), (b"2", 1), (None, 1)])
+        finish(dying)
+
+    def test_writes_wait_for_the_roll_back(self):
+        holder = self.shell_with_lock("held")
+        adds = [{"key": key, "add": {"delta": 1}} for key in (b"held", b"z/held")]
+        writes = [self.pool.submit(store.Write, kv.WriteRequest(operations=some), timeout=60)
+                  for some in (adds, adds[:1])]
+        self.wait_in_line({"held"})
+        self.assertEqual((get(b"held"), get(b"z/held")), (b"", b""))
+        finish(holder, "rollback\n")
+        self.assertEqual([write.result().refusal for write in writes], [0, 0])
+        self.assertEqual(get(b"held"), b"2")
+
+    def test_a_crowd_needs_no_second_attempt(self):
+        def count(txn):
+            for key in (b"a/crowd", b"z/crowd"):
+                txn.write(key, put=b"%d" % (int(txn.get(key, for_update=True) or 0) + 1))
+        runs = [self.pool.submit(example.run, store, count) for _ in range(40)]
+        self.assertEqual({run.result()[1] for run in runs}, {1})
+        self.assertEqual((get(b"a/crowd"), get(b"z/crowd")), (b"40", b"40"))
+
+    def test_priority_and_age_decide_a_deadlock(self):
+        for priority in (kv.PRIORITY_NORMAL, kv.PRIORITY_HIGH):
+            older = self.enterContext(example.Transaction(store))
+            younger = self.enterContext(example.Transaction(store, priority=priority))
+            for txn, own, other in ((older, b"a/x", b"z/x"), (younger, b"z/x", b"a/x")):
+                txn.get(own, for_update=True)
+                txn.write(other, put=b"1")
+            winner, loser = (younger, older) if priority == kv.PRIORITY_HIGH else (older, younger)
+            commit = self.pool.submit(winner.commit)
+            self.assertRaisesRegex(example.Failed, "CONFLICT.*deadlock", loser.commit)
+            self.assertEqual(commit.result().state, kv.Outcome.COMMITTED)
 
 
 def main():

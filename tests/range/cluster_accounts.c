@@ -37,8 +37,11 @@ static void check_pendings(const struct range_worker *worker) {
         ASSERT(replica->worker == worker && replica->raft && !list_empty(&pending->link));
         ASSERT(!range_pending_in_log(pending) || !pending->frame);
         ASSERT((pending->lock != NULL) == (pending->state >= RANGE_PENDING_LOCKED_COMMAND));
-        ASSERT(!pending->lock || !list_empty(&replica->lock_waits.in_waited));
         ASSERT(pending->frame || !pending->bytes.data); /* what it borrows is kept */
+        ASSERT(list_empty(&replica->lock_waits.waiting) ||
+               !list_empty(&replica->lock_waits.in_waited));
+        ASSERT(list_empty(&replica->update_locks.waiting) ||
+               !list_empty(&replica->update_locks.in_claimed));
         watches += pending->state == RANGE_PENDING_WATCH;
         lock_waits += pending->lock != NULL;
     }

@@ -376,6 +376,38 @@ Test(router_interactive, recovered_commit_replaces_a_conflict) {
     cr_assert_str_eq(stored(), "a=2,c=0,h=2,q=3,");
 }
 
+static const char *lock(const char *text) {
+    struct slice key = slice_from_text(text);
+    answer = (struct answer){.fake = &fake};
+    router_txn_lock(txn, &(struct router_request){.op = ROUTER_GET, .key_count = 1, .keys = &key},
+                    answer_set, &answer);
+    run();
+    return answer.rows;
+}
+
+Test(router_interactive, lock_reads_the_newest_and_the_commit_checks_all) {
+    enum { CALM, LOCK_LOST, OLD_VALUE_SEEN, OTHER_READ_CHANGED, VARIANTS };
+    for (int variant = CALM; variant < VARIANTS; variant++) {
+        store("q", "3");
+        begin();
+        (void)get("a", false);
+        store("q", "4");
+        if (variant == OTHER_READ_CHANGED) store("a", "5");
+        cr_assert_str_eq(lock("q"), "q=4,");
+        if (variant == LOCK_LOST) store("q", "5");
+        if (variant == OLD_VALUE_SEEN) cr_assert_str_eq(get("q", false), "q=3,");
+        cr_assert_eq(commit(), variant == CALM ? ROUTER_TXN_COMMITTED : ROUTER_TXN_CONFLICT);
+    }
+}
+
+Test(router_interactive, snapshot_follows_locks_until_a_plain_read) {
+    (void)lock("a");
+    store("h", "7");
+    (void)lock("q");
+    cr_assert_str_eq(get("h", false), "h=7,");
+    cr_assert_eq(commit(), ROUTER_TXN_COMMITTED);
+}
+
 /* Outside of transactions: only what spans ranges or pages pays for a timestamp. */
 Test(router_interactive, plain_reads_of_several_ranges_are_one_cut) {
     const struct slice keys[] = {SLICE_LITERAL("a"), SLICE_LITERAL("b"), SLICE_LITERAL("q")};

@@ -194,6 +194,7 @@ Test(router_transaction, late_prewrites_do_not_contradict_a_failure) {
     for (unsigned i = 0; i < 2; i++) {
         younger[i] = (struct txn_lock){.key = slice_from_text(i == 0 ? "a" : "h"),
                                        .kind = TXN_LOCK_READ,
+                                       .ts = 1,
                                        .age = UINT64_MAX,
                                        .anchor = slice_from_text("q"),
                                        .part = slice_from_text("q")};

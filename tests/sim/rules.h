@@ -84,6 +84,7 @@ struct promise_rules {
 /* What a node was asked for. */
 struct call_rules {
     uint64_t call_id, router_incarnation, range_id;
+    bool claim; /* a GET that locks, and reads nothing */
     enum range_read_mode read_mode;
     uint64_t max_age_ms; /* 0: none is asked for */
     uint64_t wall_ms;    /* of the node, when it came */

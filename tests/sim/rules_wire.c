@@ -287,6 +287,7 @@ void sim_rules_requests(struct sim *sim, const struct sim_node *node, const stru
             .router_incarnation = router->incarnation,
             .range_id = range_id,
             .read_mode = request.read_mode,
+            .claim = request.kind == RANGE_GET && request.claim,
             .max_age_ms = request.max_age_ms,
             .wall_ms = clock_wall_ms(&node->host.clock),
             .floor = RANGE_INITIAL_INDEX +
@@ -350,7 +351,7 @@ void sim_rules_replies(struct sim *sim, const struct sim_node *node, const struc
             continue;
         if (reply.kind == RANGE_WRITE) check_write(sim, node, call, &reply);
         /* Without leases that hold, clients know which reads had none. */
-        bool read = reply.kind == RANGE_GET || reply.kind == RANGE_SCAN;
+        bool read = (reply.kind == RANGE_GET && !call->claim) || reply.kind == RANGE_SCAN;
         if (read && !sim->config.leases_fail) check_read(sim, node, call, &reply);
     }
     arena_done(&arena);

@@ -1,0 +1,41 @@
+/* What a transaction says about its locks for update (update_locks.h). It travels with the keys of
+ * a GET, which then reads nothing: the version of each row is an enum range_claim_answer. */
+#ifndef FLOTILLA_RANGE_CLAIM_H
+#define FLOTILLA_RANGE_CLAIM_H
+
+#include "base/slice.h"
+#include "txn/limits.h"
+
+#define RANGE_CLAIM_TTL_US 3000000u
+#define RANGE_CLAIM_RENEW_US 500000u
+#define RANGE_CLAIM_KEYS_MAX 256u /* of one request to a range */
+
+/* All but RELEASE begin the time to live anew. */
+enum range_claim_action {
+    RANGE_CLAIM_ACQUIRE = 1, /* the keys ascend, and are locked in that order */
+    RANGE_CLAIM_RENEW,       /* what a leader does not know is claimed again */
+    RANGE_CLAIM_BLOCKED,     /* their holder waits for another key */
+    RANGE_CLAIM_UNBLOCKED,
+    RANGE_CLAIM_RELEASE,
+};
+
+enum range_claim_answer {
+    RANGE_CLAIM_WAITING = 0, /* ask again; the place in the queue is kept */
+    RANGE_CLAIM_HELD,
+    RANGE_CLAIM_DEADLOCK, /* release everything */
+};
+
+struct range_claim {
+    enum range_claim_action action;
+    bool holds_others; /* ACQUIRE: so somebody may be waiting for it */
+    int32_t priority;  /* the higher one goes first */
+    uint64_t age;      /* the smaller one is older; with the id it names an attempt */
+    struct slice request_id;
+};
+
+static inline bool range_claim_is_sound(const struct range_claim *claim) {
+    return claim->action >= RANGE_CLAIM_ACQUIRE && claim->action <= RANGE_CLAIM_RELEASE &&
+           claim->request_id.len > 0 && claim->request_id.len <= TXN_REQUEST_ID_BYTES_MAX;
+}
+
+#endif
