@@ -87,7 +87,9 @@ static void submit_to(struct sim_program *program, uint32_t index, struct router
         on_call(call, &(struct router_reply){.code = ROUTER_UNAVAILABLE});
         return;
     }
-    if (sim_chance(sim, sim->programs->hasty_per_mille)) {
+    /* A lock for update whose release is lost makes others wait until it expires. */
+    if (!(request.claim && sim->config.faultless) &&
+        sim_chance(sim, sim->programs->hasty_per_mille)) {
         timeout_us =
             sim_around(sim, 4000u << prng_below(&sim->prng, sim->config.faultless ? 3 : 10));
         call->due_us = 0;
@@ -295,6 +297,7 @@ void sim_program_ask_status(struct sim_program *program, uint32_t router) {
 static void keep_rows(struct sim_program *program, struct serial_step *step,
                       const struct router_reply *reply) {
     struct sim_programs *programs = program->sim->programs;
+    step->read_ts = reply->as_of;
     step->shown = step->keys;
     if (step->interval && reply->more)
         step->shown &= program->reverse ? ~keys_before(reply->resume) : keys_before(reply->resume);
@@ -316,14 +319,24 @@ static void keep_rows(struct sim_program *program, struct serial_step *step,
     require(program, step->interval || left == 0, "a read shows all keys that were asked for");
 }
 
+static bool got_no_lock(const struct sim_program *program) {
+    if (program->txn.steps[program->next_step].verb != SERIAL_CLAIM) return false;
+    enum router_txn_state state = router_txn_view(program->interactive).outcome.state;
+    return state == ROUTER_TXN_CONFLICT || state == ROUTER_TXN_UNAVAILABLE;
+}
+
 static void on_read(void *ctx, const struct router_reply *reply) {
     struct sim_program *program = ctx;
     struct sim *sim = program->sim;
     struct serial_txn *txn = &program->txn;
     if (reply->code != ROUTER_OK) {
-        require(program, reply->code != ROUTER_INVALID || may_be_forgotten(sim, txn->floor_ts),
+        require(program,
+                reply->code != ROUTER_INVALID || got_no_lock(program) ||
+                    may_be_forgotten(sim, txn->floor_ts),
                 "what clients ask is valid");
         settle(program, SERIAL_ABORTED, 0);
+        router_txn_free(program->interactive);
+        program->interactive = NULL;
         return;
     }
     keep_rows(program, &txn->steps[program->next_step++], reply);
@@ -350,7 +363,9 @@ static void send_read(struct sim_program *program, const struct serial_step *ste
     }
     program->reverse = request.reverse;
     if (program->txn.mode == SERIAL_STALE) request.read_mode = RANGE_READ_STALE;
-    if (program->interactive)
+    if (step->verb == SERIAL_CLAIM)
+        router_txn_lock(program->interactive, &request, on_read, program);
+    else if (program->interactive)
         router_txn_read(program->interactive, &request, step->verb == SERIAL_LOCK, on_read,
                         program);
     else
@@ -437,7 +452,7 @@ static uint32_t steps_with(const struct serial_txn *txn, struct slice key) {
 
 static bool needs_commit(const struct serial_txn *txn) {
     for (uint32_t i = 0; i < txn->step_count; i++)
-        if (txn->steps[i].verb == SERIAL_LOCK && txn->steps[i].shown) return true;
+        if (txn->steps[i].verb != SERIAL_GET && txn->steps[i].shown) return true;
     return serial_written(txn) != 0;
 }
 
@@ -465,6 +480,10 @@ static void on_commit(void *ctx, const struct router_txn_outcome *outcome) {
         require(program, sent || (!needs_commit(txn) && outcome->commit_ts == txn->read_ts),
                 "only a transaction that merely reads commits at its snapshot");
         settle(program, SERIAL_COMMITTED, sent ? outcome->commit_ts : 0);
+    } else if (!sent) {
+        require(program, strstr(program->text, "claim"),
+                "only a lock keeps a commit from being sent");
+        settle(program, SERIAL_ABORTED, 0);
     } else if (outcome->state == ROUTER_TXN_UNKNOWN) {
         on_unknown(program);
     } else if (outcome->state == ROUTER_TXN_UNAVAILABLE) {

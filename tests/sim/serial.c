@@ -8,9 +8,9 @@
 
 static const char *const modes[] = {"write",        "anonymous", "read", "stale",
                                     "serializable", "snapshot",  NULL};
-static const char *const verbs[] = {"get",    "lock",   "save",    "undo",      "exists",
-                                    "absent", "equals", "version", "unchanged", "put",
-                                    "delete", "insert", "add",     "escrow",    NULL};
+static const char *const verbs[] = {"get",    "claim",  "lock",    "save",      "undo", "exists",
+                                    "absent", "equals", "version", "unchanged", "put",  "delete",
+                                    "insert", "add",    "escrow",  NULL};
 
 /* All keys, from `ts` until the next commit. */
 struct state {
@@ -175,7 +175,7 @@ static struct run run_alone(const struct serial_txn *txn, const struct state *be
 /* ---- commits ---- */
 
 static bool is_validated(const struct serial_txn *txn, const struct serial_step *step) {
-    return txn->mode != SERIAL_SNAPSHOT || step->verb == SERIAL_LOCK;
+    return txn->mode != SERIAL_SNAPSHOT || step->verb == SERIAL_LOCK || step->verb == SERIAL_CLAIM;
 }
 
 static const char *commit(struct timeline *timeline, const struct serial_txn *txn) {
@@ -238,11 +238,25 @@ static bool is_explained(const struct timeline *timeline, const struct serial_tx
     return false;
 }
 
+static bool has_one_snapshot(const struct timeline *timeline, const struct serial_txn *txn) {
+    uint64_t snapshot_ts = 0;
+    for (uint32_t i = 0; i < txn->step_count; i++) {
+        const struct serial_step *step = &txn->steps[i];
+        uint64_t ts = step->read_ts > 0 ? step->read_ts : txn->read_ts;
+        if (!step->shown) continue;
+        if (run_alone(txn, state_at(timeline, ts)).misread >> i & 1) return false;
+        if (step->verb == SERIAL_CLAIM) continue;
+        if (snapshot_ts > 0 && ts != snapshot_ts) return false;
+        snapshot_ts = ts;
+    }
+    return true;
+}
+
 static const char *check_answers(const struct timeline *timeline, const struct serial_txn *txn) {
     if (txn->end == SERIAL_OPEN) return "every outcome is settled";
     if (txn->read_ts > 0 && txn->read_ts < txn->floor_ts && txn->mode != SERIAL_STALE)
         return "snapshots are in the order of real time";
-    if (txn->read_ts > 0 && run_alone(txn, state_at(timeline, txn->read_ts)).misread)
+    if (txn->read_ts > 0 && !has_one_snapshot(timeline, txn))
         return "a snapshot shows the commits up to its timestamp";
     if (txn->mode == SERIAL_READ && !is_explained(timeline, txn))
         return "a read shows one state of its own time";

@@ -25,7 +25,8 @@ enum serial_mode {
 
 enum serial_verb {
     SERIAL_GET,
-    SERIAL_LOCK, /* a read for update */
+    SERIAL_CLAIM, /* a read under a lock for update, of the newest values */
+    SERIAL_LOCK,  /* a read for update that is only guarded */
     SERIAL_SAVE,
     SERIAL_UNDO, /* back to the savepoint */
     /* Guards: */
@@ -57,6 +58,7 @@ struct serial_step {
     /* ---- what the client was told ---- */
     uint32_t shown; /* keys of `rows` */
     struct serial_row rows[SERIAL_KEYS];
+    uint64_t read_ts; /* 0: that of the transaction */
     bool has_sum;
     int64_t sum;
 };
@@ -70,7 +72,7 @@ struct serial_txn {
     struct serial_step steps[SERIAL_STEPS_MAX];
     uint64_t floor_ts;   /* the newest timestamp that a client knew when it began */
     uint64_t ceiling_ts; /* the oracle's newest when it had ended */
-    uint64_t read_ts;    /* of its snapshot; 0: none was told */
+    uint64_t read_ts;    /* of its first read; 0: none was told */
     enum serial_end end;
     uint64_t commit_ts;      /* 0: it wrote and validated nothing */
     enum txn_result refusal; /* ABORTED; TXN_DONE: no reason was told */

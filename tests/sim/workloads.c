@@ -43,6 +43,9 @@ static const struct workload {
     {"two limits",
      {"write escrow:x escrow:y", "write escrow:x escrow:y escrow:z", "serializable add:x add:y",
       "write escrow:x"}},
+    {"lock for update",
+     {"serializable claim:x put:x", "serializable claim:x claim:y put:z",
+      "serializable get:z claim:xy get:x add:y", "write put:x put:y"}},
     {"random", {NULL}},
     {"random", {NULL}},
 };
@@ -80,7 +83,9 @@ static void draw_program(struct sim *sim, struct buf *text) {
     else
         buf_printf(text, "%s", rare ? "anonymous" : "write");
     for (uint64_t i = 0; i < steps; i++) {
-        if (interactive && sim_chance(sim, 500))
+        if (interactive && !rare && sim_chance(sim, 100))
+            draw_words(sim, text, (const char *[]){"claim:?", "claim:xy"}, 2);
+        else if (interactive && sim_chance(sim, 500))
             draw_words(sim, text, others, COUNT(others));
         else if (!interactive && i < guard_count)
             draw_words(sim, text, guards, COUNT(guards));
