@@ -78,8 +78,8 @@ struct router_request {
     enum router_op op;
     uint64_t deadline_us; /* on the router's clock; 0: now + default */
     enum range_read_mode read_mode;
-    /* LINEARIZABLE: each range is read at its own instant. Without it, what spans ranges, or
-     * needs several answers, is read as by READ_AT with RANGE_AT_NOW. */
+    /* LINEARIZABLE: each range is read at its own instant. Without it, a SCAN, and a GET
+     * that needs several answers, are read as by READ_AT with RANGE_AT_NOW. */
     bool per_range;
     uint64_t at;         /* READ_AT: a timestamp that a reply has told, or RANGE_AT_NOW */
     uint64_t max_age_ms; /* READ_STALE: leaders answer where no replica asked is so fresh; 0: none

@@ -1,7 +1,7 @@
 /* SCAN: rows of [start, end) in order, range after range, one piece at a time. What remains to be
  * read is always [call.start, call.end), so a piece that has to be asked again, of whichever range
- * by then, needs no special care. At a timestamp, which is the default over several
- * ranges or pages, all of them are one consistent cut, and so are the pages that follow at the same
+ * by then, needs no special care. At a timestamp, which is the default,
+ * all of them are one consistent cut, and so are the pages that follow at the same
  * timestamp.
  *
  * A node ends a piece early when it has looked at much, live or not (range/limits.h). If there was
@@ -43,7 +43,9 @@ bool router_scan_begin(struct router_call *call, const struct router_request *re
     call->keys_only = request->keys_only;
     call->row_limit = limit_or_max(request->row_limit, RANGE_SCAN_ROWS_MAX);
     call->byte_limit = limit_or_max(request->byte_limit, RANGE_REPLY_BYTES_MAX);
-    (void)router_part_new(call); /* the call's list has it */
+    /* Not only when a second page shows: to read the first twice may outlast every deadline. */
+    (void)router_call_make_snapshot(call); /* its mode tells */
+    (void)router_part_new(call);           /* the call's list has it */
     return true;
 }
 
@@ -53,7 +55,6 @@ void router_scan_fit(struct router_part *part, const struct route *route) {
     struct slice end = slice_from_buf(&route->descriptor.end);
     bool starts_here = slice_compare(call->start, start) >= 0;
     bool ends_here = end.len == 0 || (call->end.len > 0 && slice_compare(call->end, end) <= 0);
-    if (!starts_here || !ends_here) (void)router_call_make_snapshot(call); /* its mode tells */
     call->piece_start = starts_here ? call->start : arena_copy(&call->arena, start);
     call->piece_end = ends_here ? call->end : arena_copy(&call->arena, end);
 }
@@ -152,12 +153,6 @@ enum status router_scan_reply(struct router_part *part, const struct range_reply
     call->row_bytes += bytes;
     bool full = call->row_count + reply->row_count >= call->row_limit ||
                 call->row_bytes >= call->byte_limit || (reply->more && reply->row_count > 0);
-    /* What one answer of one range holds needs no timestamp. All else begins again with one. */
-    if (reply->more && router_call_make_snapshot(call)) {
-        call->row_bytes = 0;
-        router_part_ready(part);
-        return STATUS_OK;
-    }
     bool remains = advance(call, reply);
     if ((full || !remains) && call->row_count == 0) {
         answer(call, reply->rows, reply->row_count, remains);

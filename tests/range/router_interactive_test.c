@@ -408,7 +408,7 @@ Test(router_interactive, snapshot_follows_locks_until_a_plain_read) {
     cr_assert_eq(commit(), ROUTER_TXN_COMMITTED);
 }
 
-/* Outside of transactions: only what spans ranges or pages pays for a timestamp. */
+/* Outside of transactions: a get of one range pays for no timestamp. */
 Test(router_interactive, plain_reads_of_several_ranges_are_one_cut) {
     const struct slice keys[] = {SLICE_LITERAL("a"), SLICE_LITERAL("b"), SLICE_LITERAL("q")};
     for (uint32_t i = 0; i < 8; i++) {
@@ -421,7 +421,7 @@ Test(router_interactive, plain_reads_of_several_ranges_are_one_cut) {
         fake_submit(&fake, &request, &answer);
         run();
         cr_assert_eq(answer.code, ROUTER_OK);
-        cr_assert_eq(answer.as_of > 0, spans && !per_range, "%u", i);
+        cr_assert_eq(answer.as_of > 0, (spans || request.op == ROUTER_SCAN) && !per_range, "%u", i);
     }
     store("c", "4");
     fake_scan(&fake, "", "g", false, 1, &answer);
