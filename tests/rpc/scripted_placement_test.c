@@ -87,7 +87,8 @@ static void take_asks(void *ctx, struct rpc_stream *stream, struct slice bytes) 
         flotilla__v1__timestamp_request__unpack(NULL, bytes.len, bytes.data);
     cr_assert(request);
     for (size_t i = 0; i < request->n_asks && ask_count < KEPT_MAX; i++)
-        ask_ids[ask_count++] = request->asks[i]->id;
+        if ((request->asks[i]->id & 0xff) != PLACEMENT_CLIENT_WORKERS_MAX) /* no probe */
+            ask_ids[ask_count++] = request->asks[i]->id;
     flotilla__v1__timestamp_request__free_unpacked(request, NULL);
 }
 

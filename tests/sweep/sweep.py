@@ -129,7 +129,8 @@ class Sweep:
 
         def promise(name):
             kills = 10 * self.kills[name, mutant.function] + 2 * self.kills[name, mutant.path]
-            return (1 + kills + 10 * (topic in name)) / self.cost_s[name]
+            cost_s = self.cost_s[name]
+            return cost_s < budget_s / 2, (1 + kills + 10 * (topic in name)) / cost_s
 
         for name in sorted(self.untried(mutant, commands), key=promise, reverse=True):
             if budget_s <= 0:
