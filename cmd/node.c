@@ -100,7 +100,7 @@ static const struct config_option node_option_table[] = {
              "applied log entries kept for followers that are behind"),
     NODE_U64("log-bytes-kept", log_bytes_kept, "33554432", "bytes", 1024, UINT64_C(1) << 40,
              "the same in bytes; whichever is reached first"),
-    NODE_U64("snapshot-bytes-per-s", snapshot_bytes_per_s, "67108864", "bytes/s", 1024,
+    NODE_U64("snapshot-bytes-per-s", snapshot_bytes_per_s, "33554432", "bytes/s", 1024,
              UINT64_C(1) << 40, "rate of the snapshots that this node sends"),
     NODE_U64("retention-s", retention_s, "600", "s", 0, 100 * 365 * 86400ull,
              "versions are kept for so long after they were replaced or deleted; 0: for ever"),

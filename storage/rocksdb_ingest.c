@@ -66,7 +66,7 @@
 #define MARK_VERSION 1u
 
 /* So much goes to the disk at a time: somebody else's sync waits for it, some milliseconds. */
-#define PIECE_BYTES (2u << 20)
+#define PIECE_BYTES (1u << 20)
 
 /* Holds the properties, the meta-index and the footer of a table: about 1 KiB. */
 #define TAIL_BYTES 8192

@@ -98,7 +98,7 @@ def move(options):
     """As ./dev bench snapshot: p99 of a node's other ranges, against that without a move."""
     keys = cuts("--ranges", snapshot.OTHER_RANGES, "--issuers", snapshot.ISSUERS) + ",kv/"
     with new_cluster(options, nodes=2, replication=1, split_keys=keys, issuers=snapshot.ISSUERS,
-                     node_options=["--workers", 1]) as c:
+                     node_options=["--workers", 1, "--split-bytes", 1 << 30]) as c:
         rounds = snapshot.measure(c, options)
     for phase in ("receives", "sends"):
         yield at_most(f"move_{phase}_p99_ratio",
@@ -115,7 +115,8 @@ def is_balanced(status):
 
 def scale_out(options):
     """p99 from the start of two more nodes until all five are balanced, against that before. The
-    status is polled in both phases, since that costs processor time too."""
+    status is polled in all phases, since that costs processor time too. "after" tells what five
+    nodes on one machine cost when nothing moves."""
     def grow():
         began = time.monotonic()
         c.nodes += [c.make_node(number).start() for number in (4, 5)]
@@ -132,8 +133,10 @@ def scale_out(options):
         "--keys", (options.mib << 20) // snapshot.VALUE_BYTES)
     with new_cluster(options, split_keys=keys, schedulers=True) as c:
         snapshot.fill(c, options)
-        before, after = (during(c, options, event, "--zipf", 0)["p99_ms"] for event in (rest, grow))
-    yield at_most("scale_out_p99_ratio", [after / before], 2, p99_ms=[before, after], **more)
+        p99_ms = {phase: during(c, options, event, "--zipf", 0)["p99_ms"]
+                  for phase, event in (("before", rest), ("during", grow), ("after", rest))}
+    yield at_most("scale_out_p99_ratio", [p99_ms["during"] / p99_ms["before"]], 2, p99_ms=p99_ms,
+                  **more)
 
 
 def members(options):
