@@ -47,7 +47,7 @@ extern const struct command command_admin_hot, command_admin_rules_check, comman
     command_range_scatter, command_range_transfer_leader;
 
 /* bench's */
-extern const struct command command_bench_append;
+extern const struct command command_bench_append, command_bench_increment;
 extern const struct command command_bench_hot_pair, command_bench_counterparties,
     command_bench_bank;
 extern const struct command command_bench_hot_issuer, command_bench_put, command_bench_get,

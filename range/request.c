@@ -548,9 +548,11 @@ static enum status decode_reply_body(struct decoder *in, struct arena *arena,
     return STATUS_CORRUPTION;
 }
 
-enum status range_reply_decode(struct slice call, struct arena *arena,
-                               struct range_descriptor *descriptor_storage,
-                               struct range_reply *reply) {
+/* Flattened: else it depends on the size of the program whether the readers of bytes are inlined.
+ */
+__attribute__((flatten)) enum status range_reply_decode(struct slice call, struct arena *arena,
+                                                        struct range_descriptor *descriptor_storage,
+                                                        struct range_reply *reply) {
     struct decoder in = decoder_make(call);
     *reply = (struct range_reply){.call_id = decode_varint(&in)};
     reply->code = (enum range_reply_code)decode_u8(&in);

@@ -6,6 +6,7 @@ import argparse
 import collections
 import contextlib
 import itertools
+import json
 import os
 import re
 import statistics
@@ -135,7 +136,21 @@ def conflicting(run):
         rates = run.rates(name, CONFLICTING_CLIENTS)
         rows.append(ratio(f"read-modify-write on one pair ({name}), 64 clients / its best, per s",
                           rates[-1], max(rates), 0.8))
-    return rows
+    return [locked_for_update(run), *rows]
+
+
+def locked_for_update(run):
+    with run.system(systems.Flotilla, "increment/1") as system:
+        for _, n in itertools.product(run.rounds, CONFLICTING_CLIENTS):
+            code, out, err = cluster.run([
+                "bench", "increment", "--router", f"127.0.0.1:{system.leader().port}",
+                "--clients", n, "--duration-s", run.options.seconds])
+            if code != 0:
+                raise RuntimeError(f"bench increment ended with {code}: {out}{err}")
+            run.note(f"increment-{n}", {"per_s": json.loads(out)["committed_per_s"]})
+    rates = run.rates("increment", CONFLICTING_CLIENTS)
+    return ratio("read-modify-write on one pair (locked for update), 64 clients / its best, per s",
+                 rates[-1], max(rates), 0.8)
 
 
 def one_range(_):

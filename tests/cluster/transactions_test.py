@@ -257,6 +257,10 @@ class Locks(unittest.TestCase):
             self.assertRaisesRegex(example.Failed, "CONFLICT.*deadlock", loser.commit)
             self.assertEqual(commit.result().state, kv.Outcome.COMMITTED)
 
+    def test_increments_under_locks_for_update_add_up(self):
+        figures = c.finish_bench(c.bench("increment", "--clients", 4, "--duration-s", 1))
+        self.assertTrue(figures["verified"] and figures["committed"] >= 4, figures)
+
 
 def main():
     global c, kv, store, example
