@@ -177,6 +177,13 @@ static bool check_part(const struct admission *call, const struct txn_part *part
     return false;
 }
 
+/* From this cluster version on, all replicas can decode it. */
+static uint32_t version_needed(const struct txn_command *command) {
+    if (txn_command_is_attempt(command)) return RANGE_VERSION_MAINTENANCE;
+    if (command->part || txn_command_has_escrow(command)) return RANGE_VERSION_TRANSACTIONS;
+    return RANGE_VERSION_FIRST;
+}
+
 /* What reaches the log is evaluated by every replica, so it is decoded and checked in full here. */
 static void admit_write(struct admission *call) {
     if (!check_disk(call)) return;
@@ -194,8 +201,7 @@ static void admit_write(struct admission *call) {
         refuse_invalid(call, &text);
         return;
     }
-    if (range_store_version(call->worker->store) < RANGE_VERSION_TRANSACTIONS &&
-        (command.part || txn_command_has_escrow(&command) || txn_command_is_attempt(&command))) {
+    if (range_store_version(call->worker->store) < version_needed(&command)) {
         range_refuse_text(call->worker, call->client, call->request.call_id,
                           RANGE_REPLY_UNAVAILABLE,
                           SLICE_LITERAL("an escrow or a transaction needs nodes that all know "

@@ -22,13 +22,13 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "range/apply_queue.h"
+#include "range/cede.h"
 #include "range/compact.h"
 #include "range/entry.h"
 #include "range/entry_check.h"
 #include "range/entry_kinds.h"
 #include "range/metrics.h"
 #include "range/role.h"
-#include "range/unsafe_recovery.h"
 #include "range/worker.h"
 #include "txn/evaluate.h"
 
@@ -338,7 +338,7 @@ bool range_apply_round(struct range_worker *worker) {
     if (status != STATUS_OK) range_worker_fatal(worker, "write of effects", 0, status);
     txn_apply_end(worker->apply.txn);
     storage_batch_clear(worker->apply.batch);
-    if (worker->apply.ceded) range_raise_epoch_release(worker);
+    if (worker->apply.ceded) range_cede_durable(worker);
     finish_round(worker);
     uint64_t end_us = clock_monotonic_us(worker->store->clock);
     metric_observe(&metric_range_apply_latency_us, end_us - begin_us);

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "range/cede.h"
 #include "range/incoming.h"
 #include "range/role.h"
 #include "range/worker.h"
@@ -66,6 +67,8 @@ static void create(struct range_worker *worker, const struct range_descriptor *d
                                           .conf = range_conf_from_descriptor(descriptor)};
     range_snapshot_drop_birth(worker, descriptor->range_id);
     if (!take_span(worker, descriptor)) return;
+    /* Unsafe recovery creates ranges over keys that a removed replica may have had here. */
+    txn_apply_forget(worker->apply.txn);
     struct range_creation creation = {
         .replica = range_replica_new(worker, &record),
         .hard_state = {.term = RANGE_INITIAL_TERM, .commit = RANGE_INITIAL_INDEX}};
@@ -111,13 +114,11 @@ void range_create_right_half(struct range_replica *parent, const struct range_de
     struct range_spans *spans = &worker->store->spans;
     struct storage_batch *batch = worker->apply.batch;
     struct slice key = slice_from_buf(&right->start);
-    range_spans_split(spans, range_replica_id(parent), key, right->range_id);
     if (was_removed_here(worker, right->range_id, parent->replica_id)) {
-        txn_apply_flush(worker->apply.txn); /* else locks of this round would follow the deletion */
-        range_remove_put_rows_deletion(right, batch);
-        range_spans_release(spans, right->range_id);
+        range_cede(parent, right);
         return; /* whoever has the tombstone goes on answering */
     }
+    range_spans_split(spans, range_replica_id(parent), key, right->range_id);
     /* Before the last vote is looked up: from now on the former owner tells of none. */
     range_owners_set(&worker->store->owners, right->range_id, worker->index);
     struct range_replica_record record = {.replica_id = parent->replica_id,

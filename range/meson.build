@@ -8,6 +8,7 @@ range_sources = files(
   'background.c',
   'balance.c',
   'ballot.c',
+  'cede.c',
   'change.c',
   'check.c',
   'checksum.c',

@@ -1,8 +1,7 @@
 /* The entry by which a recovered range outdates every descriptor of the history that it lost. */
 #include <inttypes.h>
 
-#include "base/assert.h"
-#include "base/memory.h"
+#include "range/cede.h"
 #include "range/unsafe_recovery.h"
 #include "range/worker.h"
 #include "txn/evaluate.h"
@@ -47,7 +46,6 @@ static void cut(struct range_replica *replica, struct slice key, struct range_de
 }
 
 static void cede(struct range_replica *replica, const struct raise *raise) {
-    struct range_worker *worker = replica->worker;
     if (range_split_lies_inside(&replica->descriptor, raise->end)) {
         struct range_descriptor rest = {0};
         cut(replica, raise->end, &rest);
@@ -56,26 +54,12 @@ static void cede(struct range_replica *replica, const struct raise *raise) {
         range_create_right_half(replica, &rest, RAFT_NO_REPLICA, false);
         range_descriptor_done(&rest);
     }
-    ASSERT(!worker->apply.ceded);
-    worker->apply.ceded = MEMORY_NEW(struct range_descriptor);
-    cut(replica, raise->start, worker->apply.ceded);
-    txn_apply_flush(worker->apply.txn); /* else locks of this round would follow the deletion */
-    range_remove_put_rows_deletion(worker->apply.ceded, worker->apply.batch);
+    struct range_descriptor ceded = {0};
+    cut(replica, raise->start, &ceded);
+    range_cede(replica, &ceded);
+    range_descriptor_done(&ceded);
     range_merge_forget(replica);
     range_descriptor_done(&replica->splits.sibling);
-}
-
-void range_raise_epoch_release(struct range_worker *worker) {
-    struct range_descriptor *ceded = worker->apply.ceded;
-    const struct range_descriptor *kept = &range_worker_find(worker, ceded->range_id)->descriptor;
-    uint64_t holder;
-    range_lock_reload(worker, ceded);
-    txn_apply_forget(worker->apply.txn);
-    ASSERT(range_spans_change(&worker->store->spans, kept->range_id, slice_from_buf(&kept->start),
-                              slice_from_buf(&kept->end), &holder));
-    range_descriptor_done(ceded);
-    memory_free(ceded);
-    worker->apply.ceded = NULL;
 }
 
 void range_raise_epoch_apply(struct range_replica *replica, const struct raft_entry *entry,

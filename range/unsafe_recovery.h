@@ -34,7 +34,4 @@ bool range_raise_epoch_alone(struct slice body);
 void range_raise_epoch_apply(struct range_replica *replica, const struct raft_entry *entry,
                              struct slice body);
 
-/* The round in which keys were ceded (apply.ceded) is durable: others may hold them now. */
-void range_raise_epoch_release(struct range_worker *worker);
-
 #endif

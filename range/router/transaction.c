@@ -235,6 +235,23 @@ static bool is_untouched(const struct router_transaction *transaction) {
     return true;
 }
 
+static bool is_of_a_guard(const struct txn_outcome *outcome) {
+    return outcome->result == TXN_REFUSED_GUARD || outcome->result == TXN_REFUSED_TOO_OLD;
+}
+
+/* Guards come before operations. A guard that has met a lock may yet fail: then the client must
+ * hear of a conflict, and not that an operation which it made from an old read is refused for good.
+ */
+static bool is_refusal_premature(const struct router_transaction *transaction) {
+    if (!transaction->told || is_of_a_guard(&transaction->outcome)) return false;
+    for (uint32_t i = 0; i < transaction->part_count; i++) {
+        const struct hold_part *part = &transaction->parts[i];
+        bool guarded = part->command.guard_count > txn_command_is_attempt(&part->command);
+        if (guarded && part->hold != HOLD_LOCKED && !part->refused) return true;
+    }
+    return false;
+}
+
 /* Another router has finished it. If the results are lost with an answer, the request's next
  * attempt finds them in its record. */
 static void go_on_committed(struct router_transaction *transaction) {
@@ -274,6 +291,7 @@ void coordinator_decide(struct router_transaction *transaction) {
         answer(transaction);
         coordinator_linger(transaction, finish);
     } else if (count_holds(transaction, HOLD_NEVER) > 0) {
+        if (is_refusal_premature(transaction)) transaction->told = false; /* it is tried again */
         finish(transaction);
     } else if (transaction->failures++ < FAILURES_MAX) {
         check_unknown(transaction);
@@ -322,10 +340,6 @@ static void keep_outcome(struct router_transaction *transaction,
 static void resolve_detail(struct router *router, struct slice detail) {
     struct txn_lock lock;
     if (txn_lock_decode(detail, &lock) == STATUS_OK) router_transaction_recover(router, &lock);
-}
-
-static bool is_of_a_guard(const struct txn_outcome *outcome) {
-    return outcome->result == TXN_REFUSED_GUARD || outcome->result == TXN_REFUSED_TOO_OLD;
 }
 
 /* As the whole command would have been refused. */
@@ -416,6 +430,7 @@ static void on_prewritten(struct hold_part *part, const struct router_reply *rep
         part->hold = HOLD_NEVER;
     } else if (outcome->result != TXN_REFUSED_WRONG_RANGE) {
         part->hold = HOLD_NEVER;
+        part->refused = true;
         keep_refusal(part, outcome);
     }
 }

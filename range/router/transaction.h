@@ -22,6 +22,7 @@ struct hold_part {
     struct slice next;        /* RELEASE: the first key of the next range */
     enum hold hold;
     bool untouched; /* its range has not even heard of it */
+    bool refused;   /* it was evaluated, and a guard or an operation failed */
     uint32_t resends;
     uint64_t lock_ts;
     uint32_t number_count, next_number; /* results of its adds */

@@ -226,8 +226,11 @@ Test(range_admission, new_commands_wait_for_their_cluster_version) {
     struct txn_part part = {.phase = TXN_HEARTBEAT, .anchor = add.key, .key = add.key};
     struct range_request heartbeat = solo_command((struct txn_command){.part = &part});
     expect_invalid(heartbeat, "cluster version 4");
+    SOLO_EXPECT(solo_ask(solo_command(attempt)), RANGE_REPLY_UNAVAILABLE);
     range_store_set_version(solo.store, RANGE_VERSION_MAINTENANCE);
     SOLO_EXPECT(solo_ask(heartbeat), RANGE_REPLY_OK);
+    anchor.key = SLICE_LITERAL("c");
+    solo_write(solo_command(attempt));
 }
 
 Test(range_admission, keys_and_bounds_of_reads_are_checked_in_every_mode) {

@@ -496,3 +496,31 @@ Test(router_transaction, guards_are_refused_before_operations) {
     }
     fake_done(&fake);
 }
+
+/* The winner of a race has released "a", and still holds "q". The loser's guard decides, if it
+ * fails. */
+Test(router_transaction, operation_is_not_refused_while_a_guard_meets_a_lock) {
+    const struct slice key = SLICE_LITERAL("q");
+    const struct txn_lock older = {
+        .key = key, .kind = TXN_LOCK_DELETE, .ts = 1, .anchor = key, .part = key};
+    for (int holds = 0; holds < 2; holds++) {
+        struct fake fake;
+        struct answer answer;
+        fake_start_warm(&fake, 1);
+        put(&fake, "a", "1");
+        put(&fake, "q", "1");
+        txn_locks_add(fake.locks, &older); /* recovery removes it */
+        struct txn_guard guard = {.kind = holds ? TXN_GUARD_EXISTS : TXN_GUARD_ABSENT, .key = key};
+        struct txn_op op = {.kind = TXN_OP_INSERT, .key = SLICE_LITERAL("a")};
+        struct txn_command command = {.request_id = SLICE_LITERAL("loser"),
+                                      .guard_count = 1,
+                                      .guards = &guard,
+                                      .op_count = 1,
+                                      .ops = &op};
+        fake_submit(&fake, &(struct router_request){.op = ROUTER_WRITE, .command = &command},
+                    &answer);
+        await(&fake, &answer);
+        cr_assert_eq(answer.outcome.result, holds ? TXN_REFUSED_EXISTS : TXN_REFUSED_GUARD);
+        fake_done(&fake);
+    }
+}

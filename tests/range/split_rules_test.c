@@ -174,6 +174,39 @@ Test(range_split_rules, a_half_that_was_removed_here_stays_away_and_its_rows_go)
     }
 }
 
+Test(range_split_rules, a_half_that_was_removed_here_leaves_no_locks) {
+    for (int by_recovery = 0; by_recovery < 2; by_recovery++) {
+        script_reset();
+        script_remove(script_follower(5, "m", "t"));
+        struct range_replica *parent = script_leader(2, "c", "t");
+        script_lock(parent, "d");
+        script_lock(parent, "g");
+        script_lock(parent, "n");
+        if (by_recovery)
+            script_commit(parent, RANGE_ENTRY_RAISE_EPOCH,
+                          BYTES(30, 0, 0, 0, 0, 0, 0, 0, 5, 1, 'f', 1, 'm'));
+        else
+            split(parent, 5, 1);
+        cr_assert_eq(txn_locks_count(script.store->locks), by_recovery ? 1 : 2);
+        cr_assert_eq(script_put(script_leader(6, "m", "t"), "n")->code, RANGE_REPLY_OK);
+    }
+}
+
+/* Else this replica alone would find the key, in its worker's cache. */
+Test(range_split_rules, a_range_created_over_removed_keys_is_empty) {
+    struct txn_op add = {.kind = TXN_OP_ADD, .key = BYTES('n'), .delta = 1, .maximum = 9};
+    struct buf command = {0};
+    txn_command_encode(&command, &(struct txn_command){.op_count = 1, .ops = &add});
+    const struct range_request write = {.kind = RANGE_WRITE, .command = slice_from_buf(&command)};
+    for (uint64_t range_id = 2; range_id <= 4; range_id += 2) {
+        struct range_replica *replica = script_leader(range_id, "c", "t");
+        for (int64_t sum = 1; sum <= 3; sum++)
+            cr_assert_eq(script_ask(replica, write)->outcome.numbers[0], sum);
+        script_remove(replica);
+    }
+    buf_done(&command);
+}
+
 Test(range_split_rules, the_tombstone_of_an_earlier_replica_makes_way) {
     for (uint8_t right_id = 4; right_id <= 5; right_id++) {
         struct range_descriptor earlier = script_range(right_id, "m", "t", "vvv");
