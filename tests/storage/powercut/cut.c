@@ -39,13 +39,17 @@ static void read_journal(void) {
     char *line = NULL;
     size_t cap = 0;
     NEED(file);
-    while (getline(&line, &cap, file) > 0) {
+    /* The kill may tear the last line at a page's end. That sync has not returned to its caller. */
+    off_t whole = 0;
+    while (getline(&line, &cap, file) > 0 && strchr(line, '\n')) {
+        whole += (off_t)strlen(line);
         NEED(line_count < LINES_MAX);
         line[strcspn(line, "\n")] = 0;
         NEED(lines[line_count++] = strdup(line));
     }
     free(line);
     fclose(file);
+    NEED(truncate(path, whole) == 0);
 }
 
 static const char *last_of_file(unsigned long long inode) {
