@@ -161,8 +161,9 @@ _Static_assert(TXN_COMMAND_PARTS_MAX == 10000 && TXN_COMMAND_BYTES_MAX == 10u <<
 static void end_too_large(struct router_txn *txn) {
     if (is_open(txn))
         end(txn, ROUTER_TXN_TOO_LARGE,
-            SLICE_LITERAL("a transaction has up to 10000 reads and writes, of 10 MiB together: "
-                          "divide it, or begin it read-only"));
+            SLICE_LITERAL(
+                "a transaction has up to 10000 reads and writes, of 10 MiB together; a "
+                "key that is read and written counts twice. Divide it, or begin it read-only"));
 }
 
 static bool charge(struct router_txn *txn, size_t bytes) {
@@ -232,12 +233,14 @@ static void backdate_guards(struct router_txn *txn, const struct router_reply *r
     }
 }
 
+/* Snapshot isolation does not check its plain reads, so what is locked must fit their snapshot. */
 static void guard_locked(struct router_txn *txn, const struct router_reply *reply) {
+    uint64_t since_ts = txn->options.snapshot_isolation ? txn->start_ts : reply->as_of;
     txn->validates = true;
     for (uint32_t i = 0; i < reply->row_count; i++) {
         const struct conflict_span *before = txn->last_span;
         guard_key(txn, reply->rows[i].key);
-        if (txn->last_span != before) txn->last_span->since_ts = reply->as_of;
+        if (txn->last_span != before) txn->last_span->since_ts = since_ts;
     }
 }
 
@@ -435,7 +438,7 @@ static void end_refused(struct router_txn *txn, const struct txn_outcome *outcom
                    log_bytes(txn->outcome.key),
                    outcome->result == TXN_REFUSED_GUARD
                        ? "it, or an interval from it on, was written after the snapshot"
-                       : "the snapshot is older than the history that is kept");
+                       : "the snapshot is older than the nodes' --retention-s");
     } else if (outcome->result == TXN_REFUSED_WORK) {
         state = ROUTER_TXN_TOO_LARGE;
         buf_printf(&text, "%s", txn_result_text(outcome->result));

@@ -376,6 +376,36 @@ Test(router_interactive, recovered_commit_replaces_a_conflict) {
     cr_assert_str_eq(stored(), "a=2,c=0,h=2,q=3,");
 }
 
+/* Both take the next number from "q", and insert its row. */
+static void begin_numbering(const char *id, const char *row, enum txn_priority priority) {
+    begin_with(
+        (struct router_txn_options){.request_id = slice_from_text(id), .priority = priority});
+    (void)get("q", false);
+    change(TXN_OP_PUT, "q", "4");
+    change(TXN_OP_INSERT, row, id);
+}
+
+/* The loser finds the winner's row, while the winner's lock hides that its read is stale. */
+Test(router_interactive, insert_after_a_stale_read_is_a_conflict) {
+    begin_numbering("d-id", "b3", TXN_PRIORITY_LOW);
+    struct router_txn *loser = txn;
+    txn = NULL;
+    begin_numbering("c-id", "b3", TXN_PRIORITY_NORMAL);
+    router_txn_commit(txn, on_outcome, NULL);
+    for (int i = 0; i < 100000 && (told.commit_ts == 0 || txn_locks_count(fake.locks) > 1); i++)
+        fake_run(&fake, fake.now_us + 1);
+    fake.config.seed++;
+    fake_new_router(&fake);
+    cr_assert_eq(txn_locks_count(fake.locks), 1);
+    router_txn_free(txn);
+    txn = loser;
+    cr_assert_eq(commit(), ROUTER_TXN_CONFLICT);
+    begin_numbering("d-id", "b4", TXN_PRIORITY_LOW);
+    cr_assert_eq(commit(), ROUTER_TXN_COMMITTED);
+    begin_numbering("e-id", "b4", TXN_PRIORITY_LOW);
+    cr_assert_eq(commit(), ROUTER_TXN_REFUSED);
+}
+
 static const char *lock(const char *text) {
     struct slice key = slice_from_text(text);
     answer = (struct answer){.fake = &fake};
@@ -397,6 +427,18 @@ Test(router_interactive, lock_reads_the_newest_and_the_commit_checks_all) {
         if (variant == LOCK_LOST) store("q", "5");
         if (variant == OLD_VALUE_SEEN) cr_assert_str_eq(get("q", false), "q=3,");
         cr_assert_eq(commit(), variant == CALM ? ROUTER_TXN_COMMITTED : ROUTER_TXN_CONFLICT);
+    }
+}
+
+Test(router_interactive, lock_under_snapshot_isolation_loses_no_update) {
+    for (int reads_first = 0; reads_first < 2; reads_first++) {
+        begin_with((struct router_txn_options){.snapshot_isolation = true});
+        (void)lock("a");
+        if (reads_first) (void)get("q", false);
+        store("q", "9");
+        (void)lock("q");
+        change(TXN_OP_PUT, "q", "4");
+        cr_assert_eq(commit(), reads_first ? ROUTER_TXN_CONFLICT : ROUTER_TXN_COMMITTED);
     }
 }
 
