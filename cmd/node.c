@@ -103,7 +103,8 @@ static const struct config_option node_option_table[] = {
     NODE_U64("snapshot-bytes-per-s", snapshot_bytes_per_s, "33554432", "bytes/s", 1024,
              UINT64_C(1) << 40, "rate of the snapshots that this node sends"),
     NODE_U64("retention-s", retention_s, "600", "s", 0, 100 * 365 * 86400ull,
-             "versions are kept for so long after they were replaced or deleted; 0: for ever"),
+             "versions are kept for so long after they were replaced or deleted; 0: for ever. "
+             "A transaction, which may last 300 s, fails when its snapshot is older"),
     NODE_U64("split-bytes", split_bytes, "134217728", "bytes", 0, UINT64_C(1) << 40,
              "a range that this node leads is split when it holds more; 0: never"),
     NODE_U64("split-operations-per-s", split_operations_per_s, "20000", "/s", 0, 1000000000,

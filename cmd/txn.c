@@ -180,7 +180,8 @@ static int control(struct shell *shell, const char *word) {
                  flotilla_roll_back_to(shell->txn, shell->savepoints[--shell->savepoint_count]));
 }
 
-static int run_statement(struct shell *shell, char *line) {
+static int run_statement(struct shell *shell, char *line, size_t len) {
+    if (strlen(line) < len) return refuse(shell, "a statement has a zero byte; use --hex");
     line[strcspn(line, "\n")] = 0;
     char *word = line + strspn(line, " \t"), *rest = word + strcspn(word, " \t");
     if (*word == 0 || *word == '#') return GO_ON;
@@ -217,11 +218,12 @@ static int run_transaction(struct shell *shell) {
                                              .at = given->at};
     char *line = NULL;
     size_t cap = 0;
+    ssize_t len;
     int code = GO_ON;
     bool printed = true;
     shell->txn = flotilla_begin(shell->db, &options);
-    while (code == GO_ON && printed && getline(&line, &cap, stdin) >= 0) {
-        code = run_statement(shell, line);
+    while (code == GO_ON && printed && (len = getline(&line, &cap, stdin)) >= 0) {
+        code = run_statement(shell, line, (size_t)len);
         printed = fflush(stdout) == 0 && !ferror(stdout);
     }
     free(line);
@@ -237,10 +239,12 @@ static int run_status(struct shell *shell) {
     const struct txn_options *options = shell->options;
     struct slice text = slice_from_text(options->status);
     struct buf anchor = {0};
-    if (!options->hex)
+    if (!options->hex) {
         buf_append(&anchor, text);
-    else if (!kv_parse_hex(text, &anchor))
+    } else if (!kv_parse_hex(text, &anchor)) {
+        buf_done(&anchor);
         return refuse(shell, "the key of --status is not hexadecimal, as --hex says");
+    }
     enum flotilla_code code =
         flotilla_status(shell->db, flotilla_text(options->request_id),
                         bytes_of(slice_from_buf(&anchor)), (uint32_t)options->timeout_ms);

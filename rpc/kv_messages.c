@@ -141,16 +141,23 @@ static bool read_claim(struct arena *arena, const Flotilla__V1__Claim *from,
 /* A page token:  version u8 ‖ as_of u64 ‖ resume key (varint length, bytes) */
 #define PAGE_TOKEN_VERSION 1u
 
+/* Programs hand tokens to their own users: a forged one must not show keys outside the scan. */
+static bool widens_scan(const struct router_request *request, struct slice resume) {
+    if (!request->reverse) return slice_compare(resume, request->start) < 0;
+    return request->end.len > 0 && (resume.len == 0 || slice_compare(resume, request->end) > 0);
+}
+
 static bool read_page_token(struct slice token, struct router_request *request, struct buf *error) {
     if (token.len == 0) return true;
     struct decoder in = decoder_make(token);
     uint8_t version = decode_u8(&in);
     uint64_t as_of = decode_u64(&in);
-    *(request->reverse ? &request->end : &request->start) = decode_bytes(&in);
-    if (version != PAGE_TOKEN_VERSION || !decoder_finished(&in)) {
-        buf_printf(error, "the page_token is not the next_page_token of an answer");
+    struct slice resume = decode_bytes(&in);
+    if (version != PAGE_TOKEN_VERSION || !decoder_finished(&in) || widens_scan(request, resume)) {
+        buf_printf(error, "the page_token is not the next_page_token of a page of this scan");
         return false;
     }
+    *(request->reverse ? &request->end : &request->start) = resume;
     if (as_of > 0 && request->read_mode != RANGE_READ_STALE) {
         request->read_mode = RANGE_READ_AT;
         request->at = as_of;

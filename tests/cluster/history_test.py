@@ -40,7 +40,7 @@ class History(unittest.TestCase):
             time.sleep(0.5)
         code, _, err = flotilla("get", "a", "--at", first)
         self.assertEqual(code, 2)
-        self.assertIn("too old", err)
+        self.assertRegex(err, "too old.*longer --retention-s")
         self.assertEqual(flotilla("get", "a")[1], "two\n")
 
     def test_nonsense_is_refused(self):

@@ -3,6 +3,7 @@
 
 import contextlib
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -116,6 +117,15 @@ class Stream(unittest.TestCase):
         put(b"huge", bytes(1 << 20))
         self.assertTrue(store.BatchGet(kv.BatchGetRequest(keys=[b"huge"] * 3), timeout=30).as_of)
 
+    def test_a_page_token_does_not_widen_a_scan(self):
+        for i in range(5):
+            put(b"t/%d" % i, b"")
+        for reverse in (False, True):
+            page = store.Scan(kv.ScanRequest(start=b"t/", end=b"t0", row_limit=1, reverse=reverse))
+            with self.assertRaisesRegex(example.grpc.RpcError, "page_token"):
+                store.Scan(kv.ScanRequest(start=b"t/2", end=b"t/3", reverse=reverse,
+                                          page_token=page.next_page_token))
+
     def test_running_it_again_elsewhere_with_other_keys_changes_nothing(self):
         def body(txn):
             return txn.write(b"a/once", add=kv.Add(delta=1))
@@ -148,7 +158,15 @@ class Programs(unittest.TestCase):
         self.assertEqual(finish(shell("--request-id", "two"), "put y 5\ncommit\n")[0], 1)
         self.assertEqual(finish(shell(), "put y 5\n")[0], 1)
         self.assertEqual(finish(shell(), "put y 5\nshred\ncommit\n")[0], 2)
+        self.assertEqual(finish(shell(), "put y 5\0 and more\ncommit\n")[0], 2)
         self.assertEqual(get(b"y"), b"4")
+
+    def test_default_retention_outlasts_the_longest_transaction(self):
+        def default(command, option):
+            text = finish(launch(cluster.BIN, command, "--help"))[1]
+            return int(re.search(rf"^ +--{option}\b.*?default:? (\d+)", text, re.S | re.M)[1])
+        self.assertGreaterEqual(1000 * default("node", "retention-s"),
+                                2 * default("txn", "deadline-ms"))
 
     def test_ten_thousand_keys_and_no_more(self):
         puts = "".join(f"put wide/{i} 1\n" for i in range(10000))
