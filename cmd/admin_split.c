@@ -66,7 +66,7 @@ struct split {
     struct rpc_loop *loop;
     struct router_runtime *runtime;
     uint64_t deadline_us;
-    bool answered;
+    bool reading, answered; /* of the last request */
     enum router_code code;
     uint64_t range_id, span_version;
     struct buf start; /* of the range that has the key now */
@@ -77,12 +77,12 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
     struct split *split = ctx;
     split->answered = true;
     split->code = reply->code;
-    if (reply->code == ROUTER_OK) {
+    if (reply->code != ROUTER_OK) {
+        buf_assign(&split->text, reply->text);
+    } else if (!split->reading) {
         split->range_id = reply->right->range_id;
         buf_assign(&split->start, slice_from_buf(&reply->right->start));
         split->span_version = reply->right->epoch.span_version;
-    } else {
-        buf_assign(&split->text, reply->text);
     }
 }
 
@@ -90,22 +90,31 @@ static void submit(void *ctx) {
     struct split *split = ctx;
     uint64_t now_us = rpc_loop_now_us(split->loop);
     uint64_t deadline_us = now_us + REQUEST_US;
+    const struct slice key = slice_from_text(split->options.key);
     struct router_request request = {
-        .op = split->op,
-        .split_key = slice_from_text(split->options.key),
+        .op = split->reading ? ROUTER_GET : split->op,
+        .key_count = 1,
+        .keys = &key,
+        .split_key = key,
         .deadline_us = deadline_us < split->deadline_us ? deadline_us : split->deadline_us};
     router_submit(router_runtime_router(split->runtime), &request, now_us, on_reply, split);
 }
 
-/* Asking again is safe: what is so already is what was wanted. */
+static bool ask(struct split *split, bool reading) {
+    split->reading = reading;
+    split->answered = false;
+    rpc_loop_call(split->loop, submit, split);
+    while (!split->answered)
+        (void)rpc_loop_run_until(split->loop, &split->answered, REQUEST_US);
+    return split->code == ROUTER_OK;
+}
+
+/* Asking again is safe: what is so already is what was wanted. The router judges that by its cache,
+ * and placement's map may be a heartbeat old. A linearizable read of the key corrects it first. */
 static int ask_until_done(struct split *split) {
     static const bool never = false;
     for (;;) {
-        split->answered = false;
-        rpc_loop_call(split->loop, submit, split);
-        while (!split->answered)
-            (void)rpc_loop_run_until(split->loop, &split->answered, REQUEST_US);
-        if (split->code == ROUTER_OK) break;
+        if (ask(split, true) && ask(split, false)) break;
         uint64_t now_us = rpc_loop_now_us(split->loop);
         if (split->code == ROUTER_INVALID || now_us + PAUSE_US >= split->deadline_us) {
             common_complain(split->table->command, &split->text);

@@ -1,5 +1,6 @@
 /* SPLIT and MERGE: an operator's wish that a range begins at a key, or that none does. It names the
- * key alone, so it may be sent again: once it has come true, there is nothing left to do. */
+ * key alone, so it may be sent again: once it has come true, there is nothing left to do.
+ * The cache decides whether it has. A caller that has to be sure reads the key first. */
 #include "base/log.h"
 #include "range/router/internal.h"
 

@@ -73,9 +73,17 @@ def members_are_added():
             assert f"{address}: {role}" in command.log() or "SILENT" in command.log(), command.log()
 
 
+def splits_and_merges_outrun_the_map():
+    """Placement hears of a change with a later heartbeat: the next command comes before that."""
+    with Cluster(nodes=1, split_keys="") as c:
+        versions = [c.admin("range", what, "--key", "m")["span_version"]
+                    for what in ("split", "merge") * 6]
+        assert versions == sorted(set(versions)), versions
+
+
 if __name__ == "__main__":
     cluster.need_binary()
-    for test in (zones, a_node_is_away, members_are_added):
+    for test in (zones, a_node_is_away, members_are_added, splits_and_merges_outrun_the_map):
         if test.__name__ in sys.argv[1:] or len(sys.argv) == 1:
             test()
             print("ok", test.__name__)
