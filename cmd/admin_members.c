@@ -371,6 +371,7 @@ static int run(const struct config_table *table, int (*part)(struct members_comm
     buf_done(&error);
     buf_done(&command.text);
     buf_done(&command.lines);
+    buf_done(&command.progress);
     cJSON_Delete(command.json);
     config_free_values(table, &command.options);
     return exit_code;
