@@ -10,6 +10,7 @@
 #include "range/metrics.h"
 #include "range/read_at.h"
 #include "range/read_index.h"
+#include "range/unsafe_recovery.h"
 #include "range/worker.h"
 
 /* One call on its way through the checks. */
@@ -89,8 +90,7 @@ static bool check_frozen(const struct admission *call) {
 
 /* A leader that unsafe recovery has forced may still have keys that a newer range serves. */
 static bool check_recovered(const struct admission *call) {
-    if (!range_fence_takes_majority(&call->worker->store->fence, &call->replica->descriptor))
-        return true;
+    if (!range_unsafe_recovery_pending(call->replica)) return true;
     refuse(call, RANGE_REPLY_BUSY);
     return false;
 }

@@ -19,6 +19,7 @@
 #include "range/absorb.h"
 #include "range/metrics.h"
 #include "range/raft_frame.h"
+#include "range/unsafe_recovery.h"
 #include "range/worker.h"
 #include "storage/mvcc.h"
 
@@ -162,6 +163,7 @@ void range_remove_notified(struct range_replica *replica, struct slice bytes) {
     bool own = notice.replica_id == replica->replica_id;
     bool meant = newer->range_id == range_replica_id(replica) && own &&
                  newer->epoch.conf_version > replica->descriptor.epoch.conf_version;
+    if (meant && range_unsafe_recovery_keeps(replica, newer)) meant = false;
     if (own && newer->range_id != range_replica_id(replica))
         range_absorb_notified(replica, newer);
     else if (meant && range_remove_is_gone(newer, replica->replica_id))

@@ -25,6 +25,7 @@
 #include "range/ids.h"
 #include "range/metrics.h"
 #include "range/split_point.h"
+#include "range/unsafe_recovery.h"
 #include "range/worker.h"
 
 /* ---- asking ---- */
@@ -56,7 +57,7 @@ enum status range_split_propose(struct range_replica *replica, struct slice key,
     if (!range_replica_may_propose(replica) || descriptor->joint || range_merge_binds(replica))
         return STATUS_BUSY;
     /* Unsafe recovery tells by span_version which of two ranges has missed a split. */
-    if (range_fence_takes_majority(&replica->worker->store->fence, descriptor)) return STATUS_BUSY;
+    if (range_unsafe_recovery_pending(replica)) return STATUS_BUSY;
     if (!range_ids_take(replica->worker->store, &right_id)) return STATUS_BUSY;
     struct buf body = {0};
     encode_varint(&body, descriptor->epoch.span_version);

@@ -2,6 +2,7 @@
 #include "range/unsafe_recovery.h"
 
 #include "base/assert.h"
+#include "raft/force.h"
 #include "raft/id_set.h"
 #include "range/freeze.h"
 #include "range/role.h"
@@ -40,14 +41,15 @@ static void propose_epoch(struct range_replica *replica, const struct range_main
     buf_done(&body);
 }
 
-static void propose_removal(struct range_replica *replica, const struct raft_id_set *lost) {
+static void propose_removal(struct range_replica *replica, const struct raft_id_set *lost,
+                            uint64_t absent) {
     struct range_replica_change changes[RANGE_REPLICAS_MAX];
     uint32_t count = 0;
     struct buf text = {0};
     struct raft_log_id id;
     for (uint32_t i = 0; i < replica->descriptor.replica_count; i++) {
         const struct range_replica_ref *ref = &replica->descriptor.replicas[i];
-        if (raft_id_set_has(lost, ref->replica_id))
+        if (raft_id_set_has(lost, ref->replica_id) || ref->replica_id == absent)
             changes[count++] = (struct range_replica_change){RANGE_REMOVE, ref->node_id};
         else if (ref->replica_id == replica->replica_id && ref->role == RANGE_LEARNER)
             changes[count++] = (struct range_replica_change){RANGE_PROMOTE, ref->node_id};
@@ -61,8 +63,12 @@ void range_unsafe_recovery_step(struct range_replica *replica,
                                 const struct range_maintenance *request) {
     const struct raft_id_set lost = lost_replicas(replica);
     if (lost.count == 0) return;
+    const struct range_replica_ref *ref =
+        range_descriptor_on_node(&replica->descriptor, request->node_id);
+    uint64_t absent = ref ? ref->replica_id : RAFT_NO_REPLICA;
     if (request->floor != 0) {
         range_replica_touch(replica);
+        raft_force_without(replica->raft, absent);
         raft_force_quorum(replica->raft, &lost, request->floor);
         range_replica_follow_role(replica);
     }
@@ -77,7 +83,20 @@ void range_unsafe_recovery_step(struct range_replica *replica,
     if (replica->descriptor.epoch.conf_version < request->floor || request->start.len > 0)
         propose_epoch(replica, request);
     else
-        propose_removal(replica, &lost);
+        propose_removal(replica, &lost, absent);
+}
+
+bool range_unsafe_recovery_pending(const struct range_replica *replica) {
+    return raft_is_forced(replica->raft) ||
+           range_fence_takes_majority(&replica->worker->store->fence, &replica->descriptor);
+}
+
+bool range_unsafe_recovery_keeps(const struct range_replica *replica,
+                                 const struct range_descriptor *newer) {
+    for (uint32_t i = 0; i < newer->replica_count; i++)
+        if (!range_fence_has(&replica->worker->store->fence, newer->replicas[i].node_id))
+            return false;
+    return range_unsafe_recovery_pending(replica);
 }
 
 void range_unsafe_recovery_discard(struct range_replica *replica,

@@ -8,6 +8,9 @@
  *   RAISE_EPOCH  above what routers and placement may remember of the history that was lost
  *   a change     removes the lost replicas; a learner that leads becomes a voter
  *
+ * The request's node_id, unless 0, names a surviving node that does not have the voter which the
+ * descriptor lists. That voter is not waited for, and is removed with the lost ones.
+ *
  *   RAISE_EPOCH := floor u64 [‖ range id varint ‖ start, end: varint length ‖ bytes]
  *
  * The second part is for a range that has missed splits. It cedes [start, end), which newer ranges
@@ -24,6 +27,11 @@ struct range_worker;
 /* Does what is next, if that can be done now. To be repeated until no replica is a lost one. */
 void range_unsafe_recovery_step(struct range_replica *replica,
                                 const struct range_maintenance *request);
+/* Whether an active replica is forced, or has no majority until one is. */
+bool range_unsafe_recovery_pending(const struct range_replica *replica);
+/* Whether it stays although `newer` has removed it: all replicas of that descriptor are lost. */
+bool range_unsafe_recovery_keeps(const struct range_replica *replica,
+                                 const struct range_descriptor *newer);
 /* Removes a replica that the plan has found obsolete, unless it has changed since. */
 void range_unsafe_recovery_discard(struct range_replica *replica,
                                    const struct range_maintenance *request);

@@ -176,8 +176,18 @@ Test(range_plan_rules, a_range_is_forced_when_either_half_has_lost_its_majority)
     const char *rows[][2] = {{"vv", "I1"},   {"vvv", "S1"},  {"v-l", "S1"},  {"v-v--v", "S1"},
                              {"vlv", "F1t"}, {"viv", "F1t"}, {"vov", "F1t"}, {"v-i", "F1t"},
                              {"v-o", "F1t"}, {"vvio", "S1"}, {"oov", "F1t"}, {"d-v", "F1t"}};
-    for (size_t i = 0; i < COUNT(rows); i++)
-        EXPECT_PLAN(rows[i][1], on(1, 2, "", "", rows[i][0], 1));
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const char *roles = rows[i][0];
+        const struct range_survivor all[] = {on(1, 2, "", "", roles, 1),
+                                             on(roles[1] == '-' ? 6 : 2, 2, "", "", roles, 1)};
+        expect_plan(rows[i][1], all, roles[1] != '-' || strlen(roles) == 6 ? 2 : 1);
+    }
+}
+
+Test(range_plan_rules, a_voter_that_its_node_does_not_report_is_no_part_of_a_majority) {
+    EXPECT_PLAN("F1t", on(1, 2, "", "", "vvv", 1));
+    EXPECT_PLAN("I1", on(1, 2, "", "", "vv", 1));
+    EXPECT_PLAN("S1", on(1, 2, "", "", "vvl", 1));
 }
 
 Test(range_plan_rules, the_member_with_the_most_recent_log_is_chosen) {
@@ -198,10 +208,10 @@ Test(range_plan_rules, the_member_with_the_most_recent_log_is_chosen) {
 Test(range_plan_rules, every_key_gets_one_owner) {
     expect_plan("G", NULL, 0);
     EXPECT_PLAN("Gc I1 Gfm F1t Gs", on(1, 2, "c", "f", "v", 1), on(1, 3, "m", "s", "v-v", 1));
-    EXPECT_PLAN("S1 F1", on(1, 2, "", "m", "vvv", 1), on(1, 3, "m", "", "v-v", 1));
+    EXPECT_PLAN("S1 F1", on(1, 2, "", "m", "v-l", 1), on(1, 3, "m", "", "v-v", 1));
     EXPECT_PLAN("F1t", on(1, 2, "", "", "v-v", 3), on(2, 3, "m", "", "-vv", 2));
     EXPECT_PLAN("F1mt F2", on(1, 2, "", "", "v-v", 1), on(2, 3, "m", "", "-vv", 2));
-    EXPECT_PLAN("S1 F2", on(1, 2, "", "", "vvv", 1), on(2, 3, "m", "", "-vv", 2));
+    EXPECT_PLAN("S1 F2", on(1, 2, "", "", "v-l", 1), on(2, 3, "m", "", "-vv", 2));
 }
 
 Test(range_plan_rules, a_gap_waits_for_a_member_that_is_yet_to_split) {

@@ -143,6 +143,13 @@ static void begin(struct range_request request, uint64_t run_us) {
     begin_in(1, request, run_us);
 }
 
+static void begin_change(struct range_replica_change *changes, uint32_t count, uint64_t run_us) {
+    begin((struct range_request){.kind = RANGE_CHANGE_REPLICAS,
+                                 .change_count = count,
+                                 .changes = changes},
+          run_us);
+}
+
 static void add_learner(void) {
     struct range_replica_change change = {RANGE_ADD_LEARNER, 4};
     begin((struct range_request){.kind = RANGE_CHANGE_REPLICAS,
@@ -226,42 +233,120 @@ Test(range_unsafe, at_every_moment_of_a_joint_configuration) {
 }
 
 Test(range_unsafe, the_last_copy_does_not_follow_its_own_removal) {
-    start(1);
-    begin_move(3, 2 * HOP_US + HOP_US / 2);
-    lose_all_but(3);
-    lose(4);
-    cr_assert_gt(raft_last_id(replica_on(3, 1)->raft).index,
-                 replica_on(3, 1)->applied.applied.index);
-    recover();
-    finish(1);
+    for (int joint = 0; joint < 2; joint++) {
+        start(1);
+        if (joint)
+            begin_move(3, 2 * HOP_US + HOP_US / 2);
+        else
+            begin_change(&(struct range_replica_change){RANGE_REMOVE, 3}, 1,
+                         2 * HOP_US + HOP_US / 2);
+        lose_all_but(3);
+        lose(4);
+        cr_assert_gt(raft_last_id(replica_on(3, 1)->raft).index,
+                     replica_on(3, 1)->applied.applied.index);
+        recover();
+        finish(1);
+    }
 }
 
-/* One survivor or two, all of them on their way out. */
+/* One survivor or two, all of them on their way out. Without node 1 the two become a majority. */
 Test(range_unsafe, a_range_that_was_leaving_its_survivors_stays) {
     struct range_replica_change changes[] = {
-        {RANGE_PROMOTE, 4}, {RANGE_REMOVE, 3}, {RANGE_REMOVE, 2}};
-    uint32_t joint[2] = {0};
-    for (uint64_t moment = 0; moment < 24; moment++) {
-        uint32_t two = moment % 2;
-        start(moment / 2);
+        {RANGE_PROMOTE, 4}, {RANGE_REMOVE, 3}, {RANGE_REMOVE, 2}, {RANGE_REMOVE, 1}};
+    uint32_t joint[3] = {0};
+    for (uint64_t moment = 0; moment < 36; moment++) {
+        uint32_t more = moment % 3;
+        start(moment / 3);
         add_learner();
         begin((struct range_request){.kind = RANGE_CHANGE_REPLICAS,
-                                     .change_count = 2 + two,
+                                     .change_count = 2 + more,
                                      .changes = changes},
-              moment * HOP_US / 4);
+              moment * HOP_US / 6);
         lose(1);
         lose(4);
-        if (!two) lose(2);
+        if (more == 0) lose(2);
         cluster_run_us(cluster, SECOND / 10);
         if (!replica_on(3, 1)) { /* it had left */
             cluster_free(cluster);
             continue;
         }
-        joint[two] += replica_on(3, 1)->descriptor.joint;
+        bool was_joint = replica_on(3, 1)->descriptor.joint;
+        joint[more] += was_joint;
+        recover();
+        if (was_joint) cr_assert_geq(steps[0].descriptor->epoch.span_version, FLOOR);
+        finish(1);
+    }
+    cr_assert(joint[0] > 0 && joint[1] > 0 && joint[2] > 0);
+}
+
+/* Node 2 has applied its removal. Node 3, which was to go as well or not, has missed that. */
+Test(range_unsafe, a_voter_that_has_deleted_itself_is_not_waited_for) {
+    struct range_replica_change changes[] = {
+        {RANGE_PROMOTE, 4}, {RANGE_REMOVE, 2}, {RANGE_REMOVE, 3}};
+    uint32_t joint[2] = {0};
+    for (uint64_t moment = 0; moment < 24; moment++) {
+        uint32_t both = moment % 2;
+        start(moment / 2);
+        add_learner();
+        begin_change(changes, 2 + both, moment * HOP_US / 4);
+        cluster_isolate(cluster, 3, true);
+        cluster_run_us(cluster, SECOND);
+        cr_assert_null(replica_on(2, 1));
+        joint[both] += replica_on(3, 1)->descriptor.joint;
+        lose(1);
+        lose(4);
+        fence();
+        cr_assert_not(take_steps());
+        cluster_heal(cluster);
         recover();
         finish(1);
     }
     cr_assert(joint[0] > 0 && joint[1] > 0);
+}
+
+/* Node 2 is not lost, so the fence alone does not show that node 3 has no majority. */
+Test(range_unsafe, a_leader_that_is_forced_past_a_deleted_voter_serves_nothing) {
+    const struct range_maintenance outdated = {
+        .kind = RANGE_MAINTAIN_RECOVER, .range_id = 1, .node_id = 2, .floor = FLOOR};
+    start(1);
+    cluster_isolate(cluster, 3, true);
+    begin_move(2, SECOND);
+    lose(1);
+    lose(4);
+    fence();
+    ask(3, outdated);
+    cr_assert_eq(cluster_wait_leader(cluster, 1), 3);
+    struct buf command = cluster_add(cluster_key(1, "x"), 1, SLICE_EMPTY);
+    const struct range_request write = {.kind = RANGE_WRITE,
+                                        .range_id = 1,
+                                        .epoch = replica_on(3, 1)->descriptor.epoch,
+                                        .command = slice_from_buf(&command)};
+    struct cluster_call *call = cluster_send(cluster, 3, &write);
+    cr_assert(cluster_await(cluster, call, SECOND));
+    cr_assert_eq(call->reply.code, RANGE_REPLY_BUSY);
+    cluster_call_free(cluster, call);
+    buf_done(&command);
+    cluster_free(cluster);
+}
+
+/* Node 3 is being removed, alone or in a joint step. Node 4 stays, and waits for its snapshot. */
+Test(range_unsafe, the_last_copy_outlasts_a_learner_without_data) {
+    struct range_replica_change changes[] = {{RANGE_REMOVE, 3}, {RANGE_REMOVE, 2}};
+    for (uint32_t count = 1; count <= 2; count++) {
+        start(count);
+        cluster_drop_snapshots(cluster, true);
+        add_learner();
+        begin_change(changes, count, 2 * HOP_US + HOP_US / 2);
+        lose_all_but(3);
+        fence();
+        for (int round = 0; round < 20; round++)
+            cr_assert_not(take_steps());
+        cr_assert(replica_on(3, 1) && !replica_on(4, 1));
+        cluster_drop_snapshots(cluster, false);
+        cluster_run_us(cluster, 30 * SECOND);
+        recover();
+        finish(1);
+    }
 }
 
 /* Node 3 misses all of it: the keys from `key` on are split off range 1, and copied to node 4. */
