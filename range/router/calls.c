@@ -114,7 +114,9 @@ void router_call_fail(struct router_call *call, enum router_code code, struct sl
 /* Says nothing about an earlier attempt: that may have brought the range to where it stands by now,
  * or a node of another version may have proposed what this one finds invalid. */
 void router_part_refuse(struct router_part *part, struct slice why) {
-    router_call_fail(part->call, part->uncertain ? ROUTER_UNKNOWN : ROUTER_INVALID, why);
+    struct router_call *call = part->call;
+    bool has_effect = router_call_changes(call) || call->op == ROUTER_TRANSFER;
+    router_call_fail(call, has_effect && part->uncertain ? ROUTER_UNKNOWN : ROUTER_INVALID, why);
 }
 
 bool router_part_repeatable(const struct router_part *part) {

@@ -158,6 +158,7 @@ void route_wait(struct router *router, struct route *route, struct router_part *
 /* The next candidate is asked when the timer, due now, is looked at: by then the part that was the
  * probe has found its new place. */
 void route_probe_failed(struct router *router, struct route *route, uint64_t attempt_id) {
+    if (attempt_id == 0) return; /* a part that was never sent */
     if (!route->searching || route->probe_id != attempt_id) return;
     route->probe_id = 0;
     router_timer_set(router, &route->timer, router->now_us);

@@ -158,7 +158,6 @@ void router_watch_free(struct router_watch *watch) {
 }
 
 static void end(struct router_watch *watch, uint64_t compacted, struct slice why) {
-    if (watch->over) return;
     watch->over = true;
     watch->events->over(watch->ctx, compacted, why);
 }
@@ -225,6 +224,7 @@ static void on_failure(struct piece *piece, const struct router_reply *reply) {
 static void answered(void *ctx, const struct router_reply *reply) {
     struct piece *piece = ctx;
     piece->asked = false;
+    if (piece->watch && piece->watch->over) return;
     if (!piece->watch)
         piece_free(piece);
     else if (reply->code == ROUTER_OK)
