@@ -11,6 +11,8 @@ test_sources += files('cluster_accounts.c', 'solo.c', 'admission_test.c', 'apply
 test_sources += files('catch_up_test.c', 'cluster_locks.c')
 test_sources += files('removal_test.c', 'split_race_test.c', 'split_test.c', 'watch_test.c')
 test_sources += files('merge_test.c', 'migration_test.c')
+test_sources += files('router_wire.c', 'router_calls_test.c', 'router_map_test.c',
+  'router_positions_test.c', 'router_rows_test.c', 'router_search_test.c')
 test_sources += files('cluster_durable.c', 'script.c', 'merge_rules_test.c', 'split_rules_test.c')
 test_sources += files('receive_rules_test.c', 'send_rules_test.c', 'change_rules_test.c')
 test_sources += files('order_rules_test.c', 'worker_rules_test.c', 'restart_rules_test.c')
