@@ -1,7 +1,8 @@
 test_sources = files('bounded_test.c', 'cluster.c', 'cluster_clients.c', 'cluster_converge.c', 'drain_test.c', 'faults_test.c', 'gather_test.c', 'hostile_test.c', 'inline_test.c', 'install_test.c', 'life_test.c', 'members_chaos_test.c', 'room_test.c', 'members_test.c', 'overload_test.c', 'parts_test.c', 'positions_test.c', 'quiet_test.c', 'ranges_chaos_test.c', 'request_test.c', 'router_chaos_test.c', 'router_fake.c', 'router_overload_test.c',
   'router_ranges_test.c', 'router_reads_test.c', 'router_stages_test.c', 'router_replicas_test.c', 'router_test.c', 'snapshot_test.c', 'stages_test.c', 'stale_test.c', 'store_test.c')
 test_sources += files('lock_wait_test.c', 'router_locks_test.c', 'router_transaction_test.c')
-test_sources += files('update_locks_test.c')
+test_sources += files('update_locks_test.c', 'lock_rules_test.c', 'interactive_rules_test.c')
+test_sources += files('coordinator_script.c', 'coordinator_test.c', 'coordinator_conflicts_test.c')
 test_sources += files('ids_test.c', 'promise_test.c')
 test_sources += files('checksum_test.c', 'unsafe_recovery_test.c')
 test_sources += files('forget_test.c', 'read_at_test.c')

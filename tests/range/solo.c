@@ -10,7 +10,7 @@
 #include "range/safe_point.h"
 #include "tests/range/cluster_accounts.h"
 
-#define CALLS_MAX 8192u
+#define CALLS_MAX 16384u
 #define TURNS_MAX 2000u /* at one moment: more are a worker that never rests */
 
 struct call {

@@ -1,0 +1,170 @@
+/* Every question to the table of locks, against a search through a plain list. */
+#include "base/prng.h"
+#include "tests/txn/harness.h"
+
+#define SLOTS 14u
+#define KEYS 6u
+
+static struct range_under_test range;
+static struct txn_lock slots[SLOTS]; /* kind 0: free. locked_ts is the position + 1 */
+static struct prng prng;
+static struct slice start, end; /* of the questions at hand */
+
+static struct slice key_at(uint64_t position) {
+    return slice_make(&"abcdefg"[position], 1);
+}
+
+static bool in_span(const struct txn_lock *lock) {
+    return lock->kind != 0 && slice_compare(lock->key, start) >= 0 &&
+           (end.len == 0 || slice_compare(lock->key, end) < 0);
+}
+
+static uint64_t order_of(const struct txn_lock *lock, bool reverse) {
+    uint64_t key = reverse ? 255u - lock->key.data[0] : lock->key.data[0];
+    return key << 24 | lock->ts << 16 | (uint64_t)lock->kind << 8 | lock->locked_ts;
+}
+
+static void keep_first(const struct txn_lock **first, const struct txn_lock *lock, bool reverse) {
+    if (!*first || order_of(lock, reverse) < order_of(*first, reverse)) *first = lock;
+}
+
+static void expect_same(bool found, const struct txn_lock *got, const struct txn_lock *wanted) {
+    cr_assert_eq(found, wanted != NULL);
+    if (!wanted) return;
+    cr_assert(order_of(got, false) == order_of(wanted, false) && got->age == wanted->age &&
+              txn_id_equal(&got->id, &wanted->id) && slice_equal(got->end, wanted->end) &&
+              slice_equal(got->anchor, wanted->anchor) && slice_equal(got->part, wanted->part));
+}
+
+static void check_searches(void) {
+    const struct txn_lock_filter filter = {prng_below(&prng, 2), prng_below(&prng, 2),
+                                           prng_below(&prng, 4), prng_below(&prng, 2)};
+    const struct txn_lock *first = NULL, *last = NULL, *held = NULL;
+    const struct txn_id id = {.bytes[15] = 1};
+    struct txn_lock got;
+    for (const struct txn_lock *lock = slots; lock < slots + SLOTS; lock++) {
+        if (!in_span(lock)) continue;
+        if (lock->kind != TXN_LOCK_ADDED && lock->id.bytes[15] == 1) keep_first(&held, lock, false);
+        if (lock->kind == TXN_LOCK_INTERVAL ||
+            (filter.writes_only && lock->kind == TXN_LOCK_READ) ||
+            (filter.but_adds && lock->kind >= TXN_LOCK_ESCROW) ||
+            (filter.at > 0 && lock->ts > filter.at) ||
+            (filter.request > 0 && lock->request != filter.request))
+            continue;
+        keep_first(&first, lock, false);
+        keep_first(&last, lock, true);
+    }
+    expect_same(txn_locks_first(range.locks, start, end, &filter, &range.arena, &got), &got, first);
+    expect_same(txn_locks_last(range.locks, start, end, &filter, &range.arena, &got), &got, last);
+    expect_same(txn_locks_first_of(range.locks, start, end, &id, &range.arena, &got), &got, held);
+    expect_same(txn_locks_find(range.locks, start, &filter, &range.arena, &got), &got,
+                first && slice_equal(first->key, start) ? first : NULL);
+}
+
+static void check_covering(struct slice key, bool cut) {
+    uint32_t covering = 0;
+    struct txn_lock got;
+    for (const struct txn_lock *lock = slots; lock < slots + SLOTS; lock++)
+        if (lock->kind == TXN_LOCK_INTERVAL && slice_compare(lock->key, start) >= 0 &&
+            lock->key.data[0] + cut <= key.data[0] && key.data[0] < lock->end.data[0])
+            covering |= 1u << lock->locked_ts;
+    bool found = txn_locks_covering(range.locks, start, key, cut, &range.arena, &got);
+    cr_assert(found ? covering >> got.locked_ts & 1 : covering == 0);
+}
+
+static void count_holder(void *ctx, const struct txn_lock *lock) {
+    *(uint32_t *)ctx += 1u << 8 * lock->id.bytes[15];
+}
+
+static void check_ages(uint64_t ts) {
+    uint64_t lowest = UINT64_MAX, count = 0;
+    uint32_t holders = 0, named = 0;
+    bool any = false;
+    for (const struct txn_lock *lock = slots; lock < slots + SLOTS; lock++) {
+        count += lock->kind != 0;
+        if (!in_span(lock)) continue;
+        bool writes = lock->kind != TXN_LOCK_READ && lock->kind != TXN_LOCK_INTERVAL;
+        if (writes && lock->ts < lowest) lowest = lock->ts;
+        if (lock->ts > ts) continue;
+        any = true;
+        if (lock->kind != TXN_LOCK_ADDED) holders |= 1u << 8 * lock->id.bytes[15];
+    }
+    txn_locks_each_holder(range.locks, start, end, ts, count_holder, &named);
+    cr_assert_eq(named, holders);
+    cr_assert_eq(txn_locks_count(range.locks), count);
+    cr_assert_eq(txn_locks_lowest(range.locks, start, end), lowest);
+    cr_assert_eq(txn_locks_any_since(range.locks, start, end, ts), any);
+}
+
+/* Takes or frees the lock of a slot, in the table and in the engine. */
+static void toggle(uint64_t slot) {
+    struct txn_lock *lock = &slots[slot];
+    struct buf key = {0}, row = {0};
+    if (lock->kind != 0) {
+        txn_lock_encode_row_key(&key, lock);
+        storage_batch_delete(range.batch, STORAGE_LOCK, slice_from_buf(&key));
+        txn_locks_remove(range.locks, lock);
+        lock->kind = 0;
+    } else {
+        uint64_t at = prng_below(&prng, KEYS);
+        *lock = (struct txn_lock){.key = key_at(at),
+                                  .locked_ts = slot + 1,
+                                  .age = slot,
+                                  .request = slot % 3,
+                                  .anchor = text("anchor"),
+                                  .part = text("part")};
+        lock->kind = slot < 4 ? TXN_LOCK_INTERVAL : (enum txn_lock_kind)(1 + prng_below(&prng, 6));
+        lock->ts = 1 + prng_below(&prng, 3);
+        lock->id.bytes[15] = (uint8_t)prng_below(&prng, 3);
+        if (lock->kind == TXN_LOCK_INTERVAL) lock->end = key_at(prng_between(&prng, at + 1, KEYS));
+        txn_lock_encode_row_key(&key, lock);
+        txn_lock_encode_row(&row, lock);
+        storage_batch_put(range.batch, STORAGE_LOCK, slice_from_buf(&key), slice_from_buf(&row));
+        txn_locks_add(range.locks, lock);
+    }
+    cr_assert_eq(storage_write(range.engine, range.batch, STORAGE_SYNCED), STATUS_OK);
+    storage_batch_clear(range.batch);
+    buf_done(&key);
+    buf_done(&row);
+}
+
+Test(txn_lock_table, answers_as_a_plain_list_does) {
+    range_init(&range);
+    prng_init(&prng, 1);
+    for (int step = 0; step < 1000; step++) {
+        uint64_t from = prng_below(&prng, KEYS), to = prng_below(&prng, KEYS);
+        start = key_at(from);
+        end = to > from ? key_at(to) : SLICE_EMPTY;
+        toggle(prng_below(&prng, SLOTS));
+        if (step % 7 == 0)
+            cr_assert_eq(txn_locks_load(range.locks, range.engine, start, end), STATUS_OK);
+        check_searches();
+        check_covering(key_at(prng_between(&prng, from, KEYS)), step % 2);
+        check_ages(prng_below(&prng, 4));
+    }
+    range_done(&range);
+}
+
+Test(txn_lock_table, load_skips_nothing_that_it_cannot_read) {
+    struct buf key = {0}, row = {0};
+    range_init(&range);
+    prng_init(&prng, 1);
+    toggle(0);
+    memory_engine_fail_after(range.engine, 0, STATUS_IO);
+    cr_assert_eq(txn_locks_load(range.locks, range.engine, start, end), STATUS_IO);
+    memory_engine_fail_after(range.engine, 0, STATUS_OK);
+    txn_lock_encode_row_key(&key, &(struct txn_lock){.key = text("B")});
+    txn_lock_encode_row(&row, slots);
+    const struct slice rows[][2] = {{slice_from_buf(&key), text("\x09")},
+                                    {text("A"), slice_from_buf(&row)}};
+    for (int i = 0; i < 2; i++) {
+        storage_batch_put(range.batch, STORAGE_LOCK, rows[i][0], rows[i][1]);
+        cr_assert_eq(storage_write(range.engine, range.batch, STORAGE_SYNCED), STATUS_OK);
+        storage_batch_clear(range.batch);
+        cr_assert_eq(txn_locks_load(range.locks, range.engine, start, end),
+                     i == 0 ? STATUS_UNSUPPORTED : STATUS_CORRUPTION);
+    }
+    buf_done(&key);
+    buf_done(&row);
+    range_done(&range);
+}
