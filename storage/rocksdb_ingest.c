@@ -270,7 +270,7 @@ static enum status copy_file(struct rocksdb_engine *engine, uint64_t id, unsigne
     if (status == STATUS_OK)
         status = copy_end(engine, file_path(&from_path, engine, id, family), copy, INT64_MAX);
     const char *tail = tail_path(&from_path, engine, id, family);
-    if (status == STATUS_OK && access(tail, F_OK) == 0)
+    if (status == STATUS_OK && (access(tail, F_OK) == 0 || errno != ENOENT))
         status = copy_end(engine, tail, copy, TAIL_BYTES);
     buf_done(&from_path);
     buf_done(&to_path);
