@@ -47,6 +47,18 @@ Test(router_conflicts, older_one_asks_again_and_pushes_once) {
     roll_back();
 }
 
+Test(router_conflicts, age_tells_priority_and_then_who_came_first) {
+    static const enum txn_priority priorities[] = {TXN_PRIORITY_LOW, TXN_PRIORITY_NORMAL,
+                                                   TXN_PRIORITY_NORMAL, TXN_PRIORITY_HIGH};
+    uint64_t ages[4];
+    for (int i = 0; i < 4; i++) {
+        leader_write_as(priorities[i], "=a =h");
+        ASKED(PREWRITES);
+        ages[i] = leader_command('h')->part->age;
+    }
+    cr_assert(ages[3] < ages[1] && ages[1] < ages[2] && ages[2] < ages[0]);
+}
+
 Test(router_conflicts, ids_decide_between_equal_ages) {
     begin();
     struct txn_lock lock = lock_of("h", leader_command('h')->part->age);

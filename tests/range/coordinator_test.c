@@ -63,6 +63,15 @@ Test(router_coordinator, intervals_are_cut_where_ranges_end) {
     ASKED("prewrite a ?bg ?cg =a; prewrite g ?gp ?gp ?gi; prewrite p ?ps");
 }
 
+Test(router_coordinator, pieces_outlive_the_ranges_that_they_were_cut_by) {
+    leader_write("", "?bi =a");
+    ASKED("prewrite a ?bg =a; prewrite g ?gi");
+    leader_set_range(1, "", "e");
+    leader_fail('a', ROUTER_UNKNOWN);
+    leader_fail('g', ROUTER_UNKNOWN);
+    ASKED("check a; check g");
+}
+
 Test(router_coordinator, waits_for_the_range_of_every_key) {
     for (int guards = 0; guards < 2; guards++) {
         leader_set_range(3, "p", "");
@@ -229,6 +238,17 @@ Test(router_coordinator, first_refusal_counts_and_guards_come_before_operations)
         ASKED("finish a @a");
         struct txn_outcome kept = leader_outcome_to_keep('a');
         cr_assert(kept.result == cases[i].told && kept.index == cases[i].index, "case %zu", i);
+    }
+}
+
+Test(router_coordinator, operation_is_refused_for_good_only_when_all_guards_were_evaluated) {
+    for (int i = 0; i < 3; i++) {
+        leader_write("id", i == 0 ? "@a ?h +h" : "@a ?b ?h +h");
+        cr_assert(leader_questions()[0]);
+        leader_say('h', i == 1 ? TXN_REFUSED_GUARD : TXN_REFUSED_BOUND, 0);
+        leader_say('a', TXN_ENDED, 0);
+        ASKED("finish a @a");
+        cr_assert_eq(leader_command('a')->part->outcome.len > 0, i < 2);
     }
 }
 

@@ -127,12 +127,12 @@ static void on_read(void *ctx, const struct router_reply *reply) {
 }
 
 static void on_outcome(void *ctx, const struct router_txn_outcome *outcome) {
-    told = *outcome;
+    *(struct router_txn_outcome *)ctx = *outcome;
 }
 
 static void commit(void) {
     told = (struct router_txn_outcome){0};
-    router_txn_commit(txn, on_outcome, NULL);
+    router_txn_commit(txn, on_outcome, &told);
 }
 
 static struct router_request *get_of(const char *letters) {
@@ -285,6 +285,14 @@ Test(router_interactive_rules, commit_that_outgrows_a_write_is_not_sent) {
     cr_assert_eq(state(), ROUTER_TXN_TOO_LARGE);
 }
 
+Test(router_interactive_rules, write_beyond_the_limit_of_bytes_is_not_buffered) {
+    for (int i = 0; i < 10; i++)
+        router_txn_write(txn, &(struct txn_op){.kind = TXN_OP_PUT,
+                                               .key = zeros(1),
+                                               .value = zeros(TXN_VALUE_BYTES_MAX)});
+    cr_assert(state() == ROUTER_TXN_TOO_LARGE && router_txn_view(txn).savepoint == 9);
+}
+
 Test(router_interactive_rules, savepoint_of_the_future_ends_it) {
     put("a", "");
     router_txn_roll_back_to(txn, 1);
@@ -321,6 +329,33 @@ Test(router_interactive_rules, read_copies_its_keys_and_ignores_other_modes) {
     serve("", "", 6);
     commit();
     TRACED("commit ?a5 ?b-c5;");
+}
+
+Test(router_interactive_rules, keeps_copies_of_its_id_its_writes_and_its_locks) {
+    char text[] = "a";
+    BEGIN(.request_id = slice_from_text(text));
+    put(text, text);
+    lock(text, 5);
+    text[0] = 'x';
+    router_txn_notify(&port, router_txn_renewal(txn));
+    router_txn_read(txn, get_of("a"), false, on_read, &trace);
+    reply_with((struct router_reply){.row_count = 1, .rows = &(struct range_row){.version = 0}});
+    TRACED("renew a;*aa,");
+    cr_assert(slice_equal(router_txn_view(txn).request_id, SLICE_LITERAL("a")));
+}
+
+Test(router_interactive_rules, may_be_freed_while_it_reads) {
+    router_txn_read(txn, get_of("a"), false, on_read, NULL);
+    begin();
+    cr_assert_neq(shown.code, ROUTER_TIMEOUT, "no callback has come");
+}
+
+Test(router_interactive_rules, takes_nothing_once_it_is_over) {
+    BEGIN(.read_only = true);
+    now_us += ROUTER_TXN_TIMEOUT_US_MAX;
+    put("", "no key");
+    put("a", "1");
+    cr_assert(state() == ROUTER_TXN_DEADLINE && router_txn_view(txn).savepoint == 0);
 }
 
 Test(router_interactive_rules, own_write_hides_a_key_unless_it_is_read_for_update) {
@@ -632,7 +667,8 @@ Test(router_interactive_rules, holder_locks_what_it_writes_and_releases_after_th
 Test(router_interactive_rules, status_is_unknown_unless_both_probes_are_answered) {
     for (int i = 0; i < 4; i++) {
         told = (struct router_txn_outcome){0};
-        router_txn_status(&port, SLICE_LITERAL("i"), slice_make("k", i >= 2), 77, on_outcome, NULL);
+        router_txn_status(&port, SLICE_LITERAL("i"), slice_make("k", i >= 2), 77, on_outcome,
+                          &told);
         if (i >= 2) decide((struct txn_outcome){.result = TXN_REFUSED_GUARD});
         TRACED(i >= 2 ? "probe =k;probe !k;" : "probe =i;");
         cr_assert_eq(call.request.deadline_us, 77);
@@ -650,7 +686,7 @@ Test(router_interactive_rules, question_for_a_status_is_checked) {
                                      {TXN_REQUEST_ID_BYTES_MAX + 1, 1},
                                      {1, TXN_KEY_BYTES_MAX + 1}};
     for (size_t i = 0; i < COUNT(lens); i++) {
-        router_txn_status(&port, zeros(lens[i][0]), zeros(lens[i][1]), 0, on_outcome, NULL);
+        router_txn_status(&port, zeros(lens[i][0]), zeros(lens[i][1]), 0, on_outcome, &told);
         if (call.done) decide((struct txn_outcome){0});
         cr_assert_eq(told.state, i == 0 ? ROUTER_TXN_COMMITTED : ROUTER_TXN_INVALID);
     }

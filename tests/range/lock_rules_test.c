@@ -101,6 +101,32 @@ Test(range_lock_rules, many_that_wait_for_an_interval_all_go_on) {
     cr_assert(list_empty(&solo.worker->lock_waits.waited));
 }
 
+Test(range_lock_rules, writes_of_one_range_go_on_together_and_keep_what_was_known_of_them) {
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("a")};
+    struct range_replica *replica = solo_replica(SOLO_LEFT);
+    prewrite(10, "a");
+    solo_ask(solo_command((struct txn_command){.request_id = op.key, .op_count = 1, .ops = &op}));
+    const struct range_pending *waiter = range_pending_of(replica->lock_waits.waiting.next);
+    cr_assert(waiter->has_request_id && waiter->admitted_us == solo.now_us &&
+              waiter->arrived_us == solo.now_us);
+    put("a");
+    put("a");
+    uint32_t syncs = solo.syncs;
+    release(10);
+    cr_assert(solo.worker->lock_waits.count == 0 && solo.syncs == syncs + 2);
+}
+
+static void reload_locks(void) {
+    range_lock_reload(solo.worker, &solo_replica(SOLO_LEFT)->descriptor);
+}
+
+Test(range_lock_rules, node_stops_when_it_cannot_load_locks) {
+    reload_locks();
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
+    solo_expect_fatal_in(reload_locks, "read of the locks");
+    memory_engine_fail_after(solo.engine, 0, STATUS_OK);
+}
+
 Test(range_lock_rules, write_waits_for_its_own_key_when_the_interval_changes) {
     share(10, "a", "e");
     share(20, "b", "e");
@@ -324,6 +350,15 @@ Test(range_lock_rules, write_waits_for_the_claims_on_all_its_keys) {
     SOLO_EXPECT(write, SOLO_WAITS);
     say('p', RANGE_CLAIM_RELEASE, "b");
     SOLO_EXPECT(write, RANGE_REPLY_OK);
+}
+
+Test(range_lock_rules, write_passes_before_the_next_holder_whoever_came_first) {
+    acquire('p', "a");
+    const struct range_reply *early = put("a"), *next = acquire('q', "a"), *late = put("a");
+    say('p', RANGE_CLAIM_RELEASE, "a");
+    SOLO_EXPECT(early, RANGE_REPLY_OK);
+    SOLO_EXPECT(late, RANGE_REPLY_OK);
+    cr_assert_str_eq(answers(next), "H");
 }
 
 Test(range_lock_rules, full_node_takes_no_new_claims) {

@@ -273,3 +273,12 @@ Test(txn_formats, damaged_records_are_refused) {
     cr_assert_eq(txn_request_record_from_note(text("k"), text("\3id"), &bytes, &other),
                  STATUS_CORRUPTION);
 }
+
+Test(txn_formats, counts_whose_sum_wraps_are_refused) {
+    encode_u8(&bytes, 2);
+    encode_u64(&bytes, 0);
+    encode_bytes(&bytes, SLICE_EMPTY);
+    encode_varint(&bytes, UINT64_MAX);
+    encode_varint(&bytes, 1);
+    cr_assert(read_command(slice_from_buf(&bytes)) == STATUS_CORRUPTION && arena.used_bytes == 0);
+}

@@ -168,3 +168,23 @@ Test(txn_lock_table, load_skips_nothing_that_it_cannot_read) {
     buf_done(&row);
     range_done(&range);
 }
+
+/* Another worker may remove a lock as soon as it was found. */
+Test(txn_lock_table, locks_are_copied_on_their_way_in_and_out) {
+    uint8_t bytes[] = "kzap";
+    struct txn_lock got[2];
+    range_init(&range);
+    txn_locks_add(range.locks, &(struct txn_lock){.kind = TXN_LOCK_INTERVAL,
+                                                  .key = {bytes, 1},
+                                                  .end = {bytes + 1, 1},
+                                                  .anchor = {bytes + 2, 1},
+                                                  .part = {bytes + 3, 1},
+                                                  .value = {bytes, 1}});
+    explicit_bzero(bytes, sizeof(bytes));
+    for (int i = 0; i < 2; i++)
+        cr_assert(txn_locks_covering(range.locks, start, text("m"), false, &range.arena, &got[i]));
+    cr_assert(got->anchor.data[0] == 'a' && got->part.data[0] == 'p' && got->value.len == 0);
+    cr_assert(got[0].key.data != got[1].key.data && got[0].end.data != got[1].end.data);
+    cr_assert(got[0].anchor.data != got[1].anchor.data && got[0].part.data != got[1].part.data);
+    range_done(&range);
+}

@@ -204,6 +204,81 @@ Test(txn_phases, too_old_keeps_out_older_attempts_alone) {
     cr_assert_eq(attempt(ts, 10).result, TXN_DONE);
 }
 
+Test(txn_phases, inserting_request_is_done_once) {
+    for (int is_attempt = 0; is_attempt < 2; is_attempt++) {
+        start_over();
+        for (uint8_t id = 1; id <= 2; id++) {
+            begin(id, TXN_PREWRITE, "c");
+            if (is_attempt) build_guard(&build, TXN_GUARD_ANCHOR, "c");
+            build_insert(&build, "c", "1");
+            struct txn_outcome outcome = run();
+            cr_assert(outcome.result == TXN_DONE && outcome.replayed == (id == 2));
+            begin(id, TXN_FINISH, "c");
+            part.commit_ts = outcome.commit_ts;
+            part.inserts = !is_attempt;
+            keep(TXN_DONE);
+            run();
+        }
+    }
+}
+
+/* Splits, snapshots and expiry find it by these bytes. */
+Test(txn_phases, record_lies_with_the_key_of_its_part) {
+    uint64_t ts = prewrite(1, "c", "c").commit_ts;
+    begin(1, TXN_FINISH, "c");
+    part.commit_ts = ts;
+    keep(TXN_DONE);
+    build.command.request_id = SLICE_EMPTY;
+    run();
+    buf_assign(&kept, text("\1"));
+    mvcc_encode_key(&kept, text("c"));
+    buf_append_byte(&kept, 't');
+    buf_append(&kept, slice_make(&part.id, sizeof(part.id)));
+    struct storage_iterator *rows =
+        storage_iterator_new(range.engine, NULL, STORAGE_META, SLICE_EMPTY, SLICE_EMPTY);
+    storage_iterator_seek_first(rows);
+    cr_assert(slice_equal(storage_iterator_key(rows), slice_from_buf(&kept)));
+    storage_iterator_next(rows);
+    cr_assert_not(storage_iterator_valid(rows), "a request without an id has no record");
+    storage_iterator_free(rows);
+}
+
+/* ---- prewrites ---- */
+
+Test(txn_phases, guards_are_locked_in_any_order) {
+    begin(1, TXN_PREWRITE, "k");
+    build_unchanged(&build, "s", "t", 0);
+    build_unchanged(&build, "p", "q", 0);
+    run();
+    cr_assert(put("p", "").result == TXN_LOCKED && put("r", "").result == TXN_DONE);
+    begin(2, TXN_PREWRITE, "k");
+    for (int i = 0; i < 3; i++)
+        build_guard(&build, TXN_GUARD_ABSENT, i == 1 ? "l" : "k");
+    build_escrow("k", 1, 9);
+    run();
+    cr_assert_eq(txn_locks_count(range.locks), 5);
+}
+
+Test(txn_phases, refused_prewrite_leaves_nothing_for_the_next_command) {
+    begin(1, TXN_PREWRITE, "k");
+    build_add(&build, "k", 1, 0, 9);
+    build_insert(&build, "k", "1");
+    cr_assert_eq(range_run(&range, &build).number_count, 0);
+    put("l", "1");
+    cr_assert_null(range_value(&range, "k"));
+}
+
+/* The holder is about to make room. */
+Test(txn_phases, nothing_is_refused_for_a_value_that_is_locked) {
+    put("k", "9");
+    prewrite(1, "k", "k");
+    begin(2, TXN_PREWRITE, "k");
+    build_add(&build, "k", 1, 0, 9);
+    cr_assert_eq(run().result, TXN_LOCKED);
+    build.command.part = NULL;
+    cr_assert_eq(run().result, TXN_LOCKED);
+}
+
 /* ---- locks become versions ---- */
 
 Test(txn_phases, commit_writes_what_each_kind_of_lock_says) {
@@ -240,6 +315,15 @@ Test(txn_phases, finish_frees_the_anchor_beyond_its_budget_and_goes_on_when_it_i
         expect_span(ask(1, TXN_FINISH, "c", 0), "", false);
         cr_assert(txn_locks_count(range.locks) == 0 && range_version(&range, "f") == ts);
     }
+}
+
+Test(txn_phases, older_format_has_no_budget) {
+    prewrite(1, "c", "cdef");
+    txn_apply_set_steps_max(range.apply, TXN_RELEASE_SHARE);
+    begin(1, TXN_FINISH, "c");
+    part.budgeted = false;
+    expect_span(run(), "", false);
+    cr_assert_eq(txn_locks_count(range.locks), 0);
 }
 
 Test(txn_phases, adds_that_were_held_back_count_against_the_budget) {
@@ -310,6 +394,18 @@ Test(txn_phases, only_an_escrow_that_is_alone_on_its_key_is_shared) {
     cr_assert_eq(run().result, TXN_LOCKED);
     ask(1, TXN_RELEASE, "k", outcome.commit_ts);
     cr_assert_str_eq(range_value(&range, "m"), "3");
+}
+
+Test(txn_phases, add_that_is_held_back_is_no_open_attempt) {
+    escrow(1, 1, 9);
+    for (uint8_t id = 2; id <= 3; id++) {
+        begin(id, TXN_PREWRITE, "k");
+        build.command.request_id = text("request");
+        build_escrow("k", 1, 9);
+        struct txn_outcome outcome = run();
+        cr_assert_eq(outcome.result, TXN_DONE);
+        ask(id, TXN_RELEASE, "k", outcome.commit_ts);
+    }
 }
 
 /* ---- failures ---- */
@@ -399,6 +495,45 @@ Test(txn_phases, damaged_lock_stops_its_commit) {
     }
 }
 
+/* Unlike a failing engine, a damaged row does not fail the reads that follow. */
+Test(txn_phases, damaged_request_record_is_not_taken_for_none) {
+    for (int i = 0; i < 4; i++) {
+        start_over();
+        uint64_t ts = prewrite(1, "c", "d").commit_ts;
+        build_begin(&build, "request");
+        build_insert(&build, "c", "1");
+        build_guard(&build, TXN_GUARD_EXISTS, "c");
+        run();
+        cr_assert(damage(STORAGE_META, 0, text("\1cut")));
+        if (i > 0) begin(i == 1 ? 2 : 1, i == 1 ? TXN_PREWRITE : TXN_FINISH, "c");
+        if (i == 1) build_insert(&build, "c", "1");
+        part.inserts = true;
+        part.commit_ts = i == 3 ? ts : 0;
+        keep(TXN_DONE);
+        cr_assert_eq(evaluate(), STATUS_CORRUPTION, "%d", i);
+    }
+}
+
+Test(txn_phases, damaged_value_stops_whatever_looks_at_it) {
+    for (int i = 0; i < 3; i++) {
+        start_over();
+        put("k", "1");
+        if (i == 2) {
+            begin(1, TXN_PREWRITE, "c");
+            build_escrow("k", 1, 9);
+            run();
+            escrow(0, 1, 9);
+        }
+        cr_assert(damage(STORAGE_DATA, 0, SLICE_EMPTY));
+        begin(1, i == 2 ? TXN_FINISH : TXN_PREWRITE, "c");
+        keep(TXN_REFUSED_BOUND);
+        if (i == 0) build_guard(&build, TXN_GUARD_EXISTS, "k");
+        if (i == 1) build_delete(&build, "k");
+        if (i < 2) build_put(&build, "l", "1");
+        cr_assert_eq(evaluate(), STATUS_CORRUPTION, "%d", i);
+    }
+}
+
 /* ---- caches ---- */
 
 Test(txn_phases, cache_of_rows_is_bounded_and_never_stale) {
@@ -432,4 +567,53 @@ Test(txn_phases, clean_up_reads_nothing_and_leaves_nothing_cached) {
     }
     cr_assert_eq(range.apply->overlay.open_locks.rows.count, 0);
     cr_assert_eq(range.apply->overlay.open_records.rows.count, 0);
+}
+
+Test(txn_phases, cache_of_versions_tells_keys_of_one_slot_apart_and_keeps_what_fits) {
+    static uint8_t bytes[TXN_CACHE_KEY_BYTES_MAX + 1];
+    struct txn_cache cache = {0};
+    struct mvcc_version got;
+    for (size_t i = 0; i < 3; i++) {
+        const struct mvcc_version version = {
+            .kind = MVCC_PUT, .value = {bytes, TXN_CACHE_VALUE_BYTES_MAX + (i == 1)}};
+        struct slice key = {bytes, TXN_CACHE_KEY_BYTES_MAX + (i == 2)};
+        txn_cache_update(&cache, 7, key, &version, true);
+        txn_cache_update(&cache, 7, text("other"), &version, false);
+        cr_assert_eq(txn_cache_get(&cache, 7, key, &got), i == 0);
+        cr_assert_not(txn_cache_get(&cache, 7, text("other"), &got));
+    }
+    txn_cache_done(&cache);
+}
+
+Test(txn_phases, hot_keys_are_read_once_and_rounds_keep_no_memory) {
+    build_begin(&build, "");
+    build_add(&build, "k", 1, 0, 9);
+    build_add(&build, "l", 1, 0, 9);
+    for (int64_t sum = 1; sum < 5; sum++) {
+        if (sum == 3) memory_engine_fail(range.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
+        cr_assert_eq(range_run(&range, &build).numbers[0], sum);
+        range_end_round(&range);
+        cr_assert_eq(range.apply->overlay.arena.used_bytes, 0);
+    }
+}
+
+Test(txn_phases, empty_value_replaces_the_one_that_the_round_knew) {
+    put("k", "1");
+    build_begin(&build, "");
+    build_equals(&build, "k", "1");
+    build_put(&build, "k", "");
+    cr_assert_eq(range_run(&range, &build).result, TXN_DONE);
+    cr_assert_eq(run().result, TXN_REFUSED_GUARD);
+}
+
+/* Else replicas whose rounds differ would refuse different commands. */
+Test(txn_phases, key_of_an_interval_counts_once_wherever_its_versions_are) {
+    txn_apply_set_steps_max(range.apply, 2 + TXN_INTERVAL_STEPS + 1);
+    build_begin(&build, "");
+    build_unchanged(&build, "a", "z", UINT64_MAX);
+    build_put(&build, "k", "1");
+    for (int i = 1; i <= 9; i++) {
+        cr_assert_eq(range_run(&range, &build).result, TXN_DONE);
+        if (i % 3 == 0) range_end_round(&range);
+    }
 }

@@ -167,3 +167,37 @@ Test(txn_sweep, guards_from_before_the_safe_point_are_too_old) {
     txn_sweep_done(&result);
     range_done(&range);
 }
+
+Test(txn_sweep, search_changes_nothing_and_begins_its_result_anew) {
+    struct range_under_test range;
+    struct txn_sweep result = {0};
+    range_init(&range);
+    (void)run_op(&range, "", TXN_OP_INSERT, "a");
+    (void)run_op(&range, "", TXN_OP_INSERT, "b");
+    range.span.safe_point = run_op(&range, "", TXN_OP_DELETE, "a").commit_ts;
+    for (uint32_t keys = 1; keys <= 2; keys++) {
+        cr_assert_eq(txn_sweep(range.engine, &range.span, keys, NULL, &result), STATUS_OK);
+        cr_assert(result.looked_at == keys && result.found == 1 && result.next.len == 2 - keys);
+    }
+    txn_sweep_done(&result);
+    range_done(&range);
+}
+
+/* A key that is too short, and a note that is cut. */
+Test(txn_sweep, stops_at_a_damaged_row) {
+    for (int i = 0; i < 2; i++) {
+        struct range_under_test range;
+        struct txn_sweep result = {0};
+        range_init(&range);
+        if (i == 0)
+            storage_batch_put(range.batch, STORAGE_DATA,
+                              slice_make("aaaaaaaaaaaa", MVCC_VERSION_BYTES), text("?"));
+        if (i == 1) mvcc_put_noted(range.batch, text("b"), 1, text("\7cut"), text("1"));
+        mvcc_delete(range.batch, text("b"), 2);
+        range.span.safe_point = run_op(&range, "", TXN_OP_INSERT, "c").commit_ts;
+        cr_assert_eq(txn_sweep(range.engine, &range.span, 9, range.batch, &result),
+                     STATUS_CORRUPTION);
+        txn_sweep_done(&result);
+        range_done(&range);
+    }
+}
