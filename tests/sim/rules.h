@@ -121,7 +121,10 @@ struct sim_rules {
     struct speaker_rules speakers[SIM_HOSTS_MAX][SIM_RANGES_MAX + 1]; /* by group */
     struct call_rules calls[SIM_NODES_MAX][SIM_ROUTERS][CALLS_KEPT];
     struct promise_rules promises[SIM_HOSTS_MAX][SIM_RANGES_MAX + 1]; /* by group */
-    struct range_epoch known[SIM_ROUTERS][SIM_RANGES_MAX + 1];        /* to the router's process */
+    struct known_route {
+        uint64_t serial;
+        struct range_epoch epoch;
+    } known[SIM_ROUTERS][SIM_RANGES_MAX + 1]; /* to the router's process */
 };
 
 /* auditor.c: after a turn of the replica's worker. */

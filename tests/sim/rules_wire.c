@@ -363,22 +363,24 @@ void sim_rules_router_began(struct sim *sim, const struct sim_host *host) {
     memset(sim->rules->known[host->number - 1], 0, sizeof(sim->rules->known[0]));
 }
 
-/* What it gave up it may learn anew, from whoever comes first. */
+/* What it gave up it may learn anew, from whoever comes first; also within one step. */
 void sim_rules_router(struct sim *sim, const struct sim_host *host, const struct router *router) {
-    struct range_epoch before[SIM_RANGES_MAX + 1];
+    struct known_route before[SIM_RANGES_MAX + 1];
     memcpy(before, sim->rules->known[host->number - 1], sizeof(before));
     sim_rules_router_began(sim, host);
     for (size_t i = 0; i < router->cache.count; i++) {
         const struct range_descriptor *descriptor = &router->cache.ordered[i]->descriptor;
         uint32_t slot = sim_range_slot(sim, descriptor->range_id);
-        const struct range_epoch *known = &before[slot];
-        if (descriptor->epoch.conf_version < known->conf_version ||
-            descriptor->epoch.span_version < known->span_version)
+        const struct range_epoch *known = &before[slot].epoch;
+        uint64_t serial = router->cache.ordered[i]->serial;
+        if (serial == before[slot].serial &&
+            (descriptor->epoch.conf_version < known->conf_version ||
+             descriptor->epoch.span_version < known->span_version))
             sim_broken(sim, "what a router knows of a range never gets older",
                        "router %u: range %" PRIu64 " went from version %" PRIu64 ".%" PRIu64
                        " to %" PRIu64 ".%" PRIu64,
                        host->number, descriptor->range_id, known->conf_version, known->span_version,
                        descriptor->epoch.conf_version, descriptor->epoch.span_version);
-        sim->rules->known[host->number - 1][slot] = descriptor->epoch;
+        sim->rules->known[host->number - 1][slot] = (struct known_route){serial, descriptor->epoch};
     }
 }
