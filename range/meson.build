@@ -87,6 +87,7 @@ range_sources = files(
   'transfer.c',
   'unsafe_plan.c',
   'unsafe_recovery.c',
+  'unsafe_state.c',
   'update_locks.c',
   'version.c',
   'watch.c',

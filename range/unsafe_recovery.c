@@ -86,19 +86,6 @@ void range_unsafe_recovery_step(struct range_replica *replica,
         propose_removal(replica, &lost, absent);
 }
 
-bool range_unsafe_recovery_pending(const struct range_replica *replica) {
-    return raft_is_forced(replica->raft) ||
-           range_fence_takes_majority(&replica->worker->store->fence, &replica->descriptor);
-}
-
-bool range_unsafe_recovery_keeps(const struct range_replica *replica,
-                                 const struct range_descriptor *newer) {
-    for (uint32_t i = 0; i < newer->replica_count; i++)
-        if (!range_fence_has(&replica->worker->store->fence, newer->replicas[i].node_id))
-            return false;
-    return range_unsafe_recovery_pending(replica);
-}
-
 void range_unsafe_recovery_discard(struct range_replica *replica,
                                    const struct range_maintenance *request) {
     if (replica->descriptor.epoch.span_version == request->span_version &&
