@@ -1,4 +1,6 @@
 /* The answers by which people and their programs decide, and what scattering may choose. */
+#include <stdlib.h>
+
 #include "placement/admin_ranges.h"
 #include "tests/placement/calls.h"
 
@@ -126,4 +128,54 @@ Test(placement_admin_lists, a_repeated_request_is_told_its_own_operator) {
     for (int i = 0; i < 2; i++)
         cr_assert(!SAYS("\"range\":1", OPERATOR_ADD, .range_id = 2, .key = TEXT("split")) &&
                   !result.status);
+}
+
+struct paging {
+    uint32_t ranges, pages;
+    struct buf next;
+};
+
+static void take_page(void *ctx, const struct placement_admin_reply *reply) {
+    struct paging *paging = ctx;
+    cr_assert_eq(reply->status, STATUS_OK);
+    cJSON *page = cJSON_ParseWithLength((const char *)reply->json.data, reply->json.len);
+    paging->ranges += (uint32_t)cJSON_GetArraySize(cJSON_GetObjectItem(page, "ranges"));
+    paging->pages++;
+    buf_clear(&paging->next);
+    const char *hex = cJSON_GetStringValue(cJSON_GetObjectItem(page, "next"));
+    for (; hex && *hex; hex += 2)
+        buf_append_byte(&paging->next, (uint8_t)strtoul((char[]){hex[0], hex[1], 0}, NULL, 16));
+    cJSON_Delete(page);
+}
+
+Test(placement_admin_lists, pages_of_ranges_are_bounded_by_count_and_bytes_and_add_up) {
+    const struct {
+        uint32_t ranges, pages;
+        int key_len;
+    } rows[] = {{500, 1, 4}, {501, 2, 4}, {200, 2, 200}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        calls_end();
+        calls_begin();
+        for (uint32_t id = 2; id <= rows[i].ranges; id++) {
+            struct placement_descriptor range = driver->state.ranges[1].descriptor;
+            range.range_id = id;
+            range.epoch.span_version++;
+            range.start = buf_from_slice(TEXT("m"));
+            range.end = (struct buf){0};
+            if (id > 2) buf_printf(&range.start, "%0*u", rows[i].key_len, id);
+            if (id < rows[i].ranges) buf_printf(&range.end, "m%0*u", rows[i].key_len, id + 1);
+            call_as_leader(1, &range);
+            buf_done(&range.start);
+            buf_done(&range.end);
+        }
+        struct paging paging = {0};
+        do {
+            const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_RANGES,
+                                                            .start = slice_from_buf(&paging.next)};
+            placement_driver_admin(driver, &request, group.now_us, take_page, &paging);
+            cr_assert_leq(paging.pages, rows[i].pages);
+        } while (paging.next.len > 0);
+        cr_assert(paging.ranges == rows[i].ranges && paging.pages == rows[i].pages, "row %zu", i);
+        buf_done(&paging.next);
+    }
 }

@@ -2,6 +2,8 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
+#include "placement/driver.h"
+#include "raft/internal.h"
 #include "tests/placement/group.h"
 
 static struct group group;
@@ -85,4 +87,36 @@ Test(placement_range_ids, are_given_to_who_needs_them) {
     cr_assert_eq(ask(1, 0).range_ids_count, 0);
     cr_assert_eq(take(1, 10, last), last + 10);
     cr_assert_eq(take(1, UINT32_MAX, last), last + 10 + PLACEMENT_RANGE_IDS_MAX);
+}
+
+/* As when too much is uncommitted. */
+static void drop_proposals(bool drop) {
+    struct raft *raft = group_wait_leader(&group)->driver->raft;
+    raft->uncommitted_bytes = drop ? 2 * raft->config.uncommitted_bytes_max : 0;
+}
+
+Test(placement_range_ids, a_dropped_proposal_is_made_again) {
+    group_init(&group, 1, 14, NULL);
+    group_give_birth(&group, 1);
+    drop_proposals(true);
+    for (int i = 0; i < 2; i++) {
+        cr_assert_eq(ask(1, 10).range_ids_count, 0);
+        group_settle(&group);
+    }
+    drop_proposals(false);
+    cr_assert_eq(ask(1, 10).range_ids_count, 0);
+    group_settle(&group);
+    cr_assert_eq(ask(1, 10).range_ids_count, 10);
+}
+
+Test(placement_range_ids, a_dropped_birth_is_proposed_again) {
+    struct placement_register_request request = group_node(1);
+    group_init(&group, 1, 15, NULL);
+    cr_assert_eq(group_register(&group, &request).status, STATUS_OK);
+    for (int drop = 1; drop >= 0; drop--) {
+        drop_proposals(drop);
+        group_beat(&group, 1);
+        group_run(&group, GROUP_STEP_US);
+        cr_assert_eq(group_status(&group).born, !drop);
+    }
 }

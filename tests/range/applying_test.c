@@ -1,6 +1,7 @@
 /* Rounds of applying: their bounds, what they refuse, what stops the process, what the log keeps.
  */
 #include "range/apply_queue.h"
+#include "range/compact.h"
 #include "range/entry.h"
 #include "tests/range/solo.h"
 
@@ -65,16 +66,24 @@ Test(range_applying, what_cannot_be_applied_stops_the_process) {
     }
 }
 
-Test(range_applying, a_failure_of_the_engine_stops_the_process) {
+static void apply_with_fault(enum status fault) {
     struct txn_op insert = {.kind = TXN_OP_INSERT, .key = SLICE_LITERAL("a")};
     solo_start();
     solo.peers_held = true;
     solo_ask(solo_command((struct txn_command){.op_count = 1, .ops = &insert}));
     solo.peers_held = false;
-    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, fault);
     solo_expect_fatal("the storage engine");
-    memory_engine_fail(solo.engine, MEMORY_ENGINE_WRITE, 0, STATUS_IO);
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_WRITE, 0, fault);
     solo_expect_fatal("write of effects");
+}
+
+Test(range_applying, a_failure_of_the_engine_stops_the_process) {
+    apply_with_fault(STATUS_IO);
+}
+
+Test(range_applying, corruption_stops_the_process) {
+    apply_with_fault(STATUS_CORRUPTION);
 }
 
 Test(range_applying, a_turn_applies_so_many_commands_and_the_next_goes_on_there) {
@@ -279,4 +288,23 @@ Test(range_applying, commands_are_refused_at_the_configured_steps) {
     cr_assert_eq(solo_ask(solo_command((struct txn_command){.guard_count = 1, .guards = &guard}))
                      ->outcome.result,
                  TXN_REFUSED_WORK);
+}
+
+static void compact_left(void) {
+    struct storage_batch *batch = storage_batch_new(solo.engine);
+    range_compact(solo_replica(SOLO_LEFT), batch);
+    storage_batch_free(batch);
+}
+
+Test(range_applying, log_compaction_stops_the_process_when_it_cannot_read_a_term) {
+    const enum status faults[] = {STATUS_IO, STATUS_CORRUPTION};
+    solo_start();
+    for (int i = 0; i < 4; i++)
+        solo_write(solo_put("a", "1"));
+    solo.store->config.log_compact_step = 1;
+    solo.store->config.log_entries_kept = 2;
+    for (size_t i = 0; i < SOLO_COUNT(faults); i++) {
+        memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, faults[i]);
+        solo_expect_fatal_in(compact_left, "log read");
+    }
 }

@@ -595,3 +595,17 @@ Test(range_change_rules, no_epoch_is_proposed_in_a_merge_or_without_an_id_for_th
         cr_assert_eq(script_last_index(replica), replica->applied.applied.index);
     }
 }
+
+Test(range_change_rules, no_keys_are_ceded_in_a_joint_configuration) {
+    for (int joint = 0; joint < 2; joint++) {
+        struct range_replica *replica = leader_of("vvv");
+        fence(3);
+        uint64_t last = script_last_index(replica);
+        replica->descriptor.joint = joint; /* a real one would be left at once */
+        range_unsafe_recovery_step(replica, &(struct range_maintenance){.span_version = SPAN,
+                                                                        .start = BYTES('e'),
+                                                                        .end = BYTES('h')});
+        replica->descriptor.joint = false;
+        cr_assert_eq(script_last_index(replica), last + !joint);
+    }
+}

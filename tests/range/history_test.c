@@ -126,7 +126,7 @@ Test(range_history, an_entry_that_removes_keys_sees_the_commands_before_it) {
     cr_assert(!has_row("h"));
 }
 
-Test(range_history, an_entry_that_cannot_remove_all_does_not_say_so) {
+static void remove_with_fault(enum status fault) {
     solo_start();
     solo_write(solo_put_many('h', RANGE_SWEEP_APPLIED_MAX + 1, "1"));
     uint64_t last = put_and_delete("i");
@@ -137,8 +137,16 @@ Test(range_history, an_entry_that_cannot_remove_all_does_not_say_so) {
     solo.peers_held = true;
     change(last, last, "i", "i");
     solo.peers_held = false;
-    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, fault);
     solo_expect_fatal("the storage engine");
+}
+
+Test(range_history, an_entry_that_cannot_remove_all_does_not_say_so) {
+    remove_with_fault(STATUS_IO);
+}
+
+Test(range_history, corruption_stops_the_removal_of_deleted_keys) {
+    remove_with_fault(STATUS_CORRUPTION);
 }
 
 Test(range_history, the_engine_hears_of_a_safe_point_when_it_is_durable) {
@@ -341,16 +349,24 @@ Test(range_history, a_search_that_stands_behind_a_split_ends_and_the_new_half_ha
     cr_assert(!has_row("o") && state()->swept == state()->safe_point);
 }
 
-Test(range_history, keys_that_were_gained_are_searched_from_the_start) {
+static void search_with_fault(enum status fault) {
     prepare_long_search();
     solo_run_us(STEP_US);
     range_forget_gained(solo_replica(SOLO_MIDDLE));
     cr_assert(solo_replica(SOLO_MIDDLE)->forgetting.sweep_safe_point == 0 &&
               solo_replica(SOLO_MIDDLE)->forgetting.last_deletion_ts == UINT64_MAX);
     range_forget_follow(solo_replica(SOLO_MIDDLE));
-    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, fault);
     solo.now_us += SOLO_TICK_US;
     solo_expect_fatal("search for deleted keys");
+}
+
+Test(range_history, keys_that_were_gained_are_searched_from_the_start) {
+    search_with_fault(STATUS_IO);
+}
+
+Test(range_history, corruption_stops_the_search_for_deleted_keys) {
+    search_with_fault(STATUS_CORRUPTION);
 }
 
 Test(range_history, the_last_step_of_a_safe_point_may_be_a_short_one) {
@@ -418,4 +434,23 @@ Test(range_history, a_safe_point_whose_entry_was_refused_is_proposed_again) {
     solo_replica(SOLO_MIDDLE)->range_state.freeze.left_id = 0;
     solo_run_us(SOLO_SECOND_US);
     cr_assert_eq(state()->safe_point, last);
+}
+
+Test(range_history, a_check_holds_the_safe_point_of_keys_that_were_split_off) {
+    solo_start();
+    range_checksum_propose(solo_replica(SOLO_MIDDLE), 1);
+    solo_settle();
+    const struct range_reply *split = solo_ask((struct range_request){
+        .kind = RANGE_SPLIT, .range_id = SOLO_MIDDLE, .split_key = SLICE_LITERAL("k")});
+    SOLO_EXPECT(split, RANGE_REPLY_OK);
+    const uint64_t ids[] = {SOLO_MIDDLE, split->sibling->range_id, SOLO_LEFT, SOLO_RIGHT};
+    for (size_t i = 0; i < SOLO_COUNT(ids); i++)
+        solo_safe_point(ids[i], 50);
+    solo_run_us(2 * SOLO_SECOND_US);
+    for (size_t i = 0; i < SOLO_COUNT(ids); i++)
+        cr_assert_eq(solo_replica(ids[i])->forgetting.engine_safe_point, i < 2 ? 0 : 50);
+    cr_assert(range_store_work(solo.store));
+    solo_run_us(2 * SOLO_TICK_US);
+    for (size_t i = 0; i < SOLO_COUNT(ids); i++)
+        cr_assert_eq(solo_replica(ids[i])->forgetting.engine_safe_point, 50);
 }

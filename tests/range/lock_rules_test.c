@@ -116,15 +116,54 @@ Test(range_lock_rules, writes_of_one_range_go_on_together_and_keep_what_was_know
     cr_assert(solo.worker->lock_waits.count == 0 && solo.syncs == syncs + 2);
 }
 
+Test(range_lock_rules, only_the_first_sixteen_writes_that_wait_keep_prewrites_out) {
+    share(10, "a", "c");
+    for (unsigned i = 0; i <= 16; i++)
+        SOLO_EXPECT(put(solo_key('b', i)), SOLO_WAITS);
+    SOLO_EXPECT(share(20, solo_key('b', 15), ""), RANGE_REPLY_LOCKED);
+    SOLO_EXPECT(share(30, solo_key('b', 16), ""), RANGE_REPLY_OK);
+}
+
+/* The first one times out before it is proposed, so no entry wakes the second. */
+Test(range_lock_rules, tick_wakes_who_waited_behind_a_prewrite_that_never_came) {
+    struct txn_part part = part_of(30, TXN_PREWRITE, "a");
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = part.key};
+    struct range_request first =
+        solo_command((struct txn_command){.op_count = 1, .ops = &op, .part = &part});
+    first.timeout_us = SOLO_TICK_US;
+    prewrite(50, "a");
+    solo_ask(first);
+    const struct range_reply *second = put("a");
+    part = part_of(50, TXN_RELEASE, "a");
+    solo.peers_held = true;
+    solo_ask(solo_command((struct txn_command){.part = &part}));
+    solo.peers_held = false;
+    solo.oracle_held = true;
+    solo_settle();
+    cr_assert_eq(solo.worker->lock_waits.count, 1);
+    solo_run_us(2 * SOLO_TICK_US);
+    cr_assert_eq(solo.worker->lock_waits.count, 0);
+    solo_resume();
+    SOLO_EXPECT(second, RANGE_REPLY_OK);
+}
+
 static void reload_locks(void) {
     range_lock_reload(solo.worker, &solo_replica(SOLO_LEFT)->descriptor);
 }
 
-Test(range_lock_rules, node_stops_when_it_cannot_load_locks) {
+static void reload_with_fault(enum status fault) {
     reload_locks();
-    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, fault);
     solo_expect_fatal_in(reload_locks, "read of the locks");
     memory_engine_fail_after(solo.engine, 0, STATUS_OK);
+}
+
+Test(range_lock_rules, node_stops_when_it_cannot_load_locks) {
+    reload_with_fault(STATUS_IO);
+}
+
+Test(range_lock_rules, node_stops_when_its_locks_are_corrupt) {
+    reload_with_fault(STATUS_CORRUPTION);
 }
 
 Test(range_lock_rules, write_waits_for_its_own_key_when_the_interval_changes) {

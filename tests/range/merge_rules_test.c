@@ -1,6 +1,7 @@
 /* Each rule of a merge by itself: when it begins, freezes, absorbs, and is rolled back. */
 #include "raft/internal.h"
 #include "range/absorb.h"
+#include "range/safe_point.h"
 #include "tests/range/script.h"
 
 TestSuite(range_merge_rules, .init = script_init, .fini = script_done, .timeout = 60);
@@ -514,4 +515,21 @@ Test(range_merge_rules, an_absorbed_replica_goes_unless_its_neighbour_here_needs
     cr_assert_not(goes_when_told("c", RIGHT_SPAN), "that is no later span");
     cr_assert_not(goes_when_told("n", RIGHT_SPAN + 1), "that is its own right half");
     cr_assert(goes_when_told("c", RIGHT_SPAN + 1));
+}
+
+Test(range_merge_rules, a_check_holds_the_safe_point_of_keys_that_were_absorbed) {
+    struct raft_log_id id;
+    led_by(2, 2);
+    script.background_held = true;
+    script_commit(right, RANGE_ENTRY_CHECKSUM, BYTES(1, 0, 0, 0, 0, 0, 0, 0));
+    merge_by_entries();
+    cr_assert(merged());
+    script_elect(left);
+    cr_assert_eq(range_safe_point_propose(left, &(struct range_safe_point){.safe_point = 50}, &id),
+                 STATUS_OK);
+    script_pass(2 * SECOND_US);
+    cr_assert_eq(left->forgetting.engine_safe_point, 0);
+    script.background_held = false;
+    script_pass(2 * TICK_US);
+    cr_assert_eq(left->forgetting.engine_safe_point, 50);
 }

@@ -357,12 +357,20 @@ Test(range_peers, a_vote_for_a_range_of_another_worker_is_told_to_nobody) {
     cr_assert_eq(solo.peers[2].frames, 0);
 }
 
-Test(range_peers, a_vote_that_cannot_be_read_is_not_taken_for_none) {
+static void vote_with_fault(enum status fault) {
     cr_assert_eq(solo_open(), STATUS_OK);
     solo_message(9, (struct raft_message){
                         .kind = RAFT_MSG_VOTE, .term = 7, .log = {.term = 6, .index = 11}});
-    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, fault);
     solo_expect_fatal("read of a vote");
+}
+
+Test(range_peers, a_vote_that_cannot_be_read_is_not_taken_for_none) {
+    vote_with_fault(STATUS_IO);
+}
+
+Test(range_peers, a_corrupt_vote_is_not_taken_for_none) {
+    vote_with_fault(STATUS_CORRUPTION);
 }
 
 Test(range_peers, any_one_silent_worker_makes_its_node_away) {

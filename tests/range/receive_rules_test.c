@@ -569,3 +569,20 @@ Test(range_receive_rules, goes_on_ending_those_in_its_way_where_it_had_to_stop) 
     script_restart();
     cr_assert(!script_find(4)->raft && !script_find(5)->raft && !script_find(6)->raft);
 }
+
+Test(range_receive_rules, a_leader_that_it_deposes_sends_its_watches_elsewhere) {
+    struct script_waiters waiters = script_wait(script_leader(2, "c", "m"), "d");
+    begin(2, "c", "m");
+    cr_assert_eq(finish(), RANGE_SNAPSHOT_INSTALLED);
+    cr_assert(script_all_heard(waiters, RANGE_REPLY_NOT_LEADER));
+}
+
+Test(range_receive_rules, a_complete_one_of_a_leader_deposed_meanwhile_changes_nothing) {
+    struct range_replica *replica = script_follower(2, "c", "m");
+    begin(2, "c", "m");
+    cr_assert_eq(row(STORAGE_DATA, "d", MVCC_VERSION_BYTES), RANGE_SNAPSHOT_CONTINUE);
+    script_hear(3, 2, (struct raft_message){.kind = RAFT_MSG_HEARTBEAT, .term = TERM + 2});
+    cr_assert_eq(finish(), RANGE_SNAPSHOT_INSTALLED, "which also means: not needed any more");
+    cr_assert(receives() == 0 && replica->life == RANGE_ACTIVE);
+    cr_assert(replica->applied.applied.index < INDEX && !script_has_rows("c", "m"));
+}

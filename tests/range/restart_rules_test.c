@@ -84,14 +84,14 @@ Test(range_restart_rules, a_removal_that_was_applied_is_finished) {
     cr_assert_eq(script_find(2)->removal.committed.index, RANGE_INITIAL_INDEX + 2);
 }
 
-Test(range_restart_rules, a_start_that_fails_anywhere_says_so_and_loses_nothing) {
+static void start_with_fault(enum status fault) {
     for (unsigned operation = MEMORY_ENGINE_READ; operation <= MEMORY_ENGINE_WRITE; operation++) {
-        enum status status = STATUS_IO;
+        enum status status = fault;
         for (uint64_t countdown = 0; status != STATUS_OK; countdown++) {
             anew();
-            memory_engine_fail(script.engine, operation, countdown, STATUS_IO);
+            memory_engine_fail(script.engine, operation, countdown, fault);
             status = script_start();
-            cr_assert_eq(status, memory_engine_failed(script.engine) ? STATUS_IO : STATUS_OK);
+            cr_assert_eq(status, memory_engine_failed(script.engine) ? fault : STATUS_OK);
             script_stop();
             memory_engine_crash(script.engine, memory_engine_unsynced_writes(script.engine));
             cr_assert_eq(script_start(), STATUS_OK);
@@ -100,6 +100,14 @@ Test(range_restart_rules, a_start_that_fails_anywhere_says_so_and_loses_nothing)
                       range_fence_has(&script.store->fence, 6));
         }
     }
+}
+
+Test(range_restart_rules, a_start_that_fails_anywhere_says_so_and_loses_nothing) {
+    start_with_fault(STATUS_IO);
+}
+
+Test(range_restart_rules, corruption_anywhere_fails_the_start) {
+    start_with_fault(STATUS_CORRUPTION);
 }
 
 Test(range_restart_rules, a_fence_counts_when_it_is_durable_and_fences_are_bounded) {

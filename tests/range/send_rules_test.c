@@ -1,5 +1,6 @@
 /* Each rule of sending a snapshot by itself. The test is the receiver, a learner on node 4. */
 #include "raft/internal.h"
+#include "range/safe_point.h"
 #include "range/snapshot_send.h"
 #include "storage/memory_engine.h"
 #include "tests/range/script.h"
@@ -249,11 +250,19 @@ static void read_chunks(void) {
     cr_assert(range_store_work(script.store));
 }
 
-Test(range_send_rules, a_failed_read_is_never_taken_for_the_end_of_the_range) {
+static void send_with_fault(enum status fault) {
     script.background_held = true;
     acknowledge(1, RANGE_SNAPSHOT_CONTINUE);
-    memory_engine_fail(script.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
+    memory_engine_fail(script.engine, MEMORY_ENGINE_READ, 0, fault);
     cr_assert(script_dies(read_chunks));
+}
+
+Test(range_send_rules, a_failed_read_is_never_taken_for_the_end_of_the_range) {
+    send_with_fault(STATUS_IO);
+}
+
+Test(range_send_rules, corruption_is_never_taken_for_the_end_of_the_range) {
+    send_with_fault(STATUS_CORRUPTION);
 }
 
 Test(range_send_rules, its_replica_stays_with_its_worker_meanwhile) {
@@ -277,4 +286,36 @@ Test(range_send_rules, the_cores_message_may_outlive_its_cut) {
     range_snapshot_abort_sends(leader);
     range_snapshot_start(leader, &(struct raft_message){.to = REPLICA(4), .snapshot = &snapshot});
     cr_assert_eq(script_progress(leader, 4)->state, RAFT_PROGRESS_PROBE);
+}
+
+/* Only this worker knows of the snapshot, so the new half must not leave it either. */
+Test(range_send_rules, holds_the_safe_point_of_keys_that_were_split_off) {
+    const struct range_safe_point point = {.safe_point = 50};
+    struct raft_log_id id;
+    script_commit(leader, RANGE_ENTRY_SPLIT, BYTES(SPAN, CONF, 7, REPLICA(1), 'd'));
+    struct range_replica *replicas[] = {leader, script_find(7), other};
+    if (!replicas[1]->leads) script_elect(replicas[1]);
+    cr_assert(range_migration_begin(leader->worker, 7, 1));
+    for (size_t i = 0; i < COUNT(replicas); i++)
+        cr_assert_eq(range_safe_point_propose(replicas[i], &point, &id), STATUS_OK);
+    script_pass(2 * SECOND_US);
+    for (size_t i = 0; i < COUNT(replicas); i++)
+        cr_assert_eq(replicas[i]->forgetting.engine_safe_point, replicas[i] == other ? 50 : 0);
+    acknowledge(0, RANGE_SNAPSHOT_INSTALLED);
+    script_pass(2 * SECOND_US);
+    for (size_t i = 0; i < COUNT(replicas); i++)
+        cr_assert_eq(replicas[i]->forgetting.engine_safe_point, 50);
+}
+
+Test(range_send_rules, compaction_stops_at_the_snapshot_up_to_a_limit_of_its_own) {
+    script.store->config.log_compact_step = 1;
+    script.store->config.log_entries_kept = 2;
+    script.store->config.log_snapshot_entries = 8;
+    write_rows(8);
+    cr_assert_eq(leader->applied.truncated.index, cut_index);
+    write_rows(1);
+    cr_assert_eq(leader->applied.truncated.index, cut_index + 1);
+    acknowledge(0, RANGE_SNAPSHOT_REFUSED);
+    write_rows(1);
+    cr_assert_eq(leader->applied.truncated.index, leader->applied.applied.index - 2);
 }

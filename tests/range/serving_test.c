@@ -320,7 +320,7 @@ Test(range_serving, reads_and_appends_do_not_wait_for_the_disk) {
     cr_assert_eq(solo.peers[2].frames, 1);
 }
 
-Test(range_serving, a_failure_of_the_engine_is_never_taken_for_an_absent_key) {
+static void serve_with_fault(enum status fault) {
     solo_start();
     uint64_t written = solo_write(solo_put("a", "1"));
     solo_write(solo_put("h", "1"));
@@ -334,11 +334,19 @@ Test(range_serving, a_failure_of_the_engine_is_never_taken_for_an_absent_key) {
                  {solo_watch("h", "i", 0), "scan for a watch"}};
     for (size_t i = 0; i < SOLO_COUNT(cases); i++) {
         solo_send(cases[i].request);
-        memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
+        memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, fault);
         solo_expect_fatal(cases[i].words);
         memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_OK);
         solo_settle();
     }
+}
+
+Test(range_serving, a_failure_of_the_engine_is_never_taken_for_an_absent_key) {
+    serve_with_fault(STATUS_IO);
+}
+
+Test(range_serving, corruption_is_never_taken_for_an_absent_key) {
+    serve_with_fault(STATUS_CORRUPTION);
 }
 
 /* Of the key "a", by a transaction that `name` tells from others. */

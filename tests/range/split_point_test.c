@@ -126,8 +126,8 @@ Test(range_split_point, looks_at_its_own_keys_alone) {
     cr_assert_str_eq(point(&rows), "");
 }
 
-Test(range_split_point, a_failed_read_is_not_taken_for_a_range_that_cannot_be_cut) {
-    enum status status = STATUS_IO;
+static void search_with_fault(enum status fault) {
+    enum status status = fault;
     for (uint64_t reads = 0; status != STATUS_OK; reads++) {
         struct rows rows = begin();
         struct buf key = {0};
@@ -135,11 +135,19 @@ Test(range_split_point, a_failed_read_is_not_taken_for_a_range_that_cannot_be_cu
         put(&rows, "a/1/y", 10);
         put(&rows, "b/1/x", 10);
         cr_assert_eq(storage_write(rows.engine, rows.batch, STORAGE_BUFFERED), STATUS_OK);
-        memory_engine_fail(rows.engine, MEMORY_ENGINE_READ, reads, STATUS_IO);
+        memory_engine_fail(rows.engine, MEMORY_ENGINE_READ, reads, fault);
         status = range_split_point(rows.engine, &rows.descriptor, &key);
-        cr_assert_eq(status, memory_engine_failed(rows.engine) ? STATUS_IO : STATUS_OK);
+        cr_assert_eq(status, memory_engine_failed(rows.engine) ? fault : STATUS_OK);
         buf_done(&key);
         memory_engine_fail_after(rows.engine, 0, STATUS_OK);
         cr_assert_str_eq(point(&rows), "b/1/");
     }
+}
+
+Test(range_split_point, a_failed_read_is_not_taken_for_a_range_that_cannot_be_cut) {
+    search_with_fault(STATUS_IO);
+}
+
+Test(range_split_point, corruption_is_not_taken_for_a_range_that_cannot_be_cut) {
+    search_with_fault(STATUS_CORRUPTION);
 }

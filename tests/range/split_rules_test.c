@@ -403,8 +403,16 @@ static void search_by_size(void) {
     splits_at_size(script_find(2), 1);
 }
 
-Test(range_split_rules, a_failed_read_in_the_search_for_the_middle_stops_the_node) {
+static void search_with_fault(enum status fault) {
     loaded("ab");
-    memory_engine_fail(script.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
+    memory_engine_fail(script.engine, MEMORY_ENGINE_READ, 0, fault);
     cr_assert(script_dies(search_by_size) && script_dies(search_by_order));
+}
+
+Test(range_split_rules, a_failed_read_in_the_search_for_the_middle_stops_the_node) {
+    search_with_fault(STATUS_IO);
+}
+
+Test(range_split_rules, corruption_in_the_search_for_the_middle_stops_the_node) {
+    search_with_fault(STATUS_CORRUPTION);
 }

@@ -346,3 +346,15 @@ Test(range_watching, a_watch_that_expires_before_its_first_look_keeps_its_positi
     solo_run_us(SOLO_TICK_US);
     expect_events(reply, "", first);
 }
+
+Test(range_watching, a_watch_that_waits_moves_with_its_replica) {
+    solo.config.workers = 2;
+    solo_start();
+    const struct range_reply *watch =
+        solo_ask(solo_watch("h", "i", solo_write(solo_put("h", "1"))));
+    solo_migrate(SOLO_MIDDLE);
+    SOLO_EXPECT(watch, SOLO_WAITS);
+    solo_write(solo_put("h", "2"));
+    SOLO_EXPECT(watch, RANGE_REPLY_OK);
+    cr_assert_eq(watch->watch->event_count, 1);
+}

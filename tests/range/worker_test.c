@@ -28,17 +28,25 @@ Test(range_worker, a_configuration_is_checked_at_its_bounds) {
     }
 }
 
-Test(range_worker, every_failure_of_the_engine_fails_the_start) {
+static void start_with_fault(enum status fault) {
     solo_start();
     solo_write(solo_put("a", "1"));
     for (uint64_t countdown = 0;; countdown++) {
         solo.config.election_ticks++; /* the record of promises is written */
-        memory_engine_fail_after(solo.engine, countdown, STATUS_IO);
+        memory_engine_fail_after(solo.engine, countdown, fault);
         enum status status = solo_open();
-        cr_assert_eq(status, memory_engine_failed(solo.engine) ? STATUS_IO : STATUS_OK);
+        cr_assert_eq(status, memory_engine_failed(solo.engine) ? fault : STATUS_OK);
         if (status == STATUS_OK) break;
         memory_engine_crash(solo.engine, memory_engine_unsynced_writes(solo.engine));
     }
+}
+
+Test(range_worker, every_failure_of_the_engine_fails_the_start) {
+    start_with_fault(STATUS_IO);
+}
+
+Test(range_worker, corruption_fails_the_start) {
+    start_with_fault(STATUS_CORRUPTION);
 }
 
 static void put_row(enum storage_family family, struct slice key, struct slice value) {
@@ -438,7 +446,7 @@ Test(range_worker, maintenance_is_refused_or_void_where_it_does_not_fit) {
     range_survivors_done(&survivors);
 }
 
-Test(range_worker, a_check_hashes_the_range_as_of_its_entry_in_portions) {
+static void check_with_fault(enum status fault) {
     solo_start();
     solo_write(solo_put("h", "1"));
     solo.peers_held = true;
@@ -450,9 +458,17 @@ Test(range_worker, a_check_hashes_the_range_as_of_its_entry_in_portions) {
     cr_assert_eq(work_all(), 2);
     cr_assert(result_of(1).state == RANGE_CHECKSUM_DONE && result_of(1).rows == 3);
     begin_check(SOLO_LEFT, 2);
-    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, fault);
     work_all();
     cr_assert_eq(result_of(2).state, RANGE_CHECKSUM_UNREADABLE);
+}
+
+Test(range_worker, a_check_hashes_the_range_as_of_its_entry_in_portions) {
+    check_with_fault(STATUS_IO);
+}
+
+Test(range_worker, a_check_reports_corruption_as_unreadable) {
+    check_with_fault(STATUS_CORRUPTION);
 }
 
 Test(range_worker, a_hash_covers_keys_values_and_state) {

@@ -468,7 +468,7 @@ Test(txn_evaluate, long_values_outlive_their_command_within_a_round) {
 }
 
 /* A failing engine stops the evaluation with its status at every read, and nothing is half done. */
-Test(txn_evaluate, engine_failures_come_through) {
+static void evaluate_with_fault(enum status fault) {
     for (uint64_t countdown = 0; countdown < 4; countdown++) {
         struct range_under_test range;
         struct build build;
@@ -486,16 +486,24 @@ Test(txn_evaluate, engine_failures_come_through) {
         cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &range.arena, &decoded),
                      STATUS_OK);
         txn_apply_begin(range.apply, range.batch);
-        memory_engine_fail_after(range.engine, countdown, STATUS_IO);
+        memory_engine_fail_after(range.engine, countdown, fault);
         struct txn_outcome outcome;
         cr_assert_eq(txn_evaluate(range.apply, &range.span, slice_from_buf(&encoded), &decoded,
                                   &range.arena, &outcome),
-                     STATUS_IO, "read %lu", countdown);
+                     fault, "read %lu", countdown);
         cr_assert_eq(storage_batch_count(range.batch), 0);
         txn_apply_end(range.apply);
         buf_done(&encoded);
         range_done(&range);
     }
+}
+
+Test(txn_evaluate, engine_failures_come_through) {
+    evaluate_with_fault(STATUS_IO);
+}
+
+Test(txn_evaluate, corruption_comes_through) {
+    evaluate_with_fault(STATUS_CORRUPTION);
 }
 
 /* ---- how much a command may take ---- */

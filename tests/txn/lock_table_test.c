@@ -145,13 +145,13 @@ Test(txn_lock_table, answers_as_a_plain_list_does) {
     range_done(&range);
 }
 
-Test(txn_lock_table, load_skips_nothing_that_it_cannot_read) {
+static void load_with_fault(enum status fault) {
     struct buf key = {0}, row = {0};
     range_init(&range);
     prng_init(&prng, 1);
     toggle(0);
-    memory_engine_fail_after(range.engine, 0, STATUS_IO);
-    cr_assert_eq(txn_locks_load(range.locks, range.engine, start, end), STATUS_IO);
+    memory_engine_fail_after(range.engine, 0, fault);
+    cr_assert_eq(txn_locks_load(range.locks, range.engine, start, end), fault);
     memory_engine_fail_after(range.engine, 0, STATUS_OK);
     txn_lock_encode_row_key(&key, &(struct txn_lock){.key = text("B")});
     txn_lock_encode_row(&row, slots);
@@ -167,6 +167,14 @@ Test(txn_lock_table, load_skips_nothing_that_it_cannot_read) {
     buf_done(&key);
     buf_done(&row);
     range_done(&range);
+}
+
+Test(txn_lock_table, load_skips_nothing_that_it_cannot_read) {
+    load_with_fault(STATUS_IO);
+}
+
+Test(txn_lock_table, load_skips_no_corrupt_block) {
+    load_with_fault(STATUS_CORRUPTION);
 }
 
 /* Another worker may remove a lock as soon as it was found. */

@@ -432,10 +432,10 @@ static void build_every_access(void) {
 }
 
 /* A replica that went on after a failed read would fork history. */
-Test(txn_phases, every_failed_read_comes_through) {
+static void run_phases_with_fault(enum status fault) {
     for (unsigned variant = 0; variant < 2 * (TXN_PUSH + 1); variant++) {
         enum txn_phase phase = variant / 2;
-        enum status status = STATUS_IO;
+        enum status status = fault;
         for (uint64_t countdown = 0; status != STATUS_OK; countdown++) {
             start_over();
             put("c", "1");
@@ -447,11 +447,19 @@ Test(txn_phases, every_failed_read_comes_through) {
                 part.commit_ts = variant % 2 * ts;
                 keep(TXN_DONE);
             }
-            memory_engine_fail(range.engine, MEMORY_ENGINE_READ, countdown, STATUS_IO);
+            memory_engine_fail(range.engine, MEMORY_ENGINE_READ, countdown, fault);
             status = evaluate();
-            cr_assert_eq(status, memory_engine_failed(range.engine) ? STATUS_IO : STATUS_OK);
+            cr_assert_eq(status, memory_engine_failed(range.engine) ? fault : STATUS_OK);
         }
     }
+}
+
+Test(txn_phases, every_failed_read_comes_through) {
+    run_phases_with_fault(STATUS_IO);
+}
+
+Test(txn_phases, corruption_comes_through) {
+    run_phases_with_fault(STATUS_CORRUPTION);
 }
 
 /* Replaces the value of the row at that position; false: there are fewer. */
@@ -615,5 +623,24 @@ Test(txn_phases, key_of_an_interval_counts_once_wherever_its_versions_are) {
     for (int i = 1; i <= 9; i++) {
         cr_assert_eq(range_run(&range, &build).result, TXN_DONE);
         if (i % 3 == 0) range_end_round(&range);
+    }
+}
+
+/* A refusal is remembered for good, so none is decided while a lock is in the way. */
+Test(txn_phases, locked_comes_before_too_old_and_too_much_work) {
+    for (int variant = 0; variant < 4; variant++) {
+        bool too_old = variant % 2, as_prewrite = variant / 2;
+        enum txn_result refusal = too_old ? TXN_REFUSED_TOO_OLD : TXN_REFUSED_WORK;
+        start_over();
+        range.span.safe_point = prewrite(1, "k", "k").commit_ts - 1;
+        if (!too_old) txn_apply_set_steps_max(range.apply, TXN_INTERVAL_STEPS - 1);
+        for (int locked = 1; locked >= 0; locked--) {
+            begin(2, TXN_PREWRITE, "d");
+            if (!as_prewrite) build_begin(&build, "request");
+            build_unchanged(&build, "d", "e", too_old ? 0 : UINT64_MAX);
+            build_put(&build, "k", "2");
+            cr_assert_eq(run().result, locked ? TXN_LOCKED : refusal, "variant %d", variant);
+            ask(1, TXN_RELEASE, "k", 0);
+        }
     }
 }

@@ -201,3 +201,28 @@ Test(txn_sweep, stops_at_a_damaged_row) {
         range_done(&range);
     }
 }
+
+static void sweep_with_fault(enum status fault) {
+    enum status status = fault;
+    for (uint64_t reads = 0; status != STATUS_OK; reads++) {
+        struct range_under_test range;
+        struct txn_sweep result = {0};
+        range_init(&range);
+        (void)run_op(&range, "first", TXN_OP_INSERT, "a");
+        (void)run_op(&range, "second", TXN_OP_DELETE, "a");
+        range.span.safe_point = run_op(&range, "", TXN_OP_INSERT, "b").commit_ts;
+        memory_engine_fail(range.engine, MEMORY_ENGINE_READ, reads, fault);
+        status = txn_sweep(range.engine, &range.span, 9, range.batch, &result);
+        cr_assert_eq(status, memory_engine_failed(range.engine) ? fault : STATUS_OK);
+        txn_sweep_done(&result);
+        range_done(&range);
+    }
+}
+
+Test(txn_sweep, every_failed_read_comes_through) {
+    sweep_with_fault(STATUS_IO);
+}
+
+Test(txn_sweep, corruption_comes_through) {
+    sweep_with_fault(STATUS_CORRUPTION);
+}
