@@ -27,6 +27,9 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 _libc = ctypes.CDLL("libc.so.6", use_errno=True)
 _PR_SET_PDEATHSIG = 1
 _used_ports = set()
+# As _die_with_parent, for tests that use gRPC. A preexec_fn makes Python fork instead of vfork, and
+# gRPC's fork handler now and then hangs or aborts.
+_DIE_WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"]
 
 
 def skip(why):
@@ -99,8 +102,8 @@ class Process:
             command += ["--ready-file", self.ready_path]
         with open(self.log_path, "ab") as log:
             self.child = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(),
-                preexec_fn=_die_with_parent)
+                _DIE_WITH_PARENT + command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                env=environment(), process_group=0)
         return self
 
     def start(self, timeout_s=30.0):
@@ -333,9 +336,10 @@ class Cluster:
 
 def run(arguments, timeout_s=60.0):
     """A flotilla command to its end: (exit code, standard output, standard error)."""
-    done = subprocess.run([BIN] + [str(a) for a in arguments], stdin=subprocess.DEVNULL,
+    command = _DIE_WITH_PARENT + [BIN] + [str(a) for a in arguments]
+    done = subprocess.run(command, stdin=subprocess.DEVNULL,
                           capture_output=True, text=True, timeout=timeout_s, env=environment(),
-                          preexec_fn=_die_with_parent, check=False)
+                          process_group=0, check=False)
     return done.returncode, done.stdout, done.stderr
 
 
