@@ -137,9 +137,10 @@ class Outage(unittest.TestCase):
         """The reader of a process's log leaves: the process does not."""
         reader, writer = os.pipe()
         process = subprocess.Popen(
+            cluster._DIE_WITH_PARENT +
             [cluster.BIN, "router", "--listen", "127.0.0.1:0", "--placement", c.placement_address,
              "--log-level", "debug"], stdin=subprocess.DEVNULL, stdout=writer, stderr=writer,
-            env=cluster.environment(), preexec_fn=cluster._die_with_parent)
+            env=cluster.environment(), process_group=0)
         os.close(writer)
         self.assertTrue(os.read(reader, 1))
         os.close(reader)  # from here on every line that it writes fails
