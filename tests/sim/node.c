@@ -4,7 +4,7 @@
 
 #include "range/migration.h"
 #include "range/worker.h"
-#include "tests/sim/world.h"
+#include "tests/sim/rules.h"
 
 /* A worker sleeps at least so long between turns, so that messages gather as they do in a process
  * that has other things to do. */
@@ -280,6 +280,8 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
     struct sim_driver *driver = &node->drivers[index];
     struct range_worker *worker = range_store_worker(node->store, index);
     uint64_t host_us = clock_monotonic_us(&node->host.clock);
+    uint64_t leaving = worker->migrations.wanted;
+    bool may_leave = leaving != 0 && range_worker_find(worker, leaving);
     if (driver->syncing) {
         enum status status = sim_disk_sync(&node->host, range_worker_batch(worker));
         if (status != STATUS_OK) /* as range_worker_run does */
@@ -296,6 +298,9 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
         sim_rules_before_sync(sim, node, index);
     else
         sim_rules_after_turn(sim, node, index);
+    /* Its answers are on their way, and may arrive before the next turn of its new worker. */
+    const struct range_replica *replica = may_leave ? sim_replica_on(node, leaving) : NULL;
+    if (replica && replica->worker != worker) sim_rules_migrated(sim, node, replica);
 }
 
 void sim_node_wake(struct sim_node *node) {

@@ -457,6 +457,12 @@ void sim_rules_after_turn(struct sim *sim, struct sim_node *node, uint32_t index
     range_worker_check(worker);
 }
 
+void sim_rules_migrated(struct sim *sim, struct sim_node *node,
+                        const struct range_replica *replica) {
+    check_replica(sim, node, replica);
+    if (sim->auditor) sim_auditor_applied(sim, node, replica);
+}
+
 /* What it leads now it led when it looked, and nobody else would have it; unless its time is up. */
 void sim_rules_drained(struct sim *sim, const struct sim_node *node,
                        const struct range_drain *drain) {

@@ -127,6 +127,10 @@ struct sim_rules {
     } known[SIM_ROUTERS][SIM_RANGES_MAX + 1]; /* to the router's process */
 };
 
+/* rules.c: the replica has gone to another worker at the end of a turn, which is judged now. */
+void sim_rules_migrated(struct sim *sim, struct sim_node *node,
+                        const struct range_replica *replica);
+
 /* auditor.c: after a turn of the replica's worker. */
 void sim_auditor_applied(struct sim *sim, struct sim_node *node,
                          const struct range_replica *replica);
