@@ -56,7 +56,7 @@ void range_ballot_ask(struct range_worker *worker, uint64_t from_node, uint64_t 
     struct raft_hard_state last = last_vote(worker, range_id);
     bool pre_vote = message->kind == RAFT_MSG_PRE_VOTE;
     bool again = !pre_vote && message->term == last.term && message->from == last.vote;
-    if (message->term <= last.term && !again) return; /* its time-out tells it */
+    bool reject = message->term <= last.term && !again;
     struct ballot ballot = {
         .range_id = range_id,
         .to_node = from_node,
@@ -64,8 +64,9 @@ void range_ballot_ask(struct range_worker *worker, uint64_t from_node, uint64_t 
         .response = {.kind = pre_vote ? RAFT_MSG_PRE_VOTE_RESPONSE : RAFT_MSG_VOTE_RESPONSE,
                      .from = message->to,
                      .to = message->from,
-                     .term = message->term}};
-    if (pre_vote) /* it promises nothing */
+                     .term = reject ? last.term : message->term,
+                     .reject = reject}};
+    if (pre_vote || reject) /* it promises nothing */
         range_outbox_add_stray(worker, from_node, range_id, &ballot.response);
     else
         cast(worker, &ballot);

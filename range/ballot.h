@@ -6,6 +6,9 @@
  * nobody could be elected to send that snapshot. So a node votes for a replica that it is yet to
  * get: any log is as good as none. Its birth takes the vote over.
  *
+ * A refusal carries the term of the last vote, as that of a replica does. A pre-vote raises no term
+ * (thesis 9.6): a candidate that missed an election would else ask about the same term for ever.
+ *
  * The vote has a row of its own beside the hard state. A split may give the range to another worker
  * while the one that its id says has a vote on the way to the disk: that vote is told to nobody,
  * and must not replace what the replica there has written meanwhile.

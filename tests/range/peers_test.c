@@ -323,12 +323,12 @@ Test(range_peers, an_unborn_replica_votes_once_in_a_term_across_power_cuts) {
         peer->frames = 0;
         ask_ballot(9, cases[i].kind, cases[i].from, cases[i].term);
         range_outbox_flush(solo.worker);
-        cr_assert(cases[i].kind == RAFT_MSG_PRE_VOTE || peer->frames == 0);
+        cr_assert(cases[i].kind == RAFT_MSG_PRE_VOTE || !cases[i].granted || peer->frames == 0);
         solo_settle();
-        cr_assert_eq(peer->frames, cases[i].granted);
-        cr_assert(!cases[i].granted ||
-                  (peer->last.kind == cases[i].kind + 1 && peer->last.term == cases[i].term &&
-                   peer->last.to == cases[i].from));
+        cr_assert_eq(peer->frames, 1);
+        cr_assert(peer->last.kind == cases[i].kind + 1 && peer->last.to == cases[i].from);
+        cr_assert_eq(peer->last.reject, !cases[i].granted);
+        cr_assert_eq(peer->last.term, cases[i].granted ? cases[i].term : 8);
     }
 }
 
@@ -339,7 +339,8 @@ Test(range_peers, a_vote_on_its_way_to_the_disk_counts_and_is_taken_over_at_birt
     ask_ballot(10, RAFT_MSG_VOTE, 2, 6);
     ask_ballot(9, RAFT_MSG_VOTE, 3, 8);
     solo_settle();
-    cr_assert(solo.peers[2].got[RAFT_MSG_VOTE_RESPONSE] == 3 && solo.peers[3].frames == 0);
+    cr_assert(solo.peers[2].got[RAFT_MSG_VOTE_RESPONSE] == 3 && !solo.peers[2].last.reject);
+    cr_assert(solo.peers[3].got[RAFT_MSG_VOTE_RESPONSE] == 1 && solo.peers[3].last.reject);
     for (uint64_t term = 7; term <= 9; term++) {
         struct raft_hard_state state = {.term = term};
         cr_assert_eq(range_ballot_take_over(solo.worker, 9, &state), term <= 8);

@@ -263,6 +263,30 @@ static void ask_for_vote(struct range_worker *worker, uint64_t range_id, uint64_
     buf_done(&bytes);
 }
 
+/* A node without its right half has voted there for one that is lost now. The third replica has
+ * missed that election, and can learn of its term from nobody else. */
+Test(range_split, candidate_learns_the_term_from_an_unborn_voter) {
+    struct cluster_config config = cluster_config_default(7);
+    config.log_entries_kept = 4;
+    config.log_compact_step = 4;
+    struct cluster *cluster = cluster_of(config);
+    uint64_t lost = cluster_leader(cluster, 1), away = lost % 3 + 1, third = away % 3 + 1;
+    cluster_kill(cluster, away);
+    uint64_t right = split(cluster, 1, cluster_key(1, "m"));
+    add(cluster, right, "x", "");
+    for (int i = 0; i < 60; i++)
+        add(cluster, 1, "a", "");
+    cluster_kill(cluster, lost);
+    cluster_start(cluster, away);
+    struct range_worker *worker = range_store_owner(cluster_store(cluster, away), right);
+    ask_for_vote(worker, right, lost, away, RANGE_INITIAL_TERM + 2);
+    cr_assert_not(list_empty(&worker->ballots.cast));
+    cr_assert_eq(cluster_wait_leader(cluster, right), third);
+    add(cluster, right, "x", "");
+    cr_assert_eq(number(cluster, right, "x"), 2);
+    cluster_free(cluster);
+}
+
 /* A message may have lain in the mailbox of the worker that owned the range's id before the split
  * gave it to another one: that worker must not vote behind the replica's back. */
 Test(range_split, former_owner_of_an_id_does_not_vote) {
