@@ -252,7 +252,8 @@ static bool read_write(struct arena *arena, const Flotilla__V1__WriteRequest *wr
                        struct router_request *request, struct buf *error) {
     bool anchored = write->n_guards > 0 &&
                     write->guards[0]->condition_case == FLOTILLA__V1__GUARD__CONDITION_ANCHOR;
-    if (write->n_guards + write->n_operations > TXN_COMMAND_PARTS_MAX + anchored) {
+    if (write->n_guards + write->n_operations >
+        (anchored ? TXN_ATTEMPT_PARTS_MAX : TXN_COMMAND_PARTS_MAX)) {
         buf_printf(error, "the write has %zu guards and operations; the limit is %u",
                    write->n_guards + write->n_operations, TXN_COMMAND_PARTS_MAX);
         return false;

@@ -206,7 +206,6 @@ static void decode_op(struct decoder *in, struct txn_op *op) {
 static bool counts_are_plausible(const struct decoder *in, uint64_t guards, uint64_t ops) {
     const uint64_t most = TXN_COMMAND_PARTS_MAX + 1; /* with an ANCHOR guard */
     if (in->failed || guards > most || ops > TXN_COMMAND_PARTS_MAX) return false;
-    if (guards + ops > most) return false;
     return (guards + ops) * PART_BYTES_MIN <= decoder_left(in);
 }
 

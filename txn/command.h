@@ -180,9 +180,11 @@ static inline bool txn_command_is_attempt(const struct txn_command *command) {
     return command->guard_count > 0 && command->guards[0].kind == TXN_GUARD_ANCHOR;
 }
 
-/* Of guards and operations together: an ANCHOR guard does not count against the client. */
+/* Of guards and operations together. An attempt may guard each key that it writes: it has the limit
+ * for either kind, and its ANCHOR guard on top. */
 static inline uint32_t txn_command_parts_max(const struct txn_command *command) {
-    return TXN_COMMAND_PARTS_MAX + txn_command_is_attempt(command);
+    bool each = txn_command_is_attempt(command) && command->op_count <= TXN_COMMAND_PARTS_MAX;
+    return TXN_COMMAND_PARTS_MAX + (each ? 1 + command->op_count : 0);
 }
 
 void txn_outcome_encode(struct buf *out, const struct txn_outcome *outcome);

@@ -305,11 +305,17 @@ static void stage_record(struct txn_evaluation *eval) {
     eval->record_staged = true;
 }
 
+/* An attempt pays once for a guard and an operation, or the largest could not be done. */
+static uint32_t base_steps(const struct txn_command *command) {
+    uint32_t guards = command->guard_count, ops = command->op_count;
+    if (!txn_command_is_attempt(command)) return guards + ops;
+    return guards > ops ? guards : ops;
+}
+
 enum status txn_evaluation_stage(struct txn_evaluation *eval) {
     enum status status = STATUS_OK;
     /* Guards and operations are paid for at once: what costs more, costs it on top. */
-    if (spend(eval, eval->command->guard_count + eval->command->op_count, 0))
-        status = evaluate_guards(eval);
+    if (spend(eval, base_steps(eval->command), 0)) status = evaluate_guards(eval);
     if (status == STATUS_OK && eval->outcome->result == TXN_DONE) status = evaluate_ops(eval);
     eval->apply->round_steps += eval->steps;
     return status;

@@ -8,7 +8,8 @@
 #define TXN_BOUND_BYTES_MAX (TXN_KEY_BYTES_MAX + 1u)
 #define TXN_VALUE_BYTES_MAX (1024u * 1024u)
 #define TXN_REQUEST_ID_BYTES_MAX 64u
-#define TXN_COMMAND_PARTS_MAX 10000u /* guards plus operations */
+#define TXN_COMMAND_PARTS_MAX 10000u                            /* guards plus operations */
+#define TXN_ATTEMPT_PARTS_MAX (2u * TXN_COMMAND_PARTS_MAX + 1u) /* txn_command_parts_max */
 #define TXN_COMMAND_BYTES_MAX (10u * 1024u * 1024u)
 /* Work of one command, in steps: every guard and operation is one, an interval is
  * TXN_INTERVAL_STEPS more, each key that lies in it and is looked at one, and each TXN_STEP_BYTES

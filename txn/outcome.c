@@ -39,7 +39,7 @@ static inline enum status decode_head(struct decoder *in, struct txn_outcome *ou
     if (in->failed || flags > (FLAG_REPLAYED | FLAG_DETAIL | FLAG_OTHER_ATTEMPT) ||
         outcome->result > TXN_ALIVE)
         return STATUS_CORRUPTION;
-    if (index > TXN_COMMAND_PARTS_MAX || count > TXN_COMMAND_PARTS_MAX || count > decoder_left(in))
+    if (index >= TXN_ATTEMPT_PARTS_MAX || count > TXN_COMMAND_PARTS_MAX || count > decoder_left(in))
         return STATUS_CORRUPTION;
     outcome->index = (uint32_t)index;
     outcome->number_count = (uint32_t)count;

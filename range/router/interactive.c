@@ -5,7 +5,8 @@
  * 2. Serializable: whatever a read has shown of the stored state is under a guard, absence too. The
  *    guards hold at the commit timestamp, so the same reads would have given the same there.
  * 3. Snapshot isolation: every key that is written is under a guard; the first committer wins.
- * 4. All that it keeps is charged against the limits of one write, and never given back.
+ * 4. All that it keeps is charged against the limits of one write, and never given back. The
+ *    guard of a key and one write of it count as one key.
  * 5. The anchor depends on the request id alone, so all attempts meet at one record
  * (txn/attempt.h). */
 #include "range/router/interactive.h"
@@ -24,6 +25,7 @@ struct conflict_span {
     struct bytesmap_node by_key; /* txn.guarded_keys, unless it is an interval */
     struct slice key, end;       /* as in a guard */
     uint64_t since_ts;
+    bool paired; /* with a write of its key: the two were charged as one */
     struct conflict_span *previous;
 };
 
@@ -162,12 +164,12 @@ static void end_too_large(struct router_txn *txn) {
     if (is_open(txn))
         end(txn, ROUTER_TXN_TOO_LARGE,
             SLICE_LITERAL(
-                "a transaction has up to 10000 reads and writes, of 10 MiB together; a "
-                "key that is read and written counts twice. Divide it, or begin it read-only"));
+                "a transaction has up to 10000 keys, of 10 MiB with their values; "
+                "each further write of a key counts again. Divide it, or begin it read-only"));
 }
 
-static bool charge(struct router_txn *txn, size_t bytes) {
-    txn->charged_parts++;
+static bool charge(struct router_txn *txn, size_t bytes, bool paired) {
+    if (!paired) txn->charged_parts++;
     txn->charged_bytes += bytes;
     if (txn->charged_parts > TXN_COMMAND_PARTS_MAX || txn->charged_bytes > TXN_COMMAND_BYTES_MAX)
         end_too_large(txn);
@@ -195,11 +197,13 @@ static bool may_write(struct router_txn *txn) {
 /* ---- what must be unchanged ---- */
 
 static void add_span(struct router_txn *txn, struct slice key, struct slice end_key) {
-    if (!charge(txn, key.len + end_key.len)) return;
+    bool paired = end_key.len == 0 && bytesmap_get(&txn->writes.by_key, key);
+    if (!charge(txn, key.len + end_key.len, paired)) return;
     struct conflict_span *span = arena_alloc(&txn->arena, sizeof(*span));
     *span = (struct conflict_span){.key = arena_copy(&txn->arena, key),
                                    .end = arena_copy(&txn->arena, end_key),
                                    .since_ts = txn->start_ts,
+                                   .paired = paired,
                                    .previous = txn->last_span};
     if (end_key.len == 0) bytesmap_put(&txn->guarded_keys, &span->by_key, span->key);
     txn->span_count++;
@@ -402,10 +406,18 @@ struct router_request router_txn_renewal(struct router_txn *txn) {
 
 /* ---- writes ---- */
 
+static bool charge_write(struct router_txn *txn, const struct txn_op *op) {
+    struct bytesmap_node *node = bytesmap_get(&txn->guarded_keys, op->key);
+    struct conflict_span *span = node ? CONTAINER_OF(node, struct conflict_span, by_key) : NULL;
+    bool pairs = span && !span->paired;
+    if (pairs) span->paired = true;
+    return charge(txn, op->key.len + op->value.len, pairs);
+}
+
 void router_txn_write(struct router_txn *txn, const struct txn_op *op) {
     struct txn_op copy = *op;
     const struct txn_command alone = {.op_count = 1, .ops = &copy};
-    if (may_write(txn) && check_command(txn, &alone) && charge(txn, op->key.len + op->value.len))
+    if (may_write(txn) && check_command(txn, &alone) && charge_write(txn, op))
         router_buffer_add(&txn->writes, &txn->arena, op);
 }
 

@@ -56,6 +56,19 @@ class Stream(unittest.TestCase):
         self.assertEqual({answer.anchor for answer in answers}, {last.request_id})
         self.assertEqual(example.settle(store, last.request_id, last.anchor), last.outcome)
 
+    def test_ten_thousand_keys_are_read_and_changed(self):
+        keys = [b"both/%d" % i for i in range(10000)]
+        puts = [{"key": key, "put": b"1"} for key in keys]
+        steps = [{"begin": {}}, {"batch_get": {"keys": keys}}, {"write": {"operations": puts}}]
+        last = self.steps(*steps, {"commit": {}})[-1].outcome
+        self.assertEqual(last.state, kv.Outcome.COMMITTED, last)
+        last = self.steps(*steps, {"get": {"key": b"more"}})[-1].outcome
+        self.assertEqual(last.state, kv.Outcome.TOO_LARGE)
+        # The library sends such a commit as a write.
+        guards = [{"key": b"both", "anchor": 1}] + [{"key": key, "equals": b"1"} for key in keys]
+        write = kv.WriteRequest(request_id=b"both", guards=guards, operations=puts)
+        self.assertEqual(store.Write(write, timeout=60).refusal, kv.REFUSAL_NONE)
+
     def test_wrong_steps_and_a_closed_stream_roll_back(self):
         first = [{"begin": {}}, {"write": {"operations": [{"key": b"never", "put": b"1"}]}}]
         for wrong in ({}, {"begin": {}}, {"roll_back_to": 9}, {"get": {"key": b"a", "at": 5}},

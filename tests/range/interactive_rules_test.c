@@ -265,6 +265,17 @@ Test(router_interactive_rules, reads_count_against_the_limit_once) {
     cr_assert(shown.code == ROUTER_INVALID && state() == ROUTER_TXN_TOO_LARGE);
 }
 
+Test(router_interactive_rules, key_that_is_read_and_written_counts_once) {
+    get("a", false, 5);
+    put("b", "");
+    get("b", true, 5);
+    for (uint32_t i = 1; i < TXN_COMMAND_PARTS_MAX; i++)
+        put("a", "");
+    cr_assert_eq(state(), ROUTER_TXN_OPEN);
+    put("b", "");
+    cr_assert_eq(state(), ROUTER_TXN_TOO_LARGE);
+}
+
 Test(router_interactive_rules, commit_that_outgrows_a_write_is_not_sent) {
     struct txn_op op = {
         .kind = TXN_OP_PUT, .key = zeros(1), .value = zeros(TXN_VALUE_BYTES_MAX - 1)};
@@ -273,12 +284,6 @@ Test(router_interactive_rules, commit_that_outgrows_a_write_is_not_sent) {
     cr_assert_eq(state(), ROUTER_TXN_OPEN);
     commit();
     cr_assert(!call.done && told.state == ROUTER_TXN_TOO_LARGE);
-    BEGIN(.snapshot_isolation = true);
-    get("a", false, 5);
-    for (uint32_t i = 0; i < TXN_COMMAND_PARTS_MAX; i++)
-        put("a", "");
-    commit();
-    cr_assert(!call.done && told.state == ROUTER_TXN_TOO_LARGE, "no room for its guard");
     begin();
     op.value.len += 2;
     router_txn_write(txn, &op);

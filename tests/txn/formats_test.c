@@ -133,7 +133,8 @@ Test(txn_formats, counts_and_kinds_are_checked_at_their_bounds) {
     enum { MOST = TXN_COMMAND_PARTS_MAX };
     static struct txn_guard guards[MOST + 2];
     static struct txn_op ops[MOST + 2];
-    static const uint32_t counts[][2] = {{MOST + 1, 0}, {1, MOST}, {2, MOST}, {0, MOST + 1}};
+    static const uint32_t counts[][2] = {
+        {MOST + 1, 0}, {MOST + 1, MOST}, {MOST + 2, 0}, {0, MOST + 1}};
     cr_assert_eq(round_trip((struct txn_command){.op_count = 1, .ops = ops}), STATUS_CORRUPTION);
     cr_assert_eq(round_trip((struct txn_command){.guard_count = 1, .guards = guards}),
                  STATUS_CORRUPTION);
@@ -223,7 +224,7 @@ Test(txn_formats, outcomes_are_checked_at_their_bounds) {
     for (uint32_t i = 0; i < 3; i++) {
         buf_clear(&bytes);
         txn_outcome_encode(&bytes,
-                           &(struct txn_outcome){.index = TXN_COMMAND_PARTS_MAX + (i == 1),
+                           &(struct txn_outcome){.index = TXN_ATTEMPT_PARTS_MAX - (i != 1),
                                                  .number_count = TXN_COMMAND_PARTS_MAX + (i == 2),
                                                  .numbers = numbers});
         cr_assert_eq(read_outcome(slice_from_buf(&bytes)), i == 0 ? STATUS_OK : STATUS_CORRUPTION);
