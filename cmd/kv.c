@@ -334,6 +334,13 @@ static struct slice part_key(const struct write_ctx *write, const struct txn_out
     return outcome->index < command->op_count ? command->ops[outcome->index].key : SLICE_EMPTY;
 }
 
+/* What `flotilla txn --status` asks for. */
+static void add_identity(cJSON *object, const struct write_ctx *write) {
+    json_add_text(object, "request_id", write->request_id);
+    json_add_bytes(object, "anchor", txn_command_anchor(write->command),
+                   write->session->options->hex);
+}
+
 static void print_outcome_json(const struct write_ctx *write, const struct txn_outcome *outcome) {
     cJSON *object = json_object();
     bool done = outcome->result == TXN_DONE;
@@ -351,7 +358,7 @@ static void print_outcome_json(const struct write_ctx *write, const struct txn_o
         if (outcome->result == TXN_REFUSED_BOUND) json_add_i64(object, "number", outcome->number);
     }
     json_add_bool(object, "replayed", outcome->replayed);
-    json_add_text(object, "request_id", write->request_id);
+    add_identity(object, write);
     kv_print_json_take(write->session, object);
 }
 
@@ -457,7 +464,7 @@ static int say_undecided(const struct write_ctx *write) {
         cJSON *object = json_object();
         json_add_text(object, "outcome", unknown ? "unknown" : "not-done");
         json_add_text(object, "text", why ? why : "");
-        json_add_text(object, "request_id", write->request_id);
+        add_identity(object, write);
         kv_print_json_take(write->session, object);
     }
     if (unknown) {

@@ -434,6 +434,7 @@ static void write_failure(struct arena *arena, const struct router_reply *reply,
     ret_reply->code = kv_code_from_router(reply->code);
     ret_reply->text = kv_printable(arena, slice_from_buf(&text));
     ret_reply->retry_after_us = reply->retry_after_us;
+    ret_reply->anchor = rpc_bytes_from_slice(reply->anchor);
     buf_done(&text);
 }
 
@@ -465,6 +466,7 @@ void kv_reply_to_proto(struct arena *arena, kv_request_case request_case,
         break;
     case FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE:
         ret_reply->write = write_outcome(arena, reply->outcome);
+        ret_reply->write->anchor = rpc_bytes_from_slice(reply->anchor);
         break;
     default:
         ASSERT(!"a request that was never accepted");

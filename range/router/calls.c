@@ -99,7 +99,9 @@ void router_call_finish(struct router_call *call, const struct router_reply *rep
     list_remove(&call->in_router);
     router->outstanding--;
     router->outstanding_bytes -= call->charged_bytes;
-    call->done(call->ctx, reply); /* may submit */
+    struct router_reply told = *reply;
+    if (call->op == ROUTER_WRITE) told.anchor = call->anchor;
+    call->done(call->ctx, &told); /* may submit */
     call_recycle(call);
 }
 

@@ -125,7 +125,8 @@ struct router_reply {
      * timestamp is shown (the smallest of what the ranges said, each of which shows nothing above
      * its own); 0: no more than that. */
     uint64_t as_of;
-    const struct txn_outcome *outcome;      /* WRITE, OK: done or refused */
+    const struct txn_outcome *outcome; /* WRITE, OK: done or refused */
+    struct slice anchor;               /* WRITE, OK or UNKNOWN, from a router itself: for Status */
     const struct range_replicas *replicas;  /* DESCRIBE, OK */
     const struct range_descriptor *right;   /* SPLIT, MERGE, OK: the range that has the key now */
     const struct range_watch_answer *watch; /* WATCH, OK */

@@ -69,6 +69,19 @@ class Stream(unittest.TestCase):
         write = kv.WriteRequest(request_id=b"both", guards=guards, operations=puts)
         self.assertEqual(store.Write(write, timeout=60).refusal, kv.REFUSAL_NONE)
 
+    def test_answers_to_plain_writes_name_the_anchor(self):
+        operations = [{"key": b"a/named", "put": b"1"}, {"key": b"z/named", "insert": b"1"}]
+        for request_id, state in (b"done", kv.Outcome.COMMITTED), (b"refused", kv.Outcome.ABORTED):
+            write = kv.WriteRequest(request_id=request_id, operations=operations)
+            anchor = store.Write(write, timeout=30).anchor
+            self.assertEqual(anchor, b"z/named")
+            self.assertEqual(example.settle(store, request_id, anchor).state, state)
+        late = kv.PipeRequest(calls=[{"id": 1, "timeout_us": 1, "write": write}])
+        reply = list(store.Pipe(iter([late]), timeout=30))[0].replies[0]
+        self.assertEqual(reply.anchor if reply.code else reply.write.anchor, b"z/named")
+        command = launch(cluster.BIN, "put", "--router", c.router_address, "--json", "named", "1")
+        self.assertRegex(finish(command)[1], r'"anchor":\s*"named"')
+
     def test_wrong_steps_and_a_closed_stream_roll_back(self):
         first = [{"begin": {}}, {"write": {"operations": [{"key": b"never", "put": b"1"}]}}]
         for wrong in ({}, {"begin": {}}, {"roll_back_to": 9}, {"get": {"key": b"a", "at": 5}},
