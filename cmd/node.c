@@ -29,6 +29,7 @@
 #include "range/drain.h"
 #include "range/limits.h"
 #include "range/metrics.h"
+#include "range/router/interactive.h"
 #include "range/router/metrics.h"
 #include "rpc/health.h"
 #include "rpc/kv_service.h"
@@ -48,7 +49,7 @@ struct node_options {
     struct common_options common;
     char *data_dir, *listen, *advertise, *placement, *ready_file, *name, *labels;
     uint64_t workers, slow_ms, tick_ms, heartbeat_ms, election_timeout_ms, quiesce_ms, drain_ms;
-    bool lease_reads, serve_clients;
+    bool lease_reads, serve_clients, testing_short_retention;
     uint64_t lease_drift_ppm, log_entries_kept, log_bytes_kept, snapshot_bytes_per_s, split_bytes,
         split_operations_per_s, retention_s;
     uint64_t block_cache_bytes, write_buffer_bytes, min_free_bytes, reserve_free_bytes;
@@ -104,7 +105,10 @@ static const struct config_option node_option_table[] = {
              UINT64_C(1) << 40, "rate of the snapshots that this node sends"),
     NODE_U64("retention-s", retention_s, "600", "s", 0, 100 * 365 * 86400ull,
              "versions are kept for so long after they were replaced or deleted; 0: for ever. "
-             "A transaction, which may last 300 s, fails when its snapshot is older"),
+             "Else at least 600, twice the longest transaction"),
+    {"testing-short-retention", CONFIG_BOOL, offsetof(struct node_options, testing_short_retention),
+     "false", "", 0, 0,
+     "for tests of garbage collection: allow any --retention-s; longer transactions then fail"},
     NODE_U64("split-bytes", split_bytes, "134217728", "bytes", 0, UINT64_C(1) << 40,
              "a range that this node leads is split when it holds more; 0: never"),
     NODE_U64("split-operations-per-s", split_operations_per_s, "20000", "/s", 0, 1000000000,
@@ -464,6 +468,15 @@ static enum status check_options(const struct node_options *options, struct buf 
                    ") must be at least twice --heartbeat-ms (%" PRIu64
                    "), or one late heartbeat costs an election",
                    options->election_timeout_ms, options->heartbeat_ms);
+        return STATUS_INVALID;
+    }
+    const uint64_t retention_s_min = 2 * (uint64_t)ROUTER_TXN_TIMEOUT_US_MAX / 1000000;
+    if (options->retention_s > 0 && options->retention_s < retention_s_min &&
+        !options->testing_short_retention) {
+        buf_printf(error,
+                   "--retention-s (%" PRIu64 ") must be 0 or at least %" PRIu64
+                   ", or the safe point may pass an open transaction",
+                   options->retention_s, retention_s_min);
         return STATUS_INVALID;
     }
     return advertise_check(options->listen, options->advertise, "this node", error);

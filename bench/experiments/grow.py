@@ -21,7 +21,7 @@ DOWN_S = 4  # how long a killed node is away
 SHRINK_S_MAX = 600
 RANGES_LEFT_MAX = 2
 # Seconds instead of minutes, so that one can watch it.
-NODE_OPTIONS = ["--retention-s", 10]
+NODE_OPTIONS = ["--retention-s", 10, "--testing-short-retention"]
 MERGE_AFTER = "10s"
 
 

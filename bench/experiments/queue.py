@@ -129,7 +129,8 @@ def main():
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     arguments = parse_arguments()
     cluster.need_binary()
-    options = ("--retention-s", arguments.retention_s, "--log-bytes-kept", 1 << 20)
+    options = ("--retention-s", arguments.retention_s, "--testing-short-retention",
+               "--log-bytes-kept", 1 << 20)
     try:
         with cluster.Cluster(nodes=3, split_keys="new,old", node_options=options) as c:
             bench = Bench(c, arguments)

@@ -95,6 +95,11 @@ class CommandLine(unittest.TestCase):
         self.complains(["bench", "hot-issuer", "--amount-min", "9", "--amount-max", "8"], "--amount-min")
         self.complains(["bench", "split-keys", "--ranges", "9", "--issuers", "8"], "fewer")
 
+    def test_retention_must_outlast_the_longest_transaction(self):
+        for seconds in "1", "599":
+            self.complains(["node", "--data-dir", "/dev/null/x", "--retention-s", seconds],
+                           "--retention-s", "at least 600")
+
     def test_options_that_contradict_each_other(self):
         self.complains(["placement", "--data-dir", "/nonexistent/x", "--split-keys", "m", "--initial-ranges", "4"],
                        "--split-keys", "--initial-ranges")

@@ -53,7 +53,8 @@ class History(unittest.TestCase):
 
 def main():
     global c
-    with Cluster(nodes=3, split_keys="m", node_options=("--retention-s", RETENTION_S)) as c_:
+    with Cluster(nodes=3, split_keys="m",
+                 node_options=("--retention-s", RETENTION_S, "--testing-short-retention")) as c_:
         c = c_
         return 0 if unittest.main(verbosity=2, exit=False).result.wasSuccessful() else 1
 

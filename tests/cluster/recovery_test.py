@@ -239,7 +239,8 @@ def plant_row(directory, key):
 
 
 def test_check():
-    with Cluster(ranges=4, placement_options=QUICK, node_options=["--retention-s", 2]) as c:
+    with Cluster(ranges=4, placement_options=QUICK,
+                 node_options=["--retention-s", 2, "--testing-short-retention"]) as c:
         wait_applied(c)
         bench = c.bench("hot-issuer", "--duration-s", 4, "--clients", 2, "--in-flight", 1)
         while bench.running():
