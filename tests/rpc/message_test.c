@@ -153,7 +153,7 @@ Test(rpc_message, what_is_too_much_is_refused_before_it_is_unpacked) {
         size_t allowed, refused;
     } cases[] = {
         {&flotilla__v1__write_request__descriptor, BYTES(operation), 10000, 8000000},
-        {&flotilla__v1__write_request__descriptor, BYTES(guard), 10000, 10065},
+        {&flotilla__v1__write_request__descriptor, BYTES(guard), 20001, 20066},
         {&flotilla__v1__pipe_request__descriptor, BYTES(call), 65536, 65537},
         {&flotilla__v1__pipe_request__descriptor, BYTES(write_in_call), 32768, 32769},
         {&flotilla__v1__put_request__descriptor, BYTES(put_id), 3, 65},
