@@ -28,12 +28,14 @@ storage_rocksdb_sources = files(
   'rocksdb_forget.c',
   'rocksdb_ingest.c',
   'rocksdb_options.c',
+  'rocksdb_pace.c',
   'rocksdb_read.c',
   'rocksdb_spans.c',
   'rocksdb_status.c',
   'rocksdb_synced.c',
   'rocksdb_wal.c',
   'rocksdb_write.c',
+  'trash.c',
 )
 
 storage_rocksdb_lib = static_library('storage_rocksdb', storage_rocksdb_sources,

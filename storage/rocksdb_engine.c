@@ -194,10 +194,12 @@ static enum status verify(struct rocksdb_engine *engine, const struct rocksdb_en
 /* ---- open and close ---- */
 
 static void release(struct rocksdb_engine *engine) {
+    rocksdb_pace_stop(&engine->pace);
     rocksdb_forgetting_done(engine);
     for (unsigned family = 0; family < ROCKSDB_FAMILY_COUNT; family++)
         if (engine->db) rocksdb_column_family_handle_destroy(engine->families[family]);
     if (engine->db) rocksdb_close(engine->db);
+    rocksdb_pace_done(&engine->pace);
     rocksdb_synced_stop(engine);
     rocksdb_engine_free_options(engine);
     storage_forget_map_done(&engine->forgetting.map); /* no compaction asks it any more */
@@ -234,6 +236,7 @@ enum status rocksdb_engine_open_hooked(const struct rocksdb_engine_config *confi
     ASSERT(pthread_mutex_init(&engine->synced_record.mutex, NULL) == 0);
     engine->synced_record.fd = -1;
     rocksdb_forgetting_init(&engine->forgetting);
+    rocksdb_pace_init(&engine->pace);
     if (hook) engine->ingest_hook = *hook;
     rocksdb_engine_make_options(engine, config);
     status = check_families(engine, config, error);
@@ -248,6 +251,7 @@ enum status rocksdb_engine_open_hooked(const struct rocksdb_engine_config *confi
         release(engine);
         engine = NULL;
     }
+    if (engine) rocksdb_pace_start(engine);
     if (status == STATUS_OK) *ret_engine = engine ? &engine->base : NULL;
     return status;
 }

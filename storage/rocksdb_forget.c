@@ -16,19 +16,28 @@
 /* ---- the filter ---- */
 
 struct filter_source {
-    struct storage_forget_map *map;
+    struct rocksdb_engine *engine;
     enum storage_family family;
+};
+
+struct filter_state {
+    struct storage_forget_judge judge;
+    struct rocksdb_pace *pace;
+    struct rocksdb_bucket bucket;
 };
 
 static unsigned char filter_row(void *state, int level, const char *key, size_t key_len,
                                 const char *value, size_t value_len, char **new_value,
                                 size_t *new_value_len, unsigned char *value_changed) {
-    return storage_forget_judge_drops(state, slice_make(key, key_len),
+    struct filter_state *own = state;
+    rocksdb_pace_compact(own->pace, &own->bucket, key_len + value_len);
+    return storage_forget_judge_drops(&own->judge, slice_make(key, key_len),
                                       slice_make(value, value_len));
 }
 
 static void filter_free(void *state) {
-    storage_forget_judge_done(state);
+    struct filter_state *own = state;
+    storage_forget_judge_done(&own->judge);
     memory_free(state);
 }
 
@@ -38,17 +47,18 @@ static const char *filter_name(void *state) {
 
 static rocksdb_compactionfilter_t *filter_new(void *state, rocksdb_compactionfiltercontext_t *ctx) {
     const struct filter_source *source = state;
-    struct storage_forget_judge *judge = MEMORY_NEW(struct storage_forget_judge);
-    storage_forget_judge_init(judge, source->map, source->family);
+    struct filter_state *own = MEMORY_NEW(struct filter_state);
+    own->pace = &source->engine->pace;
+    storage_forget_judge_init(&own->judge, &source->engine->forgetting.map, source->family);
     rocksdb_compactionfilter_t *filter =
-        rocksdb_compactionfilter_create(judge, filter_free, filter_row, filter_name);
+        rocksdb_compactionfilter_create(own, filter_free, filter_row, filter_name);
     rocksdb_compactionfilter_set_ignore_snapshots(filter, 1); /* it knows no other way */
     return filter;
 }
 
 void rocksdb_forget_configure(struct rocksdb_engine *engine, enum storage_family family) {
     struct filter_source *source = MEMORY_NEW(struct filter_source);
-    *source = (struct filter_source){.map = &engine->forgetting.map, .family = family};
+    *source = (struct filter_source){.engine = engine, .family = family};
     rocksdb_options_set_compaction_filter_factory(
         engine->family_options[family],
         rocksdb_compactionfilterfactory_create(source, memory_free, filter_new, filter_name));

@@ -59,6 +59,24 @@ struct rocksdb_forgetting {
     struct rocksdb_reclaim spans[ROCKSDB_RECLAIMS_MAX];
 };
 
+/* So much of a table goes to the disk at a time: somebody else's sync waits for it. */
+#define ROCKSDB_PIECE_BYTES (256u << 10)
+
+/* How fast work in the background may go (rocksdb_pace.c). */
+struct rocksdb_pace {
+    _Atomic uint64_t written_bytes; /* by all batches so far */
+    _Atomic bool limited;           /* compactions are; not with a backlog, or on a full disk */
+    pthread_mutex_t mutex;          /* of `stopping` */
+    pthread_cond_t stopped;
+    pthread_t thread; /* valid when `running` */
+    bool running, stopping;
+};
+
+/* Of one compaction, in bytes; begins as zeros. */
+struct rocksdb_bucket {
+    uint64_t taken, unpaid;
+};
+
 struct rocksdb_engine {
     struct storage_engine base;
     char *directory; /* owned */
@@ -83,6 +101,7 @@ struct rocksdb_engine {
 
     struct rocksdb_synced synced_record;
     struct rocksdb_forgetting forgetting;
+    struct rocksdb_pace pace;
 
     _Atomic uint32_t size_questions; /* asked so far */
     _Atomic uint32_t raw_percent;    /* of what the files of STORAGE_DATA take; 0: not known yet */
@@ -182,7 +201,25 @@ const char *rocksdb_engine_family_name(unsigned family); /* also of the own one:
 #define ROCKSDB_MEMTABLES_MAX 10
 #define ROCKSDB_L0_SLOWDOWN_TRIGGER 40
 
+/* ---- rocksdb_pace.c ---- */
+
+void rocksdb_pace_init(struct rocksdb_pace *pace);
+/* Once the database is open. Where no thread can be had, nothing is paced. */
+void rocksdb_pace_start(struct rocksdb_engine *engine);
+void rocksdb_pace_stop(struct rocksdb_pace *pace); /* before the database is closed */
+void rocksdb_pace_done(struct rocksdb_pace *pace); /* after */
+uint32_t rocksdb_pace_files(void);                 /* its share of descriptors_for_engine */
+/* A compaction has read so many bytes more. Waits while it is ahead of its rate. */
+void rocksdb_pace_compact(struct rocksdb_pace *pace, struct rocksdb_bucket *bucket, size_t bytes);
+/* Takes what is unpaid. Returns the microseconds to wait, should nothing be written meanwhile. */
+uint64_t rocksdb_pace_take(struct rocksdb_pace *pace, struct rocksdb_bucket *bucket,
+                           uint64_t now_us);
+
 /* ---- rocksdb_spans.c ---- */
+
+/* Both: 0 where RocksDB does not tell. */
+uint64_t rocksdb_engine_property(struct rocksdb_engine *engine, unsigned family, const char *name);
+uint64_t rocksdb_engine_level0_tables(struct rocksdb_engine *engine, unsigned family);
 
 /* Before a batch is written that deletes a span of the family. */
 enum status rocksdb_spans_prepare(struct rocksdb_engine *engine,

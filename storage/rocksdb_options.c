@@ -168,9 +168,10 @@ static void set_database_options(rocksdb_options_t *options, uint64_t buffer_byt
     /* A family that is seldom written must not keep old log files alive for ever. */
     rocksdb_options_set_max_total_wal_size(options, 2 * buffer_bytes);
     /* Written steadily, so that no sync has to carry out seconds of work at once. */
-    rocksdb_options_set_bytes_per_sync(options, MIB);
+    rocksdb_options_set_bytes_per_sync(options, ROCKSDB_PIECE_BYTES);
     rocksdb_options_set_wal_bytes_per_sync(options, MIB / 2);
-    rocksdb_options_set_max_open_files(options, (int)descriptors_for_engine());
+    rocksdb_options_set_max_open_files(options,
+                                       (int)(descriptors_for_engine() - rocksdb_pace_files()));
     rocksdb_options_set_skip_stats_update_on_db_open(options, 1);
     rocksdb_options_set_max_manifest_file_size(options, 64 * MIB);
     rocksdb_options_set_stats_dump_period_sec(options, 0);

@@ -17,14 +17,13 @@
 /* Rows that are left in one memtable with the tombstone: milliseconds, and no table for a few. */
 #define HIDDEN_ROWS_MAX 2048u
 
-static uint64_t int_property(struct rocksdb_engine *engine, enum storage_family family,
-                             const char *name) {
+uint64_t rocksdb_engine_property(struct rocksdb_engine *engine, unsigned family, const char *name) {
     uint64_t value = 0;
     if (rocksdb_property_int_cf(engine->db, engine->families[family], name, &value) != 0) return 0;
     return value;
 }
 
-static uint64_t level0_tables(struct rocksdb_engine *engine, enum storage_family family) {
+uint64_t rocksdb_engine_level0_tables(struct rocksdb_engine *engine, unsigned family) {
     char *text = rocksdb_property_value_cf(engine->db, engine->families[family],
                                            "rocksdb.num-files-at-level0");
     uint64_t tables = text ? strtoull(text, NULL, 10) : 0;
@@ -34,13 +33,14 @@ static uint64_t level0_tables(struct rocksdb_engine *engine, enum storage_family
 
 /* RocksDB would make the caller wait until the disk has caught up. Then rather a slow read. */
 static bool would_wait(struct rocksdb_engine *engine, enum storage_family family) {
-    return int_property(engine, family, "rocksdb.num-immutable-mem-table") + 2 >=
+    return rocksdb_engine_property(engine, family, "rocksdb.num-immutable-mem-table") + 2 >=
                ROCKSDB_MEMTABLES_MAX ||
-           level0_tables(engine, family) + 1 >= ROCKSDB_L0_SLOWDOWN_TRIGGER;
+           rocksdb_engine_level0_tables(engine, family) + 1 >= ROCKSDB_L0_SLOWDOWN_TRIGGER;
 }
 
 static bool has_many_rows(struct rocksdb_engine *engine, enum storage_family family) {
-    return int_property(engine, family, "rocksdb.num-entries-active-mem-table") > HIDDEN_ROWS_MAX;
+    return rocksdb_engine_property(engine, family, "rocksdb.num-entries-active-mem-table") >
+           HIDDEN_ROWS_MAX;
 }
 
 static enum status flush(struct rocksdb_engine *engine, enum storage_family family, bool wait) {

@@ -124,8 +124,8 @@ static enum status check_background(struct rocksdb_engine *engine) {
             : "a compaction in the background failed; the file LOG in the data directory says why");
 }
 
-static void count_write(rocksdb_writebatch_t *batch, enum storage_durability durability,
-                        uint64_t started_us) {
+static void count_write(struct rocksdb_engine *engine, rocksdb_writebatch_t *batch,
+                        enum storage_durability durability, uint64_t started_us) {
     size_t bytes = 0;
     (void)rocksdb_writebatch_data(batch, &bytes); /* wanted: the length */
     uint64_t took_us = clock_monotonic_us(clock_system()) - started_us;
@@ -133,6 +133,7 @@ static void count_write(rocksdb_writebatch_t *batch, enum storage_durability dur
                                                 : &metric_storage_buffered_latency_us,
                    took_us);
     if (durability == STORAGE_SYNCED) metric_add(&metric_storage_syncs_total, 1);
+    atomic_fetch_add(&engine->pace.written_bytes, bytes);
     metric_add(&metric_storage_written_bytes_total, (int64_t)bytes);
     metric_add(&metric_storage_written_operations_total, rocksdb_writebatch_count(batch));
 }
@@ -169,7 +170,7 @@ enum status rocksdb_engine_write_native(struct rocksdb_engine *engine, rocksdb_w
         status = rocksdb_synced_note(engine);
         if (status != STATUS_OK) return status;
     }
-    count_write(batch, durability, started_us);
+    count_write(engine, batch, durability, started_us);
     return status;
 }
 

@@ -37,7 +37,7 @@ def parse_arguments():
     parser.add_argument("--rounds", type=int, default=3, help="default 3")
     parser.add_argument("--mib", type=int, default=96, help="size of the range that moves; default 96")
     parser.add_argument("--rate", type=int, default=400, help="writes per second to the others; default 400")
-    parser.add_argument("--seconds", type=int, default=6, help="of each load; default 6")
+    parser.add_argument("--seconds", type=int, default=6, help="of each load, at least; default 6")
     parser.add_argument("--node-options", default="", help="for both nodes, as one would give them to flotilla node")
     parser.add_argument("--json", help="file to write the last line to as well")
     parser.add_argument("--work", default=os.path.join(ROOT, "build", "snapshot"),
@@ -45,9 +45,13 @@ def parse_arguments():
     return parser.parse_args()
 
 
+def metrics(node):
+    return run(["admin", "metrics", "--address", f"127.0.0.1:{node.port}"])[1]
+
+
 def histograms(node):
     """By name: how many took up to so many microseconds, since the node's start."""
-    _, text, _ = run(["admin", "metrics", "--address", f"127.0.0.1:{node.port}"])
+    text = metrics(node)
     counts = {name: {} for name in HISTOGRAMS}
     for name, bound, count in re.findall(r'^(\w+)_bucket\{le="([0-9+Inf]+)"\} (\d+)', text, re.M):
         if name in counts:
@@ -73,20 +77,33 @@ def move(c, range_id, source, target):
     assert code == 0, f"range {range_id} does not move: {error}"
 
 
+def wait_settled(c):
+    """Until no node compacts or frees files: that belongs to the cost of what came before."""
+    def total(name, text):
+        return sum(map(int, re.findall(rf"^storage_{name} (\d+)", text, re.M)))
+
+    def settled():
+        text = "".join(map(metrics, c.nodes))
+        paused_us.append(total("compaction_paused_us_total", text))
+        return paused_us[-1] == paused_us[-2] and not total("trash_bytes", text)
+    paused_us = [None]
+    cluster.wait_until("the engines rest", settled, 120, poll_s=1)
+
+
 def under_load(c, arguments, node, work=None):
     """Figures of writes to the node's small ranges, and of its turns, while something is done."""
     before = histograms(node)
-    load = c.bench("hot-issuer", "--clients", 4, "--in-flight", 32, "--rate", arguments.rate, "--limit", 10**15,
-                   "--duration-s", arguments.seconds, name="load")
+    load = c.steady_load(arguments.rate)
+    end = time.monotonic() + arguments.seconds
     took_s = None
     if work:
         time.sleep(BEFORE_S)
         began = time.monotonic()
         work()
         took_s = round(time.monotonic() - began, 2)
-    figures = c.finish_bench(load)
-    cluster.expect_clean(figures)
-    os.unlink(load.log_path)
+    wait_settled(c)
+    time.sleep(max(0, end - time.monotonic()))
+    figures = c.end_load(load)
     result = {"p99_ms": figures["p99_ms"], "gap_ms": figures["longest_gap_ms"]}
     after = histograms(node)
     for name, figure in HISTOGRAMS.items():
@@ -100,6 +117,7 @@ def fill(c, arguments):
     keys = (arguments.mib << 20) // VALUE_BYTES
     c.finish_bench(c.bench("put", "--keys", keys, "--count", keys, "--value-bytes", VALUE_BYTES, "--random-values",
                            "--distribution", "sequential", "--clients", 2, "--in-flight", 4, "--no-verify", name="fill"), 300)
+    wait_settled(c)
 
 
 def arrange(c):
