@@ -139,6 +139,7 @@ class Story:
                     self.node_replaced, self.placement_killed, self.rolling_restart]
         self.say(f"3 members of placement, {len(self.c.nodes)} nodes, a router; "
                  f"{rate} reservations a second from now on")
+        self.admin("settings", "set", "balance-interval", "1s")  # somebody is watching
         self.load = self.c.steady_load(rate, "--zipf", 2)
         for number, chapter in enumerate(chapters, 1):
             self.say(f"{number}. {chapter.__doc__}")

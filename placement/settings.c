@@ -20,12 +20,15 @@ struct setting {
 };
 
 #define OF_PLAN(field) offsetof(struct plan_settings, field)
+#define LEVELS_DEFAULT "region,zone,rack,host"
 #define YEAR_MS (UINT64_C(365) * 86400 * 1000)
 
 /* Ascending by key. The defaults are said here once more for people: plan_settings_defaults has
  * them too. */
 static const struct setting table[] = {
-    {"levels", VALUE_LEVELS, 0, 0, 0, "region,zone,rack,host",
+    {"balance-interval", VALUE_DURATION, OF_PLAN(balance_interval_ms), 0, 3600000, "4s",
+     "balancing sends a node one replica in this time at most; 0s: as fast as it can"},
+    {"levels", VALUE_LEVELS, 0, 0, 0, LEVELS_DEFAULT,
      "labels that say where a node is, the widest place first; replicas are spread over them"},
     {"merge-after", VALUE_DURATION, OF_PLAN(merge_after_ms), 1000, YEAR_MS, "10m",
      "a range is cold when it had little to do for so long"},
@@ -161,9 +164,11 @@ void placement_settings_read(const struct placement_option_set *options,
     struct placement_settings settings = {0};
     plan_settings_defaults(&settings.plan);
     if (defaults->merge_after_ms) settings.plan.merge_after_ms = defaults->merge_after_ms;
+    if (defaults->balance_interval_ms)
+        settings.plan.balance_interval_ms = defaults->balance_interval_ms;
     settings.plan.replace_after_ms = defaults->replace_after_ms;
     settings.plan.paused = defaults->paused;
-    (void)parse_levels(slice_from_text(table[0].fallback), &settings);
+    (void)parse_levels(SLICE_LITERAL(LEVELS_DEFAULT), &settings);
     for (uint32_t i = 0; i < SETTING_COUNT; i++) {
         struct slice value = placement_options_get(options, slice_from_text(table[i].key));
         if (value.len) take_value(&table[i], value, &settings);

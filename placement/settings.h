@@ -26,8 +26,8 @@ bool placement_parse_duration(struct slice text, uint64_t *ret_ms);
 /* What counts where nothing is set: of this process's command line. */
 struct placement_setting_defaults {
     uint64_t replace_after_ms;
-    uint64_t merge_after_ms; /* 0: as plan_settings_defaults says */
-    uint32_t paused;         /* as in struct plan_settings */
+    uint64_t merge_after_ms, balance_interval_ms; /* 0: as plan_settings_defaults says */
+    uint32_t paused;                              /* as in struct plan_settings */
 };
 
 /* "all", "none", or names of schedulers, comma-separated. */

@@ -120,7 +120,7 @@ def scale_out(options):
     def grow():
         began = time.monotonic()
         c.nodes += [c.make_node(number).start() for number in (4, 5)]
-        status = c.wait_status("five nodes are balanced", is_balanced, 120)
+        status = c.wait_status("five nodes are balanced", is_balanced, 240)
         more.update(balanced_s=round(time.monotonic() - began, 1),
                     replicas=[node["replicas"] for node in status["nodes"]])
 

@@ -267,6 +267,12 @@ static void search_moves(const struct plan_round *round, uint32_t to, uint32_t f
     }
 }
 
+static bool is_saturated(const struct plan_round *round, uint32_t node, bool gives) {
+    const struct plan_tally *tally = &round->tallies[node];
+    uint32_t limit = round->view->settings.node_moves_max;
+    return gives ? tally->leaving >= limit : tally->coming >= limit || tally->throttled;
+}
+
 static uint32_t shared_levels(const struct plan_view *view, uint32_t a, uint32_t b) {
     uint32_t level = 0;
     while (level < PLAN_LEVELS_MAX && view->nodes[a].places[level] == view->nodes[b].places[level])
@@ -282,8 +288,7 @@ static void search_partners(const struct plan_round *round, enum plan_measure me
     const struct plan_view *view = round->view;
     uint32_t partners[PLAN_LEVELS_MAX + 1][PARTNERS];
     double ranks[PLAN_LEVELS_MAX + 1][PARTNERS];
-    uint32_t limit = view->settings.node_moves_max;
-    if ((gives ? round->tallies[node].leaving : round->tallies[node].coming) >= limit) return;
+    if (is_saturated(round, node, gives)) return;
     for (uint32_t i = 0; i <= PLAN_LEVELS_MAX; i++)
         for (uint32_t j = 0; j < PARTNERS; j++)
             partners[i][j] = PLAN_NOWHERE, ranks[i][j] = 0;
@@ -295,8 +300,7 @@ static void search_partners(const struct plan_round *round, enum plan_measure me
     }
     for (uint32_t i = 0; i < view->node_count; i++) {
         const struct plan_tally *tally = &round->tallies[i];
-        if (i == node || (gives ? !tally->takes || tally->coming >= limit
-                                : !tally->stays || tally->leaving >= limit))
+        if (i == node || !(gives ? tally->takes : tally->stays) || is_saturated(round, i, !gives))
             continue;
         double rank = distance(round, measure, i) * (gives ? -1 : 1);
         uint32_t level = shared_levels(view, node, i), at = i;
@@ -439,6 +443,7 @@ void plan_level(struct plan_round *round, enum plan_scheduler scheduler,
     /* Copying is the last resort where transfers help, too. */
     if (moves && (!transfers || (round->transfers == 0 && !are_leaders_away(round))))
         begun += even_out(round, scheduler, measure, BY_MOVE);
+    if (moves && round->throttled) return; /* what helps may only have to wait */
     /* In a small cluster that has grown and shrunk, all that a node lacks may have left it lately.
      */
     if (measure == PLAN_MEASURE_REPLICAS && moves && round->moves == 0 && round->transfers == 0 &&

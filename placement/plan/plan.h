@@ -84,15 +84,17 @@ struct plan_rule {
 };
 
 struct plan_settings {
-    uint64_t replace_after_ms; /* a node silent for so long is replaced; 600,000 */
-    uint32_t levels;           /* of location in use */
-    uint32_t node_moves_max;   /* replicas coming to, or leaving, one node at a time; 2 */
-    uint32_t moves_max;        /* in the whole cluster; 64 */
-    uint32_t transfers_max;    /* leaderships on their way at a time; 64 */
-    uint64_t operator_ms;      /* an operator that takes longer is given up; 600,000 */
-    uint64_t merge_bytes;      /* two neighbours below are merged when cold; 0: never */
-    uint64_t merge_after_ms;   /* cold: known and with little load for so long; 600,000 */
-    uint32_t paused;           /* bit i: scheduler i makes no operators (enum plan_scheduler) */
+    uint64_t replace_after_ms;    /* a node silent for so long is replaced; 600,000 */
+    uint32_t levels;              /* of location in use */
+    uint32_t node_moves_max;      /* replicas coming to, or leaving, one node at a time; 2 */
+    uint32_t moves_max;           /* in the whole cluster; 64 */
+    uint32_t transfers_max;       /* leaderships on their way at a time; 64 */
+    uint64_t balance_interval_ms; /* between the beginnings of two moves to one node that only
+                                     balance; 4,000 */
+    uint64_t operator_ms;         /* an operator that takes longer is given up; 600,000 */
+    uint64_t merge_bytes;         /* two neighbours below are merged when cold; 0: never */
+    uint64_t merge_after_ms;      /* cold: known and with little load for so long; 600,000 */
+    uint32_t paused;              /* bit i: scheduler i makes no operators (enum plan_scheduler) */
 };
 
 void plan_settings_defaults(struct plan_settings *settings);

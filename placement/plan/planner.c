@@ -13,6 +13,7 @@ void plan_settings_defaults(struct plan_settings *settings) {
     *settings = (struct plan_settings){
         .replace_after_ms = 600000,
         .levels = PLAN_LEVELS_MAX,
+        .balance_interval_ms = 4000,
         .node_moves_max = 2,
         .moves_max = 64,
         .transfers_max = 64,

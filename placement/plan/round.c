@@ -143,11 +143,22 @@ static void hold_neighbour(struct plan_round *round, uint32_t range, uint64_t ne
         round->busy[range + 1] = true;
 }
 
+/* As the store limit of PD. Repairs, rules and drains do not wait. */
+static void throttle(struct plan_round *round, const struct plan_operator *operator_) {
+    const struct plan_view *view = round->view;
+    if (operator_->scheduler != PLAN_BALANCE_REPLICAS && operator_->scheduler != PLAN_HOT) return;
+    if (operator_->steps[0].kind != PLAN_STEP_MOVE) return;
+    if (view->now_ms - operator_->began_ms >= view->settings.balance_interval_ms) return;
+    uint32_t to = plan_node_index(view, operator_->steps[0].to);
+    if (to != PLAN_NOWHERE) round->throttled = round->tallies[to].throttled = true;
+}
+
 /* What is still to come of an operator. */
 static void count_operator(struct plan_round *round, const struct plan_entry *entry) {
     const struct plan_operator *operator_ = &entry->operator_;
     if (entry->range == PLAN_NOWHERE) return;
     round->busy[entry->range] = true;
+    throttle(round, operator_);
     hold_neighbour(round, entry->range, operator_->neighbour_range_id);
     for (uint32_t i = operator_->at; i < operator_->step_count; i++) {
         const struct plan_step *step = &operator_->steps[i];
@@ -212,6 +223,9 @@ void plan_round_begin(struct plan_round *round, struct planner *planner,
         round->tallies[i].present_bytes = round->tallies[i].has[PLAN_MEASURE_BYTES];
     for (uint32_t i = 0; i < planner->entry_count; i++)
         count_operator(round, planner->entries[i]);
+    uint64_t cursor = 0;
+    for (const struct plan_ended *ended; (ended = planner_ended(planner, &cursor));)
+        throttle(round, &ended->operator_);
     follow_shape(round);
     plan_share(round);
     follow_eligibility(round);

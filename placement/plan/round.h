@@ -28,9 +28,10 @@ struct plan_tally {
     double hot_key_load;      /* requests per s, of the hot keys that it leads */
     uint32_t coming, leaving; /* replicas on their way */
     uint32_t sending;         /* of ranges that it leads, to others */
-    bool stays; /* its replicas are counted on: it is there, or away for a short time */
-    bool takes; /* replicas, as far as its disk and the limits allow */
-    bool leads; /* may be given leaders */
+    bool stays;     /* its replicas are counted on: it is there, or away for a short time */
+    bool takes;     /* replicas, as far as its disk and the limits allow */
+    bool throttled; /* balancing has sent it a replica within balance_interval_ms */
+    bool leads;     /* may be given leaders */
 };
 
 struct plan_round {
@@ -40,6 +41,7 @@ struct plan_round {
     struct plan_tally *tallies;    /* of view->nodes */
     bool *busy;                /* ranges that have an operator, or are merged into a neighbour */
     uint32_t moves, transfers; /* under way in the cluster */
+    bool throttled;            /* some node is */
     uint32_t searches;         /* for a node that failed: each costs time, so they are limited */
     /* Ranges by the nodes that they are on: seats[seat_starts[n]] to seats[seat_starts[n + 1]]. */
     uint32_t *seat_starts, *seats;

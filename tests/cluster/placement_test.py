@@ -111,6 +111,7 @@ def main():
     global c
     with Cluster(nodes=4, ranges=16, replication=3, schedulers=True,
                  placement_options=["--replace-after", f"{REPLACE_AFTER_S}s"]) as c:
+        admin("settings", "set", "balance-interval", "500ms")
         bench = c.bench("hot-issuer", "--duration-s", 20, "--clients", 16, "--in-flight", 1)
         a_lost_node_is_replaced()
         a_new_node_gets_its_share()

@@ -255,6 +255,18 @@ Test(plan_round, a_busy_target_gives_way_to_a_fuller_one) {
     cr_assert_eq(plan_target(&now, 0, 0, &(struct plan_obstacles){0}), 3);
 }
 
+Test(plan_round, balancing_sends_a_node_one_replica_in_an_interval) {
+    give(PLAN_BALANCE_REPLICAS, "uuu", "1 1 1 1 1 1 1 1 1 1 1 1");
+    given.rules[0].replicas = 1;
+    given.view.settings.balance_interval_ms = 3000;
+    for (uint32_t second = 0; second < 12; second++) {
+        cluster_round(&given);
+        cluster_obey(&given);
+        cr_assert_eq(cluster_replicas_on(&given, 2), 1 + second / 3, "after %u s", second);
+        cr_assert_eq(cluster_replicas_on(&given, 3), 1 + second / 3, "after %u s", second);
+    }
+}
+
 Test(plan_round, shares_leave_out_who_goes_and_give_every_place_one_replica) {
     give(PLAN_BY_HAND, "uuur", "123");
     expect_due(PLAN_MEASURE_REPLICAS, (double[]){1, 1, 1, 0});

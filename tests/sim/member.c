@@ -56,6 +56,7 @@ void sim_member_start(struct sim_member *member) {
     config.member_id = sim_member_id(member);
     config.member_count = member->successor_incarnation ? 0 : sim->config.members;
     config.settings.merge_after_ms = 4000;
+    config.settings.balance_interval_ms = 300;
     if (sim->config.plans)
         config.settings.replace_after_ms = sim->config.replace_after_ms;
     else
