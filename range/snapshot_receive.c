@@ -519,6 +519,7 @@ static void installed(struct range_job *job) {
     range_life_enter(replica, RANGE_ACTIVE);
     range_merge_follow(replica);
     range_watch_changed(replica);
+    range_lock_wait_look(replica);
     range_forget_follow(replica);
     replica->snapshots.finished = receive->snapshot_id;
     range_incoming_answer(receive, RANGE_SNAPSHOT_INSTALLED);

@@ -404,6 +404,22 @@ Test(range_receive_rules, what_was_known_of_the_old_content_is_forgotten) {
     cr_assert_eq(script_count(script_elect(replica), "d"), 1);
 }
 
+Test(range_receive_rules, read_goes_on_when_a_snapshot_frees_its_key) {
+    struct range_replica *replica = script_leader(2, "c", "m");
+    struct slice key = SLICE_LITERAL("e");
+    script_lock(replica, "e");
+    script_follow(replica, 2);
+    replica->range_state.safe_point = replica->applied.last_commit_ts; /* as after a merge */
+    const struct range_reply *read = script_ask(
+        replica,
+        (struct range_request){
+            .kind = RANGE_GET, .read_mode = RANGE_READ_STALE, .key_count = 1, .keys = &key});
+    begin(2, "c", "m");
+    cr_assert_eq(read->code, UNANSWERED);
+    cr_assert_eq(finish(), RANGE_SNAPSHOT_INSTALLED);
+    cr_assert_eq(read->code, RANGE_REPLY_OK);
+}
+
 Test(range_receive_rules, proposals_that_it_may_hold_are_unknown) {
     struct range_replica *replica = script_leader(2, "c", "m");
     const struct range_reply *replies[3];
