@@ -15,7 +15,7 @@ struct router_key_queue {
     uint8_t key[];
 };
 
-/* Behind the first one at least, which keeps its turn. */
+/* Behind the first one at least, whose attempt may be under way. */
 static void insert_by_age(struct list_node *calls, struct router_call *call) {
     struct list_node *before = calls->prev;
     while (before != calls->next &&
@@ -57,12 +57,34 @@ bool router_key_queue_has_turn(const struct router_call *call) {
     return call->key_queue && call->key_queue->calls.next == &call->in_key_queue;
 }
 
+static struct router_call *first_of(const struct router_key_queue *queue) {
+    return CONTAINER_OF(queue->calls.next, struct router_call, in_key_queue);
+}
+
+static void wake_first(const struct router_key_queue *queue) {
+    struct router_part *part =
+        CONTAINER_OF(first_of(queue)->parts.next, struct router_part, in_call);
+    if (part->state == PART_PAUSED) router_part_pause(part, 0);
+}
+
+/* Between two attempts. A lower priority may starve, and a higher one must not starve behind it. */
+static void yield_to_higher_priority(struct router_call *call) {
+    struct list_node *calls = &call->key_queue->calls, *second = call->in_key_queue.next;
+    if (second == calls) return;
+    uint64_t second_age = CONTAINER_OF(second, struct router_call, in_key_queue)->age;
+    if (second_age >> TXN_AGE_TS_BITS >= call->age >> TXN_AGE_TS_BITS) return;
+    list_remove(&call->in_key_queue);
+    insert_by_age(calls, call);
+    wake_first(call->key_queue);
+}
+
 bool router_key_queue_waits(struct router_part *part, const struct txn_command *command) {
     struct router_call *call = part->call;
     if (call->router->key_queues.count == 0 ||
         command->guard_count > txn_command_is_attempt(command))
         return false;
     router_key_queue_join_any(call, command);
+    if (router_key_queue_has_turn(call)) yield_to_higher_priority(call);
     if (!call->key_queue || router_key_queue_has_turn(call)) return false;
     router_part_pause(part, LOOK_AGAIN_US);
     return true;
@@ -77,9 +99,6 @@ void router_key_queue_leave(struct router_call *call) {
         ASSERT(bytesmap_remove(&call->router->key_queues, queue->by_key.key));
         memory_free(queue);
     } else if (had_turn) {
-        struct router_call *next =
-            CONTAINER_OF(queue->calls.next, struct router_call, in_key_queue);
-        struct router_part *part = CONTAINER_OF(next->parts.next, struct router_part, in_call);
-        if (part->state == PART_PAUSED) router_part_pause(part, 0);
+        wake_first(queue);
     }
 }

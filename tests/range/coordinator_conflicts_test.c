@@ -160,6 +160,19 @@ Test(router_conflicts, turns_go_by_priority_and_age_and_pass_at_once) {
     cr_assert_eq(leader_router->key_queues.count, 0);
 }
 
+Test(router_conflicts, turn_passes_to_a_higher_priority_after_a_failed_attempt) {
+    take_the_turn();
+    leader_write("", "=c =h");
+    leader_write_as(TXN_PRIORITY_HIGH, "=e =h");
+    leader_say_locked('h', lock_of("h", OLDER));
+    roll_back();
+    leader_pass(ROUTER_LINGER_US);
+    leader_pass(0);
+    ASKED("prewrite e =e; prewrite h =h");
+    fail_both('e', 'h');
+    ASKED(PREWRITES);
+}
+
 Test(router_conflicts, guards_escrows_and_other_keys_pass_a_queue) {
     take_the_turn();
     leader_write("", "?b =h");

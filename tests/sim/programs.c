@@ -24,6 +24,7 @@ struct call {
     uint64_t due_us; /* 0: it may fail, and take any time */
     router_done_fn *done;
     void *ctx;
+    bool gives_way; /* to higher priorities: it is a write of several keys */
 };
 
 /* Behind what other clients scan. */
@@ -60,17 +61,33 @@ static bool may_be_forgotten(const struct sim *sim, uint64_t ts) {
 
 /* ---- calls ---- */
 
+static void note_traffic(const struct sim_program *program) {
+    for (enum txn_priority other = 0; other <= TXN_PRIORITY_HIGH; other++)
+        if (txn_age(program->priority, 0) < txn_age(other, 0))
+            program->sim->programs->outranked_us[other] = program->sim->now_us;
+}
+
+/* Nothing is promised to a transaction while a higher priority has traffic (docs/transactions.md).
+ * Its time runs from the end of that. */
+static bool is_in_time(const struct call *call) {
+    const struct sim *sim = call->program->sim;
+    uint64_t outranked_us = sim->programs->outranked_us[call->program->priority];
+    return sim->now_us <= call->due_us ||
+           (call->gives_way && sim->now_us <= outranked_us + sim->programs->patience_us);
+}
+
 static void on_call(void *ctx, const struct router_reply *reply) {
     struct call call = *(struct call *)ctx;
     struct sim *sim = call.program->sim;
     memory_free(ctx);
     sim->programs->calls--;
+    note_traffic(call.program);
     sim_trace(sim, UINT64_C(19) << 40 | reply->code, SLICE_EMPTY);
     if (reply->code != ROUTER_OK)
         sim_note(sim, "#%u hears %d: %.*s", call.program->txn.number, (int)reply->code,
                  (int)reply->text.len, reply->text.len ? (const char *)reply->text.data : "");
     bool decided = reply->code == ROUTER_OK || reply->code == ROUTER_INVALID;
-    require(call.program, call.due_us == 0 || (decided && sim->now_us <= call.due_us),
+    require(call.program, call.due_us == 0 || (decided && is_in_time(&call)),
             "without faults a request is decided soon");
     call.done(call.ctx, reply);
 }
@@ -82,6 +99,9 @@ static void submit_to(struct sim_program *program, uint32_t index, struct router
     uint64_t patience_us = sim->programs->patience_us, timeout_us = CALL_US;
     struct call *call = MEMORY_NEW(struct call);
     *call = (struct call){program, patience_us ? sim->now_us + patience_us : 0, done, ctx};
+    call->gives_way =
+        request.op == ROUTER_WRITE && request.command->op_count + request.command->guard_count > 1;
+    note_traffic(program);
     sim->programs->calls++;
     if (!router->host.up || router->host.paused) {
         on_call(call, &(struct router_reply){.code = ROUTER_UNAVAILABLE});
