@@ -165,6 +165,10 @@ static void take_own_frame(struct range_pending *pending) {
     pending->bytes = range_item_bytes(own);
 }
 
+static size_t wait_bytes(const struct range_pending *pending) {
+    return pending->state == RANGE_PENDING_LOCKED_COMMAND ? pending->bytes.len : 0;
+}
+
 void range_pending_move(struct range_pending *pending, struct range_worker *to) {
     struct range_worker *from = pending->replica->worker;
     struct range_client *client = range_client_get(to, pending->client->session);
@@ -182,10 +186,30 @@ void range_pending_move(struct range_pending *pending, struct range_worker *to) 
     if (pending->lock) {
         from->lock_waits.count--;
         to->lock_waits.count++;
+        from->lock_waits.bytes -= wait_bytes(pending);
+        to->lock_waits.bytes += wait_bytes(pending);
     }
     take_own_frame(pending);
     pending->covered = false; /* what the former worker asked the oracle for is not for it */
     pending->turn = 0;
+}
+
+bool range_pending_begin_wait(struct range_pending *pending, struct slice lock) {
+    struct range_worker_lock_waits *waits = &pending->replica->worker->lock_waits;
+    size_t bytes = wait_bytes(pending);
+    if (waits->count >= RANGE_LOCK_WAITS_MAX) return false;
+    if (bytes > 0 && waits->bytes + bytes > RANGE_LOCK_WAIT_BYTES_MAX) return false;
+    /* A command keeps no more than it is charged for. */
+    if (bytes > 0 && range_item_bytes(pending->frame).len > bytes) take_own_frame(pending);
+    pending->lock = range_item_of_call(lock);
+    waits->count++;
+    waits->bytes += bytes;
+    return true;
+}
+
+bool range_pending_near_deadline(const struct range_pending *pending) {
+    const struct range_worker *worker = pending->replica->worker;
+    return worker->now_us + 2 * (uint64_t)worker->store->config.tick_us > pending->deadline.key;
 }
 
 struct txn_lock range_pending_awaited(const struct range_pending *pending) {
@@ -197,6 +221,7 @@ struct txn_lock range_pending_awaited(const struct range_pending *pending) {
 
 void range_pending_end_wait(struct range_pending *pending) {
     pending->replica->worker->lock_waits.count--;
+    pending->replica->worker->lock_waits.bytes -= wait_bytes(pending);
     list_remove(&pending->link);
     range_item_unref(pending->lock);
     pending->lock = NULL;
@@ -220,10 +245,7 @@ void range_pending_free(struct range_pending *pending) {
     if (pending->state == RANGE_PENDING_WAITING || pending->state == RANGE_PENDING_PROPOSED)
         uncount_command(pending);
     if (pending->state == RANGE_PENDING_WATCH) worker->watches.count--;
-    if (pending->lock) {
-        worker->lock_waits.count--;
-        range_item_unref(pending->lock);
-    }
+    if (pending->lock) range_pending_end_wait(pending);
     list_remove(&pending->link);
     heap_remove(&worker->clients.deadlines, &pending->deadline);
     range_pending_release_frame(pending);

@@ -120,6 +120,11 @@ void range_pending_free(struct range_pending *pending); /* unlinks it everywhere
 void range_pending_release_frame(struct range_pending *pending);
 /* Its replica goes to another worker, which is held (neighbour.h): the request waits there now. */
 void range_pending_move(struct range_pending *pending, struct range_worker *to);
+/* Charges one whose state says that it waits for a lock, and copies `lock` (txn_lock_encode).
+ * False: the worker has no room for it. */
+bool range_pending_begin_wait(struct range_pending *pending, struct slice lock) MUST_CHECK;
+/* Whether the next tick may be too late to tell its router that nothing was changed. */
+bool range_pending_near_deadline(const struct range_pending *pending);
 /* Of one that waits for a lock: which, borrowed from it. */
 struct txn_lock range_pending_awaited(const struct range_pending *pending);
 void range_pending_end_wait(struct range_pending *pending); /* it is in no list then */

@@ -45,6 +45,9 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
  * told whose they are: several round trips, which is what a transaction takes. */
 #define RANGE_LOCK_WAITS_MAX 8192u
 #define RANGE_LOCK_PATIENCE_US 100000u
+/* Of the commands among them. The account is their own, so that they cannot keep out the command
+ * that frees their key. */
+#define RANGE_LOCK_WAIT_BYTES_MAX (16u << 20)
 /* A lock of this age may be an orphan. A range names such locks to one router at a time, so often
  * and with so many bytes at most. */
 #define RANGE_ORPHAN_AGE_MS TXN_LOCK_TTL_MS
@@ -201,7 +204,9 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 _Static_assert(RANGE_MAILBOX_ITEMS_MAX >= 16 * RANGE_SNAPSHOT_WINDOW,
                "snapshots must not crowd everybody else out of a mailbox");
 _Static_assert(RANGE_REPLICAS_MAX <= RAFT_REPLICAS_MAX, "every replica of a range is in its group");
-_Static_assert(RANGE_PENDING_BYTES_MAX + TXN_COMMAND_BYTES_MAX <= RANGE_UNCOMMITTED_BYTES_MAX,
+_Static_assert(TXN_COMMAND_BYTES_MAX <= RANGE_LOCK_WAIT_BYTES_MAX, "any command may wait");
+_Static_assert(RANGE_PENDING_BYTES_MAX + RANGE_LOCK_WAIT_BYTES_MAX + TXN_COMMAND_BYTES_MAX <=
+                   RANGE_UNCOMMITTED_BYTES_MAX,
                "what the range admits, its log takes: the queue is the bound that answers BUSY");
 _Static_assert(TXN_COMMAND_BYTES_MAX + (1u << 20) <= RANGE_FRAME_BYTES_MAX,
                "the largest command travels in one frame, as a request and as a log entry");

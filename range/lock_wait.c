@@ -65,15 +65,13 @@ static void wait(struct range_pending *pending, struct slice detail,
                  enum range_pending_state state) {
     struct range_replica *replica = pending->replica;
     struct range_worker *worker = replica->worker;
-    if (worker->lock_waits.count >= RANGE_LOCK_WAITS_MAX) {
+    pending->state = state;
+    if (!range_pending_begin_wait(pending, detail)) {
         range_lock_refuse(pending, detail);
         return;
     }
-    pending->state = state;
-    pending->lock = range_item_of_call(detail);
     pending->since_us = worker->now_us;
     list_push_back(&replica->lock_waits.waiting, &pending->link);
-    worker->lock_waits.count++;
     metric_add(&metric_range_lock_waits_total, 1);
     if (list_empty(&replica->lock_waits.in_waited))
         list_push_back(&worker->lock_waits.waited, &replica->lock_waits.in_waited);
@@ -241,6 +239,12 @@ void range_lock_wait_look(struct range_replica *replica) {
     if (list_empty(&replica->lock_waits.waiting)) list_remove(&replica->lock_waits.in_waited);
 }
 
+/* A step of a transaction stays: its coordinator would send it again at once. */
+static bool is_out_of_time(const struct range_pending *pending) {
+    return pending->state == RANGE_PENDING_LOCKED_COMMAND && range_pending_near_deadline(pending) &&
+           !is_prewrite(pending, &pending->replica->worker->arena);
+}
+
 /* Who has waited for long says whose lock it is: its owner may be gone. */
 void range_lock_wait_tick(struct range_worker *worker) {
     LIST_FOR_EACH_SAFE (node, &worker->lock_waits.waited) {
@@ -249,7 +253,9 @@ void range_lock_wait_tick(struct range_worker *worker) {
         range_lock_wait_look(replica);
         LIST_FOR_EACH_SAFE (link, &replica->lock_waits.waiting) {
             struct range_pending *pending = range_pending_of(link);
-            if (worker->now_us < pending->since_us + RANGE_LOCK_PATIENCE_US) continue;
+            if (worker->now_us < pending->since_us + RANGE_LOCK_PATIENCE_US &&
+                !is_out_of_time(pending))
+                continue;
             range_lock_refuse(pending, range_item_bytes(pending->lock));
         }
         if (list_empty(&replica->lock_waits.waiting)) list_remove(&replica->lock_waits.in_waited);

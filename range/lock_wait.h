@@ -24,6 +24,7 @@ struct range_worker_lock_waits {
     struct list_node waited;  /* replicas */
     struct list_node claimed; /* replicas that have locks for update */
     uint32_t count;           /* pending requests of all of them */
+    size_t bytes;             /* of the commands among those */
     struct buf published;     /* for operators (contention.c); under worker->report.lock */
 };
 
@@ -40,7 +41,7 @@ void range_lock_wait_read(struct range_pending *pending, const struct txn_lock *
  * with `ret_detail` (borrowed): else shared locks could follow each other for ever. */
 bool range_lock_wait_bars(struct range_replica *replica, const struct txn_command *command,
                           struct slice *ret_detail);
-/* Something was applied: whoever finds no lock any more goes on. */
+/* Something was applied or installed: whoever finds no lock any more goes on. */
 void range_lock_wait_look(struct range_replica *replica);
 void range_lock_wait_tick(struct range_worker *worker);
 /* The leader or the span changes: locks for update go, too. */

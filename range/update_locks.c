@@ -165,12 +165,7 @@ static void send_back(struct range_pending *pending) {
 
 /* Writes stand before claims, so they pass between one holder and the next. */
 static void wait(struct range_pending *pending, const struct claim *holder, bool may_wait) {
-    struct range_worker *worker = pending->replica->worker;
     struct list_node *waiting = &pending->replica->update_locks.waiting;
-    if (worker->lock_waits.count >= RANGE_LOCK_WAITS_MAX) {
-        range_pending_refuse(pending, RANGE_REPLY_BUSY);
-        return;
-    }
     const struct txn_lock lock = {.key = holder->queue->by_key.key,
                                   .kind = TXN_LOCK_READ,
                                   .id = holder->id,
@@ -178,13 +173,16 @@ static void wait(struct range_pending *pending, const struct claim *holder, bool
                                   .part = holder->request_id};
     struct buf detail = {0};
     txn_lock_encode(&detail, &lock);
-    pending->lock = range_item_of_call(slice_from_buf(&detail));
+    bool has_room = range_pending_begin_wait(pending, slice_from_buf(&detail));
     buf_done(&detail);
+    if (!has_room) {
+        range_pending_refuse(pending, RANGE_REPLY_BUSY);
+        return;
+    }
     if (pending->state == RANGE_PENDING_CLAIM)
         list_push_back(waiting, &pending->link);
     else
         list_push_front(waiting, &pending->link);
-    worker->lock_waits.count++;
     if (may_wait)
         metric_add(&metric_range_lock_waits_total, 1);
     else
@@ -213,7 +211,8 @@ static void wake(struct range_replica *replica) {
                    slice_equal(pending->bytes, slice_make(&holder->id, sizeof(holder->id)))) {
             holder->granted = true;
             answer(pending, RANGE_CLAIM_HELD);
-        } else if (replica->worker->now_us >= pending->admitted_us + RANGE_CLAIM_PATIENCE_US) {
+        } else if (replica->worker->now_us >= pending->admitted_us + RANGE_CLAIM_PATIENCE_US ||
+                   (!claims && range_pending_near_deadline(pending))) {
             send_back(pending);
         }
     }
@@ -304,7 +303,7 @@ void range_update_locks_write(struct range_pending *pending, const struct txn_co
     if (!holder)
         range_propose_enqueue(pending);
     else
-        wait(pending, holder, !command->part);
+        wait(pending, holder, !command->part && !range_pending_near_deadline(pending));
 }
 
 /* ---- with time, and with the life of the replica ---- */

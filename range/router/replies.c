@@ -191,6 +191,21 @@ static void recover_orphans(struct router *router, struct slice detail) {
     router_resolve_locks(router, decode_fixed(&in, decoder_left(&in)), router->now_us);
 }
 
+/* A write that is under way at its deadline ends as UNKNOWN. So one that has changed nothing is not
+ * sent again in the last quarter of its time, or in the margin for an answer if that is less. */
+static uint64_t pause_after_lock_us(const struct router_part *part) {
+    const struct router_call *call = part->call;
+    struct router *router = call->router;
+    uint64_t pause_us =
+        router_backoff_us(router, router->config.backoff_min_us, router->config.backoff_max_us, 1);
+    uint64_t deadline_us = call->deadline.node.key;
+    if (call->op != ROUTER_WRITE || part->uncertain || deadline_us <= router->now_us)
+        return pause_us;
+    uint64_t left_us = deadline_us - router->now_us, margin_us = (deadline_us - call->begun_us) / 4;
+    if (margin_us > ROUTER_ANSWER_MARGIN_US_MAX) margin_us = ROUTER_ANSWER_MARGIN_US_MAX;
+    return pause_us + margin_us > left_us ? left_us + 1 : pause_us;
+}
+
 /* The node has waited for a while. */
 static void on_locked(struct router_part *part, struct slice detail) {
     struct router_call *call = part->call;
@@ -210,8 +225,7 @@ static void on_locked(struct router_part *part, struct slice detail) {
     }
     if (++part->locks_met >= ROUTER_LOCKS_MET_MAX && txn_lock_decode(detail, &lock) == STATUS_OK)
         router_transaction_recover(router, &lock);
-    router_part_pause(part, router_backoff_us(router, router->config.backoff_min_us,
-                                              router->config.backoff_max_us, 1));
+    router_part_pause(part, pause_after_lock_us(part));
     recover_orphans(router, detail);
 }
 

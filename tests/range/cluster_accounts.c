@@ -31,6 +31,7 @@ static void check_references(struct range_worker *worker) {
 
 static void check_pendings(const struct range_worker *worker) {
     uint32_t watches = 0, lock_waits = 0;
+    size_t wait_bytes = 0;
     for (size_t i = 0; i < worker->clients.deadlines.count; i++) {
         const struct range_pending *pending = pending_at(worker, i);
         const struct range_replica *replica = pending->replica;
@@ -44,9 +45,11 @@ static void check_pendings(const struct range_worker *worker) {
                !list_empty(&replica->update_locks.in_claimed));
         watches += pending->state == RANGE_PENDING_WATCH;
         lock_waits += pending->lock != NULL;
+        if (pending->state == RANGE_PENDING_LOCKED_COMMAND) wait_bytes += pending->bytes.len;
     }
     ASSERT_CMP(worker->watches.count, ==, watches);
     ASSERT_CMP(worker->lock_waits.count, ==, lock_waits);
+    ASSERT_CMP(worker->lock_waits.bytes, ==, wait_bytes);
     ASSERT((worker->clients.free_count == 0) == (worker->clients.free_pendings == NULL));
 }
 

@@ -88,6 +88,26 @@ Test(router_conflicts, lock_for_update_is_neither_awaited_nor_recovered) {
     roll_back();
 }
 
+Test(router_conflicts, locked_write_is_not_sent_again_just_before_its_deadline) {
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("h")};
+    struct txn_lock lock = lock_of("h", OLDER);
+    lock.ts = 0;
+    const struct client *client = leader_submit(
+        (struct router_request){.op = ROUTER_WRITE,
+                                .command = &(struct txn_command){.op_count = 1, .ops = &op},
+                                .deadline_us = leader_router->now_us + 100000});
+    for (int i = 0; i < 2; i++) {
+        cr_assert(leader_questions()[0]);
+        leader_pass(40000);
+        leader_say_locked('h', lock);
+        leader_pass(ROUTER_LINGER_US);
+    }
+    leader_pass(20000);
+    cr_assert(client->answered);
+    cr_assert_neq(client->code, ROUTER_UNKNOWN);
+    ASKED("");
+}
+
 static struct txn_lock own_lock(bool committed) {
     struct txn_lock lock = lock_of("h", OLDER);
     leader_write("", "=b =h");

@@ -431,6 +431,36 @@ Test(range_lock_rules, waits_are_bounded) {
     cr_assert_eq(shown, RANGE_CONTENTION_WAITS_MAX);
 }
 
+Test(range_lock_rules, bytes_that_wait_are_bounded_and_keep_nobody_else_out) {
+    const size_t value_bytes = 1000000;
+    const char *value = solo_text('v', value_bytes);
+    acquire('p', "a");
+    prewrite(10, "b");
+    for (size_t i = 0; i < RANGE_LOCK_WAIT_BYTES_MAX / value_bytes; i++)
+        SOLO_EXPECT(solo_ask(solo_put(i % 2 ? "a" : "b", value)), SOLO_WAITS);
+    cr_assert_eq(solo.worker->clients.held_bytes, 0);
+    SOLO_EXPECT(solo_ask(solo_put("a", value)), RANGE_REPLY_BUSY);
+    SOLO_EXPECT(solo_ask(solo_put("b", value)), RANGE_REPLY_LOCKED);
+    SOLO_EXPECT(solo_ask(solo_put("c", value)), RANGE_REPLY_OK);
+    release(10);
+    solo_run_us(RANGE_CLAIM_PATIENCE_US);
+    cr_assert_eq(solo.worker->lock_waits.bytes, 0);
+}
+
+Test(range_lock_rules, write_that_waits_is_refused_before_its_deadline) {
+    struct range_request claimed = solo_put("a", "1"), locked = solo_put("b", "1");
+    acquire('p', "a");
+    prewrite(10, "b");
+    claimed.timeout_us = locked.timeout_us = 3 * SOLO_TICK_US;
+    const struct range_reply *first = solo_ask(claimed), *second = solo_ask(locked);
+    cr_assert_eq(solo.worker->lock_waits.count, 2);
+    solo_run_us(2 * SOLO_TICK_US);
+    SOLO_EXPECT(first, RANGE_REPLY_LOCKED);
+    SOLO_EXPECT(second, RANGE_REPLY_LOCKED);
+    claimed.timeout_us = SOLO_TICK_US;
+    SOLO_EXPECT(solo_ask(claimed), RANGE_REPLY_LOCKED);
+}
+
 static void show_wait(void *ctx, const struct range_contention *wait) {
     buf_printf(ctx, "%c %c %zu %u,", wait->key.data[0], wait->anchor.data[0], wait->waiter.len,
                (unsigned)(wait->waited_us / SOLO_TICK_US));

@@ -25,11 +25,11 @@ static bool worker_rests(const struct range_worker *worker) {
     /* Whoever watched is gone; the range finds out when the time is over. */
     return worker->clients.pending_count == worker->watches.count &&
            worker->clients.pending_bytes == 0 && worker->clients.held_bytes == 0 &&
-           worker->lock_waits.count == 0 && worker->apply.job_count == 0 &&
-           list_empty(&worker->removals.leaving) && worker->creations.count == 0 &&
-           worker->snapshots.send_count == 0 && worker->snapshots.receive_count == 0 &&
-           list_empty(&worker->clients.dirty) && list_empty(&worker->outbox.dirty) &&
-           heap_min(&worker->clients.deadlines) == NULL;
+           worker->lock_waits.count == 0 && worker->lock_waits.bytes == 0 &&
+           worker->apply.job_count == 0 && list_empty(&worker->removals.leaving) &&
+           worker->creations.count == 0 && worker->snapshots.send_count == 0 &&
+           worker->snapshots.receive_count == 0 && list_empty(&worker->clients.dirty) &&
+           list_empty(&worker->outbox.dirty) && heap_min(&worker->clients.deadlines) == NULL;
 }
 
 bool sim_rules_at_rest(struct sim *sim) {
