@@ -1,11 +1,19 @@
 #include "range/orphans.h"
 
+#include <stdlib.h>
+
 #include "range/worker.h"
+
+struct span {
+    struct slice start, end;
+};
 
 struct pass {
     struct range_store *store;
     uint64_t old_ts, newest_ts;
-    struct buf *out;
+    struct arena keys, scratch; /* of the spans; of one look-up */
+    struct buf spans;           /* struct span: the ranges that are led here and have old locks */
+    uint32_t lookups;
 };
 
 static void name_orphan(void *ctx, const struct txn_lock *lock) {
@@ -23,14 +31,72 @@ void range_orphans_append(struct range_store *store, const struct range_descript
 static void visit(void *ctx, const struct range_status *status) {
     struct pass *pass = ctx;
     if (status->last_commit_ts > pass->newest_ts) pass->newest_ts = status->last_commit_ts;
-    if (status->leads)
-        range_orphans_append(pass->store, status->descriptor, pass->old_ts, pass->out);
+    struct slice start = slice_from_buf(&status->descriptor->start);
+    struct slice end = slice_from_buf(&status->descriptor->end);
+    if (!status->leads || !txn_locks_any_since(pass->store->locks, start, end, pass->old_ts))
+        return;
+    const struct span span = {arena_copy(&pass->keys, start), arena_copy(&pass->keys, end)};
+    buf_append(&pass->spans, slice_make(&span, sizeof(span)));
+}
+
+static int by_start(const void *a, const void *b) {
+    return slice_compare(((const struct span *)a)->start, ((const struct span *)b)->start);
+}
+
+/* The first of [first, behind) that ends behind the key, or `behind`. */
+static const struct span *seek(const struct span *first, const struct span *behind,
+                               struct slice key) {
+    while (first < behind) {
+        const struct span *middle = first + (behind - first) / 2;
+        if (middle->end.len > 0 && slice_compare(middle->end, key) <= 0)
+            first = middle + 1;
+        else
+            behind = middle;
+    }
+    return first;
+}
+
+/* It skips the spans in which the transaction has no lock. */
+static bool find_old_lock(struct pass *pass, const struct txn_id *id, struct txn_lock *ret_lock) {
+    const struct span *span = (const void *)pass->spans.data;
+    const struct span *behind = span + pass->spans.len / sizeof(*span);
+    struct txn_lock lock;
+    while (span < behind) {
+        pass->lookups++;
+        arena_reset(&pass->scratch);
+        if (!txn_locks_first_of(pass->store->locks, span->start, SLICE_EMPTY, id, &pass->scratch,
+                                &lock))
+            break;
+        span = seek(span, behind, lock.key);
+        if (span == behind || slice_compare(lock.key, span->start) < 0) continue;
+        if (lock.ts <= pass->old_ts) {
+            *ret_lock = lock;
+            return true;
+        }
+        span++;
+    }
+    return false;
+}
+
+static void name_holders(struct pass *pass, struct range_orphan_sweep *sweep, struct buf *out) {
+    struct txn_lock lock;
+    qsort(pass->spans.data, pass->spans.len / sizeof(struct span), sizeof(struct span), by_start);
+    while (out->len < RANGE_ORPHANS_BYTES_MAX && pass->lookups < RANGE_ORPHAN_SWEEP_LOOKUPS_MAX) {
+        const struct txn_id *after = sweep->resumes ? &sweep->last : NULL;
+        sweep->resumes = txn_locks_next_holder(pass->store->locks, after, &sweep->last);
+        if (!sweep->resumes) return;
+        if (find_old_lock(pass, &sweep->last, &lock)) txn_lock_encode(out, &lock);
+    }
 }
 
 void range_orphans_sweep(struct range_store *store, struct range_orphan_sweep *sweep,
                          struct buf *out) {
-    struct pass pass = {.store = store, .old_ts = sweep->seen_ts, .out = out};
+    struct pass pass = {.store = store, .old_ts = sweep->seen_ts};
     if (txn_locks_count(store->locks) == 0) return;
     range_store_status(store, visit, &pass);
     sweep->seen_ts = pass.newest_ts;
+    if (pass.spans.len > 0) name_holders(&pass, sweep, out);
+    buf_done(&pass.spans);
+    arena_done(&pass.keys);
+    arena_done(&pass.scratch);
 }

@@ -4,20 +4,26 @@
 #define FLOTILLA_RANGE_ORPHANS_H
 
 #include "range/store.h"
+#include "txn/command.h"
 
 #define RANGE_ORPHAN_SWEEP_US 1000000u /* between two sweeps */
+/* After so many look-ups in the lock table a sweep begins with no further transaction. */
+#define RANGE_ORPHAN_SWEEP_LOOKUPS_MAX 8192u
 
 /* Zero at first. */
 struct range_orphan_sweep {
-    uint64_t seen_ts; /* the newest timestamp that was applied at an earlier sweep */
+    uint64_t seen_ts;   /* the newest timestamp that was applied at an earlier sweep */
+    bool resumes;       /* the last sweep ended at a bound */
+    struct txn_id last; /* the transaction that it ended with */
 };
 
-/* Appends one lock (txn_lock_encode) of each transaction that holds any since an earlier sweep, for
- * each range that this node leads; RANGE_ORPHANS_BYTES_MAX of them, or one more. It reads no clock,
+/* Appends one lock (txn_lock_encode) of each transaction that holds any since an earlier sweep in a
+ * range that this node leads; RANGE_ORPHANS_BYTES_MAX of them, or one more. The next sweep goes on
+ * where this one ends, so locks that cannot be resolved hide no others. It reads no clock,
  * wakes no range, and costs nothing on a node without locks. Any thread. */
 void range_orphans_sweep(struct range_store *store, struct range_orphan_sweep *sweep,
                          struct buf *out);
-/* The same of one range, for locks up to that timestamp. */
+/* The same of one range, always from the first transaction, for locks up to that timestamp. */
 void range_orphans_append(struct range_store *store, const struct range_descriptor *range,
                           uint64_t old_ts, struct buf *out);
 

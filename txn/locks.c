@@ -289,6 +289,26 @@ bool txn_locks_first_of(struct txn_locks *locks, struct slice start, struct slic
     return hand_out(locks, found ? next : NULL, arena, ret_lock);
 }
 
+/* False: it was the greatest. */
+static bool increment(struct txn_id *id) {
+    for (size_t i = sizeof(id->bytes); i-- > 0;)
+        if (++id->bytes[i] != 0) return true;
+    return false;
+}
+
+bool txn_locks_next_holder(struct txn_locks *locks, const struct txn_id *after,
+                           struct txn_id *ret_id) {
+    struct txn_lock from = {0};
+    if (after) from.id = *after;
+    if (after && !increment(&from.id)) return false;
+    hold(locks);
+    size_t at = lower_bound(&locks->held, &from);
+    bool found = at < locks->held.count;
+    if (found) *ret_id = lock_at(&locks->held, at)->id;
+    release(locks);
+    return found;
+}
+
 void txn_locks_each(struct txn_locks *locks, struct slice key, txn_lock_fn *each, void *ctx) {
     hold(locks);
     size_t behind = first_after(&locks->points, key);

@@ -88,6 +88,9 @@ bool txn_locks_covering(struct txn_locks *locks, struct slice start, struct slic
 /* The first lock in [start, end) that the transaction holds: of any kind but ADDED. */
 bool txn_locks_first_of(struct txn_locks *locks, struct slice start, struct slice end,
                         const struct txn_id *id, struct arena *arena, struct txn_lock *ret_lock);
+/* The first transaction that holds any, by id, behind `after`; NULL: of all. False: none. */
+bool txn_locks_next_holder(struct txn_locks *locks, const struct txn_id *after,
+                           struct txn_id *ret_id);
 /* All locks of the key itself. The callback borrows each, and must not call the table. */
 typedef void txn_lock_fn(void *ctx, const struct txn_lock *lock);
 void txn_locks_each(struct txn_locks *locks, struct slice key, txn_lock_fn *each, void *ctx);

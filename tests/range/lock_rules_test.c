@@ -238,6 +238,12 @@ Test(range_lock_rules, orphans_are_named_now_and_then_to_who_meets_one) {
     }
 }
 
+static uint32_t count_swept(struct range_orphan_sweep *sweep) {
+    struct buf locks = {0};
+    range_orphans_sweep(solo.store, sweep, &locks);
+    return count_locks(solo_keep(&locks));
+}
+
 Test(range_lock_rules, sweep_names_a_bounded_amount_of_orphans) {
     struct range_orphan_sweep sweep = {0};
     struct buf locks = {0};
@@ -247,7 +253,40 @@ Test(range_lock_rules, sweep_names_a_bounded_amount_of_orphans) {
     for (int i = 0; i < 2; i++)
         range_orphans_sweep(solo.store, &sweep, &locks);
     cr_assert_geq(locks.len, RANGE_ORPHANS_BYTES_MAX);
-    cr_assert_lt(count_locks(solo_keep(&locks)), 35);
+    uint32_t first = count_locks(solo_keep(&locks));
+    cr_assert_lt(first, 35);
+    cr_assert_eq(count_swept(&sweep), 40 - first, "the rest, though the first ones stay");
+    cr_assert_eq(count_swept(&sweep), first);
+}
+
+Test(range_lock_rules, sweep_names_each_old_holder_in_a_led_range_once) {
+    struct range_orphan_sweep sweep = {0};
+    prewrite(10, "a");
+    prewrite(10, "x");
+    prewrite(20, "h");
+    prewrite(30, "i");
+    prewrite(30, "y");
+    prewrite(40, "w");
+    solo_run_us(SOLO_SECOND_US);
+    cr_assert_eq(count_swept(&sweep), 0);
+    prewrite(40, "b");
+    prewrite(50, "c");
+    solo_depose(SOLO_MIDDLE);
+    solo_run_us(SOLO_TICK_US);
+    cr_assert_eq(count_swept(&sweep), 3, "10, 30 and 40");
+}
+
+Test(range_lock_rules, sweep_looks_at_a_bounded_number_of_holders) {
+    struct range_orphan_sweep sweep = {.seen_ts = prewrite(10, "a")->outcome.commit_ts};
+    solo_run_us(SOLO_SECOND_US);
+    for (uint32_t i = 0; i < RANGE_ORPHAN_SWEEP_LOOKUPS_MAX; i++)
+        txn_locks_add(solo.store->locks,
+                      &(struct txn_lock){.key = SLICE_LITERAL("b"),
+                                         .kind = TXN_LOCK_READ,
+                                         .ts = UINT64_MAX / 2 + i,
+                                         .id = {{[14] = (uint8_t)(i >> 8), (uint8_t)i}}});
+    cr_assert_eq(count_swept(&sweep), 0);
+    cr_assert_eq(count_swept(&sweep), 1);
 }
 
 /* ---- locks for update; their keys and request ids are letters ---- */
