@@ -410,6 +410,7 @@ Test(range_receive_rules, read_goes_on_when_a_snapshot_frees_its_key) {
     script_lock(replica, "e");
     script_follow(replica, 2);
     replica->range_state.safe_point = replica->applied.last_commit_ts; /* as after a merge */
+    replica->forgetting.engine_safe_point = replica->range_state.safe_point;
     const struct range_reply *read = script_ask(
         replica,
         (struct range_request){
