@@ -24,7 +24,8 @@ struct call {
     uint64_t due_us; /* 0: it may fail, and take any time */
     router_done_fn *done;
     void *ctx;
-    bool gives_way; /* to higher priorities: it is a write of several keys */
+    bool gives_way;      /* to higher priorities: it is a write of several keys */
+    uint64_t claimed_us; /* that of sim_programs when it was asked */
 };
 
 /* Behind what other clients scan. */
@@ -61,19 +62,30 @@ static bool may_be_forgotten(const struct sim *sim, uint64_t ts) {
 
 /* ---- calls ---- */
 
+static void sample_claims(struct sim *sim) {
+    bool held = false;
+    for (const struct sim_node *node = sim->nodes; node < sim->nodes + sim->config.nodes; node++)
+        held |= node->store && atomic_load(&node->store->claim_bytes) > 0;
+    if (held) sim->programs->claimed_us += sim->now_us - sim->programs->sampled_us;
+    sim->programs->sampled_us = sim->now_us;
+}
+
 static void note_traffic(const struct sim_program *program) {
+    sample_claims(program->sim);
     for (enum txn_priority other = 0; other <= TXN_PRIORITY_HIGH; other++)
         if (txn_age(program->priority, 0) < txn_age(other, 0))
             program->sim->programs->outranked_us[other] = program->sim->now_us;
 }
 
 /* Nothing is promised to a transaction while a higher priority has traffic (docs/transactions.md).
- * Its time runs from the end of that. */
+ * Its time runs from the end of that. It stands still while locks for update are held, as a write
+ * of several ranges has no place in their line. */
 static bool is_in_time(const struct call *call) {
     const struct sim *sim = call->program->sim;
     uint64_t outranked_us = sim->programs->outranked_us[call->program->priority];
-    return sim->now_us <= call->due_us ||
-           (call->gives_way && sim->now_us <= outranked_us + sim->programs->patience_us);
+    if (!call->gives_way) return sim->now_us <= call->due_us;
+    uint64_t counted_us = sim->now_us - (sim->programs->claimed_us - call->claimed_us);
+    return counted_us <= call->due_us || counted_us <= outranked_us + sim->programs->patience_us;
 }
 
 static void on_call(void *ctx, const struct router_reply *reply) {
@@ -102,6 +114,7 @@ static void submit_to(struct sim_program *program, uint32_t index, struct router
     call->gives_way =
         request.op == ROUTER_WRITE && request.command->op_count + request.command->guard_count > 1;
     note_traffic(program);
+    call->claimed_us = sim->programs->claimed_us;
     sim->programs->calls++;
     if (!router->host.up || router->host.paused) {
         on_call(call, &(struct router_reply){.code = ROUTER_UNAVAILABLE});
