@@ -409,13 +409,20 @@ Test(range_receive_rules, read_goes_on_when_a_snapshot_frees_its_key) {
     struct slice key = SLICE_LITERAL("e");
     script_lock(replica, "e");
     script_follow(replica, 2);
-    replica->range_state.safe_point = replica->applied.last_commit_ts; /* as after a merge */
-    replica->forgetting.engine_safe_point = replica->range_state.safe_point;
+    struct buf body = {0}; /* a safe point that is not below the lock, as after a merge */
+    encode_u64(&body, replica->applied.last_commit_ts);
+    encode_u64(&body, 0);
+    buf_append(&body, BYTES(0, 0));
+    script_commit(replica, RANGE_ENTRY_SAFE_POINT, slice_from_buf(&body));
+    buf_done(&body);
     const struct range_reply *read = script_ask(
         replica,
         (struct range_request){
             .kind = RANGE_GET, .read_mode = RANGE_READ_STALE, .key_count = 1, .keys = &key});
-    begin(2, "c", "m");
+    prepare(2, "c", "m");
+    stream.header.range_state = replica->range_state;
+    stream.header.descriptor.epoch.span_version = SPAN;
+    cr_assert_eq(header(), RANGE_SNAPSHOT_CONTINUE);
     cr_assert_eq(read->code, UNANSWERED);
     cr_assert_eq(finish(), RANGE_SNAPSHOT_INSTALLED);
     cr_assert_eq(read->code, RANGE_REPLY_OK);
