@@ -210,6 +210,12 @@ static void search_chains(const struct plan_round *round, uint32_t node, struct 
     if (worth > best->worth) *best = (struct find){worth, out.range, out.to, node, false, in.range};
 }
 
+/* The rule wants the leader in this node's place, and would bring a replica back there. */
+static bool waits_to_lead(const struct plan_round *round, uint32_t range, uint32_t node) {
+    return plan_is_wanted_leader(round, range, node) &&
+           !plan_is_wanted_leader(round, range, round->view->ranges[range].leader);
+}
+
 static bool may_relocate(const struct plan_round *round, uint32_t range, uint32_t to,
                          uint32_t from) {
     const struct plan_view *view = round->view;
@@ -218,6 +224,7 @@ static bool may_relocate(const struct plan_round *round, uint32_t range, uint32_
     if (row->leader == from && !plan_is_wanted_leader(round, range, to)) return false;
     if (row->leader == from && plan_hot_key_load(round, range) > 0) return false;
     if (plan_replica_at(row, to) || !plan_range_healthy(round, range)) return false;
+    if (waits_to_lead(round, range, from) && !plan_is_wanted_leader(round, range, to)) return false;
     if (!plan_may_move(round, range, to, from) ||
         !plan_may_take(round, range, to, from, &obstacles))
         return false;

@@ -96,7 +96,8 @@ bool plan_memory_left_lately(const struct plan_memory *memory, uint64_t range_id
 
 bool plan_memory_forget_outdated(struct plan_memory *memory) {
     size_t before = memory->left.count;
-    while (memory->left.count > 0 && oldest_left(memory)->left_ms <= memory->shape_ms)
+    uint64_t until_ms = memory->upset_ms > memory->shape_ms ? memory->upset_ms : memory->shape_ms;
+    while (memory->left.count > 0 && oldest_left(memory)->left_ms <= until_ms)
         forget_left(memory, oldest_left(memory));
     return memory->left.count < before;
 }

@@ -53,8 +53,9 @@ struct plan_memory {
     struct idmap conducts;
     struct idmap left;
     struct list_node left_by_age; /* oldest first; set up with the first of them */
-    uint64_t shape;               /* a hash of which nodes stay, and of the number of ranges */
+    uint64_t shape;               /* a hash of what shares depend on: nodes, rules, ranges */
     uint64_t shape_ms;            /* when that changed last */
+    uint64_t upset_ms; /* when a move ended last that did not aim at the present shares */
 };
 
 void plan_memory_done(struct plan_memory *memory);
@@ -73,7 +74,7 @@ void plan_memory_leaves(struct plan_memory *memory, uint64_t range_id, uint64_t 
 bool plan_memory_left_lately(const struct plan_memory *memory, uint64_t range_id, uint64_t node_id,
                              uint64_t now_ms);
 
-/* Forgets departures that were made for other nodes or ranges than there are now. False: none. */
+/* Forgets departures up to the last change of shape, or upset. False: none. */
 bool plan_memory_forget_outdated(struct plan_memory *memory);
 
 /* To be called once in a round for each node. True: it may be given leaders. */

@@ -59,6 +59,10 @@ static void remember(struct planner *planner, const struct plan_operator *ended,
         plan_memory_failed(&planner->memory, ended->range_id, planner->now_ms, urgent, why);
     else if (end == PLAN_FINISHED)
         plan_memory_succeeded(&planner->memory, ended->range_id);
+    bool upsets =
+        urgent || ended->scheduler == PLAN_RULES || ended->began_ms < planner->memory.shape_ms;
+    if (upsets && ended->steps[0].kind == PLAN_STEP_MOVE)
+        planner->memory.upset_ms = planner->now_ms;
     if (ended->scheduler == PLAN_REPAIR) return;
     for (uint32_t i = 0; i < ended->step_count && i <= ended->at; i++)
         if (ended->steps[i].kind == PLAN_STEP_MOVE && ended->steps[i].from)

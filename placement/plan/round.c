@@ -197,9 +197,24 @@ static void follow_eligibility(struct plan_round *round) {
         planner->unrest[measure].accepted = 0;
 }
 
+static uint64_t hash_places_and_rules(const struct plan_view *view) {
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < view->node_count; i++)
+        for (uint32_t level = 0; level < PLAN_LEVELS_MAX; level++)
+            hash = hash * 31 + view->nodes[i].places[level];
+    for (uint32_t i = 0; i < view->rule_count; i++) {
+        const struct plan_rule *rule = &view->rules[i];
+        const uint32_t parts[] = {rule->replicas, rule->spread_over, rule->replicas_place,
+                                  rule->leader_place, rule->followers_only};
+        for (size_t j = 0; j < sizeof(parts) / sizeof(parts[0]); j++)
+            hash = hash * 31 + parts[j];
+    }
+    return hash;
+}
+
 static void follow_shape(struct plan_round *round) {
     struct plan_memory *memory = &round->planner->memory;
-    uint64_t shape = round->view->range_count;
+    uint64_t shape = hash_places_and_rules(round->view) * 31 + round->view->range_count;
     for (uint32_t i = 0; i < round->view->node_count; i++)
         if (round->tallies[i].stays) shape = shape * 31 + round->view->nodes[i].node_id;
     if (shape != memory->shape) memory->shape_ms = round->view->now_ms;

@@ -323,3 +323,38 @@ Test(plan_balance, a_replica_needs_room_for_its_log_too) {
     cr_assert_lt(cluster_settle(&cluster, 10), 10);
     cr_assert(cluster_has(&cluster, 1, 4));
 }
+
+/* All ranges are on nodes 1 to 3, and node 1 leads them. Node 4 is empty. */
+static void begin_with_a_spare_node(uint32_t ranges) {
+    cluster_end(&cluster);
+    cluster_begin(&cluster, 4, ranges, 3);
+    for (uint32_t i = 1; i < ranges; i++) {
+        cluster.ranges[i] = cluster.ranges[0];
+        cluster.ranges[i].range_id = i + 1;
+    }
+}
+
+/* Nodes 1 and 2 share a zone. The rule takes every follower out of it. */
+Test(plan_balance, a_node_that_a_rule_has_emptied_is_filled_again) {
+    begin_with_a_spare_node(6);
+    cluster_spread(&cluster, 0, 4);
+    cluster.rules[0].spread_over = 1;
+    cluster.nodes[1].places[0] = cluster.nodes[0].places[0];
+    for (uint32_t i = 1; i < 4; i++)
+        cluster.nodes[i].started_ms_ago = 0;
+    cr_assert_lt(cluster_settle(&cluster, 100), 100);
+    cr_assert_geq(cluster_replicas_on(&cluster, 2), 2);
+}
+
+Test(plan_balance, a_replica_that_waits_to_lead_stays) {
+    begin_with_a_spare_node(12);
+    cluster_spread(&cluster, 0, 4);
+    cluster.rules[0].leader_level = 1;
+    cluster.rules[0].leader_place = 2;
+    cluster.nodes[1].started_ms_ago = 0;
+    for (uint32_t i = 0; i < 20; i++) {
+        cluster_round(&cluster);
+        cluster_obey(&cluster);
+        cr_assert_eq(cluster_replicas_on(&cluster, 2), 12);
+    }
+}

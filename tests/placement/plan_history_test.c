@@ -210,12 +210,33 @@ Test(plan_history, a_hot_key_counts_at_once_and_for_a_minute_after_its_load) {
     cr_assert_not(heats->rows[0].hot_key);
 }
 
-Test(plan_history, a_departure_is_outdated_only_by_other_nodes_or_ranges) {
+Test(plan_history, a_departure_is_outdated_by_other_nodes_or_ranges) {
     pass_ms(1);
     rest_ms_after(PLAN_HOT, PLAN_FINISHED);
     pass_ms(1);
     cr_assert_not(plan_memory_forget_outdated(memory));
     given.nodes[3].state = PLAN_NODE_REMOVING;
     pass_ms(1);
+    cr_assert(plan_memory_forget_outdated(memory));
+}
+
+Test(plan_history, other_labels_or_rules_outdate_a_departure) {
+    uint32_t *changed[] = {&given.nodes[3].places[0], &given.rules[0].replicas_place};
+    for (size_t i = 0; i < 2; i++) {
+        pass_ms(1);
+        plan_memory_leaves(memory, 1, 4, given.view.now_ms);
+        ++*changed[i];
+        pass_ms(1);
+        cr_assert(plan_memory_forget_outdated(memory));
+    }
+}
+
+Test(plan_history, a_move_that_outlasts_a_change_of_nodes_is_outdated) {
+    cr_assert_eq(add(1, &(struct plan_step){PLAN_STEP_MOVE, 4, 3}, 1), STATUS_OK);
+    given.nodes[1].state = PLAN_NODE_REMOVING;
+    pass_ms(1);
+    cluster_obey(&given);
+    pass_ms(1);
+    cr_assert_eq(last_end(), PLAN_FINISHED);
     cr_assert(plan_memory_forget_outdated(memory));
 }
