@@ -12,7 +12,8 @@
 #include "raft/internal.h"
 
 static bool can_vote(const struct raft *raft, uint64_t id) {
-    return id != raft->absent && !raft_id_set_has(&raft->lost, id);
+    return id != raft->absent && !raft_id_set_has(&raft->lost, id) &&
+           !raft_id_set_has(&raft->deleted, id);
 }
 
 static bool is_needed(const struct raft *raft, uint64_t id) {
@@ -20,10 +21,14 @@ static bool is_needed(const struct raft *raft, uint64_t id) {
            (raft_conf_state_is_voter(&raft->conf, id) && can_vote(raft, id));
 }
 
-static bool has_lost_voter(const struct raft *raft) {
-    for (uint32_t at = 0; at < raft->lost.count; at++)
-        if (raft_conf_state_is_voter(&raft->conf, raft->lost.ids[at])) return true;
+static bool has_voter(const struct raft *raft, const struct raft_id_set *set) {
+    for (uint32_t at = 0; at < set->count; at++)
+        if (raft_conf_state_is_voter(&raft->conf, set->ids[at])) return true;
     return false;
+}
+
+static bool has_lost_voter(const struct raft *raft) {
+    return has_voter(raft, &raft->lost) || has_voter(raft, &raft->deleted);
 }
 
 static bool lacks_majority(const struct raft *raft, const struct raft_id_set *voters) {
@@ -73,7 +78,8 @@ static struct raft_id_set find_heirs(const struct raft *raft) {
     return heirs;
 }
 
-void raft_force_without(struct raft *raft, uint64_t absent) {
+void raft_force_without(struct raft *raft, const struct raft_id_set *deleted, uint64_t absent) {
+    raft->deleted = *deleted;
     raft->absent = absent;
 }
 

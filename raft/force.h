@@ -4,10 +4,14 @@
 
 #include "raft/raft.h"
 
-/* This voter is not lost, but has no log: it was deleted, or never made. While a lost replica is a
- * voter, the forced quorum does without this one too. It may come to life: one voter beside a lost
- * one is no majority. RAFT_NO_REPLICA: there is none. Call it before raft_force_quorum. */
-void raft_force_without(struct raft *raft, uint64_t absent);
+/* Voters that are not lost, but have no log. Call it before raft_force_quorum.
+ *
+ * The `deleted` ones never come back, and count as lost. But a log that leaves the group to them
+ * alone is not committed: that would delete the last copy.
+ *
+ * The forced quorum does without `absent` too, while a voter is lost or deleted. It may come to
+ * life: one voter beside such a one is no majority. RAFT_NO_REPLICA: there is none. */
+void raft_force_without(struct raft *raft, const struct raft_id_set *deleted, uint64_t absent);
 /* Whether it would be elected, and commit, by the forced quorum. */
 bool raft_is_forced(const struct raft *raft);
 

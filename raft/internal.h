@@ -97,6 +97,7 @@ struct raft {
     struct raft_conf_state conf; /* large and mostly empty: behind what every step needs */
     struct raft_id_set lost;     /* as raft_force_quorum was told */
     uint64_t absent;             /* as raft_force_without was told */
+    struct raft_id_set deleted;  /* likewise */
     struct raft_id_set heirs;    /* force.c: who needs the log before it removes this replica */
 };
 

@@ -16,6 +16,38 @@ static void add_replica(void *reply, const struct range_status *status) {
     range_descriptor_encode(reply, status->descriptor);
 }
 
+/* Not that of an absorbed range, which is not to be revived. */
+static enum status add_tombstone(struct slice bytes, struct buf *reply) {
+    struct range_replica_record record;
+    enum status status = range_replica_record_decode(bytes, &record);
+    if (status != STATUS_OK) return status;
+    if (record.tombstone && record.range_state.freeze.left_id == 0 &&
+        !range_descriptor_replica(&record.descriptor, record.replica_id)) {
+        encode_varint(reply, RAFT_NO_REPLICA);
+        encode_varint(reply, record.descriptor.range_id);
+        encode_varint(reply, record.replica_id);
+    }
+    range_descriptor_done(&record.descriptor);
+    return STATUS_OK;
+}
+
+static enum status add_tombstones(struct range_store *store, struct buf *reply) {
+    struct storage_iterator *iterator = storage_iterator_new(
+        store->engine, NULL, STORAGE_META, range_record_begin(), range_record_end());
+    enum status status = STATUS_OK;
+    storage_iterator_seek_first(iterator);
+    for (; status == STATUS_OK && storage_iterator_valid(iterator); storage_iterator_next(iterator))
+        status = add_tombstone(storage_iterator_value(iterator), reply);
+    if (status == STATUS_OK) status = storage_iterator_status(iterator);
+    storage_iterator_free(iterator);
+    if (status != STATUS_OK) {
+        buf_clear(reply);
+        buf_printf(reply, "it cannot read its replica records: %s; check its disk",
+                   status_text(status));
+    }
+    return status;
+}
+
 static void add_checksum(struct range_store *store, uint64_t check_id, struct buf *reply) {
     struct range_checksum result = {0};
     range_checksums_get(&store->checksums, check_id, &result);
@@ -76,7 +108,7 @@ enum status range_store_maintain(struct range_store *store, struct slice bytes, 
         break;
     case RANGE_MAINTAIN_REPLICAS:
         range_store_status(store, add_replica, reply);
-        break;
+        return add_tombstones(store, reply);
     case RANGE_MAINTAIN_CREATE:
         create_empty(store, &request);
         break;

@@ -3,10 +3,10 @@
  * looks at what has happened, and asks again.
  *
  *   request   kind u8 ‖ range id, check id, node id, floor, span version varints ‖ thaw u8
- *             ‖ start, end: varint length ‖ bytes
+ *             ‖ start, end: varint length ‖ bytes ‖ [deleted: count u8 ‖ replica id varint*]
  *   reply     CHECKSUM_RESULT: state u8 ‖ unless UNKNOWN: index, hash, rows varints ‖ descriptor
  *             REPLICAS: (replica id, term, last term, last index, last commit timestamp varints ‖
- *                       leads u8 ‖ descriptor)*
+ *                       leads u8 ‖ descriptor)* ‖ tombstones: (0 ‖ range id, replica id varints)*
  *             others: empty */
 #ifndef FLOTILLA_RANGE_MAINTENANCE_H
 #define FLOTILLA_RANGE_MAINTENANCE_H
@@ -40,6 +40,7 @@ struct range_maintenance {
     bool thaw;             /* no left neighbour will ever end a merge that has frozen the range */
     /* Decoded: borrowed from the bytes. RECOVER: keys that newer ranges have; empty start: none. */
     struct slice start, end;
+    struct raft_id_set deleted; /* RECOVER: replicas of which surviving nodes have tombstones */
 };
 
 enum range_checksum_state {
@@ -65,9 +66,16 @@ struct range_survivor {
     struct range_descriptor descriptor; /* owned */
 };
 
+/* The tombstone of a replica that was removed from its range. */
+struct range_deleted {
+    uint64_t range_id, node_id, replica_id;
+};
+
 struct range_survivors {
     size_t count, cap;
     struct range_survivor *items;
+    size_t deleted_count, deleted_cap;
+    struct range_deleted *deleted;
 };
 
 /* ---- bytes (maintenance_codec.c). Pure; the only error is CORRUPTION. ---- */
@@ -81,8 +89,9 @@ enum status range_survivors_decode(struct slice reply, uint64_t node_id,
                                    struct range_survivors *survivors) MUST_CHECK;
 void range_survivors_done(struct range_survivors *survivors);
 
-/* Answers an encoded request. One thread at a time; FENCE waits for the disk. On failure `reply`
- * gets a sentence: CORRUPTION, INVALID, UNSUPPORTED (by the cluster's version), TOO_LARGE, IO. */
+/* Answers an encoded request. One thread at a time; FENCE and REPLICAS wait for the disk. On
+ * failure `reply` gets a sentence: CORRUPTION, INVALID, UNSUPPORTED (by the cluster's version),
+ * TOO_LARGE, IO. */
 enum status range_store_maintain(struct range_store *store, struct slice bytes,
                                  struct buf *reply) MUST_CHECK;
 /* The part of it that the range's worker does, in its turn. */

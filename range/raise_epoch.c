@@ -74,6 +74,8 @@ void range_raise_epoch_apply(struct range_replica *replica, const struct raft_en
     if (epoch->conf_version < floor) epoch->conf_version = floor;
     if (epoch->span_version < floor) epoch->span_version = floor;
     replica->apply.record_changed = true;
+    /* Nodes may have tombstones of replicas that only the lost history had. */
+    if (replica->descriptor.next_replica_id < floor) replica->descriptor.next_replica_id = floor;
     range_pending_refuse_all(&replica->commands.waiting, RANGE_REPLY_STALE_EPOCH);
     range_lock_wait_refuse_all(replica, RANGE_REPLY_STALE_EPOCH);
     range_watch_refuse_all(replica, RANGE_REPLY_STALE_EPOCH);

@@ -2,7 +2,15 @@
 
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/memory.h"
+#include "raft/id_set.h"
+
+/* Replicas that a descriptor lists on surviving nodes, and that are not there. */
+struct missing {
+    struct raft_id_set deleted; /* have applied a removal that the survivors have missed */
+    uint64_t absent_node;       /* see find_absent */
+};
 
 bool range_unsafe_is_lost(const struct range_unsafe_loss *loss, uint64_t node_id) {
     for (size_t i = 0; i < loss->count; i++)
@@ -46,10 +54,32 @@ static const struct range_survivor *choose(const struct range_survivors *survivo
     return chosen;
 }
 
-/* A surviving node without the voter that the first of these survivors lists there; 0: none, or no
- * voter is lost. It has applied a removal that the others have missed, or never got the range. */
+static int compare_deleted(const void *left, const void *right) {
+    const struct range_deleted *a = left, *b = right;
+    int order = descending(a->range_id, b->range_id);
+    return order ? order : descending(a->node_id, b->node_id);
+}
+
+static struct raft_id_set find_deleted(const struct range_survivors *survivors,
+                                       const struct range_descriptor *newest) {
+    struct raft_id_set deleted = {0};
+    for (uint32_t i = 0; i < newest->replica_count && survivors->deleted_count > 0; i++) {
+        const struct range_replica_ref *ref = &newest->replicas[i];
+        const struct range_deleted key = {.range_id = newest->range_id, .node_id = ref->node_id};
+        const struct range_deleted *found = bsearch(
+            &key, survivors->deleted, survivors->deleted_count, sizeof(key), compare_deleted);
+        if (found && found->replica_id >= ref->replica_id)
+            ASSERT(raft_id_set_add(&deleted, ref->replica_id));
+    }
+    return deleted;
+}
+
+/* A surviving node with neither the voter that the first of these survivors lists there, nor its
+ * tombstone; 0: none, or no voter is lost or deleted. It may yet get the range, so only one is
+ * passed over: several could be a second quorum. */
 static uint64_t find_absent(const struct range_survivor *survivors, size_t count,
-                            const struct range_unsafe_loss *loss) {
+                            const struct range_unsafe_loss *loss,
+                            const struct raft_id_set *deleted) {
     const struct range_descriptor *newest = &survivors[0].descriptor;
     uint64_t absent_node = 0;
     bool any_lost = false;
@@ -57,6 +87,7 @@ static uint64_t find_absent(const struct range_survivor *survivors, size_t count
         const struct range_replica_ref *ref = &newest->replicas[i];
         if (ref->role == RANGE_LEARNER) continue;
         bool lost = range_unsafe_is_lost(loss, ref->node_id), reported = false;
+        lost |= raft_id_set_has(deleted, ref->replica_id);
         for (size_t j = 0; j < count; j++)
             reported |= survivors[j].descriptor.range_id == newest->range_id &&
                         survivors[j].replica_id == ref->replica_id;
@@ -67,12 +98,15 @@ static uint64_t find_absent(const struct range_survivor *survivors, size_t count
 }
 
 static enum range_unsafe_verdict judge(const struct range_descriptor *descriptor,
-                                       const struct range_unsafe_loss *loss, uint64_t absent_node) {
+                                       const struct range_unsafe_loss *loss,
+                                       const struct missing *missing) {
     int incoming = 0, outgoing = 0; /* surviving voters less lost ones, of each half */
     bool any_lost = false;
     for (uint32_t i = 0; i < descriptor->replica_count; i++) {
         const struct range_replica_ref *ref = &descriptor->replicas[i];
-        bool lost = range_unsafe_is_lost(loss, ref->node_id) || ref->node_id == absent_node;
+        bool lost = range_unsafe_is_lost(loss, ref->node_id) ||
+                    ref->node_id == missing->absent_node ||
+                    raft_id_set_has(&missing->deleted, ref->replica_id);
         any_lost = any_lost || lost;
         if (range_replica_stays_voter(ref)) incoming += lost ? -1 : 1;
         if (ref->role != RANGE_LEARNER && ref->role != RANGE_VOTER_INCOMING)
@@ -85,23 +119,25 @@ static enum range_unsafe_verdict judge(const struct range_descriptor *descriptor
 /* A merge needs both ranges on the same nodes until it is over. So a left neighbour without lost
  * replicas is in none with a range that has some. */
 static struct range_unsafe_step step_for(const struct range_descriptor *newest,
-                                         const struct range_survivor *chosen, uint64_t absent_node,
+                                         const struct range_survivor *chosen,
+                                         const struct missing *missing,
                                          const struct range_unsafe_step *left,
                                          const struct range_unsafe_loss *loss) {
-    struct range_unsafe_step step = {.verdict = judge(newest, loss, absent_node),
+    struct range_unsafe_step step = {.verdict = judge(newest, loss, missing),
                                      .start = slice_from_buf(&newest->start),
                                      .end = slice_from_buf(&newest->end),
                                      .descriptor = newest,
                                      .chosen = chosen,
                                      .request = {.kind = RANGE_MAINTAIN_RECOVER,
                                                  .range_id = newest->range_id,
+                                                 .deleted = missing->deleted,
                                                  .span_version = newest->epoch.span_version}};
     /* It was forced, and has a majority again by its own log. Its epoch is still to be raised. */
     if (step.verdict == RANGE_UNSAFE_SHRINK && chosen->term >= loss->floor &&
         newest->epoch.conf_version < loss->floor)
         step.verdict = RANGE_UNSAFE_FORCE;
     if (step.verdict != RANGE_UNSAFE_FORCE) return step;
-    step.request.node_id = absent_node;
+    step.request.node_id = missing->absent_node;
     step.request.floor = loss->floor;
     step.request.thaw = !left || left->verdict == RANGE_UNSAFE_INTACT;
     return step;
@@ -168,7 +204,7 @@ static void cover(struct walk *walk, struct slice from, struct slice to) {
 }
 
 static void add_range(struct walk *walk, const struct range_descriptor *newest,
-                      const struct range_survivor *chosen, uint64_t absent_node) {
+                      const struct range_survivor *chosen, const struct missing *missing) {
     struct range_unsafe_step *left = walk->count > 0 ? &walk->steps[walk->count - 1] : NULL;
     struct slice start = slice_from_buf(&newest->start), from = left ? left->end : SLICE_EMPTY;
     bool within = left && range_descriptor_contains(left->descriptor, start);
@@ -182,7 +218,7 @@ static void add_range(struct walk *walk, const struct range_descriptor *newest,
         cover(walk, from, start);
     }
     struct range_unsafe_step *step = &walk->steps[walk->count++];
-    *step = step_for(newest, chosen, absent_node, left, walk->loss);
+    *step = step_for(newest, chosen, missing, left, walk->loss);
     if (step > walk->steps && step[-1].waits) step->request.thaw = false; /* its left neighbour */
 }
 
@@ -195,11 +231,16 @@ struct range_unsafe_step *range_unsafe_plan(struct range_survivors *survivors,
                         .stale = memory_alloc((survivors->count + 1) * sizeof(*walk.stale))};
     if (survivors->count > 0)
         qsort(survivors->items, survivors->count, sizeof(*survivors->items), compare_survivors);
+    if (survivors->deleted_count > 0)
+        qsort(survivors->deleted, survivors->deleted_count, sizeof(*survivors->deleted),
+              compare_deleted);
     for (size_t at = 0; at < survivors->count;) {
         size_t first = at;
         const struct range_survivor *newest = &survivors->items[first];
         const struct range_survivor *chosen = choose(survivors, &at);
-        add_range(&walk, &newest->descriptor, chosen, find_absent(newest, at - first, loss));
+        struct missing missing = {.deleted = find_deleted(survivors, &newest->descriptor)};
+        missing.absent_node = find_absent(newest, at - first, loss, &missing.deleted);
+        add_range(&walk, &newest->descriptor, chosen, &missing);
     }
     struct slice end = walk.count > 0 ? walk.steps[walk.count - 1].end : SLICE_EMPTY;
     if (walk.count == 0 || end.len > 0) cover(&walk, end, SLICE_EMPTY);
@@ -226,7 +267,7 @@ bool range_unsafe_is_obsolete(const struct range_survivors *survivors, size_t at
                               const struct range_unsafe_step *steps, size_t count,
                               const struct range_unsafe_loss *loss, bool *ret_waits) {
     const struct range_survivor *survivor = &survivors->items[at];
-    if (judge(&survivor->descriptor, loss, 0) != RANGE_UNSAFE_FORCE ||
+    if (judge(&survivor->descriptor, loss, &(struct missing){0}) != RANGE_UNSAFE_FORCE ||
         listed_in(survivor, steps, count))
         return false;
     *ret_waits = false;

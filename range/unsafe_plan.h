@@ -9,7 +9,7 @@
 #include "range/maintenance.h"
 
 enum range_unsafe_verdict {
-    RANGE_UNSAFE_INTACT, /* has no replica on a lost node */
+    RANGE_UNSAFE_INTACT, /* lists no replica that is lost or deleted */
     RANGE_UNSAFE_SHRINK, /* has its majority: the lost replicas are removed, nothing is lost */
     RANGE_UNSAFE_FORCE,  /* goes on from the most recent log that survives */
     RANGE_UNSAFE_GAP,    /* no survivor has these keys */

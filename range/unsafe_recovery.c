@@ -18,6 +18,12 @@ static struct raft_id_set lost_replicas(const struct range_replica *replica) {
     return lost;
 }
 
+static bool lists_any(const struct range_descriptor *descriptor, const struct raft_id_set *set) {
+    for (uint32_t i = 0; i < set->count; i++)
+        if (range_descriptor_replica(descriptor, set->ids[i])) return true;
+    return false;
+}
+
 static void propose_thaw(struct range_replica *replica) {
     const struct range_freeze *freeze = &replica->range_state.freeze;
     (void)!range_thaw_propose(replica, freeze->left_id,
@@ -42,14 +48,15 @@ static void propose_epoch(struct range_replica *replica, const struct range_main
 }
 
 static void propose_removal(struct range_replica *replica, const struct raft_id_set *lost,
-                            uint64_t absent) {
+                            const struct raft_id_set *deleted, uint64_t absent) {
     struct range_replica_change changes[RANGE_REPLICAS_MAX];
     uint32_t count = 0;
     struct buf text = {0};
     struct raft_log_id id;
     for (uint32_t i = 0; i < replica->descriptor.replica_count; i++) {
         const struct range_replica_ref *ref = &replica->descriptor.replicas[i];
-        if (raft_id_set_has(lost, ref->replica_id) || ref->replica_id == absent)
+        if (raft_id_set_has(lost, ref->replica_id) || raft_id_set_has(deleted, ref->replica_id) ||
+            ref->replica_id == absent)
             changes[count++] = (struct range_replica_change){RANGE_REMOVE, ref->node_id};
         else if (ref->replica_id == replica->replica_id && ref->role == RANGE_LEARNER)
             changes[count++] = (struct range_replica_change){RANGE_PROMOTE, ref->node_id};
@@ -62,13 +69,13 @@ static void propose_removal(struct range_replica *replica, const struct raft_id_
 void range_unsafe_recovery_step(struct range_replica *replica,
                                 const struct range_maintenance *request) {
     const struct raft_id_set lost = lost_replicas(replica);
-    if (lost.count == 0) return;
+    if (lost.count == 0 && !lists_any(&replica->descriptor, &request->deleted)) return;
     const struct range_replica_ref *ref =
         range_descriptor_on_node(&replica->descriptor, request->node_id);
     uint64_t absent = ref ? ref->replica_id : RAFT_NO_REPLICA;
     if (request->floor != 0) {
         range_replica_touch(replica);
-        raft_force_without(replica->raft, absent);
+        raft_force_without(replica->raft, &request->deleted, absent);
         raft_force_quorum(replica->raft, &lost, request->floor);
         range_replica_follow_role(replica);
     }
@@ -83,7 +90,7 @@ void range_unsafe_recovery_step(struct range_replica *replica,
     if (replica->descriptor.epoch.conf_version < request->floor || request->start.len > 0)
         propose_epoch(replica, request);
     else
-        propose_removal(replica, &lost, absent);
+        propose_removal(replica, &lost, &request->deleted, absent);
 }
 
 void range_unsafe_recovery_discard(struct range_replica *replica,

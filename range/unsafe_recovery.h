@@ -5,11 +5,12 @@
  * that were half done end by their own rules. Then, by entries of the log:
  *
  *   THAW         if it is frozen for a merge that no survivor of its left neighbour has heard of
- *   RAISE_EPOCH  above what routers and placement may remember of the history that was lost
+ *   RAISE_EPOCH  above what routers and placement may remember of the lost history; replica ids too
  *   a change     removes the lost replicas; a learner that leads becomes a voter
  *
- * The request's node_id, unless 0, names a surviving node that does not have the voter which the
- * descriptor lists. That voter is not waited for, and is removed with the lost ones.
+ * Surviving nodes may lack replicas that the descriptor lists. The request has those that were
+ * `deleted`, and as node_id one more node without its voter. These replicas are not waited for, and
+ * are removed with the lost ones.
  *
  *   RAISE_EPOCH := floor u64 [‖ range id varint ‖ start, end: varint length ‖ bytes]
  *

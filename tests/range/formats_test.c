@@ -288,6 +288,9 @@ static bool reads_checksum(struct slice bytes) {
 
 Test(range_formats, maintenance) {
     expect_exactly(reads_maintenance, SLICE_LITERAL("\1\2\3\4\5\6\1\1a\1b"));
+    cr_assert(reads_maintenance(SLICE_LITERAL("\5\1\0\0\0\0\0\0\0\2\1\2")) &&
+              !reads_maintenance(SLICE_LITERAL("\5\1\0\0\0\0\0\0\0\2\1\1")) &&
+              !reads_maintenance(SLICE_LITERAL("\5\1\0\0\0\0\0\0\0\77\1")));
     cr_assert(!reads_maintenance(SLICE_LITERAL("\6\0\0\0\0\0\0\0\0")) &&
               !reads_maintenance(SLICE_LITERAL("\77\0\0\0\1\0\0\0\0")));
     for (uint32_t i = 0; i < 2; i++) {

@@ -10,10 +10,11 @@
 #define SECOND 1000000u
 #define HOP_US 1000u
 #define FLOOR 1000u
-#define NODES 4u
+#define NODES_MAX 5u
 
 static struct cluster *cluster;
-static uint64_t lost_ids[NODES];
+static uint64_t lost_ids[NODES_MAX];
+static uint32_t node_count = 4;
 static struct range_unsafe_loss loss;
 static struct range_survivors survivors;
 static struct range_unsafe_step *steps;
@@ -36,7 +37,7 @@ static void add(uint64_t range_id, struct slice key) {
 static void start(uint64_t seed) {
     struct cluster_config config = cluster_config_default(seed);
     log_set_level(LOG_NONE);
-    config.nodes = NODES;
+    config.nodes = node_count;
     config.replicas = 3;
     config.ranges = 2;
     config.workers = 1 + seed % 2;
@@ -73,7 +74,7 @@ static void ask(uint64_t node, struct range_maintenance request) {
 }
 
 static void ask_all(struct range_maintenance request) {
-    for (uint64_t node = 1; node <= NODES; node++)
+    for (uint64_t node = 1; node <= node_count; node++)
         if (!range_unsafe_is_lost(&loss, node)) ask(node, request);
 }
 
@@ -302,6 +303,52 @@ Test(range_unsafe, a_voter_that_has_deleted_itself_is_not_waited_for) {
         finish(1);
     }
     cr_assert(joint[0] > 0 && joint[1] > 0);
+}
+
+/* Range 1 moves from nodes 1 and 2 to 4 and 5. Node 3 misses all of that, or a part. */
+Test(range_unsafe, two_deleted_voters_are_not_waited_for) {
+    struct range_replica_change changes[] = {
+        {RANGE_PROMOTE, 4}, {RANGE_PROMOTE, 5}, {RANGE_REMOVE, 1}, {RANGE_REMOVE, 2}};
+    node_count = 5;
+    for (uint64_t moment = 0; moment < 12; moment++) {
+        start(moment);
+        cluster_isolate(cluster, 3, moment < 2); /* then it lists no lost node */
+        begin_change(&(struct range_replica_change){RANGE_ADD_LEARNER, 5}, 1, SECOND);
+        add_learner();
+        begin_change(changes, 4, moment * HOP_US / 2);
+        cluster_isolate(cluster, 3, true);
+        cluster_run_us(cluster, 3 * SECOND);
+        cr_assert(!replica_on(1, 1) && !replica_on(2, 1));
+        lose(4);
+        lose(5);
+        cluster_heal(cluster);
+        recover();
+        cr_assert_eq(steps[0].descriptor->replica_count, 1);
+        finish(1);
+    }
+}
+
+/* Node 4 has the tombstone of a replica that node 3 has never heard of. */
+Test(range_unsafe, replica_ids_of_the_lost_history_are_not_used_again) {
+    start(1);
+    cluster_isolate(cluster, 3, true);
+    add_learner();
+    begin_change(&(struct range_replica_change){RANGE_REMOVE, 4}, 1, 3 * SECOND);
+    cr_assert_null(replica_on(4, 1));
+    lose_all_but(3);
+    cluster_heal(cluster);
+    recover();
+    const struct range_request repair = {.kind = RANGE_CHANGE_REPLICAS,
+                                         .range_id = 1,
+                                         .epoch = replica_on(3, 1)->descriptor.epoch,
+                                         .change_count = 1,
+                                         .changes =
+                                             &(struct range_replica_change){RANGE_ADD_LEARNER, 4}};
+    struct cluster_call *call = cluster_send(cluster, 3, &repair);
+    cluster_run_us(cluster, 5 * SECOND);
+    cluster_call_free(cluster, call);
+    cr_assert(replica_on(4, 1));
+    finish(1);
 }
 
 /* Node 2 is not lost, so the fence alone does not show that node 3 has no majority. */
