@@ -1,19 +1,38 @@
 /* The verdict of `flotilla admin status`: what is wrong, where, since when, and what to do.
  *
- * In JSON: healthy, findings: [{node (0: none in particular), what, since_ms_ago (null: not known),
- * advice}]. */
+ * In JSON: healthy, findings: [{node (0: none in particular), what, since_ms_ago, since_at_least
+ * (it may have begun earlier, when nobody was looking), advice}]. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "cmd/admin.h"
 #include "cmd/admin_ask.h"
 
+/* What placement notices so soon after an election may be older than its leader: nodes count as
+ * alive at first, for three seconds by default, and rounds are up to two seconds apart. */
+#define INHERITED_MS 5000u
+
 struct verdict {
     cJSON *findings;
     struct buf *lines;
+    const cJSON *status;
+    const struct admin_last_look *last;
+    uint64_t now_ms;
 };
 
-/* `node` and `since_ms_ago` may be NULL. */
+/* For how long this command has seen the finding without a break. */
+static uint64_t watched_ms(const struct verdict *verdict, uint64_t node_id, const char *what) {
+    const cJSON *before;
+    cJSON_ArrayForEach(before, verdict->last->findings) {
+        if (admin_number(before, "node") == node_id &&
+            strcmp(admin_text(before, "what"), what) == 0)
+            return admin_number(before, "since_ms_ago") + verdict->now_ms - verdict->last->at_ms;
+    }
+    return 0;
+}
+
+/* `node` may be NULL; `since_ms_ago` too, when placement does not know. */
 static void find(struct verdict *verdict, const cJSON *node, const char *what,
                  const cJSON *since_ms_ago, const char *advice) {
     cJSON *object = json_add_object(verdict->findings, NULL);
@@ -25,18 +44,23 @@ static void find(struct verdict *verdict, const cJSON *node, const char *what,
         buf_printf(verdict->lines, "node %" PRIu64 " (%s) ", admin_number(node, "id"),
                    admin_text(node, "name"));
     buf_printf(verdict->lines, "%s", what);
-    if (since_ms_ago) {
-        json_add_u64(object, "since_ms_ago", (uint64_t)since_ms_ago->valuedouble);
-        buf_printf(verdict->lines, ", since %.1f s ago", since_ms_ago->valuedouble / 1000);
-    } else {
-        json_add_null(object, "since_ms_ago");
-        buf_printf(verdict->lines, ", not known since when");
-    }
+    uint64_t ms = since_ms_ago ? (uint64_t)since_ms_ago->valuedouble
+                               : watched_ms(verdict, admin_number(node, "id"), what);
+    bool at_least =
+        !since_ms_ago || ms + INHERITED_MS >= admin_number(verdict->status, "leader_ms");
+    json_add_u64(object, "since_ms_ago", ms);
+    json_add_bool(object, "since_at_least", at_least);
+    if (since_ms_ago || ms > 0)
+        buf_printf(verdict->lines, ", for %s%.1f s", at_least ? "at least " : "",
+                   (double)ms / 1000);
+    else
+        buf_printf(verdict->lines, ", not known since when (--watch counts from now)");
     buf_printf(verdict->lines, "\n  what to do: %s\n", advice);
 }
 
 static void judge_node(struct verdict *verdict, const cJSON *node) {
     const cJSON *seen = admin_item(node, "seen_ms_ago");
+    if (!seen) seen = admin_item(verdict->status, "leader_ms");
     bool alive = cJSON_IsTrue(admin_item(node, "alive"));
     if (cJSON_IsTrue(admin_item(node, "set_back")))
         find(verdict, node, "has a data directory that was set back in time",
@@ -84,14 +108,17 @@ static void judge_counts(struct verdict *verdict, const cJSON *status) {
     }
 }
 
-void admin_judge_health(cJSON *status, struct buf *lines) {
-    struct verdict verdict = {json_add_array(status, "findings"), lines};
+void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *last,
+                        struct buf *lines) {
+    struct verdict verdict = {json_add_array(status, "findings"), lines, status, last, now_ms};
+    const cJSON *leader_ms = admin_item(status, "leader_ms");
+    const cJSON *leaderless_ms = admin_number(status, "leader_member") ? NULL : leader_ms;
     const cJSON *node;
     if (admin_number(status, "leader_member") != admin_number(status, "member")) {
-        find(&verdict, NULL, "no leader of placement answers", NULL,
+        find(&verdict, NULL, "no leader of placement answers", leaderless_ms,
              "start a majority of its members: `flotilla admin members list`");
     } else if (!cJSON_IsTrue(admin_item(status, "born"))) {
-        find(&verdict, NULL, "the cluster is not born yet", NULL, "start the missing nodes");
+        find(&verdict, NULL, "the cluster is not born yet", leader_ms, "start the missing nodes");
     } else {
         cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
             judge_node(&verdict, node);
@@ -99,9 +126,12 @@ void admin_judge_health(cJSON *status, struct buf *lines) {
         judge_counts(&verdict, status);
     }
     if (admin_number(status, "members_silent"))
-        find(&verdict, NULL, "a member of placement is silent", since(status, "members_silent"),
+        find(&verdict, NULL, "a member of placement is silent",
+             leaderless_ms ? leaderless_ms : since(status, "members_silent"),
              "start or replace it: `flotilla admin members list`");
     bool healthy = cJSON_GetArraySize(verdict.findings) == 0;
     json_add_bool(status, "healthy", healthy);
     if (healthy) buf_printf(lines, "healthy\n");
+    cJSON_Delete(last->findings);
+    *last = (struct admin_last_look){cJSON_Duplicate(verdict.findings, true), now_ms};
 }

@@ -252,8 +252,12 @@ static void print_json(struct status_command *command) {
     buf_done(&out);
 }
 
-static void run_cluster(struct status_command *command) {
-    if (!ask_placement(command)) return;
+static void run_cluster(struct status_command *command, struct admin_last_look *last) {
+    if (!ask_placement(command)) {
+        cJSON_Delete(last->findings);
+        last->findings = NULL;
+        return;
+    }
     cJSON *node;
     cJSON_ArrayForEach(node, cJSON_GetObjectItemCaseSensitive(command->json, "nodes")) {
         const cJSON *address = cJSON_GetObjectItemCaseSensitive(node, "address");
@@ -275,7 +279,7 @@ static void run_cluster(struct status_command *command) {
                           asked->ok && asked->problem.len == 0);
     }
     struct buf verdict = {0};
-    admin_judge_health(command->json, &verdict);
+    admin_judge_health(command->json, rpc_loop_now_us(command->loop) / 1000, last, &verdict);
     if (command->options.json) {
         print_json(command);
     } else {
@@ -330,6 +334,7 @@ static void command_done(struct status_command *command) {
 
 static int run_status(int argument_count, char **arguments) {
     struct status_command command = {0};
+    struct admin_last_look last = {0};
     switch (common_load(&status_table, argument_count, arguments, &command.options,
                         &command.options.common)) {
     case COMMON_USAGE:
@@ -347,9 +352,10 @@ static int run_status(int argument_count, char **arguments) {
         if (command.options.node[0])
             run_nodes(&command);
         else
-            run_cluster(&command);
+            run_cluster(&command, &last);
         command_done(&command);
     } while (admin_watch_again(command.loop, command.options.watch, command.options.json));
+    cJSON_Delete(last.findings);
     rpc_loop_free(command.loop);
     config_free_values(&status_table, &command.options);
     return command.exit_code;

@@ -1,6 +1,6 @@
 /* Bytes of a command (varints are LEB128, fixed integers little-endian):
  *
- *   version u8 (3; 4 for what is marked so) ‖ kind u8 ‖ body
+ *   version u8 (3, or as marked) ‖ kind u8 ‖ body
  *
  *   FORM      cluster id u64 ‖ replication factor varint ‖ birth nodes varint ‖
  *             split keys varint count ‖ (varint length ‖ bytes)*
@@ -18,17 +18,19 @@
  *             uuid 16 bytes ‖ command version varint ‖ address, name: varint length ‖ bytes
  *   4: NODE_SET     node id varint ‖ field u8 ‖ state u8, or text (varint length ‖ bytes)
  *   4: SETTING_SET  key, value: varint length ‖ bytes, each
- *   4: RULE_SET     rule (options.h) */
+ *   4: RULE_SET     rule (options.h); 5 with followers_only */
 #include "placement/command.h"
 
 #include "base/assert.h"
 
 uint32_t placement_command_version(const struct placement_command *command) {
+    if (command->kind == PLACEMENT_RULE_SET && command->rule.followers_only)
+        return PLACEMENT_COMMAND_VERSION_FOLLOWERS;
     bool first = command->kind < PLACEMENT_NODE_SET || command->kind > PLACEMENT_RULE_SET;
     if (command->kind == PLACEMENT_REGISTER &&
         (command->registration.name.len || command->registration.labels.len))
         first = false;
-    return first ? PLACEMENT_COMMAND_VERSION_FIRST : PLACEMENT_COMMAND_VERSION;
+    return first ? PLACEMENT_COMMAND_VERSION_FIRST : PLACEMENT_COMMAND_VERSION_ADMIN;
 }
 
 static void encode_node_change(struct buf *out, const struct placement_node_change *change) {

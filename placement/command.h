@@ -9,7 +9,9 @@
 /* The newest; each command is written in the oldest that has it. One beyond
  * PLACEMENT_COMMAND_VERSION_FIRST is proposed only when every member is known to understand it
  * (placement_driver_understood): who cannot apply what is committed has to stop. */
-#define PLACEMENT_COMMAND_VERSION 4u
+#define PLACEMENT_COMMAND_VERSION 5u
+#define PLACEMENT_COMMAND_VERSION_FOLLOWERS 5u /* rules that pin only the followers */
+#define PLACEMENT_COMMAND_VERSION_ADMIN 4u     /* names, labels, states of nodes, settings, rules */
 #define PLACEMENT_COMMAND_VERSION_FIRST 3u
 
 enum placement_command_kind {

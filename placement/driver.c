@@ -180,6 +180,7 @@ enum status placement_driver_open(const struct placement_config *config,
     driver->transport = *transport;
     driver->clock = clock;
     driver->now_us = now_us;
+    driver->membership.leader_us = now_us;
     driver->next_tick_us = now_us + config->tick_us;
     prng_init(&driver->prng, config->seed);
     list_init(&driver->waiters);

@@ -86,6 +86,7 @@ struct placement_member_clock {
 struct placement_membership {
     uint64_t version;     /* placement_driver_members_version */
     uint64_t leader;      /* as the version has it */
+    uint64_t leader_us;   /* since when this member knows that leader, or none */
     uint64_t next_us;     /* when the leading member looks again what is to be done */
     uint64_t asked_index; /* of the MEMBER on its way, until it is applied */
     uint32_t join_count;

@@ -103,6 +103,7 @@ void placement_driver_note_leader(struct placement_driver *driver) {
     uint64_t leader = raft_leader(driver->raft);
     if (leader == driver->membership.leader) return;
     driver->membership.leader = leader;
+    driver->membership.leader_us = driver->now_us;
     driver->membership.version++;
 }
 
@@ -283,6 +284,11 @@ void placement_driver_join(struct placement_driver *driver,
                    "this member's data directory belongs to cluster %016" PRIx64 ", and --join "
                    "leads to cluster %016" PRIx64,
                    request->cluster_id, driver->state.cluster_id);
+        refuse_join(driver, STATUS_MISMATCH, 0, done, ctx);
+    } else if (driver->state.command_version > PLACEMENT_COMMAND_VERSION_FIRST &&
+               request->command_version < driver->state.command_version) {
+        buf_printf(&driver->text,
+                   "this member's program is too old to read placement's log: upgrade it");
         refuse_join(driver, STATUS_MISMATCH, 0, done, ctx);
     } else if (address_is_taken(driver, request, &driver->text)) {
         refuse_join(driver, STATUS_EXISTS, RETRY_MS, done, ctx);

@@ -189,6 +189,9 @@ void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
         .cluster_id = state->cluster_id,
         .member_id = driver->config.member_id,
         .leader_member = raft_leader(driver->raft),
+        .leader_ms = raft_leader(driver->raft) == driver->membership.leader
+                         ? (now_us - driver->membership.leader_us) / 1000
+                         : 0,
         .born = state->born,
         .registered_nodes = placement_state_present(state),
         .birth_nodes = state->birth_nodes,

@@ -10,6 +10,7 @@
  * alive, down (neither: late, may be either), set_back, seen_ms_ago (null: never), replicas,
  * leaders, behind_entries, data_bytes, disk_free_bytes, disk_bytes, writes_per_s, reads_per_s
  * (null: not known), set_back_ms, disk_full_ms (for how long), problems}],
+ *   leader_ms (for how long leader_member has been what it is),
  *   alarms_ms: {name of a count: for how long it has been above 0}
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
@@ -235,6 +236,7 @@ void placement_status_print_json(const struct placement_status *status, struct b
     json_add_u64(object, "range_version", status->range_version);
     json_add_u64(object, "operators", status->operator_count);
     json_add_u64(object, "problems_total", status->problem_total);
+    json_add_u64(object, "leader_ms", status->leader_ms);
     add_alarms(status, json_add_object(object, "alarms_ms"));
     add_problems(status, 0, json_add_array(object, "problems"));
     cJSON *nodes = json_add_array(object, "nodes");

@@ -59,6 +59,29 @@ def a_node_is_away():
         assert len(c.admin("nodes")["nodes"]) == 3
 
 
+def every_finding_has_an_age():
+    def aged(what):
+        wait_until(what, lambda: any(
+            f["what"].startswith(what) and f["since_ms_ago"] > 300 and f["since_at_least"]
+            for f in (c.status() or {}).get("findings", [])), 40, 0.2)
+
+    with Cluster(nodes=1, members=3, split_keys="", placement_options=QUICK) as c:
+        c.nodes.append(c.make_node(2, ["--advertise", f"127.0.0.1:{cluster.free_port()}"]).start())
+        watch = Process("watch", c.directory, [
+            "admin", "status", "--watch", "--placement", c.placement_address]).launch()
+        try:
+            wait_until("it counts", lambda: "serve clients, for at least" in watch.log(), 40)
+        finally:
+            watch.kill()
+        c.nodes[1].kill()
+        c.leading_member().kill()
+        wait_until("the new leader has never heard it", lambda: (s := c.status()) and
+                   s["leader_member"] == s["member"] and s["nodes"][1]["seen_ms_ago"] is None)
+        aged("is silent")
+        c.leading_member().kill()
+        aged("no leader of placement")
+
+
 def members_are_added():
     with Cluster(nodes=1, split_keys="", placement_options=QUICK) as c:
         for number, role in ((2, "listens"), (3, "votes")):
@@ -83,7 +106,8 @@ def splits_and_merges_outrun_the_map():
 
 if __name__ == "__main__":
     cluster.need_binary()
-    for test in (zones, a_node_is_away, members_are_added, splits_and_merges_outrun_the_map):
+    for test in (zones, a_node_is_away, every_finding_has_an_age, members_are_added,
+                 splits_and_merges_outrun_the_map):
         if test.__name__ in sys.argv[1:] or len(sys.argv) == 1:
             test()
             print("ok", test.__name__)
