@@ -179,3 +179,12 @@ Test(placement_admin_lists, pages_of_ranges_are_bounded_by_count_and_bytes_and_a
         buf_done(&paging.next);
     }
 }
+
+Test(placement_admin_lists, a_member_knows_since_when_it_has_no_leader) {
+    struct placement_status status;
+    group_run(&group, 2000000);
+    group.cut[driver->config.member_id] = true;
+    group_run(&group, 2000000);
+    placement_driver_status(driver, driver->now_us, &status);
+    cr_assert(status.leader_member == 0 && status.leader_ms > 1000 && status.leader_ms < 2000);
+}

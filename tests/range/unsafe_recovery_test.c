@@ -650,3 +650,15 @@ Test(range_unsafe, an_absorbed_replica_is_discarded_once_nobody_needs_it) {
     survivors.items[1].replica_id = 9; /* it was removed */
     cr_assert(range_unsafe_is_obsolete(&survivors, 2, steps, step_count, &loss, &waits) && !waits);
 }
+
+/* Node 3 has never got its replica. */
+Test(range_unsafe, a_voter_without_a_tombstone_is_not_waited_for) {
+    survives("", "", 1);
+    struct range_descriptor *descriptor = &survivors.items[0].descriptor;
+    descriptor->replicas[descriptor->replica_count++] =
+        (struct range_replica_ref){3, 3, RANGE_VOTER};
+    lost_ids[0] = 2;
+    loss = (struct range_unsafe_loss){.node_ids = lost_ids, .count = 1};
+    steps = range_unsafe_plan(&survivors, &loss, &step_count);
+    cr_assert(steps[0].verdict == RANGE_UNSAFE_FORCE && steps[0].request.node_id == 3);
+}
