@@ -200,6 +200,31 @@ def test_a_survivor_has_missed_splits():
         assert admin(c, "check", "--json")["consistent"] == 5
 
 
+def test_a_survivor_has_missed_two_moves():
+    """Node 1 lists no lost node, but two that have deleted their replicas."""
+    with Cluster(split_keys="", placement_options=QUICK) as c:
+        kv(c, "put", "a", "old")
+        wait_applied(c)
+        behind = c.nodes[c.index_of(1)]
+        behind.kill()
+        c.wait_led(except_node=1)
+        for old, new in ((2, 4), (3, 5)):
+            c.nodes.append(c.make_node(new).start())
+            admin(c, "move-replica", "--range", 1, "--from", old, "--to", new)
+            address = f"127.0.0.1:{c.nodes[c.index_of(old)].port}"
+            wait_until("its replica is deleted", lambda address=address: " 0 replicas" in flotilla(
+                "admin", "status", "--node", address), 60, 0.2)
+        for node in c.nodes[3:]:
+            node.kill()
+        behind.start()
+        wait_down(c, {4, 5})
+        plan = admin(c, "unsafe-recover", 4, 5, "--yes", "--json", "--timeout-s", 40)["plan"]
+        assert [step["action"] for step in plan] == ["force"], plan
+        assert "old" in kv(c, "get", "a")
+        admin(c, "add-replica", "--range", 1, "--node", 2)
+        kv(c, "put", "a", "again")
+
+
 def announce_open(directory):
     """As the engine does before RocksDB replaces its logs (storage/rocksdb_synced.c)."""
     checksum = ctypes.CDLL(ctypes.util.find_library("xxhash")).XXH3_64bits
@@ -262,7 +287,8 @@ if __name__ == "__main__":
     cluster.need_binary()
     for test in (test_backup_and_restore, test_a_lost_node_is_newer_than_the_backup,
                  test_unsafe_recover, test_three_of_five_are_lost,
-                 test_a_survivor_has_missed_splits, test_check):
+                 test_a_survivor_has_missed_splits, test_a_survivor_has_missed_two_moves,
+                 test_check):
         if test.__name__ in sys.argv[1:] or len(sys.argv) == 1:
             test()
             print("ok", test.__name__)
