@@ -21,7 +21,7 @@ import time
 
 from schemata import Schemata
 
-CORE = ["raft", "txn", "range", "placement"]
+CORE = ["storage", "raft", "txn", "range", "placement"]
 OUT = pathlib.Path("build/sweep")
 RULES = """builddir = build/sweep
 rule cc
@@ -32,7 +32,8 @@ rule cc
 rule link
   command = gcc -no-pie $in -o $out -lxxhash -lyaml -lcjson -lm
 """
-TEST = re.compile(r"^Test\(\s*(\w+),\s*(\w+).*?^\}", re.S | re.M)
+TEST = re.compile(r"^(?:Test\(\s*(\w+),|ENGINE_TEST\()\s*(\w+).*?^\}", re.S | re.M)
+NEEDS_ROCKSDB = re.compile(r"^Test\(rocksdb_|storage/children\.h", re.M)
 
 
 def sources(*folders):
@@ -46,6 +47,8 @@ def programs():
         folder = pathlib.Path("tests", name)
         paths = sorted({pathlib.Path(os.path.normpath(folder / path)) for path in
                         re.findall(r"'([^']+\.c)'", (folder / "meson.build").read_text())})
+        paths = [path for path in paths
+                 if "powercut" not in path.parts and not NEEDS_ROCKSDB.search(path.read_text())]
         if name == "sim":
             found[name] = [path for path in paths if not path.stem.endswith("_test")]
         else:
@@ -57,9 +60,13 @@ def programs():
 def build():
     """Returns the mutants that the programs hold."""
     mutants = []
-    product = [path for path in sources("base", "storage") if "rocksdb" not in path.name]
-    product.append("tests/sweep/mutant.c")
+    product = sources("base") + ["tests/sweep/mutant.c", "tests/sweep/no_rocksdb.c"]
     for path in sources(*CORE):
+        if path.match("storage/rocksdb_*"):
+            continue
+        if path.match("storage/memory_*"):
+            product.append(path)
+            continue
         schemata, copy = Schemata(str(path), path.read_text()), OUT / "source" / path
         if not copy.exists() or copy.read_text() != schemata.text:
             copy.parent.mkdir(parents=True, exist_ok=True)
@@ -80,11 +87,13 @@ def build():
 def checks(seeds, scenario):
     """Commands by name. A test whose text has changed gets another name."""
     found = {}
-    for suite in CORE:
-        for path in sources(f"tests/{suite}"):
-            for test in TEST.finditer(path.read_text()):
+    for folder in CORE:
+        for path in sources(f"tests/{folder}"):
+            text = path.read_text()
+            for test in [] if NEEDS_ROCKSDB.search(text) else TEST.finditer(text):
+                suite = test[1] or "memory_engine"
                 digest = hashlib.sha1(test[0].encode()).hexdigest()[:6]
-                found[f"{test[1]}/{test[2]} {digest}"] = [OUT / suite, test[1], test[2]]
+                found[f"{suite}/{test[2]} {digest}"] = [OUT / folder, suite, test[2]]
     for seed in range(1, seeds + 1):
         found[f"seed {seed} of {scenario}"] = [OUT / "sim", "--scenario", scenario, "--jobs", "1",
                                                "--seconds", "6", "--seeds", "1", "--from", str(seed)]
