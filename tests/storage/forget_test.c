@@ -41,9 +41,13 @@ static const char *versions(struct harness *harness) {
     return text;
 }
 
-/* The real engine compacts in the background: waits for it, ten seconds at most. */
+/* The real engine compacts in the background: it is waited for, ten seconds at most. */
+static int polls_max(const struct harness *harness) {
+    return harness->kind == ENGINE_ROCKSDB ? 1000 : 0;
+}
+
 static const char *versions_become(struct harness *harness, const char *expected) {
-    for (int i = 0; i < 1000 && strcmp(versions(harness), expected) != 0; i++)
+    for (int i = 0; i < polls_max(harness) && strcmp(versions(harness), expected) != 0; i++)
         usleep(10000);
     return versions(harness);
 }
@@ -141,7 +145,7 @@ ENGINE_TEST(forgets_expired_request_records_alone) {
     storage_set_safe_point(harness->engine, SLICE_EMPTY, SLICE_EMPTY,
                            (struct storage_safe_point){.versions = 9, .requests = 3});
     reclaim(harness);
-    for (int i = 0; i < 1000 && count_rows(harness, STORAGE_META) != 3; i++)
+    for (int i = 0; i < polls_max(harness) && count_rows(harness, STORAGE_META) != 3; i++)
         usleep(10000);
     cr_assert_eq(count_rows(harness, STORAGE_META), 3);
 }
@@ -182,5 +186,42 @@ Test(forget_map, knows_the_safe_point_of_every_key) {
         cr_assert_leq(map.count, changes + 2, "neighbours are joined");
         storage_forget_judge_done(&judge);
     }
+    storage_forget_map_done(&map);
+}
+
+/* Records of the key "k" bind from 5 on, those of its neighbours from 1. */
+Test(forget_map, drops_only_what_is_surely_an_expired_record) {
+    const struct slice old = SLICE_LITERAL("\1\4\0\0\0\0\0\0\0"),
+                       young = SLICE_LITERAL("\1\5\0\0\0\0\0\0\0");
+    const struct {
+        struct slice key, value;
+        bool dropped;
+    } cases[] = {
+        {SLICE_LITERAL("\1k\0\1r"), old, true},
+        {SLICE_LITERAL("\1k\0\377\0\1i"), old, true},
+        {SLICE_LITERAL("\1k\0\1t"), SLICE_LITERAL("\1\4\0\0\0\0\0\0\0\3"), true},
+        {SLICE_LITERAL("\1k\0\1t"), SLICE_LITERAL("\1\4\0\0\0\0\0\0\0\2"), false}, /* not ended */
+        {SLICE_LITERAL("\1k\0\1r"), young, false},
+        {SLICE_LITERAL("\1k\0\1r"), SLICE_LITERAL("\1\4"), false},
+        {SLICE_LITERAL("\1j\0\1r"), old, false},
+        {SLICE_LITERAL("\1l\0\1r"), old, false},
+        {SLICE_LITERAL("\0k\0\1r"), old, false}, /* the node's own */
+        {SLICE_LITERAL("\1k\0\377r"), old, false},
+        {SLICE_LITERAL("\1rrr"), SLICE_LITERAL("\1\0\0\0\0\0\0\0\0"), false},
+        {slice_make("\1k\0\1r", 4), old, false},
+        {SLICE_EMPTY, old, false},
+    };
+    struct storage_forget_map map;
+    storage_forget_map_init(&map);
+    storage_forget_map_set(&map, SLICE_EMPTY, SLICE_EMPTY, (struct storage_safe_point){9, 1});
+    storage_forget_map_set(&map, TEXT("k"), TEXT("l"), (struct storage_safe_point){9, 5});
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        for (enum storage_family family = 0; family < STORAGE_FAMILY_COUNT; family++) {
+            struct storage_forget_judge judge;
+            storage_forget_judge_init(&judge, &map, family);
+            cr_assert_eq(storage_forget_judge_drops(&judge, cases[i].key, cases[i].value),
+                         cases[i].dropped && family == STORAGE_META, "case %zu", i);
+            storage_forget_judge_done(&judge);
+        }
     storage_forget_map_done(&map);
 }

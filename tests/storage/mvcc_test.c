@@ -511,3 +511,12 @@ ENGINE_TEST(mvcc_each_change_tells_history_in_parts) {
         }
     }
 }
+
+Test(mvcc_key, span_bounds_replace_those_before) {
+    struct buf begin = {0}, end = {0};
+    mvcc_span_bounds(STORAGE_META, TEXT("a"), TEXT("b"), &begin, &end);
+    mvcc_span_bounds(STORAGE_DATA, SLICE_EMPTY, SLICE_EMPTY, &begin, &end);
+    cr_assert(begin.len == 0 && end.len == 0);
+    buf_done(&begin);
+    buf_done(&end);
+}

@@ -246,3 +246,35 @@ Test(raft_log_faults, every_read_hands_failures_on) {
     cr_assert_eq(again.last_index, 3);
     harness_done(&harness);
 }
+
+Test(raft_log_faults, a_damaged_bound_refuses_the_open) {
+    const struct slice truncation = SLICE_LITERAL("s\0\0\0\0\0\0\0\7t");
+    const struct slice rows[][2] = {
+        {truncation, TEXT("short")},
+        {truncation, TEXT("much too long")},
+        {truncation, TEXT("\376\377\377\377\377\377\377\377")},
+        {SLICE_LITERAL("l\0\0\0\0\0\0\0\7\0\0\0\0\0\0\0\1x"), TEXT("a")}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct harness harness;
+        struct raft_log log;
+        harness_init(&harness, ENGINE_MEMORY);
+        storage_batch_put(harness.batch, STORAGE_RAFT, rows[i][0], rows[i][1]);
+        write_batch(&harness);
+        cr_assert_eq(raft_log_open(&log, harness.engine, 7), STATUS_CORRUPTION, "case %zu", i);
+        harness_done(&harness);
+    }
+}
+
+ENGINE_TEST(raft_log_of_one_entry_goes_without_a_trace) {
+    struct raft_log log;
+    cr_assert_eq(raft_log_open(&log, harness->engine, 7), STATUS_OK);
+    append(harness, &log, 1, "a");
+    raft_log_put_state(&log, harness->batch, RAFT_LOG_HARD_STATE, TEXT("h"));
+    raft_log_put_state(&log, harness->batch, RAFT_LOG_APPLY_STATE, TEXT("a"));
+    raft_log_put_state(&log, harness->batch, RAFT_LOG_BALLOT, TEXT("b"));
+    cr_assert_eq(raft_log_compact(&log, harness->batch, 1, 9), 1);
+    cr_assert_str_eq(read_log(&log, 2, 1), "");
+    raft_log_destroy(&log, harness->batch);
+    write_batch(harness);
+    cr_assert_str_eq(dump(harness, NULL, STORAGE_RAFT, "", "", false), "");
+}
