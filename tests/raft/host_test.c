@@ -163,3 +163,50 @@ Test(raft_host, reads_entries_within_bytes) {
     payload_unref(payload);
     member_done(&member);
 }
+
+Test(raft_host, writes_a_term_or_a_vote_that_changes_alone) {
+    const struct raft_hard_state states[] = {{1, 0, 10}, {2, 0, 10}, {2, 3, 10}, {3, 3, 10}};
+    struct member member;
+    struct raft_hard_state read;
+    member_init(&member);
+    cr_assert_eq(raft_host_read_hard_state(&member.host, &read), STATUS_NOT_FOUND);
+    for (size_t i = 0; i < 4; i++) {
+        const struct raft_ready ready = {.hard_state = states[i]};
+        if (i > 0) (void)raft_host_put_work(&member.host, member.batch, &ready, &member.scratch);
+        write_batch(&member);
+        reopen(&member);
+        read = read_hard_state(&member);
+        cr_assert(read.term == states[i].term && read.vote == states[i].vote, "state %zu", i);
+        (void)raft_host_start(&member.host, &read);
+        (void)raft_host_put_work(&member.host, member.batch, &ready, &member.scratch);
+        cr_assert_eq(storage_batch_count(member.batch), 0, "it is there already");
+    }
+    member_done(&member);
+}
+
+Test(raft_host, starts_with_a_commit_that_is_not_applied_yet) {
+    const struct raft_hard_state state = {2, 0, 11};
+    struct member member;
+    member_init(&member);
+    put_entry(&member, 11, RAFT_ENTRY_CONF_CHANGE, state);
+    reopen(&member);
+    cr_assert_eq(raft_host_start(&member.host, &state).commit, 11);
+    member_done(&member);
+}
+
+Test(raft_host, reads_and_compacts_no_damaged_entry) {
+    struct member member;
+    struct raft_entry entries[3];
+    uint32_t count;
+    member_init(&member);
+    put_entry(&member, 11, RAFT_ENTRY_NORMAL, (struct raft_hard_state){1, 0, 10});
+    raft_log_append(&member.host.log, member.batch, 12, SLICE_LITERAL("damaged"));
+    put_entry(&member, 13, RAFT_ENTRY_NORMAL, (struct raft_hard_state){1, 0, 10});
+    const struct raft_storage log = raft_host_storage(&member.host, NULL);
+    cr_assert_eq(log.entries(log.ctx, 11, 13, SIZE_MAX, entries, &count), STATUS_CORRUPTION);
+    cr_assert_eq(log.entries(log.ctx, 10, 11, SIZE_MAX, entries, &count), STATUS_COMPACTED);
+    cr_assert_eq(raft_host_compact(&member.host, member.batch, 12, &member.truncated),
+                 STATUS_CORRUPTION);
+    cr_assert_eq(storage_batch_count(member.batch), 0);
+    member_done(&member);
+}

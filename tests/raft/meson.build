@@ -3,6 +3,8 @@ simulation_sources = files('disk.c', 'simulation.c', 'simulation_faults.c', 'sim
 test_sources = files('codec_test.c', 'conf_change_test.c', 'election_test.c', 'group.c', 'heartbeat_test.c',
   'lease_test.c', 'log_test.c', 'progress_test.c', 'quiesce_test.c', 'quorum_test.c', 'read_test.c', 'ready_test.c', 'replication_test.c', 'simulation_test.c',
   'snapshot_test.c', 'trace_commands.c', 'trace_words.c', 'traces_test.c', 'transfer_test.c') + simulation_sources
+test_sources += files('follower_rules_test.c', 'input_rules_test.c', 'leader_rules_test.c',
+  'member_rules_test.c', 'subject.c')
 test_sources += files('../conformance/describe.c', '../conformance/modes.c', '../conformance/synchronous.c')
 # Stories of a group, compared or rewritten: ./dev traces.
 traces_directory = '-DTRACES_DIRECTORY="@0@"'.format(meson.current_source_dir() / 'traces')
