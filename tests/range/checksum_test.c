@@ -8,6 +8,7 @@
 #define SECOND 1000000u
 
 static struct cluster *cluster;
+static uint64_t checked_range = 1;
 
 static void start(uint64_t retention_ms, uint32_t version) {
     struct cluster_config config = cluster_config_default(1);
@@ -32,11 +33,12 @@ static void add(int times) {
 
 static enum status propose(uint64_t check_id) {
     const struct range_maintenance request = {
-        .kind = RANGE_MAINTAIN_CHECKSUM, .range_id = 1, .check_id = check_id};
+        .kind = RANGE_MAINTAIN_CHECKSUM, .range_id = checked_range, .check_id = check_id};
     struct buf bytes = {0}, reply = {0};
     range_maintenance_encode(&bytes, &request);
-    enum status status = range_store_maintain(
-        cluster_store(cluster, cluster_wait_leader(cluster, 1)), slice_from_buf(&bytes), &reply);
+    enum status status =
+        range_store_maintain(cluster_store(cluster, cluster_wait_leader(cluster, checked_range)),
+                             slice_from_buf(&bytes), &reply);
     buf_done(&bytes);
     buf_done(&reply);
     cluster_run_us(cluster, SECOND / 20);
@@ -77,6 +79,56 @@ Test(range_checksum, finds_one_byte_behind_several_portions) {
     cr_assert(agree(1, 2, 7));
     cr_assert_not(agree(1, 3, 7));
     cr_assert_eq(result_of(3, 7).rows, 4);
+}
+
+/* A row of a user key, in any family; a NULL value deletes it. */
+static void plant_row(uint64_t node, enum storage_family family, struct slice user_key,
+                      const char *value) {
+    struct storage_batch *batch = storage_batch_new(cluster_engine(cluster, node));
+    struct buf key = {0};
+    if (family == STORAGE_META) buf_append_byte(&key, MVCC_META_USER_KEYED);
+    mvcc_encode_version_key(&key, user_key, 1);
+    if (value)
+        storage_batch_put(batch, family, slice_from_buf(&key), slice_from_text(value));
+    else
+        storage_batch_delete(batch, family, slice_from_buf(&key));
+    cr_assert_eq(storage_write(cluster_engine(cluster, node), batch, STORAGE_SYNCED), STATUS_OK);
+    storage_batch_free(batch);
+    buf_done(&key);
+}
+
+Test(range_checksum, finds_another_key_or_value_in_every_family) {
+    start(0, RANGE_VERSION_NEWEST);
+    add(1);
+    for (enum storage_family family = STORAGE_DATA; family <= STORAGE_META; family++) {
+        for (uint64_t node = 1; node <= 3; node++) {
+            plant_row(node, family, cluster_key(1, node == 2 ? "c" : "b"),
+                      node == 3 ? "\1y" : "\1x");
+            plant_row(node, family, cluster_key(1, "z"), "\1equal rows follow");
+        }
+        cr_assert_eq(propose(family), STATUS_OK);
+        cr_assert(!agree(1, 2, family) && !agree(1, 3, family), "family %d", family);
+        cr_assert_eq(result_of(1, family).rows, 3);
+        for (uint64_t node = 1; node <= 3; node++) {
+            plant_row(node, family, cluster_key(1, node == 2 ? "c" : "b"), NULL);
+            plant_row(node, family, cluster_key(1, "z"), NULL);
+        }
+    }
+}
+
+Test(range_checksum, rows_of_the_neighbours_are_no_difference) {
+    struct cluster_config config = cluster_config_default(1);
+    log_set_level(LOG_NONE);
+    config.ranges = 3;
+    cluster = cluster_new(&config);
+    checked_range = 2;
+    add(1);
+    for (enum storage_family family = STORAGE_DATA; family <= STORAGE_META; family++) {
+        plant_row(1, family, cluster_key(1, "z"), "\1x");
+        plant_row(1, family, cluster_key(3, ""), "\1x");
+    }
+    cr_assert_eq(propose(7), STATUS_OK);
+    cr_assert(agree(1, 2, 7));
 }
 
 /* It gets the entry together with the writes before and behind it. */

@@ -217,6 +217,18 @@ Test(router_interactive, snapshot_isolation_guards_writes_and_reads_for_update) 
     }
 }
 
+Test(router_interactive, snapshot_isolation_guards_every_write) {
+    static const char *const keys[] = {"a", "h", "q"};
+    for (size_t i = 0; i < 3; i++) {
+        begin_with((struct router_txn_options){.snapshot_isolation = true});
+        (void)get("b", false);
+        for (size_t k = 0; k < 3; k++)
+            change(TXN_OP_PUT, keys[k], "7");
+        store(keys[i], "9");
+        cr_assert_eq(commit(), ROUTER_TXN_CONFLICT, "%s", keys[i]);
+    }
+}
+
 Test(router_interactive, rolls_back_to_a_savepoint) {
     change(TXN_OP_PUT, "a", "5");
     uint64_t savepoint = router_txn_view(txn).savepoint;
@@ -287,6 +299,33 @@ Test(router_interactive, status_keeps_a_late_commit_out) {
     }
     cr_assert_str_eq(stored(), "a=1,h=2,q=3,");
     cr_assert_eq(txn_locks_count(fake.locks), 0);
+}
+
+/* No attempt of an interactive transaction: so its record is of the inserting kind. */
+static void insert_in_one_request(const char *key) {
+    struct txn_op op = {
+        .kind = TXN_OP_INSERT, .key = slice_from_text(key), .value = SLICE_LITERAL("5")};
+    const struct txn_command command = {.request_id = op.key, .op_count = 1, .ops = &op};
+    fake_submit(&fake, &(struct router_request){.op = ROUTER_WRITE, .command = &command}, &answer);
+    run();
+    cr_assert_eq(answer.times, 1);
+}
+
+static enum router_txn_state status_of(const char *id) {
+    told = (struct router_txn_outcome){0};
+    router_txn_status(&port, slice_from_text(id), SLICE_EMPTY, 0, on_outcome, NULL);
+    run();
+    return told.state;
+}
+
+Test(router_interactive, status_covers_a_request_that_inserts) {
+    insert_in_one_request("b");
+    for (int i = 0; i < 2; i++) {
+        cr_assert_eq(status_of("b"), ROUTER_TXN_COMMITTED);
+        cr_assert_eq(status_of("c"), ROUTER_TXN_ABORTED);
+        insert_in_one_request("c");
+    }
+    cr_assert_str_eq(stored(), "a=1,b=5,h=2,q=3,");
 }
 
 /* The router dies when both parts are locked: that is a commit of which there is no record yet. */

@@ -89,6 +89,14 @@ Test(range_send_rules, the_window_moves_by_true_acknowledgements_alone) {
     cr_assert_not(range_store_has_work(script.store));
 }
 
+Test(range_send_rules, what_is_written_behind_its_index_is_not_sent) {
+    uint32_t chunks = 0;
+    write_rows(3);
+    for (uint64_t next = 1; next <= ROWS; next++)
+        chunks += acknowledge(next, RANGE_SNAPSHOT_CONTINUE);
+    cr_assert_eq(chunks, ROWS);
+}
+
 Test(range_send_rules, nothing_is_read_before_the_header_is_taken) {
     script.background_held = true;
     ask_for_one(other, 4);

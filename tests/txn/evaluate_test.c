@@ -232,7 +232,7 @@ Test(txn_evaluate, a_reused_request_id_is_refused_and_keeps_the_record) {
 Test(txn_evaluate, request_records_expire_by_commit_timestamps) {
     struct range_under_test range;
     range_init(&range);
-    uint64_t first_ms = 5000, last_ms = first_ms + TXN_REQUEST_WINDOW_MS;
+    uint64_t first_ms = 5000, last_ms = first_ms + 24 * 3600 * 1000; /* the day that is promised */
     range.next_ts = first_ms << MVCC_TS_COUNTER_BITS;
     (void)run_add(&range, "R-4", "exposure", 5, 100);
     range_end_round(&range);
