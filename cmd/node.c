@@ -353,7 +353,7 @@ static void registered(void *ctx, enum status status, struct slice text,
                                                     });
     disk_watch_start(&process->disk, process->loop, process->options.data_dir,
                      process->options.reserve_free_bytes, process->store);
-    router_runtime_set_store(process->router, identity->node_id, process->store);
+    router_runtime_set_store(process->router, identity->node_id, process->store, process->engine);
     if (process->service) kv_service_set_ready(process->service, true);
     tell_ready(process);
 out:

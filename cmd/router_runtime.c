@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "range/orphans.h"
+#include "range/router/record_gc.h"
 #include "rpc/node_client.h"
 #include "rpc/placement_client.h"
 
@@ -33,6 +34,7 @@ struct router_runtime {
     struct range_store *store;
     struct range_orphan_sweep sweep;
     struct rpc_timer sweep_timer;
+    struct router_record_gc *record_gc;
 };
 
 static enum status send(void *ctx, uint64_t node_id, struct slice frame) {
@@ -197,15 +199,17 @@ static void sweep_orphans(struct rpc_timer *timer) {
     range_orphans_sweep(runtime->store, &runtime->sweep, &locks);
     router_resolve_locks(runtime->router, slice_from_buf(&locks), now_us);
     buf_done(&locks);
+    if (runtime->mapped) router_record_gc_tick(runtime->record_gc, now_us);
     rpc_timer_start(runtime->loop, timer, now_us + RANGE_ORPHAN_SWEEP_US);
 }
 
 void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
-                              struct range_store *store) {
+                              struct range_store *store, struct storage_engine *engine) {
     rpc_node_client_set_store(runtime->nodes, node_id, store);
     router_set_near_node(runtime->router, node_id);
     ask_first_map(&runtime->first_timer);
     runtime->store = store;
+    runtime->record_gc = router_record_gc_new(runtime->router, engine, TXN_REQUEST_WINDOW_MS);
     runtime->sweep_timer.fire = sweep_orphans;
     sweep_orphans(&runtime->sweep_timer);
 }
@@ -221,6 +225,7 @@ void router_runtime_free(struct router_runtime *runtime) {
     rpc_timer_stop(runtime->loop, &runtime->first_timer);
     rpc_node_client_free(runtime->nodes);
     router_free(runtime->router);
+    router_record_gc_free(runtime->record_gc);
     if (runtime->owns_placement) placement_client_free(runtime->placement);
     memory_free(runtime);
 }

@@ -27,9 +27,9 @@ struct router_runtime_config {
 enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtime_config *config,
                                struct buf *error, struct router_runtime **ret_runtime) MUST_CHECK;
 /* The store of this process, as node `node_id`: what it leads is asked without the network, and
- * its orphan locks are resolved. */
+ * its orphan locks are resolved, and the records that dead routers left in its engine ended. */
 void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
-                              struct range_store *store);
+                              struct range_store *store, struct storage_engine *engine);
 /* Before range_store_free. NULL is fine, and a runtime without a store. */
 void router_runtime_unset_store(struct router_runtime *runtime);
 /* Every outstanding request is answered first (see router_free). NULL is fine. */

@@ -107,6 +107,7 @@ range_sources = files(
   'router/lock_set.c',
   'router/nodes.c',
   'router/overload.c',
+  'router/record_gc.c',
   'router/recovery.c',
   'router/refresh.c',
   'router/replicas.c',

@@ -74,11 +74,20 @@ enum status txn_finish(struct txn_evaluation *eval) {
     return status;
 }
 
+/* After a merge, the release of one part takes the locks of another one along. */
+static bool is_released(const struct txn_evaluation *eval) {
+    const struct txn_part *part = eval->command->part;
+    struct txn_lock lock;
+    return part->budgeted && !txn_locks_first_of(eval->apply->locks, eval->span->start,
+                                                 eval->span->end, &part->id, eval->arena, &lock);
+}
+
 enum status txn_forget(struct txn_evaluation *eval) {
     struct part_record record;
     enum status status = txn_record_read(eval, &record);
     if (status != STATUS_OK) return status;
     if (record.state == COMMITTED) txn_record_end(eval);
+    if (record.state == PREWRITTEN && is_released(eval)) txn_record_end(eval);
     txn_answer(eval, TXN_DONE, 0);
     return STATUS_OK;
 }

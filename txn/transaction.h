@@ -11,7 +11,8 @@
  *   FINISH    at the anchor's range: says that it is committed, or rolled back. The first one
  *             counts. It is rolled back only when a part is known never to be locked.
  *   RELEASE   in the other ranges: their locks become versions, or go.
- *   FORGET    at the anchor's range, when all locks are gone.
+ *   FORGET    at the anchor's range, when all locks are gone. Since cluster version 4 it also ends
+ *             the record of any other part whose locks are gone.
  *   HEARTBEAT at the anchor's range, before its prewrite too: renews the time to live.
  *   PUSH      at the anchor's range, by who has met a lock: ALIVE while the transaction is
  *             undecided and has time to live, else as CHECK.

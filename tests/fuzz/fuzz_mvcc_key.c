@@ -1,7 +1,35 @@
 /* Any bytes offered as a version key: decoding stays inside them, and what it accepts is exactly
  * what encoding produces, so that no two stored keys mean the same version. */
 #include "base/assert.h"
+#include "storage/memory_engine.h"
 #include "storage/mvcc.h"
+#include "txn/open_records.h"
+
+static void on_record(void *ctx, const struct txn_open_record *record) {
+    const struct buf *row_key = ctx;
+    ASSERT_CMP(record->key.len + sizeof(record->id), <, row_key->len);
+}
+
+/* The input as a row of `meta`: its first byte says where the key ends. */
+static void scan_as_record(struct slice input) {
+    struct decoder in = decoder_make(input);
+    struct slice suffix = decode_fixed(&in, decode_u8(&in));
+    if (in.failed) return;
+    struct storage_engine *engine = memory_engine_new();
+    struct storage_batch *batch = storage_batch_new(engine);
+    struct buf key = {0}, cursor = {0};
+    encode_u8(&key, MVCC_META_USER_KEYED);
+    buf_append(&key, suffix);
+    storage_batch_put(batch, STORAGE_META, slice_from_buf(&key),
+                      decode_fixed(&in, decoder_left(&in)));
+    ASSERT(storage_write(engine, batch, STORAGE_BUFFERED) == STATUS_OK);
+    enum status status = txn_open_records_scan(engine, &cursor, 1, on_record, &key);
+    ASSERT((status == STATUS_OK || status == STATUS_CORRUPTION) && cursor.len == 0);
+    buf_done(&key);
+    buf_done(&cursor);
+    storage_batch_free(batch);
+    storage_close(engine);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -24,5 +52,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     buf_done(&user_key);
     buf_done(&encoded);
     buf_done(&decoded);
+    scan_as_record(input);
     return 0;
 }

@@ -7,7 +7,7 @@ fuzz_targets = [
   ['config', [base_dep]],
   ['decoder', [base_dep]],
   ['maintenance', [range_dep, placement_dep]],
-  ['mvcc_key', [storage_dep]],
+  ['mvcc_key', [txn_dep]],
   ['placement_command', [placement_dep]],
   ['raft_entry', [raft_dep]],
   ['raft_frame', [range_dep]],

@@ -189,10 +189,12 @@ static void watch_keys(struct fake *fake, const struct range_request *request,
     struct range_watch_answer *answer = arena_alloc(&fake->arena, sizeof(*answer));
     struct mvcc_reader reader = {.engine = fake->engine};
     struct mvcc_pace pace = {.steps_left = UINT64_MAX};
+    uint64_t lowest = txn_locks_lowest(fake->locks, request->start, request->end);
+    uint64_t closed = (lowest < fake->next_ts ? lowest : fake->next_ts) - 1;
     struct mvcc_history history = {.start = at->until > 0 ? at->key : request->start,
                                    .end = request->end,
-                                   .after = at->after,
-                                   .until = at->until > 0 ? at->until : fake->next_ts - 1,
+                                   .after = at->after == RANGE_WATCH_FROM_NOW ? closed : at->after,
+                                   .until = at->until > 0 ? at->until : closed,
                                    .start_after = at->until > 0 ? at->key_after : 0};
     struct watch_ctx watch = {
         .fake = fake,

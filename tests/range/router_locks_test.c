@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "range/router/record_gc.h"
+#include "storage/mvcc.h"
 #include "tests/range/router_fake.h"
 
 #define TTL_US (TXN_LOCK_TTL_MS * UINT64_C(1000))
@@ -173,6 +175,64 @@ Test(router_locks, recovery_after_forget_reports_no_roll_back) {
     cr_assert(fseek(log, 0, SEEK_END) == 0 && ftell(log) == 0);
     log_set_fd(2);
     cr_assert_eq(fclose(log), 0);
+}
+
+#define DAY_TS ((uint64_t)TXN_REQUEST_WINDOW_MS << MVCC_TS_COUNTER_BITS)
+
+/* The router dies between FINISH and the release of "q", in the last range. */
+static struct txn_part leave_commit(void) {
+    add("r", TXN_PRIORITY_NORMAL, &answer); /* it learns who leads there */
+    expect_end(TXN_DONE);
+    leave_orphan("aq");
+    struct txn_part part = {
+        .phase = TXN_FINISH, .id = first_lock().id, .commit_ts = fake.next_ts - 1};
+    send_part(part, "a", MOMENT_US);
+    return (struct txn_part){.phase = TXN_CHECK, .id = part.id};
+}
+
+/* What the anchor says after the next pass, which takes so many ticks. */
+static enum txn_result collect(struct router_record_gc *gc, struct txn_part check, int ticks) {
+    run(ROUTER_RECORD_GC_PAUSE_US);
+    while (ticks-- > 0) {
+        router_record_gc_tick(gc, fake.now_us);
+        run(FAKE_SECOND);
+        cr_assert_eq(router_record_gc_busy(gc), ticks > 0);
+    }
+    send_part(check, "a", MOMENT_US);
+    return answer.outcome.result;
+}
+
+Test(router_locks, record_of_a_dead_router_ends_after_a_day) {
+    struct txn_part check = leave_commit();
+    resolve();
+    for (uint32_t i = 0; i < ROUTER_RECORD_GC_ROWS; i++) /* rows before it */
+        send_part((struct txn_part){.phase = TXN_CHECK, .id = {{(uint8_t)i, (uint8_t)(i >> 8)}}},
+                  "A", MOMENT_US);
+    struct router_record_gc *gc =
+        router_record_gc_new(fake.router, fake.engine, TXN_REQUEST_WINDOW_MS);
+    fake.next_ts += DAY_TS / 2;
+    cr_assert_eq(collect(gc, check, 2), TXN_COMMITTED);
+    fake.next_ts += DAY_TS / 2;
+    cr_assert_eq(collect(gc, check, 2), TXN_ENDED);
+    router_record_gc_free(gc);
+}
+
+Test(router_locks, record_outlives_every_lock_however_old) {
+    struct txn_part check = leave_commit();
+    struct router_record_gc *gc =
+        router_record_gc_new(fake.router, fake.engine, TXN_REQUEST_WINDOW_MS);
+    fake.next_ts += 2 * DAY_TS;
+    cr_assert_eq(collect(gc, check, 1), TXN_COMMITTED);
+    fake_freeze(&fake, 2);
+    run(ROUTER_RECORD_GC_PAUSE_US);
+    router_record_gc_tick(gc, fake.now_us);
+    run(60 * FAKE_SECOND);
+    fake_thaw(&fake, 2);
+    add("q", TXN_PRIORITY_NORMAL, &answer);
+    expect_end(TXN_DONE);
+    cr_assert_eq(answer.first_number, 2);
+    cr_assert_eq(collect(gc, check, 1), TXN_ENDED);
+    router_record_gc_free(gc);
 }
 
 /* Whether a later transaction rolls back for the lock of a normal one. */

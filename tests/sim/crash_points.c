@@ -5,11 +5,14 @@
  * coordinator's requests and their replies are held, and delivered one by one. The case is played
  * after none of them, after one, after two, and so on until the transaction is over before. Chance
  * only orders the messages of different streams, and picks the range and the cut. */
+#include "range/router/record_gc.h"
 #include "tests/sim/programs.h"
 #include "tests/sim/rules.h"
 
 #define COORDINATOR 0u
 #define OTHER_ROUTER 1u
+#define RECORD_GC_TICK_US 100000u
+#define RECORD_GC_PASSES_MAX 100u
 #define RETENTION_MS 100u
 #define VISIT_US_MAX (3 * SIM_SECOND_US)
 #define PHASE_TIMEOUT_US 100000u
@@ -304,9 +307,32 @@ static bool play_point(struct sim *sim, const struct crash_case *play, uint32_t 
     return more;
 }
 
+/* One pass of a node, as if a day had gone by. */
+static void collect_records(struct sim *sim, const struct sim_node *node) {
+    struct sim_router *router = &sim->routers[OTHER_ROUTER];
+    struct router_record_gc *gc = router_record_gc_new(router->router, node->host.engine, 0);
+    do {
+        router_record_gc_tick(gc, sim_host_now_us(&router->host));
+        sim_router_settle(router);
+        sim_run_us(sim, RECORD_GC_TICK_US);
+    } while (router_record_gc_busy(gc));
+    router_record_gc_free(gc);
+}
+
+static void check_records_end(struct sim *sim) {
+    sim_orphans_start(sim);
+    sim_run_until(sim, sim_rules_unlocked, "locks end though nobody meets them");
+    for (uint32_t pass = 0; !sim_rules_records_ended(sim); pass++) {
+        if (pass == RECORD_GC_PASSES_MAX)
+            sim_broken(sim, "the records of a dead coordinator end", "not in %u passes", pass);
+        collect_records(sim, &sim->nodes[pass % sim->config.nodes]);
+    }
+}
+
 void sim_crash_points_run(struct sim *sim) {
     const struct crash_case play = case_of(sim);
     for (uint32_t point = 0; play_point(sim, &play, point); point++)
         if (point == POINTS_MAX)
             sim_broken(sim, "a transaction takes few messages", "more than %u", POINTS_MAX);
+    check_records_end(sim);
 }

@@ -126,6 +126,19 @@ Test(txn_phases, commit_is_known_until_forget_whatever_else_comes) {
     cr_assert_eq(ask(1, TXN_CHECK, "c", 0).result, TXN_ENDED);
 }
 
+Test(txn_phases, forget_ends_a_part_that_was_released_with_another) {
+    prewrite(1, "c", "c");
+    uint64_t ts = prewrite(1, "k", "k").commit_ts;
+    for (int i = 0; i < 3; i++) {
+        if (i == 1) ask(1, TXN_FINISH, "c", ts);
+        begin(1, TXN_FORGET, "k");
+        part.anchor = part.key;
+        part.budgeted = i != 1;
+        run();
+        cr_assert_eq(ask(1, TXN_CHECK, "k", 0).result, i < 2 ? TXN_DONE : TXN_ENDED);
+    }
+}
+
 Test(txn_phases, release_ends_a_record_in_its_own_range_alone) {
     static const char *const spans[][2] = {{"k", "l"}, {"d", ""}, {"d", "k"}, {"l", ""}};
     for (uint8_t i = 0; i < 4; i++) {
