@@ -211,7 +211,7 @@ Test(raft_member_rules, a_quorum_is_forced_only_where_lost_voters_leave_no_major
                  {"123", "3", 2, true},      {"12//3", "3", 2, false}};
     for (size_t i = 0; i < COUNT(cases); i++) {
         subject_start(cases[i].conf);
-        raft_force_without(subject, cases[i].absent);
+        raft_force_without(subject, &(struct raft_id_set){0}, cases[i].absent);
         force(cases[i].lost, 0);
         cr_assert_eq(raft_is_forced(subject), cases[i].forced, "case %zu", i);
     }
