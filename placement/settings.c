@@ -26,7 +26,7 @@ struct setting {
 /* Ascending by key. The defaults are said here once more for people: plan_settings_defaults has
  * them too. */
 static const struct setting table[] = {
-    {"balance-interval", VALUE_DURATION, OF_PLAN(balance_interval_ms), 0, 3600000, "4s",
+    {"balance-interval", VALUE_DURATION, OF_PLAN(balance_interval_ms), 0, YEAR_MS, "4s",
      "balancing sends a node one replica in this time at most; 0s: as fast as it can"},
     {"levels", VALUE_LEVELS, 0, 0, 0, LEVELS_DEFAULT,
      "labels that say where a node is, the widest place first; replicas are spread over them"},
