@@ -38,6 +38,10 @@
 #define PAIRS_MAX 100000u
 /* Partners of a node that are tried, at each distance in place. */
 #define PARTNERS 2u
+/* Transfers of one cascade; cascades tried for a node; replicas looked at for all in a round. */
+#define CASCADE_TRANSFERS_MAX 16u
+#define CASCADE_TRIES_MAX 16u
+#define LOOKAHEAD_SEATS_MAX 1000000u
 
 enum remedy_kind { BY_TRANSFER, BY_MOVE };
 
@@ -76,6 +80,10 @@ double plan_gain_of_transfer(const struct plan_round *round, uint32_t range, uin
     uint32_t from = round->view->ranges[range].leader;
     return gain(round, PLAN_MEASURE_LEADERS, 1, to, from) +
            gain(round, PLAN_MEASURE_LOAD, leader_load(round, range), to, from);
+}
+
+static double cost_of_transfer(const struct plan_round *round, uint32_t node) {
+    return COST_OF_TRANSFER / round->tallies[node].scale[PLAN_MEASURE_LEADERS];
 }
 
 static double cost_of_move(const struct plan_round *round, uint32_t range, uint32_t to) {
@@ -154,7 +162,7 @@ static void try_transfer(const struct plan_round *round, uint32_t range, uint32_
 static void search_transfers(const struct plan_round *round, uint32_t node, struct find *best_out,
                              struct find *best_in) {
     const struct plan_view *view = round->view;
-    double cost = COST_OF_TRANSFER / round->tallies[node].scale[PLAN_MEASURE_LEADERS];
+    double cost = cost_of_transfer(round, node);
     for (uint32_t i = round->seat_starts[node]; i < round->seat_starts[node + 1]; i++) {
         const struct plan_range *row = &view->ranges[round->seats[i]];
         if (row->leader == PLAN_NOWHERE) continue;
@@ -174,7 +182,7 @@ static void search_exchanges(const struct plan_round *round, uint32_t node, stru
     const struct plan_view *view = round->view;
     const uint32_t *seats = round->seats;
     uint32_t begin = round->seat_starts[node], end = round->seat_starts[node + 1], pairs = 0;
-    double cost = 2 * COST_OF_TRANSFER / round->tallies[node].scale[PLAN_MEASURE_LEADERS];
+    double cost = 2 * cost_of_transfer(round, node);
     if (round->transfers + 2 > view->settings.transfers_max) return;
     for (uint32_t i = begin; i < end && pairs < PAIRS_MAX; i++) {
         const struct plan_range *out = &view->ranges[seats[i]];
@@ -206,7 +214,7 @@ static void search_chains(const struct plan_round *round, uint32_t node, struct 
     double mixed = 2 * weights[PLAN_MEASURE_LEADERS] / (leaders * leaders) +
                    2 * weights[PLAN_MEASURE_LOAD] * leader_load(round, out.range) *
                        leader_load(round, in.range) / (load * load);
-    double worth = (out.worth + in.worth + mixed / (COST_OF_TRANSFER / leaders)) / 2;
+    double worth = (out.worth + in.worth + mixed / cost_of_transfer(round, node)) / 2;
     if (worth > best->worth) *best = (struct find){worth, out.range, out.to, node, false, in.range};
 }
 
@@ -247,8 +255,7 @@ static void search_new_leaders(const struct plan_round *round, uint32_t to, uint
         if (!plan_is_wanted_leader(round, range, to)) continue;
         if (row->leader != from || !plan_has_room_to_lead(round, range, to)) continue;
         double gained = plan_gain_of_transfer(round, range, to);
-        double cost = COST_OF_TRANSFER / round->tallies[to].scale[PLAN_MEASURE_LEADERS] +
-                      cost_of_move(round, range, to);
+        double cost = cost_of_transfer(round, to) + cost_of_move(round, range, to);
         for (uint32_t j = 0; j < row->replica_count && gained > cost; j++) {
             uint32_t follower = row->replicas[j].node;
             if (follower == from || follower == PLAN_NOWHERE) continue;
@@ -373,6 +380,64 @@ static void begin(struct plan_round *round, enum plan_scheduler scheduler,
     begin_one(round, scheduler, measure, &back);
 }
 
+/* Transfers that are judged, and begun, together. */
+struct cascade {
+    struct find transfers[CASCADE_TRANSFERS_MAX];
+    uint32_t count;
+    double profit; /* what all of them gain, less what they cost */
+};
+
+/* Supposes `next`, and then the best transfers of its two nodes as long as any pays. */
+static void try_cascade(struct plan_round *round, struct find next, struct cascade *best) {
+    const uint32_t nodes[2] = {next.from, next.to}, *starts = round->seat_starts;
+    uint32_t room = round->view->settings.transfers_max - round->transfers;
+    struct cascade cascade = {0};
+    while (next.range != PLAN_NOWHERE) {
+        cascade.profit +=
+            plan_gain_of_transfer(round, next.range, next.to) -
+            fmax(cost_of_transfer(round, next.to), cost_of_transfer(round, next.from));
+        cascade.transfers[cascade.count++] = next;
+        plan_suppose_transfer(round, next.range, next.to, true);
+        if (cascade.profit > best->profit) *best = cascade;
+        if (cascade.count == CASCADE_TRANSFERS_MAX || cascade.count == room) break;
+        next = (struct find){.worth = 1, .range = PLAN_NOWHERE};
+        for (uint32_t i = 0; i < 2; i++) {
+            search_transfers(round, nodes[i], &next, &next);
+            round->lookahead_seats += starts[nodes[i] + 1] - starts[nodes[i]];
+        }
+    }
+    for (uint32_t i = 0; i < cascade.count; i++)
+        plan_suppose_transfer(round, cascade.transfers[i].range, cascade.transfers[i].to, false);
+}
+
+/* The way out of a local minimum. A node that leads a few very hot ranges, and else only its
+ * coldest, has to give a hot one away. That alone only shifts the excess to a follower. It pays
+ * when the follower passes cooler ranges on to others. The same holds for a node that lacks load,
+ * the other way round. False: no such cascade was found. */
+static bool begin_cascade(struct plan_round *round, enum plan_scheduler scheduler, uint32_t node) {
+    const struct plan_tally *tally = &round->tallies[node];
+    double excess = tally->has[PLAN_MEASURE_LOAD] - tally->due[PLAN_MEASURE_LOAD];
+    struct cascade best = {0};
+    uint32_t tries = 0;
+    for (uint32_t i = round->seat_starts[node]; i < round->seat_starts[node + 1]; i++) {
+        uint32_t range = round->seats[i];
+        const struct plan_range *row = &round->view->ranges[range];
+        if (leader_load(round, range) < fabs(excess) / 2 || !plan_range_free(round, range))
+            continue;
+        for (uint32_t j = 0; j < row->replica_count; j++) {
+            uint32_t to = row->replicas[j].node, from = row->leader;
+            if (tries == CASCADE_TRIES_MAX || round->lookahead_seats >= LOOKAHEAD_SEATS_MAX) break;
+            if (to == from || to == PLAN_NOWHERE || node != (excess > 0 ? from : to)) continue;
+            if (!may_hand_over(round, range, to)) continue;
+            try_cascade(round, (struct find){.range = range, .to = to, .from = from}, &best);
+            tries++;
+        }
+    }
+    for (uint32_t i = 0; i < best.count; i++)
+        begin_one(round, scheduler, PLAN_MEASURE_LOAD, &best.transfers[i]);
+    return best.count > 0;
+}
+
 /* False: nothing helps the node now. */
 static bool help(struct plan_round *round, enum plan_scheduler scheduler, enum plan_measure measure,
                  enum remedy_kind remedy, uint32_t node) {
@@ -385,6 +450,8 @@ static bool help(struct plan_round *round, enum plan_scheduler scheduler, enum p
     if (best.range == PLAN_NOWHERE && remedy == BY_TRANSFER && measure == PLAN_MEASURE_LOAD) {
         search_exchanges(round, node, &best);
         search_chains(round, node, &best);
+        if (best.range == PLAN_NOWHERE && fabs(away) > UNEVEN)
+            return begin_cascade(round, scheduler, node);
     }
     if (best.range == PLAN_NOWHERE) return false;
     begin(round, scheduler, measure, &best);

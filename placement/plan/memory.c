@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/memory.h"
 
 static void free_all(struct idmap *map) {
@@ -131,4 +132,20 @@ bool plan_memory_watch(struct plan_memory *memory, const struct plan_node *node,
         probation_ms *= 2;
     if (probation_ms > PLAN_PROBATION_MS_MAX) probation_ms = PLAN_PROBATION_MS_MAX;
     return now_ms - conduct->fault_ms >= probation_ms;
+}
+
+void plan_memory_receives(struct plan_memory *memory, const struct plan_node *node,
+                          uint64_t now_ms) {
+    struct plan_conduct *conduct =
+        (struct plan_conduct *)idmap_get(&memory->conducts, node->node_id);
+    ASSERT(conduct);
+    conduct->received = true;
+    conduct->received_ms = now_ms;
+}
+
+uint64_t plan_memory_received_ms_ago(const struct plan_memory *memory, const struct plan_node *node,
+                                     uint64_t now_ms) {
+    const struct plan_conduct *conduct =
+        (const struct plan_conduct *)idmap_get(&memory->conducts, node->node_id);
+    return conduct && conduct->received ? now_ms - conduct->received_ms : UINT64_MAX;
 }

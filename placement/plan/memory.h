@@ -46,6 +46,8 @@ struct plan_conduct {
     uint32_t faults;
     uint64_t fault_ms; /* when it was unwell last */
     uint64_t started_ms;
+    bool received;        /* balancing has sent it a replica */
+    uint64_t received_ms; /* when the last such move began */
 };
 
 struct plan_memory {
@@ -79,5 +81,12 @@ bool plan_memory_forget_outdated(struct plan_memory *memory);
 
 /* To be called once in a round for each node. True: it may be given leaders. */
 bool plan_memory_watch(struct plan_memory *memory, const struct plan_node *node, uint64_t now_ms);
+
+/* Balancing begins to send a replica to a node that is watched. */
+void plan_memory_receives(struct plan_memory *memory, const struct plan_node *node,
+                          uint64_t now_ms);
+/* How long ago it did so last; UINT64_MAX: never. */
+uint64_t plan_memory_received_ms_ago(const struct plan_memory *memory, const struct plan_node *node,
+                                     uint64_t now_ms);
 
 #endif

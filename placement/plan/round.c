@@ -75,6 +75,14 @@ bool plan_has_room_to_lead(const struct plan_round *round, uint32_t range, uint3
 
 /* ---- what nodes have ---- */
 
+/* As the store limit of PD. Repairs, rules and drains do not wait. */
+static void throttle(struct plan_round *round, uint32_t node) {
+    const struct plan_view *view = round->view;
+    if (plan_memory_received_ms_ago(&round->planner->memory, &view->nodes[node], view->now_ms) <
+        view->settings.balance_interval_ms)
+        round->throttled = round->tallies[node].throttled = true;
+}
+
 static void classify(struct plan_round *round, uint32_t node) {
     const struct plan_node *row = &round->view->nodes[node];
     struct plan_tally *tally = &round->tallies[node];
@@ -88,6 +96,7 @@ static void classify(struct plan_round *round, uint32_t node) {
                      "replicas: check the disk, or remove the node");
     bool trusted = plan_memory_watch(&round->planner->memory, row, round->view->now_ms);
     tally->leads = tally->takes && trusted && row->started_ms_ago >= SETTLE_MS;
+    throttle(round, node);
 }
 
 /* A replica, or with `leads` the leadership alone, comes to (1) or leaves (-1) a node. */
@@ -134,6 +143,13 @@ static void count_transfer(struct plan_round *round, uint32_t range, uint32_t to
     count_leader(round, range, to, 1);
 }
 
+void plan_suppose_transfer(struct plan_round *round, uint32_t range, uint32_t to, bool supposed) {
+    ASSERT(round->busy[range] != supposed);
+    round->busy[range] = supposed;
+    count_leader(round, range, round->view->ranges[range].leader, supposed ? -1 : 1);
+    count_leader(round, range, to, supposed ? 1 : -1);
+}
+
 static void hold_neighbour(struct plan_round *round, uint32_t range, uint64_t neighbour_range_id) {
     const struct plan_view *view = round->view;
     if (neighbour_range_id == 0) return;
@@ -143,22 +159,11 @@ static void hold_neighbour(struct plan_round *round, uint32_t range, uint64_t ne
         round->busy[range + 1] = true;
 }
 
-/* As the store limit of PD. Repairs, rules and drains do not wait. */
-static void throttle(struct plan_round *round, const struct plan_operator *operator_) {
-    const struct plan_view *view = round->view;
-    if (operator_->scheduler != PLAN_BALANCE_REPLICAS && operator_->scheduler != PLAN_HOT) return;
-    if (operator_->steps[0].kind != PLAN_STEP_MOVE) return;
-    if (view->now_ms - operator_->began_ms >= view->settings.balance_interval_ms) return;
-    uint32_t to = plan_node_index(view, operator_->steps[0].to);
-    if (to != PLAN_NOWHERE) round->throttled = round->tallies[to].throttled = true;
-}
-
 /* What is still to come of an operator. */
 static void count_operator(struct plan_round *round, const struct plan_entry *entry) {
     const struct plan_operator *operator_ = &entry->operator_;
     if (entry->range == PLAN_NOWHERE) return;
     round->busy[entry->range] = true;
-    throttle(round, operator_);
     hold_neighbour(round, entry->range, operator_->neighbour_range_id);
     for (uint32_t i = operator_->at; i < operator_->step_count; i++) {
         const struct plan_step *step = &operator_->steps[i];
@@ -238,9 +243,6 @@ void plan_round_begin(struct plan_round *round, struct planner *planner,
         round->tallies[i].present_bytes = round->tallies[i].has[PLAN_MEASURE_BYTES];
     for (uint32_t i = 0; i < planner->entry_count; i++)
         count_operator(round, planner->entries[i]);
-    uint64_t cursor = 0;
-    for (const struct plan_ended *ended; (ended = planner_ended(planner, &cursor));)
-        throttle(round, &ended->operator_);
     follow_shape(round);
     plan_share(round);
     follow_eligibility(round);
@@ -314,6 +316,11 @@ void plan_begin(struct plan_round *round, uint32_t range, const struct plan_oper
     struct plan_entry *entry = plan_operators_add(round->planner, operator_);
     entry->range = range;
     count_operator(round, entry);
+    if (operator_->scheduler != PLAN_BALANCE_REPLICAS && operator_->scheduler != PLAN_HOT) return;
+    uint32_t to = plan_node_index(round->view, operator_->steps[0].to);
+    if (operator_->steps[0].kind != PLAN_STEP_MOVE || to == PLAN_NOWHERE) return;
+    plan_memory_receives(&round->planner->memory, &round->view->nodes[to], round->view->now_ms);
+    throttle(round, to);
 }
 
 bool plan_move(struct plan_round *round, enum plan_scheduler scheduler, uint32_t range, uint32_t to,

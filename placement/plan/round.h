@@ -43,6 +43,7 @@ struct plan_round {
     uint32_t moves, transfers; /* under way in the cluster */
     bool throttled;            /* some node is */
     uint32_t searches;         /* for a node that failed: each costs time, so they are limited */
+    uint32_t lookahead_seats;  /* that searches for cascades have looked at; limited too */
     /* Ranges by the nodes that they are on: seats[seat_starts[n]] to seats[seat_starts[n + 1]]. */
     uint32_t *seat_starts, *seats;
 };
@@ -81,6 +82,9 @@ bool plan_transfer(struct plan_round *round, enum plan_scheduler scheduler, uint
 /* Whether plan_move and plan_transfer would. */
 bool plan_may_move(const struct plan_round *round, uint32_t range, uint32_t to, uint32_t from);
 bool plan_may_transfer(const struct plan_round *round);
+
+/* For looking ahead: counts a free range as busy and led by `to`, or takes that back. */
+void plan_suppose_transfer(struct plan_round *round, uint32_t range, uint32_t to, bool supposed);
 
 /* Fills seat_starts and seats, once in a round. */
 void plan_seat(struct plan_round *round);

@@ -161,6 +161,30 @@ Test(plan_levelling, both_halves_of_an_exchange_begin_together) {
     cr_assert_str_eq(planned(), "1:>2 3:>1");
 }
 
+/* Twelve nodes lead 100 ranges each. Node 1 can give away only range 1, which is hot, and only to
+ * node 2. That one can give its ranges to the other ten. */
+static void give_local_minimum(uint32_t transfers_max) {
+    given_done();
+    cluster_begin(&given, 12, 1200, 1);
+    given.view.settings.transfers_max = transfers_max;
+    for (uint32_t i = 0; i < 1200; i++) {
+        struct plan_range *row = &given.ranges[i];
+        row->reads_per_s = i == 0 ? 1000 : 100;
+        if (i > 0 && row->leader != 1) continue;
+        row->replicas[row->replica_count++] =
+            (struct plan_replica){i == 0 ? 1 : 2 + i / 12 % 10, PLAN_VOTER};
+    }
+}
+
+Test(plan_levelling, a_follower_takes_a_hot_range_and_passes_cooler_ones_on) {
+    give_local_minimum(1);
+    cr_assert_eq(level_once(PLAN_MEASURE_LOAD), 0, "the first transfer alone does not pay");
+    give_local_minimum(4);
+    cr_assert_eq(level_once(PLAN_MEASURE_LOAD), 4);
+    cr_assert_eq(given.ranges[0].leader, 1);
+    cr_assert_eq(cluster_leaders_on(&given, 2), 98);
+}
+
 Test(plan_levelling, a_hot_range_gets_a_replica_where_it_is_to_be_led) {
     give(PLAN_HOT, "uuuu", "12 12 21 21");
     give_reads((uint32_t[]){9, 9, 9, 9});

@@ -267,6 +267,19 @@ Test(plan_round, balancing_sends_a_node_one_replica_in_an_interval) {
     }
 }
 
+Test(plan_round, the_interval_holds_however_many_operators_end_meanwhile) {
+    give(PLAN_BALANCE_REPLICAS, "uu", "1 1 1 1 1 1 1 1");
+    given.view.settings.balance_interval_ms = 60000;
+    cr_assert_str_eq(planned(), "1:+2-1");
+    cluster_obey(&given);
+    cr_assert_str_eq(planned(), "");
+    struct plan_operator other = {.range_id = 1, .step_count = 1, .steps = {{PLAN_STEP_LEAD, 2}}};
+    for (uint32_t i = 0; i < PLAN_ENDED_MAX; i++)
+        plan_operators_end(given.planner, plan_operators_add(given.planner, &other), PLAN_FINISHED,
+                           "");
+    cr_assert_str_eq(planned(), "");
+}
+
 Test(plan_round, shares_leave_out_who_goes_and_give_every_place_one_replica) {
     give(PLAN_BY_HAND, "uuur", "123");
     expect_due(PLAN_MEASURE_REPLICAS, (double[]){1, 1, 1, 0});
