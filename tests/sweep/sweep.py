@@ -33,7 +33,7 @@ rule link
   command = gcc -no-pie $in -o $out -lxxhash -lyaml -lcjson -lm
 """
 TEST = re.compile(r"^(?:Test\(\s*(\w+),|ENGINE_TEST\()\s*(\w+).*?^\}", re.S | re.M)
-NEEDS_ROCKSDB = re.compile(r"^Test\(rocksdb_|storage/children\.h", re.M)
+NEEDS_ROCKSDB = re.compile(r"^Test\(rocksdb_|storage/(children|rocksdb_internal)\.h", re.M)
 
 
 def sources(*folders):
