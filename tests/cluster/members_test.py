@@ -129,6 +129,15 @@ class Members(unittest.TestCase):
         gap_s = self.during_load(lambda leader: self.assertEqual(leader.stop(), 0))
         self.assertLess(gap_s, GAP_S)
 
+    def test_restarted_member_does_not_dial_itself(self):
+        """It would warn for ever of a second process on its data directory."""
+        _, process = leading()
+        self.assertEqual(process.stop(), 0)
+        process.start()
+        wait_voters(3)
+        c.wait_led()
+        self.assertNotIn("and so is this process", process.log())
+
     def test_lost_member_is_replaced(self):
         """An empty directory at the old address takes the place of the one that was lost."""
         before = voters()

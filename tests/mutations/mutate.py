@@ -168,7 +168,7 @@ def program_of(check):
         return "tests/raft/raft_simulate"
     if re.fullmatch(r"sim(:[a-z]+)?", check):
         return "tests/sim/flotilla_sim"
-    if re.fullmatch(r"cluster:[a-z_]+(/\w+)?", check):
+    if re.fullmatch(r"cluster:[a-z_]+(/[\w.]+)?", check):
         return "cmd/flotilla"
     unit = re.fullmatch(r"test_([a-z]+)(_[a-z]+)?(:[a-z_]+(/\w+)?)?", check)
     if unit:
