@@ -7,6 +7,7 @@
 #include "bench/append.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/kv.h"
 #include "cmd/signals.h"
 #include "rpc/kv_client.h"
 
@@ -191,6 +192,10 @@ static int cmd_append(int argument_count, char **arguments) {
     enum common_load load =
         common_load(&append_table, argument_count, arguments, &options, &options.common);
     if (load != COMMON_GO_ON) return load == COMMON_USAGE ? CMD_USAGE : CMD_OK;
+    if (!kv_probe_router(append_table.command, options.router)) {
+        config_free_values(&append_table, &options);
+        return CMD_FAILED;
+    }
     struct run run = {
         .options = &options,
         .append = {.prefix = "append",

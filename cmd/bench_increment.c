@@ -10,6 +10,8 @@
 #include "base/memory.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/kv.h"
+#include "cmd/signals.h"
 #include "rpc/library/flotilla.h"
 
 #define TIMEOUT_MS 30000u
@@ -128,7 +130,8 @@ static int cmd_increment(int argument_count, char **arguments) {
     enum common_load load =
         common_load(&increment_table, argument_count, arguments, &options, &options.common);
     if (load != COMMON_GO_ON) return load == COMMON_USAGE ? CMD_USAGE : CMD_OK;
-    bool verified = measure(&options);
+    signals_unblock();
+    bool verified = kv_probe_router(increment_table.command, options.router) && measure(&options);
     config_free_values(&increment_table, &options);
     return verified ? CMD_OK : CMD_FAILED;
 }

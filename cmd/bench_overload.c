@@ -340,7 +340,7 @@ static int bench_overload(int argument_count, char **arguments) {
     overload.session = open_session(&overload);
     struct signals *signals = signals_watch(overload.loop, signal_caught, &overload);
     uint32_t count = options.ranges > 1 ? 4 : 2;
-    bool good = true;
+    bool good = bench_session_check(overload.session, &overload.error) == STATUS_OK;
     for (uint32_t i = 0; good && i < count; i++)
         good = run_case(&overload, &cases[i]);
     int exit_code = good ? report(&overload, cases, count) : CMD_FAILED;

@@ -19,6 +19,8 @@
 #define ATTEMPT_US_MIN 100000u
 #define PAUSE_US_MIN 20000u
 #define PAUSE_US_MAX 500000u
+#define PROBE_POLL_US 1000u
+#define PROBE_POLLS 1000u
 
 struct kv_session {
     const struct config_table *table;
@@ -87,6 +89,23 @@ int kv_main(const struct config_table *table, int argument_count, char **argumen
     rpc_loop_free(session.loop);
     config_free_values(table, target);
     return exit_code;
+}
+
+bool kv_probe_router(const char *command, const char *addresses) {
+    const struct kv_client_config config = {.address = addresses, .fail_fast = true};
+    struct rpc_loop *loop = rpc_loop_new();
+    struct kv_client *probe = kv_client_new(loop, &config);
+    const bool never = false;
+    for (uint32_t i = 0; i < PROBE_POLLS; i++) {
+        if (kv_client_connected(probe) || kv_client_failure(probe).len > 0) break;
+        (void)rpc_loop_run_until(loop, &never, PROBE_POLL_US); /* it is false */
+    }
+    struct slice failure = kv_client_failure(probe);
+    if (failure.len > 0)
+        common_complain_text(command, "%.*s", (int)failure.len, (const char *)failure.data);
+    kv_client_free(probe);
+    rpc_loop_free(loop);
+    return failure.len == 0;
 }
 
 struct rpc_loop *kv_loop(struct kv_session *session) {

@@ -209,6 +209,7 @@ static int run_transaction(struct shell *shell) {
     const struct txn_options *given = shell->options;
     enum txn_priority priority;
     if (!kv_parse_priority("txn", given->priority, &priority)) return CMD_USAGE;
+    if (!kv_probe_router("txn", given->router)) return CMD_UNAVAILABLE;
     const struct flotilla_options options = {.request_id = flotilla_text(given->request_id),
                                              .timeout_ms = (uint32_t)given->deadline_ms,
                                              .step_timeout_ms = (uint32_t)given->timeout_ms,

@@ -162,7 +162,8 @@ class Shell(unittest.TestCase):
         self.assertIn("64", self.fails(USAGE, "put", "k", "v", "--request-id", "i" * 65))
 
     def test_a_refused_connection_fails_at_once_with_the_address(self):
-        for command in (["get", "k"], ["put", "k", "v"], ["scan"], ["bench", "put", "--duration-s", "1"]):
+        for command in (["get", "k"], ["put", "k", "v"], ["scan"], ["txn"], ["bench", "put"],
+                        ["bench", "append"], ["bench", "increment"], ["bench", "overload"]):
             begin = cluster.time.monotonic()
             code, _, err = run([*command, "--router", "127.0.0.1:1"])
             self.assertEqual(code, FAILED if command[0] == "bench" else UNAVAILABLE, err)
