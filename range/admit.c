@@ -180,6 +180,8 @@ static bool check_part(const struct admission *call, const struct txn_part *part
 /* From this cluster version on, all replicas can decode it. */
 static uint32_t version_needed(const struct txn_command *command) {
     if (txn_command_is_attempt(command)) return RANGE_VERSION_MAINTENANCE;
+    if (command->part && command->guard_count + command->op_count > TXN_COMMAND_PARTS_MAX)
+        return RANGE_VERSION_MAINTENANCE;
     if (command->part || txn_command_has_escrow(command)) return RANGE_VERSION_TRANSACTIONS;
     return RANGE_VERSION_FIRST;
 }

@@ -92,6 +92,13 @@ static enum status check_op(const struct txn_op *op, uint32_t index, struct buf 
     return STATUS_INVALID;
 }
 
+/* Of the parts of an attempt only the anchor's has the ANCHOR guard. The whole was checked. */
+static bool is_within_counts(const struct txn_command *command) {
+    uint64_t guards = command->guard_count, ops = command->op_count;
+    if (guards + ops <= txn_command_parts_max(command)) return true;
+    return command->part && guards <= TXN_COMMAND_PARTS_MAX && ops <= TXN_COMMAND_PARTS_MAX;
+}
+
 static enum status check_counts(const struct txn_command *command, struct buf *error) {
     if (command->request_id.len > TXN_REQUEST_ID_BYTES_MAX) {
         buf_printf(error, "the request id has %zu bytes; the limit is %u", command->request_id.len,
@@ -104,7 +111,7 @@ static enum status check_counts(const struct txn_command *command, struct buf *e
         buf_printf(error, "the command has neither guards nor operations");
         return STATUS_INVALID;
     }
-    if (parts > txn_command_parts_max(command)) {
+    if (!is_within_counts(command)) {
         buf_printf(error, "the command has %lu guards and operations; the limit is %u", parts,
                    TXN_COMMAND_PARTS_MAX);
         return STATUS_TOO_LARGE;

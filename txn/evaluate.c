@@ -305,9 +305,12 @@ static void stage_record(struct txn_evaluation *eval) {
     eval->record_staged = true;
 }
 
-/* An attempt pays once for a guard and an operation, or the largest could not be done. */
+/* An attempt pays once for a guard and an operation, or the largest could not be done. Its
+ * parts without the ANCHOR guard are known by their size alone, and pay as much as the largest. */
 static uint32_t base_steps(const struct txn_command *command) {
     uint32_t guards = command->guard_count, ops = command->op_count;
+    if (command->part && !txn_command_is_attempt(command) && guards + ops > TXN_COMMAND_PARTS_MAX)
+        return TXN_COMMAND_PARTS_MAX;
     if (!txn_command_is_attempt(command)) return guards + ops;
     return guards > ops ? guards : ops;
 }

@@ -1,6 +1,17 @@
 #include "txn/open_records.h"
 
 #include "storage/mvcc.h"
+#include "txn/phases.h"
+
+/* `in` is at the detail of a PREWRITTEN record. A failure is the decoder's. */
+static bool names_other_parts(struct decoder *in) {
+    struct arena arena = {0};
+    struct txn_prewritten prewritten = {0};
+    if (txn_prewritten_decode(decode_fixed(in, decoder_left(in)), &arena, &prewritten) != STATUS_OK)
+        in->failed = true;
+    arena_done(&arena);
+    return prewritten.other_count > 0;
+}
 
 static enum status visit_row(const struct storage_iterator *rows, struct buf *user_key,
                              txn_open_record_fn *found, void *ctx) {
@@ -13,7 +24,9 @@ static enum status visit_row(const struct storage_iterator *rows, struct buf *us
     struct decoder in = decoder_make(storage_iterator_value(rows));
     (void)decode_u8(&in); /* every version begins alike */
     record.ts = decode_u64(&in);
-    if (decode_u8(&in) == MVCC_TRANSACTION_ENDED) return STATUS_OK;
+    uint8_t state = decode_u8(&in);
+    if (state == ENDED) return STATUS_OK;
+    if (state == PREWRITTEN && names_other_parts(&in)) return STATUS_OK;
     if (in.failed) return STATUS_CORRUPTION;
     record.key = slice_from_buf(user_key);
     memcpy(record.id.bytes, rest.data + 1, sizeof(record.id.bytes));

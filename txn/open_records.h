@@ -1,4 +1,7 @@
-/* The search for records of parts that have not ENDED (transaction.h), and so never expire. */
+/* The search for records of parts that have not ENDED (transaction.h), and so never expire.
+ *
+ * It leaves out an anchor's record before FINISH. That may yet become the record of a commit, whose
+ * other locks are younger than the timestamp that it has now. Its locks lead recovery to it. */
 #ifndef FLOTILLA_TXN_OPEN_RECORDS_H
 #define FLOTILLA_TXN_OPEN_RECORDS_H
 

@@ -206,6 +206,24 @@ Test(range_admission, only_the_anchors_range_looks_for_an_earlier_attempt) {
     cr_assert_eq(solo_ask(solo_command(command))->outcome.result, TXN_REFUSED_WRONG_RANGE);
 }
 
+Test(range_admission, large_part_waits_for_its_cluster_version) {
+    static struct txn_guard guards[TXN_COMMAND_PARTS_MAX];
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("b")};
+    for (uint32_t i = 0; i < TXN_COMMAND_PARTS_MAX; i++)
+        guards[i] = (struct txn_guard){.kind = TXN_GUARD_ABSENT, .key = op.key};
+    struct txn_part part = {.phase = TXN_PREWRITE, .anchor = SLICE_LITERAL("z"), .key = op.key};
+    const struct txn_command command = {.guard_count = TXN_COMMAND_PARTS_MAX,
+                                        .guards = guards,
+                                        .op_count = 1,
+                                        .ops = &op,
+                                        .part = &part};
+    solo_start();
+    atomic_store(&solo.store->version, RANGE_VERSION_TRANSACTIONS);
+    SOLO_EXPECT(solo_ask(solo_command(command)), RANGE_REPLY_UNAVAILABLE);
+    range_store_set_version(solo.store, RANGE_VERSION_MAINTENANCE);
+    solo_write(solo_command(command));
+}
+
 Test(range_admission, new_commands_wait_for_their_cluster_version) {
     struct txn_op add = {
         .kind = TXN_OP_ADD, .escrow = true, .key = SLICE_LITERAL("b"), .maximum = 9};

@@ -105,7 +105,7 @@ static void resolve(void) {
 
 /* As another router would. */
 static void send_part(struct txn_part part, const char *key, uint64_t run_us) {
-    part.anchor = SLICE_LITERAL("a");
+    if (part.anchor.len == 0) part.anchor = SLICE_LITERAL("a");
     part.key = part.from = slice_from_text(key);
     const struct txn_command command = {.part = &part};
     fake_submit(&fake, &(struct router_request){.op = ROUTER_WRITE, .command = &command}, &answer);
@@ -233,6 +233,61 @@ Test(router_locks, record_outlives_every_lock_however_old) {
     cr_assert_eq(answer.first_number, 2);
     cr_assert_eq(collect(gc, check, 1), TXN_ENDED);
     router_record_gc_free(gc);
+}
+
+/* The anchor is only read, so its old lock holds back no closed timestamp. */
+Test(router_locks, record_that_commits_during_a_pass_stays) {
+    struct txn_guard guard = {.kind = TXN_GUARD_ANCHOR, .key = SLICE_LITERAL("q")};
+    struct txn_op op = {.kind = TXN_OP_ADD, .key = SLICE_LITERAL("a"), .delta = 1, .maximum = 9};
+    const struct txn_command command = {
+        .request_id = guard.key, .guard_count = 1, .guards = &guard, .op_count = 1, .ops = &op};
+    fake_lead(&fake, "q", 1);
+    fake_lead(&fake, "a", 2);
+    add("b", TXN_PRIORITY_NORMAL, &answer); /* it learns who leads there */
+    expect_end(TXN_DONE);
+    fake_freeze(&fake, 2);
+    fake_submit(&fake, &(struct router_request){.op = ROUTER_WRITE, .command = &command}, &answer);
+    run(MOMENT_US);
+    fake.next_ts += 2 * DAY_TS;
+    fake.faults.lose_reply = 100;
+    fake_thaw(&fake, 2);
+    run(MOMENT_US);
+    fake.faults.lose_reply = 0;
+    restart_router();
+    cr_assert_eq(txn_locks_count(fake.locks), 2);
+    struct txn_part finish = {.phase = TXN_FINISH,
+                              .anchor = guard.key,
+                              .id = first_lock().id,
+                              .commit_ts = fake.next_ts - 1};
+    struct router_record_gc *gc =
+        router_record_gc_new(fake.router, fake.engine, TXN_REQUEST_WINDOW_MS);
+    router_record_gc_tick(gc, fake.now_us);
+    send_part(finish, "q", FAKE_SECOND);
+    cr_assert_eq(answer.outcome.result, TXN_COMMITTED);
+    add("a", TXN_PRIORITY_NORMAL, &answer);
+    expect_end(TXN_DONE);
+    cr_assert_eq(answer.first_number, 2);
+    router_record_gc_free(gc);
+}
+
+Test(router_locks, largest_attempt_may_lie_outside_the_anchors_range) {
+    enum { MOST = TXN_COMMAND_PARTS_MAX };
+    static struct txn_guard guards[MOST + 1];
+    static struct txn_op ops[MOST];
+    guards[0] = (struct txn_guard){.kind = TXN_GUARD_ANCHOR, .key = SLICE_LITERAL("a")};
+    for (uint32_t i = 0; i < MOST; i++) {
+        ops[i] = (struct txn_op){.kind = TXN_OP_PUT, .key = SLICE_LITERAL("q")};
+        guards[i + 1] = (struct txn_guard){.kind = TXN_GUARD_ABSENT, .key = ops[i].key};
+    }
+    guards[1] = (struct txn_guard){
+        .kind = TXN_GUARD_UNCHANGED, .key = SLICE_LITERAL("r"), .end = SLICE_LITERAL("s")};
+    const struct txn_command command = {.request_id = guards[0].key,
+                                        .guard_count = MOST + 1,
+                                        .guards = guards,
+                                        .op_count = MOST,
+                                        .ops = ops};
+    fake_submit(&fake, &(struct router_request){.op = ROUTER_WRITE, .command = &command}, &answer);
+    expect_end(TXN_DONE);
 }
 
 /* Whether a later transaction rolls back for the lock of a normal one. */
