@@ -125,6 +125,7 @@ range_sources = files(
   'router/watch.c',
   'router/write.c',
   'router/write_buffer.c',
+  'router/write_claims.c',
 )
 
 range_lib = static_library('range', range_sources,

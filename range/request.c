@@ -5,7 +5,7 @@
  *             byte_limit varint ‖ start (varint length, bytes) ‖ end (varint length, bytes)
  *             mode := read_mode u8 (with bit 7: a stale one with a greatest age) ‖
  *                     at u64, only for RANGE_READ_AT ‖ greatest age in ms, varint, only with bit 7
- *             A GET may have a claim instead of a mode: 0x40 ‖ action u8 ‖ holds others u8 ‖
+ *             A GET may have a claim instead of a mode: 0x40 ‖ action u8 ‖ claim_flag u8 ‖
  *             priority zigzag ‖ age varint ‖ request id (varint length, bytes)
  *   WRITE     the encoded command, to the end of the call
  *   TRANSFER  to_node varint
@@ -92,10 +92,13 @@ static void encode_read_mode(struct buf *frame, const struct range_request *requ
     if (limited) encode_varint(frame, request->max_age_ms);
 }
 
+enum claim_flag { CLAIM_HOLDS_OTHERS = 1, CLAIM_FOR_WRITE = 2 };
+
 static void encode_claim(struct buf *frame, const struct range_claim *claim) {
     encode_u8(frame, MODE_CLAIM);
     encode_u8(frame, (uint8_t)claim->action);
-    encode_u8(frame, claim->holds_others);
+    encode_u8(frame, (uint8_t)((claim->holds_others ? CLAIM_HOLDS_OTHERS : 0) |
+                               (claim->for_write ? CLAIM_FOR_WRITE : 0)));
     encode_zigzag(frame, claim->priority);
     encode_varint(frame, claim->age);
     encode_bytes(frame, claim->request_id);
@@ -300,13 +303,15 @@ static void decode_read_mode(struct decoder *in, uint8_t mode, struct range_requ
 static const struct range_claim *decode_claim(struct decoder *in, struct arena *arena) {
     struct range_claim *claim = arena_alloc(arena, sizeof(*claim));
     claim->action = (enum range_claim_action)decode_u8(in);
-    uint8_t holds_others = decode_u8(in);
+    uint8_t flags = decode_u8(in);
     int64_t priority = decode_zigzag(in);
-    claim->holds_others = holds_others;
+    claim->holds_others = flags & CLAIM_HOLDS_OTHERS;
+    claim->for_write = flags & CLAIM_FOR_WRITE;
     claim->priority = (int32_t)priority;
     claim->age = decode_varint(in);
     claim->request_id = decode_bytes(in);
-    if (!range_claim_is_sound(claim) || holds_others > 1 || claim->priority != priority)
+    if (!range_claim_is_sound(claim) || flags > (CLAIM_HOLDS_OTHERS | CLAIM_FOR_WRITE) ||
+        claim->priority != priority)
         in->failed = true;
     return claim;
 }

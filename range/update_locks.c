@@ -1,6 +1,7 @@
 /* Deadlocks. A transaction that holds locks gives way when the holder that it would wait for is
  * blocked itself and outranks it (cautious waiting, Hsu and Zhang 1992, with ranks). In a cycle all
- * are blocked, so its lowest member gives way. A prewrite has locks elsewhere, and never waits.
+ * are blocked, so its lowest member gives way. A prewrite has locks elsewhere, and never waits:
+ * its router claims the keys for it (range/router/write_claims.c).
  *
  * A request waits for RANGE_CLAIM_PATIENCE_US at most, and is then sent again. */
 #include "range/update_locks.h"
@@ -25,7 +26,7 @@ struct claim {
     int32_t priority;
     uint64_t age, since_us, expires_us;
     bool granted; /* it is the first, and its transaction was told */
-    bool blocked;
+    bool blocked, for_write;
     struct slice request_id; /* in `bytes` */
     uint8_t bytes[TXN_REQUEST_ID_BYTES_MAX];
 };
@@ -45,6 +46,11 @@ static struct claim *claim_at(const struct list_node *link) {
 
 static struct claim *holder_of(const struct queue *queue) {
     return claim_at(queue->claims.next);
+}
+
+/* If the claims of writes kept writes out, those would claim too, and the queue would never end. */
+static bool excludes_writes(const struct claim *holder) {
+    return holder->granted && !holder->for_write;
 }
 
 static struct queue *find_queue(const struct range_replica *replica, struct slice key) {
@@ -88,6 +94,7 @@ static struct claim *add_claim(struct range_replica *replica, struct slice key,
                             .id = id_of(asked),
                             .priority = asked->priority,
                             .age = asked->age,
+                            .for_write = asked->for_write,
                             .since_us = replica->worker->now_us,
                             .request_id = {claim->bytes, asked->request_id.len}};
     memcpy(claim->bytes, asked->request_id.data, asked->request_id.len);
@@ -205,7 +212,7 @@ static void wake(struct range_replica *replica) {
         const struct queue *queue = find_queue(replica, range_pending_awaited(pending).key);
         struct claim *holder = queue ? holder_of(queue) : NULL;
         bool claims = pending->state == RANGE_PENDING_CLAIM;
-        if (!claims && !(holder && holder->granted)) {
+        if (!claims && !(holder && excludes_writes(holder))) {
             write_again(pending);
         } else if (claims && holder &&
                    slice_equal(pending->bytes, slice_make(&holder->id, sizeof(holder->id)))) {
@@ -290,7 +297,7 @@ static const struct claim *find_obstacle(const struct range_replica *replica,
     if (txn_is_status_probe(command)) return NULL;
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct queue *queue = find_queue(replica, command->ops[i].key);
-        if (queue && holder_of(queue)->granted && !has_claim(queue, command))
+        if (queue && excludes_writes(holder_of(queue)) && !has_claim(queue, command))
             return holder_of(queue);
     }
     return NULL;

@@ -99,6 +99,7 @@ void router_call_finish(struct router_call *call, const struct router_reply *rep
     list_remove(&call->in_router);
     router->outstanding--;
     router->outstanding_bytes -= call->charged_bytes;
+    if (call->write_claims) router_write_claims_drop(call);
     struct router_reply told = *reply;
     if (call->op == ROUTER_WRITE) told.anchor = call->anchor;
     call->done(call->ctx, &told); /* may submit */

@@ -189,6 +189,7 @@ struct router_call {
     uint64_t age;                       /* of all its attempts (txn/priority.h) */
     struct router_key_queue *key_queue; /* NULL: it is in none */
     struct list_node in_key_queue;
+    struct router_write_claims *write_claims; /* NULL: it has none */
     struct slice missing; /* a key of which no range is known, if not the anchor */
     bool has_request_id;  /* or is a part of a transaction: it may come twice */
     enum txn_phase phase; /* of a part of a transaction; 0: it is a client's */
@@ -425,6 +426,12 @@ bool router_key_queue_has_turn(const struct router_call *call);
 /* Before an attempt. True: it is paused until its turn has come. */
 bool router_key_queue_waits(struct router_part *part, const struct txn_command *command);
 void router_key_queue_leave(struct router_call *call); /* it is in one */
+
+/* ---- write_claims.c ---- */
+/* A lock for update has refused a client's write: it joins the queues of its keys. */
+void router_write_claims_on_refusal(struct router_call *call);
+void router_write_claims_on_attempt(struct router_call *call); /* it has claims */
+void router_write_claims_drop(struct router_call *call);       /* likewise */
 
 /* ---- transaction.c, recovery.c ---- */
 struct txn_lock;

@@ -86,6 +86,7 @@ bool router_key_queue_waits(struct router_part *part, const struct txn_command *
     router_key_queue_join_any(call, command);
     if (router_key_queue_has_turn(call)) yield_to_higher_priority(call);
     if (!call->key_queue || router_key_queue_has_turn(call)) return false;
+    if (call->write_claims) return false; /* the first may be waiting for one of them */
     router_part_pause(part, LOOK_AGAIN_US);
     return true;
 }

@@ -1,4 +1,4 @@
-/* The locks for update of one interactive transaction (range/claim.h). Private to range/router/. A
+/* The locks for update of one transaction or write (range/claim.h). Private to range/router/. A
  * zeroed set is empty; its owner fills in `claim`. Requests borrow from the set until it changes.
  */
 #ifndef FLOTILLA_RANGE_ROUTER_LOCK_SET_H

@@ -177,9 +177,11 @@ static bool call_begin(struct router_call *call, const struct router_request *re
 }
 
 /* What keeps or frees locks is always admitted: the calls that fill the router may be waiting for
- * them. Its amount is bounded by the prewrites and recoveries that were admitted. */
+ * them. Its amount is bounded by the writes and recoveries that were admitted. */
 static bool is_exempt(const struct router_request *request) {
     const struct txn_part *part = request->op == ROUTER_WRITE ? request->command->part : NULL;
+    const struct range_claim *claim = request->op == ROUTER_GET ? request->claim : NULL;
+    if (claim) return claim->for_write;
     return part && part->phase != TXN_PREWRITE;
 }
 

@@ -394,6 +394,8 @@ static void join_queue(const struct hold_part *part, struct slice key) {
 static void meet_lock(struct hold_part *part, struct slice detail) {
     struct router_transaction *transaction = part->transaction;
     struct txn_lock lock;
+    bool for_update = detail.len == 0;
+    if (for_update && transaction->call) router_write_claims_on_refusal(transaction->call);
     if (txn_lock_decode(detail, &lock) != STATUS_OK || !transaction->call) return;
     if (transaction->guard_count == txn_command_is_attempt(&transaction->parts->command))
         join_queue(part, lock.key);

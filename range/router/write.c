@@ -66,6 +66,7 @@ static void begin_transaction(struct router_part *part, const struct txn_command
 bool router_write_fit(struct router_part *part, const struct route *route) {
     struct router_call *call = part->call;
     const struct range_descriptor *range = &route->descriptor;
+    if (call->write_claims) router_write_claims_on_attempt(call);
     if (part->fits && part->range_id == range->range_id &&
         part->sent.span_version == range->epoch.span_version)
         return true;

@@ -193,6 +193,100 @@ Test(router_conflicts, turn_passes_to_a_higher_priority_after_a_failed_attempt) 
     ASKED(PREWRITES);
 }
 
+static void meet_lock_for_update(char key) {
+    struct txn_lock lock = lock_of("h", OLDER);
+    lock.ts = 0;
+    leader_say_locked(key, lock);
+}
+
+/* The write is refused, gets its turn at "a", and asks for "h". */
+static const struct range_claim *line_up(void) {
+    meet_lock_for_update('h');
+    roll_back();
+    CLAIMED("acquire a");
+    const struct range_claim *claim = leader_answer_claim(RANGE_CLAIM_HELD);
+    CLAIMED("acquire h");
+    return claim;
+}
+
+static void commit_both(void) {
+    leader_say('a', TXN_DONE, 10);
+    leader_say('h', TXN_DONE, 10);
+}
+
+Test(router_conflicts, write_lines_up_behind_locks_for_update) {
+    leader_write_as(TXN_PRIORITY_LOW, "=a =h");
+    ASKED(PREWRITES);
+    const struct range_claim *claim = line_up();
+    cr_assert(claim->for_write && claim->priority == -1);
+    cr_assert(leader_answer_claim(RANGE_CLAIM_HELD)->holds_others);
+    ASKED(PREWRITES);
+    CLAIMED("");
+    commit_both();
+    CLAIMED("release a; release h");
+}
+
+Test(router_conflicts, full_router_lines_its_writes_up) {
+    begin();
+    leader_router->config.outstanding_max = 1;
+    line_up();
+}
+
+Test(router_conflicts, write_that_gives_way_lines_up_again_at_its_age) {
+    begin();
+    uint64_t age = line_up()->age;
+    leader_answer_claim(RANGE_CLAIM_WAITING);
+    CLAIMED("blocked a; acquire h");
+    leader_answer_claim(RANGE_CLAIM_DEADLOCK);
+    CLAIMED("release a; release h");
+    ASKED_SOON(PREWRITES);
+    cr_assert_eq(line_up()->age, age);
+}
+
+Test(router_conflicts, write_lines_up_again_only_when_its_claims_are_lost) {
+    begin();
+    line_up();
+    ASKED_SOON(PREWRITES);
+    leader_answer_claim(RANGE_CLAIM_HELD);
+    meet_lock_for_update('h');
+    roll_back();
+    CLAIMED("");
+    ASKED_SOON(PREWRITES);
+    meet_lock_for_update('h');
+    const char *claimed = leader_claims();
+    cr_assert(strstr(claimed, "release h") && strstr(claimed, "acquire a"), "%s", claimed);
+}
+
+Test(router_conflicts, claim_that_outlives_its_write_is_released) {
+    begin();
+    line_up();
+    ASKED_SOON(PREWRITES);
+    commit_both();
+    CLAIMED("release a; release h");
+    leader_answer_claim(RANGE_CLAIM_HELD);
+    CLAIMED("release a; release h");
+}
+
+Test(router_conflicts, write_of_one_range_lines_up_if_it_has_several_keys) {
+    leader_write("", "=h");
+    leader_write("", "=i =h");
+    ASKED("write h =h; write i =i =h");
+    meet_lock_for_update('h');
+    CLAIMED("");
+    meet_lock_for_update('i');
+    CLAIMED("acquire hi");
+}
+
+Test(router_conflicts, write_with_claims_passes_a_queue) {
+    begin();
+    line_up();
+    leader_write("", "=b =h");
+    ASKED("prewrite b =b; prewrite h =h");
+    leader_say_locked('h', lock_of("h", OLDER));
+    cr_assert_eq(leader_router->key_queues.count, 1);
+    ASKED_SOON(PREWRITES);
+}
+
 Test(router_conflicts, guards_escrows_and_other_keys_pass_a_queue) {
     take_the_turn();
     leader_write("", "?b =h");

@@ -21,6 +21,17 @@ static struct arena arena;
 static struct question questions[QUESTIONS_MAX];
 static uint32_t question_count, shown_count, open_clients;
 static uint64_t now_us = 1000000;
+static struct buf claims; /* since the last look */
+static struct range_request newest_acquire;
+
+static void take_claim(const struct range_request *request) {
+    static const char *const actions[] = {"",        "acquire",   "renew",
+                                          "blocked", "unblocked", "release"};
+    buf_printf(&claims, "%s%s ", claims.len > 0 ? "; " : "", actions[request->claim->action]);
+    for (uint32_t i = 0; i < request->key_count; i++)
+        buf_append(&claims, request->keys[i]);
+    if (request->claim->action == RANGE_CLAIM_ACQUIRE) newest_acquire = *request;
+}
 
 static enum status take_frame(void *ctx, uint64_t node_id, struct slice frame) {
     struct decoder calls;
@@ -29,6 +40,7 @@ static enum status take_frame(void *ctx, uint64_t node_id, struct slice frame) {
     while (range_frame_next(&calls, &call)) {
         struct range_request request;
         ASSERT(range_request_decode(call, &arena, &request) == STATUS_OK);
+        if (request.kind == RANGE_GET && request.claim) take_claim(&request);
         if (request.kind != RANGE_WRITE) continue;
         ASSERT_CMP(question_count, <, QUESTIONS_MAX);
         struct question *question = &questions[question_count++];
@@ -71,6 +83,7 @@ void leader_init(void) {
 void leader_done(void) {
     router_free(leader_router);
     cr_expect_eq(open_clients, 0);
+    buf_done(&claims);
     arena_done(&arena);
 }
 
@@ -171,6 +184,12 @@ const char *leader_questions(void) {
     return (const char *)leader_keep(&text).data;
 }
 
+const char *leader_claims(void) {
+    router_flush(leader_router, now_us);
+    buf_append_byte(&claims, 0);
+    return (const char *)leader_keep(&claims).data;
+}
+
 static struct question *find(char key) {
     for (uint32_t i = shown_count;; i--) {
         cr_assert_gt(i, 0, "nothing was asked at %c", key);
@@ -201,14 +220,26 @@ struct txn_outcome leader_outcome_to_keep(char key) {
 
 /* ---- answers ---- */
 
-static void send_reply(char key, struct range_reply reply) {
+static void deliver(struct range_reply reply) {
     struct buf frame = {0};
-    reply.call_id = take_call_id(key);
     range_frame_begin(&frame);
     range_reply_encode(&frame, &reply);
     ASSERT(router_replies(leader_router, 1, slice_from_buf(&frame), now_us) == STATUS_OK);
     explicit_bzero(frame.data, frame.len); /* what is needed later must have been copied */
     buf_done(&frame);
+}
+
+static void send_reply(char key, struct range_reply reply) {
+    reply.call_id = take_call_id(key);
+    deliver(reply);
+}
+
+const struct range_claim *leader_answer_claim(enum range_claim_answer answer) {
+    const struct range_claim *asked = newest_acquire.claim;
+    struct range_row row = {.version = answer};
+    deliver((struct range_reply){
+        .call_id = newest_acquire.call_id, .kind = RANGE_GET, .row_count = 1, .rows = &row});
+    return asked;
 }
 
 void leader_answer(char key, struct txn_outcome outcome) {

@@ -58,6 +58,16 @@ const char *leader_questions(void);
         cr_assert_eq(leader_router->transactions.count, 0); \
     } while (0)
 
+/* The same of locks for update: "acquire a; release h". */
+const char *leader_claims(void);
+#define CLAIMED(wanted)                                                  \
+    do {                                                                 \
+        const char *claimed_ = leader_claims();                          \
+        cr_assert_str_eq(claimed_, wanted, "claimed: \"%s\"", claimed_); \
+    } while (0)
+/* Answers the newest ACQUIRE, which is of one key, and returns what it asked. */
+const struct range_claim *leader_answer_claim(enum range_claim_answer answer);
+
 /* ---- about the newest open question that was routed by the key ---- */
 const struct txn_command *leader_command(char key);
 struct txn_outcome leader_outcome_to_keep(char key); /* of FINISH */

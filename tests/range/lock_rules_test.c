@@ -418,6 +418,22 @@ Test(range_lock_rules, prewrites_never_wait_for_a_claim_and_probes_pass) {
     SOLO_EXPECT(prewrite(10, "a"), RANGE_REPLY_OK);
 }
 
+Test(range_lock_rules, claim_of_a_write_keeps_out_the_next_holder_but_no_write) {
+    struct range_claim claim = {
+        .action = RANGE_CLAIM_ACQUIRE, .for_write = true, .request_id = SLICE_LITERAL("w")};
+    acquire('p', "a");
+    const struct range_reply *turn = send_claim(claim, "a"), *next = acquire('q', "a");
+    SOLO_EXPECT(prewrite(10, "a"), RANGE_REPLY_LOCKED);
+    say('p', RANGE_CLAIM_RELEASE, "a");
+    cr_assert_str_eq(answers(turn), "H");
+    SOLO_EXPECT(put("a"), RANGE_REPLY_OK);
+    SOLO_EXPECT(prewrite(10, "a"), RANGE_REPLY_OK);
+    cr_assert_str_eq(answers(next), "");
+    claim.action = RANGE_CLAIM_RELEASE;
+    send_claim(claim, "a");
+    cr_assert_str_eq(answers(next), "H");
+}
+
 Test(range_lock_rules, write_waits_for_the_claims_on_all_its_keys) {
     struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = SLICE_LITERAL("a")},
                            {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("b")}};

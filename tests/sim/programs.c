@@ -24,8 +24,7 @@ struct call {
     uint64_t due_us; /* 0: it may fail, and take any time */
     router_done_fn *done;
     void *ctx;
-    bool gives_way;      /* to higher priorities: it is a write of several keys */
-    uint64_t claimed_us; /* that of sim_programs when it was asked */
+    bool gives_way; /* to higher priorities: it is a write of several ranges */
 };
 
 /* Behind what other clients scan. */
@@ -62,30 +61,30 @@ static bool may_be_forgotten(const struct sim *sim, uint64_t ts) {
 
 /* ---- calls ---- */
 
-static void sample_claims(struct sim *sim) {
-    bool held = false;
-    for (const struct sim_node *node = sim->nodes; node < sim->nodes + sim->config.nodes; node++)
-        held |= node->store && atomic_load(&node->store->claim_bytes) > 0;
-    if (held) sim->programs->claimed_us += sim->now_us - sim->programs->sampled_us;
-    sim->programs->sampled_us = sim->now_us;
+static bool lies_in_one_range(struct sim *sim, const struct txn_command *command) {
+    SIM_EACH_RANGE(sim, slot, range_id) {
+        const struct sim_node *node = sim_rules_leader(sim, range_id);
+        if (!node) continue;
+        const struct range_descriptor *range = &sim_replica_on(node, range_id)->descriptor;
+        if (txn_command_within(command, slice_from_buf(&range->start), slice_from_buf(&range->end)))
+            return true;
+    }
+    return false;
 }
 
 static void note_traffic(const struct sim_program *program) {
-    sample_claims(program->sim);
     for (enum txn_priority other = 0; other <= TXN_PRIORITY_HIGH; other++)
         if (txn_age(program->priority, 0) < txn_age(other, 0))
             program->sim->programs->outranked_us[other] = program->sim->now_us;
 }
 
 /* Nothing is promised to a transaction while a higher priority has traffic (docs/transactions.md).
- * Its time runs from the end of that. It stands still while locks for update are held, as a write
- * of several ranges has no place in their line. */
+ * Its time runs from the end of that. */
 static bool is_in_time(const struct call *call) {
     const struct sim *sim = call->program->sim;
     uint64_t outranked_us = sim->programs->outranked_us[call->program->priority];
-    if (!call->gives_way) return sim->now_us <= call->due_us;
-    uint64_t counted_us = sim->now_us - (sim->programs->claimed_us - call->claimed_us);
-    return counted_us <= call->due_us || counted_us <= outranked_us + sim->programs->patience_us;
+    return sim->now_us <= call->due_us ||
+           (call->gives_way && sim->now_us <= outranked_us + sim->programs->patience_us);
 }
 
 static void on_call(void *ctx, const struct router_reply *reply) {
@@ -112,9 +111,8 @@ static void submit_to(struct sim_program *program, uint32_t index, struct router
     struct call *call = MEMORY_NEW(struct call);
     *call = (struct call){program, patience_us ? sim->now_us + patience_us : 0, done, ctx};
     call->gives_way =
-        request.op == ROUTER_WRITE && request.command->op_count + request.command->guard_count > 1;
+        patience_us > 0 && request.op == ROUTER_WRITE && !lies_in_one_range(sim, request.command);
     note_traffic(program);
-    call->claimed_us = sim->programs->claimed_us;
     sim->programs->calls++;
     if (!router->host.up || router->host.paused) {
         on_call(call, &(struct router_reply){.code = ROUTER_UNAVAILABLE});

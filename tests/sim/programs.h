@@ -47,9 +47,8 @@ struct sim_programs {
     /* Requests must be decided at the first asking, within so long;
      * 0: faults may come between. */
     uint64_t patience_us;
-    uint64_t outranked_us[3];        /* by priority: when a higher one last asked or was answered */
-    uint64_t claimed_us, sampled_us; /* for how long locks for update were held, until when */
-    uint32_t hasty_per_mille;        /* of requests: their deadline is near, and they may fail */
+    uint64_t outranked_us[3]; /* by priority: when a higher one last asked or was answered */
+    uint32_t hasty_per_mille; /* of requests: their deadline is near, and they may fail */
     /* ---- what clients have been told ---- */
     uint64_t newest_ts, key_ts[SERIAL_KEYS];
     struct serial_row rows[SERIAL_KEYS];
