@@ -189,6 +189,7 @@ struct router_call {
     uint64_t age;                       /* of all its attempts (txn/priority.h) */
     struct router_key_queue *key_queue; /* NULL: it is in none */
     struct list_node in_key_queue;
+    bool gave_way;                            /* to the holder of a lock for update */
     struct router_write_claims *write_claims; /* NULL: it has none */
     struct slice missing; /* a key of which no range is known, if not the anchor */
     bool has_request_id;  /* or is a part of a transaction: it may come twice */

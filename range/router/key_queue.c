@@ -3,7 +3,8 @@
  * could commit.
  *
  * This saves work and decides nothing: locks do. Who waits here holds no lock, and is in one queue
- * alone. Writes with guards do not queue: what they have read would grow old meanwhile. */
+ * alone. Writes with guards do not queue: what they have read would grow old meanwhile. Nor do
+ * those with claims (write_claims.c): the first of the queue might be waiting for them. */
 #include "range/router/internal.h"
 
 /* Who waits is woken when its turn has come; it looks by itself only so often. */
@@ -39,12 +40,14 @@ static bool excludes_others(const struct txn_command *command, struct slice key)
 }
 
 void router_key_queue_join_any(struct router_call *call, const struct txn_command *command) {
+    if (call->write_claims) return;
     for (uint32_t i = 0; i < command->op_count && !call->key_queue; i++)
         if (!command->ops[i].escrow && join_existing(call, command->ops[i].key)) break;
 }
 
 void router_key_queue_join(struct router_call *call, const struct txn_command *command,
                            struct slice key) {
+    if (call->write_claims) return;
     if (call->key_queue || !excludes_others(command, key) || join_existing(call, key)) return;
     struct router_key_queue *queue = memory_zalloc(sizeof(*queue) + key.len);
     memcpy(queue->key, key.data, key.len);
@@ -86,7 +89,6 @@ bool router_key_queue_waits(struct router_part *part, const struct txn_command *
     router_key_queue_join_any(call, command);
     if (router_key_queue_has_turn(call)) yield_to_higher_priority(call);
     if (!call->key_queue || router_key_queue_has_turn(call)) return false;
-    if (call->write_claims) return false; /* the first may be waiting for one of them */
     router_part_pause(part, LOOK_AGAIN_US);
     return true;
 }

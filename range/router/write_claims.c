@@ -57,6 +57,13 @@ static void end_backoff(struct router_part *part) {
     if (part->state == PART_PAUSED) router_part_pause(part, 0);
 }
 
+/* The ages of claims are read from the clocks of their machines, by which this write may be the
+ * younger one for ever. So from now on it counts as the oldest of its priority. */
+static void give_way(struct router_call *call) {
+    call->gave_way = true;
+    router_write_claims_drop(call);
+}
+
 static void acquire(struct router_write_claims *claims);
 
 static void on_acquired(void *ctx, const struct router_reply *reply) {
@@ -64,8 +71,10 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
     claims->acquiring = false;
     if (!claims->call)
         release_and_free(claims);
-    else if (reply->code != ROUTER_OK || !router_lock_set_take(&claims->set, &claims->port, reply))
-        router_write_claims_drop(claims->call); /* its next refusal begins anew, at the same age */
+    else if (reply->code != ROUTER_OK)
+        router_write_claims_drop(claims->call); /* its next refusal begins anew */
+    else if (!router_lock_set_take(&claims->set, &claims->port, reply))
+        give_way(claims->call);
     else if (claims->set.held < claims->set.count)
         acquire(claims);
     else
@@ -94,12 +103,13 @@ static void begin(struct router_call *call, const struct txn_command *command) {
     claims->set.claim =
         (struct range_claim){.for_write = true,
                              .priority = priority_of(call),
-                             .age = call->begun_us,
+                             .age = call->gave_way ? 0 : call->begun_us,
                              .request_id = slice_make(claims->id, sizeof(claims->id))};
     arena_init(&claims->arena, ARENA_BLOCK_BYTES);
     for (uint32_t i = 0; i < command->op_count; i++)
         if (!router_lock_set_want(&claims->set, &claims->arena, command->ops[i].key)) break;
     call->write_claims = claims;
+    if (call->key_queue) router_key_queue_leave(call);
     acquire(claims);
 }
 

@@ -232,15 +232,15 @@ Test(router_conflicts, full_router_lines_its_writes_up) {
     line_up();
 }
 
-Test(router_conflicts, write_that_gives_way_lines_up_again_at_its_age) {
+Test(router_conflicts, write_that_gives_way_lines_up_again_as_the_oldest) {
     begin();
-    uint64_t age = line_up()->age;
+    cr_assert_eq(line_up()->age, leader_router->now_us);
     leader_answer_claim(RANGE_CLAIM_WAITING);
     CLAIMED("blocked a; acquire h");
     leader_answer_claim(RANGE_CLAIM_DEADLOCK);
     CLAIMED("release a; release h");
     ASKED_SOON(PREWRITES);
-    cr_assert_eq(line_up()->age, age);
+    cr_assert_eq(line_up()->age, 0);
 }
 
 Test(router_conflicts, write_lines_up_again_only_when_its_claims_are_lost) {
@@ -275,6 +275,12 @@ Test(router_conflicts, write_of_one_range_lines_up_if_it_has_several_keys) {
     CLAIMED("");
     meet_lock_for_update('i');
     CLAIMED("acquire hi");
+}
+
+Test(router_conflicts, write_with_claims_leaves_its_queue) {
+    take_the_turn();
+    line_up();
+    cr_assert_eq(leader_router->key_queues.count, 0);
 }
 
 Test(router_conflicts, write_with_claims_passes_a_queue) {
