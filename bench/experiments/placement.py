@@ -113,7 +113,7 @@ def is_balanced(status):
     return not status["operators"] and all(abs(n - mean) <= max(1, mean / 10) for n in counts)
 
 
-def scale_out(options):
+def scale_out_once(options):
     """p99 from the start of two more nodes until all five are balanced, against that before. The
     status is polled in all phases, since that costs processor time too. "after" tells what five
     nodes on one machine cost when nothing moves."""
@@ -124,19 +124,28 @@ def scale_out(options):
         more.update(balanced_s=round(time.monotonic() - began, 1),
                     replicas=[node["replicas"] for node in status["nodes"]])
 
-    def rest():
-        end = time.monotonic() + options.seconds
-        c.wait_status("the time is over", lambda _: time.monotonic() > end)
+    def rest(seconds):
+        end = time.monotonic() + seconds
+        c.wait_status("the time is over", lambda _: time.monotonic() > end, 2 * seconds + 60)
     more = {}
     keys = cuts("--ranges", options.ranges) + ",kv/," + cuts(
         "--ranges", options.ranges, "--workload", "put",
         "--keys", (options.mib << 20) // snapshot.VALUE_BYTES)
     with new_cluster(options, split_keys=keys, schedulers=True) as c:
         snapshot.fill(c, options)
+        # The first two are about as long: a short phase would miss the disk's own rare stalls.
+        phases = {"before": lambda: rest(4 * options.ranges), "during": grow,
+                  "after": lambda: rest(options.seconds)}
         p99_ms = {phase: during(c, options, event, "--zipf", 0)["p99_ms"]
-                  for phase, event in (("before", rest), ("during", grow), ("after", rest))}
-    yield at_most("scale_out_p99_ratio", [p99_ms["during"] / p99_ms["before"]], 2, p99_ms=p99_ms,
-                  **more)
+                  for phase, event in phases.items()}
+    snapshot.say(f"p99 in ms: {p99_ms}")
+    return {"p99_ms": p99_ms, **more}
+
+
+def scale_out(options):
+    rounds = [scale_out_once(options) for _ in range(options.rounds)]
+    ratios = [one["p99_ms"]["during"] / one["p99_ms"]["before"] for one in rounds]
+    yield at_most("scale_out_p99_ratio", ratios, 2, rounds=rounds)
 
 
 def members(options):
@@ -167,13 +176,15 @@ def parse_arguments():
     parser = argparse.ArgumentParser(prog="./dev bench placement", description=__doc__)
     parser.add_argument("names", nargs="*", help=", ".join(EXPERIMENTS) + "; default: all")
     parser.add_argument("--small", action="store_true", help="only to see that it runs")
+    parser.add_argument("--rate", type=int, help="writes per second of the loads; default 1000")
     parser.add_argument("--work", default=os.path.join(ROOT, "build", "placement"),
                         help="directory for data; default build/placement")
     options = parser.parse_args()
     for name in set(options.names) - set(EXPERIMENTS):
         parser.error(f"'{name}' is none of {', '.join(EXPERIMENTS)}")
     options.names = list(dict.fromkeys(options.names or EXPERIMENTS))
-    vars(options).update(SMALL if options.small else FULL)
+    sizes = SMALL if options.small else FULL
+    vars(options).update(sizes, rate=options.rate or sizes["rate"])
     return options
 
 
