@@ -261,19 +261,6 @@ static void copy_orders(const struct placement_heartbeat_reply *reply, struct si
     }
 }
 
-/* Of the node's disk nothing is said. */
-static struct placement_store_figures add_figures(const struct sim_body *heartbeat) {
-    struct placement_store_figures figures = {.replica_count = heartbeat->report_count};
-    for (uint32_t i = 0; i < heartbeat->report_count; i++) {
-        const struct placement_replica_report *report = &heartbeat->lists->reports[i];
-        figures.data_bytes += report->data_bytes;
-        figures.leader_count += report->leads ? 1 : 0;
-        figures.writes_per_s += report->writes_per_s;
-        figures.reads_per_s += report->reads_per_s;
-    }
-    return figures;
-}
-
 static void receive_heartbeat(struct sim_member *member, const struct sim_message *message) {
     const struct sim_body *asked = message->body;
     struct placement_order_refusal refusals[RANGE_REFUSALS_MAX];
@@ -284,8 +271,12 @@ static void receive_heartbeat(struct sim_member *member, const struct sim_messag
                                                   .wall_ms = asked->wall_ms,
                                                   .address_book_version = asked->book_version,
                                                   .range_ids_wanted = asked->range_ids_wanted,
-                                                  .complete = true,
-                                                  .figures = add_figures(asked),
+                                                  .complete = asked->complete,
+                                                  .part = asked->part,
+                                                  .more = asked->more,
+                                                  .gone_count = asked->gone_count,
+                                                  .gone = asked->lists->gone,
+                                                  .figures = asked->figures,
                                                   .report_count = asked->report_count,
                                                   .reports = asked->lists->reports,
                                                   .refusal_count = asked->refusal_count,
@@ -301,6 +292,9 @@ static void receive_heartbeat(struct sim_member *member, const struct sim_messag
     if (reply.status == STATUS_OK) {
         sim_rules_heard(member->host.sim, asking_node(member->host.sim, message->from));
         sim_rules_orders(member->host.sim, member, &reply);
+        sim_rules_reported(member->host.sim, member, &request);
+        body->beat = asked->beat;
+        body->want_complete = reply.want_complete;
         body->next_heartbeat_ms = reply.next_heartbeat_ms ? reply.next_heartbeat_ms : 1000;
         ASSERT_CMP(reply.create_count, <=, SIM_RANGES_MAX);
         ASSERT_CMP(reply.wanted_count, <=, SIM_RANGES_MAX);

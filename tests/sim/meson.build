@@ -2,13 +2,13 @@ sim_sources = files(
   'addresses.c', 'auditor.c', 'bank.c', 'bank_history.c', 'client_answers.c', 'client_guards.c', 'clients.c', 'detours.c', 'disk.c', 'fates.c', 'host.c',
   'linearizability.c', 'member.c',
   'nemesis.c', 'nemesis_members.c',
-  'network.c', 'node.c', 'node_placement.c',
+  'network.c', 'node.c', 'node_placement.c', 'node_reports.c',
   'operator.c', 'operator_errands.c', 'operator_machines.c',
   'planning.c',
   'ranges.c',
   'router.c',
   'rules.c', 'rules_bounds.c', 'rules_leases.c', 'rules_membership.c', 'rules_operator.c', 'rules_placement.c', 'rules_wire.c',
-  'scenario.c', 'sim.c', 'watchers.c')
+  'rules_status.c', 'scenario.c', 'sim.c', 'watchers.c')
 sim_sources += files('transactions.c', '../../bench/append.c', '../../bench/history.c')
 sim_sources += files('crash_points.c', 'orphans.c', 'programs.c', 'rules_locks.c', 'serial.c', 'workloads.c')
 # Neither gRPC nor RocksDB: if this does not link, the layering is broken.

@@ -58,72 +58,20 @@ static void send_registration(struct sim_node *node) {
     node->member = sim_next_member(node->host.sim, node->member); /* unless it answers */
 }
 
-struct report_list {
-    struct sim_node *node;
-    struct sim_body *body;
-};
-
-static void copy_descriptor(struct placement_descriptor *into,
-                            const struct range_descriptor *from) {
-    into->range_id = from->range_id;
-    buf_assign(&into->start, slice_from_buf(&from->start));
-    buf_assign(&into->end, slice_from_buf(&from->end));
-    into->epoch = (struct placement_epoch){from->epoch.conf_version, from->epoch.span_version};
-    into->joint = from->joint;
-    into->next_replica_id = from->next_replica_id;
-    into->replica_count = from->replica_count;
-    for (uint32_t i = 0; i < from->replica_count; i++)
-        into->replicas[i] =
-            (struct placement_replica){.replica_id = from->replicas[i].replica_id,
-                                       .node_id = from->replicas[i].node_id,
-                                       .role = (enum placement_role)from->replicas[i].role};
-}
-
-static bool is_wanted(const struct sim_node *node, uint64_t range_id) {
-    for (uint32_t i = 0; i < node->wanted_count; i++)
-        if (node->wanted[i] == range_id) return true;
-    return false;
-}
-
-static void report_range(void *ctx, const struct range_status *status) {
-    struct report_list *list = ctx;
-    struct sim_body *body = list->body;
-    ASSERT_CMP(body->report_count, <, SIM_RANGES_MAX);
-    uint64_t range_id = status->descriptor->range_id;
-    struct placement_replica_report *report = &body->lists->reports[body->report_count];
-    *report = (struct placement_replica_report){
-        .range_id = range_id,
-        .replica_id = status->replica_id,
-        .epoch = {status->descriptor->epoch.conf_version, status->descriptor->epoch.span_version},
-        .term = status->term,
-        .leads = status->leads,
-        .applied_index = status->applied_index,
-        .data_bytes = status->approximate_bytes,
-        .writes_per_s = status->writes_per_s,
-        .reads_per_s = status->reads_per_s,
-        .hot_key = status->hot_key,
-    };
-    if (status->leads && is_wanted(list->node, range_id)) {
-        copy_descriptor(&body->lists->descriptors[body->report_count], status->descriptor);
-        report->descriptor = &body->lists->descriptors[body->report_count];
-    }
-    body->report_count++;
-}
-
 static void send_heartbeat(struct sim_node *node) {
-    struct report_list list = {.node = node, .body = sim_body_new_with_lists()};
-    list.body->cluster_id = node->cluster_id;
-    list.body->node_id = node->node_id;
-    list.body->incarnation = incarnation(node);
-    list.body->book_version = node->book.version;
-    list.body->range_ids_wanted = range_store_ids_wanted(node->store);
-    list.body->wall_ms = clock_wall_ms(&node->host.clock);
-    list.body->number = storage_synced_sequence(node->host.engine);
-    list.body->refusal_count = range_store_take_refusals(node->store, list.body->lists->refusals);
+    struct sim_body *body = sim_body_new_with_lists();
+    body->cluster_id = node->cluster_id;
+    body->node_id = node->node_id;
+    body->incarnation = incarnation(node);
+    body->book_version = node->book.version;
+    body->range_ids_wanted = range_store_ids_wanted(node->store);
+    body->wall_ms = clock_wall_ms(&node->host.clock);
+    body->number = storage_synced_sequence(node->host.engine);
+    body->refusal_count = range_store_take_refusals(node->store, body->lists->refusals);
     node->orders_ended = range_store_orders_ended(node->store);
-    range_store_status(node->store, report_range, &list);
+    sim_reports_fill(node, body);
     sim_send(node->host.sim, SIM_HEARTBEAT, node->host.index, member_host(node)->index, SLICE_EMPTY,
-             list.body, 0);
+             body, 0);
     node->beat_us = node->host.sim->now_us;
     node->next_heartbeat_us = node->beat_us + BEAT_PATIENCE_US;
 }
@@ -183,7 +131,7 @@ static void look(struct sim *sim, struct sim_timer *timer) {
 
 void sim_node_placement_start(struct sim_node *node) {
     struct sim *sim = node->host.sim;
-    node->wanted_count = 0;
+    node->reports = (struct sim_reports){0};
     node->next_heartbeat_us = node->beat_us = node->orders_ended = 0;
     node->opened_sequence = storage_synced_sequence(node->host.engine);
     node->placement.fire = look;
@@ -245,9 +193,7 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
     if (body->all_current) range_store_all_current(node->store);
     range_store_give_ids(node->store, body->range_ids_first, body->range_ids_count);
     obey(node, body);
-    node->wanted_count = body->wanted_count;
-    for (uint32_t i = 0; i < body->wanted_count; i++)
-        node->wanted[i] = body->lists->wanted[i];
+    if (sim_reports_answered(node, body)) send_heartbeat(node);
 }
 
 static void granted(struct sim_node *node, const struct sim_message *message) {

@@ -41,11 +41,15 @@ struct scenario {
     bool forgets;         /* history is short, and is read */
     bool transactions;    /* interactive ones, between whose keys ranges are split */
     bool plans;           /* placement moves replicas and leaders; nodes come and go for good */
+    bool large;           /* in every seventh seed: 24 to 48 ranges on 6 to 9 nodes */
     enum sim_programs_kind programs;
 };
 
 static const struct scenario scenarios[] = {
-    {"mixed", "any fault, mixed anew by each seed", EVERYTHING, 0, 0, 0, false, false},
+    {.name = "mixed",
+     .what = "any fault, mixed anew by each seed",
+     .faults = EVERYTHING,
+     .large = true},
     {"calm", "no faults", 0, 0, 0, 0, false, false},
     {"network", "losses, delays, partitions", NETWORK, 0, 0, 0, false, false},
     {"machines", "crashes, restarts, drains, pauses, other addresses", MACHINES, 0, 0, 0, false,
@@ -82,7 +86,8 @@ static const struct scenario scenarios[] = {
      .faults = CLOCKS,
      .lease_reads_always = true},
     {.name = "members",
-     .what = "replicas added, promoted, demoted, removed, under any fault; 5 nodes",
+     .what = "replicas added, promoted, demoted, removed, under any fault; 5 to 9 nodes",
+     .large = true,
      .faults = EVERYTHING,
      .nodes = 5,
      .members = true},
@@ -219,6 +224,10 @@ static void choose_shape(struct sim *sim, const struct scenario *scenario, bool 
     config->members = speed || sim_chance(sim, 500) ? 1 : 3;
     config->ranges = range_counts[prng_below(&sim->prng, 4)];
     if (scenario->ranges) config->ranges = scenario->ranges;
+    if (scenario->large && sim->options.seed % 7 == 0) {
+        config->nodes = (uint32_t)prng_between(&sim->prng, 6, SIM_NODES_MAX);
+        config->ranges = 2 * (uint32_t)prng_between(&sim->prng, 12, 24);
+    }
     config->groups = config->ranges;
     if (scenario->splits) {
         config->groups = 16;
@@ -312,6 +321,14 @@ static void choose_pieces(struct sim *sim) {
     config->effects_bytes = 64 + config->append_bytes_max * 8;
 }
 
+/* A third of the seeds each: complete rounds only; partial ones between them; those in parts. */
+static void choose_heartbeats(struct sim *sim) {
+    struct sim_config *config = &sim->config;
+    uint64_t seed = sim->options.seed;
+    config->partial_rounds = seed % 3 == 0 ? 0 : 9;
+    config->reports_max = seed % 3 == 2 ? 1 + (uint32_t)(seed / 3 % 4) : SIM_RANGES_MAX;
+}
+
 /* How slow network, disks, faults and clients are. */
 static void choose_times(struct sim *sim, const struct scenario *scenario) {
     struct sim_config *config = &sim->config;
@@ -350,6 +367,7 @@ void sim_config_make(struct sim *sim) {
         config->log_compact_step = (uint32_t)prng_between(&sim->prng, 1, 64);
     config->think_us = scenario->ranges == 2 ? 5000 : 60000;
     choose_pieces(sim);
+    choose_heartbeats(sim);
     choose_times(sim, scenario);
     config->while_max_us = 1500000;
     config->stall_per_mille = 100;

@@ -182,6 +182,8 @@ static void lose_a_leader(struct sim *sim) {
     sim_run_until(sim, sim_rules_led, led);
     if (sim->config.quiesce_ticks > 0)
         sim_run_until(sim, sim_rules_quiet, "ranges go quiet without a node that is lost");
+    /* In some seeds it stays away until placement has noticed; a planner would replace it. */
+    if (!sim->config.plans && sim_chance(sim, 300)) sim_rules_await_status(sim);
     sim_host_start(host);
     sim_run_until(sim, sim_rules_converged, "a node that was away while ranges rest catches up");
 }
@@ -342,6 +344,7 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     sim_rules_bounds(sim);
     if (sim->config.quiesce_ticks > 0)
         sim_run_until(sim, sim_rules_quiet, "ranges that nobody uses go quiet");
+    sim_rules_await_status(sim);
     lose_a_leader(sim);
     *ret_result = (struct sim_result){0};
     sim_clients_judge(sim, &ret_result->histories, &ret_result->undecided);

@@ -93,7 +93,7 @@ struct sim_lists {
     struct placement_replica_report reports[SIM_RANGES_MAX];
     struct placement_descriptor descriptors[SIM_RANGES_MAX]; /* what reports point at */
     struct sim_create creates[SIM_RANGES_MAX];
-    uint64_t wanted[SIM_RANGES_MAX];
+    uint64_t wanted[SIM_RANGES_MAX], gone[SIM_RANGES_MAX];
     struct sim_order orders[SIM_RANGES_MAX];
     struct range_refusal refusals[RANGE_REFUSALS_MAX];
     struct router_range ranges[SIM_RANGES_MAX]; /* the map */
@@ -122,7 +122,13 @@ struct sim_body {
     uint32_t range_ids_wanted;            /* HEARTBEAT */
     uint64_t range_ids_first;             /* HEARTBEAT_ANSWER */
     uint32_t range_ids_count;
-    bool all_current;
+    bool all_current, want_complete;
+    uint64_t beat; /* HEARTBEAT, HEARTBEAT_ANSWER: which of the process */
+    /* HEARTBEAT, as in placement_heartbeat_request: */
+    bool complete, more;
+    uint32_t part, gone_count;
+    struct placement_store_figures figures;
+
     uint32_t address_count;  /* HEARTBEAT_ANSWER, MAP */
     struct sim_lists *lists; /* owned; NULL: all counts are 0 */
 };
@@ -196,6 +202,25 @@ enum sim_fate {
     SIM_GONE,  /* for good; its disk is only looked at */
 };
 
+/* What a node has reported of one replica. */
+struct sim_reported {
+    struct placement_replica_report last; /* without its descriptor */
+    struct placement_epoch described;
+    uint64_t seen_beat, reported_beat;
+    bool wanted; /* placement has asked for the descriptor */
+};
+
+/* A round of heartbeats names all replicas, or those that changed. */
+struct sim_reports {
+    struct sim_reported replicas[SIM_RANGES_MAX];
+    uint32_t count;
+    uint64_t beat;            /* heartbeats of this process */
+    uint64_t round_beat;      /* the first of the round under way; 0: none is */
+    uint32_t until_complete;  /* rounds */
+    bool acknowledged;        /* the last heartbeat was, and placement wants no complete round */
+    bool complete, describes; /* the round under way */
+};
+
 struct sim_node {
     struct sim_host host;
     enum sim_fate fate;
@@ -222,8 +247,7 @@ struct sim_node {
     uint32_t oracle_member;   /* and that is asked for timestamps */
     uint64_t last_number;
     struct sim_ask asks[SIM_WORKERS_MAX];
-    uint64_t wanted[SIM_RANGES_MAX]; /* ranges to be described, as the last answer says */
-    uint32_t wanted_count;
+    struct sim_reports reports;
 };
 
 struct sim_member {
@@ -326,6 +350,8 @@ struct sim_config {
     uint32_t mailbox_items_max, pending_max, position_row_max, snapshot_chunk_bytes, snapshots_max;
     uint32_t turn_nodes_bytes, turn_clients_bytes;
     uint32_t member_log_entries_kept; /* of placement */
+    uint32_t partial_rounds;          /* of heartbeats, between two complete ones */
+    uint32_t reports_max;             /* in one heartbeat */
     bool raft_in_order;               /* frames of Raft's streams, as over one connection */
     uint64_t attempt_timeout_us;      /* of routers */
     uint64_t
@@ -545,6 +571,11 @@ void sim_rules_registered(struct sim *sim, const struct sim_node *node, uint64_t
 void sim_rules_addresses(struct sim *sim, const struct sim_body *body);
 void sim_rules_book(struct sim *sim, const struct sim_book *book);
 
+/* node_reports.c: which replicas a heartbeat names */
+void sim_reports_fill(struct sim_node *node, struct sim_body *heartbeat);
+/* Takes a successful answer. True: the next part of the round is due at once. */
+bool sim_reports_answered(struct sim_node *node, const struct sim_body *answer);
+
 /* node_placement.c: what a node and placement say to each other */
 void sim_node_placement_start(struct sim_node *node);
 void sim_node_placement_receive(struct sim_node *node, struct sim_message *message);
@@ -679,6 +710,10 @@ void sim_rules_orders(struct sim *sim, const struct sim_member *member,
 /* Nothing has been wanted for a while, and nobody is missed. */
 bool sim_rules_placed_at_rest(struct sim *sim);
 void sim_rules_spread(struct sim *sim); /* replicas and leaders are */
+/* rules_status.c */
+void sim_rules_reported(struct sim *sim, const struct sim_member *member,
+                        const struct placement_heartbeat_request *request);
+void sim_rules_await_status(struct sim *sim); /* lets time pass; nothing may be hurt meanwhile */
 /* orphans.c: from now on nodes hand the locks that nobody meets to routers; again: no effect */
 void sim_orphans_start(struct sim *sim);
 /* rules_locks.c */
