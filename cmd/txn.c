@@ -246,6 +246,11 @@ static int run_status(struct shell *shell) {
         buf_done(&anchor);
         return refuse(shell, "the key of --status is not hexadecimal, as --hex says");
     }
+    if (!kv_probe_router("txn", options->router)) {
+        buf_done(&anchor);
+        common_complain_text("txn", "the outcome is still unknown: check --router, and ask again");
+        return CMD_UNKNOWN; /* CMD_UNAVAILABLE would say "not committed" */
+    }
     enum flotilla_code code =
         flotilla_status(shell->db, flotilla_text(options->request_id),
                         bytes_of(slice_from_buf(&anchor)), (uint32_t)options->timeout_ms);

@@ -37,7 +37,8 @@ static const struct config_table watch_table = {
         "line each: version, put or delete, key, value, tabs between them; bytes as in `flotilla "
         "scan`. Of each key every version comes once and in order, whatever fails meanwhile; "
         "between keys there is no order. Exit code 0: --limit was reached, or interrupted, 2: "
-        "called wrongly, 1: what happened after --after is forgotten by now.",
+        "called wrongly, 1: what happened after --after is forgotten by now, 3: nobody listens at "
+        "--router when it starts.",
     .examples = "  flotilla watch issuer/MUNI-77/exposure\n"
                 "  flotilla watch --prefix issuer/ --previous --json\n"
                 "  flotilla watch --after 1 --limit 10\n",
@@ -156,6 +157,7 @@ static int follow(struct watch *watch) {
     static const struct watch_client_events events = {
         .changed = on_changed, .progress = on_progress, .over = on_over, .lost = on_lost};
     const struct watch_options *options = watch->options;
+    if (!kv_probe_router("watch", options->kv.router)) return CMD_UNAVAILABLE;
     uint64_t after = options->after > 0 ? options->after : RANGE_WATCH_FROM_NOW;
     struct watch_client *client =
         watch_client_new(kv_loop(watch->session), options->kv.router, watch->intervals,

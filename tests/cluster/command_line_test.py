@@ -2,6 +2,7 @@
 """The binary called wrongly, and asked for help: every answer names the thing and the way out."""
 
 import os
+import re
 import socket
 import sys
 import tempfile
@@ -154,6 +155,30 @@ class CommandLine(unittest.TestCase):
                     self.assertEqual("placement_options_ignored" in process.log(), ignored, process.log())
                 finally:
                     process.stop()
+
+    def test_watch_and_status_end_at_a_refused_connection(self):
+        """Neither waits for its time-out, which is longer than the test's."""
+        nobody = ["--router", "127.0.0.1:1", "--timeout-ms", "3600000"]
+        for command, expected in ((["watch"], 3), (["txn", "--request-id", "i", "--status", "i"], 4)):
+            code, _, err = run(command + nobody, timeout_s=20)
+            self.assertEqual(code, expected, err)
+            self.assertIn("127.0.0.1:1", err)
+            self.assertIn("refused", err)
+
+    def test_nothing_runs_after_stopped(self):
+        """So a process that says it ends at once. The dynamic loader writes into the same log when
+        it runs a library's constructors or destructors."""
+        with open(cluster.BIN, "rb") as binary:
+            if re.search(rb"__[at]san_init", binary.read()):
+                self.skipTest("sanitizers report at the exit")
+        c = cluster.Cluster(nodes=1, split_keys="", ranges=1)
+        for process in c.processes():
+            process.wrapper = ["env", "LD_DEBUG=files"]
+        with c:
+            for process in reversed(c.processes()):
+                self.assertEqual(process.stop(), 0)
+                self.assertIn("calling init", process.log())
+                self.assertRegex(process.log().strip().splitlines()[-1], r"\bstopped (node|role)=")
 
     def test_data_directory_is_a_file(self):
         with tempfile.NamedTemporaryFile() as file:
