@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/descriptors.h"
+#include "base/log.h"
 #include "storage/disk_space.h"
 #include "storage/metrics.h"
 #include "storage/rocksdb_internal.h"
@@ -144,7 +145,10 @@ void rocksdb_pace_init(struct rocksdb_pace *pace) {
 }
 
 void rocksdb_pace_start(struct rocksdb_engine *engine) {
-    engine->pace.running = pthread_create(&engine->pace.thread, NULL, run, engine) == 0;
+    int error = pthread_create(&engine->pace.thread, NULL, run, engine);
+    engine->pace.running = error == 0;
+    if (error)
+        log_warn("storage_not_paced", "errno=%d advice=\"raise the limit of threads\"", error);
 }
 
 void rocksdb_pace_stop(struct rocksdb_pace *pace) {
