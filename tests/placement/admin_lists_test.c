@@ -22,6 +22,7 @@ static void stop_node(uint64_t node_id) {
 
 Test(placement_admin_lists, a_range_shows_its_worst_problem) {
     cr_assert(RANGE_SAYS("no leader") && RANGE_SAYS("\"bytes\":null"));
+    cr_assert(RANGE_SAYS("\"log_bytes\":null,\"writes_per_s\":null,\"reads_per_s\":null"));
     call_as_leader(1, &driver->state.ranges[1].descriptor);
     commit_command((struct placement_command){.kind = PLACEMENT_NODE_SET,
                                               .node = {1, PLACEMENT_NODE_LABELS, TEXT("zone=a")}});

@@ -234,6 +234,22 @@ Test(plan_balance, a_rolling_restart_copies_nothing) {
     cr_assert_eq(cluster.moves, moves);
 }
 
+/* All load is on ranges of the first three nodes, so that only moves can spread it. */
+Test(plan_balance, moves_for_load_wait_until_no_node_is_drained) {
+    for (uint32_t i = 0; i < 120; i += 6)
+        cluster.ranges[i].reads_per_s = 600;
+    cluster_node(&cluster, 6)->state = PLAN_NODE_DRAINING;
+    for (uint32_t second = 0; second < 600; second++) {
+        if (second == 300) {
+            cr_assert_eq(cluster.moves, 0);
+            cluster_node(&cluster, 6)->state = PLAN_NODE_UP;
+        }
+        cluster_round(&cluster);
+        cluster_obey(&cluster);
+    }
+    cr_assert_gt(cluster.moves, 0);
+}
+
 /* A node that was filled is removed again: its replicas go anywhere but back, where they would be
  * copied for nothing a second time. */
 Test(plan_balance, what_left_a_node_does_not_return_within_the_hour) {

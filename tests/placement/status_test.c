@@ -48,12 +48,26 @@ Test(placement_status, the_status_says_how_far_behind_a_node_is) {
     cr_assert_eq(group_status(&group).nodes[2].behind_entries, UINT64_MAX);
 }
 
-static void print_status(struct buf *text, struct buf *json) {
+/* Of node 2 alone: what is printed of another node must not pass for it. */
+static void expect_printed(const char *in_text, const char *in_json) {
     struct placement_status status = group_status(&group);
-    placement_status_print(&status, text);
-    placement_status_print_json(&status, json);
-    buf_append_byte(text, 0);
-    buf_append_byte(json, 0);
+    struct buf text = {0}, json = {0};
+    status.nodes++;
+    status.node_count = 1;
+    placement_status_print(&status, &text);
+    placement_status_print_json(&status, &json);
+    buf_append_byte(&text, 0);
+    buf_append_byte(&json, 0);
+    cr_assert(strstr((char *)text.data, in_text), "%s", (char *)text.data);
+    cr_assert(strstr((char *)json.data, in_json), "%s", (char *)json.data);
+    buf_done(&text);
+    buf_done(&json);
+}
+
+static void expect_no_figures(void) {
+    expect_printed("not known how far behind, sizes not known\n",
+                   "\"behind_entries\":null,\"data_bytes\":null,\"disk_free_bytes\":null,"
+                   "\"disk_bytes\":null,\"writes_per_s\":null,\"reads_per_s\":null");
 }
 
 /* Protects operators from old figures that look like present ones: a node is alive while it is
@@ -79,32 +93,28 @@ Test(placement_status, the_status_of_a_silent_node_is_not_what_it_said_last) {
     cr_assert_eq(group_report(&group, 1, &led, 1, true).status, STATUS_OK);
     struct placement_node_status node = group_status(&group).nodes[1];
     cr_assert(node.alive && !node.down && node.behind_entries == 10);
-    struct buf text = {0}, json = {0};
-    print_status(&text, &json);
-    cr_assert(strstr((char *)text.data, "about 3.1 MB of data, 1.5 TB of 2.0 TB free, leads "), "%s",
-              (char *)text.data);
-    cr_assert(
-        strstr((char *)json.data, "\"data_bytes\":3140000,\"disk_free_bytes\":1500000000000"));
+    expect_printed("about 3.1 MB of data, 1.5 TB of 2.0 TB free, leads ",
+                   "\"data_bytes\":3140000,\"disk_free_bytes\":1500000000000");
 
     group.now_us += 2001 * 1000;
     cr_assert_eq(group_report(&group, 1, &led, 1, false).status, STATUS_OK);
     node = group_status(&group).nodes[1];
     cr_assert(!node.alive && !node.down && node.behind_entries == UINT64_MAX);
-    buf_clear(&text);
-    buf_clear(&json);
-    print_status(&text, &json);
-    cr_assert(strstr((char *)text.data,
-                     "LATE, heard from 2.0 s ago, 2 replicas, leads 0, not known how far "
-                     "behind, sizes not known\n"),
-              "%s", (char *)text.data);
-    cr_assert(strstr((char *)json.data, "\"behind_entries\":null,\"data_bytes\":null,"
-                                        "\"disk_free_bytes\":null,\"disk_bytes\":null"));
+    expect_printed("LATE, heard from 2.0 s ago, 2 replicas, leads 0",
+                   "\"alive\":false,\"down\":false");
+    expect_no_figures();
 
     group.now_us += 1000 * 1000;
     node = group_status(&group).nodes[1];
     cr_assert(!node.alive && node.down && node.behind_entries == UINT64_MAX);
-    buf_done(&text);
-    buf_done(&json);
+    expect_printed("DOWN, heard from 3.0 s ago", "\"alive\":false,\"down\":true");
+    expect_no_figures();
+
+    placement_driver_heartbeat(group_wait_leader(&group)->driver, &sized, group.now_us, &reply);
+    expect_printed("about 3.1 MB of data", "\"data_bytes\":3140000");
+    sized.leaving = true; /* heard from just now, and down all the same */
+    placement_driver_heartbeat(group_wait_leader(&group)->driver, &sized, group.now_us, &reply);
+    expect_no_figures();
 }
 
 /* Range 1 as it became: node 3 is replaced by node 4, which is `role`. */

@@ -312,12 +312,13 @@ Test(router_locks, priority_counts_before_age) {
 }
 
 Test(router_locks, queue_of_a_key_goes_by_priority) {
-    static struct answer slow, first, low, normal;
+    static struct answer slow, first, low, normal, another;
     begin_slow(&slow);
     add("ah", TXN_PRIORITY_NORMAL, &first);
     run(MOMENT_US);
     add("ah", TXN_PRIORITY_LOW, &low);
     add("ah", TXN_PRIORITY_NORMAL, &normal);
+    add("ah", TXN_PRIORITY_NORMAL, &another); /* giving way to the next one is not enough */
     add("ah", TXN_PRIORITY_HIGH, &answer);
     fake_thaw(&fake, 2);
     expect_end(TXN_DONE);
