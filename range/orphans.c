@@ -56,8 +56,9 @@ static const struct span *seek(const struct span *first, const struct span *behi
     return first;
 }
 
-/* It skips the spans in which the transaction has no lock. */
-static bool find_old_lock(struct pass *pass, const struct txn_id *id, struct txn_lock *ret_lock) {
+/* One for each span: the anchor of a decided transaction no longer knows its parts. It skips the
+ * spans in which the transaction has no lock. */
+static void name_old_locks(struct pass *pass, const struct txn_id *id, struct buf *out) {
     const struct span *span = (const void *)pass->spans.data;
     const struct span *behind = span + pass->spans.len / sizeof(*span);
     struct txn_lock lock;
@@ -69,23 +70,18 @@ static bool find_old_lock(struct pass *pass, const struct txn_id *id, struct txn
             break;
         span = seek(span, behind, lock.key);
         if (span == behind || slice_compare(lock.key, span->start) < 0) continue;
-        if (lock.ts <= pass->old_ts) {
-            *ret_lock = lock;
-            return true;
-        }
+        if (lock.ts <= pass->old_ts) name_orphan(out, &lock);
         span++;
     }
-    return false;
 }
 
 static void name_holders(struct pass *pass, struct range_orphan_sweep *sweep, struct buf *out) {
-    struct txn_lock lock;
     qsort(pass->spans.data, pass->spans.len / sizeof(struct span), sizeof(struct span), by_start);
     while (out->len < RANGE_ORPHANS_BYTES_MAX && pass->lookups < RANGE_ORPHAN_SWEEP_LOOKUPS_MAX) {
         const struct txn_id *after = sweep->resumes ? &sweep->last : NULL;
         sweep->resumes = txn_locks_next_holder(pass->store->locks, after, &sweep->last);
         if (!sweep->resumes) return;
-        if (find_old_lock(pass, &sweep->last, &lock)) txn_lock_encode(out, &lock);
+        name_old_locks(pass, &sweep->last, out);
     }
 }
 

@@ -17,10 +17,11 @@ struct range_orphan_sweep {
     struct txn_id last; /* the transaction that it ended with */
 };
 
-/* Appends one lock (txn_lock_encode) of each transaction that holds any since an earlier sweep in a
- * range that this node leads; RANGE_ORPHANS_BYTES_MAX of them, or one more. The next sweep goes on
- * where this one ends, so locks that cannot be resolved hide no others. It reads no clock,
- * wakes no range, and costs nothing on a node without locks. Any thread. */
+/* Appends one lock (txn_lock_encode) for each transaction and each range that this node leads, if
+ * it is held since an earlier sweep. Those of one transaction are adjacent. It appends
+ * RANGE_ORPHANS_BYTES_MAX of them, or one more. The next sweep goes on where this one ends, so
+ * locks that cannot be resolved hide no others. It reads no clock, wakes no range, and costs
+ * nothing on a node without locks. Any thread. */
 void range_orphans_sweep(struct range_store *store, struct range_orphan_sweep *sweep,
                          struct buf *out);
 /* The same of one range, always from the first transaction, for locks up to that timestamp. */

@@ -30,17 +30,29 @@ static void learn_parts(struct router_transaction *transaction,
     transaction->fingerprint = prewritten->fingerprint;
 }
 
-/* Only the lock that was met is known. */
+static void add_locked_part(struct router_transaction *transaction, const struct txn_lock *lock) {
+    transaction->parts[transaction->part_count++] = (struct hold_part){.transaction = transaction,
+                                                                       .key = lock->part,
+                                                                       .first = lock->key,
+                                                                       .last = lock->key,
+                                                                       .hold = HOLD_LOCKED};
+}
+
+/* The anchor of a decided transaction names no parts. Only the locks that were met are known. */
 static void release_met(struct router_transaction *transaction) {
-    struct hold_part *parts = ARENA_NEW_ARRAY(&transaction->arena, struct hold_part, 2);
-    parts[0] = transaction->parts[0];
-    parts[1] = (struct hold_part){.transaction = transaction,
-                                  .key = transaction->met.part,
-                                  .first = transaction->met.key,
-                                  .last = transaction->met.key,
-                                  .hold = HOLD_LOCKED};
-    transaction->parts = parts;
-    transaction->part_count = 2;
+    const struct hold_part anchor = transaction->parts[0];
+    struct decoder in = decoder_make(transaction->swept);
+    struct txn_lock lock;
+    uint32_t count = 2;
+    while (txn_lock_decode_next(&in, &lock) == STATUS_OK)
+        count++;
+    transaction->parts = ARENA_NEW_ARRAY(&transaction->arena, struct hold_part, count);
+    transaction->parts[0] = anchor;
+    transaction->part_count = 1;
+    add_locked_part(transaction, &transaction->met);
+    in = decoder_make(transaction->swept);
+    while (txn_lock_decode_next(&in, &lock) == STATUS_OK)
+        if (!slice_equal(lock.key, transaction->met.key)) add_locked_part(transaction, &lock);
 }
 
 static void on_locked_part(struct hold_part *part, const struct txn_outcome *outcome) {
@@ -124,12 +136,31 @@ void router_transaction_recover(struct router *router, const struct txn_lock *lo
     push(transaction, 0);
 }
 
+/* Takes the locks of the same transaction that follow `first`. A recovery keeps the longest list.
+ */
+static void keep_swept(struct router *router, const struct txn_lock *first, struct decoder *in) {
+    struct router_transaction *transaction = coordinator_find(router, first);
+    struct decoder ahead = *in;
+    struct buf swept = {0};
+    struct txn_lock lock;
+    txn_lock_encode(&swept, first);
+    while (txn_lock_decode_next(&ahead, &lock) == STATUS_OK && txn_id_equal(&lock.id, &first->id)) {
+        txn_lock_encode(&swept, &lock);
+        *in = ahead;
+    }
+    if (transaction && transaction->recovers && swept.len > transaction->swept.len)
+        transaction->swept = arena_copy(&transaction->arena, slice_from_buf(&swept));
+    buf_done(&swept);
+}
+
 void router_resolve_locks(struct router *router, struct slice locks, uint64_t now_us) {
     struct decoder in = decoder_make(locks);
     struct txn_lock lock;
     router_enter(router, now_us);
     while (router->outstanding < router->config.outstanding_max / 2 &&
-           txn_lock_decode_next(&in, &lock) == STATUS_OK)
+           txn_lock_decode_next(&in, &lock) == STATUS_OK) {
         router_transaction_recover(router, &lock);
+        keep_swept(router, &lock, &in);
+    }
     router_settle(router);
 }

@@ -364,8 +364,8 @@ static bool is_older(const struct router_transaction *transaction, const struct 
     return memcmp(transaction->id.bytes, lock->id.bytes, sizeof(lock->id.bytes)) < 0;
 }
 
-const struct router_transaction *coordinator_find(const struct router *router,
-                                                  const struct txn_lock *lock) {
+struct router_transaction *coordinator_find(const struct router *router,
+                                            const struct txn_lock *lock) {
     struct bytesmap_node *node =
         bytesmap_get(&router->transactions, slice_make(lock->id.bytes, sizeof(lock->id.bytes)));
     return node ? CONTAINER_OF(node, struct router_transaction, by_id) : NULL;

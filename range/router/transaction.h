@@ -44,6 +44,7 @@ struct router_transaction {
     uint32_t failures;   /* of questions that had to be answered */
     bool recovers;       /* another router began it */
     struct txn_lock met; /* recovers: the lock that was in the way */
+    struct slice swept;  /* recovers: its locks that a sweep has named, encoded */
     bool waited;         /* recovers: for the time to live that was left at met.ts */
     struct txn_id id;
     uint64_t age;
@@ -75,8 +76,8 @@ void coordinator_free(struct router_transaction *transaction); /* no question is
 /* Goes on from what the parts have answered. It may be freed on return. */
 void coordinator_decide(struct router_transaction *transaction);
 /* The holder of a lock; NULL: this router has nothing to do with it. */
-const struct router_transaction *coordinator_find(const struct router *router,
-                                                  const struct txn_lock *lock);
+struct router_transaction *coordinator_find(const struct router *router,
+                                            const struct txn_lock *lock);
 void coordinator_keep_numbers(struct hold_part *part, const struct txn_outcome *outcome);
 void coordinator_set_committed(struct router_transaction *transaction, uint64_t commit_ts);
 

@@ -378,6 +378,36 @@ Test(router_conflicts, lock_of_a_decided_transaction_is_released_and_nothing_for
     }
 }
 
+/* The last lock is another transaction's. */
+static void name_orphan_in_two_ranges(void) {
+    struct txn_lock locks[] = {lock_of("i", 5), lock_of("q", 5), lock_of("b", 5)};
+    struct buf bytes = {0};
+    locks[1].part = SLICE_LITERAL("p");
+    locks[2].id.bytes[0]++;
+    locks[2].anchor = SLICE_LITERAL("s");
+    for (int i = 0; i < 3; i++)
+        txn_lock_encode(&bytes, &locks[i]);
+    router_resolve_locks(leader_router, slice_from_buf(&bytes), leader_router->now_us);
+    explicit_bzero(bytes.data, bytes.len);
+    buf_done(&bytes);
+}
+
+Test(router_conflicts, decided_orphan_is_released_in_all_named_ranges_at_once) {
+    for (int i = 0; i < 4; i++) {
+        bool committed = i & 1, under_way = i & 2;
+        if (under_way) recover();
+        name_orphan_in_two_ranges();
+        ASKED(under_way ? "push s" : "push r; push s");
+        leader_fail('s', ROUTER_TIMEOUT);
+        leader_say('r', committed ? TXN_COMMITTED : TXN_ENDED, 20);
+        ASKED(committed ? "release i 20; release q 20" : "release i; release q");
+        cr_assert(slice_equal(leader_command('q')->part->key, SLICE_LITERAL("p")));
+        leader_say_span('i', TXN_DONE, "g", "p");
+        leader_say_span('q', TXN_DONE, "p", "");
+        ALL_OVER();
+    }
+}
+
 /* Of three parts, the one at "b" has yet to answer. Returns its prewrite. */
 static const struct txn_command *check_parts(uint64_t *ret_fingerprint) {
     leader_write("id", "+g =i +b !r +q");

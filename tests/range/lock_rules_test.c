@@ -259,7 +259,7 @@ Test(range_lock_rules, sweep_names_a_bounded_amount_of_orphans) {
     cr_assert_eq(count_swept(&sweep), first);
 }
 
-Test(range_lock_rules, sweep_names_each_old_holder_in_a_led_range_once) {
+Test(range_lock_rules, sweep_names_each_old_holder_once_for_each_led_range) {
     struct range_orphan_sweep sweep = {0};
     prewrite(10, "a");
     prewrite(10, "x");
@@ -273,7 +273,20 @@ Test(range_lock_rules, sweep_names_each_old_holder_in_a_led_range_once) {
     prewrite(50, "c");
     solo_depose(SOLO_MIDDLE);
     solo_run_us(SOLO_TICK_US);
-    cr_assert_eq(count_swept(&sweep), 3, "10, 30 and 40");
+    cr_assert_eq(count_swept(&sweep), 4, "10 twice, 30 and 40");
+}
+
+Test(range_lock_rules, sweep_keeps_its_bound_within_a_transaction) {
+    prewrite(10, "a");
+    struct range_orphan_sweep sweep = {.seen_ts = prewrite(10, "x")->outcome.commit_ts};
+    struct buf locks = {0};
+    solo_run_us(SOLO_SECOND_US);
+    while (locks.len < RANGE_ORPHANS_BYTES_MAX - 1)
+        encode_u8(&locks, 0);
+    size_t before = locks.len;
+    range_orphans_sweep(solo.store, &sweep, &locks);
+    cr_assert_eq(count_locks(slice_make(locks.data + before, locks.len - before)), 1);
+    buf_done(&locks);
 }
 
 Test(range_lock_rules, sweep_looks_at_a_bounded_number_of_holders) {
