@@ -15,7 +15,7 @@
 struct queue {
     struct bytesmap_node by_key;
     struct list_node claims; /* the holder, then by priority, then as they came */
-    uint32_t length;
+    uint32_t length, writes; /* all its claims; those for a write */
     uint8_t key[];
 };
 
@@ -80,14 +80,22 @@ static struct queue *add_queue(struct range_replica *replica, struct slice key) 
     return queue;
 }
 
+/* Writes get half of it. One without a claim tries again, but a transaction would fail. */
+static bool has_room_for(const struct range_store *store, const struct queue *queue,
+                         const struct range_claim *asked) {
+    size_t bytes_max = asked->for_write ? RANGE_CLAIM_BYTES_MAX / 2 : RANGE_CLAIM_BYTES_MAX;
+    if (atomic_load(&store->claim_bytes) >= bytes_max) return false;
+    if (!queue) return true;
+    if (asked->for_write && queue->writes == RANGE_CLAIMS_PER_KEY_MAX / 2) return false;
+    return queue->length < RANGE_CLAIMS_PER_KEY_MAX;
+}
+
 /* NULL: there is no room. */
 static struct claim *add_claim(struct range_replica *replica, struct slice key,
                                const struct range_claim *asked) {
     struct range_store *store = replica->worker->store;
     struct queue *queue = find_queue(replica, key);
-    if (atomic_load(&store->claim_bytes) >= RANGE_CLAIM_BYTES_MAX ||
-        (queue && queue->length == RANGE_CLAIMS_PER_KEY_MAX))
-        return NULL;
+    if (!has_room_for(store, queue, asked)) return NULL;
     if (!queue) queue = add_queue(replica, key);
     struct claim *claim = MEMORY_NEW(struct claim);
     *claim = (struct claim){.queue = queue,
@@ -104,6 +112,7 @@ static struct claim *add_claim(struct range_replica *replica, struct slice key,
         next = next->prev;
     list_insert_before(next, &claim->in_queue);
     queue->length++;
+    queue->writes += claim->for_write;
     atomic_fetch_add(&store->claim_bytes, claim_bytes(key));
     metric_add(&metric_range_update_claims, 1);
     return claim;
@@ -115,6 +124,7 @@ static void remove_claim(struct range_replica *replica, struct claim *claim) {
     metric_add(&metric_range_update_claims, -1);
     list_remove(&claim->in_queue);
     list_remove(&claim->in_replica);
+    queue->writes -= claim->for_write;
     memory_free(claim);
     if (--queue->length > 0) return;
     ASSERT(bytesmap_remove(&replica->update_locks.queues, queue->by_key.key));

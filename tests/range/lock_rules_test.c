@@ -477,6 +477,25 @@ Test(range_lock_rules, full_node_takes_no_new_claims) {
     atomic_store(&solo.store->claim_bytes, bytes);
 }
 
+Test(range_lock_rules, writes_leave_room_for_the_claims_of_transactions) {
+    struct range_claim claim = {
+        .action = RANGE_CLAIM_ACQUIRE, .for_write = true, .request_id = SLICE_LITERAL("w")};
+    struct range_claim first = claim;
+    acquire('p', "a");
+    for (; claim.age < RANGE_CLAIMS_PER_KEY_MAX / 2; claim.age++)
+        SOLO_EXPECT(send_claim(claim, "a"), SOLO_WAITS);
+    SOLO_EXPECT(send_claim(claim, "a"), RANGE_REPLY_BUSY);
+    SOLO_EXPECT(acquire('q', "a"), SOLO_WAITS);
+    first.action = RANGE_CLAIM_RELEASE;
+    send_claim(first, "a");
+    SOLO_EXPECT(send_claim(claim, "a"), SOLO_WAITS);
+
+    atomic_fetch_add(&solo.store->claim_bytes, RANGE_CLAIM_BYTES_MAX / 2);
+    SOLO_EXPECT(send_claim(claim, "b"), RANGE_REPLY_BUSY);
+    cr_assert_str_eq(answers(acquire('p', "b")), "H");
+    atomic_fetch_sub(&solo.store->claim_bytes, RANGE_CLAIM_BYTES_MAX / 2);
+}
+
 /* ---- both kinds ---- */
 
 static void count_wait(void *ctx, const struct range_contention *wait) {
