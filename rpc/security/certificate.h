@@ -1,0 +1,35 @@
+/* X.509 certificates and revocation lists (RFC 5280), read by OpenSSL.
+ *
+ * Threads: any; a list never changes once it is read. */
+#ifndef FLOTILLA_RPC_SECURITY_CERTIFICATE_H
+#define FLOTILLA_RPC_SECURITY_CERTIFICATE_H
+
+#include "rpc/security/principal.h"
+
+/* A certificate directory holds one identity. All files are PEM. */
+#define CERTIFICATE_FILE_CA "ca.crt"   /* those that are trusted: several while the CA changes */
+#define CERTIFICATE_FILE_CRL "ca.crl"  /* optional */
+#define CERTIFICATE_FILE_OWN "tls.crt" /* with its chain; absent where a password is used */
+#define CERTIFICATE_FILE_KEY "tls.key" /* mode 0600 */
+
+#define CERTIFICATE_SERIAL_BYTES_MAX 20
+
+struct certificate {
+    struct principal principal;        /* anonymous: it names none, or more than one */
+    int64_t not_before_s, not_after_s; /* Unix time */
+    char serial[2 * CERTIFICATE_SERIAL_BYTES_MAX + 1]; /* hexadecimal */
+};
+
+/* The first one in `pem`. It is not verified here. INVALID: unreadable. */
+enum status certificate_parse(struct slice pem, struct certificate *ret_certificate) MUST_CHECK;
+
+struct revocation_list;
+
+/* INVALID, with a sentence: unreadable, or signed by none of `ca_pem`. */
+enum status revocation_list_parse(struct slice pem, struct slice ca_pem,
+                                  struct revocation_list **ret_list, struct buf *error) MUST_CHECK;
+void revocation_list_free(struct revocation_list *list); /* NULL is fine */
+/* `list` NULL: nothing is revoked. */
+bool revocation_list_has(const struct revocation_list *list, const struct certificate *certificate);
+
+#endif
