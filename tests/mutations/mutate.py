@@ -85,7 +85,7 @@ def read_patch(path):
     checks = [line[len("Checks:"):].split() for line in lines if line.startswith("Checks:")]
     sentence = " ".join(line for line in lines if not line.startswith("Checks:"))
     files = re.findall(r"^\+\+\+ b/(\S+)", diff, re.MULTILINE)
-    if not re.fullmatch(r"\d{2,3}-[a-z0-9-]+\.patch", path.name):
+    if not re.fullmatch(r"\d{2,4}-[a-z0-9-]+\.patch", path.name):
         raise Failure(f"{path.name}: a patch is named NN-what-it-does.patch")
     if len(checks) != 1 or not checks[0] or not sentence.endswith(".") or "breaks" not in sentence:
         raise Failure(f"{path.name}: needs a sentence that says which rule the bug breaks, and one "
