@@ -2,6 +2,7 @@
  *
  * A user has roles; a role has grants; a grant is a set of permissions on a key prefix. Nothing is
  * allowed that no grant allows. Placement keeps the policy; every server holds a copy.
+ * base/access_change.h makes one.
  *
  * Threads: a policy never changes once it is made, and is counted: any thread may ask it. */
 #ifndef FLOTILLA_BASE_ACCESS_H
@@ -22,6 +23,7 @@ enum access_permission {
     ACCESS_BACKUP = 8,
     ACCESS_MONITOR = 16, /* status, metrics, health */
 };
+#define ACCESS_ALL 31u
 
 struct access_policy;
 
@@ -38,5 +40,8 @@ bool access_allows_span(const struct access_policy *policy, struct slice user,
                         enum access_permission permission, struct slice start, struct slice end);
 
 const char *access_permission_name(enum access_permission permission); /* "read" */
+void access_permissions_print(struct buf *out, uint32_t permissions);  /* "read,write" */
+/* Of a user or role: letters, digits and . - _ @ */
+bool access_name_valid(struct slice name);
 
 #endif

@@ -1,4 +1,5 @@
 base_sources = files(
+  'access.c', 'access_change.c',
   'address.c', 'arena.c', 'assert.c', 'clock.c', 'codec.c', 'config.c', 'config_names.c', 'config_yaml.c', 'descriptors.c', 'hashmap.c', 'heap.c', 'histogram.c', 'json.c', 'log.c',
   'mailbox.c', 'memory.c', 'metrics.c', 'pace.c', 'payload.c', 'prng.c', 'slice.c', 'status.c')
 

@@ -1,4 +1,5 @@
 test_sources = files(
+  'access.c',
   'address.c', 'arena.c', 'codec.c', 'config.c', 'containers.c', 'json.c', 'log_and_metrics.c', 'log_capture.c', 'mailbox.c', 'pace.c',
   'slice.c', 'status.c', 'time_and_chance.c')
 if test_sources.length() > 0
