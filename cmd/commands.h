@@ -32,7 +32,7 @@ struct command {
 extern const struct command command_dev_cluster, command_get, command_put, command_delete,
     command_scan, command_watch, command_write, command_admin, command_bench, command_demo,
     command_placement, command_node, command_router;
-extern const struct command command_txn;
+extern const struct command command_txn, command_cert;
 
 /* admin's */
 extern const struct command command_admin_status, command_admin_contention, command_admin_ranges,

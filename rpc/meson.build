@@ -14,6 +14,7 @@ if grpc_static
   endforeach
 endif
 protobuf_c_dep = dependency('libprotobuf-c', include_type: 'system')
+openssl_dep = dependency('openssl', version: '>=3.0', include_type: 'system')
 
 subdir('proto')
 
@@ -28,9 +29,15 @@ rpc_sources = files(
   'local_session.c', 'message.c', 'message_limits.c', 'metrics.c', 'metrics_service.c', 'node_client.c', 'node_peers.c', 'node_relays.c', 'node_service.c', 'node_sessions.c', 'node_status.c', 'peers.c', 'reflection.c',
   'reflection_index.c', 'relay.c',
   'server.c', 'server_call.c', 'server_stream.c', 'status.c', 'stream.c', 'wire.c')
+rpc_sources += files(
+  'security/authority.c',
+  'security/certificate.c',
+  'security/pem.c',
+  'security/principal.c',
+)
 
 rpc_proto_inc = include_directories('proto')
-rpc_private = [grpc_dep, protobuf_c_dep]
+rpc_private = [grpc_dep, protobuf_c_dep, openssl_dep]
 rpc_uses = [base_dep, storage_dep, raft_dep, txn_dep, range_dep, placement_dep]
 
 # Generated code is not held to our warnings.

@@ -18,6 +18,7 @@ struct certificate {
     struct principal principal;        /* anonymous: it names none, or more than one */
     int64_t not_before_s, not_after_s; /* Unix time */
     char serial[2 * CERTIFICATE_SERIAL_BYTES_MAX + 1]; /* hexadecimal */
+    uint64_t issuer; /* a hash of its name: serial numbers are unique per issuer only */
 };
 
 /* The first one in `pem`. It is not verified here. INVALID: unreadable. */
@@ -25,7 +26,8 @@ enum status certificate_parse(struct slice pem, struct certificate *ret_certific
 
 struct revocation_list;
 
-/* INVALID, with a sentence: unreadable, or signed by none of `ca_pem`. */
+/* One list or several. Their dates are ignored: what was revoked stays so. INVALID, with a
+ * sentence: one is unreadable, or signed by none of `ca_pem`. */
 enum status revocation_list_parse(struct slice pem, struct slice ca_pem,
                                   struct revocation_list **ret_list, struct buf *error) MUST_CHECK;
 void revocation_list_free(struct revocation_list *list); /* NULL is fine */

@@ -24,7 +24,8 @@ struct principal {
 
 #define PRINCIPAL_TEXT_BYTES (sizeof("placement:") + ACCESS_NAME_BYTES_MAX)
 
-/* False: `text` is none of the names that a certificate may have. */
+/* False: `text` is none of the names that a certificate may have. A NAME has letters, digits
+ * and `._-@`. The colon after `placement` and `router` may be left out. */
 bool principal_parse(struct slice text, struct principal *ret_principal);
 /* "user:ada", "router", "anonymous". Returns `text`. */
 const char *principal_format(const struct principal *principal, char text[PRINCIPAL_TEXT_BYTES]);

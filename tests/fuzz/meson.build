@@ -4,6 +4,7 @@
 # Always: fuzz_<name>_replay runs the committed corpus as an ordinary test. With -Dfuzz=true (clang): fuzz_<name>
 # is the libFuzzer program.
 fuzz_targets = [
+  ['certificate', [rpc_dep]],
   ['config', [base_dep]],
   ['decoder', [base_dep]],
   ['maintenance', [range_dep, placement_dep]],

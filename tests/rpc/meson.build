@@ -21,6 +21,8 @@ test('rpc_placement', executable('test_rpc_placement', ['fake_store.c', 'placeme
 test('rpc_kv', executable('test_rpc_kv', ['kv_test.c', 'message_test.c', '../range/router_fake.c', rpc_proto_headers],
                           include_directories: rpc_proto_inc, implicit_include_directories: false,
                           dependencies: [criterion_dep, rpc_dep]), timeout: 300)
+# Certificates and their authority, without a network.
+test('rpc_pki', executable('test_rpc_pki', 'certificate_test.c', dependencies: [criterion_dep, rpc_dep]))
 # The client of etcd's API, over a stand-in for a member.
 test('rpc_etcd', executable('test_rpc_etcd', ['etcd_fake.c', 'etcd_test.c', etcd_generated[1]],
                             include_directories: rpc_proto_inc, implicit_include_directories: false,
