@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 
+#include "base/metrics.h"
 #include "base/slice.h"
 #include "base/status.h"
 
@@ -22,7 +23,27 @@ struct audit_event {
     bool succeeded;
 };
 
-/* Does nothing while no log is open. */
+struct audit_config {
+    /* Of the file with all records. PATH.admin has the admin commands again, and PATH.logins the
+     * successful logins: refusals cannot rotate these away. */
+    const char *path;
+    bool keys;               /* users' keys are shown */
+    uint64_t file_bytes_max; /* each of the three is rotated at this size */
+    uint32_t files_kept;     /* rotated ones, of each; at least 1 */
+};
+
+/* IO with a sentence: a file cannot be written. */
+enum status audit_open(const struct audit_config *config, struct buf *error) MUST_CHECK;
+void audit_close(void); /* writes what waits; does nothing while no log is open */
+
+/* Does nothing while no log is open. When too many of its kind wait, it is dropped and counted. */
 void audit_record(const struct audit_event *event);
+
+#define AUDIT_METRICS(X)                                                                          \
+    X(audit_records_dropped_total, COUNTER, "records", "audit records that found the queue full") \
+    X(audit_write_failures_total, COUNTER, "writes", "batches of audit records that were lost")
+
+METRICS_DECLARE(AUDIT_METRICS)
+void audit_metrics_register(void); /* before threads start */
 
 #endif

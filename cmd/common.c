@@ -200,9 +200,39 @@ static enum status check_above(const char *path, struct buf *error) {
     return status;
 }
 
+/* Whoever may write to the directory can replace the engine in it. */
+static enum status check_mode(const char *path, struct buf *error) {
+    struct stat found;
+    if (stat(path, &found) != 0) return describe_errno(error, "examine", path);
+    if (!(found.st_mode & S_IWOTH)) return STATUS_OK;
+    buf_printf(error, "--data-dir %s: every user may write to it; choose a directory of mode 0700",
+               path);
+    return STATUS_INVALID;
+}
+
+/* All data lies in engine/. An earlier version or a copy may have left that open to others. */
+static enum status make_engine_private(const char *path, struct buf *error) {
+    struct buf text = {0};
+    struct stat found;
+    enum status status = STATUS_OK;
+    buf_printf(&text, "%s/engine", path);
+    const char *engine = (const char *)text.data;
+    if (stat(engine, &found) == 0 && (found.st_mode & (S_IRWXG | S_IRWXO))) {
+        if (chmod(engine, found.st_mode & S_IRWXU) == 0)
+            log_warn("directory_made_private", "path=%s former_mode=%04o", engine,
+                     found.st_mode & ALLPERMS);
+        else
+            status = describe_errno(error, "give mode 0700 to", engine);
+    }
+    buf_done(&text);
+    return status;
+}
+
 enum status common_make_data_directory(const char *path, struct buf *error) {
     enum status status = common_make_directory(path, error);
     if (status == STATUS_OK) status = check_above(path, error);
     if (status == STATUS_OK) status = check_inside(path, path, NESTING_LOOKED_AT, error);
+    if (status == STATUS_OK) status = check_mode(path, error);
+    if (status == STATUS_OK) status = make_engine_private(path, error);
     return status;
 }

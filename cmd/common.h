@@ -60,7 +60,8 @@ enum status common_write_file(const char *path, const char *line, struct buf *er
 enum status common_make_directory(const char *path, struct buf *error) MUST_CHECK;
 /* The same for the data directory of a process (engine/ lies in it), which neither holds another
  * one nor lies in one: whoever removes, copies or restores one would not know of the other. INVALID
- * with a sentence that names both. */
+ * with a sentence that names both; also when every user may write to it. Closes engine/ to other
+ * users. */
 enum status common_make_data_directory(const char *path, struct buf *error) MUST_CHECK;
 
 /* One line on standard output; frees the object. */

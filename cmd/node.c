@@ -22,6 +22,7 @@
 #include "cmd/advertise.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/daemon.h"
 #include "cmd/disk_watch.h"
 #include "cmd/node_identity.h"
 #include "cmd/router_runtime.h"
@@ -47,6 +48,7 @@
 
 struct node_options {
     struct common_options common;
+    struct daemon_options daemon;
     char *data_dir, *listen, *advertise, *placement, *ready_file, *name, *labels;
     uint64_t workers, slow_ms, tick_ms, heartbeat_ms, election_timeout_ms, quiesce_ms, drain_ms;
     bool lease_reads, serve_clients, testing_short_retention;
@@ -122,6 +124,7 @@ static const struct config_option node_option_table[] = {
     NODE_U64("reserve-free-bytes", reserve_free_bytes, "1073741824", "bytes", 0, UINT64_C(1) << 50,
              "refuse writes and hand leaders over with less free space on the disk; at most a "
              "quarter of the disk counts; 0: never"),
+    DAEMON_OPTIONS(struct node_options),
     COMMON_OPTIONS(struct node_options),
 };
 
@@ -305,8 +308,7 @@ static void tell_ready(struct node_process *process) {
     rpc_health_set(process->health, "", true);
     log_info("ready", "node=%" PRIu64 " cluster=%016" PRIx64 " address=%s",
              process->identity.node_id, process->identity.cluster_id, address);
-    if (process->options.ready_file[0] &&
-        common_write_file(process->options.ready_file, address, &error) != STATUS_OK) {
+    if (daemon_ready(process->options.ready_file, address, &error) != STATUS_OK) {
         log_error("ready_file", "error=\"%.*s\"", (int)error.len, (const char *)error.data);
         stop_failed(process);
     }
@@ -509,6 +511,7 @@ static void close_all(struct node_process *process) {
     memory_free(process->workers);
     buf_done(&process->engine_path);
     buf_done(&process->address);
+    daemon_stop();
     config_free_values(&node_table, &process->options);
 }
 
@@ -530,6 +533,7 @@ static int cmd_node(int argument_count, char **arguments) {
     router_metrics_register();
     rpc_metrics_register();
     enum status status = check_options(&process.options, &error);
+    if (status == STATUS_OK) status = daemon_start(&process.options.daemon, &error);
     if (status == STATUS_OK) status = open_engine(&process, &error);
     if (status == STATUS_OK) status = open_network(&process, &error);
     if (status != STATUS_OK) {

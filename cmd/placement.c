@@ -13,6 +13,7 @@
 #include "cmd/advertise.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/daemon.h"
 #include "cmd/disk_watch.h"
 #include "cmd/placement_backup.h"
 #include "cmd/placement_join.h"
@@ -36,6 +37,7 @@
 
 struct placement_options {
     struct common_options common;
+    struct daemon_options daemon;
     char *data_dir, *listen, *advertise, *join, *ready_file, *split_keys, *replace_after, *paused;
     uint64_t replication_factor, birth_nodes, initial_ranges;
     uint64_t timestamp_window_ms, silence_ms, node_heartbeat_ms, min_free_bytes;
@@ -108,6 +110,7 @@ static const struct config_option placement_option_table[] = {
                   "--restore: how far the lost members' clocks may have been ahead of this one"),
     PLACEMENT_KIND("json", CONFIG_BOOL, json, "false",
                    "--backup, --restore: one line of JSON, no text"),
+    DAEMON_OPTIONS(struct placement_options),
     COMMON_OPTIONS(struct placement_options),
 };
 
@@ -296,8 +299,7 @@ static enum status tell_ready(struct placement_process *process, struct buf *err
     const char *address = (const char *)process->address.data;
     rpc_health_set(process->health, "", true);
     log_info("ready", "role=placement address=%s", address);
-    if (!process->options.ready_file[0]) return STATUS_OK;
-    return common_write_file(process->options.ready_file, address, error);
+    return daemon_ready(process->options.ready_file, address, error);
 }
 
 static void left(void *ctx) {
@@ -339,6 +341,7 @@ static void close_all(struct placement_process *process) {
     storage_close(process->engine);
     buf_done(&process->engine_path);
     buf_done(&process->address);
+    daemon_stop();
     config_free_values(&placement_table, &process->options);
 }
 
@@ -390,6 +393,7 @@ static int cmd_placement(int argument_count, char **arguments) {
     placement_metrics_register();
     rpc_metrics_register();
     enum status status = check_options(&process.options, &error);
+    if (!status) status = daemon_start(&process.options.daemon, &error);
     if (!status) status = run(&process, &error);
     if (status != STATUS_OK && status != STATUS_SHUTDOWN) {
         common_complain("placement", &error);

@@ -6,6 +6,7 @@
 #include "base/prng.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/daemon.h"
 #include "cmd/router_runtime.h"
 #include "cmd/signals.h"
 #include "range/router/metrics.h"
@@ -17,6 +18,7 @@
 
 struct router_options {
     struct common_options common;
+    struct daemon_options daemon;
     char *listen, *placement, *ready_file;
     uint64_t default_timeout_ms, attempt_timeout_ms, backoff_min_ms, backoff_max_ms;
     uint64_t slow_ms, outstanding_max, outstanding_bytes_max;
@@ -52,6 +54,7 @@ static const struct config_option router_option_table[] = {
                "requests being seen through; beyond, clients are told to come back"),
     ROUTER_U64("outstanding-bytes-max", outstanding_bytes_max, "268435456", "bytes", 16777216,
                UINT64_C(1) << 40, "the same in bytes"),
+    DAEMON_OPTIONS(struct router_options),
     COMMON_OPTIONS(struct router_options),
 };
 
@@ -123,9 +126,8 @@ static enum status tell_ready(struct router_process *process, struct buf *error)
     rpc_server_address(process->server, &address);
     log_info("ready", "address=%.*s", (int)address.len, (const char *)address.data);
     buf_append_byte(&address, 0);
-    enum status status = STATUS_OK;
-    if (process->options.ready_file[0])
-        status = common_write_file(process->options.ready_file, (const char *)address.data, error);
+    enum status status =
+        daemon_ready(process->options.ready_file, (const char *)address.data, error);
     buf_done(&address);
     return status;
 }
@@ -139,6 +141,7 @@ static void close_all(struct router_process *process) {
     if (process->health) rpc_health_free(process->health);
     if (process->reflection) rpc_reflection_free(process->reflection);
     if (process->loop) rpc_loop_free(process->loop);
+    daemon_stop();
     config_free_values(&router_table, &process->options);
 }
 
@@ -157,7 +160,8 @@ static int cmd_router(int argument_count, char **arguments) {
     int exit_code = CMD_OK;
     router_metrics_register();
     rpc_metrics_register();
-    enum status status = open_router(&process, &error);
+    enum status status = daemon_start(&process.options.daemon, &error);
+    if (status == STATUS_OK) status = open_router(&process, &error);
     if (status == STATUS_OK) status = tell_ready(&process, &error);
     if (status != STATUS_OK) {
         common_complain("router", &error);

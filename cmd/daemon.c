@@ -1,0 +1,58 @@
+#include "cmd/daemon.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/audit.h"
+#include "cmd/common.h"
+
+static enum status open_audit_log(const struct daemon_options *options, struct buf *error) {
+    const struct audit_config config = {.path = options->audit_log,
+                                        .keys = options->audit_keys,
+                                        .file_bytes_max = options->audit_file_bytes,
+                                        .files_kept = (uint32_t)options->audit_files_kept};
+    struct buf path = {0};
+    buf_printf(&path, "%s", config.path);
+    enum status status = common_make_directory(dirname((char *)path.data), error);
+    buf_done(&path);
+    if (status == STATUS_OK) status = audit_open(&config, error);
+    if (status != STATUS_OK) buf_printf(error, " (--audit-log)");
+    return status;
+}
+
+enum status daemon_start(const struct daemon_options *options, struct buf *error) {
+    umask(S_IRWXG | S_IRWXO);
+    audit_metrics_register();
+    return options->audit_log[0] ? open_audit_log(options, error) : STATUS_OK;
+}
+
+/* The protocol of sd_notify(3). The variable may be inherited from a service that has ended, so a
+ * failure stops nothing. */
+static void notify_systemd(struct slice state) {
+    const char *name = getenv("NOTIFY_SOCKET");
+    struct sockaddr_un to = {.sun_family = AF_UNIX};
+    size_t len = name ? strnlen(name, sizeof(to.sun_path)) : 0;
+    if (len == 0) return;
+    memcpy(to.sun_path, name, len);
+    if (name[0] == '@') to.sun_path[0] = '\0'; /* an abstract socket */
+    socklen_t to_len = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
+    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 || sendto(fd, state.data, state.len, 0, (struct sockaddr *)&to, to_len) < 0)
+        log_warn("systemd_not_notified", "socket=%s error=\"%s\"", name, strerror(errno));
+    if (fd >= 0) (void)close(fd); /* a datagram has left or not */
+}
+
+enum status daemon_ready(const char *ready_file, const char *address, struct buf *error) {
+    enum status status = ready_file[0] ? common_write_file(ready_file, address, error) : STATUS_OK;
+    if (status == STATUS_OK) notify_systemd(SLICE_LITERAL("READY=1"));
+    return status;
+}
+
+void daemon_stop(void) {
+    audit_close();
+}

@@ -1,0 +1,38 @@
+/* What the three servers do alike: private files, the audit log, and saying that they are ready.
+ *
+ * Threads: the main thread. */
+#ifndef FLOTILLA_CMD_DAEMON_H
+#define FLOTILLA_CMD_DAEMON_H
+
+#include "base/config.h"
+
+/* The member `daemon` of a server's configuration struct. */
+struct daemon_options {
+    char *audit_log;
+    bool audit_keys;
+    uint64_t audit_file_bytes, audit_files_kept;
+};
+
+#define DAEMON_OPTION(type, name, kind, field, ...) \
+    { name, kind, offsetof(type, daemon.field), __VA_ARGS__ }
+
+/* Entries for a server's option table. */
+#define DAEMON_OPTIONS(type)                                                                       \
+    DAEMON_OPTION(type, "audit-log", CONFIG_TEXT, audit_log, "", "", 0, 0,                         \
+                  "file for this process's records of logins, admin commands and refusals"),       \
+        DAEMON_OPTION(type, "audit-keys", CONFIG_BOOL, audit_keys, "false", "", 0, 0,              \
+                      "show users' keys in the audit log (they are redacted otherwise)"),          \
+        DAEMON_OPTION(type, "audit-file-bytes", CONFIG_U64, audit_file_bytes, "16777216", "bytes", \
+                      4096, UINT64_C(1) << 40,                                                     \
+                      "size at which a file of the audit log is rotated"),                         \
+        DAEMON_OPTION(type, "audit-files-kept", CONFIG_U64, audit_files_kept, "7", "files", 1,     \
+                      1000, "rotated files that are kept of each")
+
+/* Before files are made and threads start. From now on files get mode 0600 and directories 0700.
+ * IO, INVALID, NO_SPACE with a sentence. */
+enum status daemon_start(const struct daemon_options *options, struct buf *error) MUST_CHECK;
+/* Writes the ready file ("": none) and tells systemd, if it waits. IO, NO_SPACE with a sentence. */
+enum status daemon_ready(const char *ready_file, const char *address, struct buf *error) MUST_CHECK;
+void daemon_stop(void); /* also without a start, or after one that failed */
+
+#endif
