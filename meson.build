@@ -10,6 +10,17 @@ add_project_arguments(
   '-Wno-missing-field-initializers',
   language: 'c')
 
+# Exploit mitigations (docs/security.md); tests/dev/hardening.sh checks them. The sanitizers see
+# more without fortified calls.
+add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack', language: 'c')
+if get_option('buildtype') == 'release' and get_option('b_sanitize') == 'none'
+  control_flow = {'x86_64': '-fcf-protection=full', 'aarch64': '-mbranch-protection=standard'}
+  hardening = ['-fstack-protector-strong', '-fstack-clash-protection',
+               control_flow.get(host_machine.cpu_family(), [])]
+  add_project_arguments(hardening, '-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', language: 'c')
+  add_project_link_arguments(hardening, language: 'c') # with LTO the linker generates the code
+endif
+
 # Coverage feedback for libFuzzer; set up with -Db_sanitize=address,undefined -Db_lundef=false.
 if get_option('fuzz')
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')

@@ -30,4 +30,4 @@ cmd_lib = static_library('cmd', cmd_sources,
 cmd_dep = declare_dependency(link_with: cmd_lib, include_directories: root_inc, dependencies: cmd_deps)
 
 flotilla_exe = executable('flotilla', 'main.c', implicit_include_directories: false, include_directories: root_inc,
-  dependencies: [cmd_dep, malloc_dep])
+  dependencies: [cmd_dep, malloc_dep], pie: true)

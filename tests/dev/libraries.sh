@@ -44,8 +44,9 @@ fetch() { # source package; its tree is then $work/NAME/tree
 compile() { # source package, targets, options of cmake...
     local name=$1 targets=$2 flags="-O3 -DNDEBUG -flto=auto -fPIC -w" code=0
     shift 2
+    flags+=" -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3"
     # Every x86-64 processor since 2008 has SSE4.2; Debian's baseline does without.
-    [[ $(uname -m) != x86_64 ]] || flags+=" -msse4.2 -mpclmul"
+    [[ $(uname -m) != x86_64 ]] || flags+=" -msse4.2 -mpclmul -fcf-protection=full"
     fetch "$name"
     say "Building $name; the log is $libraries/log"
     cmake -G Ninja -S "$work/$name/tree" -B "$work/$name/objects" -DCMAKE_BUILD_TYPE=Release \

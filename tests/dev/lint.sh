@@ -1,4 +1,4 @@
-# `./dev fmt` and `./dev lint`. Sourced by ./dev, which provides say, die, configure, seconds_since.
+# `./dev fmt` and `./dev lint`. Sourced by ./dev, which provides say, die, configure, build_release, seconds_since.
 # shellcheck shell=bash
 
 c_files() {
@@ -83,9 +83,14 @@ shellcheck_all() {
     shellcheck -x --format=gcc "${files[@]}"
 }
 
+# In a subshell: a build that fails is a finding, and the other checks go on.
+hardening_all() (
+    build_release cmd/flotilla && tests/dev/hardening.sh build/release
+)
+
 run_lint() {
     [[ $# -eq 0 ]] || die "lint: unknown option '$1'; see ./dev lint --help"
-    local start=$EPOCHREALTIME tidy cpp shell layering mutations scenarios total lint_build_failed=0
+    local start=$EPOCHREALTIME tidy cpp shell layering mutations scenarios hardening total lint_build_failed=0
     mkdir -p build/logs
     say "Static checks"
     lint_step layering '^[^ ]*: ' tests/layering.sh
@@ -98,6 +103,8 @@ run_lint() {
     shell=$findings
     lint_step cppcheck ': (error|warning|performance|portability): ' cppcheck_all
     cpp=$findings
+    lint_step hardening '^hardening: ' hardening_all
+    hardening=$findings
     # Generated sources must exist before a file that includes them can be read.
     { configure clang clang && ninja -C build/clang; } >build/logs/lint_build.log 2>&1 </dev/null ||
         lint_build_failed=1
@@ -106,7 +113,7 @@ run_lint() {
     if [[ $lint_build_failed -ne 0 ]]; then
         say "    the clang build failed, so some files could not be judged: see build/logs/lint_build.log"
     fi
-    total=$((layering + mutations + scenarios + shell + cpp + tidy + lint_build_failed))
-    echo "{\"layering\":$layering,\"mutations\":$mutations,\"scenarios\":$scenarios,\"shellcheck\":$shell,\"cppcheck\":$cpp,\"clang_tidy\":$tidy,\"wall_s\":$(seconds_since "$start")}"
+    total=$((layering + mutations + scenarios + hardening + shell + cpp + tidy + lint_build_failed))
+    echo "{\"layering\":$layering,\"mutations\":$mutations,\"scenarios\":$scenarios,\"hardening\":$hardening,\"shellcheck\":$shell,\"cppcheck\":$cpp,\"clang_tidy\":$tidy,\"wall_s\":$(seconds_since "$start")}"
     [[ $total -eq 0 ]]
 }
