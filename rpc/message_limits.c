@@ -116,6 +116,10 @@ const struct rpc_message_limits *rpc_message_limits_of(const ProtobufCMessageDes
     return &others;
 }
 
+const struct rpc_message_limits *rpc_message_limits_at(size_t idx) {
+    return idx < sizeof(rows) / sizeof(rows[0]) ? &rows[idx] : NULL;
+}
+
 struct count {
     const struct rpc_message_limits *limits;
     uint32_t elements, fields;

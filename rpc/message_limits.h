@@ -19,6 +19,8 @@ struct rpc_message_limits {
 /* The row of a type (the table is in the .c file). Every type of flotilla.v1 that is received has
  * one; other packages' have bounds in common. */
 const struct rpc_message_limits *rpc_message_limits_of(const ProtobufCMessageDescriptor *type);
+/* The rows from 0 on; NULL after the last. */
+const struct rpc_message_limits *rpc_message_limits_at(size_t idx);
 
 /* TOO_LARGE: `error` names the type and the bound that it passes. INVALID: such bytes are no
  * message. */

@@ -1,10 +1,7 @@
-/* A protocol-buffer message from any bytes: refused, or unpacked within memory that its bounds
- * allow.
- *
- *   input := which type u8 ‖ bytes */
+/* Any bytes as each type of protocol-buffer message that is received: refused, or unpacked within
+ * a budget of memory. No type can be unpacked without a row of limits, so the rows are all types.
+ */
 #include "base/assert.h"
-#include "flotilla/v1/kv.pb-c.h"
-#include "flotilla/v1/placement.pb-c.h"
 #include "rpc/message.h"
 #include "rpc/message_limits.h"
 
@@ -14,33 +11,31 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    static const ProtobufCMessageDescriptor *const types[] = {
-        &flotilla__v1__write_request__descriptor,
-        &flotilla__v1__pipe_request__descriptor,
-        &flotilla__v1__batch_get_request__descriptor,
-        &flotilla__v1__heartbeat_request__descriptor,
-        &flotilla__v1__heartbeat_response__descriptor,
-        &flotilla__v1__get_ranges_response__descriptor,
-        &flotilla__v1__timestamp_request__descriptor,
-        &flotilla__v1__pipe_response__descriptor,
-        &flotilla__v1__transact_request__descriptor,
-        &flotilla__v1__outcome_request__descriptor,
-    };
-    if (size == 0) return 0;
-    const ProtobufCMessageDescriptor *type = types[data[0] % (sizeof(types) / sizeof(types[0]))];
-    const struct rpc_message_limits *limits = rpc_message_limits_of(type);
-    struct slice bytes = slice_make(data + 1, size - 1);
-    struct arena arena;
+static size_t budget_bytes(const struct rpc_message_limits *limits, struct slice bytes) {
+    size_t fields = bytes.len / 2 < limits->fields_max ? bytes.len / 2 : limits->fields_max;
+    return (fields + 1) * FIELD_BYTES + 2 * bytes.len + 65536;
+}
+
+/* As a request, which is all that is done to a response and a search for unknown fields. */
+static void unpack(struct arena *arena, const struct rpc_message_limits *limits,
+                   struct slice bytes) {
     struct buf error = {0};
     ProtobufCMessage *message = NULL;
-    arena_init(&arena, 0);
-    enum status checked = rpc_message_check(limits, type, bytes, &error);
-    enum status status = rpc_message_unpack_response(&arena, type, bytes, &error, &message);
-    if (checked != STATUS_OK) ASSERT(status == STATUS_INVALID && arena.used_bytes == 0);
-    if (status != STATUS_OK) ASSERT_CMP(error.len, >, 0);
-    ASSERT_CMP(arena.used_bytes, <=, (bytes.len / 2 + 1) * FIELD_BYTES + 2 * bytes.len + 65536);
+    enum status checked = rpc_message_check(limits, limits->type, bytes, &error);
+    buf_clear(&error);
+    enum status status = rpc_message_unpack_request(arena, limits->type, bytes, &error, &message);
+    if (checked != STATUS_OK) ASSERT(status == STATUS_INVALID && arena->used_bytes == 0);
+    ASSERT(status == STATUS_OK ? protobuf_c_message_check(message) : error.len > 0);
+    ASSERT_CMP(arena->used_bytes, <=, budget_bytes(limits, bytes));
     buf_done(&error);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    struct arena arena = {0};
+    for (size_t i = 0; rpc_message_limits_at(i); i++) {
+        unpack(&arena, rpc_message_limits_at(i), slice_make(data, size));
+        arena_reset(&arena);
+    }
     arena_done(&arena);
     return 0;
 }

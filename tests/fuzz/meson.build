@@ -21,7 +21,7 @@ fuzz_targets = [
   ['range_reply', [range_dep]],
   ['range_request', [range_dep]],
   ['rpc_frame', [rpc_dep]],
-  ['rpc_message', [rpc_dep], rpc_proto_headers, rpc_proto_inc],
+  ['rpc_message', [rpc_dep]],
   ['snapshot_frame', [range_dep]],
   ['txn_command', [txn_dep]],
   ['txn_outcome', [txn_dep]],
