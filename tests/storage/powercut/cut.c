@@ -106,7 +106,7 @@ static void bring_back(const char *directory, const char *names) {
         NEED(sscanf(at, " %255[^/]/%llu", name, &inode) == 2);
         snprintf(path, sizeof(path), "%s/%s", directory, name);
         snprintf(kept, sizeof(kept), "%s/kept/%llu", state, inode);
-        if (access(path, F_OK) != 0) (void)link(kept, path); /* not kept: it is elsewhere */
+        if (access(path, F_OK) != 0) (void)!link(kept, path); /* not kept: it is elsewhere */
     }
 }
 

@@ -113,7 +113,7 @@ static void keep(const char *path) {
     if (!below_root(path) || stat(path, &info) < 0) return;
     snprintf(kept, sizeof(kept), "%s/kept/%llu", getenv("POWERCUT_STATE"),
              (unsigned long long)info.st_ino);
-    (void)link(path, kept); /* it may be there already */
+    (void)!link(path, kept); /* it may be there already */
 }
 
 int unlink(const char *path) {
