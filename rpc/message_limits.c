@@ -176,8 +176,22 @@ static void count_field(struct count *count, const ProtobufCFieldDescriptor *fie
     if (is_message && has_bytes) count_message(count, field->descriptor, bytes, depth + 1);
 }
 
+/* The unpacker merges a single message that is given again, and copies its lists each time: memory
+ * grows with the square of the bytes. No encoder writes one twice. `seen` has a bit per field. */
+static bool is_given_again(const ProtobufCMessageDescriptor *type,
+                           const ProtobufCFieldDescriptor *field, uint64_t *seen) {
+    if (!field || field->type != PROTOBUF_C_TYPE_MESSAGE ||
+        field->label == PROTOBUF_C_LABEL_REPEATED)
+        return false;
+    ASSERT_CMP(type->n_fields, <=, 64);
+    uint64_t before = *seen;
+    *seen |= UINT64_C(1) << (field - type->fields);
+    return *seen == before;
+}
+
 static void count_message(struct count *count, const ProtobufCMessageDescriptor *type,
                           struct slice bytes, unsigned depth) {
+    uint64_t seen = 0;
     struct decoder in = decoder_make(bytes);
     if (depth > DEPTH_MAX) count->malformed = true;
     while (within(count) && decoder_left(&in) > 0) {
@@ -207,8 +221,10 @@ static void count_message(struct count *count, const ProtobufCMessageDescriptor 
             count->malformed = true;
             return;
         }
-        count_field(count, protobuf_c_message_descriptor_get_field(type, (unsigned)(key >> 3)),
-                    value, has_bytes, depth);
+        const ProtobufCFieldDescriptor *field =
+            protobuf_c_message_descriptor_get_field(type, (unsigned)(key >> 3));
+        if (is_given_again(type, field, &seen)) count->malformed = true;
+        count_field(count, field, value, has_bytes, depth);
     }
 }
 

@@ -9,6 +9,7 @@
 #include "placement/limits.h"
 #include "rpc/kv_client.h"
 #include "rpc/message.h"
+#include "rpc/wire.h"
 
 #define WAIT_US 10000000u
 
@@ -61,6 +62,24 @@ Test(rpc_message, a_request_may_not_have_unknown_fields) {
         cr_assert(strstr((const char *)error.data, cases[i].field), "%s", (char *)error.data);
         buf_done(&error);
     }
+    arena_done(&arena);
+}
+
+/* A report that gives its descriptor again and again, with one replica each time. */
+Test(rpc_message, a_single_message_given_again_takes_no_memory) {
+    struct arena arena = {0};
+    struct buf report = {0}, heartbeat = {0}, error = {0};
+    ProtobufCMessage *message = NULL;
+    for (int i = 0; i < 4000; i++)
+        rpc_wire_append_bytes(&report, 10, SLICE_LITERAL("\x3a\x00"));
+    rpc_wire_append_bytes(&heartbeat, 11, slice_from_buf(&report));
+    cr_expect_eq(rpc_message_unpack_request(&arena, &flotilla__v1__heartbeat_request__descriptor,
+                                            slice_from_buf(&heartbeat), &error, &message),
+                 STATUS_INVALID);
+    cr_expect_eq(arena.used_bytes, 0, "%zu bytes took %zu", heartbeat.len, arena.used_bytes);
+    buf_done(&report);
+    buf_done(&heartbeat);
+    buf_done(&error);
     arena_done(&arena);
 }
 
