@@ -108,7 +108,7 @@ static int run_admin(const struct config_table *table, void (*run)(struct admin 
     }
     /* The answer speaks for itself; connections coming and going do not matter here. */
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
-    admin.loop = rpc_loop_new();
+    admin.loop = security_loop_new();
     run(&admin);
     rpc_loop_free(admin.loop);
     config_free_values(table, &admin.options);

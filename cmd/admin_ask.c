@@ -13,7 +13,7 @@ bool admin_asker_init(struct admin_asker *asker, const char *command, const char
     /* The answer speaks for itself; connections coming and going do not matter here. */
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
     *asker = (struct admin_asker){
-        .command = command, .loop = rpc_loop_new(), .timeout_us = timeout_ms * 1000};
+        .command = command, .loop = security_loop_new(), .timeout_us = timeout_ms * 1000};
     const struct placement_client_config config = {
         .loop = asker->loop, .addresses = placement, .timeout_ms = (uint32_t)timeout_ms};
     if (placement_client_new(&config, &asker->text, &asker->client) == STATUS_OK) return true;

@@ -140,7 +140,7 @@ static void map_came(void *ctx, enum status status, struct slice text,
 static void ask_all(struct contention *command) {
     struct placement_client *placement = NULL;
     struct buf error = {0};
-    command->loop = rpc_loop_new();
+    command->loop = security_loop_new();
     const struct placement_client_config config = {.loop = command->loop,
                                                    .addresses = command->options.placement,
                                                    .timeout_ms =

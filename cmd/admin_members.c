@@ -358,7 +358,7 @@ static int run(const struct config_table *table, int (*part)(struct members_comm
         break;
     }
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
-    command.loop = rpc_loop_new();
+    command.loop = security_loop_new();
     command.deadline_us = rpc_loop_now_us(command.loop) + command.options.timeout_s * 1000000;
     const struct placement_client_config config = {.loop = command.loop,
                                                    .addresses = command.options.placement};

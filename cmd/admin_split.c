@@ -144,7 +144,7 @@ static int run(const struct config_table *table, enum router_op op, int argument
         break;
     }
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
-    split.loop = rpc_loop_new();
+    split.loop = security_loop_new();
     split.deadline_us = rpc_loop_now_us(split.loop) + split.options.timeout_s * 1000000;
     if (admin_router_new(split.loop, split.options.placement, NULL, REQUEST_US, &error,
                          &split.runtime) != STATUS_OK)

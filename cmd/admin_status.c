@@ -346,7 +346,7 @@ static int run_status(int argument_count, char **arguments) {
     }
     /* The answer speaks for itself; connections coming and going do not matter here. */
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
-    command.loop = rpc_loop_new();
+    command.loop = security_loop_new();
     do {
         command = (struct status_command){.options = command.options, .loop = command.loop};
         if (command.options.node[0])

@@ -94,7 +94,7 @@ enum status load_run_open(struct load_run *run, const char *command, const char 
     *run = (struct load_run){.command = command, .unit = unit, .options = options};
     enum status status = check_options(options, error);
     if (status != STATUS_OK) return status;
-    run->loop = rpc_loop_new();
+    run->loop = security_loop_new();
     run->session = open_session(run);
     run->signals = signals_watch(run->loop, signal_caught, run);
     return bench_session_check(run->session, error);

@@ -139,7 +139,7 @@ static bool run_phases(struct run *run, cJSON *figures) {
 static bool make_history(struct run *run, cJSON *figures) {
     const struct kv_client_config config = {.address = run->options->router};
     uint32_t count = (uint32_t)run->options->clients;
-    run->loop = rpc_loop_new();
+    run->loop = security_loop_new();
     run->connection = kv_client_new(run->loop, &config);
     run->runners = memory_alloc(count * sizeof(*run->runners));
     struct signals *signals = signals_watch(run->loop, on_signal, run);

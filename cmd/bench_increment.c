@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/assert.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "cmd/commands.h"
@@ -70,8 +69,14 @@ static enum flotilla_code increment(struct flotilla_txn *txn, void *ctx) {
 static void *run_client(void *ctx) {
     const struct flotilla_options options = {.timeout_ms = TIMEOUT_MS};
     struct client *client = ctx;
-    struct flotilla *db = flotilla_open(client->router);
-    ASSERT(db); /* the addresses were checked as an option */
+    struct buf error = {0};
+    struct flotilla *db = security_connect(client->router, &error);
+    if (!db) {
+        common_complain(increment_table.command, &error);
+        buf_done(&error);
+        client->failed = true;
+        return NULL;
+    }
     do {
         client->failed = flotilla_run(db, &options, increment, client) != FLOTILLA_OK;
         client->committed += !client->failed;

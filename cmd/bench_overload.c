@@ -336,7 +336,7 @@ static int bench_overload(int argument_count, char **arguments) {
     enum common_load loaded =
         common_load(&overload_table, argument_count, arguments, &options, &options.common);
     if (loaded != COMMON_GO_ON) return loaded == COMMON_HELP_SHOWN ? CMD_OK : CMD_USAGE;
-    struct overload overload = {.options = &options, .loop = rpc_loop_new()};
+    struct overload overload = {.options = &options, .loop = security_loop_new()};
     overload.session = open_session(&overload);
     struct signals *signals = signals_watch(overload.loop, signal_caught, &overload);
     uint32_t count = options.ranges > 1 ? 4 : 2;

@@ -199,7 +199,7 @@ static int run_stages(const struct stages_options *options) {
     struct buf error = {0};
     struct bench_stages *before = NULL, *after = NULL;
     struct stages_source source = {
-        .loop = rpc_loop_new(), .router = options->router, .placement = options->placement};
+        .loop = security_loop_new(), .router = options->router, .placement = options->placement};
     enum status status = stages_fetch(&source, &before, &error);
     if (status == STATUS_OK) {
         (void)rpc_loop_run_until(source.loop, &never, options->duration_s * 1000000);

@@ -43,6 +43,11 @@ static enum status apply_common(const struct common_options *common, const char 
     return STATUS_OK;
 }
 
+/* Its table has SECURITY_OPTIONS, and not those of a server. */
+static bool is_client(const struct security_options *options) {
+    return options->certs_dir && !options->tls_mode;
+}
+
 enum common_load common_load(const struct config_table *table, int argument_count, char **arguments,
                              void *target, const struct common_options *common) {
     bool help = false;
@@ -56,6 +61,11 @@ enum common_load common_load(const struct config_table *table, int argument_coun
         (void)fwrite(text.data, 1, text.len, stdout); /* nobody to tell when stdout is gone */
         result = COMMON_HELP_SHOWN;
     } else if (common && apply_common(common, table->command) != STATUS_OK) {
+        config_free_values(table, target);
+        result = COMMON_USAGE;
+    } else if (common && is_client(&common->security) &&
+               security_apply_client(&common->security, table, target, &text) != STATUS_OK) {
+        common_complain(table->command, &text);
         config_free_values(table, target);
         result = COMMON_USAGE;
     }

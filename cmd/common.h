@@ -6,24 +6,27 @@
 #include "base/config.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "cmd/security_options.h"
 
 /* First member of every command's configuration struct that uses COMMON_OPTIONS. */
 struct common_options {
     char *log_level;
     bool log_user_keys;
     bool batch_scheduling;
+    struct security_options security;
 };
 
 /* Entries for a command's option table. */
 #define COMMON_OPTIONS(type)                                                                      \
-    {"log-level",                                                                                 \
-     CONFIG_TEXT,                                                                                 \
-     offsetof(type, common.log_level),                                                            \
-     "info",                                                                                      \
-     "",                                                                                          \
-     0,                                                                                           \
-     0,                                                                                           \
-     "what to log: debug, info, warn, error or none"},                                            \
+    SECURITY_OPTIONS(offsetof(type, common.security)),                                            \
+        {"log-level",                                                                             \
+         CONFIG_TEXT,                                                                             \
+         offsetof(type, common.log_level),                                                        \
+         "info",                                                                                  \
+         "",                                                                                      \
+         0,                                                                                       \
+         0,                                                                                       \
+         "what to log: debug, info, warn, error or none"},                                        \
         {"log-user-keys",                                                                         \
          CONFIG_BOOL,                                                                             \
          offsetof(type, common.log_user_keys),                                                    \

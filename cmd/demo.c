@@ -331,7 +331,7 @@ static enum status start_cluster(struct demo *demo) {
 /* Everything in this process, and then the cluster's birth. */
 static enum status connect_all(struct demo *demo) {
     const struct demo_options *options = &demo->options;
-    demo->loop = rpc_loop_new();
+    demo->loop = security_loop_new();
     struct bench_session_config session = {
         .addresses = (const char *)demo->cluster.router_address.data,
         .clients = (uint32_t)options->clients,

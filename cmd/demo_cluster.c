@@ -143,6 +143,7 @@ static enum status start_placement(struct demo_cluster *cluster, const char *spl
     texts_make(&texts, cluster, &cluster->placement, "placement", cluster->placement_port);
     const char *factor = cluster->node_count >= 3 ? "3" : "1";
     const char *arguments[] = {"placement",
+                               "--insecure",
                                "--data-dir",
                                text_of(&texts.data_dir),
                                "--listen",
@@ -173,10 +174,10 @@ static enum status launch_node(struct demo_cluster *cluster, uint32_t index, str
     snprintf(file_name, sizeof(file_name), "node%u", index + 1);
     texts_make(&texts, cluster, &node->child, file_name, node->port);
     /* The last nodes to stop have nobody to hand leaders to: no long drain. */
-    const char *arguments[] = {"node", "--data-dir", text_of(&texts.data_dir), "--listen",
-                               text_of(&texts.listen), "--ready-file", text_of(&texts.ready_file),
-                               "--placement", text_of(&cluster->placement_address), "--drain-ms",
-                               "500",
+    const char *arguments[] = {"node", "--insecure", "--data-dir", text_of(&texts.data_dir),
+                               "--listen", text_of(&texts.listen), "--ready-file",
+                               text_of(&texts.ready_file), "--placement",
+                               text_of(&cluster->placement_address), "--drain-ms", "500",
                                /* What is in memory alone counts for nothing yet. */
                                cluster->split_bytes ? "--write-buffer-bytes" : NULL, "2097152",
                                "--split-bytes", split_bytes, NULL};
@@ -199,6 +200,7 @@ static enum status start_router(struct demo_cluster *cluster, struct buf *error)
     snprintf(cluster->router.name, sizeof(cluster->router.name), "router");
     texts_make(&texts, cluster, &cluster->router, "router", cluster->router_port);
     const char *arguments[] = {"router",
+                               "--insecure",
                                "--listen",
                                text_of(&texts.listen),
                                "--ready-file",

@@ -185,7 +185,7 @@ static bool stay(struct dev_cluster *dev) {
 }
 
 static bool serve(struct dev_cluster *dev) {
-    dev->loop = rpc_loop_new();
+    dev->loop = security_loop_new();
     dev->signals = signals_watch(dev->loop, signal_caught, dev);
     bool good = wait_serves(dev);
     if (good) {

@@ -78,7 +78,7 @@ int kv_main(const struct config_table *table, int argument_count, char **argumen
     struct kv_session session = {.table = table, .options = options};
     const struct kv_client_config config = {.address = options->router, .fail_fast = true};
     session.turn_timer.fire = turn_timer_fired;
-    session.loop = rpc_loop_new();
+    session.loop = security_loop_new();
     session.client = kv_client_new(session.loop, &config);
     session.signals = signals_watch(session.loop, signal_caught, &session);
     session.deadline_us = rpc_loop_now_us(session.loop) + options->timeout_ms * 1000;
@@ -93,7 +93,7 @@ int kv_main(const struct config_table *table, int argument_count, char **argumen
 
 bool kv_probe_router(const char *command, const char *addresses) {
     const struct kv_client_config config = {.address = addresses, .fail_fast = true};
-    struct rpc_loop *loop = rpc_loop_new();
+    struct rpc_loop *loop = security_loop_new();
     struct kv_client *probe = kv_client_new(loop, &config);
     const bool never = false;
     for (uint32_t i = 0; i < PROBE_POLLS; i++) {

@@ -36,7 +36,7 @@ struct kv_options {
                  "addresses of routers, or of nodes, comma-separated; the first that answers"), \
         KV_ENTRY(type, "timeout-ms", CONFIG_U64, timeout_ms, "10000", "ms", 1, 3600000,         \
                  "give up after so long"),                                                      \
-    {                                                                                           \
+        SECURITY_OPTIONS(offsetof(type, kv.common.security)), {                                 \
         "log-level", CONFIG_TEXT, offsetof(type, kv.common.log_level), "error", "", 0, 0,       \
             "what to log: debug, info, warn, error or none"                                     \
     }

@@ -125,6 +125,7 @@ static const struct config_option node_option_table[] = {
              "refuse writes and hand leaders over with less free space on the disk; at most a "
              "quarter of the disk counts; 0: never"),
     DAEMON_OPTIONS(struct node_options),
+    SECURITY_SERVER_OPTIONS(struct node_options),
     COMMON_OPTIONS(struct node_options),
 };
 
@@ -434,7 +435,7 @@ static void tell_facts(void *ctx, struct rpc_node_facts *ret_facts) {
 }
 
 static enum status open_network(struct node_process *process, struct buf *error) {
-    process->loop = rpc_loop_new();
+    process->loop = security_loop_new();
     process->server = rpc_server_new(
         process->loop,
         &(struct rpc_server_config){.listen = process->options.listen,
@@ -534,6 +535,9 @@ static int cmd_node(int argument_count, char **arguments) {
     rpc_metrics_register();
     enum status status = check_options(&process.options, &error);
     if (status == STATUS_OK) status = daemon_start(&process.options.daemon, &error);
+    if (status == STATUS_OK)
+        status = security_apply_server(&process.options.common.security, PRINCIPAL_NODE,
+                                       process.options.listen, &error);
     if (status == STATUS_OK) status = open_engine(&process, &error);
     if (status == STATUS_OK) status = open_network(&process, &error);
     if (status != STATUS_OK) {

@@ -111,6 +111,7 @@ static const struct config_option placement_option_table[] = {
     PLACEMENT_KIND("json", CONFIG_BOOL, json, "false",
                    "--backup, --restore: one line of JSON, no text"),
     DAEMON_OPTIONS(struct placement_options),
+    SECURITY_SERVER_OPTIONS(struct placement_options),
     COMMON_OPTIONS(struct placement_options),
 };
 
@@ -317,7 +318,7 @@ static void signal_caught(void *ctx, uint32_t number) {
 }
 
 static enum status open_all(struct placement_process *process, struct buf *error) {
-    process->loop = rpc_loop_new();
+    process->loop = security_loop_new();
     process->signals = signals_watch(process->loop, signal_caught, process);
     enum status status = settle_identity(process, error);
     if (!status) make_server(process);
@@ -346,7 +347,9 @@ static void close_all(struct placement_process *process) {
 }
 
 static enum status serve(struct placement_process *process, struct buf *error) {
-    enum status status = open_engine(process, error);
+    enum status status = security_apply_server(&process->options.common.security,
+                                               PRINCIPAL_PLACEMENT, process->options.listen, error);
+    if (!status) status = open_engine(process, error);
     if (!status) status = open_all(process, error);
     if (status) return status;
     process->serves = true;
@@ -369,11 +372,17 @@ static enum status restore(struct placement_process *process, struct buf *error)
     return status;
 }
 
+static enum status back_up(const struct placement_options *options, struct buf *error) {
+    enum status status =
+        security_apply_client(&options->common.security, &placement_table, options, error);
+    if (status) return status;
+    return placement_backup_save(options->placement[0] ? options->placement : options->listen,
+                                 options->backup, options->json, error);
+}
+
 static enum status run(struct placement_process *process, struct buf *error) {
     const struct placement_options *options = &process->options;
-    if (options->backup[0])
-        return placement_backup_save(options->placement[0] ? options->placement : options->listen,
-                                     options->backup, options->json, error);
+    if (options->backup[0]) return back_up(options, error);
     return options->restore[0] ? restore(process, error) : serve(process, error);
 }
 

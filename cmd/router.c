@@ -55,6 +55,7 @@ static const struct config_option router_option_table[] = {
     ROUTER_U64("outstanding-bytes-max", outstanding_bytes_max, "268435456", "bytes", 16777216,
                UINT64_C(1) << 40, "the same in bytes"),
     DAEMON_OPTIONS(struct router_options),
+    SECURITY_SERVER_OPTIONS(struct router_options),
     COMMON_OPTIONS(struct router_options),
 };
 
@@ -95,7 +96,7 @@ static void mapped(void *ctx, bool born) {
 
 static enum status open_router(struct router_process *process, struct buf *error) {
     const struct router_options *options = &process->options;
-    process->loop = rpc_loop_new();
+    process->loop = security_loop_new();
     process->server =
         rpc_server_new(process->loop, &(struct rpc_server_config){.listen = options->listen});
     process->health = rpc_health_new(process->server);
@@ -161,6 +162,9 @@ static int cmd_router(int argument_count, char **arguments) {
     router_metrics_register();
     rpc_metrics_register();
     enum status status = daemon_start(&process.options.daemon, &error);
+    if (status == STATUS_OK)
+        status = security_apply_server(&process.options.common.security, PRINCIPAL_ROUTER,
+                                       process.options.listen, &error);
     if (status == STATUS_OK) status = open_router(&process, &error);
     if (status == STATUS_OK) status = tell_ready(&process, &error);
     if (status != STATUS_OK) {

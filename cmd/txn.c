@@ -45,6 +45,7 @@ static const struct config_option txn_option_table[] = {
                "for each statement"),
     TXN_OPTION("deadline-ms", CONFIG_U64, deadline_ms, "300000", "ms", 1, 300000,
                "for the whole transaction"),
+    SECURITY_OPTIONS(offsetof(struct txn_options, common.security)),
     TXN_OPTION("log-level", CONFIG_TEXT, common.log_level, "error", "", 0, 0,
                "what to log: debug, info, warn, error or none"),
 };
@@ -263,9 +264,10 @@ static int cmd_txn(int argument_count, char **arguments) {
     enum common_load load =
         common_load(&txn_table, argument_count, arguments, &options, &options.common);
     if (load != COMMON_GO_ON) return load == COMMON_USAGE ? CMD_USAGE : CMD_OK;
-    struct shell shell = {.options = &options, .db = flotilla_open(options.router)};
+    struct shell shell = {.options = &options};
+    shell.db = security_connect(options.router, &shell.error);
     signals_unblock();
-    int code = !shell.db           ? refuse(&shell, "--router needs an address: HOST:PORT")
+    int code = !shell.db           ? CMD_USAGE
                : options.status[0] ? run_status(&shell)
                                    : run_transaction(&shell);
     if (shell.error.len > 0) common_complain("txn", &shell.error);

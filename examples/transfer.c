@@ -1,6 +1,6 @@
 /* Moves an amount from one account to another, if the first has so much.
  *
- *   transfer ADDRESS FROM TO AMOUNT */
+ *   [FLOTILLA_CERTS_DIR=DIRECTORY] transfer ADDRESS FROM TO AMOUNT */
 #include <flotilla.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -30,9 +30,16 @@ static enum flotilla_code move(struct flotilla_txn *txn, void *ctx) {
 
 int main(int argc, char **argv) {
     int64_t amount = argc == 5 ? strtoll(argv[4], NULL, 10) : 0;
-    struct flotilla *db = amount > 0 ? flotilla_open(argv[1]) : NULL;
-    if (!db) {
+    if (amount <= 0) {
         fprintf(stderr, "usage: transfer HOST:PORT FROM TO AMOUNT\n");
+        return 2;
+    }
+    const struct flotilla_config config = {.addresses = argv[1],
+                                           .certs_dir = getenv("FLOTILLA_CERTS_DIR")};
+    char error[FLOTILLA_ERROR_BYTES];
+    struct flotilla *db = flotilla_connect(&config, error);
+    if (!db) {
+        fprintf(stderr, "%s\n", error);
         return 2;
     }
     struct transfer transfer = {.from = argv[2], .to = argv[3], .amount = amount};

@@ -11,6 +11,7 @@
  *  - Where there is no descriptor at all, one that is held back is given up for the moment it takes
  *    to accept and close whoever waits: he is refused, instead of waiting for nothing.
  *  - Errors of the peer's (it hung up meanwhile) are the next one's chance.
+ *  - Plaintext at a port that takes TLS too goes another way (security/dual_port.h).
  *
  * The core polls by edges: it must be told "nothing there" only when that is so, else who waits is
  * noticed only when the next one comes. */
@@ -28,6 +29,7 @@
 #include "base/log.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
+#include "rpc/security/dual_port.h"
 
 static _Atomic int held_back = -1;
 static _Atomic uint64_t said_us; /* when refusals were logged last; 0: not since there was room */
@@ -112,6 +114,10 @@ __attribute__((used)) int accept4(int listener, struct sockaddr *address, sockle
         int fd = accept_raw(listener, address, address_len, flags);
         if (fd >= 0 && (uint32_t)fd < descriptors_connection_end()) {
             say_room(fd);
+            if (dual_port_divert(fd)) {
+                errno = EINTR; /* The core asks again. */
+                return -1;
+            }
             return fd;
         }
         if (fd >= 0) {

@@ -1,7 +1,6 @@
 /* Channels and unary calls. One batch makes a call: its completion is the answer. */
 #include "rpc/client_internal.h"
 
-#include <grpc/grpc_security.h>
 #include <stdlib.h>
 
 #include "base/address.h"
@@ -27,8 +26,9 @@ struct client_call {
     struct rpc_timer retry_timer;
     struct rpc_task refuse_task; /* too large: answered without being made */
     size_t request_bytes;
-    grpc_slice request; /* kept for another attempt */
-    grpc_call *call;    /* of the attempt under way; NULL between attempts */
+    grpc_slice request;          /* kept for another attempt */
+    grpc_call *call;             /* of the attempt under way; NULL between attempts */
+    struct rpc_channel *channel; /* of that attempt; counted */
     grpc_byte_buffer *send_buffer, *response;
     grpc_metadata_array initial, trailing;
     grpc_status_code status;
@@ -37,44 +37,31 @@ struct client_call {
 
 /* ---- channels ---- */
 
-static void set_int(grpc_arg *args, size_t *count, const char *key, int value) {
-    args[*count].type = GRPC_ARG_INTEGER;
-    args[*count].key = (char *)key; /* The core only reads it. */
-    args[*count].value.integer = value;
-    (*count)++;
+static void start_stuck_timer(struct rpc_client *client) {
+    rpc_timer_start(client->loop, &client->stuck_timer,
+                    rpc_loop_now_us(client->loop) + RPC_TLS_RELOAD_US);
 }
 
-#define CLIENT_ARGS_MAX 24
+/* A stream may wait for a connection without a deadline. Its owner opens it again, and so comes to
+ * the new certificates. */
+static void close_stuck_streams(struct rpc_timer *timer) {
+    struct rpc_client *client = CONTAINER_OF(timer, struct rpc_client, stuck_timer);
+    for (struct list_node *node = client->streams.next; node != &client->streams;
+         node = node->next) {
+        struct rpc_stream *stream = CONTAINER_OF(node, struct rpc_stream, owner_node);
+        if (!stream->opened && stream->channel && rpc_channel_stuck(stream->channel))
+            rpc_stream_close(stream, RPC_UNAVAILABLE, "no connection with the former certificates");
+    }
+    start_stuck_timer(client);
+}
 
-/* Why each: the minimal stack saves a tenth of a call, and would switch deadlines off; retries are
- * made here, where it is known what may run twice; a pool of its own keeps each channel on its own
- * connection (snapshots must not share one with appends); pings notice a frozen or cut peer. */
-static grpc_channel *new_channel(const char *target) {
-    grpc_arg args[CLIENT_ARGS_MAX];
-    size_t count = 0;
-    set_int(args, &count, GRPC_ARG_MINIMAL_STACK, 1);
-    set_int(args, &count, GRPC_ARG_ENABLE_DEADLINE_CHECKS, 1);
-    set_int(args, &count, GRPC_ARG_ENABLE_RETRIES, 0);
-    set_int(args, &count, GRPC_ARG_ENABLE_CHANNELZ, 0);
-    set_int(args, &count, GRPC_ARG_HTTP2_BDP_PROBE, 0);
-    set_int(args, &count, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, RPC_WINDOW_BYTES);
-    set_int(args, &count, GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-    set_int(args, &count, GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-    set_int(args, &count, GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
-    set_int(args, &count, GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, RPC_CHANNEL_BACKOFF_MAX_MS);
-    set_int(args, &count, GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, RPC_CONNECT_TIMEOUT_MS);
-    set_int(args, &count, GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, RPC_CHANNEL_BACKOFF_MIN_MS);
-    set_int(args, &count, GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, RPC_CHANNEL_BACKOFF_MAX_MS);
-    set_int(args, &count, GRPC_ARG_KEEPALIVE_TIME_MS, RPC_KEEPALIVE_TIME_MS);
-    set_int(args, &count, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, RPC_KEEPALIVE_TIMEOUT_MS);
-    set_int(args, &count, GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
-    set_int(args, &count, GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
-    ASSERT_CMP(count, <=, CLIENT_ARGS_MAX);
-    grpc_channel_args channel_args = {.num_args = count, .args = args};
-    grpc_channel_credentials *insecure = grpc_insecure_credentials_create();
-    grpc_channel *channel = grpc_channel_create(target, insecure, &channel_args);
-    grpc_channel_credentials_release(insecure);
-    return channel;
+struct rpc_channel *rpc_client_channel(struct rpc_client *client, const char *method) {
+    if (!client->channel || !rpc_channel_usable(client->channel, method)) {
+        rpc_channel_unref(client->channel);
+        client->channel = rpc_channel_new(client->loop, client->address, method);
+        if (client->channel->tls) start_stuck_timer(client);
+    }
+    return rpc_channel_ref(client->channel);
 }
 
 /* Of HOST:PORT; 0 for a list. */
@@ -86,16 +73,13 @@ static uint16_t port_of(const char *address) {
 
 struct rpc_client *rpc_client_new(struct rpc_loop *loop, const char *address) {
     struct rpc_client *client = MEMORY_NEW(struct rpc_client);
-    struct buf target = {0};
-    rpc_target_from_address(&target, address);
     client->loop = loop;
     client->address = strdup(address);
     if (!client->address) fatal("out of memory");
-    client->channel = new_channel((const char *)target.data);
+    client->stuck_timer.fire = close_stuck_streams;
     rpc_cork_init(&client->cork, loop, RPC_CORK_DIALLED, port_of(address));
     list_init(&client->calls);
     list_init(&client->streams);
-    buf_done(&target);
     return client;
 }
 
@@ -104,7 +88,7 @@ const char *rpc_client_address(const struct rpc_client *client) {
 }
 
 void rpc_client_hurry(struct rpc_client *client) {
-    grpc_channel_reset_connect_backoff(client->channel);
+    if (client->channel) grpc_channel_reset_connect_backoff(client->channel->core);
 }
 
 /* ---- unary calls ---- */
@@ -131,7 +115,8 @@ static void attempt_done(struct rpc_tag *tag, bool ok);
 static void start_attempt(struct client_call *call) {
     uint64_t now_us = rpc_loop_now_us(call->loop);
     uint64_t left_us = call->deadline_us > now_us ? call->deadline_us - now_us : 0;
-    call->call = grpc_channel_create_call(call->client->channel, NULL, GRPC_PROPAGATE_DEFAULTS,
+    call->channel = rpc_client_channel(call->client, call->method);
+    call->call = grpc_channel_create_call(call->channel->core, NULL, GRPC_PROPAGATE_DEFAULTS,
                                           rpc_loop_queue(call->loop),
                                           grpc_slice_from_static_string(call->method), NULL,
                                           rpc_deadline_from_timeout(left_us), NULL);
@@ -200,6 +185,7 @@ static void attempt_done(struct rpc_tag *tag, bool ok) {
     grpc_metadata_array_destroy(&call->trailing);
     grpc_slice_unref(call->status_text);
     grpc_call_unref(call->call);
+    rpc_channel_unref(call->channel);
     call->call = NULL;
     if (!again) free_call(call);
 }
@@ -266,7 +252,8 @@ void rpc_client_free(struct rpc_client *client) {
             free_call(call); /* It waited for its next attempt. */
     }
     rpc_cork_done(&client->cork);
-    grpc_channel_destroy(client->channel);
+    rpc_timer_stop(client->loop, &client->stuck_timer);
+    rpc_channel_unref(client->channel);
     free(client->address);
     memory_free(client);
 }

@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_RPC_CLIENT_INTERNAL_H
 #define FLOTILLA_RPC_CLIENT_INTERNAL_H
 
+#include "rpc/channel.h"
 #include "rpc/client.h"
 #include "rpc/core.h"
 #include "rpc/cork.h"
@@ -10,13 +11,16 @@
 
 struct rpc_client {
     struct rpc_loop *loop;
-    char *address; /* owned */
-    grpc_channel *channel;
-    struct rpc_cork cork;     /* of unary calls */
-    struct list_node calls;   /* unary, not answered yet */
-    struct list_node streams; /* open */
+    char *address;                /* owned */
+    struct rpc_channel *channel;  /* of the last call; counted; NULL before the first */
+    struct rpc_timer stuck_timer; /* with TLS */
+    struct rpc_cork cork;         /* of unary calls */
+    struct list_node calls;       /* unary, not answered yet */
+    struct list_node streams;     /* open */
 };
 
+/* A reference to the channel for a new call of `method`. */
+struct rpc_channel *rpc_client_channel(struct rpc_client *client, const char *method);
 /* Tries to connect now, whatever the channel's own back-off says. */
 void rpc_client_hurry(struct rpc_client *client);
 

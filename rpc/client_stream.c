@@ -9,6 +9,8 @@ static void stream_over(struct rpc_stream *stream) {
 
 static void close_done(struct rpc_tag *tag, bool ok) {
     struct rpc_stream *stream = CONTAINER_OF(tag, struct rpc_stream, close_tag);
+    rpc_channel_unref(stream->channel);
+    stream->channel = NULL;
     rpc_stream_mark_finished(stream);
     rpc_stream_settled(stream);
 }
@@ -63,13 +65,15 @@ struct rpc_stream *rpc_client_open(struct rpc_client *client, const char *method
     ASSERT(rpc_loop_on_thread(client->loop));
     gpr_timespec deadline =
         rpc_deadline_from_timeout(options->timeout_us ? options->timeout_us : UINT64_MAX);
+    struct rpc_channel *channel = rpc_client_channel(client, method);
     grpc_call *call = grpc_channel_create_call(
-        client->channel, NULL, GRPC_PROPAGATE_DEFAULTS, rpc_loop_queue(client->loop),
+        channel->core, NULL, GRPC_PROPAGATE_DEFAULTS, rpc_loop_queue(client->loop),
         grpc_slice_from_static_string(method), NULL, deadline, NULL);
     struct rpc_stream *stream =
         rpc_stream_new(client->loop, false, call, deadline, &options->stream);
     stream->events = events;
     stream->ctx = ctx;
+    stream->channel = channel;
     stream->owner = client;
     stream->on_over = stream_over;
     stream->open_tag.done = open_done;

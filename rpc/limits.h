@@ -38,6 +38,10 @@
 #define RPC_SERVER_HANDSHAKE_TIMEOUT_MS 10000
 /* A connection without calls is closed after this; channels connect again when they need one. */
 #define RPC_CONNECTION_IDLE_MS 300000
+/* With TLS, an older connection takes no new calls: certificates are verified again. */
+#define RPC_TLS_CONNECTION_AGE_MS_DEFAULT 3600000u
+/* The certificate directory is read so often. */
+#define RPC_TLS_RELOAD_US 1000000u
 /* Connections that are refused at a time while there is no room; then the loop turns. */
 #define RPC_REFUSALS_PER_TURN 4096u
 /* How often that is logged. */

@@ -20,6 +20,7 @@
 #include "rpc/core.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
+#include "rpc/security/tls_internal.h"
 
 /* How long rpc_loop_free waits for the core to give everything back. */
 #define LOOP_SETTLE_US 10000000u
@@ -39,6 +40,7 @@ struct rpc_loop {
     struct list_node *next_hook; /* cursor of the running walk, so that a hook may remove others */
     size_t held;                 /* rpc_loop_hold minus rpc_loop_release */
     bool in_turn;
+    struct rpc_tls *tls; /* owned; NULL: plaintext */
 };
 
 /* Its address is different in every thread. */
@@ -85,6 +87,16 @@ struct rpc_loop *rpc_loop_new(void) {
     list_init(&loop->idle_hooks);
     loop->next_hook = &loop->hooks;
     return loop;
+}
+
+void rpc_loop_take_tls(struct rpc_loop *loop, struct rpc_tls *tls) {
+    ASSERT(!loop->tls);
+    loop->tls = tls;
+    if (tls) rpc_tls_watch(tls, loop);
+}
+
+struct rpc_tls *rpc_loop_tls(const struct rpc_loop *loop) {
+    return loop->tls;
 }
 
 grpc_completion_queue *rpc_loop_queue(struct rpc_loop *loop) {
@@ -310,6 +322,7 @@ void rpc_loop_free(struct rpc_loop *loop) {
     settle(loop);
     run_tasks(loop);
     ASSERT_CMP(loop->held, ==, 0);
+    rpc_tls_free(loop->tls);
     ASSERT_CMP(loop->timers.count, ==, 0);
     ASSERT(list_empty(&loop->hooks) && list_empty(&loop->last_hooks));
     ASSERT(list_empty(&loop->idle_hooks));

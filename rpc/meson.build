@@ -1,13 +1,21 @@
-# The core without TLS. Calls inside a static one are cheaper: about a tenth of a call's CPU (rpc/README.md).
+# Calls inside a static core are cheaper: about a tenth of a call's CPU (rpc/README.md).
 grpc_static = get_option('buildtype') == 'release' and not sanitized
-grpc_core_dep = dependency('grpc_unsecure', include_type: 'system', static: grpc_static)
+grpc_core_dep = dependency('grpc', include_type: 'system', static: grpc_static)
 grpc_dep = [grpc_core_dep]
-# Debian's description of the static core leaves out what it needs; that of ./dev libraries is complete.
+# OpenSSL stays a shared library, so that the system's updates reach it. Debian's description of the
+# core would link it statically, so its parts are named one by one; that of ./dev libraries is right.
 if grpc_static and grpc_core_dep.get_variable('flotilla_build', default_value: '') == ''
+  grpc_dep = [meson.get_compiler('c').find_library('grpc', static: true)]
+  foreach name : run_command('pkg-config', '--print-requires', 'grpc', check: true).stdout().split()
+    if name != 'openssl'
+      grpc_dep += dependency(name, include_type: 'system', static: true)
+    endif
+  endforeach
   foreach name : ['address_sorting', 'upb', 'cares', 're2', 'z']
     grpc_dep += meson.get_compiler('c').find_library(name)
   endforeach
 endif
+grpc_dep += dependency('openssl', include_type: 'system')
 if grpc_static
   foreach name : ['stdc++', 'm']
     grpc_dep += meson.get_compiler('c').find_library(name)
@@ -25,6 +33,13 @@ rpc_sources = files(
   'placement_queries.c', 'placement_service.c',
   'member_requests.c', 'member_service.c',
   'node_maintenance.c',
+  'channel.c',
+  'security/dual_port.c',
+  'security/listener.c',
+  'security/loopback.c',
+  'security/tls.c',
+  'security/tls_client.c',
+  'security/tls_files.c',
   'accept.c', 'client.c', 'client_stream.c', 'connection.c', 'core.c', 'cork.c', 'frame.c', 'handshake.c', 'health.c', 'link.c', 'loop.c',
   'local_session.c', 'message.c', 'message_limits.c', 'metrics.c', 'metrics_service.c', 'node_client.c', 'node_peers.c', 'node_relays.c', 'node_service.c', 'node_sessions.c', 'node_status.c', 'peers.c', 'reflection.c',
   'reflection_index.c', 'relay.c',

@@ -23,6 +23,12 @@
     X(rpc_stream_messages_received_total, COUNTER, "messages", "messages received")            \
     X(rpc_stream_bytes_received_total, COUNTER, "bytes", "message bytes received")             \
     X(rpc_stream_queue_full_total, COUNTER, "messages", "messages refused by a full queue")    \
+    X(rpc_tls_certificate_expiry_s, GAUGE, "s",                                                \
+      "Unix time at which the certificate or its CA expires; 0: no TLS")                       \
+    X(rpc_tls_reloads_total, COUNTER, "reloads", "changes of the certificate files taken")     \
+    X(rpc_tls_reload_failures_total, COUNTER, "reloads", "readings that found unusable files") \
+    X(rpc_tls_plaintext_connections_total, COUNTER, "connections",                             \
+      "plaintext connections accepted beside TLS")                                             \
     X(rpc_link_up_total, COUNTER, "links", "links that came up")                               \
     X(rpc_link_down_total, COUNTER, "links", "links that were lost")                           \
     X(rpc_relay_up_total, COUNTER, "relays", "nodes that were reached through another one")    \

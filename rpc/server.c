@@ -11,7 +11,6 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <grpc/grpc_security.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,6 +24,7 @@
 #include "base/memory.h"
 #include "rpc/accept.h"
 #include "rpc/metrics.h"
+#include "rpc/security/tls_internal.h"
 
 /* How long rpc_server_free waits for the port to be free, when it can wait. */
 #define SERVER_SETTLE_US 5000000u
@@ -49,7 +49,7 @@ static void set_quota(grpc_arg *args, size_t *count, grpc_resource_quota *quota)
 /* Why each: SO_REUSEPORT would let a second server take the same port without an error; pings keep
  * silent connections honest both ways and must not be punished; tracing for channelz costs and
  * nobody reads it. */
-static grpc_server *new_core(void) {
+static grpc_server *new_core(const struct rpc_tls *tls) {
     grpc_arg args[SERVER_ARGS_MAX];
     size_t count = 0;
     set_int(args, &count, GRPC_ARG_ALLOW_REUSEPORT, 0);
@@ -63,6 +63,9 @@ static grpc_server *new_core(void) {
     set_int(args, &count, GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 1);
     set_int(args, &count, GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0);
     set_int(args, &count, GRPC_ARG_MAX_CONNECTION_IDLE_MS, RPC_CONNECTION_IDLE_MS);
+    if (tls)
+        set_int(args, &count, GRPC_ARG_MAX_CONNECTION_AGE_MS,
+                (int)rpc_tls_connection_age_ms_max(tls));
     set_int(args, &count, GRPC_ARG_ENABLE_CHANNELZ, 0);
     set_int(args, &count, GRPC_ARG_HTTP2_BDP_PROBE, 0);
     set_int(args, &count, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, RPC_WINDOW_BYTES);
@@ -91,7 +94,7 @@ struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server
     server->unknown.server = server;
     list_init(&server->calls);
     list_init(&server->streams);
-    server->core = new_core();
+    server->core = new_core(rpc_loop_tls(loop));
     grpc_server_register_completion_queue(server->core, rpc_loop_queue(loop), NULL);
     rpc_loop_hold(loop);
     return server;
@@ -161,6 +164,7 @@ static void take_unknown(struct rpc_server *server, struct rpc_accept *accept) {
 static void free_when_idle(struct rpc_server *server) {
     if (!server->freed || !server->shut_down || server->accepts_open > 0) return;
     grpc_server_destroy(server->core);
+    rpc_listener_done(&server->listener);
     struct rpc_loop *loop = server->loop;
     if (server->gone) *server->gone = true;
     free(server->listen);
@@ -248,11 +252,10 @@ enum status rpc_server_start(struct rpc_server *server, struct buf *error) {
         return STATUS_INVALID;
     }
     rpc_accept_prepare();
-    grpc_server_credentials *insecure = grpc_insecure_server_credentials_create();
-    int port = grpc_server_add_http2_port(server->core, server->listen, insecure);
-    grpc_server_credentials_release(insecure);
-    if (port <= 0) return explain_bind_failure(server->listen, error);
-    server->port = (uint16_t)port;
+    enum status status = rpc_listener_bind(&server->listener, server->loop, server->core,
+                                           server->listen, error, &server->port);
+    if (status == STATUS_UNAVAILABLE) return explain_bind_failure(server->listen, error);
+    if (status != STATUS_OK) return status;
     server->started = true;
     rpc_cork_init(&server->cork, server->loop, RPC_CORK_ACCEPTED, server->port);
     grpc_server_start(server->core);
@@ -320,6 +323,7 @@ void rpc_server_free(struct rpc_server *server) {
     bool waits = !rpc_loop_running(loop);
     /* It outlives this call only when waiting failed, and is taken back then. */
     if (waits) server->gone = &gone; /* cppcheck-suppress autoVariables */
+    rpc_listener_stop(&server->listener);
     server->shutdown_tag.done = shutdown_done;
     grpc_server_shutdown_and_notify(server->core, rpc_loop_queue(loop), &server->shutdown_tag);
     grpc_server_cancel_all_calls(server->core);

@@ -6,6 +6,7 @@
 #include "rpc/core.h"
 #include "rpc/cork.h"
 #include "rpc/limits.h"
+#include "rpc/security/listener.h"
 #include "rpc/server.h"
 #include "rpc/stream_internal.h"
 
@@ -34,6 +35,7 @@ struct rpc_server {
     struct rpc_server_config config; /* `listen` is owned; bounds are filled in */
     char *listen;
     grpc_server *core;
+    struct rpc_listener listener;
     uint16_t port;
     struct rpc_cork cork; /* of the answers to unary calls */
     bool started;

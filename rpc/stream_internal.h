@@ -57,6 +57,7 @@ struct rpc_stream {
     struct rpc_tag open_tag, message_tag, send_tag, finish_tag, close_tag;
     grpc_byte_buffer *receive_buffer;
     int was_cancelled;                     /* server */
+    struct rpc_channel *channel;           /* client: counted; NULL once finished */
     grpc_status_code status;               /* client */
     grpc_slice status_text;                /* client */
     grpc_metadata_array initial, trailing; /* client */

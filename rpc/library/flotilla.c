@@ -10,6 +10,8 @@
 #include "range/router/interactive.h"
 #include "rpc/kv_client.h"
 #include "rpc/library/renewer.h"
+#include "rpc/security/loopback.h"
+#include "rpc/security/tls.h"
 
 #define PAUSE_US_MIN 2000u
 #define PAUSE_DOUBLINGS_MAX 7u
@@ -108,21 +110,49 @@ static bool back_off(struct flotilla *db, uint32_t attempts, uint64_t deadline_u
     return true;
 }
 
-struct flotilla *flotilla_open(const char *addresses) {
-    if (address_list_problem(slice_from_text(addresses))) return NULL;
+/* Leaves *ret_tls alone for plaintext. */
+static enum status check_config(const struct flotilla_config *config, struct buf *error,
+                                struct rpc_tls **ret_tls) {
+    const char *problem = address_list_problem(slice_from_text(config->addresses));
+    if (!problem && config->certs_dir && config->certs_dir[0])
+        return rpc_tls_new(&(struct rpc_tls_config){.directory = config->certs_dir}, error,
+                           ret_tls);
+    if (!problem && !config->insecure && !rpc_all_loopback(config->addresses))
+        problem = "is beyond loopback: set certs_dir for TLS, or insecure for plaintext";
+    if (problem) buf_printf(error, "'%s' %s", config->addresses, problem);
+    return problem ? STATUS_INVALID : STATUS_OK;
+}
+
+static struct flotilla *open_take(const char *addresses, struct rpc_tls *tls) {
     const struct kv_client_config config = {.address = addresses};
     struct flotilla *db = MEMORY_NEW(struct flotilla);
     db->loop = rpc_loop_new();
+    rpc_loop_take_tls(db->loop, tls);
     db->client = kv_client_new(db->loop, &config);
     db->port = (struct router_port){.ctx = db, .submit = submit, .now_us = now_us};
     db->turn_timer.fire = on_turn;
     db->turn_hook.end_of_turn = on_end_of_turn;
     rpc_loop_add_hook(db->loop, &db->turn_hook);
     db->idle = true;
-    db->renewer = flotilla_renewer_new(addresses);
+    db->renewer = flotilla_renewer_new(addresses, tls);
     db->report.text = "";
     prng_init(&db->prng, prng_seed_from_system());
     return db;
+}
+
+struct flotilla *flotilla_connect(const struct flotilla_config *config,
+                                  char error[FLOTILLA_ERROR_BYTES]) {
+    struct buf text = {0};
+    struct rpc_tls *tls = NULL;
+    if (check_config(config, &text, &tls) == STATUS_OK) return open_take(config->addresses, tls);
+    (void)snprintf(error, FLOTILLA_ERROR_BYTES, "%s", (const char *)text.data); /* may be cut */
+    buf_done(&text);
+    return NULL;
+}
+
+struct flotilla *flotilla_open(const char *addresses) {
+    char error[FLOTILLA_ERROR_BYTES];
+    return flotilla_connect(&(struct flotilla_config){.addresses = addresses}, error);
 }
 
 void flotilla_close(struct flotilla *db) {

@@ -70,7 +70,20 @@ struct flotilla_report {
 
 struct flotilla_bytes flotilla_text(const char *text); /* borrows */
 
-/* "host:port" of routers or nodes, with commas; connects when needed. NULL: those are none. */
+struct flotilla_config {
+    const char *addresses; /* "host:port" of routers or nodes, with commas */
+    /* TLS, with ca.crt, tls.crt and tls.key of this directory, which are reloaded when they change
+     * (docs/security.md). NULL or "": plaintext. */
+    const char *certs_dir;
+    bool insecure; /* permits plaintext to other addresses than loopback */
+};
+
+#define FLOTILLA_ERROR_BYTES 512
+
+/* Connects when needed. NULL: the configuration cannot be used, and `error` says why. */
+struct flotilla *flotilla_connect(const struct flotilla_config *config,
+                                  char error[FLOTILLA_ERROR_BYTES]);
+/* The same with nothing but addresses: plaintext, to loopback only. */
 struct flotilla *flotilla_open(const char *addresses);
 void flotilla_close(struct flotilla *db); /* after its transactions are freed; NULL is fine */
 const struct flotilla_report *flotilla_last(const struct flotilla *db);

@@ -8,8 +8,9 @@
 #include "rpc/kv_client.h"
 
 struct flotilla_renewer {
-    struct buf addresses;  /* with a zero byte */
-    struct rpc_loop *loop; /* NULL: the thread has not begun */
+    const struct rpc_tls *tls; /* of the library's connection */
+    struct buf addresses;      /* with a zero byte */
+    struct rpc_loop *loop;     /* NULL: the thread has not begun */
     struct kv_client *client;
     struct rpc_timer timer;
     pthread_t thread;
@@ -53,6 +54,7 @@ static void start(struct flotilla_renewer *renewer) {
     const struct kv_client_config config = {.address = (const char *)renewer->addresses.data};
     sigset_t all, before;
     renewer->loop = rpc_loop_new();
+    rpc_loop_take_tls(renewer->loop, rpc_tls_copy(renewer->tls));
     renewer->client = kv_client_new(renewer->loop, &config);
     rpc_timer_start(renewer->loop, &renewer->timer, now_us(renewer) + RANGE_CLAIM_RENEW_US);
     ASSERT(sigfillset(&all) == 0 && pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
@@ -60,9 +62,10 @@ static void start(struct flotilla_renewer *renewer) {
     ASSERT(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
 }
 
-struct flotilla_renewer *flotilla_renewer_new(const char *addresses) {
+struct flotilla_renewer *flotilla_renewer_new(const char *addresses, const struct rpc_tls *tls) {
     struct flotilla_renewer *renewer = MEMORY_NEW(struct flotilla_renewer);
     renewer->addresses = buf_from_slice(slice_make(addresses, strlen(addresses) + 1));
+    renewer->tls = tls;
     renewer->timer.fire = on_timer;
     list_init(&renewer->renewals);
     ASSERT(pthread_mutex_init(&renewer->mutex, NULL) == 0);

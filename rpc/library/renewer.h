@@ -6,6 +6,7 @@
 
 #include "base/list.h"
 #include "range/router/interactive.h"
+#include "rpc/security/tls.h"
 
 struct flotilla_renewer;
 
@@ -18,8 +19,8 @@ struct flotilla_renewal {
     bool seen; /* by an earlier round */
 };
 
-/* Copies the addresses. The thread begins with the first lock. */
-struct flotilla_renewer *flotilla_renewer_new(const char *addresses);
+/* Copies the addresses, borrows `tls` (NULL: plaintext). The thread begins with the first lock. */
+struct flotilla_renewer *flotilla_renewer_new(const char *addresses, const struct rpc_tls *tls);
 void flotilla_renewer_free(struct flotilla_renewer *renewer);
 /* From now on renews what the transaction holds now. NULL: nothing; say so before it is freed. */
 void flotilla_renewer_set(struct flotilla_renewer *renewer, struct flotilla_renewal *renewal,

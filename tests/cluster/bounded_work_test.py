@@ -73,7 +73,7 @@ class BoundedWork(unittest.TestCase):
         found, failed = [], []
 
         def scanner(number):
-            with grpc.insecure_channel(c.router_address) as channel:
+            with cluster.grpc_channel(c.router_address) as channel:
                 store = services.KeyValueStub(channel)
                 for at in range(SCANS):
                     try:
@@ -133,7 +133,7 @@ def main():
         kv, services = cluster.generated_client(c.directory)
         import grpc as grpc_
         grpc = grpc_
-        channel = grpc.insecure_channel(c.router_address)
+        channel = cluster.grpc_channel(c.router_address)
         stub = services.KeyValueStub(channel)
         fill()
         result = unittest.main(verbosity=2, exit=False).result

@@ -10,6 +10,7 @@ import contextlib
 import ctypes
 import json
 import os
+import pathlib
 import random
 import re
 import shutil
@@ -21,12 +22,14 @@ import tempfile
 import time
 
 BIN = os.environ.get("FLOTILLA_BIN", "")
+SECURE = os.environ.get("FLOTILLA_TEST_SECURE") == "1"  # TLS for every cluster that does not choose
 SKIP = 77  # exit code of a test that cannot run here
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 _libc = ctypes.CDLL("libc.so.6", use_errno=True)
 _PR_SET_PDEATHSIG = 1
 _used_ports = set()
+_client_certs = []  # the directory of root, of each secure cluster that is open
 # As _die_with_parent, for tests that use gRPC. A preexec_fn makes Python fork instead of vfork, and
 # gRPC's fork handler now and then hangs or aborts.
 _DIE_WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"]
@@ -76,8 +79,23 @@ def _die_with_parent():
 
 
 def environment():
-    """Ours without FLOTILLA_*: an operator's settings must not reach into tests."""
-    return {k: v for k, v in os.environ.items() if not k.startswith("FLOTILLA_")}
+    """Ours without FLOTILLA_*: an operator's settings must not reach into tests. While a secure
+    cluster is open, clients are its user root, unless they are given --certs-dir."""
+    clean = {k: v for k, v in os.environ.items() if not k.startswith("FLOTILLA_")}
+    if _client_certs:
+        return {**clean, "FLOTILLA_CERTS_DIR": _client_certs[-1]}
+    return {**clean, "FLOTILLA_INSECURE": "true"}
+
+
+def grpc_channel(address, options=(), certs=None):
+    """A stock client's channel: with the certificate directory `certs`, or as environment() says."""
+    import grpc
+    certs = certs or environment().get("FLOTILLA_CERTS_DIR")
+    if not certs:
+        return grpc.insecure_channel(address, options)
+    files = [pathlib.Path(certs, name) for name in ("ca.crt", "tls.key", "tls.crt")]
+    credentials = grpc.ssl_channel_credentials(*(f.read_bytes() if f.exists() else None for f in files))
+    return grpc.secure_channel(address, credentials, options)
 
 
 class Process:
@@ -162,14 +180,18 @@ class Process:
 class Cluster:
     """placement, nodes, router. As a context: started on entry, killed and removed on exit; on an
     exception the tails of all logs are printed first. Without `schedulers` nothing is moved but by the
-    test."""
+    test. With `secure` all speak TLS: the CA is in path("ca"), the certificates in certs(name)."""
 
     def __init__(self, nodes=3, ranges=8, replication=None, issuers=256, split_keys=None,
                  node_options=(), router_options=(), placement_options=(), directory=None,
-                 schedulers=False, members=1):
+                 schedulers=False, members=1, secure=SECURE):
         need_binary()
         self.directory = directory or tempfile.mkdtemp(prefix="flotilla-test-")
         atexit.register(shutil.rmtree, self.directory, ignore_errors=True)
+        self.secure = secure
+        if secure:
+            self.cert("create-ca")
+            _client_certs.append(self.issue("root", "user:root"))
         self.issuers = issuers
         self.ranges = ranges
         if split_keys is None:
@@ -182,7 +204,8 @@ class Cluster:
         self.placement = Process("placement", self.directory, [
             "placement", "--data-dir", self.path("placement"), "--listen", self.placement_address,
             "--replication-factor", replication, "--birth-nodes", nodes,
-            "--split-keys", split_keys, *self.placement_options], port)
+            "--split-keys", split_keys, *self.tls_options("placement", "placement"),
+            *self.placement_options], port)
         self.members = [self.placement]
         for number in range(2, members + 1):
             self.members.append(self.make_member(number))
@@ -192,24 +215,43 @@ class Cluster:
         self.router_address = f"127.0.0.1:{port}"
         self.router = Process("router", self.directory, [
             "router", "--listen", self.router_address, "--placement", self.placement_address,
-            *router_options], port)
+            *self.tls_options("router", "router"), *router_options], port)
 
     def path(self, name):
         return os.path.join(self.directory, name)
+
+    def certs(self, name):
+        """The certificate directory of a process or a user."""
+        return self.path(f"certs-{name}")
+
+    def cert(self, *arguments, ca="ca"):
+        """`flotilla cert`, which must succeed."""
+        code, _, err = run(["cert", *arguments, "--ca-dir", self.path(ca)])
+        assert code == 0, f"cert {arguments} exited with {code}: {err}"
+
+    def issue(self, name, principal, *options, ca="ca"):
+        """Makes or renews certs(name) for "user:ada", "node:3", "router" ...; returns that path."""
+        command = "create-client" if principal.startswith("user:") else "create-node"
+        self.cert(command, principal.removeprefix("user:"), "--certs-dir", self.certs(name), *options, ca=ca)
+        return self.certs(name)
+
+    def tls_options(self, name, principal):
+        return ["--certs-dir", self.issue(name, principal)] if self.secure else []
 
     def make_node(self, number, options=(), data_dir=None, wrapper=()):
         port = free_port()
         return Process(f"node{number}", self.directory, [
             "node", "--data-dir", data_dir or self.path(f"node{number}"),
             "--listen", f"127.0.0.1:{port}", "--placement", self.placement_address,
-            *options], port, wrapper)
+            *self.tls_options(f"node{number}", f"node:node{number}"), *options], port, wrapper)
 
     def make_member(self, number):
         """One more member of placement, which joins those that are there."""
         port = free_port()
         return Process(f"placement{number}", self.directory, [
             "placement", "--data-dir", self.path(f"placement{number}"), "--listen", f"127.0.0.1:{port}",
-            "--join", self.placement_address, *self.placement_options], port)
+            "--join", self.placement_address, *self.tls_options(f"placement{number}", "placement"),
+            *self.placement_options], port)
 
     def processes(self):
         return [*self.members, *self.nodes, self.router]
@@ -242,6 +284,8 @@ class Cluster:
         for process in self.processes():
             if process.child is not None:
                 process.kill()
+        if self.certs("root") in _client_certs:
+            _client_certs.remove(self.certs("root"))
         shutil.rmtree(self.directory, ignore_errors=True)
 
     def print_tails(self):

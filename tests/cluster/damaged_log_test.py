@@ -123,7 +123,7 @@ def main():
         kv, services = cluster.generated_client(c.directory)
         import grpc as grpc_
         grpc = grpc_
-        with grpc.insecure_channel(c.router_address) as channel:
+        with cluster.grpc_channel(c.router_address) as channel:
             stub = services.KeyValueStub(channel)
             result = unittest.main(argv=sys.argv, exit=False).result
         if not result.wasSuccessful():

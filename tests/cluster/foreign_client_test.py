@@ -347,7 +347,7 @@ class Abuse(unittest.TestCase):
                               ("flotilla-node", "1"), ("flotilla-to-node", "0")),
                          (("flotilla-protocol", "abc"), ("flotilla-cluster", "-1"))):
             for method in ("Raft", "Snapshot", "Requests", "Relay"):
-                with grpc.insecure_channel(f"127.0.0.1:{c.nodes[0].port}") as channel:
+                with cluster.grpc_channel(f"127.0.0.1:{c.nodes[0].port}") as channel:
                     raw = channel.stream_stream(f"/flotilla.v1.Node/{method}",
                                                 request_serializer=None, response_deserializer=None)
                     with self.assertRaises(grpc.RpcError) as caught:
@@ -367,7 +367,7 @@ def main():
         import grpc as grpc_
         grpc = grpc_
         # What is received stays at gRPC's own limit: no client should have to know of one.
-        c.channel = grpc.insecure_channel(c.router_address, options=[("grpc.max_send_message_length", 32 << 20)])
+        c.channel = cluster.grpc_channel(c.router_address, options=[("grpc.max_send_message_length", 32 << 20)])
         stub = services.KeyValueStub(c.channel)
         result = unittest.main(verbosity=2, exit=False).result
         c.channel.close()

@@ -12,7 +12,7 @@ SERVING = b"\x08\x01"  # HealthCheckResponse {status: SERVING}
 
 def serves(address, service=b""):
     request = b"\x0a" + bytes([len(service)]) + service if service else b""
-    with grpc.insecure_channel(address) as channel:
+    with cluster.grpc_channel(address) as channel:
         try:
             return channel.unary_unary("/grpc.health.v1.Health/Check")(request, timeout=2) == SERVING
         except grpc.RpcError:

@@ -50,7 +50,7 @@ class Writer(threading.Thread):
 
     def __init__(self):
         super().__init__(daemon=True)
-        self.stub = services.KeyValueStub(grpc.insecure_channel(c.router_address))
+        self.stub = services.KeyValueStub(cluster.grpc_channel(c.router_address))
         self.written = []  # (key, version, when)
         self.ended = False
 

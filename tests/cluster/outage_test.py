@@ -109,7 +109,7 @@ class Outage(unittest.TestCase):
         c.placement.kill()
         c.router.start()
         S = grpc.StatusCode
-        with grpc.insecure_channel(c.router_address) as channel:  # not the one that was cut off
+        with cluster.grpc_channel(c.router_address) as channel:  # not the one that was cut off
             fresh = services.KeyValueStub(channel)
             took = self.fails((S.UNAVAILABLE,), lambda: fresh.Put(
                 kv.PutRequest(key=b"lost", value=b"1"), timeout=2), "placement")
@@ -286,7 +286,7 @@ def main():
         import grpc as grpc_
         grpc = grpc_
         # A channel that finds the restarted router quickly.
-        channel = grpc.insecure_channel(c.router_address, options=[("grpc.max_reconnect_backoff_ms", 200)])
+        channel = cluster.grpc_channel(c.router_address, options=[("grpc.max_reconnect_backoff_ms", 200)])
         stub = services.KeyValueStub(channel)
         # The disk comes last: it costs its node its directory.
         names = sys.argv[1:] or (

@@ -17,7 +17,7 @@ KEYS = [f"issuer/MUNI-{i}/key".encode() for i in range(0, 256, 8)]
 
 
 def stub(node):
-    return services.KeyValueStub(grpc.insecure_channel(f"127.0.0.1:{node.port}"))
+    return services.KeyValueStub(cluster.grpc_channel(f"127.0.0.1:{node.port}"))
 
 
 def addresses():

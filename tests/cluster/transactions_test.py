@@ -313,7 +313,7 @@ def main():
         sys.dont_write_bytecode = True
         sys.path.insert(0, os.path.join(cluster.ROOT, "examples"))
         import transfer as example
-        with example.grpc.insecure_channel(c.router_address) as channel:
+        with cluster.grpc_channel(c.router_address) as channel:
             store = services.KeyValueStub(channel)
             assert unittest.main(exit=False).result.wasSuccessful()
         assert c.router.stop() == 0

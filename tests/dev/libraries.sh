@@ -94,21 +94,21 @@ install_rocksdb() {
         "-lrocksdb -llz4 -lstdc++ -lm -lpthread"
 }
 
-# The C core without TLS, which Flotilla has not. Abseil's many archives find each other in a group.
+# The C core, over the system's shared OpenSSL. Abseil's many archives find each other in a group.
 install_grpc() {
     local package archive abseil="" options=(-DgRPC_BUILD_TESTS=OFF -DgRPC_BUILD_CODEGEN=OFF)
     compile abseil install -DABSL_PROPAGATE_CXX_STD=ON -DBUILD_TESTING=OFF
     for package in ABSL CARES PROTOBUF RE2 SSL ZLIB; do
         options+=("-DgRPC_${package}_PROVIDER=package")
     done
-    compile grpc "grpc_unsecure gpr" "${options[@]}"
-    cp "$work"/grpc/objects/lib{grpc_unsecure,gpr,upb,address_sorting}.a "$work"/installed/lib*/libabsl_*.a "$libraries/lib/"
+    compile grpc "grpc gpr" "${options[@]}"
+    cp "$work"/grpc/objects/lib{grpc,gpr,upb,address_sorting}.a "$work"/installed/lib*/libabsl_*.a "$libraries/lib/"
     for archive in "$libraries"/lib/libabsl_*.a; do
         archive=${archive##*/lib}
         abseil+=" -l${archive%.a}"
     done
-    describe grpc_unsecure "$(sed -n 's/^Version: //p' "$work/grpc/objects/libs/opt/pkgconfig/grpc_unsecure.pc")" "" \
-        "-Wl,--start-group -lgrpc_unsecure -lgpr -lupb -laddress_sorting$abseil -Wl,--end-group -lcares -lre2 -lz -lstdc++ -lm -lpthread"
+    describe grpc "$(sed -n 's/^Version: //p' "$work/grpc/objects/libs/opt/pkgconfig/grpc.pc")" "" \
+        "-Wl,--start-group -lgrpc -lgpr -lupb -laddress_sorting$abseil -Wl,--end-group -lcares -lre2 -lz -lstdc++ -lm -lpthread"
 }
 
 run_libraries() {
@@ -119,7 +119,7 @@ run_libraries() {
         return
     fi
     [[ $# -eq 0 ]] || die "libraries: unexpected argument '$1'; see ./dev libraries --help"
-    if [[ ! -f $libraries/ready ]]; then
+    if [[ ! -f $libraries/ready || ! -f $libraries/lib/pkgconfig/grpc.pc ]]; then
         rm -rf "$libraries"
         mkdir -p "$libraries/lib/pkgconfig" "$libraries/include"
         source_lists "$work/apt"

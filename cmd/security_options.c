@@ -1,0 +1,139 @@
+#include "cmd/security_options.h"
+
+#include "base/log.h"
+#include "rpc/library/flotilla.h"
+#include "rpc/security/loopback.h"
+
+static const char *const mode_names[] = {
+    [RPC_TLS_REQUIRE] = "require", [RPC_TLS_PREFER] = "prefer", [RPC_TLS_ALLOW] = "allow"};
+
+static struct {
+    struct rpc_tls *tls; /* each loop gets a copy; NULL: plaintext */
+    struct buf certs_dir;
+    bool insecure;
+} applied;
+
+/* No directory: plaintext. */
+static enum status use(const char *certs_dir, enum rpc_tls_mode mode, struct buf *error) {
+    const struct rpc_tls_config config = {.directory = certs_dir, .mode = mode};
+    struct rpc_tls *tls = NULL;
+    enum status status = certs_dir[0] ? rpc_tls_new(&config, error, &tls) : STATUS_OK;
+    if (status != STATUS_OK) return status;
+    rpc_tls_free(applied.tls);
+    applied.tls = tls;
+    buf_assign(&applied.certs_dir, slice_make(certs_dir, strlen(certs_dir) + 1));
+    return STATUS_OK;
+}
+
+enum status security_use_directory(const char *certs_dir, struct buf *error) {
+    return use(certs_dir, RPC_TLS_REQUIRE, error);
+}
+
+/* ---- clients ---- */
+
+static enum status check_addresses(const struct config_table *table, const void *values,
+                                   struct buf *error) {
+    for (size_t i = 0; i < table->option_count; i++) {
+        const struct config_option *option = &table->options[i];
+        if (option->kind != CONFIG_ADDRESS && option->kind != CONFIG_ADDRESSES &&
+            option->kind != CONFIG_LISTEN)
+            continue;
+        const char *addresses;
+        memcpy(&addresses, (const char *)values + option->offset, sizeof(addresses));
+        if (rpc_all_loopback(addresses)) continue;
+        buf_printf(error,
+                   "--%s %s is beyond loopback: give --certs-dir for TLS, or --insecure for "
+                   "plaintext",
+                   option->name, addresses);
+        return STATUS_INVALID;
+    }
+    return STATUS_OK;
+}
+
+enum status security_apply_client(const struct security_options *options,
+                                  const struct config_table *table, const void *values,
+                                  struct buf *error) {
+    applied.insecure = options->insecure;
+    enum status status = security_use_directory(options->certs_dir, error);
+    if (status != STATUS_OK || applied.tls || options->insecure) return status;
+    return check_addresses(table, values, error);
+}
+
+/* ---- servers ---- */
+
+static enum status parse_mode(const struct security_options *options, struct buf *error,
+                              enum rpc_tls_mode *ret_mode) {
+    for (size_t mode = 0; mode < sizeof(mode_names) / sizeof(mode_names[0]); mode++) {
+        if (strcmp(options->tls_mode, mode_names[mode]) != 0) continue;
+        if (mode != RPC_TLS_REQUIRE && !(options->certs_dir[0] && options->insecure)) {
+            buf_printf(error,
+                       "--tls-mode %s accepts both TLS and plaintext: give --certs-dir and "
+                       "--insecure with it",
+                       options->tls_mode);
+            return STATUS_INVALID;
+        }
+        *ret_mode = (enum rpc_tls_mode)mode;
+        return STATUS_OK;
+    }
+    buf_printf(error, "--tls-mode: '%s' is none of require, prefer, allow", options->tls_mode);
+    return STATUS_INVALID;
+}
+
+static enum status check_kind(const char *certs_dir, enum principal_kind kind, struct buf *error) {
+    const struct certificate *own = rpc_tls_certificate(applied.tls);
+    char text[PRINCIPAL_TEXT_BYTES];
+    if (own && own->principal.kind == kind) return STATUS_OK;
+    buf_printf(error,
+               "--certs-dir %s has the certificate of %s, not of this kind of server; "
+               "`flotilla cert create-node` makes one",
+               certs_dir, own ? principal_format(&own->principal, text) : "nobody");
+    return STATUS_INVALID;
+}
+
+static enum status permit_plaintext(const struct security_options *options, const char *listen,
+                                    struct buf *error) {
+    if (!options->insecure) {
+        buf_printf(error, "give --certs-dir for TLS (see `flotilla cert --help`), or --insecure to "
+                          "let in whoever reaches the port");
+        return STATUS_INVALID;
+    }
+    if (!options->insecure_listen_anywhere && !rpc_all_loopback(listen)) {
+        buf_printf(error,
+                   "--insecure with --listen %s lets the whole network read, write and stop the "
+                   "cluster; use TLS alone (--certs-dir), or add --insecure-listen-anywhere",
+                   listen);
+        return STATUS_INVALID;
+    }
+    log_warn("insecure", "listen=%s tls=%s meaning=\"whoever reaches this port may do everything\"",
+             listen, applied.tls ? options->tls_mode : "off");
+    return STATUS_OK;
+}
+
+enum status security_apply_server(const struct security_options *options, enum principal_kind kind,
+                                  const char *listen, struct buf *error) {
+    enum rpc_tls_mode mode = RPC_TLS_REQUIRE;
+    enum status status = parse_mode(options, error, &mode);
+    if (status == STATUS_OK) status = use(options->certs_dir, mode, error);
+    if (status == STATUS_OK && applied.tls) status = check_kind(options->certs_dir, kind, error);
+    if (status == STATUS_OK && rpc_tls_accepts_plaintext(applied.tls))
+        status = permit_plaintext(options, listen, error);
+    return status;
+}
+
+/* ---- connections ---- */
+
+struct rpc_loop *security_loop_new(void) {
+    struct rpc_loop *loop = rpc_loop_new();
+    rpc_loop_take_tls(loop, rpc_tls_copy(applied.tls));
+    return loop;
+}
+
+struct flotilla *security_connect(const char *addresses, struct buf *error) {
+    const struct flotilla_config config = {.addresses = addresses,
+                                           .certs_dir = (const char *)applied.certs_dir.data,
+                                           .insecure = applied.insecure};
+    char text[FLOTILLA_ERROR_BYTES];
+    struct flotilla *db = flotilla_connect(&config, text);
+    if (!db) buf_printf(error, "%s", text);
+    return db;
+}

@@ -1,0 +1,54 @@
+/* How this process secures its connections. The options are part of COMMON_OPTIONS; common_load
+ * applies a client's. They hold for the whole process, like the log level.
+ *
+ * Threads: apply and use while there is one; the others from any. */
+#ifndef FLOTILLA_CMD_SECURITY_OPTIONS_H
+#define FLOTILLA_CMD_SECURITY_OPTIONS_H
+
+#include "base/config.h"
+#include "rpc/security/tls.h"
+
+struct flotilla;
+
+struct security_options {
+    char *certs_dir;
+    bool insecure;
+    char *tls_mode;                /* of servers; else NULL */
+    bool insecure_listen_anywhere; /* of servers */
+};
+
+#define SECURITY_OPTION(at, name, kind, field, fallback, help) \
+    { name, kind, (at) + offsetof(struct security_options, field), fallback, "", 0, 0, help }
+
+/* `at`: the offset of the struct security_options in the command's values. */
+#define SECURITY_OPTIONS(at)                                                          \
+    SECURITY_OPTION(at, "certs-dir", CONFIG_TEXT, certs_dir, "",                      \
+                    "speak TLS, with ca.crt, tls.crt and tls.key of this directory"), \
+        SECURITY_OPTION(at, "insecure", CONFIG_BOOL, insecure, "false",               \
+                        "permit plaintext, in which nobody is authenticated")
+
+/* Beside COMMON_OPTIONS, in the table of a server. */
+#define SECURITY_SERVER_OPTIONS(type)                                                              \
+    SECURITY_OPTION(offsetof(type, common.security), "tls-mode", CONFIG_TEXT, tls_mode, "require", \
+                    "require; on the way from plaintext, with --insecure: allow, then prefer"),    \
+        SECURITY_OPTION(offsetof(type, common.security), "insecure-listen-anywhere", CONFIG_BOOL,  \
+                        insecure_listen_anywhere, "false",                                         \
+                        "with --insecure: accept plaintext beyond loopback too")
+
+/* For a client: reads the certificates. With neither those nor --insecure, every address among the
+ * `values` of `table` must be a loopback one. INVALID with a sentence. */
+enum status security_apply_client(const struct security_options *options,
+                                  const struct config_table *table, const void *values,
+                                  struct buf *error) MUST_CHECK;
+/* For a server, which calls it itself before it makes its loop: reads the certificates, which must
+ * be those of a `kind`, and logs if plaintext is accepted. INVALID with a sentence. */
+enum status security_apply_server(const struct security_options *options, enum principal_kind kind,
+                                  const char *listen, struct buf *error) MUST_CHECK;
+/* From now on the process is a client with these certificates. INVALID with a sentence. */
+enum status security_use_directory(const char *certs_dir, struct buf *error) MUST_CHECK;
+
+/* rpc_loop_new and flotilla_connect, with what was applied. The latter: NULL with a sentence. */
+struct rpc_loop *security_loop_new(void);
+struct flotilla *security_connect(const char *addresses, struct buf *error);
+
+#endif

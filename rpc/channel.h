@@ -1,0 +1,25 @@
+/* A channel of the core with its credentials. Those never change, so a client replaces its channel
+ * when the certificates do. Each call holds a reference: the old connection ends with its last.
+ *
+ * Threads: the loop's. */
+#ifndef FLOTILLA_RPC_CHANNEL_H
+#define FLOTILLA_RPC_CHANNEL_H
+
+#include "rpc/core.h"
+
+struct rpc_channel {
+    uint32_t refs;
+    grpc_channel *core;
+    struct tls_client *tls; /* NULL: plaintext */
+};
+
+/* With TLS, it connects only to a server whose certificate entitles it to serve `method`. */
+struct rpc_channel *rpc_channel_new(struct rpc_loop *loop, const char *address, const char *method);
+struct rpc_channel *rpc_channel_ref(struct rpc_channel *channel);
+void rpc_channel_unref(struct rpc_channel *channel); /* NULL is fine */
+/* A new call of `method` may use it. */
+bool rpc_channel_usable(const struct rpc_channel *channel, const char *method);
+/* It tries to connect with outdated certificates, perhaps for ever. */
+bool rpc_channel_stuck(const struct rpc_channel *channel);
+
+#endif
