@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "cmd/admin_ask.h"
+#include "cmd/security_options.h"
 
 #define TIMEOUT_US 5000000u
 #define RETRY_US 100000u

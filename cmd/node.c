@@ -137,9 +137,10 @@ static const struct config_table node_table = {
                 "placement driver, which gives it an id; the data directory belongs to that "
                 "cluster and id from then on. SIGTERM hands leaders over, then stops.",
     .examples =
-        "  flotilla node --data-dir n1 --listen 127.0.0.1:7101\n"
-        "  flotilla node --data-dir n2 --listen 127.0.0.1:7102 --name left --labels zone=a\n"
-        "  flotilla node --data-dir /var/lib/flotilla --listen 0.0.0.0:7101 \\\n"
+        "  flotilla node --insecure --data-dir n1 --listen 127.0.0.1:7101\n"
+        "  flotilla node --insecure --data-dir n2 --listen 127.0.0.1:7102 --name left --labels "
+        "zone=a\n"
+        "  flotilla node --data-dir /var/lib/flotilla --listen 0.0.0.0:7101 --certs-dir certs \\\n"
         "      --advertise db1.example:7101 --placement p1.example:7001\n",
     .options = node_option_table,
     .option_count = OPTION_COUNT(node_option_table),

@@ -123,12 +123,14 @@ static const struct config_table placement_table = {
                 "first start; later starts read it from the data directory. Run 1, 3 or 5 members, "
                 "each with a directory and an address of its own: the first founds the cluster, "
                 "the others join it.",
-    .examples = "  flotilla placement --data-dir p1\n"
-                "  flotilla placement --data-dir p1 --initial-ranges 16\n"
-                "  flotilla placement --data-dir p2 --listen 127.0.0.1:7002 --join 127.0.0.1:7001\n"
-                "  flotilla placement --data-dir p1 --split-keys 'issuer/G,issuer/M,issuer/S'\n"
-                "  flotilla placement --backup placement.backup --placement 127.0.0.1:7001\n"
-                "  flotilla placement --restore placement.backup --data-dir p1-new\n",
+    .examples =
+        "  flotilla placement --insecure --data-dir p1\n"
+        "  flotilla placement --insecure --data-dir p1 --initial-ranges 16\n"
+        "  flotilla placement --insecure --data-dir p2 --listen 127.0.0.1:7002 --join "
+        "127.0.0.1:7001\n"
+        "  flotilla placement --insecure --data-dir p1 --split-keys 'issuer/G,issuer/M,issuer/S'\n"
+        "  flotilla placement --backup placement.backup --placement 127.0.0.1:7001\n"
+        "  flotilla placement --restore placement.backup --data-dir p1-new\n",
     .options = placement_option_table,
     .option_count = OPTION_COUNT(placement_option_table),
 };

@@ -64,8 +64,9 @@ static const struct config_table router_table = {
     .synopsis = "Runs a router: the gRPC service flotilla.v1.KeyValue that clients talk to. It "
                 "finds the range of each key and its leader, retries inside the client's deadline, "
                 "and coalesces requests. It keeps no data: start as many as you like.",
-    .examples = "  flotilla router\n"
-                "  flotilla router --listen 0.0.0.0:7000 --placement p1.example:7001\n",
+    .examples =
+        "  flotilla router --insecure\n"
+        "  flotilla router --certs-dir certs --listen 0.0.0.0:7000 --placement p1.example:7001\n",
     .options = router_option_table,
     .option_count = OPTION_COUNT(router_option_table),
 };

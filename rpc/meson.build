@@ -15,7 +15,6 @@ if grpc_static and grpc_core_dep.get_variable('flotilla_build', default_value: '
     grpc_dep += meson.get_compiler('c').find_library(name)
   endforeach
 endif
-grpc_dep += dependency('openssl', include_type: 'system')
 if grpc_static
   foreach name : ['stdc++', 'm']
     grpc_dep += meson.get_compiler('c').find_library(name)
