@@ -48,9 +48,10 @@ static void serve_open(void *ctx, struct rpc_stream *stream) {
 
 void roof_serve_rpc(int announce_fd) {
     static const struct rpc_method methods[] = {
-        {.path = METHOD_UNARY, .unary = serve_unary},
-        {.path = METHOD_STREAM, .open = serve_open},
-        {.path = METHOD_MERGED, .open = serve_open, .stream = {.merge = true}},
+        {RPC_METHOD(METHOD_UNARY, RPC_ROLE_AUTHENTICATED), .unary = serve_unary},
+        {RPC_METHOD(METHOD_STREAM, RPC_ROLE_AUTHENTICATED), .open = serve_open},
+        {RPC_METHOD(METHOD_MERGED, RPC_ROLE_AUTHENTICATED), .open = serve_open,
+         .stream = {.merge = true}},
     };
     struct buf error = {0};
     struct rpc_loop *loop = rpc_loop_new();

@@ -36,6 +36,12 @@ static bool is_newer_than_backup(const struct placement_state *state,
                placement_incarnation_starts(node->incarnation);
 }
 
+static bool has_wrong_certificate(const struct placement_state *state,
+                                  const struct placement_heartbeat_request *request) {
+    const struct placement_node *node = placement_state_node(state, request->node_id);
+    return node && request->certified.len && !placement_node_is_certified(node, request->certified);
+}
+
 /* Who may speak for the node: the process that registered last, in this cluster. */
 static enum status check_sender(struct placement_driver *driver,
                                 const struct placement_heartbeat_request *request) {
@@ -46,6 +52,12 @@ static enum status check_sender(struct placement_driver *driver,
                    "node %" PRIu64 " is of cluster %016" PRIx64 ", this placement serves cluster "
                    "%016" PRIx64 ": check --placement",
                    request->node_id, request->cluster_id, driver->state.cluster_id);
+        return STATUS_MISMATCH;
+    }
+    if (has_wrong_certificate(&driver->state, request)) {
+        buf_printf(
+            text, "the certificate of node:%.*s is not node %" PRIu64 "'s: check --certs-dir",
+            (int)request->certified.len, (const char *)request->certified.data, request->node_id);
         return STATUS_MISMATCH;
     }
     if (is_newer_than_backup(&driver->state, request)) {
@@ -210,6 +222,7 @@ void placement_driver_heartbeat(struct placement_driver *driver,
         return;
     }
     reply.status = check_sender(driver, request);
+    reply.wrong_certificate = has_wrong_certificate(&driver->state, request);
     if (!reply.status) {
         placement_view_merge(&driver->view, request, now_us);
         placement_driver_take_refusals(driver, request);

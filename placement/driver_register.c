@@ -1,9 +1,9 @@
 /* Registration: who gets an id, who gets it back, who is turned away.
  *
- * A registration passes three gates: the form of the request; who is alive (volatile, judged here
- * by the leader); who owns the id (replicated, judged here and again when the command is applied).
- * It is answered when it is applied, so an id that was told is durable. Asking again with the same
- * uuid gives the same id, so a lost answer costs nothing. */
+ * A registration passes four gates: the form of the request; the caller's certificate; who is alive
+ * (volatile, judged here by the leader); who owns the id (replicated, judged here and again when
+ * the command is applied). It is answered when it is applied, so an id that was told is durable.
+ * Asking again with the same uuid gives the same id, so a lost answer costs nothing. */
 #include <ctype.h>
 #include <inttypes.h>
 
@@ -21,6 +21,7 @@ struct register_call {
     const struct placement_register_request *request;
     placement_register_fn *done;
     void *ctx;
+    bool wrong_certificate;
 };
 
 /* Answers with driver->text, or the status's own text when that is empty. */
@@ -32,6 +33,7 @@ static void answer(const struct register_call *call, enum status status, uint64_
         .status = status,
         .text = slice_from_buf(&driver->text),
         .retry_after_ms = (uint32_t)retry_after_ms,
+        .wrong_certificate = call->wrong_certificate,
         .cluster_id = driver->state.cluster_id,
     };
     call->done(call->ctx, &reply);
@@ -68,6 +70,57 @@ static enum status check_form(const struct placement_register_request *request, 
     else
         return STATUS_OK;
     return STATUS_INVALID;
+}
+
+/* ---- whose certificate it is ---- */
+
+static bool is_certified_by_name(const struct placement_register_request *request) {
+    return request->certified.len && !placement_parse_node_id(request->certified);
+}
+
+static bool certificate_is_taken(const struct placement_state *state, struct slice certified) {
+    for (uint32_t i = 0; i < state->node_count; i++) {
+        const struct placement_node *node = &state->nodes[i];
+        if (node->state != PLACEMENT_NODE_GONE && placement_node_is_certified(node, certified))
+            return true;
+    }
+    return false;
+}
+
+static bool certificate_fits(const struct placement_state *state,
+                             const struct placement_register_request *request) {
+    uint64_t id = placement_parse_node_id(request->certified);
+    const struct placement_node *node = placement_state_node_by_uuid(state, &request->uuid);
+    if (!id && !slice_equal(request->name, request->certified)) return false;
+    if (node) return placement_node_is_certified(node, request->certified);
+    /* An id without a record: check_owner admits only one that a restore has skipped. */
+    if (request->node_id) return !id || id == request->node_id;
+    return id ? id >= state->next_node_id : !certificate_is_taken(state, request->certified);
+}
+
+/* Ids are given in order, so a new node with an id in its certificate waits for its turn:
+ * UNAVAILABLE. MISMATCH: the certificate is another node's. */
+static enum status check_certificate(struct placement_driver *driver,
+                                     const struct placement_register_request *request) {
+    const struct placement_state *state = &driver->state;
+    if (!request->certified.len) return STATUS_OK;
+    if (!certificate_fits(state, request)) {
+        buf_printf(
+            &driver->text,
+            "the certificate of node:%.*s is not this node's: it must have the node's id, or "
+            "the --name that it has registered with; for an empty --data-dir, one that no "
+            "other node has",
+            (int)request->certified.len, (const char *)request->certified.data);
+        return STATUS_MISMATCH;
+    }
+    uint64_t id = placement_parse_node_id(request->certified);
+    if (!id || request->node_id || placement_state_node(state, id)) return STATUS_OK;
+    if (id == state->next_node_id && driver->waiter_count == 0) return STATUS_OK;
+    buf_printf(&driver->text,
+               "node:%" PRIu64 " waits for its turn, the next id is %" PRIu64 ": start the nodes "
+               "before it, or give it a certificate with a name",
+               id, state->next_node_id);
+    return STATUS_UNAVAILABLE;
 }
 
 /* ---- who is alive ---- */
@@ -151,8 +204,11 @@ static void propose(const struct register_call *call) {
     struct placement_command command = {.kind = PLACEMENT_REGISTER, .registration = *call->request};
     struct raft_log_id id;
     if (!placement_driver_understood(driver, placement_command_version(&command))) {
-        /* Without its labels the node would get replicas that belong elsewhere. */
-        if (call->request->labels.len && driver->state.members.count < driver->conf.voters.count) {
+        /* Without its labels the node would get replicas that belong elsewhere. Without the name
+         * in its certificate nobody would believe it. */
+        if (is_certified_by_name(call->request) ||
+            (call->request->labels.len &&
+             driver->state.members.count < driver->conf.voters.count)) {
             buf_printf(&driver->text, "not all members of placement have started yet");
             answer(call, STATUS_UNAVAILABLE, RETRY_MS);
             return;
@@ -218,8 +274,10 @@ void placement_driver_register(struct placement_driver *driver,
         answer(&call, STATUS_UNAVAILABLE, RETRY_MS);
         return;
     }
-    uint64_t retry_after_ms = 0;
-    status = check_owner(driver, request);
+    status = check_certificate(driver, request);
+    call.wrong_certificate = status == STATUS_MISMATCH;
+    uint64_t retry_after_ms = status == STATUS_UNAVAILABLE ? RETRY_MS : 0;
+    if (!status) status = check_owner(driver, request);
     if (!status) status = check_alive(driver, request, &retry_after_ms);
     if (status)
         answer(&call, status, retry_after_ms);

@@ -45,6 +45,7 @@ const struct placement_node_address *placement_driver_addresses(struct placement
             .node_id = state->nodes[i].node_id,
             .incarnation = state->nodes[i].incarnation,
             .address = slice_from_buf(&state->nodes[i].address),
+            .name = slice_from_buf(&state->nodes[i].said_name),
         };
     }
     *ret_count = count;

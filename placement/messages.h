@@ -102,6 +102,8 @@ struct placement_register_request {
     struct slice name;
     /* Where it is: "region=eu,zone=a,rack=7"; empty: as it was said last. */
     struct slice labels;
+    /* The id or name in the caller's certificate; empty: plaintext. It does not enter the log. */
+    struct slice certified;
 };
 
 struct placement_register_reply {
@@ -111,6 +113,7 @@ struct placement_register_reply {
     enum status status;
     struct slice text;       /* why not, and the way out */
     uint32_t retry_after_ms; /* 0 on a refusal for good */
+    bool wrong_certificate;  /* MISMATCH: it is another node's */
     uint64_t cluster_id, node_id;
 };
 
@@ -182,12 +185,14 @@ struct placement_heartbeat_request {
     const uint64_t *gone;
     uint32_t refusal_count;
     const struct placement_order_refusal *refusals;
+    struct slice certified; /* as in a registration */
 };
 
 struct placement_node_address {
     uint64_t node_id;
     uint64_t incarnation; /* of the process that registered last */
     struct slice address;
+    struct slice name; /* that it registered with; a certificate may name it so. May be empty */
 };
 
 struct placement_create {
@@ -201,6 +206,7 @@ struct placement_heartbeat_reply {
      * this node's place, stop; NOT_FOUND: register again; NOT_LEADER, UNAVAILABLE: ask again. */
     enum status status;
     struct slice text;
+    bool wrong_certificate;     /* MISMATCH: it is another node's */
     bool want_complete;         /* the driver has no complete report: send one at once */
     uint32_t next_heartbeat_ms; /* how soon to come back */
     uint64_t address_book_version;

@@ -116,6 +116,10 @@ struct slice placement_node_name(const struct placement_node *node);
 /* By name, address, or id; one that is gone by id only. NULL: there is none. */
 struct placement_node *placement_state_find_node(const struct placement_state *state,
                                                  struct slice text);
+uint64_t placement_parse_node_id(struct slice text); /* 0: it is no number */
+/* Whether a certificate for node:`certified` (not empty) is this node's: it has the id, or the name
+ * that the node registered with. A name that a person has given it since does not count. */
+bool placement_node_is_certified(const struct placement_node *node, struct slice certified);
 /* Nodes that are not gone. */
 uint32_t placement_state_present(const struct placement_state *state);
 /* INVALID: `text` says what a name, or a list of labels, looks like. Both may be empty. */

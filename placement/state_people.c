@@ -17,8 +17,7 @@ uint32_t placement_state_present(const struct placement_state *state) {
     return count;
 }
 
-/* 0: it is no number. */
-static uint64_t read_id(struct slice text) {
+uint64_t placement_parse_node_id(struct slice text) {
     uint64_t id = 0;
     for (size_t i = 0; i < text.len; i++) {
         if (!isdigit(text.data[i]) || id > UINT64_MAX / 10 - 1) return 0;
@@ -29,7 +28,7 @@ static uint64_t read_id(struct slice text) {
 
 struct placement_node *placement_state_find_node(const struct placement_state *state,
                                                  struct slice text) {
-    uint64_t id = read_id(text);
+    uint64_t id = placement_parse_node_id(text);
     if (id) return placement_state_node(state, id);
     struct placement_node *at_address = NULL;
     for (uint32_t i = 0; i < state->node_count; i++) {
@@ -42,7 +41,14 @@ struct placement_node *placement_state_find_node(const struct placement_state *s
 }
 
 uint64_t placement_state_find_skipped(const struct placement_state *state, struct slice text) {
-    return placement_state_skipped(state, read_id(text)) ? read_id(text) : 0;
+    return placement_state_skipped(state, placement_parse_node_id(text))
+               ? placement_parse_node_id(text)
+               : 0;
+}
+
+bool placement_node_is_certified(const struct placement_node *node, struct slice certified) {
+    return placement_parse_node_id(certified) == node->node_id ||
+           slice_equal(slice_from_buf(&node->said_name), certified);
 }
 
 static bool is_word(struct slice text) {
@@ -52,7 +58,8 @@ static bool is_word(struct slice text) {
 }
 
 enum status placement_check_name(struct slice name, struct buf *text) {
-    if (name.len <= PLACEMENT_NAME_BYTES_MAX && is_word(name) && !read_id(name)) return STATUS_OK;
+    if (name.len <= PLACEMENT_NAME_BYTES_MAX && is_word(name) && !placement_parse_node_id(name))
+        return STATUS_OK;
     buf_printf(text,
                "a node's name has at most %u printable bytes, without space, comma and equals "
                "sign, and is no number (that would be taken for an id)",

@@ -30,6 +30,7 @@
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
 #include "rpc/security/dual_port.h"
+#include "rpc/security/unauthenticated.h"
 
 static _Atomic int held_back = -1;
 static _Atomic uint64_t said_us; /* when refusals were logged last; 0: not since there was room */
@@ -118,6 +119,7 @@ __attribute__((used)) int accept4(int listener, struct sockaddr *address, sockle
                 errno = EINTR; /* The core asks again. */
                 return -1;
             }
+            rpc_unauthenticated_add(fd);
             return fd;
         }
         if (fd >= 0) {

@@ -43,12 +43,16 @@ static void start_stuck_timer(struct rpc_client *client) {
 }
 
 /* A stream may wait for a connection without a deadline. Its owner opens it again, and so comes to
- * the new certificates. */
+ * the new certificates. An open stream ends with its server's certificate. */
 static void close_stuck_streams(struct rpc_timer *timer) {
     struct rpc_client *client = CONTAINER_OF(timer, struct rpc_client, stuck_timer);
     for (struct list_node *node = client->streams.next; node != &client->streams;
          node = node->next) {
         struct rpc_stream *stream = CONTAINER_OF(node, struct rpc_stream, owner_node);
+        const char *problem =
+            rpc_certificate_problem(client->loop, &stream->credentials.certificate);
+        if (problem)
+            rpc_stream_close(stream, RPC_UNAVAILABLE, "the server's certificate %s", problem);
         if (!stream->opened && stream->channel && rpc_channel_stuck(stream->channel))
             rpc_stream_close(stream, RPC_UNAVAILABLE, "no connection with the former certificates");
     }
@@ -167,8 +171,19 @@ static bool try_again(struct client_call *call) {
     return true;
 }
 
+/* The answer of a server whose certificate has ended meanwhile counts as none. */
+static void discard_if_uncertified(struct client_call *call) {
+    const struct rpc_tls_session *session = rpc_tls_session_of(call->loop, call->call);
+    if (!session || !rpc_certificate_problem(call->loop, &session->certificate)) return;
+    grpc_slice_unref(call->status_text);
+    call->status = GRPC_STATUS_UNAVAILABLE;
+    call->status_text =
+        grpc_slice_from_static_string("the server's certificate has expired or is revoked");
+}
+
 static void attempt_done(struct rpc_tag *tag, bool ok) {
     struct client_call *call = CONTAINER_OF(tag, struct client_call, tag);
+    discard_if_uncertified(call);
     bool again = try_again(call);
     if (!again) {
         struct rpc_bytes bytes;

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "rpc/client_internal.h"
+#include "rpc/security/tls.h"
 
 static void stream_over(struct rpc_stream *stream) {
     list_remove(&stream->owner_node);
@@ -15,21 +16,34 @@ static void close_done(struct rpc_tag *tag, bool ok) {
     rpc_stream_settled(stream);
 }
 
+static void read_certificate(struct rpc_stream *stream) {
+    const struct rpc_tls_session *session = rpc_tls_session_of(stream->loop, stream->call);
+    if (session)
+        stream->credentials.certificate = session->certificate;
+    else if (rpc_tls_dials_plaintext(rpc_loop_tls(stream->loop)))
+        stream->credentials.certificate.principal.kind = PRINCIPAL_INSECURE;
+}
+
+static enum rpc_code check_server(const struct rpc_stream *stream, struct buf *error) {
+    enum status status = rpc_handshake_check_server(&stream->expected, stream->expected_node,
+                                                    &stream->handshake, error);
+    if (status != STATUS_OK || stream->expected_node == 0) return rpc_code_from_status(status);
+    return rpc_check_claim(stream->loop, rpc_stream_principal(stream), &stream->handshake, error);
+}
+
 /* The server's initial metadata, or nothing when the call failed before it came. */
 static void open_done(struct rpc_tag *tag, bool ok) {
     struct rpc_stream *stream = CONTAINER_OF(tag, struct rpc_stream, open_tag);
     if (ok && stream->events) {
         struct buf error = {0};
-        enum status status = STATUS_OK;
+        enum rpc_code code = RPC_OK;
+        read_certificate(stream);
         rpc_handshake_read(&stream->initial, &stream->handshake);
         /* A refused call has a status and no metadata: its status is the better explanation. */
         bool answered = stream->handshake.protocol != 0;
-        if (answered && stream->expects_handshake)
-            status = rpc_handshake_check_server(&stream->expected, stream->expected_node,
-                                                &stream->handshake, &error);
-        if (status != STATUS_OK) {
-            rpc_stream_close(stream, rpc_code_from_status(status), "%.*s", (int)error.len,
-                             (const char *)error.data);
+        if (answered && stream->expects_handshake) code = check_server(stream, &error);
+        if (code != RPC_OK) {
+            rpc_stream_close(stream, code, "%.*s", (int)error.len, (const char *)error.data);
         } else if (answered) {
             stream->opened = true;
             if (stream->events->on_open) stream->events->on_open(stream->ctx, stream);

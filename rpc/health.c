@@ -121,11 +121,9 @@ static void watch(void *ctx, struct rpc_stream *stream) {
 }
 
 static const struct rpc_method health_methods[] = {
-    {.path = "/grpc.health.v1.Health/Check",
-     .unary = check,
+    {RPC_METHOD("/grpc.health.v1.Health/Check", RPC_ROLE_MONITOR), .unary = check,
      .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
-    {.path = "/grpc.health.v1.Health/Watch",
-     .open = watch,
+    {RPC_METHOD("/grpc.health.v1.Health/Watch", RPC_ROLE_MONITOR), .open = watch,
      .stream = {.queue_bytes_max = 65536, .message_bytes_max = RPC_SMALL_REQUEST_BYTES_MAX}},
 };
 

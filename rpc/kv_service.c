@@ -305,11 +305,13 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
     arena_init(&service->reply_arena, 0);
     for (size_t i = 0; i < KV_METHOD_COUNT; i++) {
         service->unary[i] = (struct unary_method){.service = service, .method = &kv_methods[i]};
-        service->methods[i] = (struct rpc_method){.path = kv_methods[i].path, .unary = on_unary};
+        service->methods[i] =
+            (struct rpc_method){RPC_METHOD(kv_methods[i].path, RPC_ROLE_USER), .unary = on_unary};
         rpc_server_add(server, &service->methods[i], 1, &service->unary[i]);
     }
-    service->pipe_method = (struct rpc_method){
-        .path = KV_PIPE, .open = on_pipe_open, .stream = {.merge = true, .hold_back = true}};
+    service->pipe_method =
+        (struct rpc_method){RPC_METHOD(KV_PIPE, RPC_ROLE_USER), .open = on_pipe_open,
+                            .stream = {.merge = true, .hold_back = true}};
     rpc_server_add(server, &service->pipe_method, 1, service);
     service->transactions = txn_service_new(loop, server, router);
     service->watches = watch_service_new(loop, server, router);

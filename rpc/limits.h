@@ -52,6 +52,19 @@
 /* Concurrent calls that one connection may have open (HTTP/2 setting; clients queue beyond). */
 #define RPC_SERVER_CALLS_PER_CONNECTION 4096
 
+/* Of a server's calls, streams and request bytes, users leave this part to the cluster's own
+ * processes. Anonymous callers leave as much again to users. */
+#define RPC_SERVER_RESERVE_DIVISOR 8u
+/* How often open calls and streams are checked again: certificate, token and role. */
+#define RPC_REAUTHORIZE_INTERVAL_US 250000u
+/* Connections whose certificates a loop remembers, at a few KiB each. */
+#define RPC_TLS_SESSIONS_MAX 8192u
+/* Anonymous calls whose request has not come yet. */
+#define RPC_ANONYMOUS_REQUESTS_MAX 256u
+/* Connections that have not authenticated, and what each may send (security/unauthenticated.h). */
+#define RPC_UNAUTHENTICATED_CONNECTIONS_MAX 2048u
+#define RPC_UNAUTHENTICATED_BYTES_MAX 65536u
+
 /* What a router is told to wait before it asks an overloaded node again. */
 #define RPC_NODE_RETRY_AFTER_US 5000u
 

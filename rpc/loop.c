@@ -20,6 +20,7 @@
 #include "rpc/core.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
+#include "rpc/security/authenticate.h"
 #include "rpc/security/tls_internal.h"
 
 /* How long rpc_loop_free waits for the core to give everything back. */
@@ -35,6 +36,7 @@ struct rpc_loop {
     _Atomic bool sleeping;             /* blocked, or about to block after one more look */
     _Atomic bool stopping;
     _Atomic(const void *) thread; /* marks the thread in rpc_loop_run; NULL: not running */
+    struct rpc_authenticator authenticator;
     struct heap timers;
     struct list_node hooks, last_hooks, idle_hooks;
     struct list_node *next_hook; /* cursor of the running walk, so that a hook may remove others */
@@ -82,6 +84,7 @@ struct rpc_loop *rpc_loop_new(void) {
                                                loop->queue, grpc_slice_from_static_string("/wake"),
                                                NULL, gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
     loop->wake_tag.done = wake_done;
+    rpc_authenticator_init(&loop->authenticator);
     list_init(&loop->hooks);
     list_init(&loop->last_hooks);
     list_init(&loop->idle_hooks);
@@ -105,6 +108,10 @@ grpc_completion_queue *rpc_loop_queue(struct rpc_loop *loop) {
 
 void rpc_loop_hold(struct rpc_loop *loop) {
     loop->held++;
+}
+
+struct rpc_authenticator *rpc_loop_authenticator(struct rpc_loop *loop) {
+    return &loop->authenticator;
 }
 
 void rpc_loop_release(struct rpc_loop *loop) {
@@ -335,6 +342,7 @@ void rpc_loop_free(struct rpc_loop *loop) {
         if (event.type == GRPC_OP_COMPLETE) dispatch(&event);
     } while (event.type != GRPC_QUEUE_SHUTDOWN);
     grpc_completion_queue_destroy(loop->queue);
+    rpc_authenticator_done(&loop->authenticator);
     heap_done(&loop->timers);
     memory_free(loop);
     grpc_shutdown();

@@ -158,21 +158,15 @@ static void end_of_turn(struct rpc_turn_hook *hook) {
 /* ---- life ---- */
 
 static const struct rpc_method methods[] = {
-    {.path = "/flotilla.v1.Member/Raft",
-     .open = open_raft,
-     .handshake = true,
-     .stream = {.merge = true}},
-    {.path = "/flotilla.v1.Member/Join",
-     .unary = member_serve_join,
+    {RPC_METHOD("/flotilla.v1.Member/Raft", RPC_ROLE_PLACEMENT), .open = open_raft,
+     .handshake = true, .stream = {.merge = true}},
+    {RPC_METHOD("/flotilla.v1.Member/Join", RPC_ROLE_PLACEMENT), .unary = member_serve_join,
      .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
-    {.path = "/flotilla.v1.Member/List",
-     .unary = member_serve_list,
+    {RPC_METHOD("/flotilla.v1.Member/List", RPC_ROLE_AUTHENTICATED), .unary = member_serve_list,
      .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
-    {.path = "/flotilla.v1.Member/Remove",
-     .unary = member_serve_remove,
+    {RPC_METHOD("/flotilla.v1.Member/Remove", RPC_ROLE_ADMIN), .unary = member_serve_remove,
      .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
-    {.path = "/flotilla.v1.Member/TransferLead",
-     .unary = member_serve_transfer,
+    {RPC_METHOD("/flotilla.v1.Member/TransferLead", RPC_ROLE_ADMIN), .unary = member_serve_transfer,
      .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
 };
 

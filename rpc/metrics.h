@@ -15,6 +15,11 @@
     X(rpc_server_streams_total, COUNTER, "streams", "streams taken by the server")             \
     X(rpc_server_streams_open, GAUGE, "streams", "streams open at the server")                 \
     X(rpc_server_refused_total, COUNTER, "calls", "calls and streams refused by the server")   \
+    X(rpc_access_denied_total, COUNTER, "calls", "refusals for who the caller is")             \
+    X(rpc_unauthenticated_closed_total, COUNTER, "connections",                                \
+      "connections without credentials that were closed at a bound")                           \
+    X(rpc_peer_certificates_parsed_total, COUNTER, "certificates",                             \
+      "certificates of peers that were parsed for a call")                                     \
     X(rpc_client_calls_total, COUNTER, "calls", "unary calls made")                            \
     X(rpc_client_retries_total, COUNTER, "calls", "unary calls made again: no answer came")    \
     X(rpc_stream_messages_sent_total, COUNTER, "messages", "messages put on the wire")         \

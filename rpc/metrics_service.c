@@ -33,7 +33,8 @@ static void answer_read(void *ctx, struct rpc_call *call, struct slice request) 
     buf_done(&text);
 }
 
-static const struct rpc_method methods[] = {{.path = READ_METHOD, .unary = answer_read}};
+static const struct rpc_method methods[] = {
+    {RPC_METHOD(READ_METHOD, RPC_ROLE_MONITOR), .unary = answer_read}};
 
 void rpc_metrics_serve(struct rpc_server *server) {
     rpc_server_add(server, methods, sizeof(methods) / sizeof(methods[0]), NULL);

@@ -38,8 +38,8 @@ static void answer(void *ctx, struct rpc_call *call, struct slice bytes) {
 }
 
 void rpc_node_serve_maintenance(struct rpc_node *node) {
-    static const struct rpc_method method = {
-        .path = METHOD, .unary = answer, .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX};
+    static const struct rpc_method method = {RPC_METHOD(METHOD, RPC_ROLE_ADMIN), .unary = answer,
+                                             .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX};
     rpc_server_add(node->server, &method, 1, node);
 }
 

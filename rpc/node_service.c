@@ -24,24 +24,16 @@ static void inline_thread(struct rpc_turn_hook *hook) {
 }
 
 static const struct rpc_method node_methods[] = {
-    {.path = "/flotilla.v1.Node/Raft",
-     .open = rpc_node_open_raft,
-     .handshake = true,
-     .stream = {.merge = true}},
-    {.path = "/flotilla.v1.Node/Snapshot",
-     .open = rpc_node_open_snapshot,
-     .handshake = true,
-     .stream = {.merge = true}},
-    {.path = "/flotilla.v1.Node/Requests",
-     .open = rpc_node_open_requests,
-     .handshake = true,
-     .stream = {.merge = true, .hold_back = true}},
-    {.path = "/flotilla.v1.Node/Relay",
-     .open = rpc_node_open_relay,
+    {RPC_METHOD("/flotilla.v1.Node/Raft", RPC_ROLE_NODE), .open = rpc_node_open_raft,
+     .handshake = true, .stream = {.merge = true}},
+    {RPC_METHOD("/flotilla.v1.Node/Snapshot", RPC_ROLE_NODE), .open = rpc_node_open_snapshot,
+     .handshake = true, .stream = {.merge = true}},
+    {RPC_METHOD("/flotilla.v1.Node/Requests", RPC_ROLE_REQUESTER), .open = rpc_node_open_requests,
+     .handshake = true, .stream = {.merge = true, .hold_back = true}},
+    {RPC_METHOD("/flotilla.v1.Node/Relay", RPC_ROLE_ROUTER), .open = rpc_node_open_relay,
      .handshake = true,
      .stream = {.hold_back = true, .queue_bytes_max = RPC_RELAY_QUEUE_BYTES_MAX}},
-    {.path = "/flotilla.v1.Node/Status",
-     .unary = rpc_node_answer_status,
+    {RPC_METHOD("/flotilla.v1.Node/Status", RPC_ROLE_MONITOR), .unary = rpc_node_answer_status,
      .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
 };
 

@@ -8,7 +8,9 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "placement/state.h"
 #include "rpc/placement_client_internal.h"
+#include "rpc/security/tls.h"
 
 #define TIMEOUT_MS_DEFAULT 1000u
 #define BACKOFF_MS_MAX_DEFAULT 500u
@@ -315,6 +317,17 @@ static char *copy_text(const char *text) {
     return memcpy(memory_alloc(size), text ? text : "", size);
 }
 
+/* A node without a name goes by the one in its certificate. It does so while it still dials
+ * plaintext too: that is how a node of a running cluster is bound to its first certificate. */
+static const char *name_of(const struct placement_client *client,
+                           const struct placement_registration *registration) {
+    const struct rpc_tls *tls = rpc_loop_tls(client->loop);
+    const struct certificate *own = tls ? rpc_tls_certificate(tls) : NULL;
+    if (!own || (registration->name && registration->name[0])) return registration->name;
+    return placement_parse_node_id(slice_from_text(own->principal.name)) ? NULL
+                                                                         : own->principal.name;
+}
+
 void placement_client_register(struct placement_client *client,
                                const struct placement_registration *registration,
                                placement_registered_fn *done, void *ctx) {
@@ -325,7 +338,7 @@ void placement_client_register(struct placement_client *client,
         placement_incarnation(registration->identity.starts, prng_next(&client->prng));
     client->advertise = copy_text(registration->advertise);
     client->version = copy_text(registration->version);
-    client->name = copy_text(registration->name);
+    client->name = copy_text(name_of(client, registration));
     client->labels = copy_text(registration->labels);
     client->registered = done;
     client->registered_ctx = ctx;

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "rpc/placement_client_internal.h"
+#include "rpc/security/authenticate.h"
 #include "storage/disk_space.h"
 
 /* How often the leaders are counted between two heartbeats. */
@@ -253,12 +254,14 @@ static void send_heartbeat(struct placement_client *client, bool leaving) {
 
 /* ---- what comes of the answer ---- */
 
-static void follow_addresses(struct placement_heartbeats *heartbeats,
+static void follow_addresses(struct placement_client *client,
                              const Flotilla__V1__HeartbeatResponse *response) {
+    struct placement_heartbeats *heartbeats = &client->heartbeats;
     for (size_t i = 0; i < response->n_nodes; i++) {
         struct placement_node_address node;
-        if (!placement_address_from_proto(response->nodes[i], &node))
-            heartbeats->node.address(heartbeats->node.ctx, &node);
+        if (placement_address_from_proto(response->nodes[i], &node)) continue;
+        rpc_bind_node_name(client->loop, node.node_id, node.name);
+        heartbeats->node.address(heartbeats->node.ctx, &node);
     }
     if (response->n_nodes > 0 && heartbeats->node.end_book)
         heartbeats->node.end_book(heartbeats->node.ctx);
@@ -315,7 +318,7 @@ static void follow_answer(struct placement_client *client,
     heartbeats->logged_us = 0;
     if (response->want_complete) heartbeats->want_complete = true;
     if (heartbeats->more && !heartbeats->left) heartbeats->again = true;
-    follow_addresses(heartbeats, response);
+    follow_addresses(client, response);
     range_store_set_version(heartbeats->node.store, response->range_version);
     if (response->all_current) range_store_all_current(heartbeats->node.store);
     range_store_give_ids(heartbeats->node.store, response->range_ids_first,

@@ -204,8 +204,10 @@ enum status placement_address_from_proto(const Flotilla__V1__PlacementNodeAddres
                   (const char *)address.data, problem);
         return STATUS_INVALID;
     }
-    *ret = (struct placement_node_address){
-        .node_id = from->node_id, .incarnation = from->incarnation, .address = address};
+    *ret = (struct placement_node_address){.node_id = from->node_id,
+                                           .incarnation = from->incarnation,
+                                           .address = address,
+                                           .name = slice_from_text(from->name)};
     return STATUS_OK;
 }
 
@@ -220,6 +222,7 @@ placement_addresses_to_proto(struct arena *arena, const struct placement_node_ad
         list[i]->node_id = nodes[i].node_id;
         list[i]->incarnation = nodes[i].incarnation;
         list[i]->address = placement_text(arena, nodes[i].address);
+        list[i]->name = placement_text(arena, nodes[i].name);
     }
     return list;
 }

@@ -1,6 +1,7 @@
 /* Asking placement for the range map and for its status. */
 #include "base/memory.h"
 #include "rpc/placement_client_internal.h"
+#include "rpc/security/authenticate.h"
 
 struct query {
     struct placement_client *client;
@@ -47,6 +48,8 @@ static enum status read_map(struct query *query, const Flotilla__V1__GetRangesRe
     uint32_t node_count = 0;
     for (size_t i = 0; i < response->n_nodes; i++)
         if (!placement_address_from_proto(response->nodes[i], &nodes[node_count])) node_count++;
+    for (uint32_t i = 0; i < node_count; i++)
+        rpc_bind_node_name(query->client->loop, nodes[i].node_id, nodes[i].name);
     *map = (struct placement_client_map){
         .cluster_id = response->cluster_id,
         .version = response->version,

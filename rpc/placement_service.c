@@ -56,6 +56,10 @@ static ProtobufCMessage *unpack(struct placement_service *service, struct rpc_ca
 
 /* ---- registration ---- */
 
+static void audit_wrong_certificate(const struct rpc_call *call, struct slice text) {
+    rpc_call_audit(call, &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = text});
+}
+
 /* One that is answered when something is durable. */
 struct late_call {
     struct placement_driver *driver;
@@ -71,6 +75,7 @@ static void registered(void *ctx, const struct placement_register_reply *reply) 
                                             reply->text, reply->retry_after_ms);
     response.cluster_id = reply->cluster_id;
     response.node_id = reply->node_id;
+    if (reply->wrong_certificate) audit_wrong_certificate(registration->call, reply->text);
     rpc_call_reply_message(registration->call, &response.base);
     arena_done(&arena);
     memory_free(registration);
@@ -92,6 +97,7 @@ static void serve_register(void *ctx, struct rpc_call *call, struct slice bytes)
         .range_version = message->range_version ? message->range_version : 1,
         .name = slice_from_text(message->name),
         .labels = slice_from_text(message->labels),
+        .certified = slice_from_text(rpc_call_principal(call)->name),
     };
     /* Any other length leaves the uuid zero, which the driver refuses. */
     if (message->uuid.len == sizeof(request.uuid.bytes))
@@ -213,10 +219,12 @@ static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes
                     .reads_per_s = message->reads_per_s},
         .report_count = (uint32_t)message->n_reports,
         .reports = reports,
+        .certified = slice_from_text(rpc_call_principal(call)->name),
     };
     read_refusals(&service->arena, message, &request);
     struct placement_heartbeat_reply reply;
     placement_driver_heartbeat(service->driver, &request, now_us(service), &reply);
+    if (reply.wrong_certificate) audit_wrong_certificate(call, reply.text);
     reply_heartbeat(service, call, &reply);
 }
 
@@ -473,13 +481,12 @@ static void fire(struct rpc_timer *timer) {
 }
 
 static const struct rpc_method methods[] = {
-    {.path = PLACEMENT_METHOD("RegisterNode"), .unary = serve_register},
-    {.path = PLACEMENT_METHOD("Heartbeat"), .unary = serve_heartbeat},
-    {.path = PLACEMENT_METHOD("GetRanges"), .unary = serve_ranges},
-    {.path = PLACEMENT_METHOD("Status"), .unary = serve_status},
-    {.path = PLACEMENT_METHOD("Admin"), .unary = serve_admin},
-    {.path = PLACEMENT_METHOD("Timestamps"),
-     .open = open_timestamps,
+    {RPC_METHOD(PLACEMENT_METHOD("RegisterNode"), RPC_ROLE_NODE), .unary = serve_register},
+    {RPC_METHOD(PLACEMENT_METHOD("Heartbeat"), RPC_ROLE_NODE), .unary = serve_heartbeat},
+    {RPC_METHOD(PLACEMENT_METHOD("GetRanges"), RPC_ROLE_OBSERVER), .unary = serve_ranges},
+    {RPC_METHOD(PLACEMENT_METHOD("Status"), RPC_ROLE_MONITOR), .unary = serve_status},
+    {RPC_METHOD(PLACEMENT_METHOD("Admin"), RPC_ROLE_ADMIN), .unary = serve_admin},
+    {RPC_METHOD(PLACEMENT_METHOD("Timestamps"), RPC_ROLE_OBSERVER), .open = open_timestamps,
      .handshake = true,
      .stream = {.merge = true, .hold_back = true, .queue_bytes_max = 1024 * 1024}},
 };

@@ -139,12 +139,12 @@ static void open_reflection(void *ctx, struct rpc_stream *stream) {
     }
 
 static const struct rpc_method reflection_methods[] = {
-    {.path = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
-     .open = open_reflection,
-     .stream = REFLECTION_STREAM},
-    {.path = "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
-     .open = open_reflection,
-     .stream = REFLECTION_STREAM},
+    {RPC_METHOD("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
+                RPC_ROLE_AUTHENTICATED),
+     .open = open_reflection, .stream = REFLECTION_STREAM},
+    {RPC_METHOD("/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
+                RPC_ROLE_AUTHENTICATED),
+     .open = open_reflection, .stream = REFLECTION_STREAM},
 };
 
 struct rpc_reflection *rpc_reflection_new(struct rpc_server *server) {

@@ -70,6 +70,11 @@ static grpc_server *new_core(const struct rpc_tls *tls) {
     set_int(args, &count, GRPC_ARG_HTTP2_BDP_PROBE, 0);
     set_int(args, &count, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, RPC_WINDOW_BYTES);
     set_int(args, &count, GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, RPC_SERVER_HANDSHAKE_TIMEOUT_MS);
+    if (tls) { /* The core would inflate a stranger's message without a bound. */
+        set_int(args, &count, GRPC_COMPRESSION_CHANNEL_ENABLED_ALGORITHMS_BITSET,
+                1 << GRPC_COMPRESS_NONE);
+        set_int(args, &count, GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
+    }
     grpc_resource_quota *quota = grpc_resource_quota_create("rpc_server");
     grpc_resource_quota_resize(quota, RPC_SERVER_MEMORY_BYTES_MAX);
     set_quota(args, &count, quota);
@@ -92,6 +97,8 @@ struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server
     if (!server->config.request_bytes_max)
         server->config.request_bytes_max = RPC_SERVER_REQUEST_BYTES_DEFAULT;
     server->unknown.server = server;
+    server->authorizer.loop = loop;
+    list_init(&server->anonymous);
     list_init(&server->calls);
     list_init(&server->streams);
     server->core = new_core(rpc_loop_tls(loop));
@@ -100,19 +107,27 @@ struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server
     return server;
 }
 
+/* It saves an event per call, but the core reads the request before the caller is checked. */
+static bool arrives_with_request(const struct rpc_server *server, const struct rpc_method *method) {
+    return method->unary && !rpc_loop_tls(server->loop);
+}
+
 void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count,
                     void *ctx) {
     ASSERT(!server->started);
     for (size_t i = 0; i < count; i++) {
         const struct rpc_method *method = &methods[i];
         ASSERT((method->unary != NULL) != (method->open != NULL));
+        ASSERT(method->role >= RPC_ROLE_ANYONE && method->role < RPC_ROLE_END);
+        ASSERT(method->role != RPC_ROLE_ANYONE || method->unary);
         ASSERT_CMP(server->method_count, <, RPC_SERVER_METHODS_MAX);
         grpc_server_register_method_payload_handling payload =
-            method->unary ? GRPC_SRM_PAYLOAD_READ_INITIAL_BYTE_BUFFER : GRPC_SRM_PAYLOAD_NONE;
+            arrives_with_request(server, method) ? GRPC_SRM_PAYLOAD_READ_INITIAL_BYTE_BUFFER
+                                                 : GRPC_SRM_PAYLOAD_NONE;
         struct rpc_server_method *entry = &server->methods[server->method_count++];
         *entry = (struct rpc_server_method){.server = server, .method = method, .ctx = ctx};
         entry->registered =
-            grpc_server_register_method(server->core, method->path, NULL, payload, 0);
+            grpc_server_register_method(server->core, rpc_method_path(method), NULL, payload, 0);
         ASSERT(entry->registered != NULL); /* The path was registered before. */
     }
 }
@@ -132,7 +147,8 @@ static void post(struct rpc_accept *accept) {
     if (entry->method) {
         error = grpc_server_request_registered_call(
             server->core, entry->registered, &accept->call, &accept->deadline, &accept->metadata,
-            entry->method->unary ? &accept->payload : NULL, queue, queue, &accept->tag);
+            arrives_with_request(server, entry->method) ? &accept->payload : NULL, queue, queue,
+            &accept->tag);
     } else {
         grpc_call_details_init(&accept->details);
         error = grpc_server_request_call(server->core, &accept->call, &accept->details,
@@ -161,12 +177,25 @@ static void take_unknown(struct rpc_server *server, struct rpc_accept *accept) {
     buf_done(&text);
 }
 
-static void free_when_idle(struct rpc_server *server) {
+static void take(struct rpc_server *server, struct rpc_accept *accept) {
+    const struct rpc_method *method = accept->method->method;
+    if (!method)
+        take_unknown(server, accept);
+    else if (method->open)
+        rpc_server_take_stream(server, accept);
+    else if (arrives_with_request(server, method))
+        rpc_server_take_unary(server, accept);
+    else
+        rpc_server_await_request(server, accept);
+}
+
+void rpc_server_free_when_idle(struct rpc_server *server) {
     if (!server->freed || !server->shut_down || server->accepts_open > 0) return;
     grpc_server_destroy(server->core);
     rpc_listener_done(&server->listener);
     struct rpc_loop *loop = server->loop;
     if (server->gone) *server->gone = true;
+    access_policy_unref(server->authorizer.policy);
     free(server->listen);
     memory_free(server);
     rpc_loop_release(loop);
@@ -176,13 +205,7 @@ static void accept_done(struct rpc_tag *tag, bool ok) {
     struct rpc_accept *accept = CONTAINER_OF(tag, struct rpc_accept, tag);
     struct rpc_server *server = accept->method->server;
     if (ok && !server->freed) {
-        const struct rpc_method *method = accept->method->method;
-        if (!method)
-            take_unknown(server, accept);
-        else if (method->unary)
-            rpc_server_take_unary(server, accept);
-        else
-            rpc_server_take_stream(server, accept);
+        if (rpc_server_admit(server, accept)) take(server, accept);
     } else if (ok) {
         grpc_call_unref(accept->call); /* came in while shutting down: cancelled by this */
     }
@@ -196,7 +219,7 @@ static void accept_done(struct rpc_tag *tag, bool ok) {
         return;
     }
     memory_free(accept);
-    free_when_idle(server);
+    rpc_server_free_when_idle(server);
 }
 
 /* ---- start ---- */
@@ -258,6 +281,7 @@ enum status rpc_server_start(struct rpc_server *server, struct buf *error) {
     if (status != STATUS_OK) return status;
     server->started = true;
     rpc_cork_init(&server->cork, server->loop, RPC_CORK_ACCEPTED, server->port);
+    rpc_server_admission_start(server);
     grpc_server_start(server->core);
     for (size_t i = 0; i < server->method_count; i++)
         post_all(&server->methods[i], server->methods[i].method->unary ? RPC_SERVER_UNARY_ACCEPTS
@@ -289,11 +313,11 @@ void rpc_server_set_identity(struct rpc_server *server, const struct rpc_identit
 void rpc_server_each_service(const struct rpc_server *server,
                              void (*each)(void *ctx, struct slice service), void *ctx) {
     for (size_t i = 0; i < server->method_count; i++) {
-        const char *path = server->methods[i].method->path + 1;
+        const char *path = rpc_method_path(server->methods[i].method) + 1;
         size_t len = strcspn(path, "/");
         bool seen = false;
         for (size_t j = 0; j < i && !seen; j++)
-            seen = strncmp(server->methods[j].method->path + 1, path, len + 1) == 0;
+            seen = strncmp(rpc_method_path(server->methods[j].method) + 1, path, len + 1) == 0;
         if (!seen) each(ctx, slice_make(path, len));
     }
 }
@@ -303,7 +327,7 @@ void rpc_server_each_service(const struct rpc_server *server,
 static void shutdown_done(struct rpc_tag *tag, bool ok) {
     struct rpc_server *server = CONTAINER_OF(tag, struct rpc_server, shutdown_tag);
     server->shut_down = true;
-    free_when_idle(server);
+    rpc_server_free_when_idle(server);
 }
 
 void rpc_server_free(struct rpc_server *server) {
@@ -318,6 +342,7 @@ void rpc_server_free(struct rpc_server *server) {
         metric_add(&metric_rpc_server_streams_open, -1);
     }
     rpc_server_abandon_calls(server);
+    rpc_server_admission_stop(server);
     if (server->started) rpc_cork_done(&server->cork);
     bool gone = false;
     bool waits = !rpc_loop_running(loop);

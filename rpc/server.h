@@ -8,8 +8,10 @@
 #ifndef FLOTILLA_RPC_SERVER_H
 #define FLOTILLA_RPC_SERVER_H
 
+#include "base/audit.h"
 #include "rpc/handshake.h"
 #include "rpc/loop.h"
+#include "rpc/security/role.h"
 #include "rpc/stream.h"
 
 struct rpc_server;
@@ -22,13 +24,23 @@ typedef void rpc_unary_fn(void *ctx, struct rpc_call *call, struct slice request
 typedef void rpc_open_fn(void *ctx, struct rpc_stream *stream);
 
 struct rpc_method {
-    const char *path;    /* "/flotilla.v1.Node/Raft" */
+    const char *path_by_rpc_method;
+    enum rpc_role role;
     rpc_unary_fn *unary; /* either this */
     rpc_open_fn *open;   /* or this: a client-, server- or bidirectional stream */
     bool handshake;      /* internal: the caller's identity is checked before the handler runs */
     struct rpc_stream_options stream; /* of streaming methods */
     uint32_t bytes_max;               /* of a request; 0: RPC_MESSAGE_BYTES_MAX (unary methods) */
 };
+
+/* Begins a row of a table: {RPC_METHOD("/flotilla.v1.Node/Raft", RPC_ROLE_NODE), .open = ...}.
+ * Nothing else may name the field of the path, so that a row without a role does not compile. */
+#define RPC_METHOD(path, callers) .path_by_rpc_method = (path), .role = (callers)
+
+static inline const char *rpc_method_path(const struct rpc_method *method) {
+    return method->path_by_rpc_method;
+}
+#pragma GCC poison path_by_rpc_method
 
 struct rpc_server_config {
     const char *listen;           /* "127.0.0.1:7001", "[::1]:7001"; port 0: any free one */
@@ -61,6 +73,41 @@ void rpc_server_free(struct rpc_server *server);
  */
 void rpc_server_each_service(const struct rpc_server *server,
                              void (*each)(void *ctx, struct slice service), void *ctx);
+
+/* ---- who calls ---- */
+/* Takes a reference of its own. Calls and streams whose role it no longer allows end within
+ * RPC_REAUTHORIZE_INTERVAL_US. */
+void rpc_server_set_policy(struct rpc_server *server, struct access_policy *policy);
+/* Borrowed until the next rpc_server_set_policy. NULL: none is known yet. */
+struct access_policy *rpc_server_policy(const struct rpc_server *server);
+
+/* What the token of a login (`authorization: Bearer TOKEN`) says. */
+struct rpc_token_claims {
+    struct principal principal; /* a user */
+    int64_t not_after_s;        /* Unix time; the server checks it */
+    uint64_t generation;        /* the verifier's own: which of the user's passwords it was */
+};
+
+struct rpc_token_verifier {
+    /* For each call with a token. UNAVAILABLE: cannot tell yet. Any other error: it is no token. */
+    enum status (*verify)(void *ctx, struct slice token, struct rpc_token_claims *ret_claims);
+    /* After `verify`, and again while the call lasts. False: the token has become void. */
+    bool (*holds)(void *ctx, const struct rpc_token_claims *claims);
+    void *ctx;
+};
+
+/* Copies it. NULL, as at first: every token is refused. */
+void rpc_server_set_token_verifier(struct rpc_server *server,
+                                   const struct rpc_token_verifier *verifier);
+
+/* All of these: before the call is answered. The principal is valid until then. */
+const struct principal *rpc_call_principal(const struct rpc_call *call);
+/* Appends where the call came from: "ipv4:127.0.0.1:41234". Nothing once the server is gone. */
+void rpc_call_address(const struct rpc_call *call, struct buf *out);
+/* Record the event with the caller's address. `principal` NULL: the caller; `action` NULL: the
+ * method's path. An AUDIT_REFUSAL is also counted and logged. The stream is a server's. */
+void rpc_call_audit(const struct rpc_call *call, const struct audit_event *event);
+void rpc_stream_audit(const struct rpc_stream *stream, const struct audit_event *event);
 
 /* ---- answering a unary call: each consumes the call ---- */
 void rpc_call_reply(struct rpc_call *call, struct slice response); /* copies */

@@ -1,4 +1,5 @@
 /* Unary calls: one batch answers (metadata, message, status) and learns of the end. */
+#include <grpc/support/alloc.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -15,6 +16,10 @@ struct rpc_call {
     grpc_call *call;
     gpr_timespec deadline;
     struct rpc_handshake handshake;
+    struct rpc_credentials credentials;
+    const char *path;   /* the method's */
+    enum rpc_role role; /* likewise */
+    bool unauthorized;  /* cancelled for that; its handler has yet to answer */
     size_t request_bytes;
     grpc_byte_buffer *response;
     int cancelled; /* written by the core */
@@ -34,27 +39,25 @@ static void refuse_text(struct rpc_server *server, struct rpc_accept *accept, en
 }
 
 void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept) {
-    struct rpc_handshake handshake;
-    if (!rpc_server_admit(server, accept, &handshake)) return;
     if (!accept->payload) {
         refuse_text(server, accept, RPC_INVALID_ARGUMENT, "%s takes one message, none came",
-                    accept->method->method->path);
+                    rpc_method_path(accept->method->method));
         return;
     }
     size_t bytes = grpc_byte_buffer_length(accept->payload);
     uint32_t bytes_max = accept->method->method->bytes_max;
     if (bytes_max && bytes > bytes_max) {
         refuse_text(server, accept, RPC_INVALID_ARGUMENT, "%s takes at most %u bytes; %zu came",
-                    accept->method->method->path, bytes_max, bytes);
+                    rpc_method_path(accept->method->method), bytes_max, bytes);
         return;
     }
-    if (server->call_count >= server->config.calls_max ||
-        server->request_bytes + bytes > server->config.request_bytes_max) {
+    size_t calls_max = rpc_server_share(&accept->credentials, server->config.calls_max);
+    size_t all_bytes_max = rpc_server_share(&accept->credentials, server->config.request_bytes_max);
+    if (server->call_count >= calls_max || server->request_bytes + bytes > all_bytes_max) {
         refuse_text(server, accept, RPC_RESOURCE_EXHAUSTED,
-                    "busy: %u calls of %zu bytes are being served, at most %u of %zu bytes; retry "
-                    "after a pause",
-                    server->call_count, server->request_bytes, server->config.calls_max,
-                    server->config.request_bytes_max);
+                    "busy: %u calls of %zu bytes are being served, at most %zu of %zu bytes; "
+                    "retry after a pause",
+                    server->call_count, server->request_bytes, calls_max, all_bytes_max);
         return;
     }
     struct rpc_call *call = MEMORY_NEW(struct rpc_call);
@@ -62,7 +65,10 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
     call->loop = server->loop;
     call->call = accept->call;
     call->deadline = accept->deadline;
-    call->handshake = handshake;
+    call->handshake = accept->handshake;
+    call->credentials = accept->credentials;
+    call->path = rpc_method_path(accept->method->method);
+    call->role = accept->method->method->role;
     call->request_bytes = bytes;
     accept->call = NULL;
     list_push_back(&server->calls, &call->node);
@@ -164,4 +170,40 @@ uint64_t rpc_call_timeout_us(const struct rpc_call *call) {
 
 const struct rpc_handshake *rpc_call_handshake(const struct rpc_call *call) {
     return &call->handshake;
+}
+
+/* ---- who calls ---- */
+
+const struct principal *rpc_call_principal(const struct rpc_call *call) {
+    return rpc_credentials_principal(&call->credentials);
+}
+
+void rpc_call_address(const struct rpc_call *call, struct buf *out) {
+    if (!call->call) return;
+    char *peer = grpc_call_get_peer(call->call);
+    buf_append(out, slice_from_text(peer));
+    gpr_free(peer);
+}
+
+void rpc_call_audit(const struct rpc_call *call, const struct audit_event *event) {
+    rpc_audit(call->server ? &call->server->authorizer : NULL, call->call, &call->credentials,
+              call->path, event);
+}
+
+void rpc_server_reauthorize_calls(struct rpc_server *server) {
+    LIST_FOR_EACH (at, &server->calls) {
+        struct rpc_call *call = CONTAINER_OF(at, struct rpc_call, node);
+        struct buf why = {0};
+        if (call->unauthorized ||
+            rpc_authorize(&server->authorizer, &call->credentials, call->role, &why) == RPC_OK)
+            continue;
+        call->unauthorized = true;
+        rpc_call_audit(
+            call, &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(&why)});
+        buf_append_byte(&why, 0);
+        /* Not with the code of a refusal: the handler may still do it. This cannot fail. */
+        (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_CANCELLED,
+                                           (const char *)why.data, NULL);
+        buf_done(&why);
+    }
 }

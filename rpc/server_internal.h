@@ -1,12 +1,14 @@
 /* What the server's files share: server.c (life, arrivals), server_call.c (unary calls),
- * server_stream.c (streams and refusals). */
+ * server_stream.c (streams and refusals), server_admission.c (who is let in). */
 #ifndef FLOTILLA_RPC_SERVER_INTERNAL_H
 #define FLOTILLA_RPC_SERVER_INTERNAL_H
 
 #include "rpc/core.h"
 #include "rpc/cork.h"
 #include "rpc/limits.h"
+#include "rpc/security/authorize.h"
 #include "rpc/security/listener.h"
+#include "rpc/security/unauthenticated.h"
 #include "rpc/server.h"
 #include "rpc/stream_internal.h"
 
@@ -26,8 +28,10 @@ struct rpc_accept {
     grpc_call *call;
     gpr_timespec deadline;
     grpc_metadata_array metadata;
-    grpc_byte_buffer *payload; /* unary: the request; NULL when the client sent none */
-    grpc_call_details details; /* catch-all only */
+    grpc_byte_buffer *payload;          /* unary: the request; NULL when the client sent none */
+    grpc_call_details details;          /* catch-all only */
+    struct rpc_credentials credentials; /* from rpc_server_admit on */
+    struct rpc_handshake handshake;     /* likewise */
 };
 
 struct rpc_server {
@@ -51,6 +55,12 @@ struct rpc_server {
     struct list_node streams; /* open */
     uint32_t call_count, stream_count;
     size_t request_bytes; /* of `calls` */
+    /* ---- server_admission.c ---- */
+    struct rpc_authorizer authorizer;
+    struct rpc_timer sweep_timer;                /* runs with TLS only */
+    struct rpc_unauthenticated *unauthenticated; /* NULL: plaintext is accepted */
+    struct list_node anonymous;                  /* such calls, while their request is awaited */
+    uint32_t anonymous_count;
 };
 
 /* All take the call out of `accept` (call, payload). */
@@ -60,8 +70,18 @@ void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept
 void rpc_server_refuse(struct rpc_server *server, struct rpc_accept *accept, enum rpc_code code,
                        struct slice text);
 /* True when the caller may speak to this method; else it has been refused. */
-bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept,
-                      struct rpc_handshake *ret_handshake);
+bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept);
+/* Reads the request of a unary call; rpc_server_take_unary follows. */
+void rpc_server_await_request(struct rpc_server *server, struct rpc_accept *accept);
+
+/* How much of one of the server's bounds may be in use when this caller is still served. */
+size_t rpc_server_share(const struct rpc_credentials *credentials, size_t bound);
+void rpc_server_admission_start(struct rpc_server *server); /* once the port is bound */
+void rpc_server_admission_stop(struct rpc_server *server);
+/* Both end those that would not be admitted now. */
+void rpc_server_reauthorize_calls(struct rpc_server *server);
+void rpc_server_reauthorize_streams(struct rpc_server *server);
+void rpc_server_free_when_idle(struct rpc_server *server);
 void rpc_server_abandon_calls(struct rpc_server *server);
 
 #endif

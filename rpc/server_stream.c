@@ -1,9 +1,5 @@
-/* Streams at the server: admission, the handshake, refusals. */
-#include <grpc/support/alloc.h>
-#include <inttypes.h>
-
+/* Streams at the server: opening, refusals. */
 #include "base/assert.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "rpc/metrics.h"
 #include "rpc/server_internal.h"
@@ -50,24 +46,6 @@ void rpc_server_refuse(struct rpc_server *server, struct rpc_accept *accept, enu
     accept->call = NULL;
 }
 
-bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept,
-                      struct rpc_handshake *ret_handshake) {
-    rpc_handshake_read(&accept->metadata, ret_handshake);
-    if (!accept->method->method->handshake) return true;
-    struct buf error = {0};
-    enum status status =
-        rpc_handshake_check_caller(&server->config.identity, ret_handshake, &error);
-    if (status != STATUS_OK) {
-        char *peer = grpc_call_get_peer(accept->call);
-        log_warn("rpc_handshake_refused", "method=%s peer=%s reason=\"%.*s\"",
-                 accept->method->method->path, peer, (int)error.len, (const char *)error.data);
-        gpr_free(peer);
-        rpc_server_refuse(server, accept, rpc_code_from_status(status), slice_from_buf(&error));
-    }
-    buf_done(&error);
-    return status == STATUS_OK;
-}
-
 /* ---- open streams ---- */
 
 static void stream_over(struct rpc_stream *stream) {
@@ -90,9 +68,8 @@ static void metadata_done(struct rpc_tag *tag, bool ok) {
 
 void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept) {
     const struct rpc_method *method = accept->method->method;
-    struct rpc_handshake handshake;
-    if (!rpc_server_admit(server, accept, &handshake)) return;
-    if (server->stream_count >= server->config.streams_max) {
+    if (server->stream_count >=
+        rpc_server_share(&accept->credentials, server->config.streams_max)) {
         struct buf text = {0};
         buf_printf(&text, "busy: %u streams are open, as many as are allowed; retry after a pause",
                    server->stream_count);
@@ -103,7 +80,10 @@ void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept
     struct rpc_stream *stream =
         rpc_stream_new(server->loop, true, accept->call, accept->deadline, &method->stream);
     accept->call = NULL;
-    stream->handshake = handshake;
+    stream->handshake = accept->handshake;
+    stream->credentials = accept->credentials;
+    stream->path = rpc_method_path(method);
+    stream->role = method->role;
     stream->owner = server;
     stream->open_tag.done = metadata_done;
     stream->close_tag.done = close_done;
@@ -149,4 +129,34 @@ void rpc_stream_refuse(struct rpc_stream *stream, enum rpc_code code, const char
     stream->call = NULL;
     rpc_loop_release(stream->loop);
     rpc_stream_unref(stream); /* the core's reference, which it has no use for */
+}
+
+/* ---- who calls ---- */
+
+void rpc_stream_audit(const struct rpc_stream *stream, const struct audit_event *event) {
+    ASSERT(stream->is_server && rpc_loop_on_thread(stream->loop));
+    /* A stream that is not open may have outlived its server. */
+    struct rpc_server *server = stream->events ? stream->owner : NULL;
+    rpc_audit(server ? &server->authorizer : NULL, stream->call, &stream->credentials, stream->path,
+              event);
+}
+
+void rpc_server_reauthorize_streams(struct rpc_server *server) {
+    LIST_FOR_EACH (at, &server->streams) {
+        struct rpc_stream *stream = CONTAINER_OF(at, struct rpc_stream, owner_node);
+        if (stream->unauthorized) {
+            /* Its status waits behind what the peer does not read. This cannot fail. */
+            (void)grpc_call_cancel(stream->call, NULL);
+            continue;
+        }
+        struct buf why = {0};
+        enum rpc_code code =
+            rpc_authorize(&server->authorizer, &stream->credentials, stream->role, &why);
+        if (code == RPC_OK) continue;
+        stream->unauthorized = true;
+        rpc_stream_audit(
+            stream, &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(&why)});
+        rpc_stream_close(stream, code, "%.*s", (int)why.len, (const char *)why.data);
+        buf_done(&why);
+    }
 }

@@ -459,6 +459,10 @@ void rpc_stream_abandon(struct rpc_stream *stream, const char *why) {
 
 /* ---- questions ---- */
 
+const struct principal *rpc_stream_principal(const struct rpc_stream *stream) {
+    return rpc_credentials_principal(&stream->credentials);
+}
+
 uint64_t rpc_stream_peer_node(const struct rpc_stream *stream) {
     return stream->handshake.node_id;
 }

@@ -16,6 +16,7 @@
 #define FLOTILLA_RPC_STREAM_H
 
 #include "rpc/limits.h"
+#include "rpc/security/principal.h"
 #include "rpc/status.h"
 
 struct rpc_stream;
@@ -71,6 +72,8 @@ void rpc_stream_half_close(struct rpc_stream *stream);
 struct rpc_stream *rpc_stream_ref(struct rpc_stream *stream);
 void rpc_stream_unref(struct rpc_stream *stream); /* NULL is fine; any thread */
 
+/* Who the peer has proved to be; on a client's stream from on_open on. Constant: any thread. */
+const struct principal *rpc_stream_principal(const struct rpc_stream *stream);
 /* Who the peer said it is (rpc/handshake.h): valid on streams that demand the handshake; on a
  * client's from on_open on. 0 when it said nothing. */
 uint64_t rpc_stream_peer_node(const struct rpc_stream *stream);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "rpc/core.h"
+#include "rpc/security/authenticate.h"
 #include "rpc/stream.h"
 
 /* A ring of messages that wait to be sent. */
@@ -29,7 +30,10 @@ struct rpc_stream {
     bool is_server;
     struct rpc_stream_options options; /* constant; bounds filled in */
     gpr_timespec deadline;
-    struct rpc_handshake handshake; /* what the peer said; loop thread, constant once open */
+    struct rpc_handshake handshake;     /* what the peer said; loop thread, constant once open */
+    struct rpc_credentials credentials; /* what it has proved; likewise */
+    const char *path;                   /* server: the method's */
+    enum rpc_role role;                 /* likewise */
 
     pthread_mutex_t lock;
     /* ---- guarded by lock ---- */
@@ -61,6 +65,7 @@ struct rpc_stream {
     grpc_status_code status;               /* client */
     grpc_slice status_text;                /* client */
     grpc_metadata_array initial, trailing; /* client */
+    bool unauthorized;                     /* server: closed for that */
     bool finished;                         /* close_tag has come */
     bool opened;                           /* client: the peer has taken the call */
     bool half_closed;                      /* the peer will send nothing more */

@@ -343,14 +343,14 @@ static void submit(void *ctx, const struct router_request *request, router_done_
 struct txn_service *txn_service_new(struct rpc_loop *loop, struct rpc_server *server,
                                     struct router *router) {
     struct txn_service *service = MEMORY_NEW(struct txn_service);
-    *service = (struct txn_service){.loop = loop,
-                                    .router = router,
-                                    .ready = true,
-                                    .port = {.ctx = service, .submit = submit, .now_us = now_us},
-                                    .methods = {{.path = KV_METHOD("Transact"),
-                                                 .open = on_open,
-                                                 .stream = {.queue_bytes_max = QUEUE_BYTES_MAX}},
-                                                {.path = KV_METHOD("Status"), .unary = on_status}}};
+    *service = (struct txn_service){
+        .loop = loop,
+        .router = router,
+        .ready = true,
+        .port = {.ctx = service, .submit = submit, .now_us = now_us},
+        .methods = {{RPC_METHOD(KV_METHOD("Transact"), RPC_ROLE_USER), .open = on_open,
+                     .stream = {.queue_bytes_max = QUEUE_BYTES_MAX}},
+                    {RPC_METHOD(KV_METHOD("Status"), RPC_ROLE_USER), .unary = on_status}}};
     rpc_server_add(server, service->methods, 2, service);
     return service;
 }

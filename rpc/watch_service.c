@@ -188,8 +188,7 @@ struct watch_service *watch_service_new(struct rpc_loop *loop, struct rpc_server
     service->router = router;
     service->ready = true;
     service->method =
-        (struct rpc_method){.path = KV_WATCH,
-                            .open = on_open,
+        (struct rpc_method){RPC_METHOD(KV_WATCH, RPC_ROLE_USER), .open = on_open,
                             .stream = {.merge = true, .queue_bytes_max = 2 * QUEUE_BYTES_MAX}};
     arena_init(&service->arena, 0);
     rpc_server_add(server, &service->method, 1, service);

@@ -168,3 +168,43 @@ Test(placement_registration, the_clock_needs_no_witness_before_the_birth) {
     cr_assert_eq(settled(&result), STATUS_OK);
     cr_assert_eq(result.id >> PLACEMENT_TIMESTAMP_COUNTER_BITS, group.wall_ms);
 }
+
+/* ---- certificates ---- */
+
+static enum status ask_certified(uint64_t directory, const char *certified, const char *name) {
+    struct placement_register_request request = group_node(directory);
+    request.certified = slice_from_text(certified);
+    request.name = slice_from_text(name);
+    return ask(request);
+}
+
+Test(placement_registration, a_certificate_with_an_id_gets_that_id_or_none) {
+    struct result before;
+    cr_assert_eq(ask_certified(2, "2", ""), STATUS_UNAVAILABLE);
+    call_register(group_node(1), &before);
+    cr_assert_eq(ask_certified(2, "1", ""), STATUS_UNAVAILABLE, "id 1 is on its way to another");
+    cr_assert_eq(settled(&before), STATUS_OK);
+    cr_assert_eq(ask_certified(2, "1", ""), STATUS_MISMATCH);
+    cr_assert(ask_certified(2, "2", "") == STATUS_OK && result.id == 2);
+    cr_assert_eq(ask_certified(1, "2", ""), STATUS_MISMATCH);
+    cr_assert_eq(ask_certified(1, "1", ""), STATUS_OK);
+}
+
+Test(placement_registration, a_certificate_with_a_name_is_one_nodes) {
+    announce_founders(PLACEMENT_COMMAND_VERSION);
+    cr_assert_eq(ask_certified(1, "oak", "elm"), STATUS_MISMATCH);
+    cr_assert_eq(ask_certified(1, "oak", "oak"), STATUS_OK);
+    commit_command((struct placement_command){.kind = PLACEMENT_NODE_SET,
+                                              .node = {1, PLACEMENT_NODE_NAME, TEXT("elm")}});
+    cr_assert_eq(ask_certified(1, "elm", "elm"), STATUS_MISMATCH);
+    cr_assert_eq(ask_certified(2, "oak", "oak"), STATUS_MISMATCH);
+    cr_assert_eq(ask_certified(1, "oak", "oak"), STATUS_OK);
+}
+
+Test(placement_registration, heartbeats_need_the_nodes_own_certificate) {
+    register_nodes(2);
+    struct placement_heartbeat_request request = {.node_id = 1, .certified = TEXT("2")};
+    cr_assert_eq(call_heartbeat(request).status, STATUS_MISMATCH);
+    request.certified = TEXT("1");
+    cr_assert_eq(call_heartbeat(request).status, STATUS_OK);
+}

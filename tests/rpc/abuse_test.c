@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/prng.h"
+#include "tests/rpc/certified.h"
 #include "tests/rpc/echo.h"
 
 static struct echo_server *echo;
@@ -13,7 +14,7 @@ static struct rpc_loop *loop;
 
 static void set_up(void) {
     echo = echo_server_new(NULL);
-    loop = rpc_loop_new();
+    loop = suite_loop_new(CERTIFIED_NODE);
 }
 
 static void tear_down(void) {
@@ -66,7 +67,7 @@ Test(rpc_abuse, garbage_on_the_port_harms_nobody) {
 
 /* A second server on the port must fail, and say why and what to do. */
 Test(rpc_abuse, taken_port_is_told) {
-    struct rpc_loop *other = rpc_loop_new();
+    struct rpc_loop *other = suite_loop_new(CERTIFIED_NODE);
     struct rpc_server_config config = {.listen = echo->address};
     struct rpc_server *second = rpc_server_new(other, &config);
     struct buf error = {0};

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "tests/rpc/certified.h"
 
 static void echo_unary(void *ctx, struct rpc_call *call, struct slice request) {
     struct echo_server *echo = ctx;
@@ -59,15 +60,15 @@ static void deaf_open(void *ctx, struct rpc_stream *stream) {
 }
 
 static const struct rpc_method echo_methods[] = {
-    {.path = ECHO_UNARY, .unary = echo_unary},
-    {.path = ECHO_HANG, .unary = echo_hang},
-    {.path = ECHO_STREAM, .open = echo_open},
-    {.path = ECHO_MERGED, .open = echo_open, .stream = {.merge = true}},
-    {.path = ECHO_HELD,
-     .open = echo_open,
+    {RPC_METHOD(ECHO_UNARY, RPC_ROLE_AUTHENTICATED), .unary = echo_unary},
+    {RPC_METHOD(ECHO_HANG, RPC_ROLE_AUTHENTICATED), .unary = echo_hang},
+    {RPC_METHOD(ECHO_STREAM, RPC_ROLE_AUTHENTICATED), .open = echo_open},
+    {RPC_METHOD(ECHO_MERGED, RPC_ROLE_AUTHENTICATED), .open = echo_open, .stream = {.merge = true}},
+    {RPC_METHOD(ECHO_HELD, RPC_ROLE_AUTHENTICATED), .open = echo_open,
      .stream = {.hold_back = true, .queue_bytes_max = 4 * 1024 * 1024}},
-    {.path = ECHO_INTERNAL, .open = echo_open, .handshake = true},
-    {.path = ECHO_DEAF, .open = deaf_open, .stream = {.queue_bytes_max = 1024 * 1024}},
+    {RPC_METHOD(ECHO_INTERNAL, RPC_ROLE_AUTHENTICATED), .open = echo_open, .handshake = true},
+    {RPC_METHOD(ECHO_DEAF, RPC_ROLE_AUTHENTICATED), .open = deaf_open,
+     .stream = {.queue_bytes_max = 1024 * 1024}},
 };
 
 static void *serve(void *ctx) {
@@ -81,7 +82,7 @@ struct echo_server *echo_server_new(const struct rpc_server_config *config) {
     struct echo_server *echo = MEMORY_NEW(struct echo_server);
     struct buf error = {0};
     log_set_level(LOG_NONE);
-    echo->loop = rpc_loop_new();
+    echo->loop = suite_loop_new(CERTIFIED_NODE);
     echo->server = rpc_server_new(echo->loop, config ? config : &any);
     rpc_server_add(echo->server, echo_methods, sizeof(echo_methods) / sizeof(echo_methods[0]),
                    echo);

@@ -199,9 +199,10 @@ static void on_txn(void *ctx, struct rpc_call *call, struct slice bytes) {
 }
 
 void etcd_fake_start(struct etcd_fake *fake, struct rpc_loop *loop) {
-    static const struct rpc_method methods[] = {{.path = ETCD_RANGE, .unary = on_range},
-                                                {.path = ETCD_PUT, .unary = on_put},
-                                                {.path = ETCD_TXN, .unary = on_txn}};
+    static const struct rpc_method methods[] = {
+        {RPC_METHOD(ETCD_RANGE, RPC_ROLE_AUTHENTICATED), .unary = on_range},
+        {RPC_METHOD(ETCD_PUT, RPC_ROLE_AUTHENTICATED), .unary = on_put},
+        {RPC_METHOD(ETCD_TXN, RPC_ROLE_AUTHENTICATED), .unary = on_txn}};
     struct buf error = {0};
     *fake = (struct etcd_fake){.refuse_text = "refused"};
     arena_init(&fake->arena, 0);

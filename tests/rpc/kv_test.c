@@ -10,6 +10,7 @@
 #include "rpc/kv_messages.h"
 #include "rpc/kv_service.h"
 #include "tests/range/router_fake.h"
+#include "tests/rpc/certified.h"
 
 #define WAIT_US 10000000u
 
@@ -45,12 +46,12 @@ static void serve(uint16_t port) {
 
 static void connect_client(bool unary) {
     struct kv_client_config config = {.address = address, .unary = unary};
-    client = kv_client_new(loop, &config);
+    client = kv_client_new(suite_user_loop(loop), &config);
 }
 
 static void set_up(void) {
     static const char *const cuts[] = {"m"};
-    loop = rpc_loop_new();
+    loop = suite_loop_new(CERTIFIED_NODE);
     fake_init(&fake, 1);
     fake.now_us = rpc_loop_now_us(loop);
     fake_cut(&fake, cuts, 1, 2);
@@ -70,6 +71,7 @@ static void tear_down(void) {
     kv_service_free(service);
     rpc_timer_stop(loop, &drive_timer);
     rpc_loop_remove_hook(loop, &drive_hook);
+    guest_loop_free();
     rpc_loop_free(loop);
 }
 
@@ -393,11 +395,11 @@ static void step(struct rpc_loop *of) {
 
 /* The client's pipe is taken, and then nothing is read from it. */
 static void connect_to_stopped(struct stopped_router *router) {
-    static const struct rpc_method pipe = {
-        .path = KV_PIPE, .open = take_pipe, .stream = {.merge = true}};
+    static const struct rpc_method pipe = {RPC_METHOD(KV_PIPE, RPC_ROLE_AUTHENTICATED),
+                                           .open = take_pipe, .stream = {.merge = true}};
     struct buf error = {0};
     struct rpc_server_config config = {.listen = "127.0.0.1:0"};
-    router->loop = rpc_loop_new();
+    router->loop = suite_loop_new(CERTIFIED_NODE);
     router->server = rpc_server_new(router->loop, &config);
     rpc_server_add(router->server, &pipe, 1, NULL);
     cr_assert_eq(rpc_server_start(router->server, &error), STATUS_OK);
@@ -501,7 +503,7 @@ Test(rpc_kv, a_refused_connection_fails_at_once_where_asked_to) {
     rpc_server_free(server);
     server = NULL;
     struct kv_client_config config = {.address = address, .fail_fast = true};
-    client = kv_client_new(loop, &config);
+    client = kv_client_new(suite_user_loop(loop), &config);
     struct txn_op op = put_op("a", "1");
     struct txn_command command = {.op_count = 1, .ops = &op};
     uint64_t began_us = rpc_loop_now_us(loop);
@@ -589,7 +591,7 @@ Test(rpc_kv, refuses_unknown_fields_and_garbage) {
     static const uint8_t garbage[] = {0xff, 0xff, 0xff, 0xff};
     static const uint8_t guard_without_condition[] = {0x12, 3, 0x0a, 1, 'k'};
     static const uint8_t unknown_mode[] = {0x0a, 1, 'k', 0x10, 9};
-    struct rpc_client *channel = rpc_client_new(loop, address);
+    struct rpc_client *channel = rpc_client_new(suite_user_loop(loop), address);
     struct raw raw;
     call_raw(channel, "/flotilla.v1.KeyValue/Get", unknown, sizeof(unknown), &raw);
     cr_assert(raw.code == RPC_INVALID_ARGUMENT && strstr(raw.text, "field 99"), "%s", raw.text);
@@ -609,7 +611,7 @@ Test(rpc_kv, put_and_delete_refuse_a_reused_id_by_status) {
     static const uint8_t put[] = {0x0a, 1, 'k', 0x12, 1, 'v', 0x1a, 1, 'i'};
     static const uint8_t other[] = {0x0a, 1, 'k', 0x12, 1, 'w', 0x1a, 1, 'i'};
     static const uint8_t remove_it[] = {0x0a, 1, 'k', 0x12, 1, 'i'};
-    struct rpc_client *channel = rpc_client_new(loop, address);
+    struct rpc_client *channel = rpc_client_new(suite_user_loop(loop), address);
     struct raw raw;
     call_raw(channel, "/flotilla.v1.KeyValue/Put", put, sizeof(put), &raw);
     cr_assert_eq(raw.code, RPC_OK, "%s", raw.text);
@@ -633,7 +635,7 @@ Test(rpc_kv, a_half_closed_pipe_answers_first) {
         0x0a, 7, 0x08, 5, 0x1a, 3, 0x0a, 1, 'k', /* id 5: get k */
         0x0a, 2, 0x08, 6,                        /* id 6: nothing */
     };
-    struct rpc_client *channel = rpc_client_new(loop, address);
+    struct rpc_client *channel = rpc_client_new(suite_user_loop(loop), address);
     struct rpc_open_options options = {.wait_for_ready = true};
     struct raw raw = {0};
     struct rpc_stream *stream =
@@ -660,7 +662,7 @@ Test(rpc_kv, a_half_closed_pipe_answers_first) {
 /* Bytes that are no PipeRequest end the pipe with the reason. */
 Test(rpc_kv, a_pipe_of_garbage_is_closed) {
     static const uint8_t unknown[] = {0x0a, 5, 0x08, 5, 0xa0, 0x06, 1}; /* id 5, field 100 */
-    struct rpc_client *channel = rpc_client_new(loop, address);
+    struct rpc_client *channel = rpc_client_new(suite_user_loop(loop), address);
     struct rpc_open_options options = {.wait_for_ready = true};
     struct raw raw = {0};
     struct rpc_stream *stream =

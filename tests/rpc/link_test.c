@@ -3,6 +3,7 @@
 #include <signal.h>
 
 #include "base/log.h"
+#include "tests/rpc/certified.h"
 #include "tests/rpc/echo.h"
 
 static const struct rpc_identity peer_identity = {.cluster_id = 77, .node_id = 2};
@@ -36,7 +37,7 @@ static const struct rpc_link_events events = {
 static void set_up(void) {
     log_set_level(LOG_NONE);
     echo_child_start(&child, 0, &peer_identity);
-    loop = rpc_loop_new();
+    loop = suite_loop_new(CERTIFIED_NODE);
 }
 
 static void tear_down(void) {
@@ -175,7 +176,7 @@ Test(rpc_link, comes_back_after_a_reset) {
 
 static void set_up_alone(void) {
     log_set_level(LOG_NONE);
-    loop = rpc_loop_new();
+    loop = suite_loop_new(CERTIFIED_NODE);
 }
 
 static void tear_down_alone(void) {
@@ -213,7 +214,8 @@ static void reset_at_once(void *ctx) {
  * Had each stream that comes up been a success, there would be a hundred dials in two seconds. */
 Test(rpc_link_backoff, what_is_thrown_out_is_dialled_ever_more_slowly) {
     static const struct rpc_method methods[] = {
-        {.path = "/test.Thrower/Open", .open = thrower_open, .handshake = true}};
+        {RPC_METHOD("/test.Thrower/Open", RPC_ROLE_AUTHENTICATED), .open = thrower_open,
+         .handshake = true}};
     static const struct rpc_link_events resetting = {
         .on_up = reset_at_once, .on_down = link_down, .on_message = link_message};
     for (int throws = 0; throws < 2; throws++) {

@@ -1,29 +1,39 @@
-test_sources = files('abuse_test.c', 'accept_test.c', 'cork_test.c', 'echo.c', 'echo_server.c', 'handshake_test.c', 'link_test.c', 'local_session_test.c', 'loop_test.c',
+test_sources = files('abuse_test.c', 'accept_test.c', 'admission_test.c', 'cork_test.c', 'echo.c', 'certified.c', 'echo_server.c', 'handshake_test.c', 'link_test.c', 'local_session_test.c', 'loop_test.c',
                      'standard_test.c', 'stream_test.c', 'unary_test.c')
 # A peer that tests can kill; it lies next to the test program.
-rpc_echo_child = executable('rpc_echo_child', files('echo_child.c', 'echo_server.c'),
+rpc_echo_child = executable('rpc_echo_child', files('echo_child.c', 'certified.c', 'echo_server.c'),
                             dependencies: [rpc_dep])
-test('rpc', executable('test_rpc', test_sources, dependencies: [criterion_dep, rpc_dep],
-                       c_args: '-DFOREIGN_CLIENT="@0@"'.format(meson.current_source_dir() / 'foreign_client.py')),
-     depends: rpc_echo_child, timeout: 300)
-executable('rpc_speed', files('echo_server.c', 'rpc_speed.c'), dependencies: [rpc_dep])
+test_rpc = executable('test_rpc', test_sources, dependencies: [criterion_dep, rpc_dep],
+  c_args: '-DFOREIGN_CLIENT="@0@"'.format(meson.current_source_dir() / 'foreign_client.py'))
+test('rpc', test_rpc, depends: rpc_echo_child, timeout: 300)
+executable('rpc_speed', files('certified.c', 'echo_server.c', 'rpc_speed.c'), dependencies: [rpc_dep])
 # The transports of nodes and routers, over stand-ins that take the place of range/.
-test('rpc_node', executable('test_rpc_node', files('echo.c', 'echo_server.c', 'fake_range.c', 'fake_router.c', 'node_test.c', 'nodes.c', 'relay_test.c'),
-                            dependencies: [criterion_dep, rpc_dep]), timeout: 300)
+test_rpc_node = executable('test_rpc_node', files('echo.c', 'certified.c', 'echo_server.c', 'fake_range.c', 'fake_router.c', 'node_test.c', 'nodes.c', 'relay_test.c'),
+  dependencies: [criterion_dep, rpc_dep])
+test('rpc_node', test_rpc_node, timeout: 300)
 # The router of production behind a relay, over the same stand-ins for stores.
-test('rpc_relay', executable('test_rpc_relay', files('echo.c', 'echo_server.c', 'fake_range.c', 'nodes.c', 'relay_router_test.c'),
-                                      dependencies: [criterion_dep, rpc_dep]), timeout: 300)
+test_rpc_relay = executable('test_rpc_relay', files('echo.c', 'certified.c', 'echo_server.c', 'fake_range.c', 'nodes.c', 'relay_router_test.c'),
+  dependencies: [criterion_dep, rpc_dep])
+test('rpc_relay', test_rpc_relay, timeout: 300)
 # Placement's service and client, over a stand-in for the node's store.
 test('rpc_placement', executable('test_rpc_placement', ['fake_store.c', 'placement_test.c', 'scripted_placement_test.c', rpc_proto_headers],
                                  include_directories: rpc_proto_inc, implicit_include_directories: false,
                                  dependencies: [criterion_dep, rpc_dep]), timeout: 300)
 # The public service and its client, over a real router in a make-believe cluster.
-test('rpc_kv', executable('test_rpc_kv', ['kv_test.c', 'message_test.c', '../range/router_fake.c', rpc_proto_headers],
-                          include_directories: rpc_proto_inc, implicit_include_directories: false,
-                          dependencies: [criterion_dep, rpc_dep]), timeout: 300)
+test_rpc_kv = executable('test_rpc_kv', ['certified.c', 'kv_test.c', 'message_test.c', '../range/router_fake.c', rpc_proto_headers],
+  include_directories: rpc_proto_inc, implicit_include_directories: false,
+  dependencies: [criterion_dep, rpc_dep])
+test('rpc_kv', test_rpc_kv, timeout: 300)
 # Certificates and their authority, without a network.
 test('rpc_pki', executable('test_rpc_pki', 'certificate_test.c', dependencies: [criterion_dep, rpc_dep]))
 # The client of etcd's API, over a stand-in for a member.
 test('rpc_etcd', executable('test_rpc_etcd', ['etcd_fake.c', 'etcd_test.c', etcd_generated[1]],
                             include_directories: rpc_proto_inc, implicit_include_directories: false,
                             dependencies: [criterion_dep, rpc_etcd_dep]), timeout: 300)
+# The suites that exchange messages, again with TLS (certified.h).
+with_tls = {'env': ['FLOTILLA_TEST_SECURE=1'], 'timeout': 300}
+test('rpc_secure', test_rpc, args: ['--filter', 'rpc_@(abuse|link*|standard|stream|unary)/*'],
+     depends: rpc_echo_child, kwargs: with_tls)
+test('rpc_node_secure', test_rpc_node, kwargs: with_tls)
+test('rpc_relay_secure', test_rpc_relay, kwargs: with_tls)
+test('rpc_kv_secure', test_rpc_kv, kwargs: with_tls)

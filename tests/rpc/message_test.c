@@ -10,6 +10,7 @@
 #include "rpc/kv_client.h"
 #include "rpc/message.h"
 #include "rpc/wire.h"
+#include "tests/rpc/certified.h"
 
 #define WAIT_US 10000000u
 
@@ -127,9 +128,10 @@ static void on_got(void *ctx, const struct router_reply *reply) {
 
 /* The whole way of a reply with a field from the future: the value is delivered. */
 Test(rpc_message, a_client_understands_a_newer_router, .timeout = 60) {
-    static const struct rpc_method get = {.path = "/flotilla.v1.KeyValue/Get",
-                                          .unary = answer_as_a_newer_router};
-    struct rpc_loop *loop = rpc_loop_new();
+    static const struct rpc_method get = {
+        RPC_METHOD("/flotilla.v1.KeyValue/Get", RPC_ROLE_AUTHENTICATED),
+        .unary = answer_as_a_newer_router};
+    struct rpc_loop *loop = suite_loop_new(CERTIFIED_NODE);
     struct rpc_server_config server_config = {.listen = "127.0.0.1:0"};
     struct rpc_server *server = rpc_server_new(loop, &server_config);
     struct buf error = {0};

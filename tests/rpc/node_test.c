@@ -8,6 +8,8 @@
 #include "rpc/frame.h"
 #include "rpc/node_client.h"
 #include "rpc/node_status.h"
+#include "rpc/security/authenticate.h"
+#include "tests/rpc/certified.h"
 #include "tests/rpc/nodes.h"
 
 static struct rpc_loop *loop;
@@ -15,7 +17,7 @@ static struct node one, two;
 
 static void set_up(void) {
     log_set_level(LOG_NONE);
-    loop = rpc_loop_new();
+    loop = suite_loop_new(CERTIFIED_NODE);
     node_start(loop, &one, 1, "127.0.0.1:0", true);
     node_start(loop, &two, 2, "127.0.0.1:0", true);
 }
@@ -23,6 +25,7 @@ static void set_up(void) {
 static void tear_down(void) {
     node_stop(&one);
     node_stop(&two);
+    guest_loop_free();
     rpc_loop_free(loop);
 }
 
@@ -225,6 +228,7 @@ Test(rpc_node, wrong_callers_are_refused) {
     static const char raft[] = "/flotilla.v1.Node/Raft";
     static const char requests[] = "/flotilla.v1.Node/Requests";
     assert_refused(client, raft, NODE_CLUSTER, 3, RPC_FAILED_PRECONDITION, "lower id dials");
+    rpc_bind_node_name(loop, 0, SLICE_LITERAL("any")); /* else TLS refuses it first */
     assert_refused(client, raft, NODE_CLUSTER, 0, RPC_FAILED_PRECONDITION, "not a node");
     assert_refused(client, raft, NODE_CLUSTER, 2, RPC_FAILED_PRECONDITION, "data directory");
     assert_refused(client, raft, 99, 1, RPC_FAILED_PRECONDITION, "cluster 0000000000000063");
@@ -388,7 +392,7 @@ Test(rpc_node, router_that_does_not_read_is_cut_off) {
 
 /* Operators read the metrics without a handshake. */
 Test(rpc_node, status_has_metrics) {
-    struct rpc_client *client = rpc_client_new(loop, two.address);
+    struct rpc_client *client = rpc_client_new(suite_user_loop(loop), two.address);
     struct echo_answer answer;
     echo_call(loop, client, "/flotilla.v1.Node/Status", SLICE_EMPTY, 5000000, &answer);
     cr_assert_eq(answer.code, RPC_OK, "%s", answer.text.data);
@@ -429,7 +433,7 @@ static void known_facts(void *ctx, struct rpc_node_facts *ret_facts) {
 /* Protects the only status that there is while placement is away: what the node knows comes as it
  * is, and what it does not know is told apart from nought. */
 Test(rpc_node, says_what_it_knows) {
-    struct rpc_client *client = rpc_client_new(loop, two.address);
+    struct rpc_client *client = rpc_client_new(suite_user_loop(loop), two.address);
     struct heard_status heard = {0};
     uint64_t answered_us = 0;
     rpc_node_set_facts(two.rpc, known_facts, &answered_us);

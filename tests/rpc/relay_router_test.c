@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "rpc/metrics.h"
 #include "rpc/node_client.h"
+#include "tests/rpc/certified.h"
 #include "tests/rpc/nodes.h"
 
 #define RANGE_ID 7u
@@ -90,7 +91,7 @@ static void set_up(void) {
     static const struct router_io io = {.send = send, .refresh = refresh};
     struct router_config config = {.seed = 1};
     log_set_level(LOG_NONE);
-    loop = rpc_loop_new();
+    loop = suite_loop_new(CERTIFIED_NODE);
     start(&one, 1);
     start(&two, 2);
     start(&three, 3);

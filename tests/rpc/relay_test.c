@@ -9,6 +9,7 @@
 #include "rpc/frame.h"
 #include "rpc/metrics.h"
 #include "rpc/node_client.h"
+#include "tests/rpc/certified.h"
 #include "tests/rpc/nodes.h"
 
 #define RELAY "/flotilla.v1.Node/Relay"
@@ -23,7 +24,7 @@ static struct rpc_node_client *client;
 
 static void set_up(void) {
     log_set_level(LOG_NONE);
-    loop = rpc_loop_new();
+    loop = suite_loop_new(CERTIFIED_NODE);
     node_start(loop, &one, 1, "127.0.0.1:0", true);
     node_start(loop, &two, 2, "127.0.0.1:0", true);
     node_start(loop, &three, 3, "127.0.0.1:0", true);
@@ -165,8 +166,8 @@ static void open_silent(void *ctx, struct rpc_stream *stream) {
 /* A node that takes the stream and then says nothing holds up nobody for long. */
 Test(rpc_relay, who_says_nothing_is_passed_over) {
     static const struct rpc_method methods[] = {
-        {.path = RELAY, .open = open_silent, .handshake = true},
-        {.path = REQUESTS, .open = open_silent, .handshake = true}};
+        {RPC_METHOD(RELAY, RPC_ROLE_AUTHENTICATED), .open = open_silent, .handshake = true},
+        {RPC_METHOD(REQUESTS, RPC_ROLE_AUTHENTICATED), .open = open_silent, .handshake = true}};
     struct rpc_server_config config = {.listen = "127.0.0.1:0",
                                        .identity = {.cluster_id = NODE_CLUSTER, .node_id = 4}};
     struct rpc_server *silent = rpc_server_new(loop, &config);
@@ -463,7 +464,7 @@ struct slow_way {
 
 static void open_slow_way(struct slow_way *way, size_t queue_bytes_max) {
     static const struct rpc_method methods[] = {
-        {.path = REQUESTS, .open = slow_open, .handshake = true}};
+        {RPC_METHOD(REQUESTS, RPC_ROLE_AUTHENTICATED), .open = slow_open, .handshake = true}};
     struct rpc_server_config config = {.listen = "127.0.0.1:0",
                                        .identity = {.cluster_id = NODE_CLUSTER, .node_id = 4}};
     struct buf error = {0}, address = {0};

@@ -133,9 +133,11 @@ static void refuse_asks(const uint64_t *ids, uint32_t count, const char *leader)
 }
 
 static const struct rpc_method methods[] = {
-    {.path = "/flotilla.v1.Placement/RegisterNode", .unary = answer_registration},
-    {.path = "/flotilla.v1.Placement/Heartbeat", .unary = take_beat},
-    {.path = "/flotilla.v1.Placement/Timestamps", .open = open_grants, .handshake = true},
+    {RPC_METHOD("/flotilla.v1.Placement/RegisterNode", RPC_ROLE_AUTHENTICATED),
+     .unary = answer_registration},
+    {RPC_METHOD("/flotilla.v1.Placement/Heartbeat", RPC_ROLE_AUTHENTICATED), .unary = take_beat},
+    {RPC_METHOD("/flotilla.v1.Placement/Timestamps", RPC_ROLE_AUTHENTICATED), .open = open_grants,
+     .handshake = true},
 };
 
 /* ---- the node ---- */

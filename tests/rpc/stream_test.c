@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/memory.h"
+#include "tests/rpc/certified.h"
 #include "tests/rpc/echo.h"
 
 static struct echo_server *echo;
@@ -11,7 +12,7 @@ static struct echo_answer answer;
 
 static void set_up(void) {
     echo = echo_server_new(NULL);
-    loop = rpc_loop_new();
+    loop = suite_loop_new(CERTIFIED_NODE);
     client = rpc_client_new(loop, echo->address);
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "tests/rpc/certified.h"
 #include "tests/rpc/echo.h"
 
 static struct echo_server *echo;
@@ -12,7 +13,7 @@ static struct echo_answer answer;
 
 static void set_up(void) {
     echo = echo_server_new(NULL);
-    loop = rpc_loop_new();
+    loop = suite_loop_new(CERTIFIED_NODE);
     client = rpc_client_new(loop, echo->address);
 }
 
@@ -168,7 +169,8 @@ static void reply_at_once(void *ctx, struct rpc_call *call, struct slice request
 /* A peer that stops takes the calls with it that it has not answered: what may run twice is asked
  * again where it comes back, what may not ends, with a code that promises nothing. */
 Test(rpc_unary, a_stopped_peer_is_asked_again_if_that_does_no_harm) {
-    static const struct rpc_method methods[] = {{.path = ECHO_HANG, .unary = reply_at_once}};
+    static const struct rpc_method methods[] = {
+        {RPC_METHOD(ECHO_HANG, RPC_ROLE_AUTHENTICATED), .unary = reply_at_once}};
     struct echo_server *doomed = echo_server_new(NULL);
     struct rpc_client *caller = rpc_client_new(loop, doomed->address);
     struct rpc_call_options options = {.timeout_us = 10000000, .wait_for_ready = true};

@@ -1,0 +1,33 @@
+/* Authorization: the one place where a caller is held against the role of a method.
+ *
+ * Threads: the loop thread. */
+#ifndef FLOTILLA_RPC_SECURITY_AUTHORIZE_H
+#define FLOTILLA_RPC_SECURITY_AUTHORIZE_H
+
+#include "rpc/security/authenticate.h"
+
+/* One per server. */
+struct rpc_authorizer {
+    struct rpc_loop *loop;
+    struct access_policy *policy;     /* counted; NULL: none is known yet */
+    struct rpc_token_verifier tokens; /* zeroed: none is accepted */
+    uint64_t log_next_us;             /* no refusal is logged before */
+    uint64_t suppressed;              /* refusals since the last one that was logged */
+};
+
+/* `header`: the value of `authorization`. UNAUTHENTICATED or UNAVAILABLE, with a text. */
+enum rpc_code rpc_verify_token(const struct rpc_authorizer *authorizer, struct slice header,
+                               struct buf *error, struct rpc_token_claims *ret_claims) MUST_CHECK;
+
+/* UNAUTHENTICATED: credentials are missing, or valid no longer. PERMISSION_DENIED: they are valid,
+ * but not enough. Both with a text that names what is missing. */
+enum rpc_code rpc_authorize(const struct rpc_authorizer *authorizer,
+                            const struct rpc_credentials *credentials, enum rpc_role role,
+                            struct buf *error) MUST_CHECK;
+
+/* As rpc_call_audit. `authorizer` and `call` are NULL when they are gone. */
+void rpc_audit(struct rpc_authorizer *authorizer, struct grpc_call *call,
+               const struct rpc_credentials *credentials, const char *path,
+               const struct audit_event *event);
+
+#endif

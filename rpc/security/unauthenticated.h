@@ -1,0 +1,26 @@
+/* Bounds on connections on which no call has shown valid credentials yet, like sshd's MaxStartups.
+ *
+ * They get half of the descriptors for connections, RPC_UNAUTHENTICATED_CONNECTIONS_MAX at most;
+ * then the oldest makes room. One that sends more than RPC_UNAUTHENTICATED_BYTES_MAX is closed: the
+ * core buffers headers and messages before the server hears of them.
+ *
+ * Threads: rpc_unauthenticated_add from any; the others from the server's loop thread. */
+#ifndef FLOTILLA_RPC_SECURITY_UNAUTHENTICATED_H
+#define FLOTILLA_RPC_SECURITY_UNAUTHENTICATED_H
+
+#include <stdint.h>
+
+struct rpc_unauthenticated;
+
+/* For the connections that this process accepts at `port` from now on. */
+struct rpc_unauthenticated *rpc_unauthenticated_new(uint16_t port);
+void rpc_unauthenticated_free(struct rpc_unauthenticated *set); /* NULL is fine */
+
+/* A socket that was just accepted, at whatever port. It stays the caller's. */
+void rpc_unauthenticated_add(int fd);
+/* It has authenticated. `peer` as the core writes it: "ipv4:127.0.0.1:41234". */
+void rpc_unauthenticated_remove(struct rpc_unauthenticated *set, const char *peer);
+/* Closes those that had sent too much at the last sweep already, and forgets closed ones. */
+void rpc_unauthenticated_sweep(struct rpc_unauthenticated *set);
+
+#endif
