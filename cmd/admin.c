@@ -137,6 +137,7 @@ static const struct command command_admin_range = {
 static const struct command *const admin_parts[] = {&command_admin_status,
                                                     &command_admin_nodes,
                                                     &command_admin_node,
+                                                    &command_admin_join_token,
                                                     &command_admin_ranges,
                                                     &command_admin_range,
                                                     &command_admin_hot,

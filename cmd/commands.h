@@ -44,7 +44,7 @@ extern const struct command command_admin_transfer, command_admin_replicas,
     command_admin_unsafe_recover;
 
 extern const struct command command_admin_hot, command_admin_rules_check, command_range_show,
-    command_range_scatter, command_range_transfer_leader;
+    command_range_scatter, command_range_transfer_leader, command_admin_join_token;
 
 /* bench's */
 extern const struct command command_bench_append, command_bench_increment;

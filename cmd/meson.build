@@ -6,7 +6,7 @@ cmd_sources = files(
   'demo.c', 'demo_cluster.c', 'dev_cluster.c', 'disk_watch.c', 'get.c', 'kv.c', 'member_identity.c', 'node.c', 'node_identity.c',
   'placement.c', 'placement_join.c', 'put.c', 'router.c', 'router_runtime.c', 'scan.c', 'security_options.c', 'signals.c', 'watch.c',
   'write.c', 'write_parts.c')
-cmd_sources += files('admin_check.c', 'admin_unsafe_recover.c', 'maintenance.c', 'placement_backup.c')
+cmd_sources += files('admin_check.c', 'admin_unsafe_recover.c', 'maintenance.c', 'placement_backup.c', 'admin_join_token.c')
 cmd_sources += files('bench_append.c', 'bench_increment.c', 'txn.c')
 
 # jemalloc replaces the allocator of the whole process, RocksDB and gRPC included; the sanitizers

@@ -1,6 +1,6 @@
 /* `flotilla node`: the life of a node.
  *
- *   OPENING      engine open, port bound, identity read or made
+ *   OPENING      certificate obtained, engine open, port bound, identity read or made
  *   REGISTERING  placement is asked who this is (for as long as it takes)
  *   SERVING      ranges recovered, workers and heartbeats run
  *   DRAINING     told to stop: leaders are handed over, within --drain-ms
@@ -40,6 +40,7 @@
 #include "rpc/node_service.h"
 #include "rpc/placement_client.h"
 #include "rpc/reflection.h"
+#include "rpc/security/join_client.h"
 #include "storage/disk_space.h"
 #include "storage/metrics.h"
 #include "storage/rocksdb_engine.h"
@@ -49,7 +50,7 @@
 struct node_options {
     struct common_options common;
     struct daemon_options daemon;
-    char *data_dir, *listen, *advertise, *placement, *ready_file, *name, *labels;
+    char *data_dir, *listen, *advertise, *placement, *ready_file, *name, *labels, *join_token;
     uint64_t workers, slow_ms, tick_ms, heartbeat_ms, election_timeout_ms, quiesce_ms, drain_ms;
     bool lease_reads, serve_clients, testing_short_retention;
     uint64_t lease_drift_ppm, log_entries_kept, log_bytes_kept, snapshot_bytes_per_s, split_bytes,
@@ -79,6 +80,8 @@ static const struct config_option node_option_table[] = {
               "what people call this node; default: its address, or as it was renamed"),
     NODE_TEXT("labels", labels, "",
               "where it is, as region=eu,zone=a,rack=7: replicas are spread over these places"),
+    NODE_TEXT("join-token", join_token, "",
+              "from `flotilla admin join-token`: a new node fills its --certs-dir with it"),
     NODE_TEXT("ready-file", ready_file, "",
               "file to write the bound address to, once this node serves"),
     {"serve-clients", CONFIG_BOOL, offsetof(struct node_options, serve_clients), "true", "", 0, 0,
@@ -366,6 +369,29 @@ out:
 
 /* ---- opening ---- */
 
+/* SHUTDOWN: a signal came while it waited for placement. */
+static enum status obtain_certificate(const struct node_options *options, struct buf *error) {
+    const struct join_config config = {
+        .token = options->join_token,
+        .placement = options->placement,
+        .address = options->advertise[0] ? options->advertise : options->listen,
+        .certs_dir = options->common.security.certs_dir,
+        .interrupted = signals_pending,
+    };
+    if (!config.token[0]) return STATUS_OK;
+    if (!config.certs_dir[0]) {
+        buf_printf(error, "--join-token needs --certs-dir, to keep the key and the certificate in");
+        return STATUS_INVALID;
+    }
+    if (options->name[0]) {
+        buf_printf(error, "a join token names its node: leave out --name, and use `flotilla admin "
+                          "node rename` afterwards");
+        return STATUS_INVALID;
+    }
+    enum status status = common_make_directory(config.certs_dir, error);
+    return status ? status : join_obtain_certificate(&config, error);
+}
+
 static enum status open_engine(struct node_process *process, struct buf *error) {
     const struct node_options *options = &process->options;
     enum status status = common_make_data_directory(options->data_dir, error);
@@ -535,16 +561,17 @@ static int cmd_node(int argument_count, char **arguments) {
     router_metrics_register();
     rpc_metrics_register();
     enum status status = check_options(&process.options, &error);
+    if (status == STATUS_OK) status = obtain_certificate(&process.options, &error);
     if (status == STATUS_OK) status = daemon_start(&process.options.daemon, &error);
     if (status == STATUS_OK)
         status = security_apply_server(&process.options.common.security, PRINCIPAL_NODE,
                                        process.options.listen, &error);
     if (status == STATUS_OK) status = open_engine(&process, &error);
     if (status == STATUS_OK) status = open_network(&process, &error);
-    if (status != STATUS_OK) {
+    if (status != STATUS_OK && status != STATUS_SHUTDOWN) {
         common_complain("node", &error);
         process.exit_code = common_exit_code(status);
-    } else {
+    } else if (status == STATUS_OK) {
         process.state = REGISTERING;
         process.signals = signals_watch(process.loop, signal_caught, &process);
         const struct placement_registration registration = {

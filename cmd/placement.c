@@ -26,6 +26,7 @@
 #include "rpc/metrics_service.h"
 #include "rpc/placement_service.h"
 #include "rpc/reflection.h"
+#include "rpc/security/join_service.h"
 #include "storage/metrics.h"
 #include "storage/rocksdb_engine.h"
 
@@ -42,7 +43,7 @@ struct placement_options {
     uint64_t replication_factor, birth_nodes, initial_ranges;
     uint64_t timestamp_window_ms, silence_ms, node_heartbeat_ms, min_free_bytes;
     bool trust_clock;
-    char *backup, *restore, *placement;
+    char *backup, *restore, *placement, *ca_dir;
     uint64_t restore_margin_ms;
     bool json;
 };
@@ -69,6 +70,9 @@ static const struct config_option placement_option_table[] = {
     PLACEMENT_KIND("join", CONFIG_ADDRESSES, join, "",
                    "addresses of members that are there, comma-separated: take part in their "
                    "cluster instead of founding one (first start only)"),
+    PLACEMENT_TEXT(
+        "ca-dir", ca_dir, "",
+        "directory of the certificate authority, to sign for nodes that have a join token"),
     PLACEMENT_TEXT("ready-file", ready_file, "",
                    "file to write the bound address to, once this member serves"),
     PLACEMENT_U64("replication-factor", replication_factor, "3", "replicas", 1,
@@ -149,6 +153,7 @@ struct placement_process {
     struct member_service *members;
     struct placement_driver *driver;
     struct placement_service *service;
+    struct join_service join;
     struct signals *signals;
     struct disk_watch disk;
 };
@@ -290,7 +295,13 @@ static enum status start_member(struct placement_process *process, struct buf *e
 static enum status open_network(struct placement_process *process, struct buf *error) {
     process->service =
         placement_service_new(process->loop, process->server, process->driver, clock_system());
-    enum status status = rpc_server_start(process->server, error);
+    process->join = (struct join_service){.loop = process->loop,
+                                          .driver = process->driver,
+                                          .clock = clock_system(),
+                                          .ca_dir = process->options.ca_dir,
+                                          .certs_dir = process->options.common.security.certs_dir};
+    enum status status = join_service_add(&process->join, process->server, error);
+    if (!status) status = rpc_server_start(process->server, error);
     if (status) return status;
     placement_service_start(process->service);
     rpc_server_address(process->server, &process->address);

@@ -4,6 +4,7 @@
 #ifndef FLOTILLA_PLACEMENT_ADMIN_H
 #define FLOTILLA_PLACEMENT_ADMIN_H
 
+#include "placement/join_tokens.h"
 #include "placement/options.h"
 
 struct placement_driver;
@@ -56,5 +57,10 @@ typedef void placement_admin_fn(void *ctx, const struct placement_admin_reply *r
 void placement_driver_admin(struct placement_driver *driver,
                             const struct placement_admin_request *request, uint64_t now_us,
                             placement_admin_fn *done, void *ctx);
+/* Adds or spends a join token (join_tokens.h). The callback is as above, with no lines or JSON.
+ * What would be refused does not enter the log: strangers can ask for this. */
+void placement_driver_join_token(struct placement_driver *driver,
+                                 const struct placement_join_token *token, uint64_t now_us,
+                                 placement_admin_fn *done, void *ctx);
 
 #endif

@@ -16,6 +16,7 @@
  *   RANGE_IDS count varint
  *   MEMBER    change u8 ‖ member id varint ‖ fate u8 ‖ for a SET: id floor varint ‖ founder u8 ‖
  *             uuid 16 bytes ‖ command version varint ‖ address, name: varint length ‖ bytes
+ *   5: JOIN_TOKEN   wall clock varint ‖ token (join_tokens.h)
  *   4: NODE_SET     node id varint ‖ field u8 ‖ state u8, or text (varint length ‖ bytes)
  *   4: SETTING_SET  key, value: varint length ‖ bytes, each
  *   4: RULE_SET     rule (options.h); 5 with followers_only */
@@ -24,6 +25,7 @@
 #include "base/assert.h"
 
 uint32_t placement_command_version(const struct placement_command *command) {
+    if (command->kind == PLACEMENT_JOIN_TOKEN) return PLACEMENT_COMMAND_VERSION_JOIN_TOKEN;
     if (command->kind == PLACEMENT_RULE_SET && command->rule.followers_only)
         return PLACEMENT_COMMAND_VERSION_FOLLOWERS;
     bool first = command->kind < PLACEMENT_NODE_SET || command->kind > PLACEMENT_RULE_SET;
@@ -98,6 +100,10 @@ void placement_command_encode(struct buf *out, const struct placement_command *c
         return;
     case PLACEMENT_RULE_SET:
         placement_rule_encode(out, &command->rule);
+        return;
+    case PLACEMENT_JOIN_TOKEN:
+        encode_varint(out, command->join_token.wall_ms);
+        placement_join_token_encode(out, &command->join_token.token);
         return;
     }
     ASSERT(!"unknown placement command");
@@ -257,6 +263,10 @@ enum status placement_command_decode(struct slice bytes, struct placement_comman
         break;
     case PLACEMENT_RULE_SET:
         placement_rule_decode(&in, &command.rule);
+        break;
+    case PLACEMENT_JOIN_TOKEN:
+        command.join_token.wall_ms = decode_varint(&in);
+        placement_join_token_decode(&in, &command.join_token.token);
         break;
     default:
         return STATUS_CORRUPTION;

@@ -3,6 +3,7 @@
 #ifndef FLOTILLA_PLACEMENT_COMMAND_H
 #define FLOTILLA_PLACEMENT_COMMAND_H
 
+#include "placement/join_tokens.h"
 #include "placement/members.h"
 #include "placement/options.h"
 
@@ -10,6 +11,7 @@
  * PLACEMENT_COMMAND_VERSION_FIRST is proposed only when every member is known to understand it
  * (placement_driver_understood): who cannot apply what is committed has to stop. */
 #define PLACEMENT_COMMAND_VERSION 5u
+#define PLACEMENT_COMMAND_VERSION_JOIN_TOKEN 5u
 #define PLACEMENT_COMMAND_VERSION_FOLLOWERS 5u /* rules that pin only the followers */
 #define PLACEMENT_COMMAND_VERSION_ADMIN 4u     /* names, labels, states of nodes, settings, rules */
 #define PLACEMENT_COMMAND_VERSION_FIRST 3u
@@ -24,6 +26,7 @@ enum placement_command_kind {
     PLACEMENT_RANGE_IDS = 7, /* so many ids are taken, for ranges that nodes split off */
     PLACEMENT_MEMBER = 32,   /* a member of placement comes, goes, or says where it is */
     PLACEMENT_NODE_SET = 8,  /* a person names a node, says where it is, or what it shall do */
+    PLACEMENT_JOIN_TOKEN = 17,
     PLACEMENT_SETTING_SET = 9,
     PLACEMENT_RULE_SET = 10,
 };
@@ -48,6 +51,7 @@ struct placement_command {
     enum placement_command_kind kind;
     union {
         struct placement_form form;
+        struct placement_join_token_command join_token;
         struct placement_register_request registration;
         struct {
             uint64_t node_id;

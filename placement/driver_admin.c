@@ -444,22 +444,29 @@ static void add_operator(const struct admin_call *call) {
         tell(call->driver, call->request->what, SLICE_EMPTY, operator_id, call->done, call->ctx);
 }
 
-void placement_driver_admin(struct placement_driver *driver,
-                            const struct placement_admin_request *request, uint64_t now_us,
-                            placement_admin_fn *done, void *ctx) {
-    const struct admin_call call = {driver, request, done, ctx};
+/* False: this member cannot answer, and has said so. */
+static bool begin(const struct admin_call *call, uint64_t now_us) {
+    struct placement_driver *driver = call->driver;
     placement_driver_set_now(driver, now_us);
     buf_clear(&driver->text);
     if (!placement_driver_may_answer(driver)) {
         placement_driver_not_leader_text(driver);
-        refuse(&call, STATUS_NOT_LEADER);
-        return;
+        refuse(call, STATUS_NOT_LEADER);
+        return false;
     }
     if (!driver->state.cluster_id) {
         buf_printf(&driver->text, "the cluster is being formed");
-        refuse(&call, STATUS_UNAVAILABLE);
-        return;
+        refuse(call, STATUS_UNAVAILABLE);
+        return false;
     }
+    return true;
+}
+
+void placement_driver_admin(struct placement_driver *driver,
+                            const struct placement_admin_request *request, uint64_t now_us,
+                            placement_admin_fn *done, void *ctx) {
+    const struct admin_call call = {driver, request, done, ctx};
+    if (!begin(&call, now_us)) return;
     switch (request->what) {
     case PLACEMENT_ADMIN_NODE_SET:
         set_node(&call);
@@ -499,6 +506,21 @@ void placement_driver_admin(struct placement_driver *driver,
     refuse(&call, STATUS_INVALID);
 }
 
+void placement_driver_join_token(struct placement_driver *driver,
+                                 const struct placement_join_token *token, uint64_t now_us,
+                                 placement_admin_fn *done, void *ctx) {
+    const struct admin_call call = {driver, &(struct placement_admin_request){0}, done, ctx};
+    const struct placement_command command = {.kind = PLACEMENT_JOIN_TOKEN,
+                                              .join_token = {clock_wall_ms(driver->clock), *token}};
+    if (!begin(&call, now_us)) return;
+    enum status refusal =
+        placement_join_tokens_check(&driver->state.join_tokens, &command.join_token, &driver->text);
+    if (refusal)
+        refuse(&call, refusal);
+    else
+        propose(&call, &command);
+}
+
 /* ---- waiting ---- */
 
 static struct placement_admin_wait take_first(struct placement_admin_waits *waits) {
@@ -518,7 +540,7 @@ void placement_driver_answer_admin(struct placement_driver *driver, struct raft_
     struct placement_admin_wait wait = take_first(&driver->admin_waits);
     struct slice only = SLICE_EMPTY;
     char node_id[24];
-    if (outcome->status) {
+    if (outcome->status || command->kind == PLACEMENT_JOIN_TOKEN) {
         wait.done(wait.ctx, &(struct placement_admin_reply){.status = outcome->status,
                                                             .text = slice_from_buf(outcome->text)});
         return;

@@ -107,6 +107,7 @@ static void follow_command(struct placement_driver *driver, const struct placeme
     case PLACEMENT_NODE_SET:
     case PLACEMENT_SETTING_SET:
     case PLACEMENT_RULE_SET:
+    case PLACEMENT_JOIN_TOKEN:
         return;
     case PLACEMENT_RANGE_IDS:
         placement_driver_range_ids_taken(driver, outcome->first_range_id, command->range_id_count);

@@ -19,6 +19,7 @@ placement_sources = files(
   'driver_range_ids.c', 'driver_register.c',
   'driver_status.c',
   'driver_timestamps.c',
+  'join_tokens.c',
   'member_plan.c',
   'members.c',
   'messages.c',

@@ -76,6 +76,7 @@ enum status placement_backup_restore(struct placement_backup *backup,
     *ret_member_id = backup->state.members.next_id++;
     put_group(backup, *ret_member_id, engine, batch);
     confirm_birth(&backup->state);
+    backup->state.join_tokens.count = 0; /* they may have been spent since */
     placement_state_replace_records(&backup->state, batch);
     return STATUS_OK;
 }

@@ -400,6 +400,11 @@ void placement_state_apply(struct placement_state *state, const struct placement
         placement_apply_rule(state, &command->rule, outcome);
         placement_put_options(state, batch);
         return;
+    case PLACEMENT_JOIN_TOKEN:
+        outcome->status =
+            placement_join_tokens_apply(&state->join_tokens, &command->join_token, outcome->text);
+        if (outcome->status == STATUS_OK) placement_put_join_tokens(state, batch);
+        return;
     }
     ASSERT(!"a decoded command has a known kind");
 }

@@ -14,6 +14,7 @@
  *
  * Records in STORAGE_META, all under the prefix 0x00 ‖ 'p':
  *   's'                      small state (layout in state_records.c)
+ *   'j'                      join tokens, from the first one on
  *   'k'                      split keys, until birth
  *   'n' ‖ node id (8, BE)    a node
  *   'r' ‖ range id (8, BE)   an initial range: descriptor and confirmed replicas
@@ -66,6 +67,7 @@ struct placement_state {
     struct placement_members members;
     uint32_t command_version; /* the highest that was ever applied: all members understand it */
     struct placement_option_set options;
+    struct placement_join_tokens join_tokens;
 };
 
 /* What the member that proposed a command tells whoever waits for it. */
@@ -161,6 +163,7 @@ void placement_put_range(const struct placement_birth_range *range, struct stora
 void placement_put_options(const struct placement_state *state, struct storage_batch *batch);
 void placement_put_split_keys(const struct placement_state *state, struct storage_batch *batch);
 void placement_put_members(const struct placement_state *state, struct storage_batch *batch);
+void placement_put_join_tokens(const struct placement_state *state, struct storage_batch *batch);
 
 /* Reads the state back from the engine into an initialised, empty one. CORRUPTION, IO. */
 enum status placement_state_load(struct placement_state *state,

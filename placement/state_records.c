@@ -14,6 +14,7 @@
  *   range        confirmed varint ‖ descriptor (messages.c)
  *   members      members.h
  *   options      command version varint ‖ settings and rules (options.h)
+ *   join tokens  join_tokens.h
  *
  *   snapshot     version u8 = 1 ‖ (key, value: varint length ‖ bytes)* */
 #include "base/assert.h"
@@ -34,6 +35,7 @@ enum record_kind {
     RECORD_RANGE = 'r',
     RECORD_MEMBERS = 'm',
     RECORD_OPTIONS = 'o',
+    RECORD_JOIN_TOKENS = 'j',
 };
 
 static uint8_t newest_version(uint8_t kind) {
@@ -129,6 +131,11 @@ static void make_members(struct record *record, const struct placement_state *st
     placement_members_encode(&record->value, &state->members);
 }
 
+static void make_join_tokens(struct record *record, const struct placement_state *state) {
+    begin_record(record, RECORD_JOIN_TOKENS, 0);
+    placement_join_tokens_encode(&record->value, &state->join_tokens);
+}
+
 void placement_state_records(const struct placement_state *state, placement_record_fn *emit,
                              void *ctx) {
     struct record record = {0};
@@ -148,6 +155,10 @@ void placement_state_records(const struct placement_state *state, placement_reco
     }
     for (uint32_t i = 0; i < state->range_count; i++) {
         make_range(&record, &state->ranges[i]);
+        emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
+    }
+    if (state->join_tokens.count) {
+        make_join_tokens(&record, state);
         emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
     }
     if (state->members.next_id > 1) {
@@ -206,6 +217,12 @@ void placement_put_split_keys(const struct placement_state *state, struct storag
 void placement_put_members(const struct placement_state *state, struct storage_batch *batch) {
     struct record record = {0};
     make_members(&record, state);
+    put_and_free(&record, batch);
+}
+
+void placement_put_join_tokens(const struct placement_state *state, struct storage_batch *batch) {
+    struct record record = {0};
+    make_join_tokens(&record, state);
     put_and_free(&record, batch);
 }
 
@@ -331,6 +348,10 @@ static enum status load_record(struct placement_state *state, struct slice key,
         break;
     case RECORD_OPTIONS:
         load_options(state, &in);
+        break;
+    case RECORD_JOIN_TOKENS:
+        placement_join_tokens_decode(&in, &state->join_tokens);
+        if (!decoder_finished(&in)) return STATUS_CORRUPTION;
         break;
     default:
         return STATUS_CORRUPTION;

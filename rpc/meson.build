@@ -50,6 +50,8 @@ rpc_sources = files(
 rpc_sources += files(
   'security/authority.c',
   'security/certificate.c',
+  'security/join_client.c',
+  'security/join_service.c',
   'security/pem.c',
   'security/principal.c',
 )

@@ -83,6 +83,10 @@
     X(get_ranges_response, RPC_MESSAGE_BYTES_MAX, MAP_ELEMENTS, MAP_FIELDS)                        \
     X(placement_status_request, SMALL_BYTES, 0, SLACK)                                             \
     X(placement_status_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                  \
+    X(create_join_token_request, SMALL_BYTES, 0, SLACK)                                            \
+    X(create_join_token_response, SMALL_BYTES, 0, SLACK)                                           \
+    X(issue_certificate_request, SMALL_BYTES, 0, SLACK)                                            \
+    X(issue_certificate_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                 \
     X(join_request, SMALL_BYTES, 0, SLACK)                                                         \
     X(join_response, SMALL_BYTES, 0, SLACK)                                                        \
     X(list_members_request, SMALL_BYTES, 0, SLACK)                                                 \

@@ -29,14 +29,16 @@ struct authority {
 
 /* ---- certificates ---- */
 
-static X509 *x509_new(const char *common_name, EVP_PKEY *key, int64_t lifetime_s) {
+static X509 *x509_new(const char *common_name, EVP_PKEY *key,
+                      const struct authority_profile *profile) {
     X509 *x509 = X509_new();
     BIGNUM *serial = BN_new();
     ASSERT(x509 && X509_set_version(x509, X509_VERSION_3) && X509_set_pubkey(x509, key));
     ASSERT(serial && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY));
+    if (profile->serial) ASSERT(BN_hex2bn(&serial, profile->serial));
     ASSERT(BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(x509)));
     ASSERT(X509_gmtime_adj(X509_getm_notBefore(x509), -BACKDATED_S));
-    ASSERT(X509_gmtime_adj(X509_getm_notAfter(x509), lifetime_s));
+    ASSERT(X509_gmtime_adj(X509_getm_notAfter(x509), profile->lifetime_s));
     ASSERT(X509_NAME_add_entry_by_NID(X509_get_subject_name(x509), NID_commonName, MBSTRING_ASC,
                                       (const unsigned char *)common_name,
                                       (int)strnlen(common_name, ub_common_name), -1, 0));
@@ -100,7 +102,7 @@ static enum status certify(const struct authority *authority,
     buf_printf(&names, "URI:%s%s", name, principal.name[0] ? "" : ":");
     enum status status = append_hosts(&names, profile->hosts, error);
     if (!status) {
-        X509 *x509 = x509_new(name, key, profile->lifetime_s);
+        X509 *x509 = x509_new(name, key, profile);
         if (ASN1_TIME_compare(X509_get0_notAfter(x509), X509_get0_notAfter(ca)) > 0)
             ASSERT(X509_set1_notAfter(x509, X509_get0_notAfter(ca)));
         add_extension(x509, ca, NID_basic_constraints, "critical,CA:FALSE");
@@ -129,7 +131,8 @@ enum status authority_create(const char *ca_dir, int64_t lifetime_s, struct buf 
     ASSERT(RAND_bytes((unsigned char *)&unique, sizeof(unique)) == 1);
     buf_printf(&name, "Flotilla CA %016llx", unique);
     EVP_PKEY *key = pem_key_new();
-    X509 *x509 = x509_new((const char *)name.data, key, lifetime_s);
+    X509 *x509 = x509_new((const char *)name.data, key,
+                          &(struct authority_profile){.lifetime_s = lifetime_s});
     add_extension(x509, x509, NID_basic_constraints, "critical,CA:TRUE,pathlen:0");
     add_extension(x509, x509, NID_key_usage, "critical,keyCertSign,cRLSign");
     sign_take(x509, x509, key, &pem);
@@ -188,6 +191,11 @@ void authority_free(struct authority *authority) {
     X509_free(authority->certificate);
     EVP_PKEY_free(authority->key);
     memory_free(authority);
+}
+
+void authority_fingerprint(const struct authority *authority,
+                           uint8_t fingerprint[CERTIFICATE_FINGERPRINT_BYTES]) {
+    ASSERT(X509_digest(authority->certificate, EVP_sha256(), fingerprint, NULL));
 }
 
 /* ---- issuing ---- */

@@ -19,6 +19,7 @@ struct authority_profile {
     struct principal principal; /* a user's certificate is for clients only */
     const char *hosts;          /* DNS names and IP addresses, comma-separated; NULL or "": none */
     int64_t lifetime_s;         /* from now, but never beyond the authority's own end */
+    const char *serial;         /* hexadecimal; NULL: a random one */
 };
 
 struct authority;
@@ -29,6 +30,8 @@ enum status authority_create(const char *ca_dir, int64_t lifetime_s, struct buf 
 enum status authority_load(const char *ca_dir, struct buf *error,
                            struct authority **ret_authority) MUST_CHECK;
 void authority_free(struct authority *authority); /* NULL is fine */
+void authority_fingerprint(const struct authority *authority,
+                           uint8_t fingerprint[CERTIFICATE_FINGERPRINT_BYTES]);
 
 /* Makes or renews a certificate directory (not its parents): a new key and its certificate. ca.crt
  * and ca.crl are copied where they are missing; a ca.crt that lacks this authority is INVALID. */

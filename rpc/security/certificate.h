@@ -13,6 +13,7 @@
 #define CERTIFICATE_FILE_KEY "tls.key" /* mode 0600 */
 
 #define CERTIFICATE_SERIAL_BYTES_MAX 20
+#define CERTIFICATE_FINGERPRINT_BYTES 32 /* SHA-256 of its DER */
 
 struct certificate {
     struct principal principal;        /* anonymous: it names none, or more than one */

@@ -8,8 +8,9 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/secret.h"
 
-#define READ_BYTES 16384u /* more than a key has, so growing leaves no copy of one behind */
+#define READ_BYTES 16384u
 
 /* ---- text ---- */
 
@@ -141,12 +142,6 @@ EVP_PKEY *pem_key_new(void) {
 
 static enum status parse_key(const char *path, struct slice text, struct buf *error,
                              EVP_PKEY **ret_key) {
-    struct stat file;
-    if (stat(path, &file) != 0) return describe_errno(error, "read", path);
-    if (file.st_mode & (S_IRWXG | S_IRWXO)) {
-        buf_printf(error, "a private key is open to others than its owner: chmod 600 %s", path);
-        return STATUS_INVALID;
-    }
     BIO *reader = reader_new(text);
     EVP_PKEY *key = PEM_read_bio_PrivateKey(reader, NULL, no_passphrase, NULL);
     reader_free(reader);
@@ -161,11 +156,10 @@ static enum status parse_key(const char *path, struct slice text, struct buf *er
 enum status pem_key_read(const char *directory, const char *name, struct buf *error,
                          EVP_PKEY **ret_key) {
     char *path = path_new(directory, name);
-    struct buf text = {0};
-    enum status status = pem_file_read(directory, name, &text, error);
-    if (!status) status = parse_key(path, slice_from_buf(&text), error, ret_key);
-    if (text.len) OPENSSL_cleanse(text.data, text.len);
-    buf_done(&text);
+    struct secret text = {0};
+    enum status status = secret_read_file(path, error, &text);
+    if (!status) status = parse_key(path, slice_from_secret(&text), error, ret_key);
+    secret_done(&text);
     free(path);
     return status;
 }

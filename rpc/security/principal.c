@@ -11,13 +11,6 @@ static const char *const kind_names[] = {
     [PRINCIPAL_PLACEMENT] = "placement", [PRINCIPAL_INSECURE] = "insecure",
 };
 
-/* Nothing that a URI, a log line or a shell would have to escape. */
-static bool is_name(struct slice name) {
-    for (size_t i = 0; i < name.len; i++)
-        if (!isalnum(name.data[i]) && !memchr("._-@", name.data[i], 4)) return false;
-    return name.len > 0 && name.len <= ACCESS_NAME_BYTES_MAX;
-}
-
 /* An id has one spelling, so principals are equal exactly when their names are. */
 static bool is_misspelled_id(struct slice name) {
     for (size_t i = 0; i < name.len; i++)
@@ -26,8 +19,8 @@ static bool is_misspelled_id(struct slice name) {
 }
 
 static bool name_fits(enum principal_kind kind, struct slice name) {
-    if (kind == PRINCIPAL_USER) return is_name(name);
-    if (kind == PRINCIPAL_NODE) return is_name(name) && !is_misspelled_id(name);
+    if (kind == PRINCIPAL_USER) return access_name_valid(name);
+    if (kind == PRINCIPAL_NODE) return access_name_valid(name) && !is_misspelled_id(name);
     return name.len == 0;
 }
 

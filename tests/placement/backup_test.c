@@ -75,6 +75,14 @@ Test(placement_backup, any_damage_is_refused) {
     }
 }
 
+Test(placement_backup, join_tokens_do_not_come_back) {
+    backup.state.join_tokens.count = 1;
+    buf_clear(&file);
+    placement_backup_encode(&backup, &file);
+    cr_assert_eq(restore_at(TAKEN_MS), STATUS_OK);
+    cr_expect_eq(backup.state.join_tokens.count, 0);
+}
+
 Test(placement_backup, the_restored_member_is_ahead_of_the_lost_ones) {
     struct placement_config config;
     struct placement_driver *driver = NULL;

@@ -2,7 +2,7 @@ test_sources = files(
   'admin_test.c',
   'driver_plan_test.c', 'driver_test.c',
   'group.c',
-  'group_test.c', 'hostile_test.c',
+  'group_test.c', 'hostile_test.c', 'join_tokens_test.c',
   'member_plan_test.c', 'members_test.c',
   'oracle_test.c', 'people_test.c', 'range_ids_test.c',
   'spans_test.c', 'state_test.c', 'status_test.c',

@@ -44,6 +44,13 @@ static void same_member(const struct placement_member *a, const struct placement
     ASSERT(strcmp(a->address, b->address) == 0 && strcmp(a->name, b->name) == 0);
 }
 
+static void same_token(const struct placement_join_token *a, const struct placement_join_token *b) {
+    ASSERT(memcmp(a->secret_digest, b->secret_digest, PLACEMENT_DIGEST_BYTES) == 0);
+    ASSERT(memcmp(a->request_digest, b->request_digest, PLACEMENT_DIGEST_BYTES) == 0);
+    SAME(expires_ms);
+    SAME(spent);
+}
+
 void assert_same_state(const struct placement_state *a, const struct placement_state *b) {
     SAME(cluster_id);
     SAME(replication_factor);
@@ -78,6 +85,9 @@ void assert_same_state(const struct placement_state *a, const struct placement_s
     }
     for (uint32_t i = 0; i < a->options.rule_count; i++)
         SAME_BYTES(options.rules[i].bytes);
+    SAME(join_tokens.count);
+    for (uint32_t i = 0; i < a->join_tokens.count; i++)
+        same_token(&a->join_tokens.items[i], &b->join_tokens.items[i]);
 }
 
 void assert_state_is_stored(const struct placement_state *state, struct storage_engine *engine) {
