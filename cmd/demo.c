@@ -49,7 +49,7 @@ struct demo_options {
     struct common_options common;
     uint64_t seconds, nodes, ranges, issuers, clients, in_flight, limit, seed;
     double zipf;
-    bool kill_leader, grow, keep;
+    bool kill_leader, grow, keep, secure;
     char *data_dir, *workload;
 };
 
@@ -70,6 +70,8 @@ static const struct config_option demo_option_table[] = {
      "kill the node that leads the hottest range in the middle, restart it later"},
     {"grow", CONFIG_BOOL, offsetof(struct demo_options, grow), "false", "", 0, 0,
      "ranges split when they hold 1 MiB, so that it is seen"},
+    {"secure", CONFIG_BOOL, offsetof(struct demo_options, secure), "false", "", 0, 0,
+     "mutual TLS everywhere, with certificates that it makes itself"},
     {"keep", CONFIG_BOOL, offsetof(struct demo_options, keep), "false", "", 0, 0,
      "keep data and logs"},
     {"data-dir", CONFIG_TEXT, offsetof(struct demo_options, data_dir), "", "", 0, 0,
@@ -321,6 +323,7 @@ static enum status start_cluster(struct demo *demo) {
         struct demo_cluster_config config = {.root = cluster_root_path(&demo->root),
                                              .nodes = (uint32_t)demo->options.nodes,
                                              .split_keys = (const char *)cuts.data,
+                                             .secure = demo->options.secure,
                                              .split_bytes = demo->options.grow ? GROW_BYTES : 0};
         status = demo_cluster_start(&demo->cluster, &config, &demo->error);
     }

@@ -13,6 +13,8 @@
 
 #include "base/assert.h"
 #include "base/prng.h"
+#include "cmd/demo_certificates.h"
+#include "cmd/security_options.h"
 #include "cmd/signals.h"
 
 #define READY_TIMEOUT_MS 30000u
@@ -112,6 +114,7 @@ static enum status wait_ready(struct child *child, const char *ready_path, struc
 /* The paths and addresses of one process, as text. */
 struct process_texts {
     struct buf data_dir, listen, ready_file;
+    struct buf security, ca; /* whole arguments */
 };
 
 static void texts_make(struct process_texts *texts, const struct demo_cluster *cluster,
@@ -121,6 +124,13 @@ static void texts_make(struct process_texts *texts, const struct demo_cluster *c
     append_text(&texts->listen, "127.0.0.1:%u", port);
     append_text(&texts->ready_file, "%s/%s.ready", cluster->root, file_name);
     append_text(&child->log_path, "%s/%s.log", cluster->root, file_name);
+    if (cluster->secure) {
+        append_text(&texts->security, "--certs-dir=%s/" DEMO_CERTS_DIR "/%s", cluster->root,
+                    file_name);
+        append_text(&texts->ca, "--ca-dir=%s/" DEMO_CA_DIR, cluster->root);
+    } else {
+        append_text(&texts->security, "--insecure");
+    }
     (void)unlink((const char *)texts->ready_file.data); /* of an earlier life, if any */
 }
 
@@ -128,6 +138,8 @@ static void texts_done(struct process_texts *texts) {
     buf_done(&texts->data_dir);
     buf_done(&texts->listen);
     buf_done(&texts->ready_file);
+    buf_done(&texts->security);
+    buf_done(&texts->ca);
 }
 
 static const char *text_of(const struct buf *buf) {
@@ -143,7 +155,7 @@ static enum status start_placement(struct demo_cluster *cluster, const char *spl
     texts_make(&texts, cluster, &cluster->placement, "placement", cluster->placement_port);
     const char *factor = cluster->node_count >= 3 ? "3" : "1";
     const char *arguments[] = {"placement",
-                               "--insecure",
+                               text_of(&texts.security),
                                "--data-dir",
                                text_of(&texts.data_dir),
                                "--listen",
@@ -156,6 +168,7 @@ static enum status start_placement(struct demo_cluster *cluster, const char *spl
                                nodes,
                                "--split-keys",
                                split_keys,
+                               cluster->secure ? text_of(&texts.ca) : NULL,
                                NULL};
     enum status status = child_start(&cluster->placement, arguments, error);
     if (status == STATUS_OK)
@@ -174,9 +187,9 @@ static enum status launch_node(struct demo_cluster *cluster, uint32_t index, str
     snprintf(file_name, sizeof(file_name), "node%u", index + 1);
     texts_make(&texts, cluster, &node->child, file_name, node->port);
     /* The last nodes to stop have nobody to hand leaders to: no long drain. */
-    const char *arguments[] = {"node", "--insecure", "--data-dir", text_of(&texts.data_dir),
-                               "--listen", text_of(&texts.listen), "--ready-file",
-                               text_of(&texts.ready_file), "--placement",
+    const char *arguments[] = {"node", text_of(&texts.security), "--data-dir",
+                               text_of(&texts.data_dir), "--listen", text_of(&texts.listen),
+                               "--ready-file", text_of(&texts.ready_file), "--placement",
                                text_of(&cluster->placement_address), "--drain-ms", "500",
                                /* What is in memory alone counts for nothing yet. */
                                cluster->split_bytes ? "--write-buffer-bytes" : NULL, "2097152",
@@ -200,7 +213,7 @@ static enum status start_router(struct demo_cluster *cluster, struct buf *error)
     snprintf(cluster->router.name, sizeof(cluster->router.name), "router");
     texts_make(&texts, cluster, &cluster->router, "router", cluster->router_port);
     const char *arguments[] = {"router",
-                               "--insecure",
+                               text_of(&texts.security),
                                "--listen",
                                text_of(&texts.listen),
                                "--ready-file",
@@ -215,15 +228,30 @@ static enum status start_router(struct demo_cluster *cluster, struct buf *error)
     return status;
 }
 
+static enum status set_up_security(const struct demo_cluster *cluster, struct buf *error) {
+    if (!cluster->secure) return security_use_directory("", error);
+    struct buf own = {0};
+    append_text(&own, "%s/" DEMO_CERTS_DIR "/" ACCESS_ROOT, cluster->root);
+    enum status status = demo_certificates_make(cluster->root, cluster->node_count, error);
+    if (status == STATUS_OK) status = security_use_directory(text_of(&own), error);
+    buf_done(&own);
+    return status;
+}
+
 enum status demo_cluster_start(struct demo_cluster *cluster,
                                const struct demo_cluster_config *config, struct buf *error) {
     ASSERT(config->nodes > 0 && config->nodes <= DEMO_NODES_MAX);
-    /* The file of our options is not theirs. Before there are other threads. */
+    /* The file of our options and our certificates are not theirs. Before there are other threads.
+     */
     (void)unsetenv("FLOTILLA_CONFIG"); /* cannot fail for a good name */
-    *cluster = (struct demo_cluster){
-        .root = config->root, .node_count = config->nodes, .split_bytes = config->split_bytes};
+    (void)unsetenv("FLOTILLA_CERTS_DIR");
+    *cluster = (struct demo_cluster){.root = config->root,
+                                     .node_count = config->nodes,
+                                     .split_bytes = config->split_bytes,
+                                     .secure = config->secure};
     enum status status =
         config->port ? take_ports(cluster, config->port, error) : choose_ports(cluster, error);
+    if (status == STATUS_OK) status = set_up_security(cluster, error);
     if (status != STATUS_OK) return status;
     append_text(&cluster->placement_address, "127.0.0.1:%u", cluster->placement_port);
     append_text(&cluster->router_address, "127.0.0.1:%u", cluster->router_port);

@@ -19,6 +19,7 @@ struct demo_cluster {
     uint16_t placement_port, router_port;
     uint32_t node_count;
     uint64_t split_bytes;
+    bool secure;
     struct demo_node nodes[DEMO_NODES_MAX];
     struct buf placement_address, router_address; /* NUL-terminated */
 };
@@ -29,6 +30,7 @@ struct demo_cluster_config {
     const char *split_keys; /* comma-separated; "": one range */
     uint64_t split_bytes;   /* of the nodes; 0: their default */
     uint16_t port; /* of the router; placement has the next, nodes from + 101 on. 0: free ones */
+    bool secure;   /* TLS everywhere (demo_certificates.h); this process becomes the user root */
 };
 
 /* Starts everything and waits until each process says that it is ready. On failure what runs is for

@@ -13,6 +13,7 @@
 #include "cmd/cluster_root.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/demo_certificates.h"
 #include "cmd/demo_cluster.h"
 #include "cmd/signals.h"
 #include "rpc/kv_client.h"
@@ -25,7 +26,7 @@ struct dev_options {
     struct common_options common;
     uint64_t nodes, port;
     char *data_dir, *ready_file;
-    bool keep;
+    bool keep, secure;
 };
 
 #define DEV_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
@@ -41,6 +42,9 @@ static const struct config_option dev_option_table[] = {
     DEV_OPTION("data-dir", CONFIG_TEXT, data_dir, "", "", 0, 0,
                "directory that keeps data and logs: new, empty, or of an earlier dev-cluster, "
                "which goes on; default: a temporary one"),
+    DEV_OPTION("secure", CONFIG_BOOL, secure, "false", "", 0, 0,
+               "mutual TLS everywhere, with certificates that it makes itself; its data directory "
+               "stays secure"),
     DEV_OPTION("keep", CONFIG_BOOL, keep, "false", "", 0, 0, "keep the temporary directory"),
     DEV_OPTION("ready-file", CONFIG_TEXT, ready_file, "", "", 0, 0,
                "file to write the router's address to, once the cluster serves"),
@@ -106,6 +110,7 @@ static enum status choose_root(struct dev_cluster *dev) {
     if (there == 0)
         return cluster_root_make(&dev->root, options->data_dir, "flotilla-dev",
                                  options->keep || options->data_dir[0], &dev->error);
+    if (has_directory(options->data_dir, DEMO_CA_DIR)) options->secure = true;
     cluster_root_adopt(&dev->root, options->data_dir);
     return STATUS_OK;
 }
@@ -118,6 +123,7 @@ static enum status start(struct dev_cluster *dev) {
     const struct demo_cluster_config config = {.root = cluster_root_path(&dev->root),
                                                .nodes = (uint32_t)dev->options.nodes,
                                                .split_keys = "",
+                                               .secure = dev->options.secure,
                                                .port = (uint16_t)dev->options.port};
     return demo_cluster_start(&dev->cluster, &config, &dev->error);
 }
@@ -164,8 +170,13 @@ static void print_welcome(const struct dev_cluster *dev) {
     buf_append_byte(&to_placement, 0);
     printf("ready: %" PRIu64 " node%s, router at %s, placement at %s\n", options->nodes,
            options->nodes > 1 ? "s" : "", router, placement);
+    if (!options->secure)
+        printf("insecure: everyone on this machine may do everything; see --secure\n");
     printf("data and logs: %s%s\n\n", cluster_root_path(&dev->root),
            dev->root.keep ? "" : " (removed at the end)");
+    if (options->secure)
+        printf("    export FLOTILLA_CERTS_DIR='%s/" DEMO_CERTS_DIR "/" ACCESS_ROOT "'\n",
+               cluster_root_path(&dev->root));
     printf("    flotilla put greeting 'hello, world'%s\n", (const char *)to_router.data);
     printf("    flotilla get greeting%s\n", (const char *)to_router.data);
     printf("    flotilla admin status%s\n\nCtrl-C ends it.\n", (const char *)to_placement.data);

@@ -71,6 +71,13 @@ class Demo(unittest.TestCase):
         self.assertNotIn("\033", err, "no colours outside a terminal")
         print(out.strip())
 
+    def test_secure(self):
+        demo = self.launch("--secure", "--seconds", "4", "--ranges", "2", "--kill-leader", "--in-flight", "2")
+        wait_until("its nodes have certificates", lambda: descendants_with(f"node --certs-dir={self.tmp}"))
+        out, err = demo.communicate(timeout=90)
+        self.assertEqual(demo.returncode, 0, out + err)
+        cluster.expect_clean(json.loads(out.splitlines()[-1]))
+
     def test_transactions(self):
         for workload in "bank", "counterparties":
             demo = self.launch("--seconds", "2", "--ranges", "4", "--workload", workload)

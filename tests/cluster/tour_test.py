@@ -2,6 +2,7 @@
 """The README's five minutes, as they stand there: each command is run and must succeed. Only the
 ports are others, by the environment, so that a cluster of the machine's owner is not in the way."""
 
+import contextlib
 import os
 import re
 import subprocess
@@ -13,48 +14,65 @@ import cluster
 from cluster import wait_until
 
 
-def blocks():
+def blocks(title):
     """The commands of the section, a list of shell texts."""
     with open(os.path.join(cluster.ROOT, "README.md"), encoding="utf-8") as file:
-        section = file.read().split("\n## Five minutes\n")[1].split("\n## ")[0]
-    return re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
+        section = file.read().split(f"\n## {title}\n")[1].split("\n## ")[0]
+    # `export PATH` in the texts would find the release build, which is another binary.
+    return re.findall(r"```sh\n(?:export PATH=[^\n]*\n)?(.*?)```", section, re.DOTALL)
 
 
 class Tour(unittest.TestCase):
+    def setUp(self):
+        self.directory = directory = self.enterContext(tempfile.TemporaryDirectory(prefix="flotilla-tour-test-"))
+        os.symlink(cluster.BIN, os.path.join(directory, "flotilla"))
+        port = cluster.free_port()
+        self.environment = {
+            **cluster.environment(), "PATH": f"{directory}:{os.environ['PATH']}", "TMPDIR": directory,
+            "HOME": directory, "FLOTILLA_INSECURE": "false", "FLOTILLA_PORT": str(port),
+            "FLOTILLA_ROUTER": f"127.0.0.1:{port}", "FLOTILLA_PLACEMENT": f"127.0.0.1:{port + 1}"}
+
+    @contextlib.contextmanager
+    def terminal(self, name, text, ready="Ctrl-C ends it"):
+        """Runs a server until the block is left."""
+        server = cluster.Process(name, self.directory, [])
+        with open(server.log_path, "ab") as log:
+            server.child = subprocess.Popen(["bash", "-c", text.replace("flotilla ", "exec flotilla ")],
+                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment,
+                                            cwd=cluster.ROOT, preexec_fn=cluster._die_with_parent)
+        try:
+            wait_until(f"{name} says that it is ready", lambda: ready in server.log())
+            yield
+            self.assertEqual(server.stop(number=cluster.signal.SIGINT), 0, server.tail())
+        finally:
+            if server.child:
+                print(server.tail())
+                server.kill()
+
+    def test_with_tls(self):
+        start, client, node = blocks("Five more, with TLS")
+        with self.terminal("first", start):
+            self.assertIn("user:root: current", self.run_block(client))
+            with self.terminal("node", node, ready="ready node=2"):
+                pass
+        with self.terminal("again", start.replace(" --secure", "")):
+            self.run_block("! flotilla get greeting --timeout-ms 1000")
+            self.assertIn("hello, root", self.run_block("flotilla get greeting --certs-dir ~/*/certs/root"))
+
     def test_every_command_of_the_five_minutes(self):
-        texts = blocks()
-        self.assertIn("flotilla dev-cluster\n", texts[0])
-        with tempfile.TemporaryDirectory(prefix="flotilla-tour-test-") as directory:
-            os.symlink(cluster.BIN, os.path.join(directory, "flotilla"))
-            port = cluster.free_port()
-            environment = {
-                **cluster.environment(), "PATH": f"{directory}:{os.environ['PATH']}", "TMPDIR": directory,
-                "FLOTILLA_PORT": str(port), "FLOTILLA_ROUTER": f"127.0.0.1:{port}",
-                "FLOTILLA_PLACEMENT": f"127.0.0.1:{port + 1}"}
-            # `export PATH` in the texts would find the release build, which is another binary.
-            texts = [re.sub(r"^export PATH=.*\n", "", text) for text in texts]
-            first = cluster.Process("dev-cluster", directory, ["dev-cluster"])
-            with open(first.log_path, "ab") as log:
-                first.child = subprocess.Popen(["bash", "-c", "exec " + texts[0]], stdin=subprocess.DEVNULL,
-                                               stdout=log, stderr=log, env=environment, cwd=cluster.ROOT,
-                                               preexec_fn=cluster._die_with_parent)
-            try:
-                wait_until("the cluster says that it is ready", lambda: "Ctrl-C ends it" in first.log())
-                outputs = [self.run_block(text, environment) for text in texts[1:]]
-                self.assertEqual(first.stop(number=cluster.signal.SIGINT), 0, first.tail())
-            finally:
-                if first.running():
-                    print(first.tail())
-                    first.kill()
-            self.assertEqual([n for n in os.listdir(directory) if n.startswith("flotilla-dev")], [], "data is left")
+        texts = blocks("Five minutes")
+        self.assertEqual("flotilla dev-cluster\n", texts[0])
+        with self.terminal("dev-cluster", texts[0]):
+            outputs = [self.run_block(text) for text in texts[1:]]
+        self.assertEqual([n for n in os.listdir(self.directory) if n.startswith("flotilla-dev")], [], "data is left")
         self.assertIn("\nhello, world\n", outputs[0])
         self.assertIn("done by an earlier attempt", outputs[1])
         self.assertIn("issuer/MUNI-77/exposure\t250000\n", outputs[1])
         self.assertIn('"lost":0,"doubled":0,"overbooked":0', outputs[2])
 
-    def run_block(self, text, environment):
+    def run_block(self, text):
         done = subprocess.run(["bash", "-e", "-c", text], stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              env=environment, cwd=cluster.ROOT, timeout=120, check=False,
+                              env=self.environment, cwd=cluster.ROOT, timeout=120, check=False,
                               preexec_fn=cluster._die_with_parent)
         self.assertEqual(done.returncode, 0, f"{text}\n{done.stdout}{done.stderr}")
         return done.stdout
