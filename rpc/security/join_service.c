@@ -78,9 +78,8 @@ static enum status load_authority(struct join_call *join, struct authority **ret
 /* Audits how the call ends, and returns that for its answer. */
 static Flotilla__V1__PlacementOutcome *conclude(struct join_call *join, enum status status) {
     struct buf identity = {0};
-    bool stranger = rpc_call_principal(join->call)->kind == PRINCIPAL_ANONYMOUS;
     buf_printf(&identity, "node:%s serial %s", join->principal.name, join->serial);
-    const struct audit_event event = {.kind = status && stranger ? AUDIT_REFUSAL : AUDIT_ADMIN,
+    const struct audit_event event = {.kind = status ? AUDIT_REFUSAL : AUDIT_ADMIN,
                                       .detail = slice_from_buf(status ? &join->error : &identity),
                                       .succeeded = !status};
     if (status != STATUS_NOT_LEADER) rpc_call_audit(join->call, &event);

@@ -6,7 +6,7 @@
  * digest. So no request can ask for the identity of another node, and one revocation covers all
  * answers to a request that was repeated.
  *
- * The authority is read for each use: its key does not stay in memory, and it can be replaced.
+ * The authority is read for each use, so it can be replaced without a restart.
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_SECURITY_JOIN_SERVICE_H
 #define FLOTILLA_RPC_SECURITY_JOIN_SERVICE_H
