@@ -95,6 +95,22 @@ void rpc_client_hurry(struct rpc_client *client) {
     if (client->channel) grpc_channel_reset_connect_backoff(client->channel->core);
 }
 
+static bool mentions(struct slice text, const char *words) {
+    return text.len > 0 && memmem(text.data, text.len, words, strlen(words));
+}
+
+/* The core tells the cause in words only. A server that refuses a handshake just hangs up. */
+const char *rpc_client_tls_hint(struct slice status_text) {
+    if (!mentions(status_text, "failed to connect")) return NULL;
+    if (mentions(status_text, "certificate verify failed"))
+        return "has its certificate expired, or is its CA missing from ca.crt in --certs-dir?";
+    if (mentions(status_text, "wrong version number"))
+        return "does it run without TLS, so that --certs-dir must be left out?";
+    if (mentions(status_text, "Socket closed") || mentions(status_text, "reset by peer"))
+        return "does it want TLS, and --certs-dir with a certificate that it trusts?";
+    return NULL;
+}
+
 /* ---- unary calls ---- */
 
 static void free_call(struct client_call *call) {
@@ -111,7 +127,14 @@ static void report(struct client_call *call, enum rpc_code code, struct slice te
     call->client = NULL;
     list_remove(&call->node);
     rpc_timer_stop(call->loop, &call->retry_timer);
+    struct buf hinted = {0};
+    const char *hint = code == RPC_UNAVAILABLE ? rpc_client_tls_hint(text) : NULL;
+    if (hint) {
+        buf_printf(&hinted, "%.*s (%s)", (int)text.len, (const char *)text.data, hint);
+        status.text = slice_from_buf(&hinted);
+    }
     call->done(call->ctx, &status, response);
+    buf_done(&hinted);
 }
 
 static void attempt_done(struct rpc_tag *tag, bool ok);

@@ -20,6 +20,9 @@ struct rpc_client *rpc_client_new(struct rpc_loop *loop, const char *address);
 void rpc_client_free(struct rpc_client *client);
 const char *rpc_client_address(const struct rpc_client *client);
 
+/* What to look at, when the text of a failed call points to TLS: a question. Else NULL. */
+const char *rpc_client_tls_hint(struct slice status_text);
+
 struct rpc_call_options {
     uint64_t timeout_us; /* of the whole call, retries included; required */
     /* While there is no connection: wait for one until the deadline (true), or fail at once with

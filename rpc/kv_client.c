@@ -272,15 +272,16 @@ static void on_pipe_message(void *ctx, struct rpc_stream *stream, struct slice b
 
 /* gRPC's "failed to connect to all addresses; last error: ..." ends with what the system said. */
 static void note_failure(struct kv_client *client, struct slice text) {
+    const char *hint = rpc_client_tls_hint(text);
     for (size_t i = text.len; i > 1; i--) {
         if (text.data[i - 2] != ':' || text.data[i - 1] != ' ') continue;
         text = slice_make(text.data + i, text.len - i);
         break;
     }
     buf_clear(&client->failure);
-    buf_printf(&client->failure,
-               "no connection to %s: %.*s; is a router or a node running at that address?",
-               rpc_client_address(client->channel), (int)text.len, (const char *)text.data);
+    buf_printf(&client->failure, "no connection to %s: %.*s; %s",
+               rpc_client_address(client->channel), (int)text.len, (const char *)text.data,
+               hint ? hint : "is a router or a node running at that address?");
 }
 
 /* What waits for the connection is told why there is none. */

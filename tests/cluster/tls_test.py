@@ -115,6 +115,11 @@ class Tls(unittest.TestCase):
     def test_versions_and_expiry(self):
         with Cluster(nodes=1, ranges=1, secure=True) as c:
             self.refuses(["router", "--certs-dir", c.certs("node1")], "certificate of node:node1")
+            for client in (["get", "k", "--router"], ["admin", "metrics", "--address"]):
+                plaintext = [*client, c.router_address, "--certs-dir=", "--timeout-ms", 500]
+                wait_until("the way out is named", lambda: "does it want TLS" in run(plaintext)[2], 15)
+            self.assertEqual(run(["bench", "increment", "--router", c.router_address, "--clients", 1,
+                                  "--duration-s", 1])[0], 0, "libflotilla")
             self.assertEqual(handshake(c.router)[0], "TLSv1.3")
             self.assertEqual(handshake(c.router, ssl.TLSVersion.TLSv1_2)[0], "TLSv1.2")
             self.assertRaises(OSError, handshake, c.router, ssl.TLSVersion.TLSv1_1)
