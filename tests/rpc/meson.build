@@ -37,3 +37,6 @@ test('rpc_secure', test_rpc, args: ['--filter', 'rpc_@(abuse|link*|standard|stre
 test('rpc_node_secure', test_rpc_node, kwargs: with_tls)
 test('rpc_relay_secure', test_rpc_relay, kwargs: with_tls)
 test('rpc_kv_secure', test_rpc_kv, kwargs: with_tls)
+# TLS itself: handshakes and reloads.
+test('rpc_tls', executable('test_rpc_tls', files('echo.c', 'tls_test.c'),
+                           dependencies: [criterion_dep, rpc_dep]), timeout: 300)
