@@ -19,7 +19,8 @@ DAY_S = 86400
 
 
 class Writer:
-    """A stock client that writes key after key, and never tries again: no error is forgiven."""
+    """A stock client that writes key after key, and never tries again: no error is forgiven.
+    The request id lets the router repeat a write whose connection to a node was lost."""
 
     def __init__(self, address):
         self.written, self.errors, self.ended = 0, [], threading.Event()
@@ -37,8 +38,9 @@ class Writer:
     def write(self):
         while not self.ended.wait(0.01):
             with self.lock:
+                key = b"w/%d" % self.written
                 try:
-                    self.stub.Put(messages.PutRequest(key=b"w/%d" % self.written, value=b"v"), timeout=30)
+                    self.stub.Put(messages.PutRequest(key=key, value=b"v", request_id=key), timeout=30)
                 except Exception as error:
                     self.errors.append(error)
                 self.written += 1
