@@ -4,6 +4,7 @@
 
 #include "base/descriptors.h"
 #include "cmd/commands.h"
+#include "cmd/security_options.h"
 #include "cmd/signals.h"
 
 /* Read by jemalloc at start. Huge pages: an insert into a large memtable touches some twenty pages,
@@ -32,5 +33,7 @@ static int leave(int code) {
 int main(int argument_count, char **arguments) {
     signals_block();
     descriptors_raise();
-    return leave(commands_run(argument_count - 1, arguments + 1));
+    int code = commands_run(argument_count - 1, arguments + 1);
+    security_log_out();
+    return leave(code);
 }

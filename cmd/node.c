@@ -41,6 +41,7 @@
 #include "rpc/placement_client.h"
 #include "rpc/reflection.h"
 #include "rpc/security/join_client.h"
+#include "rpc/security/policy_feed.h"
 #include "storage/disk_space.h"
 #include "storage/metrics.h"
 #include "storage/rocksdb_engine.h"
@@ -166,6 +167,7 @@ struct node_process {
     struct placement_client *placement;
     struct router_runtime *router; /* for clients, and for orphan locks */
     struct kv_service *service;    /* NULL: clients are not served */
+    struct policy_feed *policy;
     struct signals *signals;
     struct range_oracle oracle;
     struct range_store *store;
@@ -479,6 +481,9 @@ static enum status open_network(struct node_process *process, struct buf *error)
                                           .addresses = process->options.placement},
         error, &process->placement);
     if (status == STATUS_OK) status = open_router(process, error);
+    if (status == STATUS_OK)
+        status = policy_feed_new(process->loop, process->server, process->options.placement, error,
+                                 &process->policy);
     if (status == STATUS_OK) status = rpc_server_start(process->server, error);
     if (status != STATUS_OK) return status;
     choose_address(process);
@@ -524,6 +529,7 @@ static void close_all(struct node_process *process) {
             ASSERT(pthread_join(process->workers[i], NULL) == 0);
         if (process->worker_count > 0) ASSERT(pthread_join(process->background, NULL) == 0);
     }
+    policy_feed_free(process->policy);
     /* The server's end runs turns of the loop, and in these the router may ask placement for a map.
      */
     if (process->server) rpc_server_free(process->server);

@@ -27,6 +27,7 @@
 #include "rpc/placement_service.h"
 #include "rpc/reflection.h"
 #include "rpc/security/join_service.h"
+#include "rpc/security/policy_source.h"
 #include "storage/metrics.h"
 #include "storage/rocksdb_engine.h"
 
@@ -42,6 +43,7 @@ struct placement_options {
     char *data_dir, *listen, *advertise, *join, *ready_file, *split_keys, *replace_after, *paused;
     uint64_t replication_factor, birth_nodes, initial_ranges;
     uint64_t timestamp_window_ms, silence_ms, node_heartbeat_ms, min_free_bytes;
+    uint64_t token_lifetime_s;
     bool trust_clock;
     char *backup, *restore, *placement, *ca_dir;
     uint64_t restore_margin_ms;
@@ -99,6 +101,8 @@ static const struct config_option placement_option_table[] = {
                    "(`flotilla admin schedulers list` has them)"),
     PLACEMENT_U64("node-heartbeat-ms", node_heartbeat_ms, "1000", "ms", 10, 60000,
                   "how often nodes report themselves"),
+    PLACEMENT_U64("token-lifetime-s", token_lifetime_s, "3600", "s", 2, 86400,
+                  "how long the token of a login by password lasts"),
     {"trust-clock", CONFIG_BOOL, offsetof(struct placement_options, trust_clock), "false", "", 0, 0,
      "this machine's clock is right although placement refused it as ahead; for one start only"},
     PLACEMENT_U64("min-free-bytes", min_free_bytes, "67108864", "bytes", 0, UINT64_C(1) << 50,
@@ -154,6 +158,7 @@ struct placement_process {
     struct placement_driver *driver;
     struct placement_service *service;
     struct join_service join;
+    struct policy_source *policy;
     struct signals *signals;
     struct disk_watch disk;
 };
@@ -300,6 +305,9 @@ static enum status open_network(struct placement_process *process, struct buf *e
                                           .clock = clock_system(),
                                           .ca_dir = process->options.ca_dir,
                                           .certs_dir = process->options.common.security.certs_dir};
+    process->policy =
+        policy_source_new(process->loop, process->server, process->driver, clock_system(),
+                          (uint32_t)process->options.token_lifetime_s);
     enum status status = join_service_add(&process->join, process->server, error);
     if (!status) status = rpc_server_start(process->server, error);
     if (status) return status;
@@ -344,6 +352,7 @@ static enum status open_all(struct placement_process *process, struct buf *error
 static void close_all(struct placement_process *process) {
     disk_watch_stop(&process->disk);
     signals_free(process->signals);
+    policy_source_free(process->policy);
     member_service_stop(process->members);
     if (process->server) rpc_server_free(process->server);
     placement_driver_free(process->driver);

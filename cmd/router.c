@@ -15,6 +15,7 @@
 #include "rpc/metrics.h"
 #include "rpc/metrics_service.h"
 #include "rpc/reflection.h"
+#include "rpc/security/policy_feed.h"
 
 struct router_options {
     struct common_options common;
@@ -79,6 +80,7 @@ struct router_process {
     struct rpc_reflection *reflection;
     struct router_runtime *runtime;
     struct kv_service *service;
+    struct policy_feed *policy;
     struct signals *signals;
 };
 
@@ -117,6 +119,9 @@ static enum status open_router(struct router_process *process, struct buf *error
         .ctx = process,
     };
     enum status status = router_runtime_new(process->loop, &config, error, &process->runtime);
+    if (status == STATUS_OK)
+        status = policy_feed_new(process->loop, process->server, options->placement, error,
+                                 &process->policy);
     if (status != STATUS_OK) return status;
     process->service =
         kv_service_new(process->loop, process->server, router_runtime_router(process->runtime));
@@ -136,6 +141,7 @@ static enum status tell_ready(struct router_process *process, struct buf *error)
 
 static void close_all(struct router_process *process) {
     signals_free(process->signals);
+    policy_feed_free(process->policy);
     /* Calls are cancelled first, so that what the router still holds is answered to nobody. */
     if (process->server) rpc_server_free(process->server);
     router_runtime_free(process->runtime);

@@ -1,7 +1,9 @@
 #include "cmd/security_options.h"
 
 #include "base/log.h"
+#include "cmd/password.h"
 #include "rpc/library/flotilla.h"
+#include "rpc/security/login.h"
 #include "rpc/security/loopback.h"
 
 static const char *const mode_names[] = {
@@ -11,6 +13,9 @@ static struct {
     struct rpc_tls *tls; /* each loop gets a copy; NULL: plaintext */
     struct buf certs_dir;
     bool insecure;
+    struct rpc_login *login; /* of --user; else NULL */
+    struct buf user;
+    struct secret password;
 } applied;
 
 /* No directory: plaintext. */
@@ -31,16 +36,21 @@ enum status security_use_directory(const char *certs_dir, struct buf *error) {
 
 /* ---- clients ---- */
 
+/* NULL: the option is of another kind. */
+static const char *addresses_of(const struct config_option *option, const void *values) {
+    const char *addresses = NULL;
+    if (option->kind == CONFIG_ADDRESS || option->kind == CONFIG_ADDRESSES ||
+        option->kind == CONFIG_LISTEN)
+        memcpy(&addresses, (const char *)values + option->offset, sizeof(addresses));
+    return addresses;
+}
+
 static enum status check_addresses(const struct config_table *table, const void *values,
                                    struct buf *error) {
     for (size_t i = 0; i < table->option_count; i++) {
         const struct config_option *option = &table->options[i];
-        if (option->kind != CONFIG_ADDRESS && option->kind != CONFIG_ADDRESSES &&
-            option->kind != CONFIG_LISTEN)
-            continue;
-        const char *addresses;
-        memcpy(&addresses, (const char *)values + option->offset, sizeof(addresses));
-        if (rpc_all_loopback(addresses)) continue;
+        const char *addresses = addresses_of(option, values);
+        if (!addresses || rpc_all_loopback(addresses)) continue;
         buf_printf(error,
                    "--%s %s is beyond loopback: give --certs-dir for TLS, or --insecure for "
                    "plaintext",
@@ -50,11 +60,51 @@ static enum status check_addresses(const struct config_table *table, const void 
     return STATUS_OK;
 }
 
+/* Appends the command's addresses that are at their default, or the others. */
+static void list_addresses(const struct config_table *table, const void *values, bool defaults,
+                           struct buf *list) {
+    for (size_t i = 0; i < table->option_count; i++) {
+        const char *addresses = addresses_of(&table->options[i], values);
+        const char *fallback = table->options[i].default_text;
+        if (addresses && addresses[0] && defaults == (fallback && !strcmp(addresses, fallback)))
+            buf_printf(list, "%s%s", list->len ? "," : "", addresses);
+    }
+}
+
+static enum status log_in(const struct security_options *options, const struct config_table *table,
+                          const void *values, struct buf *error) {
+    struct buf addresses = {0};
+    if (!applied.tls) {
+        buf_printf(error, "--user sends a password, so it needs TLS: give --certs-dir");
+        return STATUS_INVALID;
+    }
+    list_addresses(table, values, false, &addresses);
+    list_addresses(table, values, true, &addresses);
+    if (!addresses.len) return STATUS_OK; /* the command calls nobody */
+    buf_printf(&applied.user, "%s", options->user);
+    enum status status = password_read(options->password_file, "--password-file",
+                                       "Password: ", error, &applied.password);
+    const struct rpc_login_config config = {.tls = applied.tls,
+                                            .addresses = (const char *)addresses.data,
+                                            .user = options->user,
+                                            .password = slice_from_secret(&applied.password)};
+    if (status == STATUS_OK) status = rpc_login_new(&config, error, &applied.login);
+    rpc_tls_set_login(applied.tls, applied.login);
+    buf_done(&addresses);
+    return status;
+}
+
+void security_log_out(void) {
+    rpc_login_free(applied.login);
+    secret_done(&applied.password);
+}
+
 enum status security_apply_client(const struct security_options *options,
                                   const struct config_table *table, const void *values,
                                   struct buf *error) {
     applied.insecure = options->insecure;
     enum status status = security_use_directory(options->certs_dir, error);
+    if (status == STATUS_OK && options->user[0]) return log_in(options, table, values, error);
     if (status != STATUS_OK || applied.tls || options->insecure) return status;
     return check_addresses(table, values, error);
 }
@@ -131,7 +181,9 @@ struct rpc_loop *security_loop_new(void) {
 struct flotilla *security_connect(const char *addresses, struct buf *error) {
     const struct flotilla_config config = {.addresses = addresses,
                                            .certs_dir = (const char *)applied.certs_dir.data,
-                                           .insecure = applied.insecure};
+                                           .insecure = applied.insecure,
+                                           .user = (const char *)applied.user.data,
+                                           .password = (const char *)applied.password.data};
     char text[FLOTILLA_ERROR_BYTES];
     struct flotilla *db = flotilla_connect(&config, text);
     if (!db) buf_printf(error, "%s", text);

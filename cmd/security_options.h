@@ -12,6 +12,7 @@ struct flotilla;
 
 struct security_options {
     char *certs_dir;
+    char *user, *password_file; /* of clients */
     bool insecure;
     char *tls_mode;                /* of servers; else NULL */
     bool insecure_listen_anywhere; /* of servers */
@@ -21,10 +22,14 @@ struct security_options {
     { name, kind, (at) + offsetof(struct security_options, field), fallback, "", 0, 0, help }
 
 /* `at`: the offset of the struct security_options in the command's values. */
-#define SECURITY_OPTIONS(at)                                                          \
-    SECURITY_OPTION(at, "certs-dir", CONFIG_TEXT, certs_dir, "",                      \
-                    "speak TLS, with ca.crt, tls.crt and tls.key of this directory"), \
-        SECURITY_OPTION(at, "insecure", CONFIG_BOOL, insecure, "false",               \
+#define SECURITY_OPTIONS(at)                                                                       \
+    SECURITY_OPTION(at, "certs-dir", CONFIG_TEXT, certs_dir, "",                                   \
+                    "speak TLS, with ca.crt, tls.crt and tls.key of this directory"),              \
+        SECURITY_OPTION(at, "user", CONFIG_TEXT, user, "",                                         \
+                        "as a client, log in by password; --certs-dir then needs ca.crt only"),    \
+        SECURITY_OPTION(at, "password-file", CONFIG_TEXT, password_file, "",                       \
+                        "its first line is the password of --user; default: ask at the terminal"), \
+        SECURITY_OPTION(at, "insecure", CONFIG_BOOL, insecure, "false",                            \
                         "permit plaintext, in which nobody is authenticated")
 
 /* Beside COMMON_OPTIONS, in the table of a server. */
@@ -36,7 +41,8 @@ struct security_options {
                         "with --insecure: accept plaintext beyond loopback too")
 
 /* For a client: reads the certificates. With neither those nor --insecure, every address among the
- * `values` of `table` must be a loopback one. INVALID with a sentence. */
+ * `values` of `table` must be a loopback one. With --user it logs in at those addresses. INVALID,
+ * or as rpc_login_new, with a sentence. */
 enum status security_apply_client(const struct security_options *options,
                                   const struct config_table *table, const void *values,
                                   struct buf *error) MUST_CHECK;
@@ -50,5 +56,8 @@ enum status security_use_directory(const char *certs_dir, struct buf *error) MUS
 /* rpc_loop_new and flotilla_connect, with what was applied. The latter: NULL with a sentence. */
 struct rpc_loop *security_loop_new(void);
 struct flotilla *security_connect(const char *addresses, struct buf *error);
+
+/* At the end of the process, after its loops. */
+void security_log_out(void);
 
 #endif

@@ -4,6 +4,7 @@
 #ifndef FLOTILLA_PLACEMENT_ADMIN_H
 #define FLOTILLA_PLACEMENT_ADMIN_H
 
+#include "base/access_change.h"
 #include "placement/join_tokens.h"
 #include "placement/options.h"
 
@@ -29,6 +30,10 @@ enum placement_admin_what {
     PLACEMENT_ADMIN_OPERATOR_ADD = 11,
     PLACEMENT_ADMIN_RANGES = 20, /* one page, from the key `start` on */
     PLACEMENT_ADMIN_BACKUP = 12, /* the answer: {backup: backup.h, in hexadecimal} */
+    PLACEMENT_ADMIN_USERS = 30,  /* `key`: only that one */
+    PLACEMENT_ADMIN_ROLES = 31,  /* likewise */
+    /* `access`. The answer is that user or role; after a removal, those that are left. */
+    PLACEMENT_ADMIN_ACCESS_CHANGE = 32,
 };
 
 struct placement_admin_request {
@@ -38,6 +43,7 @@ struct placement_admin_request {
     uint64_t operator_id;
     uint64_t range_id, to_node, from_node;
     struct placement_rule rule;
+    struct access_change access;
     struct slice start;
     /* A move may leave no voter to spare; an emptied node is forgotten although it runs. */
     bool force;

@@ -19,7 +19,8 @@
  *   5: JOIN_TOKEN   wall clock varint ‖ token (join_tokens.h)
  *   4: NODE_SET     node id varint ‖ field u8 ‖ state u8, or text (varint length ‖ bytes)
  *   4: SETTING_SET  key, value: varint length ‖ bytes, each
- *   4: RULE_SET     rule (options.h); 5 with followers_only */
+ *   4: RULE_SET     rule (options.h); 5 with followers_only
+ *   5: ACCESS       change (base/access_change.h) */
 #include "placement/command.h"
 
 #include "base/assert.h"
@@ -28,6 +29,7 @@ uint32_t placement_command_version(const struct placement_command *command) {
     if (command->kind == PLACEMENT_JOIN_TOKEN) return PLACEMENT_COMMAND_VERSION_JOIN_TOKEN;
     if (command->kind == PLACEMENT_RULE_SET && command->rule.followers_only)
         return PLACEMENT_COMMAND_VERSION_FOLLOWERS;
+    if (command->kind == PLACEMENT_ACCESS) return PLACEMENT_COMMAND_VERSION_ACCESS;
     bool first = command->kind < PLACEMENT_NODE_SET || command->kind > PLACEMENT_RULE_SET;
     if (command->kind == PLACEMENT_REGISTER &&
         (command->registration.name.len || command->registration.labels.len))
@@ -90,6 +92,9 @@ void placement_command_encode(struct buf *out, const struct placement_command *c
         return;
     case PLACEMENT_MEMBER:
         placement_member_command_encode(out, &command->member);
+        return;
+    case PLACEMENT_ACCESS:
+        access_change_encode(out, &command->access);
         return;
     case PLACEMENT_NODE_SET:
         encode_node_change(out, &command->node);
@@ -254,6 +259,9 @@ enum status placement_command_decode(struct slice bytes, struct placement_comman
         break;
     case PLACEMENT_MEMBER:
         placement_member_command_decode(&in, &command.member);
+        break;
+    case PLACEMENT_ACCESS:
+        access_change_decode(&in, &command.access);
         break;
     case PLACEMENT_NODE_SET:
         decode_node_change(&in, &command.node);

@@ -3,6 +3,7 @@
 #ifndef FLOTILLA_PLACEMENT_COMMAND_H
 #define FLOTILLA_PLACEMENT_COMMAND_H
 
+#include "base/access_change.h"
 #include "placement/join_tokens.h"
 #include "placement/members.h"
 #include "placement/options.h"
@@ -13,6 +14,7 @@
 #define PLACEMENT_COMMAND_VERSION 5u
 #define PLACEMENT_COMMAND_VERSION_JOIN_TOKEN 5u
 #define PLACEMENT_COMMAND_VERSION_FOLLOWERS 5u /* rules that pin only the followers */
+#define PLACEMENT_COMMAND_VERSION_ACCESS 5u    /* users and roles */
 #define PLACEMENT_COMMAND_VERSION_ADMIN 4u     /* names, labels, states of nodes, settings, rules */
 #define PLACEMENT_COMMAND_VERSION_FIRST 3u
 
@@ -29,6 +31,7 @@ enum placement_command_kind {
     PLACEMENT_JOIN_TOKEN = 17,
     PLACEMENT_SETTING_SET = 9,
     PLACEMENT_RULE_SET = 10,
+    PLACEMENT_ACCESS = 16, /* a user or a role changes */
 };
 
 struct placement_form {
@@ -70,6 +73,7 @@ struct placement_command {
         uint32_t range_id_count; /* RANGE_IDS: 1..PLACEMENT_RANGE_IDS_BATCH */
         struct placement_member_command member;
         struct placement_node_change node;
+        struct access_change access;
         struct {
             struct slice key, value; /* value empty: as if it had never been set */
         } setting;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "placement/admin_access.h"
 #include "placement/admin_print.h"
 #include "placement/admin_ranges.h"
 #include "placement/backup.h"
@@ -57,7 +58,14 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
     case PLACEMENT_ADMIN_RULE_SET:
         placement_answer_rules(driver, &answer);
         break;
-    case PLACEMENT_ADMIN_BACKUP: /* tell_backup */
+    case PLACEMENT_ADMIN_USERS:
+        placement_answer_access(driver, ACCESS_ROW_USER, only, &answer);
+        break;
+    case PLACEMENT_ADMIN_ROLES:
+        placement_answer_access(driver, ACCESS_ROW_ROLE, only, &answer);
+        break;
+    case PLACEMENT_ADMIN_ACCESS_CHANGE: /* tell_changed */
+    case PLACEMENT_ADMIN_BACKUP:        /* tell_backup */
         break;
     }
     json_print_take(&json, answer.json);
@@ -70,6 +78,14 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
     done(ctx, &reply);
     buf_done(&lines);
     buf_done(&json);
+}
+
+static void tell_changed(struct placement_driver *driver, const struct access_change *change,
+                         const struct placement_admin_wait *wait) {
+    bool removed = change->kind == ACCESS_USER_REMOVE || change->kind == ACCESS_ROLE_REMOVE;
+    struct slice name = change->user.len ? change->user : change->role;
+    tell(driver, change->user.len ? PLACEMENT_ADMIN_USERS : PLACEMENT_ADMIN_ROLES,
+         removed ? SLICE_EMPTY : name, 0, wait->done, wait->ctx);
 }
 
 /* One from before the birth would bear the ranges a second time. */
@@ -266,6 +282,15 @@ static void set_setting(const struct admin_call *call, struct slice key, struct 
         refuse(call, status);
     else
         propose(call, &command);
+}
+
+static void change_access(const struct admin_call *call) {
+    const struct placement_command command = {.kind = PLACEMENT_ACCESS,
+                                              .access = call->request->access};
+    if (access_change_check(&command.access, &call->driver->text) == STATUS_OK)
+        propose(call, &command);
+    else
+        refuse(call, STATUS_INVALID);
 }
 
 /* Pausing is a setting like others; this changes one name of its list. */
@@ -486,6 +511,9 @@ void placement_driver_admin(struct placement_driver *driver,
     case PLACEMENT_ADMIN_RULE_SET:
         set_rule(&call);
         return;
+    case PLACEMENT_ADMIN_ACCESS_CHANGE:
+        change_access(&call);
+        return;
     case PLACEMENT_ADMIN_RANGES:
         tell(driver, request->what, request->start, 0, done, ctx);
         return;
@@ -498,6 +526,8 @@ void placement_driver_admin(struct placement_driver *driver,
     case PLACEMENT_ADMIN_OPERATORS:
     case PLACEMENT_ADMIN_SCHEDULERS:
     case PLACEMENT_ADMIN_SETTINGS:
+    case PLACEMENT_ADMIN_USERS:
+    case PLACEMENT_ADMIN_ROLES:
     case PLACEMENT_ADMIN_RULES:
         tell(driver, request->what, request->key, request->operator_id, done, ctx);
         return;
@@ -543,6 +573,10 @@ void placement_driver_answer_admin(struct placement_driver *driver, struct raft_
     if (outcome->status || command->kind == PLACEMENT_JOIN_TOKEN) {
         wait.done(wait.ctx, &(struct placement_admin_reply){.status = outcome->status,
                                                             .text = slice_from_buf(outcome->text)});
+        return;
+    }
+    if (command->kind == PLACEMENT_ACCESS) {
+        tell_changed(driver, &command->access, &wait);
         return;
     }
     if (command->kind == PLACEMENT_SETTING_SET) only = command->setting.key;

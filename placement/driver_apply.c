@@ -104,6 +104,7 @@ static void follow_command(struct placement_driver *driver, const struct placeme
     case PLACEMENT_CONFIRM:
     case PLACEMENT_SYNCED:
     case PLACEMENT_MEMBER:
+    case PLACEMENT_ACCESS:
     case PLACEMENT_NODE_SET:
     case PLACEMENT_SETTING_SET:
     case PLACEMENT_RULE_SET:

@@ -230,3 +230,12 @@ void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
     }
     *ret_status = status;
 }
+
+struct access_policy *placement_driver_policy(const struct placement_driver *driver) {
+    return driver->state.policy;
+}
+
+bool placement_driver_is_current(struct placement_driver *driver, uint64_t now_us) {
+    placement_driver_set_now(driver, now_us);
+    return placement_driver_may_answer(driver);
+}

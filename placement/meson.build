@@ -1,6 +1,7 @@
 subdir('plan')
 
 placement_sources = files(
+  'admin_access.c',
   'admin_print.c',
   'admin_ranges.c',
   'alarms.c',

@@ -15,6 +15,7 @@
 #ifndef FLOTILLA_PLACEMENT_PLACEMENT_H
 #define FLOTILLA_PLACEMENT_PLACEMENT_H
 
+#include "base/access.h"
 #include "base/clock.h"
 #include "placement/messages.h"
 #include "placement/settings.h"
@@ -110,6 +111,11 @@ void placement_driver_timestamps(struct placement_driver *driver, uint32_t count
 enum status placement_driver_ranges(struct placement_driver *driver, uint64_t now_us,
                                     const struct placement_ranges_query *query,
                                     struct placement_range_map *ret_map) MUST_CHECK;
+/* Users and roles as this member has applied them, borrowed until its next turn. NULL: they were
+ * never changed. */
+struct access_policy *placement_driver_policy(const struct placement_driver *driver);
+/* This member leads and holds its lease: it has applied every change that was acknowledged. */
+bool placement_driver_is_current(struct placement_driver *driver, uint64_t now_us);
 /* Any member answers for what it knows. */
 void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
                              struct placement_status *ret_status);

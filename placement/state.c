@@ -31,6 +31,7 @@ void placement_state_done(struct placement_state *state) {
     for (uint32_t i = 0; i < state->range_count; i++)
         placement_descriptor_done(&state->ranges[i].descriptor);
     memory_free(state->ranges);
+    access_policy_unref(state->policy);
     buf_done(&state->split_keys);
     placement_options_done(&state->options);
     *state = (struct placement_state){0};
@@ -388,6 +389,9 @@ void placement_state_apply(struct placement_state *state, const struct placement
         outcome->status = placement_members_apply(&state->members, &command->member,
                                                   &outcome->member_id, outcome->text);
         if (outcome->status == STATUS_OK) placement_put_members(state, batch);
+        return;
+    case PLACEMENT_ACCESS:
+        placement_apply_access(state, &command->access, batch, outcome);
         return;
     case PLACEMENT_NODE_SET:
         placement_apply_node_change(state, &command->node, batch, outcome);

@@ -18,6 +18,7 @@
  *   'k'                      split keys, until birth
  *   'n' ‖ node id (8, BE)    a node
  *   'r' ‖ range id (8, BE)   an initial range: descriptor and confirmed replicas
+ *   'a'                      users and roles, from their first change on
  *   'm'                      the members of placement (members.h), once one has a record
  *   'o'                      the version of commands that all members understand, and what people
  *                            have set; from the first command on that needs it */
@@ -63,7 +64,8 @@ struct placement_state {
     uint32_t node_count, node_cap;
     struct placement_birth_range *ranges; /* range i has id i + 1 */
     uint32_t range_count;
-    uint32_t unconfirmed; /* replicas, over all ranges */
+    uint32_t unconfirmed;         /* replicas, over all ranges */
+    struct access_policy *policy; /* users and roles; NULL: never changed */
     struct placement_members members;
     uint32_t command_version; /* the highest that was ever applied: all members understand it */
     struct placement_option_set options;
@@ -147,6 +149,10 @@ void placement_apply_setting(struct placement_state *state, const struct placeme
                              struct placement_outcome *outcome);
 void placement_apply_rule(struct placement_state *state, const struct placement_rule *rule,
                           struct placement_outcome *outcome);
+/* Never NULL. The caller owns one reference. */
+struct access_policy *placement_state_policy(const struct placement_state *state);
+void placement_apply_access(struct placement_state *state, const struct access_change *change,
+                            struct storage_batch *batch, struct placement_outcome *outcome);
 
 /* What the node with the oldest program understands. */
 void placement_raise_range_version(struct placement_state *state);
@@ -161,6 +167,7 @@ void placement_put_small(const struct placement_state *state, struct storage_bat
 void placement_put_node(const struct placement_node *node, struct storage_batch *batch);
 void placement_put_range(const struct placement_birth_range *range, struct storage_batch *batch);
 void placement_put_options(const struct placement_state *state, struct storage_batch *batch);
+void placement_put_policy(const struct placement_state *state, struct storage_batch *batch);
 void placement_put_split_keys(const struct placement_state *state, struct storage_batch *batch);
 void placement_put_members(const struct placement_state *state, struct storage_batch *batch);
 void placement_put_join_tokens(const struct placement_state *state, struct storage_batch *batch);

@@ -12,11 +12,13 @@
  *                4: state u8 ‖ name, labels, and what its start said of both: varint length ‖
  *                bytes, each
  *   range        confirmed varint ‖ descriptor (messages.c)
+ *   policy       base/access_rows.h
  *   members      members.h
  *   options      command version varint ‖ settings and rules (options.h)
  *   join tokens  join_tokens.h
  *
  *   snapshot     version u8 = 1 ‖ (key, value: varint length ‖ bytes)* */
+#include "base/access_rows.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "placement/state.h"
@@ -33,6 +35,7 @@ enum record_kind {
     RECORD_SPLIT_KEYS = 'k',
     RECORD_NODE = 'n',
     RECORD_RANGE = 'r',
+    RECORD_POLICY = 'a',
     RECORD_MEMBERS = 'm',
     RECORD_OPTIONS = 'o',
     RECORD_JOIN_TOKENS = 'j',
@@ -120,6 +123,11 @@ static void make_options(struct record *record, const struct placement_state *st
     placement_options_encode(&record->value, &state->options);
 }
 
+static void make_policy(struct record *record, const struct placement_state *state) {
+    begin_record(record, RECORD_POLICY, 0);
+    buf_append(&record->value, access_policy_bytes(state->policy));
+}
+
 static void make_range(struct record *record, const struct placement_birth_range *range) {
     begin_record(record, RECORD_RANGE, range->descriptor.range_id);
     encode_varint(&record->value, range->confirmed);
@@ -143,6 +151,10 @@ void placement_state_records(const struct placement_state *state, placement_reco
     emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
     if (state->split_key_count) {
         make_split_keys(&record, state);
+        emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
+    }
+    if (state->policy) {
+        make_policy(&record, state);
         emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
     }
     if (has_options(state)) {
@@ -200,6 +212,12 @@ void placement_put_range(const struct placement_birth_range *range, struct stora
 void placement_put_options(const struct placement_state *state, struct storage_batch *batch) {
     struct record record = {0};
     make_options(&record, state);
+    put_and_free(&record, batch);
+}
+
+void placement_put_policy(const struct placement_state *state, struct storage_batch *batch) {
+    struct record record = {0};
+    make_policy(&record, state);
     put_and_free(&record, batch);
 }
 
@@ -342,6 +360,9 @@ static enum status load_record(struct placement_state *state, struct slice key,
     case RECORD_RANGE:
         load_range(state, &in);
         break;
+    case RECORD_POLICY:
+        if (state->policy) return STATUS_CORRUPTION;
+        return access_policy_decode(slice_make(in.at, decoder_left(&in)), &state->policy);
     case RECORD_MEMBERS:
         placement_members_decode(&in, &state->members);
         if (!decoder_finished(&in)) return STATUS_CORRUPTION;

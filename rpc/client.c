@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "rpc/metrics.h"
+#include "rpc/security/login.h"
 
 #define RETRY_BACKOFF_MIN_US 20000u
 #define RETRY_BACKOFF_MAX_US 200000u
@@ -159,6 +160,11 @@ static void start_attempt(struct client_call *call) {
     if (call->options.wait_for_ready)
         ops[0].flags = GRPC_INITIAL_METADATA_WAIT_FOR_READY |
                        GRPC_INITIAL_METADATA_WAIT_FOR_READY_EXPLICITLY_SET;
+    struct rpc_handshake_metadata metadata;
+    metadata.count = 0;
+    rpc_login_write(rpc_loop_login(call->loop), &metadata);
+    ops[0].data.send_initial_metadata.count = metadata.count;
+    ops[0].data.send_initial_metadata.metadata = metadata.items;
     ops[1].data.send_message.send_message = call->send_buffer;
     ops[3].data.recv_initial_metadata.recv_initial_metadata = &call->initial;
     ops[4].data.recv_message.recv_message = &call->response;
@@ -167,6 +173,7 @@ static void start_attempt(struct client_call *call) {
     ops[5].data.recv_status_on_client.status_details = &call->status_text;
     rpc_cork_before_write(&call->client->cork);
     rpc_start_batch(call->call, ops, 6, &call->tag);
+    rpc_handshake_metadata_done(&metadata);
     metric_add(&metric_rpc_client_calls_total, 1);
 }
 

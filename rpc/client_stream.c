@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "rpc/client_internal.h"
+#include "rpc/security/login.h"
 #include "rpc/security/tls.h"
 
 static void stream_over(struct rpc_stream *stream) {
@@ -57,6 +58,7 @@ static void open_done(struct rpc_tag *tag, bool ok) {
 static void start(struct rpc_stream *stream, const struct rpc_open_options *options) {
     struct rpc_handshake_metadata metadata = {0};
     if (options->identity) rpc_handshake_write(&metadata, options->identity, &options->to_node);
+    rpc_login_write(rpc_loop_login(stream->loop), &metadata);
     grpc_op ops[2] = {{.op = GRPC_OP_SEND_INITIAL_METADATA}, {.op = GRPC_OP_RECV_STATUS_ON_CLIENT}};
     if (options->wait_for_ready)
         ops[0].flags = GRPC_INITIAL_METADATA_WAIT_FOR_READY |

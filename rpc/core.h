@@ -61,7 +61,7 @@ uint64_t rpc_timeout_from_deadline(gpr_timespec deadline);
 
 struct rpc_handshake_metadata {
     size_t count;
-    grpc_metadata items[RPC_HANDSHAKE_KEYS];
+    grpc_metadata items[RPC_HANDSHAKE_KEYS + 1]; /* and the token of a login */
 };
 
 /* `to_node` is only sent when not NULL. */

@@ -21,6 +21,7 @@
 #include "base/prng.h"
 #include "rpc/kv_messages.h"
 #include "rpc/kv_service.h"
+#include "rpc/security/login.h"
 
 #define TIMEOUT_US_DEFAULT 5000000u
 /* How long after a deadline the router's own word for it is still awaited. */
@@ -61,6 +62,7 @@ struct kv_client {
     uint64_t next_id;
     struct rpc_stream *pipe; /* NULL: being reopened, or unary */
     bool pipe_open;          /* the router has taken it */
+    uint64_t pipe_login;     /* generation of the token that it was opened with */
     bool closing;
     uint64_t reopen_us;
     struct rpc_timer reopen_timer, deadline_timer;
@@ -229,7 +231,13 @@ static void flush(struct kv_client *client) {
 
 static void end_of_turn(struct rpc_turn_hook *hook) {
     struct kv_client *client = CONTAINER_OF(hook, struct kv_client, hook);
-    if (client->pipe_open && !list_empty(&client->unsent)) flush(client);
+    if (client->pipe_open && !list_empty(&client->unsent)) {
+        /* A pipe ends with its token, so it is drained and replaced while that still holds. */
+        if (client->pipe_login == rpc_login_generation(rpc_loop_login(client->loop)))
+            flush(client);
+        else if (list_empty(&client->sent))
+            rpc_stream_close(client->pipe, RPC_CANCELLED, "there is a newer token");
+    }
     arm_deadlines(client);
 }
 
@@ -335,6 +343,7 @@ static void pipe_dial(struct kv_client *client) {
         .on_open = on_pipe_up, .on_message = on_pipe_message, .on_close = on_pipe_close};
     struct rpc_open_options options = {.stream = {.merge = true},
                                        .wait_for_ready = !client->fail_fast};
+    client->pipe_login = rpc_login_generation(rpc_loop_login(client->loop));
     client->pipe = rpc_client_open(client->channel, KV_PIPE, &options, &events, client);
 }
 

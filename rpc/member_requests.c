@@ -1,4 +1,6 @@
 /* What joins and operators ask of placement's members. */
+#include <inttypes.h>
+
 #include "base/memory.h"
 #include "flotilla/v1/member.pb-c.h"
 #include "rpc/member_internal.h"
@@ -118,6 +120,17 @@ static void reply_change(struct member_service *service, struct rpc_call *call, 
     rpc_call_reply_message(call, &response.base);
 }
 
+static void audit_change(const struct rpc_call *call, const char *action, uint64_t member_id,
+                         enum status status) {
+    struct buf detail = {0};
+    buf_printf(&detail, "member=%" PRIu64 " outcome=%s", member_id, status_name(status));
+    rpc_call_audit(call, &(struct audit_event){.kind = AUDIT_ADMIN,
+                                               .action = action,
+                                               .detail = slice_from_buf(&detail),
+                                               .succeeded = status == STATUS_OK});
+    buf_done(&detail);
+}
+
 void member_serve_remove(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct member_service *service = ctx;
     const Flotilla__V1__RemoveMemberRequest *message = (const void *)unpack(
@@ -127,6 +140,8 @@ void member_serve_remove(void *ctx, struct rpc_call *call, struct slice bytes) {
     enum status status =
         placement_driver_remove_member(service->driver, message->member_id, message->force,
                                        clock_monotonic_us(service->clock), &text);
+    audit_change(call, message->force ? "members remove --force" : "members remove",
+                 message->member_id, status);
     reply_change(service, call, status, text);
 }
 
@@ -138,5 +153,6 @@ void member_serve_transfer(void *ctx, struct rpc_call *call, struct slice bytes)
     if (!message) return;
     enum status status = placement_driver_transfer_lead(service->driver, message->member_id,
                                                         clock_monotonic_us(service->clock), &text);
+    audit_change(call, "members transfer-leader", message->member_id, status);
     reply_change(service, call, status, text);
 }

@@ -22,6 +22,7 @@ if grpc_static
 endif
 protobuf_c_dep = dependency('libprotobuf-c', include_type: 'system')
 openssl_dep = dependency('openssl', version: '>=3.0', include_type: 'system')
+argon2_dep = dependency('libargon2', include_type: 'system')
 
 subdir('proto')
 
@@ -55,9 +56,20 @@ rpc_sources += files(
   'security/pem.c',
   'security/principal.c',
 )
+rpc_sources += files(
+  'security/admin_guard.c',
+  'security/login.c',
+  'security/login_service.c',
+  'security/login_throttle.c',
+  'security/password.c',
+  'security/password_checker.c',
+  'security/policy_feed.c',
+  'security/policy_source.c',
+  'security/token.c',
+)
 
 rpc_proto_inc = include_directories('proto')
-rpc_private = [grpc_dep, protobuf_c_dep, openssl_dep]
+rpc_private = [grpc_dep, protobuf_c_dep, openssl_dep, argon2_dep]
 rpc_uses = [base_dep, storage_dep, raft_dep, txn_dep, range_dep, placement_dep]
 
 # Generated code is not held to our warnings.

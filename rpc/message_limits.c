@@ -1,6 +1,7 @@
 #include "rpc/message_limits.h"
 
 #include "base/assert.h"
+#include "flotilla/v1/auth.pb-c.h"
 #include "flotilla/v1/kv.pb-c.h"
 #include "flotilla/v1/member.pb-c.h"
 #include "flotilla/v1/metrics.pb-c.h"
@@ -69,6 +70,11 @@
     X(batch_get_response, RPC_MESSAGE_BYTES_MAX, KEYS_ELEMENTS, 8 * KEYS_ELEMENTS)                 \
     X(transact_request, RPC_MESSAGE_BYTES_MAX, WRITE_ELEMENTS, WRITE_ELEMENTS *PART_FIELDS)        \
     X(transact_response, RPC_MESSAGE_BYTES_MAX, KEYS_ELEMENTS, 8 * KEYS_ELEMENTS)                  \
+    X(get_policy_request, SMALL_BYTES, 0, SLACK)                                                   \
+    X(get_policy_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                        \
+    X(login_request, SMALL_BYTES, 0, SLACK)                                                        \
+    X(forward_login_request, SMALL_BYTES, 0, SLACK)                                                \
+    X(login_response, SMALL_BYTES, 0, SLACK)                                                       \
     X(outcome_request, SMALL_BYTES, 0, SLACK)                                                      \
     X(outcome, SMALL_BYTES, 0, SLACK)                                                              \
     X(watch_request, RPC_MESSAGE_BYTES_MAX, ROUTER_WATCH_INTERVALS_MAX + SLACK,                    \

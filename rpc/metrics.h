@@ -34,6 +34,9 @@
     X(rpc_tls_reload_failures_total, COUNTER, "reloads", "readings that found unusable files") \
     X(rpc_tls_plaintext_connections_total, COUNTER, "connections",                             \
       "plaintext connections accepted beside TLS")                                             \
+    X(rpc_logins_total, COUNTER, "logins", "logins by password that succeeded")                \
+    X(rpc_logins_failed_total, COUNTER, "logins", "logins that failed or were throttled")      \
+    X(rpc_policy_age_ms, GAUGE, "ms", "time since placement confirmed users and roles")        \
     X(rpc_link_up_total, COUNTER, "links", "links that came up")                               \
     X(rpc_link_down_total, COUNTER, "links", "links that were lost")                           \
     X(rpc_relay_up_total, COUNTER, "relays", "nodes that were reached through another one")    \

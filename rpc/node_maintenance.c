@@ -1,5 +1,8 @@
 #include "rpc/node_maintenance.h"
 
+#include <inttypes.h>
+
+#include "base/assert.h"
 #include "flotilla/v1/node.pb-c.h"
 #include "rpc/limits.h"
 #include "rpc/message.h"
@@ -17,6 +20,30 @@ static enum status maintain(struct rpc_node *node, const Flotilla__V1__MaintainR
     return STATUS_UNAVAILABLE;
 }
 
+/* Questions are left out: commands repeat them while they wait. */
+static void audit(const struct rpc_call *call, const Flotilla__V1__MaintainRequest *message,
+                  enum status status) {
+    static const char *const actions[] = {
+        [RANGE_MAINTAIN_CHECKSUM] = "check",
+        [RANGE_MAINTAIN_FENCE] = "unsafe-recover fence",
+        [RANGE_MAINTAIN_RECOVER] = "unsafe-recover recover",
+        [RANGE_MAINTAIN_CREATE] = "unsafe-recover create",
+        [RANGE_MAINTAIN_DISCARD] = "unsafe-recover discard",
+    };
+    struct range_maintenance request;
+    struct buf detail = {0};
+    if (range_maintenance_decode(rpc_slice_from_bytes(message->request), &request)) return;
+    ASSERT_CMP(request.kind, <, sizeof(actions) / sizeof(actions[0]));
+    if (!actions[request.kind]) return;
+    buf_printf(&detail, "range=%" PRIu64 " node=%" PRIu64, request.range_id, request.node_id);
+    rpc_call_audit(call, &(struct audit_event){.kind = AUDIT_ADMIN,
+                                               .action = actions[request.kind],
+                                               .detail = slice_from_buf(&detail),
+                                               .key = request.start,
+                                               .succeeded = status == STATUS_OK});
+    buf_done(&detail);
+}
+
 static void answer(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct arena arena;
     struct buf reply = {0};
@@ -25,6 +52,7 @@ static void answer(void *ctx, struct rpc_call *call, struct slice bytes) {
     enum status status = rpc_message_unpack_request(
         &arena, &flotilla__v1__maintain_request__descriptor, bytes, &reply, &message);
     if (status == STATUS_OK) status = maintain(ctx, (const void *)message, &reply);
+    if (message) audit(call, (const void *)message, status);
     if (status == STATUS_OK) {
         Flotilla__V1__MaintainResponse response = FLOTILLA__V1__MAINTAIN_RESPONSE__INIT;
         response.reply = rpc_bytes_from_slice(slice_from_buf(&reply));

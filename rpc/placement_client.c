@@ -110,11 +110,21 @@ static void call_done(struct placement_call *call) {
     memory_free(call);
 }
 
+/* For a user a refusal is final. A server asks again: its certificate may be renewed meanwhile. */
+static enum status status_of(const struct placement_client *client, enum rpc_code code) {
+    const struct rpc_tls *tls = rpc_loop_tls(client->loop);
+    const struct certificate *own = tls ? rpc_tls_certificate(tls) : NULL;
+    bool user = tls && (!own || own->principal.kind == PRINCIPAL_USER);
+    bool refused = code == RPC_PERMISSION_DENIED || code == RPC_UNAUTHENTICATED;
+    return user && refused ? STATUS_MISMATCH : rpc_code_to_status(code);
+}
+
 static enum placement_verdict hear(struct placement_call *call, const struct rpc_status *status,
                                    struct slice response, bool last) {
-    if (status->code != RPC_OK && last && call->told.len > 0)
+    enum status outcome = status_of(call->client, status->code);
+    if (outcome != STATUS_OK && outcome != STATUS_MISMATCH && last && call->told.len > 0)
         return call->answer(call->ctx, STATUS_OK, SLICE_EMPTY, slice_from_buf(&call->told), true);
-    return call->answer(call->ctx, rpc_code_to_status(status->code), status->text, response, last);
+    return call->answer(call->ctx, outcome, status->text, response, last);
 }
 
 static void on_response(void *ctx, const struct rpc_status *rpc_status, struct slice response) {

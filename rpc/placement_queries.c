@@ -196,6 +196,19 @@ static enum placement_verdict on_admin(void *ctx, enum status status, struct sli
     return read_answer(query, status, text, message, answer->text, answer->json, last);
 }
 
+static Flotilla__V1__AccessChange *change_to_proto(struct arena *arena,
+                                                   const struct access_change *from) {
+    Flotilla__V1__AccessChange *to = arena_alloc(arena, sizeof(*to));
+    flotilla__v1__access_change__init(to);
+    to->kind = from->kind;
+    to->user = placement_text(arena, from->user);
+    to->role = placement_text(arena, from->role);
+    to->prefix = rpc_bytes_from_slice(from->prefix);
+    to->permissions = from->permissions;
+    to->verifier = rpc_bytes_from_slice(from->verifier);
+    return to;
+}
+
 void placement_client_admin(struct placement_client *client,
                             const struct placement_admin_request *asked, placement_status_fn *done,
                             void *ctx) {
@@ -214,6 +227,7 @@ void placement_client_admin(struct placement_client *client,
     request.from_node = asked->from_node;
     request.start = rpc_bytes_from_slice(asked->start);
     request.force = asked->force;
+    if (asked->access.kind) request.access = change_to_proto(arena, &asked->access);
     rule.start = rpc_bytes_from_slice(asked->rule.start);
     rule.end = rpc_bytes_from_slice(asked->rule.end);
     rule.replicas = asked->rule.replicas;

@@ -7,6 +7,7 @@
 #include "placement/admin.h"
 #include "rpc/limits.h"
 #include "rpc/placement_messages.h"
+#include "rpc/security/admin_guard.h"
 
 /* Asks that one stream may have outstanding: what a client within its rights never reaches. */
 
@@ -291,8 +292,14 @@ static void serve_status(void *ctx, struct rpc_call *call, struct slice bytes) {
 
 /* ---- what people want ---- */
 
+struct admin_call {
+    struct placement_driver *driver;
+    struct rpc_call *call;
+    struct admin_record record;
+};
+
 static void admin_done(void *ctx, const struct placement_admin_reply *reply) {
-    struct late_call *late = ctx;
+    struct admin_call *late = ctx;
     struct arena arena;
     arena_init(&arena, 1024);
     Flotilla__V1__AdminResponse response = FLOTILLA__V1__ADMIN_RESPONSE__INIT;
@@ -300,6 +307,7 @@ static void admin_done(void *ctx, const struct placement_admin_reply *reply) {
     response.outcome = placement_outcome_of(&arena, late->driver, reply->status, refusal, 0);
     response.text = placement_text(&arena, reply->status ? SLICE_EMPTY : reply->text);
     response.json = placement_text(&arena, reply->json);
+    admin_guard_finish(late->call, &late->record, reply->status);
     rpc_call_reply_message(late->call, &response.base);
     arena_done(&arena);
     memory_free(late);
@@ -334,8 +342,20 @@ static void serve_admin(void *ctx, struct rpc_call *call, struct slice bytes) {
             .leader_in = slice_from_text(rule->leader_in),
             .followers_only = rule->followers_only,
         };
-    struct late_call *late = MEMORY_NEW(struct late_call);
-    *late = (struct late_call){service->driver, call};
+    const Flotilla__V1__AccessChange *access = message->access;
+    if (access)
+        request.access = (struct access_change){
+            .kind = (enum access_change_kind)access->kind,
+            .user = slice_from_text(access->user),
+            .role = slice_from_text(access->role),
+            .prefix = rpc_slice_from_bytes(access->prefix),
+            .permissions = access->permissions,
+            .verifier = rpc_slice_from_bytes(access->verifier),
+        };
+    struct admin_record record;
+    if (!admin_guard_admit(rpc_server_policy(service->server), call, &request, &record)) return;
+    struct admin_call *late = MEMORY_NEW(struct admin_call);
+    *late = (struct admin_call){service->driver, call, record};
     placement_driver_admin(service->driver, &request, now_us(service), admin_done, late);
 }
 
@@ -485,7 +505,8 @@ static const struct rpc_method methods[] = {
     {RPC_METHOD(PLACEMENT_METHOD("Heartbeat"), RPC_ROLE_NODE), .unary = serve_heartbeat},
     {RPC_METHOD(PLACEMENT_METHOD("GetRanges"), RPC_ROLE_OBSERVER), .unary = serve_ranges},
     {RPC_METHOD(PLACEMENT_METHOD("Status"), RPC_ROLE_MONITOR), .unary = serve_status},
-    {RPC_METHOD(PLACEMENT_METHOD("Admin"), RPC_ROLE_ADMIN), .unary = serve_admin},
+    {RPC_METHOD(PLACEMENT_METHOD("Admin"), RPC_ROLE_USER), .unary = serve_admin,
+     .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
     {RPC_METHOD(PLACEMENT_METHOD("Timestamps"), RPC_ROLE_OBSERVER), .open = open_timestamps,
      .handshake = true,
      .stream = {.merge = true, .hold_back = true, .queue_bytes_max = 1024 * 1024}},

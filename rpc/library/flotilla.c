@@ -10,6 +10,7 @@
 #include "range/router/interactive.h"
 #include "rpc/kv_client.h"
 #include "rpc/library/renewer.h"
+#include "rpc/security/login.h"
 #include "rpc/security/loopback.h"
 #include "rpc/security/tls.h"
 
@@ -123,6 +124,24 @@ static enum status check_config(const struct flotilla_config *config, struct buf
     return problem ? STATUS_INVALID : STATUS_OK;
 }
 
+/* The connection frees the login. */
+static enum status log_in(const struct flotilla_config *config, struct rpc_tls *tls,
+                          struct buf *error) {
+    struct rpc_login *login = NULL;
+    if (!config->user || !config->user[0]) return STATUS_OK;
+    if (!tls || !config->password) {
+        buf_printf(error, "a login needs a password and TLS: set password and certs_dir");
+        return STATUS_INVALID;
+    }
+    const struct rpc_login_config login_config = {.tls = tls,
+                                                  .addresses = config->addresses,
+                                                  .user = config->user,
+                                                  .password = slice_from_text(config->password)};
+    enum status status = rpc_login_new(&login_config, error, &login);
+    rpc_tls_set_login(tls, login);
+    return status;
+}
+
 static struct flotilla *open_take(const char *addresses, struct rpc_tls *tls) {
     const struct kv_client_config config = {.address = addresses};
     struct flotilla *db = MEMORY_NEW(struct flotilla);
@@ -144,7 +163,9 @@ struct flotilla *flotilla_connect(const struct flotilla_config *config,
                                   char error[FLOTILLA_ERROR_BYTES]) {
     struct buf text = {0};
     struct rpc_tls *tls = NULL;
-    if (check_config(config, &text, &tls) == STATUS_OK) return open_take(config->addresses, tls);
+    if (check_config(config, &text, &tls) == STATUS_OK && log_in(config, tls, &text) == STATUS_OK)
+        return open_take(config->addresses, tls);
+    rpc_tls_free(tls);
     (void)snprintf(error, FLOTILLA_ERROR_BYTES, "%s", (const char *)text.data); /* may be cut */
     buf_done(&text);
     return NULL;
@@ -161,7 +182,9 @@ void flotilla_close(struct flotilla *db) {
     rpc_loop_remove_hook(db->loop, &db->turn_hook);
     flotilla_renewer_free(db->renewer);
     kv_client_free(db->client);
+    struct rpc_login *login = rpc_loop_login(db->loop);
     rpc_loop_free(db->loop);
+    rpc_login_free(login);
     arena_done(&db->report_arena);
     memory_free(db);
 }

@@ -76,11 +76,15 @@ struct flotilla_config {
      * (docs/security.md). NULL or "": plaintext. */
     const char *certs_dir;
     bool insecure; /* permits plaintext to other addresses than loopback */
+    /* Logs in by password, and again before the token ends; `certs_dir` then needs ca.crt only.
+     * NULL or "": the certificate names the user. */
+    const char *user, *password;
 };
 
 #define FLOTILLA_ERROR_BYTES 512
 
-/* Connects when needed. NULL: the configuration cannot be used, and `error` says why. */
+/* Logs in at once, and else connects when needed. NULL: the configuration cannot be used or the
+ * login failed, and `error` says why. */
 struct flotilla *flotilla_connect(const struct flotilla_config *config,
                                   char error[FLOTILLA_ERROR_BYTES]);
 /* The same with nothing but addresses: plaintext, to loopback only. */

@@ -22,6 +22,7 @@ struct rpc_tls {
     pthread_mutex_t lock;    /* to write `files`, and for other threads to read it */
     struct tls_files *files; /* counted */
     struct rpc_loop *loop;   /* NULL until one has taken it */
+    struct rpc_login *login; /* borrowed; NULL: none */
     struct rpc_timer timer;
     struct buf problem; /* of the last reload */
     size_t warnings;    /* that were due at the last look */
@@ -51,7 +52,19 @@ enum status rpc_tls_new(const struct rpc_tls_config *config, struct buf *error,
 }
 
 struct rpc_tls *rpc_tls_copy(const struct rpc_tls *tls) {
-    return tls ? new_take(&tls->config, tls_files_ref(tls->files)) : NULL;
+    if (!tls) return NULL;
+    struct rpc_tls *copy = new_take(&tls->config, tls_files_ref(tls->files));
+    copy->login = tls->login;
+    return copy;
+}
+
+void rpc_tls_set_login(struct rpc_tls *tls, struct rpc_login *login) {
+    tls->login = login;
+}
+
+struct rpc_login *rpc_loop_login(const struct rpc_loop *loop) {
+    const struct rpc_tls *tls = rpc_loop_tls(loop);
+    return tls ? tls->login : NULL;
 }
 
 void rpc_tls_free(struct rpc_tls *tls) {

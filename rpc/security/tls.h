@@ -14,6 +14,7 @@
 #include "rpc/loop.h"
 #include "rpc/security/certificate.h"
 
+struct rpc_login;
 struct rpc_tls;
 
 /* A running cluster goes from plaintext over ALLOW and PREFER to REQUIRE. */
@@ -40,6 +41,10 @@ void rpc_tls_free(struct rpc_tls *tls);                  /* NULL is fine */
 /* Once, before the loop has servers or clients. The loop frees it. NULL: plaintext. */
 void rpc_loop_take_tls(struct rpc_loop *loop, struct rpc_tls *tls);
 struct rpc_tls *rpc_loop_tls(const struct rpc_loop *loop); /* NULL: plaintext */
+
+/* Calls carry this login's token (login.h), also those of later copies. It must outlive them. */
+void rpc_tls_set_login(struct rpc_tls *tls, struct rpc_login *login);
+struct rpc_login *rpc_loop_login(const struct rpc_loop *loop); /* NULL: none */
 
 /* Both are true of NULL. A plaintext call beside TLS has no auth context at the server. */
 bool rpc_tls_accepts_plaintext(const struct rpc_tls *tls);

@@ -401,7 +401,7 @@ def expect_clean(figures):
         assert figures[what] == 0, figures
 
 
-def generated_client(directory):
+def generated_client(directory, proto="kv"):
     """(messages, services) generated from the public proto by stock tools, as anybody would."""
     plugin = shutil.which("grpc_python_plugin")
     if not (shutil.which("protoc") and plugin):
@@ -414,8 +414,8 @@ def generated_client(directory):
     os.makedirs(out, exist_ok=True)
     proto_root = os.path.join(ROOT, "rpc", "proto")
     subprocess.run(["protoc", f"-I{proto_root}", f"--python_out={out}", f"--grpc_python_out={out}",
-                    f"--plugin=protoc-gen-grpc_python={plugin}", "flotilla/v1/kv.proto"], check=True)
+                    f"--plugin=protoc-gen-grpc_python={plugin}", f"flotilla/v1/{proto}.proto"], check=True)
     sys.path.insert(0, out)
     import importlib
-    return (importlib.import_module("flotilla.v1.kv_pb2"),
-            importlib.import_module("flotilla.v1.kv_pb2_grpc"))
+    return (importlib.import_module(f"flotilla.v1.{proto}_pb2"),
+            importlib.import_module(f"flotilla.v1.{proto}_pb2_grpc"))

@@ -5,6 +5,7 @@
 # is the libFuzzer program.
 fuzz_targets = [
   ['certificate', [rpc_dep]],
+  ['access', [rpc_dep]],
   ['config', [base_dep]],
   ['decoder', [base_dep]],
   ['maintenance', [range_dep, placement_dep]],

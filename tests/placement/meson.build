@@ -1,4 +1,5 @@
 test_sources = files(
+  'access_test.c',
   'admin_test.c',
   'driver_plan_test.c', 'driver_test.c',
   'group.c',

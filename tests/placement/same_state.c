@@ -1,5 +1,6 @@
 #include "tests/placement/same_state.h"
 
+#include "base/access_rows.h"
 #include "base/assert.h"
 
 #define SAME(field) ASSERT(a->field == b->field)
@@ -66,6 +67,9 @@ void assert_same_state(const struct placement_state *a, const struct placement_s
     SAME(node_count);
     SAME(range_count);
     SAME(unconfirmed);
+    ASSERT(!a->policy == !b->policy);
+    if (a->policy)
+        ASSERT(slice_equal(access_policy_bytes(a->policy), access_policy_bytes(b->policy)));
     SAME(command_version);
     SAME(members.next_id);
     SAME(members.count);

@@ -26,6 +26,8 @@ test_rpc_kv = executable('test_rpc_kv', ['certified.c', 'kv_test.c', 'message_te
 test('rpc_kv', test_rpc_kv, timeout: 300)
 # Certificates and their authority, without a network.
 test('rpc_pki', executable('test_rpc_pki', 'certificate_test.c', dependencies: [criterion_dep, rpc_dep]))
+# Passwords and tokens, without a network.
+test('rpc_login', executable('test_rpc_login', 'login_test.c', dependencies: [criterion_dep, rpc_dep]), timeout: 300)
 # The client of etcd's API, over a stand-in for a member.
 test('rpc_etcd', executable('test_rpc_etcd', ['etcd_fake.c', 'etcd_test.c', etcd_generated[1]],
                             include_directories: rpc_proto_inc, implicit_include_directories: false,

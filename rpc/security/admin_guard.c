@@ -1,0 +1,146 @@
+#include "rpc/security/admin_guard.h"
+
+#include <inttypes.h>
+
+#define FIELD_BYTES_MAX 256u
+
+struct admin_command {
+    const char *name;
+    enum access_permission needs;
+};
+
+static struct admin_command command_of(const struct placement_admin_request *request) {
+    switch (request->what) {
+    case PLACEMENT_ADMIN_NODES:
+    case PLACEMENT_ADMIN_OPERATORS:
+    case PLACEMENT_ADMIN_SCHEDULERS:
+    case PLACEMENT_ADMIN_SETTINGS:
+    case PLACEMENT_ADMIN_RULES:
+    case PLACEMENT_ADMIN_RANGES:
+        return (struct admin_command){"looking at the cluster", ACCESS_MONITOR};
+    case PLACEMENT_ADMIN_BACKUP:
+        return (struct admin_command){"placement backup", ACCESS_BACKUP};
+    case PLACEMENT_ADMIN_NODE_SET:
+        return (struct admin_command){"node set", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_OPERATOR_ADD:
+        return (struct admin_command){"operators add", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_OPERATOR_CANCEL:
+        return (struct admin_command){"operators cancel", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_SCHEDULER_SET:
+        return (struct admin_command){"schedulers set", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_SETTING_SET:
+        return (struct admin_command){"settings set", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_RULE_SET:
+        return (struct admin_command){"rules set", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_USERS:
+        return (struct admin_command){"user list", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_ROLES:
+        return (struct admin_command){"role list", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_ACCESS_CHANGE:
+        return (struct admin_command){access_change_name(request->access.kind), ACCESS_ADMIN};
+    }
+    return (struct admin_command){"unknown", ACCESS_ADMIN};
+}
+
+/* ---- the record ---- */
+
+static void add_text(struct buf *detail, const char *name, struct slice text) {
+    int len = (int)(text.len < FIELD_BYTES_MAX ? text.len : FIELD_BYTES_MAX);
+    if (len) buf_printf(detail, "%s=%.*s ", name, len, (const char *)text.data);
+}
+
+static void add_number(struct buf *detail, const char *name, uint64_t number) {
+    if (number) buf_printf(detail, "%s=%" PRIu64 " ", name, number);
+}
+
+static void describe_change(const struct access_change *change, struct admin_record *record) {
+    struct buf permissions = {0};
+    access_permissions_print(&permissions, change->permissions);
+    add_text(&record->detail, "user", change->user);
+    add_text(&record->detail, "role", change->role);
+    add_text(&record->detail, "permissions", slice_from_buf(&permissions));
+    buf_assign(&record->key, change->prefix);
+    buf_done(&permissions);
+}
+
+static void describe_rule(const struct placement_rule *rule, struct admin_record *record) {
+    buf_printf(&record->detail, "replicas=%u ", rule->replicas);
+    add_text(&record->detail, "spread_over", rule->spread_over);
+    add_text(&record->detail, rule->followers_only ? "followers_in" : "replicas_in",
+             rule->replicas_in);
+    add_text(&record->detail, "leader_in", rule->leader_in);
+    buf_assign(&record->key, rule->start);
+}
+
+static void describe_other(const struct placement_admin_request *request,
+                           struct admin_record *record) {
+    add_number(&record->detail, "operator", request->operator_id);
+    add_number(&record->detail, "range", request->range_id);
+    add_number(&record->detail, "from", request->from_node);
+    add_number(&record->detail, "to", request->to_node);
+    add_number(&record->detail, "force", request->force);
+    add_text(&record->detail, "node", request->node);
+    add_text(&record->detail, "name", request->key);
+    if (request->what == PLACEMENT_ADMIN_OPERATOR_ADD)
+        buf_assign(&record->key, request->value); /* where to split */
+    else
+        add_text(&record->detail, "value", request->value);
+}
+
+static void describe(const struct placement_admin_request *request, struct admin_record *record) {
+    if (request->what == PLACEMENT_ADMIN_ACCESS_CHANGE)
+        describe_change(&request->access, record);
+    else if (request->what == PLACEMENT_ADMIN_RULE_SET)
+        describe_rule(&request->rule, record);
+    else
+        describe_other(request, record);
+}
+
+void admin_guard_finish(const struct rpc_call *call, struct admin_record *record,
+                        enum status outcome) {
+    if (!record->action) return;
+    buf_printf(&record->detail, "outcome=%s", status_name(outcome));
+    rpc_call_audit(call, &(struct audit_event){.kind = AUDIT_ADMIN,
+                                               .action = record->action,
+                                               .detail = slice_from_buf(&record->detail),
+                                               .key = slice_from_buf(&record->key),
+                                               .succeeded = outcome == STATUS_OK});
+    buf_done(&record->detail);
+    buf_done(&record->key);
+}
+
+/* ---- the check ---- */
+
+static bool has(const struct access_policy *policy, const struct principal *caller,
+                enum access_permission permission) {
+    if (caller->kind != PRINCIPAL_USER) return caller->kind == PRINCIPAL_INSECURE;
+    return access_allows_span(policy, slice_from_text(caller->name), permission, SLICE_EMPTY,
+                              SLICE_EMPTY);
+}
+
+static void refuse(struct rpc_call *call, struct admin_command command) {
+    struct buf text = {0};
+    buf_printf(&text, "%s needs the permission %s on the whole cluster", command.name,
+               access_permission_name(command.needs));
+    rpc_call_audit(call, &(struct audit_event){.kind = AUDIT_REFUSAL,
+                                               .action = command.name,
+                                               .detail = slice_from_buf(&text)});
+    rpc_call_fail(call, RPC_PERMISSION_DENIED, "%.*s: ask an administrator for it", (int)text.len,
+                  (const char *)text.data);
+    buf_done(&text);
+}
+
+bool admin_guard_admit(const struct access_policy *policy, struct rpc_call *call,
+                       const struct placement_admin_request *request,
+                       struct admin_record *ret_record) {
+    const struct principal *caller = rpc_call_principal(call);
+    struct admin_command command = command_of(request);
+    bool looks = command.needs == ACCESS_MONITOR;
+    if (!has(policy, caller, command.needs) && !(looks && has(policy, caller, ACCESS_ADMIN))) {
+        refuse(call, command);
+        return false;
+    }
+    *ret_record = (struct admin_record){.action = looks ? NULL : command.name};
+    if (!looks) describe(request, ret_record);
+    return true;
+}

@@ -1,0 +1,25 @@
+/* What each request to Placement/Admin needs, and what the audit log says of it. Looking at the
+ * cluster needs monitor or admin, a backup needs backup, and all else needs admin: each on the
+ * whole cluster. All but looking is audited.
+ *
+ * Threads: the loop thread. */
+#ifndef FLOTILLA_RPC_SECURITY_ADMIN_GUARD_H
+#define FLOTILLA_RPC_SECURITY_ADMIN_GUARD_H
+
+#include "placement/admin.h"
+#include "rpc/server.h"
+
+/* A request's audit record, until its outcome is known. */
+struct admin_record {
+    const char *action; /* NULL: it is not audited */
+    struct buf detail, key;
+};
+
+/* False: the call was refused and is gone. True: admin_guard_finish follows, before the answer. */
+bool admin_guard_admit(const struct access_policy *policy, struct rpc_call *call,
+                       const struct placement_admin_request *request,
+                       struct admin_record *ret_record) MUST_CHECK;
+void admin_guard_finish(const struct rpc_call *call, struct admin_record *record,
+                        enum status outcome);
+
+#endif

@@ -1,0 +1,224 @@
+#!/usr/bin/python3
+"""Users, roles and logins on a cluster with TLS."""
+
+import itertools
+import json
+import os
+import pathlib
+import pty
+import shutil
+import subprocess
+import termios
+import time
+import unittest
+
+import cluster
+from cluster import Cluster, run, wait_until
+
+PASSWORD = "correct horse"
+TOKEN_LIFETIME_S = 6
+
+c = None
+
+
+def address(process):
+    return f"127.0.0.1:{process.port}"
+
+
+def password_file(password):
+    path = pathlib.Path(c.path(f"password-{password.encode().hex()}"))
+    path.touch(0o600)
+    path.write_text(password + "\n")
+    return path
+
+
+def add_user(name, permissions, prefix=""):
+    """With a role of the same name; returns the options of a client with its certificate."""
+    c.admin("user", "add", name)
+    c.admin("user", "password", name, "--new-password-file", password_file(PASSWORD))
+    c.admin("role", "add", name)
+    c.admin("role", "grant", name, permissions, prefix)
+    c.admin("user", "grant", name, name)
+    return ["--certs-dir", c.issue(name, f"user:{name}")]
+
+
+def by_password(name, password=PASSWORD):
+    return ["--certs-dir", c.certs("anonymous"), "--user", name,
+            "--password-file", password_file(password)]
+
+
+def metrics(process, who):
+    return run(["admin", "metrics", "--address", address(process), *who])
+
+
+def wait_monitors(who, allowed=True):
+    """Until every server that runs has the policy that allows it, or that does not."""
+    for process in filter(cluster.Process.running, c.processes()):
+        wait_until(f"{process.name} has the new policy",
+                   lambda p=process: (metrics(p, who)[0] == 0) == allowed, poll_s=0.1)
+
+
+def audit_text():
+    return "".join(path.read_text() for path in pathlib.Path(c.directory).glob("*.audit"))
+
+
+def wait_audit(detail, **fields):
+    def found():
+        lines = [line for line in audit_text().splitlines() if line.endswith("}")]
+        return any(fields.items() <= record.items() and detail in record.get("detail", "")
+                   for record in map(json.loads, lines))
+    wait_until(f"the audit log has {detail} with {fields}", found, 10, poll_s=0.1)
+
+
+def call(process, method, request=b"", token=None):
+    """As a stock client without a certificate: (the code's name, the response or the refusal)."""
+    with cluster.grpc_channel(address(process), certs=c.certs("anonymous")) as channel:
+        metadata = [("authorization", f"Bearer {token}")] if token else []
+        try:
+            return "OK", channel.unary_unary(f"/flotilla.v1.{method}")(request, 20, metadata)
+        except grpc.RpcError as error:
+            return error.code().name, error.details()
+
+
+def try_login(process, name, password):
+    request = auth.LoginRequest(user=name, password=password.encode())
+    return call(process, "Auth/Login", request.SerializeToString())
+
+
+def login(process, name, password=PASSWORD):
+    def checked():
+        answer = try_login(process, name, password)
+        return answer[0] in ("OK", "UNAUTHENTICATED") and answer
+    return wait_until("the password is checked", checked, poll_s=0.3)
+
+
+def token_of(name):
+    return auth.LoginResponse.FromString(login(c.router, name)[1]).token
+
+
+class Users(unittest.TestCase):
+    def test_admin_commands_need_their_permissions(self):
+        commands = {"monitor": ["admin", "nodes"],
+                    "admin": ["admin", "settings", "set", "replace-after", "30m"],
+                    "backup": ["placement", "--backup", c.path("backup")]}
+        users = {name: add_user(f"has-{name}", name) for name in commands}
+        users["a prefix"] = add_user("tenant", "admin,backup", "hidden/")
+        asked = [*commands.items(), ("admin", ["admin", "user", "list"]),
+                 ("admin", ["admin", "user", "grant", "tenant", "tenant"])]
+        wait_monitors(users["admin"])
+        for (has, who), (needs, command) in itertools.product(users.items(), asked):
+            code, _, err = run([*command, "--placement", c.placement_address, *who])
+            if has == needs or (has, needs) == ("admin", "monitor"):
+                self.assertEqual(code, 0, err)
+            else:
+                self.assertEqual(code, 1, (has, command))
+                self.assertIn(f"permission {needs}", err)
+                self.assertNotIn("is it running", err)
+        self.assertEqual(os.stat(c.path("backup")).st_mode & 0o777, 0o600)
+        wait_audit("value=30m", principal="user:has-admin", action="settings set", succeeded=True)
+        wait_audit("role=tenant permissions=admin,backup", action="role grant", key_bytes=7)
+        wait_audit("permission admin", kind="refusal", principal="user:tenant", action="user grant")
+        self.assertNotIn("hidden/", audit_text())
+
+    def test_other_admin_commands_are_audited(self):
+        other = next(m for m in c.admin("members", "list")["members"] if not m["leads"])
+        c.admin("members", "transfer-leader", "--member", other["id"])
+        c.admin("check")
+        wait_audit(f"member={other['id']}", action="members transfer-leader", succeeded=True)
+        wait_audit("range=1", action="check", principal="user:root")
+
+    def test_changes_reach_every_server_also_from_a_new_leader(self):
+        who = add_user("eve", "monitor")
+        wait_monitors(who)
+        leader = c.leading_member()
+        leader.kill()
+        c.admin("role", "revoke", "eve", "monitor", "")
+        began = time.monotonic()
+        wait_monitors(who, allowed=False)
+        print(f"the revocation was seen everywhere after {time.monotonic() - began:.2f} s")
+        leader.start()
+        wait_monitors(who, allowed=False)
+
+    def test_without_placement_the_last_policy_holds(self):
+        who = add_user("max", "monitor")
+        wait_monitors(who)
+        self.assertEqual([member.stop() for member in c.members], [0, 0, 0])
+        self.assertEqual(metrics(c.router, who)[0], 0)
+        self.assertNotEqual(try_login(c.router, "max", PASSWORD)[0], "OK")
+        for member in c.members:
+            member.start()
+        self.assertEqual(login(c.router, "max")[0], "OK")
+
+    def test_a_password_works_at_every_server_and_is_written_nowhere(self):
+        wait_monitors(add_user("ada", "monitor"))
+        token = token_of("ada")
+        self.assertEqual(call(c.nodes[0], "Metrics/Read", token=token)[0], "OK")
+        for process in c.processes():
+            self.assertEqual(metrics(process, by_password("ada"))[0], 0)
+        self.assertIn("password is wrong", metrics(c.router, by_password("ada", "a guess"))[2])
+        wait_audit("user=ada", kind="login", succeeded=True)
+        wait_audit("user=ada", kind="login", succeeded=False)
+        written = audit_text() + "".join(process.log() for process in c.processes())
+        self.assertFalse([secret for secret in (PASSWORD, "a guess", token) if secret in written])
+
+    def test_a_password_is_typed_without_echo(self):
+        wait_monitors(add_user("tom", "monitor"))
+        ours, theirs = pty.openpty()
+        with subprocess.Popen(
+                ["setsid", "--ctty", cluster.BIN, "admin", "metrics", "--address", c.router_address,
+                 *by_password("tom")[:-2]],
+                stdin=theirs, stdout=subprocess.DEVNULL, env=cluster.environment()) as child:
+            wait_until("echo is off", lambda: not termios.tcgetattr(ours)[3] & termios.ECHO)
+            os.write(ours, PASSWORD.encode() + b"\n")
+            self.assertEqual(child.wait(30), 0)
+        self.assertEqual(os.read(ours, 1000).strip(), b"Password:")
+        os.close(ours)
+        os.close(theirs)
+
+    def test_a_token_is_void_with_its_password(self):
+        who = add_user("bob", "monitor")
+        wait_monitors(who)
+        token = token_of("bob")
+        c.admin("user", "password", "bob", "--none")
+        c.admin("user", "revoke", "bob", "bob")
+        wait_monitors(who, allowed=False)
+        for process in c.processes():
+            self.assertEqual(call(process, "Metrics/Read", token=token)[0], "UNAUTHENTICATED")
+
+    def test_a_client_outlives_its_token(self):
+        wait_monitors(add_user("lin", "read,write,monitor"))
+        command = [cluster.BIN, "txn", "--router", c.router_address, *by_password("lin")]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                              env=cluster.environment()) as shell:
+            print("get k\nput k v", file=shell.stdin, flush=True)
+            shell.stdout.readline()
+            token = token_of("lin")
+            wait_until("a later token has ended", lambda: call(
+                c.router, "Metrics/Read", token=token)[0] == "UNAUTHENTICATED", poll_s=0.3)
+            wait_audit("valid no longer", action="/flotilla.v1.KeyValue/Pipe", principal="user:lin")
+            shell.communicate("commit\n", 30)
+        self.assertEqual(shell.returncode, 0)
+        self.assertEqual(run(["get", "k", "--router", c.router_address])[1].strip(), "v")
+
+    def test_wrong_guesses_tell_nothing_and_are_throttled(self):
+        add_user("sam", "read")
+        answers = {login(c.router, name, "a guess") for name in ("sam", "root", "nobody", "")}
+        self.assertEqual(answers, {("UNAUTHENTICATED", "the name or the password is wrong")})
+        wait_until("guesses are throttled",
+                   lambda: try_login(c.router, "sam", "a guess")[0] == "RESOURCE_EXHAUSTED", 15)
+        self.assertEqual(login(c.router, "sam")[0], "OK")
+
+
+if __name__ == "__main__":
+    c = Cluster(nodes=1, ranges=1, members=3, secure=True,
+                placement_options=["--token-lifetime-s", TOKEN_LIFETIME_S])
+    auth, _ = cluster.generated_client(c.directory, "auth")
+    import grpc
+    os.mkdir(c.certs("anonymous"), 0o700)
+    shutil.copy(os.path.join(c.certs("root"), "ca.crt"), c.certs("anonymous"))
+    for server in c.processes():
+        server.arguments += ["--audit-log", c.path(f"{server.name}.audit")]
+    with c:
+        c.leading_member()
+        passed = unittest.main(exit=False).result.wasSuccessful()
+        assert passed and [server.stop() for server in reversed(c.processes())] == [0] * 5
