@@ -26,7 +26,7 @@ class Join(unittest.TestCase):
         directory = tempfile.mkdtemp(prefix="flotilla-join-test-")
         c = Cluster(nodes=1, ranges=1, members=3, secure=True, directory=directory,
                     placement_options=["--ca-dir", f"{directory}/ca"])
-        c.cert("revoke", "01")
+        c.cert("revoke", "01")  # so that there is a list to pass on
         for member in c.members:
             member.arguments += ["--audit-log", c.path(f"{member.name}.audit")]
             shutil.copy(c.path("ca/ca.crl"), c.certs(member.name))
@@ -67,6 +67,8 @@ class Join(unittest.TestCase):
         self.expect_refused(self.newcomer("second", invited["token"]), "unknown, used or expired")
         self.wait_audited("IssueCertificate", "refusal")
 
+        c.admin("node", "rename", invited["principal"].removeprefix("node:"), "db4")
+        c.issue("invited", invited["principal"])  # renewed
         self.assertEqual(node.stop(), 0)
         node.start()  # the same command line: the token is not needed again
         code, _, err = run(["put", "k", "v", "--router", f"127.0.0.1:{node.port}", "--timeout-ms", 30000])
