@@ -9,7 +9,7 @@
 #include "rpc/security/authenticate.h"
 #include "rpc/security/authority.h"
 
-#define DAY_S 86400
+#define YEAR_S (365 * 86400L)
 #define NODES 16
 #define PATH_BYTES 1024
 #define AUTHORITY_VARIABLE "FLOTILLA_TEST_AUTHORITY"
@@ -42,7 +42,7 @@ static const char *authority_directory(void) {
     if (shared) return shared;
     ASSERT(mkdtemp(join(own_directory, temporary ? temporary : "/tmp", "flotilla-ca-XXXXXX")));
     ASSERT(setenv(AUTHORITY_VARIABLE, own_directory, 1) == 0 && atexit(remove_authority) == 0);
-    must(authority_create(own_directory, DAY_S, &error));
+    must(authority_create(own_directory, YEAR_S, &error));
     return own_directory;
 }
 
@@ -108,7 +108,7 @@ bool suite_is_secure(void) {
 
 struct rpc_loop *suite_loop_new(const char *principal) {
     if (!suite_is_secure()) return rpc_loop_new();
-    struct rpc_loop *loop = certified_loop_new(principal, DAY_S);
+    struct rpc_loop *loop = certified_loop_new(principal, YEAR_S);
     for (uint64_t id = 1; id <= NODES; id++)
         rpc_bind_node_name(loop, id, SLICE_LITERAL("any"));
     return loop;

@@ -36,8 +36,8 @@ static const struct rpc_link_events events = {
 
 static void set_up(void) {
     log_set_level(LOG_NONE);
+    loop = suite_loop_new(CERTIFIED_NODE); /* first: the child shares its authority */
     echo_child_start(&child, 0, &peer_identity);
-    loop = suite_loop_new(CERTIFIED_NODE);
 }
 
 static void tear_down(void) {

@@ -42,3 +42,9 @@ test('rpc_kv_secure', test_rpc_kv, kwargs: with_tls)
 # TLS itself: handshakes and reloads.
 test('rpc_tls', executable('test_rpc_tls', files('echo.c', 'tls_test.c'),
                            dependencies: [criterion_dep, rpc_dep]), timeout: 300)
+# A method compiles with a role, and in no way without one.
+foreach row, good : {'RPC_METHOD("/a/b", RPC_ROLE_NODE)': true, 'RPC_METHOD("/a/b")': false,
+                     '.path_by_rpc_method = "/a/b"': false}
+  code = '#include "rpc/server.h"\nstruct rpc_method method = {' + row + '};'
+  assert(meson.get_compiler('c').compiles(code, include_directories: root_inc) == good, row)
+endforeach

@@ -403,11 +403,12 @@ Test(rpc_relay, relays_are_bounded) {
     struct rpc_client *caller = rpc_client_new(loop, one.address);
     struct echo_answer answers[RPC_NODE_RELAYS_MAX], more;
     introduce_all();
-    (void)node_dial_raw(caller, RELAY, &router_identity, 1, &answers[0]);
-    for (uint32_t i = 1; i < RPC_NODE_RELAYS_MAX; i++)
+    for (uint32_t i = 1; i < RPC_NODE_RELAYS_MAX; i++) { /* in turn: each has a deadline */
         (void)dial_relay(caller, 2, &answers[i]);
-    for (uint32_t i = 1; i < RPC_NODE_RELAYS_MAX; i++)
         ECHO_WAIT(loop, answers[i].messages == 1);
+    }
+    (void)node_dial_raw(caller, RELAY, &router_identity, 1, &answers[0]);
+    ECHO_WAIT(loop, answers[0].opened);
     (void)dial_relay(caller, 2, &more);
     assert_closed(&more, RPC_RESOURCE_EXHAUSTED, "64 relays");
     assert_closed(&answers[0], RPC_DEADLINE_EXCEEDED, "within");
