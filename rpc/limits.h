@@ -63,7 +63,7 @@
 #define RPC_ANONYMOUS_REQUESTS_MAX 256u
 /* Connections that have not authenticated, and what each may send (security/unauthenticated.h). */
 #define RPC_UNAUTHENTICATED_CONNECTIONS_MAX 2048u
-#define RPC_UNAUTHENTICATED_BYTES_MAX 65536u
+#define RPC_UNAUTHENTICATED_BYTES_MAX 32768u /* a handshake and one full TLS record */
 
 /* What a router is told to wait before it asks an overloaded node again. */
 #define RPC_NODE_RETRY_AFTER_US 5000u

@@ -1,20 +1,23 @@
 /* The sockets are the core's, which closes them without notice. So a descriptor is believed only
- * while it has the socket's inode, and a connection is ended by shutdown(2), never closed. */
+ * while it has the socket's inode, and a connection is disconnected, never closed.
+ *
+ * The core reads a socket for as long as bytes come, and the loop does not turn meanwhile: no timer
+ * could stop a flood. So recvmsg() is the program's own, as accept4() is (rpc/accept.c). */
 #include "rpc/security/unauthenticated.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
-#include <linux/tcp.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/descriptors.h"
+#include "base/hashmap.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -28,10 +31,11 @@ struct endpoint {
 
 struct connection {
     struct list_node in_set;
+    struct idmap_node by_inode;
     int fd;
-    ino_t inode;
     struct endpoint peer;
-    bool over_budget; /* at the last sweep: a large first call has had its time since */
+    size_t budget_bytes; /* that may still be read */
+    bool exhausted;      /* at the last sweep: a large first call has had its time since */
 };
 
 struct rpc_unauthenticated {
@@ -42,8 +46,10 @@ struct rpc_unauthenticated {
     uint64_t log_next_us;
 };
 
-/* Global, because accept4 (rpc/accept.c) has no context. The lock guards all that is in them. */
+/* Global, because accept4 and recvmsg have no context. The lock guards all that is in them. */
 static struct list_node sets = {&sets, &sets};
+static struct idmap connections;     /* of all sets, by inode */
+static _Atomic bool any_connections; /* read without the lock */
 static pthread_mutex_t sets_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static void lock(void) {
@@ -52,6 +58,7 @@ static void lock(void) {
 }
 
 static void unlock(void) {
+    atomic_store(&any_connections, connections.count > 0);
     int error = pthread_mutex_unlock(&sets_lock);
     ASSERT_CMP(error, ==, 0);
 }
@@ -98,25 +105,28 @@ static ino_t inode_of(int fd) {
     return fstat(fd, &about) == 0 && S_ISSOCK(about.st_mode) ? about.st_ino : 0;
 }
 
-/* By what the core has read: what waits in the kernel may begin with a valid call. */
-static bool is_over_budget(int fd) {
-    struct tcp_info info = {0};
-    socklen_t len = sizeof(info);
-    int unread = 0;
-    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
-           ioctl(fd, FIONREAD, &unread) == 0 &&
-           info.tcpi_bytes_received > RPC_UNAUTHENTICATED_BYTES_MAX + (uint64_t)unread;
-}
-
-/* False: it is gone already. A duplicate cannot become another socket after it was looked at. */
-static bool shut_down(const struct connection *connection) {
+/* Acts on a duplicate, which cannot become another socket after it was looked at. Returns what
+ * `act` does; false when the socket is gone. */
+static bool with_socket(const struct connection *connection, bool (*act)(int fd)) {
     /* Closing the duplicate of a file would release the process's locks on that file. */
-    if (inode_of(connection->fd) != connection->inode) return false;
+    if (inode_of(connection->fd) != connection->by_inode.id) return false;
     int fd = fcntl(connection->fd, F_DUPFD_CLOEXEC, 0);
     if (fd < 0) return false;
-    bool ended = inode_of(fd) == connection->inode && shutdown(fd, SHUT_RDWR) == 0;
+    bool done = inode_of(fd) == connection->by_inode.id && act(fd);
     (void)close(fd); /* Nothing was written to it. */
-    return ended;
+    return done;
+}
+
+/* Unlike shutdown(2), it also drops what has not been read. */
+static bool disconnect(int fd) {
+    const struct sockaddr nowhere = {.sa_family = AF_UNSPEC};
+    return connect(fd, &nowhere, sizeof(nowhere)) == 0 || shutdown(fd, SHUT_RDWR) == 0;
+}
+
+/* The core polls by edges. Setting the low-water mark makes Linux report waiting bytes anew. */
+static bool wake_reader(int fd) {
+    const int one = 1;
+    return setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &one, sizeof(one)) == 0;
 }
 
 /* ---- the set ---- */
@@ -127,13 +137,14 @@ static struct connection *connection_of(struct list_node *node) {
 
 static void forget(struct rpc_unauthenticated *set, struct connection *connection) {
     list_remove(&connection->in_set);
+    (void)idmap_remove(&connections, connection->by_inode.id); /* It is `connection`. */
     set->count--;
     memory_free(connection);
 }
 
 static void evict(struct rpc_unauthenticated *set, struct connection *connection, const char *why) {
     uint64_t now_us = clock_monotonic_us(clock_system());
-    bool ended = shut_down(connection);
+    bool ended = with_socket(connection, disconnect);
     if (ended) metric_add(&metric_rpc_unauthenticated_closed_total, 1);
     if (ended && now_us >= set->log_next_us) {
         set->log_next_us = now_us + RPC_REFUSALS_LOG_INTERVAL_US;
@@ -156,9 +167,10 @@ void rpc_unauthenticated_free(struct rpc_unauthenticated *set) {
     if (!set) return;
     lock();
     list_remove(&set->in_sets);
-    unlock();
     for (struct list_node *at; (at = list_pop_front(&set->connections));)
-        memory_free(connection_of(at));
+        forget(set, connection_of(at));
+    if (list_empty(&sets)) idmap_done(&connections);
+    unlock();
     memory_free(set);
 }
 
@@ -166,10 +178,12 @@ static void add_if_at_port(struct rpc_unauthenticated *set, int fd) {
     union socket_address local = {.v6 = {0}}, peer = {.v6 = {0}};
     socklen_t local_len = sizeof(local), peer_len = sizeof(peer);
     if (getsockname(fd, &local.any, &local_len) != 0 || endpoint_of(&local).port != set->port ||
-        getpeername(fd, &peer.any, &peer_len) != 0)
+        getpeername(fd, &peer.any, &peer_len) != 0 || idmap_get(&connections, inode_of(fd)))
         return;
     struct connection *connection = MEMORY_NEW(struct connection);
-    *connection = (struct connection){.fd = fd, .inode = inode_of(fd), .peer = endpoint_of(&peer)};
+    *connection = (struct connection){
+        .fd = fd, .peer = endpoint_of(&peer), .budget_bytes = RPC_UNAUTHENTICATED_BYTES_MAX};
+    idmap_put(&connections, &connection->by_inode, inode_of(fd));
     list_push_back(&set->connections, &connection->in_set);
     set->count++;
     if (set->count > RPC_UNAUTHENTICATED_CONNECTIONS_MAX ||
@@ -190,8 +204,11 @@ void rpc_unauthenticated_remove(struct rpc_unauthenticated *set, const char *pee
     for (struct list_node *at = set->connections.next; at != &set->connections;) {
         struct connection *connection = connection_of(at);
         at = at->next;
-        if (connection->peer.port == wanted.port && strcmp(connection->peer.host, wanted.host) == 0)
-            forget(set, connection);
+        if (connection->peer.port != wanted.port || strcmp(connection->peer.host, wanted.host) != 0)
+            continue;
+        /* Should it fail, the next bytes that come wake it. */
+        if (connection->budget_bytes == 0) (void)with_socket(connection, wake_reader);
+        forget(set, connection);
     }
     unlock();
 }
@@ -201,12 +218,50 @@ void rpc_unauthenticated_sweep(struct rpc_unauthenticated *set) {
     for (struct list_node *at = set->connections.next; at != &set->connections;) {
         struct connection *connection = connection_of(at);
         at = at->next;
-        if (inode_of(connection->fd) != connection->inode)
+        if (inode_of(connection->fd) != connection->by_inode.id)
             forget(set, connection);
-        else if (connection->over_budget)
+        else if (connection->exhausted)
             evict(set, connection, "it has sent too much without authenticating");
         else
-            connection->over_budget = is_over_budget(connection->fd);
+            connection->exhausted = connection->budget_bytes == 0;
     }
     unlock();
+}
+
+/* ---- reading ---- */
+
+static ssize_t receive(int fd, struct msghdr *message, int flags) {
+    return syscall(SYS_recvmsg, fd, message, flags);
+}
+
+static ssize_t receive_within_budget(struct connection *connection, struct msghdr *message,
+                                     int flags) {
+    if (connection->budget_bytes == 0) {
+        errno = EAGAIN;
+        return -1;
+    }
+    const struct msghdr whole = *message;
+    struct iovec first = whole.msg_iov[0];
+    if (first.iov_len > connection->budget_bytes) first.iov_len = connection->budget_bytes;
+    message->msg_iov = &first;
+    message->msg_iovlen = 1;
+    ssize_t len = receive(connection->fd, message, flags | MSG_DONTWAIT);
+    message->msg_iov = whole.msg_iov;
+    message->msg_iovlen = whole.msg_iovlen;
+    if (len > 0) connection->budget_bytes -= (size_t)len;
+    return len;
+}
+
+__attribute__((used)) ssize_t recvmsg(int fd, struct msghdr *message, int flags) {
+    if (!atomic_load(&any_connections) || message->msg_iovlen == 0)
+        return receive(fd, message, flags);
+    ino_t inode = inode_of(fd);
+    lock();
+    struct idmap_node *found = idmap_get(&connections, inode);
+    ssize_t len = 0;
+    if (found)
+        len =
+            receive_within_budget(CONTAINER_OF(found, struct connection, by_inode), message, flags);
+    unlock();
+    return found ? len : receive(fd, message, flags);
 }

@@ -1,8 +1,8 @@
 /* Bounds on connections on which no call has shown valid credentials yet, like sshd's MaxStartups.
  *
  * They get half of the descriptors for connections, RPC_UNAUTHENTICATED_CONNECTIONS_MAX at most;
- * then the oldest makes room. One that sends more than RPC_UNAUTHENTICATED_BYTES_MAX is closed: the
- * core buffers headers and messages before the server hears of them.
+ * then the oldest makes room. Only RPC_UNAUTHENTICATED_BYTES_MAX are read from each. Unless
+ * those hold a call that authenticates, it is closed.
  *
  * Threads: rpc_unauthenticated_add from any; the others from the server's loop thread. */
 #ifndef FLOTILLA_RPC_SECURITY_UNAUTHENTICATED_H

@@ -179,6 +179,15 @@ Test(rpc_admission, users_leave_streams_to_the_cluster) {
     rpc_client_free(node);
 }
 
+Test(rpc_admission, a_first_call_may_be_larger_than_a_strangers_budget) {
+    static const uint8_t large[32 * RPC_UNAUTHENTICATED_BYTES_MAX];
+    start("node:2", "user:ada");
+    rpc_client_call(client, ECHO_HANG, slice_make(large, sizeof(large)),
+                    &(struct rpc_call_options){.timeout_us = 50000000}, echo_on_response,
+                    &answers[answer_count++]);
+    ECHO_WAIT(loop, hanging);
+}
+
 Test(rpc_admission, only_the_first_call_of_a_connection_parses_certificates) {
     start("node:2", "user:ada");
     for (int i = 0; i < 3; i++)
