@@ -63,6 +63,7 @@ def place(c, zone_of):
         return text
     for process in c.processes():
         process.arguments = [moved(argument) for argument in process.arguments]
+        process.arguments.append("--insecure-listen-anywhere")
     for process, zone in zone_of.items():
         process.wrapper = zone.wrapper
     c.placement_address, c.router_address = moved(c.placement_address), moved(c.router_address)
