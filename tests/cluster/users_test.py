@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import pty
+import re
 import shutil
 import subprocess
 import termios
@@ -16,7 +17,7 @@ import cluster
 from cluster import Cluster, run, wait_until
 
 PASSWORD = "correct horse"
-TOKEN_LIFETIME_S = 6
+TOKEN_LIFETIME_S = 5
 
 c = None
 
@@ -97,6 +98,28 @@ def token_of(name):
 
 
 class Users(unittest.TestCase):
+    def as_router(self, member, method):
+        channel = self.enterContext(cluster.grpc_channel(address(member), certs=c.certs("router")))
+        return channel.unary_unary(f"/flotilla.v1.Placement/{method}")
+
+    def test_only_the_leader_tells_the_policy(self):
+        calls = [self.as_router(member, "GetPolicy") for member in c.members]
+        wait_until("exactly one member tells it", lambda: 1 == sum(
+            bool(placement.GetPolicyResponse.FromString(ask(b"", 20)).policy) for ask in calls), 10)
+
+    def test_logins_from_many_hosts_are_bounded(self):
+        member = c.members[2]
+        forward = self.as_router(member, "ForwardLogin")
+        hosts = itertools.count()
+
+        def overflows():
+            calls = [forward.future(placement.ForwardLoginRequest(
+                user="x", address=f"host{next(hosts)}:1").SerializeToString(), 20) for _ in range(64)]
+            return calls[-1].code().name == "RESOURCE_EXHAUSTED"
+        wait_until("a login is refused", overflows, 10)
+        self.assertEqual(member.stop(), 0)  # while it hashes
+        member.start()
+
     def test_admin_commands_need_their_permissions(self):
         commands = {"monitor": ["admin", "nodes"],
                     "admin": ["admin", "settings", "set", "replace-after", "30m"],
@@ -200,6 +223,16 @@ class Users(unittest.TestCase):
         self.assertEqual(shell.returncode, 0)
         self.assertEqual(run(["get", "k", "--router", c.router_address])[1].strip(), "v")
 
+    def test_a_busy_pipe_is_replaced_before_its_token_ends(self):
+        def pipes_never_cut():
+            counts = dict(re.findall(r"^(\w+) (\d+)$", metrics(c.router, [])[1], re.M))
+            return int(counts["rpc_server_streams_total"]) - int(counts["rpc_access_denied_total"])
+        wait_monitors(add_user("pia", "read,write,monitor"))
+        load = c.steady_load(50, *by_password("pia"))
+        before = pipes_never_cut()
+        wait_until("a pipe is replaced", lambda: pipes_never_cut() > before, poll_s=0.5)
+        c.end_load(load)
+
     def test_wrong_guesses_tell_nothing_and_are_throttled(self):
         add_user("sam", "read")
         answers = {login(c.router, name, "a guess") for name in ("sam", "root", "nobody", "")}
@@ -213,6 +246,7 @@ if __name__ == "__main__":
     c = Cluster(nodes=1, ranges=1, members=3, secure=True,
                 placement_options=["--token-lifetime-s", TOKEN_LIFETIME_S])
     auth, _ = cluster.generated_client(c.directory, "auth")
+    placement, _ = cluster.generated_client(c.directory, "placement")
     import grpc
     os.mkdir(c.certs("anonymous"), 0o700)
     shutil.copy(os.path.join(c.certs("root"), "ca.crt"), c.certs("anonymous"))
