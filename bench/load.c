@@ -221,6 +221,7 @@ static void attempt_done(void *ctx, const struct router_reply *reply) {
         return;
     case ROUTER_INVALID:
     case ROUTER_CROSS_RANGE:
+    case ROUTER_DENIED:
         fail_run(slot, reply->text, now_us);
         return;
     case ROUTER_BUSY: {

@@ -216,7 +216,8 @@ static void page_done(void *ctx, const struct router_reply *reply) {
     struct scan *scan = ctx;
     scan->answered = true;
     scan->advanced = reply->code == ROUTER_OK;
-    if (reply->code == ROUTER_INVALID || reply->code == ROUTER_CROSS_RANGE)
+    if (reply->code == ROUTER_INVALID || reply->code == ROUTER_CROSS_RANGE ||
+        reply->code == ROUTER_DENIED)
         scan->status = STATUS_INVALID;
     if (!scan->advanced) {
         buf_assign(scan->error, reply->text);

@@ -241,7 +241,8 @@ static bool look(struct session *session) {
     for (;;) {
         enum router_code code = ask(session, &request);
         if (code == ROUTER_OK) return true;
-        if (code == ROUTER_INVALID || time_left_us(session) == 0) return false;
+        if (code == ROUTER_INVALID || code == ROUTER_DENIED || time_left_us(session) == 0)
+            return false;
         pause_longer(session);
     }
 }
@@ -512,7 +513,8 @@ static int run_transfer(struct session *session) {
         }
         asked = true;
         enum router_code code = ask(session, &request);
-        if (code == ROUTER_INVALID) return fail_transfer(session, last_text(session));
+        if (code == ROUTER_INVALID || code == ROUTER_DENIED)
+            return fail_transfer(session, last_text(session));
         if (code == ROUTER_OK || code == ROUTER_UNKNOWN) session->steps++;
         if (code != ROUTER_OK) pause_longer(session);
     }

@@ -91,10 +91,13 @@ static void submit(void *ctx) {
     uint64_t now_us = rpc_loop_now_us(split->loop);
     uint64_t deadline_us = now_us + REQUEST_US;
     const struct slice key = slice_from_text(split->options.key);
+    /* A scan without values needs no permission to read. It ends behind the zero of the text. */
     struct router_request request = {
-        .op = split->reading ? ROUTER_GET : split->op,
-        .key_count = 1,
-        .keys = &key,
+        .op = split->reading ? ROUTER_SCAN : split->op,
+        .start = key,
+        .end = slice_make(key.data, key.len + 1),
+        .keys_only = true,
+        .per_range = true,
         .split_key = key,
         .deadline_us = deadline_us < split->deadline_us ? deadline_us : split->deadline_us};
     router_submit(router_runtime_router(split->runtime), &request, now_us, on_reply, split);
@@ -116,7 +119,8 @@ static int ask_until_done(struct split *split) {
     for (;;) {
         if (ask(split, true) && ask(split, false)) break;
         uint64_t now_us = rpc_loop_now_us(split->loop);
-        if (split->code == ROUTER_INVALID || now_us + PAUSE_US >= split->deadline_us) {
+        if (split->code == ROUTER_INVALID || split->code == ROUTER_DENIED ||
+            now_us + PAUSE_US >= split->deadline_us) {
             common_complain(split->table->command, &split->text);
             return CMD_FAILED;
         }

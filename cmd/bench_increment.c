@@ -136,7 +136,8 @@ static int cmd_increment(int argument_count, char **arguments) {
         common_load(&increment_table, argument_count, arguments, &options, &options.common);
     if (load != COMMON_GO_ON) return load == COMMON_USAGE ? CMD_USAGE : CMD_OK;
     signals_unblock();
-    bool verified = kv_probe_router(increment_table.command, options.router) && measure(&options);
+    bool verified =
+        kv_probe_router(increment_table.command, options.router) == CMD_OK && measure(&options);
     config_free_values(&increment_table, &options);
     return verified ? CMD_OK : CMD_FAILED;
 }

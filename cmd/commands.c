@@ -74,8 +74,8 @@ static void print_usage(FILE *out) {
             "  flotilla put greeting 'hello, world'\n"
             "  flotilla get greeting\n\n"
             "Exit codes: 0 done, 1 failed, not found or refused, 2 called wrongly; of get, put, "
-            "delete,\nscan and write also 3 not done in time, nothing was changed, and 4 "
-            "unknown.\n");
+            "delete,\nscan and write also 3 not done in time, nothing was changed, 4 "
+            "unknown, 5 permission denied.\n");
 }
 
 /* As it is called: "admin members". */

@@ -7,14 +7,15 @@
 
 #include "base/config.h"
 
-/* Exit codes. The last two are of the commands that read and write keys: a program that calls them
- * must know whether asking again is worth while, and whether it is safe. */
+/* Exit codes. The last three are of the commands that read and write keys: a program that calls
+ * them must know whether asking again is worth while, and whether it is safe. */
 enum {
     CMD_OK = 0,
     CMD_FAILED = 1, /* also: there is no such key, or the write was refused */
     CMD_USAGE = 2,
     CMD_UNAVAILABLE = 3, /* nobody could do it in time; nothing was changed */
     CMD_UNKNOWN = 4,     /* a write that may have been done, or may still be */
+    CMD_DENIED = 5,      /* not authenticated, or a permission is missing; nothing was changed */
 };
 
 struct command {

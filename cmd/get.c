@@ -18,7 +18,7 @@ static const struct config_option get_option_table[] = {
 static const struct config_table get_table = {
     .command = "get",
     .synopsis = "Prints the value of a key and ends the line. Exit code 0: found, 1: there is no "
-                "such key, 2: called wrongly, 3: nobody could tell in time.",
+                "such key, 2: called wrongly, 3: nobody could tell in time, 5: permission denied.",
     .examples = "  flotilla get greeting\n"
                 "  flotilla get greeting --json          # with its version\n"
                 "  flotilla get --hex 6772656574\n"

@@ -91,7 +91,7 @@ int kv_main(const struct config_table *table, int argument_count, char **argumen
     return exit_code;
 }
 
-bool kv_probe_router(const char *command, const char *addresses) {
+int kv_probe_router(const char *command, const char *addresses) {
     const struct kv_client_config config = {.address = addresses, .fail_fast = true};
     struct rpc_loop *loop = security_loop_new();
     struct kv_client *probe = kv_client_new(loop, &config);
@@ -103,9 +103,10 @@ bool kv_probe_router(const char *command, const char *addresses) {
     struct slice failure = kv_client_failure(probe);
     if (failure.len > 0)
         common_complain_text(command, "%.*s", (int)failure.len, (const char *)failure.data);
+    int exit_code = kv_client_denied(probe) ? CMD_DENIED : CMD_UNAVAILABLE;
     kv_client_free(probe);
     rpc_loop_free(loop);
-    return failure.len == 0;
+    return failure.len == 0 ? CMD_OK : exit_code;
 }
 
 struct rpc_loop *kv_loop(struct kv_session *session) {
@@ -243,6 +244,11 @@ static void complain(const struct kv_session *session, struct slice text) {
     common_complain_text(session->table->command, "%.*s", (int)text.len, (const char *)text.data);
 }
 
+static int exit_code_of_failure(enum router_code code) {
+    if (code == ROUTER_INVALID || code == ROUTER_CROSS_RANGE) return CMD_USAGE;
+    return code == ROUTER_DENIED ? CMD_DENIED : CMD_UNAVAILABLE;
+}
+
 static void read_done(void *ctx, const struct router_reply *reply) {
     struct read_ctx *read = ctx;
     read->session->answered = true;
@@ -251,7 +257,7 @@ static void read_done(void *ctx, const struct router_reply *reply) {
         return;
     }
     if (read->session->interrupted) return; /* the client's end; it is said below */
-    read->exit_code = reply->code == ROUTER_INVALID ? CMD_USAGE : CMD_UNAVAILABLE;
+    read->exit_code = exit_code_of_failure(reply->code);
     complain(read->session, reply->text);
 }
 
@@ -455,6 +461,7 @@ static bool goes_on(const struct write_ctx *write) {
     case ROUTER_OK:
     case ROUTER_INVALID:
     case ROUTER_CROSS_RANGE:
+    case ROUTER_DENIED:
         return false;
     case ROUTER_UNAVAILABLE:
         return write->unknown || kv_client_failure(session->client).len == 0;
@@ -494,8 +501,7 @@ static int say_undecided(const struct write_ctx *write) {
         return CMD_UNKNOWN;
     }
     common_complain_text(session->table->command, "not done: %s", why);
-    bool wrong = write->code == ROUTER_INVALID || write->code == ROUTER_CROSS_RANGE;
-    return wrong ? CMD_USAGE : CMD_UNAVAILABLE;
+    return exit_code_of_failure(write->code);
 }
 
 int kv_write(struct kv_session *session, struct txn_command *command) {

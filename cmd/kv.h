@@ -67,8 +67,8 @@ int kv_main(const struct config_table *table, int argument_count, char **argumen
 const struct kv_options *kv_session_options(const struct kv_session *session);
 
 /* For commands whose own connections wait for a router: tries to connect once, for up to a second.
- * False: that failed, and it said why. */
-bool kv_probe_router(const char *command, const char *addresses);
+ * The exit code; unless that is CMD_OK, it has said why. */
+int kv_probe_router(const char *command, const char *addresses);
 
 /* ---- bytes ---- */
 /* A text of the command line as bytes, in hexadecimal when --hex. False: said what is wrong. */

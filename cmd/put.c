@@ -16,7 +16,8 @@ static const struct config_table put_table = {
     .synopsis = "Sets the value of a key; a VALUE of - is standard input, as it is, to its end. "
                 "Sent again with the same request id until it is decided. Exit code 0: done, "
                 "1: refused (the request id was used for something else), 2: called wrongly, "
-                "3: not done in time, nothing was changed, 4: unknown; the text says how to go on.",
+                "3: not done in time, nothing was changed, 4: unknown (the text says how to go "
+                "on), 5: permission denied.",
     .examples = "  flotilla put greeting 'hello, world'\n"
                 "  flotilla put picture - <picture.jpg\n"
                 "  flotilla put --hex 6772656574 68656c6c6f\n"

@@ -38,7 +38,8 @@ static const struct config_table scan_table = {
                 "without them all. A line each: key, tab, value; control characters, the backslash "
                 "and bytes that are no text as \\xHH. All of it is one consistent cut, unless "
                 "--per-range or --stale is given. "
-                "Exit code 0: all was read, 2: called wrongly, 3: nobody could tell in time.",
+                "Exit code 0: all was read, 2: called wrongly, 3: nobody could tell in time, 5: "
+                "permission denied.",
     .examples = "  flotilla scan --prefix issuer/MUNI-77/\n"
                 "  flotilla scan a b --limit 10 --reverse\n"
                 "  flotilla scan --keys-only --json\n"

@@ -62,7 +62,7 @@ static const struct config_table txn_table = {
                 "value; a key without a value stands alone. Input that ends without commit is "
                 "rolled back. Exit code 0: committed, or rolled back as asked, 1: not committed (a "
                 "conflict, a refusal, no commit), 2: called wrongly, 3: not committed in time, 4: "
-                "unknown; the text says how to go on.",
+                "unknown (the text says how to go on), 5: permission denied.",
     .examples = "  printf 'get limit\\nadd used 5\\ncommit\\n' | flotilla txn\n"
                 "  flotilla txn --request-id order-4711 --status order-4711\n",
     .options = txn_option_table,
@@ -100,6 +100,7 @@ static int check(const struct shell *shell, enum flotilla_code code) {
     if (code == FLOTILLA_UNKNOWN) return say_unknown(flotilla_last(shell->db));
     common_complain_text("txn", "%s%s", shell->txn ? "not committed: " : "",
                          flotilla_last(shell->db)->text);
+    if (code == FLOTILLA_DENIED) return CMD_DENIED;
     if (code == FLOTILLA_INVALID || code == FLOTILLA_TOO_LARGE) return CMD_USAGE;
     return code == FLOTILLA_UNAVAILABLE || code == FLOTILLA_DEADLINE ? CMD_UNAVAILABLE : CMD_FAILED;
 }
@@ -210,7 +211,8 @@ static int run_transaction(struct shell *shell) {
     const struct txn_options *given = shell->options;
     enum txn_priority priority;
     if (!kv_parse_priority("txn", given->priority, &priority)) return CMD_USAGE;
-    if (!kv_probe_router("txn", given->router)) return CMD_UNAVAILABLE;
+    int probed = kv_probe_router("txn", given->router);
+    if (probed != CMD_OK) return probed;
     const struct flotilla_options options = {.request_id = flotilla_text(given->request_id),
                                              .timeout_ms = (uint32_t)given->deadline_ms,
                                              .step_timeout_ms = (uint32_t)given->timeout_ms,
@@ -247,7 +249,7 @@ static int run_status(struct shell *shell) {
         buf_done(&anchor);
         return refuse(shell, "the key of --status is not hexadecimal, as --hex says");
     }
-    if (!kv_probe_router("txn", options->router)) {
+    if (kv_probe_router("txn", options->router) != CMD_OK) {
         buf_done(&anchor);
         common_complain_text("txn", "the outcome is still unknown: check --router, and ask again");
         return CMD_UNKNOWN; /* CMD_UNAVAILABLE would say "not committed" */

@@ -38,7 +38,7 @@ static const struct config_table watch_table = {
         "scan`. Of each key every version comes once and in order, whatever fails meanwhile; "
         "between keys there is no order. Exit code 0: --limit was reached, or interrupted, 2: "
         "called wrongly, 1: what happened after --after is forgotten by now, 3: nobody listens at "
-        "--router when it starts.",
+        "--router when it starts, 5: permission denied.",
     .examples = "  flotilla watch issuer/MUNI-77/exposure\n"
                 "  flotilla watch --prefix issuer/ --previous --json\n"
                 "  flotilla watch --after 1 --limit 10\n",
@@ -120,6 +120,13 @@ static void on_over(void *ctx, uint64_t compacted, struct slice why) {
     kv_answered(watch->session);
 }
 
+static void on_denied(void *ctx, struct slice why) {
+    struct watch *watch = ctx;
+    common_complain_text("watch", "%.*s", (int)why.len, (const char *)why.data);
+    watch->exit_code = CMD_DENIED;
+    kv_answered(watch->session);
+}
+
 static void on_lost(void *ctx, struct slice why) {
     common_complain_text("watch", "no watch at present: %.*s; it is tried again", (int)why.len,
                          (const char *)why.data);
@@ -154,10 +161,14 @@ static bool choose_intervals(struct watch *watch) {
 }
 
 static int follow(struct watch *watch) {
-    static const struct watch_client_events events = {
-        .changed = on_changed, .progress = on_progress, .over = on_over, .lost = on_lost};
+    static const struct watch_client_events events = {.changed = on_changed,
+                                                      .progress = on_progress,
+                                                      .over = on_over,
+                                                      .denied = on_denied,
+                                                      .lost = on_lost};
     const struct watch_options *options = watch->options;
-    if (!kv_probe_router("watch", options->kv.router)) return CMD_UNAVAILABLE;
+    int probed = kv_probe_router("watch", options->kv.router);
+    if (probed != CMD_OK) return probed;
     uint64_t after = options->after > 0 ? options->after : RANGE_WATCH_FROM_NOW;
     struct watch_client *client =
         watch_client_new(kv_loop(watch->session), options->kv.router, watch->intervals,

@@ -34,7 +34,7 @@ static const struct config_table write_table = {
         "version. "
         "Sent again with the same request id until it is decided. Exit code 0: done, 1: refused "
         "(the text says by what; nothing was changed), 2: called wrongly, 3: not done in time, "
-        "nothing was changed, 4: unknown; the text says how to go on.",
+        "nothing was changed, 4: unknown (the text says how to go on), 5: permission denied.",
     .examples =
         "  flotilla write --add 'issuer/MUNI-77/exposure +250000 min 0 max 5000000' \\\n"
         "      --insert 'issuer/MUNI-77/reservation/R-88421 250000'\n"

@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """Moves an amount from one account to another, if the first has so much.
 
-    transfer.py ADDRESS FROM TO AMOUNT
+    transfer.py ADDRESS FROM TO AMOUNT [CERTS_DIR]
 
+CERTS_DIR is made by `flotilla cert create-client`; without it the connection is plaintext.
 Transaction and run() are meant to be copied."""
 
 import itertools
+import pathlib
 import queue
 import random
 import sys
@@ -18,6 +20,9 @@ from flotilla.v1 import kv_pb2_grpc
 
 Outcome = kv.Outcome
 WORTH_A_RETRY = (Outcome.CONFLICT, Outcome.UNAVAILABLE, Outcome.UNKNOWN)
+STATE_OF_CODE = {grpc.StatusCode.INVALID_ARGUMENT.value[0]: Outcome.INVALID,
+                 grpc.StatusCode.PERMISSION_DENIED.value[0]: Outcome.DENIED,
+                 grpc.StatusCode.UNAUTHENTICATED.value[0]: Outcome.DENIED}
 
 
 class Failed(Exception):
@@ -50,11 +55,12 @@ class Transaction:
             answer = next(self.answers)
             outcome, self.request_id, self.anchor = answer.outcome, answer.request_id, answer.anchor
             if outcome.state == Outcome.OPEN and answer.read.code:
-                wrong = answer.read.code == grpc.StatusCode.INVALID_ARGUMENT.value[0]
-                state = Outcome.INVALID if wrong else Outcome.UNAVAILABLE
+                state = STATE_OF_CODE.get(answer.read.code, Outcome.UNAVAILABLE)
                 outcome = Outcome(state=state, text=answer.read.text)
         except grpc.RpcError as error:
-            state = Outcome.UNKNOWN if "commit" in step else Outcome.UNAVAILABLE
+            state = STATE_OF_CODE.get(error.code().value[0], Outcome.UNAVAILABLE)
+            if "commit" in step:
+                state = Outcome.UNKNOWN
             outcome = Outcome(state=state, text=error.details())
         if outcome.state in (Outcome.OPEN, Outcome.COMMITTED):
             return answer
@@ -130,11 +136,19 @@ def move(txn, source, target, amount):
     return True
 
 
+def connect(address, certs_dir=None):
+    if not certs_dir:
+        return grpc.insecure_channel(address)
+    files = (pathlib.Path(certs_dir, name) for name in ("ca.crt", "tls.key", "tls.crt"))
+    credentials = grpc.ssl_channel_credentials(*(file.read_bytes() for file in files))
+    return grpc.secure_channel(address, credentials)
+
+
 def main():
-    if len(sys.argv) != 5:
+    if len(sys.argv) not in (5, 6):
         return __doc__
-    address, source, target, amount = sys.argv[1:]
-    with grpc.insecure_channel(address) as channel:
+    address, source, target, amount, *certs_dir = sys.argv[1:]
+    with connect(address, *certs_dir) as channel:
         moved, count = run(kv_pb2_grpc.KeyValueStub(channel),
                            lambda txn: move(txn, source.encode(), target.encode(), int(amount)))
     said = {True: "moved", False: "not covered", None: "committed by an earlier attempt"}[moved]

@@ -15,6 +15,7 @@
     X(range_refused_late_total, COUNTER, "requests", "of them: could not be done in time")         \
     X(range_refused_no_space_total, COUNTER, "requests",                                           \
       "writes refused because the disk is nearly full")                                            \
+    X(range_refused_denied_total, COUNTER, "requests", "requests refused for a permission")        \
     X(range_refused_epoch_total, COUNTER, "requests", "requests refused for a stale epoch")        \
     X(range_refused_not_leader_total, COUNTER, "requests", "requests refused: not the leader")     \
     X(range_refused_locked_total, COUNTER, "requests", "requests sent back because of a lock")     \

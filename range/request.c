@@ -37,15 +37,18 @@
  *                         split off
  *   BUSY                  retry_after_us varint
  *   INVALID, UNAVAILABLE  text (varint length, bytes)
+ *   LOCKED, DENIED        likewise
  *   others                nothing
  *
  * The length before a call is a fixed u32, because it is filled in after the call was written in
  * place. */
 #include "range/request.h"
 
+#include "base/access.h"
 #include "base/assert.h"
 
 #define LENGTH_BYTES 4u
+#define KIND_HAS_USER 0x80u
 #define SCAN_REVERSE 1u
 #define SCAN_KEYS_ONLY 2u
 #define MODE_MAX_AGE 0x80u
@@ -107,11 +110,12 @@ static void encode_claim(struct buf *frame, const struct range_claim *claim) {
 void range_request_encode(struct buf *frame, const struct range_request *request) {
     size_t length_at = call_begin(frame);
     encode_varint(frame, request->call_id);
-    encode_u8(frame, (uint8_t)request->kind);
+    encode_u8(frame, (uint8_t)(request->kind | (request->user.len > 0 ? KIND_HAS_USER : 0)));
     encode_varint(frame, request->range_id);
     encode_varint(frame, request->epoch.conf_version);
     encode_varint(frame, request->epoch.span_version);
     encode_varint(frame, request->timeout_us);
+    if (request->user.len > 0) encode_bytes(frame, request->user);
     switch (request->kind) {
     case RANGE_GET:
         ASSERT_CMP(request->key_count, <=, RANGE_GET_KEYS_MAX);
@@ -246,6 +250,7 @@ void range_reply_encode(struct buf *frame, const struct range_reply *reply) {
     case RANGE_REPLY_INVALID:
     case RANGE_REPLY_UNAVAILABLE:
     case RANGE_REPLY_LOCKED:
+    case RANGE_REPLY_DENIED:
         encode_bytes(frame, reply->text);
         break;
     case RANGE_REPLY_NO_RANGE:
@@ -366,15 +371,23 @@ static void decode_watch(struct decoder *in, struct arena *arena, struct range_r
     request->end = decode_bytes(in);
 }
 
+static struct slice decode_user(struct decoder *in) {
+    struct slice user = decode_bytes(in);
+    if (user.len == 0 || user.len > ACCESS_NAME_BYTES_MAX) in->failed = true;
+    return user;
+}
+
 enum status range_request_decode(struct slice call, struct arena *arena,
                                  struct range_request *request) {
     struct decoder in = decoder_make(call);
     *request = (struct range_request){.call_id = decode_varint(&in)};
-    request->kind = (enum range_request_kind)decode_u8(&in);
+    uint8_t kind = decode_u8(&in);
+    request->kind = (enum range_request_kind)(kind & ~KIND_HAS_USER);
     request->range_id = decode_varint(&in);
     request->epoch.conf_version = decode_varint(&in);
     request->epoch.span_version = decode_varint(&in);
     request->timeout_us = decode_varint(&in);
+    if (kind & KIND_HAS_USER) request->user = decode_user(&in);
     if (in.failed) return STATUS_CORRUPTION;
     switch (request->kind) {
     case RANGE_GET:
@@ -543,6 +556,7 @@ static enum status decode_reply_body(struct decoder *in, struct arena *arena,
     case RANGE_REPLY_INVALID:
     case RANGE_REPLY_UNAVAILABLE:
     case RANGE_REPLY_LOCKED:
+    case RANGE_REPLY_DENIED:
         reply->text = decode_bytes(in);
         return STATUS_OK;
     case RANGE_REPLY_NO_RANGE:

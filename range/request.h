@@ -3,9 +3,11 @@
  *
  *   frame    version u8 ‖ (length u32 little-endian ‖ call)*
  *   request  call_id varint ‖ kind u8 ‖ range id varint ‖ epoch: conf_version varint, span_version
- *            varint ‖ timeout_us varint ‖ body
+ *            varint ‖ timeout_us varint ‖ user (varint length, bytes), only with bit 7 of kind ‖
+ *            body
  *   reply    call_id varint ‖ code u8 ‖ body
  *
+ * A node that knows no users refuses a request with one, as of an unknown kind.
  * Bodies are laid out in request.c. Decoded slices borrow from the frame. */
 #ifndef FLOTILLA_RANGE_REQUEST_H
 #define FLOTILLA_RANGE_REQUEST_H
@@ -75,6 +77,7 @@ struct range_request {
     uint64_t range_id;
     struct range_epoch epoch; /* as the router believes */
     uint64_t timeout_us;      /* left when sent; the receiver adds its own clock */
+    struct slice user;        /* for whom a router asks; empty: for itself */
     enum range_read_mode read_mode;
     uint64_t at;         /* READ_AT: a commit timestamp, or RANGE_AT_NOW */
     uint64_t max_age_ms; /* READ_STALE: a follower that is further behind, as far as it knows,
@@ -117,6 +120,7 @@ enum range_reply_code {
     /* A transaction has locked a key for long: text is txn_lock_encode of its lock. Nothing was
      * done for the request. A lock for update has no timestamp. */
     RANGE_REPLY_LOCKED = 9,
+    RANGE_REPLY_DENIED = 10, /* text says which permission the user lacks; nothing was proposed */
 };
 
 /* How far a replica is, as its leader knows. */
@@ -160,7 +164,7 @@ struct range_reply {
     };
     uint32_t retry_after_us; /* BUSY */
     union {
-        struct slice text;   /* INVALID, UNAVAILABLE, LOCKED */
+        struct slice text;   /* INVALID, UNAVAILABLE, LOCKED, DENIED */
         struct slice resume; /* OK, SCAN, more: what remains begins at this key (reverse: ends
                                 before it) */
     };

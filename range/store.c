@@ -39,6 +39,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     store->clock = clock;
     atomic_init(&store->version, RANGE_VERSION_FIRST);
     atomic_init(&store->history_held, UINT64_MAX);
+    range_authorizer_init(&store->authorizer);
     range_ids_init(&store->ids);
     range_checksums_init(&store->checksums);
     range_orders_init(&store->order_reports);
@@ -67,6 +68,7 @@ void range_store_free(struct range_store *store) {
         range_worker_free(store->workers[i]);
     range_spans_done(&store->spans);
     range_owners_done(&store->owners);
+    range_authorizer_done(&store->authorizer);
     range_ids_done(&store->ids);
     range_orders_done(&store->order_reports);
     range_background_done(&store->background);

@@ -22,6 +22,7 @@
 #include "range/request.h"
 #include "storage/engine.h"
 
+struct access_policy;
 struct range_store;
 struct range_worker;
 
@@ -43,6 +44,8 @@ struct range_session {
     void (*send)(struct range_session *session, struct slice frame);
     void (*retain)(struct range_session *session);
     void (*release)(struct range_session *session); /* last one frees */
+    /* Who has opened it; constant. Empty: a router, which is believed when it names a user. */
+    struct slice user;
 };
 
 /* Messages to other nodes. Losing a frame is allowed, reordering too; blocking is not. Called on
@@ -196,6 +199,9 @@ uint32_t range_store_ids_wanted(struct range_store *store);
  * after every start until placement has been heard, it is RANGE_VERSION_FIRST. */
 void range_store_set_version(struct range_store *store, uint32_t version);
 uint32_t range_store_version(const struct range_store *store);
+/* Users' requests are checked against it from now on. It takes a reference of its own. Before the
+ * first one, all users but root are answered UNAVAILABLE. */
+void range_store_set_policy(struct range_store *store, struct access_policy *policy);
 /* Placement says: every node is there, and no replica has an outdated descriptor. Tombstones are
  * collected by it (tombstone.h). Always from the same thread. */
 void range_store_all_current(struct range_store *store);

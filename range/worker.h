@@ -22,6 +22,7 @@
 
 #include "base/arena.h"
 #include "range/apply.h"
+#include "range/authorize.h"
 #include "range/background.h"
 #include "range/balance.h"
 #include "range/ballot.h"
@@ -145,6 +146,7 @@ struct range_store {
     struct range_worker *workers[RANGE_WORKERS_MAX];
     struct range_checksums checksums;
     struct range_fence fence;
+    struct range_authorizer authorizer;
 };
 
 static inline struct range_worker *range_store_owner(struct range_store *store, uint64_t range_id) {

@@ -57,6 +57,7 @@ struct kv_client {
     struct rpc_client *channel;
     bool unary, fail_fast;
     struct buf failure; /* why the last attempt to connect failed; empty: it has not */
+    bool denied;        /* the failure is a refusal of this client */
     uint64_t default_timeout_us;
     uint32_t outstanding_max, outstanding;
     uint64_t next_id;
@@ -229,11 +230,15 @@ static void flush(struct kv_client *client) {
     }
 }
 
+static bool has_newest_token(const struct kv_client *client) {
+    return client->pipe_login == rpc_login_generation(rpc_loop_login(client->loop));
+}
+
 static void end_of_turn(struct rpc_turn_hook *hook) {
     struct kv_client *client = CONTAINER_OF(hook, struct kv_client, hook);
     if (client->pipe_open && !list_empty(&client->unsent)) {
         /* A pipe ends with its token, so it is drained and replaced while that still holds. */
-        if (client->pipe_login == rpc_login_generation(rpc_loop_login(client->loop)))
+        if (has_newest_token(client))
             flush(client);
         else if (list_empty(&client->sent))
             rpc_stream_close(client->pipe, RPC_CANCELLED, "there is a newer token");
@@ -293,7 +298,7 @@ static void note_failure(struct kv_client *client, struct slice text) {
 }
 
 /* What waits for the connection is told why there is none. */
-static void fail_unsent(struct kv_client *client) {
+static void fail_unsent(struct kv_client *client, enum router_code code) {
     struct list_node failed; /* callbacks may submit, but not to this list */
     struct buf text = {0};
     list_init(&failed);
@@ -302,8 +307,7 @@ static void fail_unsent(struct kv_client *client) {
     buf_append(&text, slice_from_buf(&client->failure));
     buf_printf(&text, " Nothing was changed");
     while (!list_empty(&failed))
-        finish_code(CONTAINER_OF(failed.next, struct pending, link), ROUTER_UNAVAILABLE,
-                    (const char *)text.data);
+        finish_code(CONTAINER_OF(failed.next, struct pending, link), code, (const char *)text.data);
     buf_done(&text);
 }
 
@@ -324,9 +328,15 @@ static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc
                        (const char *)text.data);
     buf_done(&text);
     if (client->closing) return;
-    if (client->fail_fast && !was_open) {
+    bool denied = status->code == RPC_UNAUTHENTICATED || status->code == RPC_PERMISSION_DENIED;
+    client->denied = denied && !was_open && has_newest_token(client);
+    if (client->denied) {
+        buf_assign(&client->failure, status->text);
+        buf_printf(&client->failure, ".");
+        fail_unsent(client, ROUTER_DENIED);
+    } else if (client->fail_fast && !was_open) {
         note_failure(client, status->text);
-        fail_unsent(client);
+        fail_unsent(client, ROUTER_UNAVAILABLE);
     }
     client->reopen_us = client->reopen_us == 0 ? REOPEN_US_MIN : client->reopen_us * 2;
     if (client->reopen_us > REOPEN_US_MAX) client->reopen_us = REOPEN_US_MAX;
@@ -525,6 +535,10 @@ bool kv_client_connected(const struct kv_client *client) {
 
 struct slice kv_client_failure(const struct kv_client *client) {
     return slice_from_buf(&client->failure);
+}
+
+bool kv_client_denied(const struct kv_client *client) {
+    return client->failure.len > 0 && client->denied;
 }
 
 uint32_t kv_client_outstanding(const struct kv_client *client) {

@@ -50,6 +50,8 @@ bool kv_client_connected(const struct kv_client *client); /* unary: true */
 /* With fail_fast: why the last attempt to connect failed, with the address; empty while none has.
  */
 struct slice kv_client_failure(const struct kv_client *client);
+/* That failure is the server's refusal of the client's credentials. */
+bool kv_client_denied(const struct kv_client *client);
 uint32_t kv_client_outstanding(const struct kv_client *client);
 
 #endif

@@ -63,6 +63,8 @@ enum rpc_code kv_code_from_router(enum router_code code) {
         return RPC_UNKNOWN;
     case ROUTER_UNAVAILABLE:
         return RPC_UNAVAILABLE;
+    case ROUTER_DENIED:
+        return RPC_PERMISSION_DENIED;
     }
     return RPC_INTERNAL;
 }
@@ -79,6 +81,10 @@ enum router_code kv_code_to_router(enum rpc_code code, bool write) {
         return ROUTER_CROSS_RANGE;
     case RPC_RESOURCE_EXHAUSTED:
         return ROUTER_BUSY;
+    case RPC_PERMISSION_DENIED:
+        return ROUTER_DENIED;
+    case RPC_UNAUTHENTICATED: /* also of a call whose credentials end while it is under way */
+        return write ? ROUTER_UNKNOWN : ROUTER_DENIED;
     case RPC_DEADLINE_EXCEEDED:
         return write ? ROUTER_UNKNOWN : ROUTER_TIMEOUT;
     default:

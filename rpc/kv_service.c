@@ -9,6 +9,7 @@
 #include "base/codec.h"
 #include "base/memory.h"
 #include "rpc/kv_messages.h"
+#include "rpc/security/kv_access.h"
 #include "rpc/txn_service.h"
 #include "rpc/watch_service.h"
 
@@ -25,9 +26,10 @@
 struct kv_pipe {
     struct kv_service *service;
     struct rpc_stream *stream; /* NULL once closed */
-    uint32_t outstanding;      /* requests that the router has */
-    bool half_closed;          /* the client sends nothing more */
-    struct buf out;            /* packed PipeResponse fields; dirty when not empty */
+    struct kv_caller caller;
+    uint32_t outstanding; /* requests that the router has */
+    bool half_closed;     /* the client sends nothing more */
+    struct buf out;       /* packed PipeResponse fields; dirty when not empty */
     struct list_node in_service;
     struct list_node in_dirty;
 };
@@ -47,8 +49,7 @@ struct unary_method {
 };
 
 struct kv_service {
-    struct rpc_loop *loop;
-    struct router *router;
+    struct kv_backend backend;
     bool ready; /* else every request is refused here */
     struct rpc_turn_hook hook;
     struct arena request_arena, reply_arena; /* a reply may come while its request is submitted */
@@ -166,12 +167,12 @@ static void on_done(void *ctx, const struct router_reply *reply) {
 }
 
 /* Requests without a deadline get the router's default. */
-static void submit(struct kv_service *service, struct router_request *request, uint64_t timeout_us,
-                   struct pending *pending) {
-    uint64_t now_us = rpc_loop_now_us(service->loop);
+static void submit(const struct kv_caller *caller, struct router_request *request,
+                   uint64_t timeout_us, struct pending *pending) {
+    uint64_t now_us = rpc_loop_now_us(caller->backend->loop);
     if (timeout_us > TIMEOUT_US_MAX) timeout_us = TIMEOUT_US_MAX;
     if (timeout_us > 0) request->deadline_us = now_us + timeout_us;
-    router_submit(service->router, request, now_us, on_done, pending);
+    kv_access_submit(caller, request, on_done, pending);
 }
 
 static uint64_t unary_timeout_us(const struct rpc_call *call) {
@@ -205,7 +206,8 @@ static void on_unary(void *ctx, struct rpc_call *call, struct slice request_byte
         struct pending *pending = pending_new(service);
         pending->call = call;
         pending->request_case = unary->method->request_case;
-        submit(service, &request, unary_timeout_us(call), pending);
+        const struct kv_caller caller = kv_caller_of_call(&service->backend, call);
+        submit(&caller, &request, unary_timeout_us(call), pending);
     } else {
         buf_append_byte(&error, 0);
         rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%s", (const char *)error.data);
@@ -240,7 +242,7 @@ static void pipe_request(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *cal
         pending->id = call->id;
         pending->request_case = call->request_case;
         pipe->outstanding++;
-        submit(service, &request, call->timeout_us, pending);
+        submit(&pipe->caller, &request, call->timeout_us, pending);
     } else {
         pipe_refuse(pipe, call->id, ROUTER_INVALID, slice_from_buf(&error));
     }
@@ -285,6 +287,7 @@ static void on_pipe_open(void *ctx, struct rpc_stream *stream) {
     struct kv_pipe *pipe = MEMORY_NEW(struct kv_pipe);
     pipe->service = service;
     pipe->stream = stream;
+    pipe->caller = kv_caller_of_stream(&service->backend, stream);
     list_init(&pipe->in_dirty);
     list_push_back(&service->pipes, &pipe->in_service);
     rpc_stream_accept(stream, &pipe_events, pipe);
@@ -295,8 +298,7 @@ static void on_pipe_open(void *ctx, struct rpc_stream *stream) {
 struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *server,
                                   struct router *router) {
     struct kv_service *service = MEMORY_NEW(struct kv_service);
-    service->loop = loop;
-    service->router = router;
+    service->backend = (struct kv_backend){loop, server, router};
     service->ready = true;
     service->hook.end_of_turn = end_of_turn;
     list_init(&service->pipes);
@@ -320,7 +322,7 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
 }
 
 void kv_service_set_ready(struct kv_service *service, bool ready) {
-    ASSERT(rpc_loop_on_thread(service->loop));
+    ASSERT(rpc_loop_on_thread(service->backend.loop));
     service->ready = ready;
     txn_service_set_ready(service->transactions, ready);
     watch_service_set_ready(service->watches, ready);
@@ -330,7 +332,7 @@ void kv_service_free(struct kv_service *service) {
     if (!service) return;
     ASSERT_CMP(service->pending_count, ==, 0); /* the router was freed first */
     ASSERT(list_empty(&service->pipes));       /* and the server before it */
-    rpc_loop_remove_hook(service->loop, &service->hook);
+    rpc_loop_remove_hook(service->backend.loop, &service->hook);
     txn_service_free(service->transactions);
     watch_service_free(service->watches);
     while (service->spare) {

@@ -17,6 +17,8 @@ struct rpc_node {
     _Atomic(struct range_store *) store;
     struct rpc_identity identity;
     struct rpc_turn_hook hook; /* the loop thread takes turns of the store, from start to stop */
+    struct rpc_turn_hook policy_hook;   /* from start to stop */
+    const struct access_policy *policy; /* that the store has a reference to */
     bool stopped;
     rpc_node_facts_fn *facts; /* NULL: none */
     void *facts_ctx;

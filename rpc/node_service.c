@@ -23,6 +23,15 @@ static void inline_thread(struct rpc_turn_hook *hook) {
     range_store_run_inline(atomic_load(&node->store));
 }
 
+/* The store follows the server's policy. */
+static void pass_on_policy(struct rpc_turn_hook *hook) {
+    struct rpc_node *node = CONTAINER_OF(hook, struct rpc_node, policy_hook);
+    struct access_policy *policy = rpc_server_policy(node->server);
+    if (policy == node->policy) return;
+    node->policy = policy;
+    range_store_set_policy(atomic_load(&node->store), policy);
+}
+
 static const struct rpc_method node_methods[] = {
     {RPC_METHOD("/flotilla.v1.Node/Raft", RPC_ROLE_NODE), .open = rpc_node_open_raft,
      .handshake = true, .stream = {.merge = true}},
@@ -73,6 +82,8 @@ void rpc_node_start(struct rpc_node *node, struct range_store *store,
     range_store_inline_begin(store);
     node->hook.end_of_turn = inline_thread;
     rpc_loop_add_idle_hook(node->loop, &node->hook);
+    node->policy_hook.end_of_turn = pass_on_policy;
+    rpc_loop_add_hook(node->loop, &node->policy_hook);
     rpc_peers_start(&node->peers, identity);
 }
 
@@ -82,6 +93,7 @@ void rpc_node_stop(struct rpc_node *node) {
     struct range_store *store = atomic_exchange(&node->store, NULL);
     if (store) {
         rpc_loop_remove_hook(node->loop, &node->hook);
+        rpc_loop_remove_hook(node->loop, &node->policy_hook);
         range_store_inline_end(store);
     }
     rpc_peers_stop(&node->peers);

@@ -91,6 +91,8 @@ void rpc_node_open_requests(void *ctx, struct rpc_stream *stream) {
     struct node_session *session = MEMORY_NEW(struct node_session);
     session->base = (struct range_session){
         .send = session_send, .retain = session_retain, .release = session_release};
+    const struct principal *principal = rpc_stream_principal(stream); /* lives as the stream does */
+    if (principal->kind == PRINCIPAL_USER) session->base.user = slice_from_text(principal->name);
     atomic_init(&session->refs, 1);
     session->node = node;
     session->stream = rpc_stream_ref(stream);

@@ -14,6 +14,7 @@
 #include "base/prng.h"
 #include "range/router/interactive.h"
 #include "rpc/kv_messages.h"
+#include "rpc/security/kv_access.h"
 
 /* For a client to begin, and to read its outcome. */
 #define PATIENCE_US 30000000u
@@ -23,13 +24,11 @@
 
 _Static_assert(SAME(OPEN) && SAME(COMMITTED) && SAME(UNKNOWN) && SAME(CONFLICT) &&
                    SAME(UNAVAILABLE) && SAME(ABORTED) && SAME(REFUSED) && SAME(DEADLINE) &&
-                   SAME(TOO_LARGE) && SAME(INVALID),
+                   SAME(TOO_LARGE) && SAME(INVALID) && SAME(DENIED),
                "outcomes have the same numbers inside and outside");
 
 struct txn_service {
-    struct rpc_loop *loop;
-    struct router *router;
-    struct router_port port;
+    struct kv_backend backend;
     struct rpc_method methods[2];
     struct arena request_arena, reply_arena;
     bool ready;
@@ -40,6 +39,8 @@ struct txn_service {
 struct session {
     struct txn_service *service;
     struct rpc_stream *stream; /* open as long as this lives */
+    struct kv_caller caller;
+    struct router_port port; /* of the caller */
     enum { NEW, IDLE, BUSY, OVER } state;
     struct router_txn *txn; /* IDLE, BUSY */
     struct rpc_timer timer;
@@ -71,7 +72,7 @@ static Flotilla__V1__Outcome *write_outcome(struct arena *arena,
 }
 
 static void wait_for_client(struct session *session) {
-    struct rpc_loop *loop = session->service->loop;
+    struct rpc_loop *loop = session->service->backend.loop;
     rpc_timer_start(loop, &session->timer,
                     session->txn ? router_txn_view(session->txn).deadline_us
                                  : rpc_loop_now_us(loop) + PATIENCE_US);
@@ -126,7 +127,7 @@ static void on_committed(void *ctx, const struct router_txn_outcome *outcome) {
 
 static void wait_for_router(struct session *session) {
     session->state = BUSY;
-    rpc_timer_stop(session->service->loop, &session->timer);
+    rpc_timer_stop(session->service->backend.loop, &session->timer);
     rpc_stream_hold(session->stream, true);
 }
 
@@ -145,7 +146,7 @@ static void begin(struct session *session, const Flotilla__V1__Begin *message) {
         options.request_id = slice_from_text(fresh);
         options.fresh_id = true;
     }
-    session->txn = router_txn_new(&session->service->port, &options);
+    session->txn = router_txn_new(&session->port, &options);
     answer(session, NULL, NULL);
 }
 
@@ -162,7 +163,7 @@ static Flotilla__V1__PipeCall call_of(const Flotilla__V1__TransactRequest *step)
 }
 
 static void renew_later(struct session *session) {
-    struct rpc_loop *loop = session->service->loop;
+    struct rpc_loop *loop = session->service->backend.loop;
     session->locks = true;
     rpc_timer_start(loop, &session->renewal, rpc_loop_now_us(loop) + RANGE_CLAIM_RENEW_US);
 }
@@ -171,7 +172,7 @@ static void on_renewal(struct rpc_timer *timer) {
     struct session *session = CONTAINER_OF(timer, struct session, renewal);
     if (!session->txn) return;
     renew_later(session);
-    router_txn_notify(&session->service->port, router_txn_renewal(session->txn));
+    router_txn_notify(&session->port, router_txn_renewal(session->txn));
 }
 
 static void read_or_write(struct session *session, const Flotilla__V1__TransactRequest *step,
@@ -268,8 +269,8 @@ static void on_timer(struct rpc_timer *timer) {
 
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct session *session = ctx;
-    rpc_timer_stop(session->service->loop, &session->timer);
-    rpc_timer_stop(session->service->loop, &session->renewal);
+    rpc_timer_stop(session->service->backend.loop, &session->timer);
+    rpc_timer_stop(session->service->backend.loop, &session->renewal);
     router_txn_free(session->txn);
     session->service->count--;
     session->service->bytes -= session->bytes;
@@ -295,6 +296,8 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
     struct session *session = MEMORY_NEW(struct session);
     *session = (struct session){
         .service = service, .stream = stream, .timer.fire = on_timer, .renewal.fire = on_renewal};
+    session->caller = kv_caller_of_stream(&service->backend, stream);
+    session->port = kv_access_port(&session->caller);
     service->count++;
     wait_for_client(session);
     rpc_stream_accept(stream, &events, session);
@@ -303,9 +306,12 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
 /* ---- Status ---- */
 
 static void on_settled(void *ctx, const struct router_txn_outcome *outcome) {
+    struct kv_caller *caller = ctx;
     struct arena arena = {0};
-    rpc_call_reply_message(ctx, &write_outcome(&arena, outcome)->base);
+    rpc_call_reply_message(caller->call, &write_outcome(&arena, outcome)->base);
     arena_done(&arena);
+    access_policy_unref(caller->policy);
+    memory_free(caller);
 }
 
 static void on_status(void *ctx, struct rpc_call *call, struct slice bytes) {
@@ -321,33 +327,24 @@ static void on_status(void *ctx, struct rpc_call *call, struct slice bytes) {
         rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len, (const char *)error.data);
     } else {
         const Flotilla__V1__OutcomeRequest *request = (const void *)message;
-        router_txn_status(&service->port, rpc_slice_from_bytes(request->request_id),
-                          rpc_slice_from_bytes(request->anchor), 0, on_settled, call);
+        struct kv_caller *caller = MEMORY_NEW(struct kv_caller);
+        *caller = kv_caller_of_call(&service->backend, call);
+        access_policy_ref(caller->policy);
+        const struct router_port port = kv_access_port(caller);
+        router_txn_status(&port, rpc_slice_from_bytes(request->request_id),
+                          rpc_slice_from_bytes(request->anchor), 0, on_settled, caller);
     }
     buf_done(&error);
 }
 
 /* ---- the service ---- */
 
-static uint64_t now_us(void *ctx) {
-    const struct txn_service *service = ctx;
-    return rpc_loop_now_us(service->loop);
-}
-
-static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
-                   void *done_ctx) {
-    const struct txn_service *service = ctx;
-    router_submit(service->router, request, now_us(ctx), done, done_ctx);
-}
-
 struct txn_service *txn_service_new(struct rpc_loop *loop, struct rpc_server *server,
                                     struct router *router) {
     struct txn_service *service = MEMORY_NEW(struct txn_service);
     *service = (struct txn_service){
-        .loop = loop,
-        .router = router,
+        .backend = {loop, server, router},
         .ready = true,
-        .port = {.ctx = service, .submit = submit, .now_us = now_us},
         .methods = {{RPC_METHOD(KV_METHOD("Transact"), RPC_ROLE_USER), .open = on_open,
                      .stream = {.queue_bytes_max = QUEUE_BYTES_MAX}},
                     {RPC_METHOD(KV_METHOD("Status"), RPC_ROLE_USER), .unary = on_status}}};

@@ -101,6 +101,11 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
         client->events->over(client->ctx, 0, status->text);
         return;
     }
+    if (status->code == RPC_PERMISSION_DENIED) {
+        client->over = true;
+        client->events->denied(client->ctx, status->text);
+        return;
+    }
     if (client->events->lost) client->events->lost(client->ctx, status->text);
     rpc_timer_start(client->loop, &client->redial,
                     rpc_loop_now_us(client->loop) + client->pause_us);

@@ -15,7 +15,8 @@ struct watch_client_events {
     void (*progress)(void *ctx, uint64_t version);
     /* Nothing more comes. As router_watch_events.over; or the server refused, and why. */
     void (*over)(void *ctx, uint64_t compacted, struct slice why);
-    void (*lost)(void *ctx, struct slice why); /* and dials again; may be NULL */
+    void (*denied)(void *ctx, struct slice why); /* nothing more comes either */
+    void (*lost)(void *ctx, struct slice why);   /* and dials again; may be NULL */
 };
 
 /* `after`: RANGE_WATCH_FROM_NOW, or a version. The address as kv_client_config's. */

@@ -4,13 +4,17 @@
 #include "base/memory.h"
 #include "range/router/watch.h"
 #include "rpc/kv_messages.h"
+#include "rpc/kv_service.h"
+#include "rpc/security/kv_access.h"
 
 /* Events wait here for a client, and no more are taken. One answer of a range comes on top. */
 #define QUEUE_BYTES_MAX (8u << 20)
+/* So often a user's watch looks for a new policy. */
+#define POLICY_INTERVAL_US 250000u
+#define INTERVALS_BLOCK_BYTES 256u
 
 struct watch_service {
-    struct rpc_loop *loop;
-    struct router *router;
+    struct kv_backend backend;
     struct rpc_method method;
     struct arena arena;
     bool ready;
@@ -22,6 +26,13 @@ struct watcher {
     struct rpc_stream *stream;  /* open as long as this lives */
     struct router_watch *watch; /* NULL: the client has not said what it wants */
     struct rpc_timer timer;     /* of the watch's next turn */
+    /* ---- permissions ---- */
+    struct kv_caller caller;
+    struct arena arena; /* of the intervals */
+    struct router_interval *intervals;
+    uint32_t interval_count;
+    struct access_policy *policy; /* counted: the last that has allowed them */
+    struct rpc_timer policy_timer;
 };
 
 /* ---- events ---- */
@@ -79,12 +90,47 @@ static void on_over(void *ctx, uint64_t compacted, struct slice why) {
 
 static void on_wake_at(void *ctx, uint64_t at_us) {
     struct watcher *watcher = ctx;
-    rpc_timer_start(watcher->service->loop, &watcher->timer, at_us);
+    rpc_timer_start(watcher->service->backend.loop, &watcher->timer, at_us);
 }
 
 static void on_timer(struct rpc_timer *timer) {
     struct watcher *watcher = CONTAINER_OF(timer, struct watcher, timer);
-    router_watch_turn(watcher->watch, rpc_loop_now_us(watcher->service->loop));
+    router_watch_turn(watcher->watch, rpc_loop_now_us(watcher->service->backend.loop));
+}
+
+/* ---- permissions ---- */
+
+static void on_denied(void *ctx, struct slice why) {
+    struct watcher *watcher = ctx;
+    rpc_stream_close(watcher->stream, RPC_PERMISSION_DENIED, "%.*s", (int)why.len,
+                     (const char *)why.data);
+}
+
+/* Now, and again whenever the policy changes. False: the stream is closed. */
+static bool authorize(struct watcher *watcher) {
+    if (watcher->caller.user.len == 0) return true;
+    const struct kv_backend *backend = &watcher->service->backend;
+    struct access_policy *policy = rpc_server_policy(backend->server);
+    if (!policy || policy != watcher->policy) {
+        struct buf error = {0};
+        enum router_code code = kv_access_check_watch(&watcher->caller, watcher->intervals,
+                                                      watcher->interval_count, &error);
+        if (code != ROUTER_OK) {
+            rpc_stream_close(watcher->stream, kv_code_from_router(code), "%.*s", (int)error.len,
+                             (const char *)error.data);
+            buf_done(&error);
+            return false;
+        }
+        access_policy_unref(watcher->policy);
+        watcher->policy = access_policy_ref(policy);
+    }
+    rpc_timer_start(backend->loop, &watcher->policy_timer,
+                    rpc_loop_now_us(backend->loop) + POLICY_INTERVAL_US);
+    return true;
+}
+
+static void on_policy_timer(struct rpc_timer *timer) {
+    (void)authorize(CONTAINER_OF(timer, struct watcher, policy_timer)); /* on_close follows */
 }
 
 /* ---- the stream ---- */
@@ -104,25 +150,37 @@ static const char *check(const Flotilla__V1__WatchRequest *request) {
     return NULL;
 }
 
+static void keep_intervals(struct watcher *watcher, const Flotilla__V1__WatchRequest *request) {
+    struct arena *arena = &watcher->arena;
+    watcher->interval_count = (uint32_t)request->n_intervals;
+    watcher->intervals = ARENA_NEW_ARRAY(arena, struct router_interval, request->n_intervals);
+    for (size_t i = 0; i < request->n_intervals; i++)
+        watcher->intervals[i] = (struct router_interval){
+            arena_copy(arena, rpc_slice_from_bytes(request->intervals[i]->start)),
+            arena_copy(arena, rpc_slice_from_bytes(request->intervals[i]->end))};
+}
+
 static void begin(struct watcher *watcher, const Flotilla__V1__WatchRequest *request) {
-    static const struct router_watch_events events = {
-        .changed = on_changed, .progress = on_progress, .over = on_over, .wake_at = on_wake_at};
+    static const struct router_watch_events events = {.changed = on_changed,
+                                                      .progress = on_progress,
+                                                      .over = on_over,
+                                                      .denied = on_denied,
+                                                      .wake_at = on_wake_at};
     struct watch_service *service = watcher->service;
     const char *wrong = check(request);
-    if (wrong || watcher->watch) {
+    if (wrong || watcher->intervals) {
         rpc_stream_close(watcher->stream, RPC_INVALID_ARGUMENT, "%s",
                          wrong ? wrong : "a call has one watch");
         return;
     }
-    struct router_interval *intervals =
-        ARENA_NEW_ARRAY(&service->arena, struct router_interval, request->n_intervals);
-    for (size_t i = 0; i < request->n_intervals; i++)
-        intervals[i] = (struct router_interval){rpc_slice_from_bytes(request->intervals[i]->start),
-                                                rpc_slice_from_bytes(request->intervals[i]->end)};
-    watcher->watch = router_watch_new(service->router, intervals, (uint32_t)request->n_intervals,
-                                      request->after > 0 ? request->after : RANGE_WATCH_FROM_NOW,
-                                      request->previous_values, &events, watcher);
-    router_watch_turn(watcher->watch, rpc_loop_now_us(service->loop));
+    keep_intervals(watcher, request);
+    if (!authorize(watcher)) return;
+    watcher->watch =
+        router_watch_new(service->backend.router, watcher->intervals, watcher->interval_count,
+                         request->after > 0 ? request->after : RANGE_WATCH_FROM_NOW,
+                         request->previous_values, &events, watcher);
+    router_watch_set_user(watcher->watch, watcher->caller.user);
+    router_watch_turn(watcher->watch, rpc_loop_now_us(service->backend.loop));
 }
 
 static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes) {
@@ -154,8 +212,11 @@ static void on_drained(void *ctx, struct rpc_stream *stream) {
 
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct watcher *watcher = ctx;
-    rpc_timer_stop(watcher->service->loop, &watcher->timer);
+    rpc_timer_stop(watcher->service->backend.loop, &watcher->timer);
+    rpc_timer_stop(watcher->service->backend.loop, &watcher->policy_timer);
     router_watch_free(watcher->watch);
+    access_policy_unref(watcher->policy);
+    arena_done(&watcher->arena);
     watcher->service->count--;
     memory_free(watcher);
 }
@@ -175,6 +236,9 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
     watcher->service = service;
     watcher->stream = stream;
     watcher->timer.fire = on_timer;
+    watcher->caller = kv_caller_of_stream(&service->backend, stream);
+    watcher->policy_timer.fire = on_policy_timer;
+    arena_init(&watcher->arena, INTERVALS_BLOCK_BYTES);
     service->count++;
     rpc_stream_accept(stream, &stream_events, watcher);
 }
@@ -184,8 +248,7 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
 struct watch_service *watch_service_new(struct rpc_loop *loop, struct rpc_server *server,
                                         struct router *router) {
     struct watch_service *service = MEMORY_NEW(struct watch_service);
-    service->loop = loop;
-    service->router = router;
+    service->backend = (struct kv_backend){loop, server, router};
     service->ready = true;
     service->method =
         (struct rpc_method){RPC_METHOD(KV_WATCH, RPC_ROLE_USER), .open = on_open,

@@ -125,6 +125,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
     const struct router_call *call = part->call;
     struct range_request request = {.call_id = part->attempt.id,
                                     .kind = kinds[call->op],
+                                    .user = call->user,
                                     .range_id = route->descriptor.range_id,
                                     .epoch = route->descriptor.epoch,
                                     .timeout_us = node_timeout_us(call),

@@ -115,11 +115,12 @@ void router_call_fail(struct router_call *call, enum router_code code, struct sl
 }
 
 /* Says nothing about an earlier attempt: that may have brought the range to where it stands by now,
- * or a node of another version may have proposed what this one finds invalid. */
-void router_part_refuse(struct router_part *part, struct slice why) {
+ * or a node of another version may have proposed what this one finds invalid, or the user may still
+ * have had the permission. */
+void router_part_refuse(struct router_part *part, enum router_code code, struct slice why) {
     struct router_call *call = part->call;
     bool has_effect = router_call_changes(call) || call->op == ROUTER_TRANSFER;
-    router_call_fail(call, has_effect && part->uncertain ? ROUTER_UNKNOWN : ROUTER_INVALID, why);
+    router_call_fail(call, has_effect && part->uncertain ? ROUTER_UNKNOWN : code, why);
 }
 
 bool router_part_repeatable(const struct router_part *part) {
@@ -146,10 +147,13 @@ bool router_call_uncertain(const struct router_call *call) {
     return false;
 }
 
-void router_describe_route(struct buf *out, const struct route *route) {
+/* The bounds of a range are keys, perhaps of other users. */
+static void describe_route(struct buf *out, const struct router_call *call,
+                           const struct route *route) {
     const struct range_descriptor *range = &route->descriptor;
-    buf_printf(out, "range %" PRIu64 " [%s, %s)", range->range_id,
-               log_bytes(slice_from_buf(&range->start)),
+    buf_printf(out, "range %" PRIu64, range->range_id);
+    if (call->user.len > 0) return;
+    buf_printf(out, " [%s, %s)", log_bytes(slice_from_buf(&range->start)),
                range->end.len > 0 ? log_bytes(slice_from_buf(&range->end)) : "end");
 }
 
@@ -158,9 +162,10 @@ static void describe_nodes(struct buf *out, const struct range_descriptor *range
         buf_printf(out, "%s%" PRIu64, i > 0 ? ", " : " on nodes ", range->replicas[i].node_id);
 }
 
-static void describe_no_leader(struct buf *out, const struct route *route) {
+static void describe_no_leader(struct buf *out, const struct router_call *call,
+                               const struct route *route) {
     const struct range_descriptor *range = &route->descriptor;
-    router_describe_route(out, route);
+    describe_route(out, call, route);
     if (route->complaint.len > 0) {
         buf_printf(out, ": ");
         buf_append(out, slice_from_buf(&route->complaint));
@@ -199,21 +204,21 @@ static enum router_code describe_obstacle(const struct router_part *part, struct
         return ROUTER_TIMEOUT;
     }
     if (part->obstacle == OBSTACLE_BUSY) {
-        router_describe_route(out, route);
+        describe_route(out, call, route);
         buf_printf(out, ": overloaded; retry after a pause");
         return ROUTER_BUSY;
     }
     if (part->obstacle == OBSTACLE_NO_REPLICA) {
-        router_describe_route(out, route);
+        describe_route(out, call, route);
         buf_printf(out, ": no replica answers; they are");
         describe_nodes(out, &route->descriptor);
         return ROUTER_UNAVAILABLE;
     }
     if (part->state == PART_WAITING || part->obstacle == OBSTACLE_NO_LEADER) {
-        describe_no_leader(out, route);
+        describe_no_leader(out, call, route);
         return ROUTER_UNAVAILABLE;
     }
-    router_describe_route(out, route);
+    describe_route(out, call, route);
     if (part->state == PART_SENT || part->state == PART_FRAMED) {
         buf_printf(out, ": node %" PRIu64 " has not answered within the deadline", part->node_id);
     } else {

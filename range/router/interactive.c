@@ -68,6 +68,11 @@ static void end(struct router_txn *txn, enum router_txn_state state, struct slic
     router_lock_set_release(&txn->locks, &txn->port);
 }
 
+enum router_txn_state router_txn_state_of_failure(enum router_code code) {
+    if (code == ROUTER_INVALID || code == ROUTER_CROSS_RANGE) return ROUTER_TXN_INVALID;
+    return code == ROUTER_DENIED ? ROUTER_TXN_DENIED : ROUTER_TXN_UNAVAILABLE;
+}
+
 /* Every step begins with this. */
 static bool goes_on(struct router_txn *txn) {
     ASSERT_CMP(txn->call, ==, CALL_NONE);
@@ -366,9 +371,7 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
                     reply->code != ROUTER_OK ? reply->text
                                              : SLICE_LITERAL("the transaction's deadline passed"));
     else if (reply->code != ROUTER_OK)
-        end_waiting(txn,
-                    reply->code == ROUTER_INVALID ? ROUTER_TXN_INVALID : ROUTER_TXN_UNAVAILABLE,
-                    reply->text);
+        end_waiting(txn, router_txn_state_of_failure(reply->code), reply->text);
     else if (!router_lock_set_take(&txn->locks, &txn->port, reply))
         end_waiting(
             txn, ROUTER_TXN_CONFLICT,
@@ -493,13 +496,12 @@ static void on_commit(void *ctx, const struct router_reply *reply) {
     struct router_txn *txn = ctx;
     enum router_code code = reply->code;
     if (!take_answer(txn)) return;
-    bool passing = code == ROUTER_BUSY || code == ROUTER_TIMEOUT || code == ROUTER_UNAVAILABLE;
     if (code == ROUTER_OK)
         end_decided(txn, reply->outcome);
     else if (code == ROUTER_UNKNOWN && is_open(txn))
         end(txn, ROUTER_TXN_UNKNOWN, reply->text);
     else if (goes_on(txn))
-        end(txn, passing ? ROUTER_TXN_UNAVAILABLE : ROUTER_TXN_INVALID, reply->text);
+        end(txn, router_txn_state_of_failure(code), reply->text);
     txn->commit_done(txn->ctx, &txn->outcome);
 }
 

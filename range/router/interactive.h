@@ -55,7 +55,11 @@ enum router_txn_state {
     ROUTER_TXN_DEADLINE,
     ROUTER_TXN_TOO_LARGE,
     ROUTER_TXN_INVALID,
+    ROUTER_TXN_DENIED, /* a permission is missing */
 };
+
+/* What it means for a transaction that a request has failed, and has changed nothing. */
+enum router_txn_state router_txn_state_of_failure(enum router_code code);
 
 struct router_txn_outcome {
     enum router_txn_state state;

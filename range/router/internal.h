@@ -152,6 +152,7 @@ struct router_call {
     router_done_fn *done;
     void *ctx;
     enum router_op op;
+    struct slice user; /* empty: none */
     enum range_read_mode read_mode;
     bool per_range;
     uint64_t at;         /* READ_AT; RANGE_AT_NOW until the first range has said which that is */
@@ -298,7 +299,8 @@ void router_part_free(struct router_part *part);
 /* Answers and frees the call. `reply` may borrow from the call's arena. */
 void router_call_finish(struct router_call *call, const struct router_reply *reply);
 void router_call_fail(struct router_call *call, enum router_code code, struct slice text);
-void router_part_refuse(struct router_part *part, struct slice why); /* INVALID, or UNKNOWN */
+/* The call ends with that code, or as UNKNOWN. */
+void router_part_refuse(struct router_part *part, enum router_code code, struct slice why);
 /* Whether something may have been proposed whose outcome nobody has told. */
 bool router_call_uncertain(const struct router_call *call);
 /* The deadline passed, or enough was tried: answers with what stood in the way of the part (NULL:
@@ -317,7 +319,6 @@ bool router_call_changes(const struct router_call *call);
 bool router_call_by_range(const struct router_call *call);
 /* The first key that it is about; not of calls by range, nor of reverse scans. */
 struct slice router_part_key(const struct router_part *part);
-void router_describe_route(struct buf *out, const struct route *route);
 
 /* ---- attempts.c ---- */
 /* Takes the part out of whatever state it is in; the caller puts it into the next one. */

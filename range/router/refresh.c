@@ -77,7 +77,7 @@ void router_no_range(struct router *router, uint64_t range_id, uint64_t now_us) 
     LIST_FOR_EACH_SAFE (link, &router->unrouted) {
         struct router_part *part = CONTAINER_OF(link, struct router_part, link);
         if (router_call_by_range(part->call) && part->call->range_id == range_id)
-            router_part_refuse(part, slice_from_buf(&text));
+            router_part_refuse(part, ROUTER_INVALID, slice_from_buf(&text));
     }
     router_settle(router);
     buf_done(&text);

@@ -296,7 +296,10 @@ static enum status handle_reply(struct router *router, uint64_t node_id,
         on_unknown(part);
         return STATUS_OK;
     case RANGE_REPLY_INVALID:
-        router_part_refuse(part, reply->text);
+        router_part_refuse(part, ROUTER_INVALID, reply->text);
+        return STATUS_OK;
+    case RANGE_REPLY_DENIED:
+        router_part_refuse(part, ROUTER_DENIED, reply->text);
         return STATUS_OK;
     case RANGE_REPLY_UNAVAILABLE:
         on_unavailable(part, reply);

@@ -202,6 +202,7 @@ void router_submit_after(struct router *router, const struct router_request *req
     }
     struct router_call *call = router_call_new(router);
     call->op = request->op;
+    if (request->user.len > 0) call->user = arena_copy(&call->arena, request->user);
     call->done = done;
     call->ctx = ctx;
     if (!call_begin(call, request)) return;

@@ -58,6 +58,7 @@ enum router_code {
     ROUTER_UNKNOWN, /* deadline passed or contact lost after a proposal: retry with the same request
                        id */
     ROUTER_UNAVAILABLE, /* text: no placement, no quorum, shutting down; nothing changed */
+    ROUTER_DENIED,      /* text: which permission is missing; nothing changed */
 };
 
 enum router_op {
@@ -76,6 +77,7 @@ enum router_op {
 /* A client's request. Slices are copied by router_submit. */
 struct router_request {
     enum router_op op;
+    struct slice user;    /* whose permissions the nodes check; empty: the router asks for itself */
     uint64_t deadline_us; /* on the router's clock; 0: now + default */
     enum range_read_mode read_mode;
     /* LINEARIZABLE: each range is read at its own instant. Without it, a SCAN, and a GET

@@ -57,6 +57,7 @@ static void ask(struct hold_part *part, enum txn_phase phase, struct txn_part *f
     fields->anchor = transaction->anchor;
     fields->key = part->key;
     command->part = fields;
+    if (phase == TXN_PREWRITE) request.user = transaction->user;
     /* It ends just before the client's time does, which then hears what stood in the way. */
     if (phase == TXN_PREWRITE && transaction->call)
         request.deadline_us = transaction->call->deadline.node.key - 1;
@@ -528,6 +529,7 @@ bool router_transaction_begin(struct router_part *part, struct slice *ret_missin
         return false;
     }
     transaction->age = call->age;
+    if (call->user.len > 0) transaction->user = arena_copy(&transaction->arena, call->user);
     call->was_uncertain = part->uncertain;
     call->transaction = transaction;
     transaction->call = call;

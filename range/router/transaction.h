@@ -49,6 +49,7 @@ struct router_transaction {
     struct txn_id id;
     uint64_t age;
     struct slice anchor, request_id;
+    struct slice user; /* of its prewrites; the other steps must not depend on a permission */
     bool inserts;
     uint64_t fingerprint;
     uint32_t part_count; /* [0] is the anchor's */

@@ -91,6 +91,7 @@ struct router_watch {
     struct router *router;
     struct list_node pieces;
     bool previous_values;
+    struct slice user;
     const struct router_watch_events *events;
     void *ctx;
     uint64_t due_us;      /* of the next turn; UINT64_MAX: none is */
@@ -142,6 +143,10 @@ struct router_watch *router_watch_new(struct router *router,
     for (uint32_t i = 0; i < count; i++)
         (void)piece_new(watch, intervals[i].start, intervals[i].end, &position); /* in the list */
     return watch;
+}
+
+void router_watch_set_user(struct router_watch *watch, struct slice user) {
+    watch->user = user;
 }
 
 void router_watch_free(struct router_watch *watch) {
@@ -213,6 +218,11 @@ static void on_failure(struct piece *piece, const struct router_reply *reply) {
         end(piece->watch, 0, reply->text);
         return;
     }
+    if (reply->code == ROUTER_DENIED && piece->watch->events->denied) {
+        piece->watch->over = true;
+        piece->watch->events->denied(piece->watch->ctx, reply->text);
+        return;
+    }
     /* In time nothing happened, and nobody said so. */
     if (reply->code != ROUTER_TIMEOUT)
         piece->retry_us =
@@ -239,6 +249,7 @@ static void ask(struct piece *piece) {
                                             .previous_values = piece->watch->previous_values};
     question.position.key = slice_from_buf(&piece->key);
     struct router_request request = {.op = ROUTER_WATCH,
+                                     .user = piece->watch->user,
                                      .deadline_us =
                                          router->now_us + piece->wait_us + ROUTER_WATCH_MARGIN_US,
                                      .start = slice_from_buf(&piece->start),

@@ -31,6 +31,8 @@ struct router_watch_events {
     /* It is over; nothing more comes. `compacted` > 0: what happened after the position is
      * forgotten up to this version at least; read the keys, and watch from there. */
     void (*over)(void *ctx, uint64_t compacted, struct slice why);
+    /* It is over, since a node misses a permission. May be NULL where no user is set. */
+    void (*denied)(void *ctx, struct slice why);
     /* router_watch_turn is due then, and not before, whatever was said earlier. */
     void (*wake_at)(void *ctx, uint64_t at_us);
 };
@@ -41,6 +43,8 @@ struct router_watch *router_watch_new(struct router *router,
                                       const struct router_interval *intervals, uint32_t count,
                                       uint64_t after, bool previous_values,
                                       const struct router_watch_events *events, void *ctx);
+/* As router_request.user; borrowed until the watch is freed. Before the first turn. */
+void router_watch_set_user(struct router_watch *watch, struct slice user);
 /* No event comes any more. Not from within one. */
 void router_watch_free(struct router_watch *watch);
 /* Asks whoever is to be asked, and tells the progress. Not from within an event. */

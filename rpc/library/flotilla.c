@@ -207,6 +207,7 @@ static enum flotilla_code report(struct flotilla *db, const struct router_txn_vi
         [ROUTER_TXN_DEADLINE] = FLOTILLA_DEADLINE,
         [ROUTER_TXN_TOO_LARGE] = FLOTILLA_TOO_LARGE,
         [ROUTER_TXN_INVALID] = FLOTILLA_INVALID,
+        [ROUTER_TXN_DENIED] = FLOTILLA_DENIED,
     };
     struct arena *arena = &db->report_arena;
     arena_reset(arena);
@@ -232,8 +233,7 @@ static enum flotilla_code report_step(struct flotilla_txn *txn, const struct rou
     if (view.outcome.state == ROUTER_TXN_COMMITTED)
         return report_invalid(txn->db, "the transaction is committed; begin another one");
     if (view.outcome.state == ROUTER_TXN_OPEN && read && read->code != ROUTER_OK) {
-        view.outcome.state =
-            read->code == ROUTER_INVALID ? ROUTER_TXN_INVALID : ROUTER_TXN_UNAVAILABLE;
+        view.outcome.state = router_txn_state_of_failure(read->code);
         view.outcome.text = read->text;
     }
     return report(txn->db, &view);

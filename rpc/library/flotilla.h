@@ -30,6 +30,7 @@ enum flotilla_code {
     FLOTILLA_DEADLINE,
     FLOTILLA_TOO_LARGE,
     FLOTILLA_INVALID,
+    FLOTILLA_DENIED, /* a permission is missing; after a plain read, the transaction is open */
 };
 
 struct flotilla_bytes {

@@ -486,8 +486,9 @@ Test(router_interactive_rules, failed_commit_says_whether_another_attempt_may_su
     static const enum router_txn_state states[] = {
         [ROUTER_INVALID] = ROUTER_TXN_INVALID,  [ROUTER_CROSS_RANGE] = ROUTER_TXN_INVALID,
         [ROUTER_BUSY] = ROUTER_TXN_UNAVAILABLE, [ROUTER_TIMEOUT] = ROUTER_TXN_UNAVAILABLE,
-        [ROUTER_UNKNOWN] = ROUTER_TXN_UNKNOWN,  [ROUTER_UNAVAILABLE] = ROUTER_TXN_UNAVAILABLE};
-    for (enum router_code code = ROUTER_INVALID; code <= ROUTER_UNAVAILABLE; code++) {
+        [ROUTER_UNKNOWN] = ROUTER_TXN_UNKNOWN,  [ROUTER_UNAVAILABLE] = ROUTER_TXN_UNAVAILABLE,
+        [ROUTER_DENIED] = ROUTER_TXN_DENIED};
+    for (enum router_code code = ROUTER_INVALID; code <= ROUTER_DENIED; code++) {
         begin();
         commit();
         fail(code);

@@ -48,7 +48,8 @@ static void turn(void) {
 
 /* Each two letters of `bounds` are an interval. */
 static void begin(const char *bounds, uint64_t after) {
-    static const struct router_watch_events events = {on_changed, on_progress, on_over, on_wake_at};
+    static const struct router_watch_events events = {
+        .changed = on_changed, .progress = on_progress, .over = on_over, .wake_at = on_wake_at};
     struct router_interval intervals[4];
     uint32_t count = 0;
     for (; *bounds; bounds += 2)

@@ -435,7 +435,8 @@ uint64_t script_last_index(const struct range_replica *replica) {
 
 const struct range_reply *script_ask(const struct range_replica *replica,
                                      struct range_request request) {
-    static struct range_session session = {send_replies, keep_session, keep_session};
+    static struct range_session session = {
+        .send = send_replies, .retain = keep_session, .release = keep_session};
     struct range_reply *reply = arena_alloc(&own.arena, sizeof(*reply));
     struct buf frame = {0};
     *reply = (struct range_reply){.code = UNANSWERED};

@@ -51,6 +51,7 @@ void range_store_refuse_frame(struct range_session *session, struct slice frame,
     session->send(session, slice_make(busy, sizeof(busy)));
 }
 
+void range_store_set_policy(struct range_store *store, struct access_policy *policy) {}
 void range_store_inline_begin(struct range_store *store) {}
 void range_store_run_inline(struct range_store *store) {}
 void range_store_inline_end(struct range_store *store) {}

@@ -1,0 +1,83 @@
+#include "range/permissions.h"
+
+#include "base/access_rows.h"
+#include "base/log.h"
+#include "txn/status_probe.h"
+
+bool range_permits_key(struct range_permission_check *check, enum access_permission permission,
+                       struct slice key) {
+    check->missing = permission;
+    check->is_span = false;
+    check->key = key;
+    return access_allows_key(check->policy, check->user, permission, key);
+}
+
+bool range_permits_span(struct range_permission_check *check, enum access_permission permission,
+                        struct slice start, struct slice end) {
+    check->missing = permission;
+    check->is_span = true;
+    check->key = start;
+    check->end = end;
+    return access_allows_span(check->policy, check->user, permission, start, end);
+}
+
+/* A lock keeps writers out, so only a writer may take it. Its holder may always give it back. */
+bool range_permits_get(struct range_permission_check *check, const struct slice *keys,
+                       uint32_t key_count, const struct range_claim *claim) {
+    if (claim && claim->action == RANGE_CLAIM_RELEASE) return true;
+    for (uint32_t i = 0; i < key_count; i++)
+        if (!range_permits_key(check, claim ? ACCESS_WRITE : ACCESS_READ, keys[i])) return false;
+    return true;
+}
+
+/* What needs no permission still leaves a request record, so the user must exist. */
+static bool user_exists(const struct range_permission_check *check) {
+    return access_rows_of(check->policy, ACCESS_ROW_USER, check->user).count > 0;
+}
+
+static bool permits_guard(struct range_permission_check *check, const struct txn_guard *guard,
+                          struct slice request_id) {
+    if (guard->end.len > 0) return range_permits_span(check, ACCESS_READ, guard->key, guard->end);
+    if (guard->kind == TXN_GUARD_ANCHOR && slice_equal(guard->key, request_id) &&
+        user_exists(check))
+        return true;
+    return range_permits_key(check, ACCESS_READ, guard->key);
+}
+
+/* The outcome of an insert or an add, even of one in escrow, tells about the value. */
+static bool permits_op(struct range_permission_check *check, const struct txn_op *op) {
+    bool blind = op->kind == TXN_OP_PUT || op->kind == TXN_OP_DELETE;
+    return range_permits_key(check, ACCESS_WRITE, op->key) &&
+           (blind || range_permits_key(check, ACCESS_READ, op->key));
+}
+
+bool range_permits_command(struct range_permission_check *check,
+                           const struct txn_command *command) {
+    /* A user who has lost a permission can still learn what became of an earlier write. */
+    if (command->request_id.len > 0 && txn_is_status_probe(command) && user_exists(check))
+        return true;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (!permits_op(check, &command->ops[i])) return false;
+    for (uint32_t i = 0; i < command->guard_count; i++)
+        if (!permits_guard(check, &command->guards[i], command->request_id)) return false;
+    return true;
+}
+
+void range_denial_describe(const struct range_permission_check *check, struct buf *out) {
+    buf_printf(out, "user %.*s lacks the permission %s on ", (int)check->user.len,
+               (const char *)check->user.data, access_permission_name(check->missing));
+    if (!check->is_span)
+        buf_printf(out, "key %s", log_bytes(check->key));
+    else if (check->key.len == 0 && check->end.len == 0)
+        buf_printf(out, "the whole cluster");
+    else
+        buf_printf(out, "all of [%s, %s)", log_bytes(check->key),
+                   check->end.len > 0 ? log_bytes(check->end) : "end");
+    buf_printf(out, "; an administrator can grant it with `flotilla admin role`");
+}
+
+struct audit_event range_denial_event(const struct range_permission_check *check) {
+    return (struct audit_event){.kind = AUDIT_REFUSAL,
+                                .detail = slice_from_text(access_permission_name(check->missing)),
+                                .key = check->key};
+}

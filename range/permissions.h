@@ -1,0 +1,41 @@
+/* Which permissions a request needs (docs/security.md, "Permissions on keys"). Routers and nodes
+ * both decide by these functions.
+ *
+ * Threads: any. All slices are borrowed for as long as the check is used. */
+#ifndef FLOTILLA_RANGE_PERMISSIONS_H
+#define FLOTILLA_RANGE_PERMISSIONS_H
+
+#include "base/access.h"
+#include "base/audit.h"
+#include "range/claim.h"
+#include "txn/command.h"
+
+/* Said with UNAVAILABLE: a server that has no policy yet cannot tell what is allowed. */
+#define RANGE_NO_POLICY "this server has not heard the users from placement yet; ask again"
+
+struct range_permission_check {
+    const struct access_policy *policy;
+    struct slice user;
+    /* ---- after a function below has returned false: what is missing ---- */
+    enum access_permission missing;
+    bool is_span; /* on [key, end), else on the key */
+    struct slice key, end;
+};
+
+bool range_permits_key(struct range_permission_check *check, enum access_permission permission,
+                       struct slice key);
+/* An empty `end`: no end. */
+bool range_permits_span(struct range_permission_check *check, enum access_permission permission,
+                        struct slice start, struct slice end);
+/* These two assume that the request id is the user's own (rpc/security/kv_access.h).
+ * `claim` NULL: the keys are read. */
+bool range_permits_get(struct range_permission_check *check, const struct slice *keys,
+                       uint32_t key_count, const struct range_claim *claim);
+bool range_permits_command(struct range_permission_check *check, const struct txn_command *command);
+
+/* Appends a sentence for the user. It holds nothing that was not in the check. */
+void range_denial_describe(const struct range_permission_check *check, struct buf *out);
+/* Without principal, address and action. */
+struct audit_event range_denial_event(const struct range_permission_check *check);
+
+#endif

@@ -1,0 +1,228 @@
+#!/usr/bin/python3
+"""Permissions on keys, by every way to them. Ada and Bob share a/ and z/, which lie in different
+ranges. The keys under s/ are root's alone."""
+
+import json
+import os
+import pathlib
+import queue
+import subprocess
+import sys
+import unittest
+
+import cluster
+from cluster import Cluster, wait_until
+from proxy import Proxy
+
+c = kv = services = example = root = ada = bob = None
+DENIED = 7  # gRPC's PERMISSION_DENIED
+EXIT_DENIED = 5
+
+
+def connect(user, address=None):
+    return services.KeyValueStub(example.connect(address or c.router_address, c.certs(user)))
+
+
+def failure(action):
+    """(code, text), or None."""
+    try:
+        action()
+    except example.grpc.RpcError as error:
+        return error.code().value[0], error.details()
+    return None
+
+
+def get(store, key):
+    return store.Get(kv.GetRequest(key=key), timeout=30).value
+
+
+def put(store, key, value=b"1", request_id=b""):
+    return store.Put(kv.PutRequest(key=key, value=value, request_id=request_id), timeout=30)
+
+
+def status(store, request_id, anchor=b""):
+    return kv.Outcome.State.Name(example.settle(store, request_id, anchor, timeout_s=5).state)
+
+
+def watch(store, start, end):
+    return store.Watch(kv.WatchRequest(intervals=[{"start": start, "end": end}]), timeout=30)
+
+
+def add_user(name, *prefixes):
+    c.issue(name, "user:" + name)
+    c.admin("user", "add", name)
+    c.admin("role", "add", name)
+    c.admin("user", "grant", name, name)
+    for prefix in prefixes:
+        c.admin("role", "grant", name, "read,write", prefix)
+    store = connect(name)
+    wait_until("the grant holds", lambda: not failure(lambda: get(store, prefixes[-1].encode())))
+    return store
+
+
+def shell(user, *arguments, text=""):
+    where = ["--router", c.router_address]
+    if arguments[0] == "admin":
+        where = ["--placement", c.placement_address]
+    done = subprocess.run([cluster.BIN, *arguments, *where, "--certs-dir", c.certs(user)],
+                          input=text, text=True, capture_output=True, timeout=60, check=False,
+                          env=cluster.environment())
+    return done.returncode, done.stderr
+
+
+def wait_audited(server, **fields):
+    def find():
+        lines = pathlib.Path(c.path(server + ".audit")).read_text().split("\n")[:-1]
+        return next((r for r in map(json.loads, lines) if fields.items() <= r.items()), None)
+    return wait_until(f"{server} has audited {fields}", find, timeout_s=10)
+
+
+def requests(key):
+    writes = [{"key": b"z/beside", "put": key}, {"key": key, "put": b"1"}]
+    return {"Get": kv.GetRequest(key=key),
+            "BatchGet": kv.BatchGetRequest(keys=[b"a/1", key]),
+            "Scan": kv.ScanRequest(start=b"a/", end=key),
+            "Put": kv.PutRequest(key=key),
+            "Delete": kv.DeleteRequest(key=key),
+            "Write": kv.WriteRequest(operations=writes)}
+
+
+class Keys(unittest.TestCase):
+    def test_every_method_is_checked_and_audited(self):
+        at_node = connect("ada", f"127.0.0.1:{c.nodes[0].port}")
+        for server, store in ("router", ada), ("node", at_node):
+            for name, request in requests(b"a/1").items():
+                getattr(store, name)(request, timeout=30)
+            for name, request in requests(b"s/1").items():
+                self.assertEqual(failure(lambda: getattr(store, name)(request))[0], DENIED, name)
+            self.assertEqual(failure(lambda: next(watch(store, b"a/", b"")))[0], DENIED)
+            for name in *requests(b""), "Watch":
+                record = wait_audited(server, kind="refusal", principal="user:ada",
+                                      action="/flotilla.v1.KeyValue/" + name)
+                self.assertNotIn("s/1", str(record))
+        self.assertEqual((get(root, b"s/1"), get(root, b"z/beside")), (b"secret", b"a/1"))
+
+    def test_nothing_tells_whether_a_key_exists(self):
+        def answers(key):
+            probe = kv.WriteRequest(request_id=b"probe", operations=[{"key": key, "remove": {}}],
+                                    guards=[{"key": key, "exists": e} for e in (True, False)])
+            return str((failure(lambda: get(ada, key)), ada.Write(probe))).replace(key.decode(), "")
+        self.assertEqual(answers(b"s/1"), answers(b"s/2"))
+
+    def test_open_streams_follow_a_lost_permission(self):
+        eve = add_user("eve", "e/", "y/")
+        calls = queue.SimpleQueue()
+        replies = eve.Pipe(iter(calls.get, None), timeout=60)
+        self.addCleanup(calls.put, None)
+
+        def piped():
+            calls.put(kv.PipeRequest(calls=[{"get": {"key": b"y/1"}}]))
+            return next(replies).replies[0].code
+        put(eve, b"y/1", request_id=b"before")
+        events = watch(eve, b"y/", b"y0")
+        next(events)
+        self.assertEqual(piped(), 0)
+        with example.Transaction(eve) as txn:
+            for key in b"e/2", b"y/2":
+                txn.get(key, for_update=True)
+                txn.write(key, put=b"1")
+            c.nodes[0].pause()  # so that it is the router that notices
+            try:
+                c.admin("role", "revoke", "eve", "read,write", "y/")
+                self.assertEqual(failure(lambda: list(events))[0], DENIED)
+                self.assertEqual(piped(), DENIED)
+                self.assertRaisesRegex(example.Failed, "DENIED.*lacks", txn.commit)
+            finally:
+                c.nodes[0].resume()
+        self.assertEqual(get(root, b"e/2"), b"")
+        self.assertEqual(status(eve, b"before", b"y/1"), "COMMITTED")
+
+    def test_the_node_refuses_what_a_router_with_an_old_policy_allows(self):
+        add_user("old", "d/", "x/")
+        port, proxy_port = cluster.free_port(), cluster.free_port()
+        proxy = Proxy(proxy_port, c.placement.port)
+        router = cluster.Process("router2", c.directory, [
+            "router", "--listen", f"127.0.0.1:{port}", "--placement", f"127.0.0.1:{proxy_port}",
+            "--certs-dir", c.certs("router")], port).start()
+        self.addCleanup(router.kill)
+        old = connect("old", f"127.0.0.1:{port}")
+        both = kv.WriteRequest(operations=[{"key": key, "add": {"delta": 1}} for key in (b"d/", b"x/")])
+        wait_until("it serves", lambda: not failure(lambda: get(old, b"x/")))
+        old.Write(both, timeout=30)
+        proxy.cut(router.child.pid)
+        c.admin("role", "revoke", "old", "read,write", "x/")
+        wait_until("the node refuses", lambda: failure(lambda: get(old, b"x/")), timeout_s=10)
+        self.assertEqual(failure(lambda: old.Write(both, timeout=30))[0], DENIED)
+        self.assertEqual(failure(lambda: next(watch(old, b"x/", b"x0")))[0], DENIED)
+        self.assertEqual(get(old, b"d/"), b"1")
+        for action in "range get", "range write", "range watch":
+            wait_audited("node", kind="refusal", principal="user:old", action=action)
+
+
+class RequestIds(unittest.TestCase):
+    def test_of_writes_are_each_users_own(self):
+        for request_id in b"short", b"l" * 64, b"l" * 63 + b"m", b"a/id":
+            self.assertFalse(put(ada, b"a/id", request_id=request_id).replayed)
+            self.assertEqual(status(bob, request_id, b"a/id"), "ABORTED")
+            self.assertEqual(status(ada, request_id, b"a/id"), "COMMITTED")
+            self.assertTrue(put(ada, b"a/id", request_id=request_id).replayed)
+            self.assertFalse(put(root, b"a/id", request_id=request_id).replayed)
+        self.assertIn("limit is 64", failure(lambda: put(ada, b"a/id", request_id=b"l" * 65))[1])
+
+    def test_of_transactions_are_each_users_own(self):
+        def count(txn):
+            for key in b"a/count", b"z/count":
+                txn.write(key, put=(txn.get(key, for_update=True) or b"") + b"x")
+        self.assertEqual(status(bob, b"s/1"), "ABORTED")
+        for _ in range(2):
+            # Were its locks under another id than its commit, it would wait for itself.
+            example.run(ada, count, request_id=b"s/1")
+        self.assertEqual(get(ada, b"z/count"), b"x")
+        self.assertEqual((status(ada, b"s/1"), status(bob, b"s/1")), ("COMMITTED", "ABORTED"))
+
+
+class Programs(unittest.TestCase):
+    def test_exit_codes(self):
+        for command in ("get s/1", "put s/1 x", "delete s/1", "scan", "watch s/1", "txn"):
+            code, text = shell("ada", *command.split(), text="put s/1 x\ncommit\n")
+            self.assertEqual(code, EXIT_DENIED, (command, text))
+            self.assertIn("user ada lacks the permission", text)
+            self.assertEqual(shell("router", *command.split(), text="get a\n")[0], EXIT_DENIED)
+        self.assertEqual(shell("ada", "txn", text="get s/1\n")[0], EXIT_DENIED)
+        self.assertEqual(shell("ada", "txn", text="get a/1\nput z/1 x\ncommit\n")[0], 0)
+
+    def test_the_example(self):
+        put(ada, b"a/account", b"5")
+        subprocess.run([example.__file__, c.router_address, "a/account", "z/account", "3",
+                        c.certs("ada")], env={"PYTHONPATH": c.path("generated")}, check=True)
+        self.assertEqual(get(ada, b"z/account"), b"3")
+
+    def test_range_commands_need_admin_on_their_keys(self):
+        store = add_user("ops", "p/")
+        c.admin("user", "grant", "ops", "monitor")
+        c.admin("role", "grant", "ops", "admin", "o/")
+        wait_until("ops may split", lambda: shell("ops", "admin", "range", "split", "--key", "o/5")[0] == 0)
+        wait_audited("node", kind="admin", principal="user:ops", action="range split")
+        self.assertIn("lacks the permission admin", shell("ops", "admin", "range", "split", "--key", "p/5")[1])
+        wait_audited("node", kind="refusal", principal="user:ops", action="range split")
+        self.assertEqual(failure(lambda: get(store, b"o/5"))[0], DENIED)
+
+
+def main():
+    global c, kv, services, example, root, ada, bob
+    c = Cluster(nodes=1, split_keys="m", secure=True)
+    c.router.arguments += ["--audit-log", c.path("router.audit")]
+    c.nodes[0].arguments += ["--audit-log", c.path("node.audit")]
+    with c:
+        kv, services = cluster.generated_client(c.directory)
+        sys.dont_write_bytecode = True
+        sys.path.insert(0, os.path.join(cluster.ROOT, "examples"))
+        import transfer as example
+        root, ada, bob = connect("root"), add_user("ada", "a/", "z/"), add_user("bob", "a/", "z/")
+        put(root, b"s/1", b"secret")
+        assert unittest.main(exit=False).result.wasSuccessful()
+        assert c.router.stop() == 0 and c.nodes[0].stop() == 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
