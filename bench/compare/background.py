@@ -34,9 +34,3 @@ def load(wanted=True, loops=None, nice=NICE):
         for child in children:
             child.kill()
             child.wait()
-
-
-def only_beside(rounds):
-    """The figures that were made beside the load, under the systems' own names."""
-    return [{name.removesuffix(SUFFIX): figures for name, figures in one_round.items() if name.endswith(SUFFIX)}
-            for one_round in rounds]

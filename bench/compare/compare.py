@@ -41,6 +41,9 @@ def parse_arguments():
     parser.add_argument("--neighbours", action="store_true",
                         help="measure everything twice: alone, and beside one nice-15 compute loop per processor; "
                         "exit code 1 when a row falls below half of its quiet ratio")
+    parser.add_argument("--tls", action="store_true",
+                        help="measure both systems with mutual TLS too; exit code 1 when a row falls below "
+                        f"{report.TLS_SHARE_MIN} of its plaintext ratio")
     parser.add_argument("--with", dest="others", choices=["postgresql"], action="append", default=[],
                         help="a third system, for the loads that it has")
     parser.add_argument("--ranges", type=int, help="that Flotilla begins with; default 1, its own")
@@ -148,7 +151,7 @@ def plan(groups, settings, chosen_systems, neighbours):
         for group in groups:
             for beside in (False, True) if neighbours else (False,):
                 for system_class in chosen_systems:
-                    if system_class.name in group.systems:
+                    if system_class.name in group.systems and not (beside and system_class.tls):
                         yield number, group, system_class, beside
 
 
@@ -156,7 +159,7 @@ def run_all(steps, settings, pieces, data, keep_going):
     failures = 0
     began = time.monotonic()
     for number, group, system_class, beside in steps:
-        name = system_class.name + (background.SUFFIX if beside else "")
+        name = system_class.name + (systems.TLS_SUFFIX if system_class.tls else background.SUFFIX if beside else "")
         if pieces.has(group.name, number, name):
             continue
         passed_s = time.monotonic() - began
@@ -217,11 +220,13 @@ def write_results(out, pieces, settings):
     with open(os.path.join(out, "compare.md"), "w", encoding="utf-8") as file:
         file.write(report.text(rounds, about, plain, drawn))
     print(report.target_table(rounds, plain))
+    for part in report.tls_parts(rounds, plain):
+        print(f"\n{part}")
     fallen = report.fallen_rows(rounds, plain)
     for row in fallen:
         say(f"beside the load less than half of its quiet ratio: {row}")
     print(json.dumps({**report.summary(rounds, plain), "out": os.path.relpath(out, ROOT)}))
-    return fallen
+    return fallen + report.fallen_with_tls(rounds, plain)
 
 
 def main():
@@ -240,6 +245,7 @@ def main():
     kind = "quick-pieces" if arguments.quick else "pieces"
     pieces = Pieces(os.path.join(arguments.work, kind), settings, arguments.resume)
     chosen_systems = [*systems.SYSTEMS.values(), *[postgresql.Postgresql for name in arguments.others[:1]]]
+    chosen_systems += systems.WITH_TLS if arguments.tls else ()
     steps = plan(groups, settings, chosen_systems, arguments.neighbours)
     try:
         failures = run_all(steps, settings, pieces, data, arguments.keep_going)

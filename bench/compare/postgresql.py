@@ -53,6 +53,7 @@ class Postgresql:
     """`synchronous_standby_names = 'ANY 1 (s2, s3)'`, everything else as Debian's defaults."""
 
     name = "postgresql"
+    tls = False
 
     def __init__(self, directory, cuts=""):
         del cuts  # it is one server

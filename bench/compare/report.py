@@ -4,10 +4,12 @@ from dataclasses import dataclass
 from statistics import median
 
 import background
+from systems import TLS_SUFFIX
 
 SYSTEM_NAMES = ("etcd", "flotilla", "postgresql")
 # Beside other load a row must keep this share of its quiet ratio (where less is better: not more than its inverse).
 BESIDE_SHARE_MIN = 0.5
+TLS_SHARE_MIN = 0.8  # the same with TLS, of its plaintext ratio
 
 
 # ---- statistics -------------------------------------------------------------------------------------
@@ -176,7 +178,7 @@ def target_table(rounds, settings):
 
 @dataclass
 class Pair:
-    """A row, alone and beside the load."""
+    """A row, alone and beside the load; or in plaintext and with TLS."""
 
     workload: str
     quiet: Spread
@@ -185,15 +187,21 @@ class Pair:
     kept: bool
 
 
-def pairs(rounds, settings):
+def variant(rounds, suffix):
+    """The figures that were made beside the load or with TLS, under the systems' own names."""
+    return [{name.removesuffix(suffix): figures for name, figures in one_round.items() if name.endswith(suffix)}
+            for one_round in rounds]
+
+
+def pairs(rounds, settings, suffix=background.SUFFIX, share_min=BESIDE_SHARE_MIN):
     """Rows that have both ratios."""
     found = []
     for target in targets(settings):
-        quiet, beside = target.row(rounds)["ratio"], target.row(background.only_beside(rounds))["ratio"]
+        quiet, beside = target.row(rounds)["ratio"], target.row(variant(rounds, suffix))["ratio"]
         if not quiet or not beside:
             continue
         share = beside.median / quiet.median if target.at_least else quiet.median / beside.median
-        found.append(Pair(target.text, quiet, beside, share, share >= BESIDE_SHARE_MIN))
+        found.append(Pair(target.text, quiet, beside, share, share >= share_min))
     return found
 
 
@@ -201,10 +209,41 @@ def fallen_rows(rounds, settings):
     return [pair.workload for pair in pairs(rounds, settings) if not pair.kept]
 
 
-def beside_table(rounds, settings):
+def pair_table(found, *titles):
     rows = [[pair.workload, with_range(pair.quiet), with_range(pair.beside), number(pair.share),
-             "kept" if pair.kept else "**fallen**"] for pair in pairs(rounds, settings)]
-    return table(["workload", "ratio alone", "ratio beside the load", "share kept", ""], rows)
+             "kept" if pair.kept else "**fallen**"] for pair in found]
+    return table(["workload", *titles, "share kept", ""], rows)
+
+
+def beside_table(rounds, settings):
+    return pair_table(pairs(rounds, settings), "ratio alone", "ratio beside the load")
+
+
+# ---- with TLS -----------------------------------------------------------------------------------------
+
+
+def tls_pairs(rounds, settings):
+    return pairs(rounds, settings, TLS_SUFFIX, TLS_SHARE_MIN)
+
+
+def fallen_with_tls(rounds, settings):
+    return [pair.workload for pair in tls_pairs(rounds, settings) if not pair.kept]
+
+
+def tls_parts(rounds, settings):
+    """Nothing unless it was measured."""
+    def cpu_us(system):
+        return with_range(spread([figure(r, system, ["put-256"], "server_cpu_us") for r in rounds]))
+
+    found = tls_pairs(rounds, settings)
+    return found and [
+        "## With TLS",
+        "Mutual TLS on every connection of both systems, in turns with the plaintext runs. A row must keep "
+        f"{TLS_SHARE_MIN:g} of its plaintext ratio.",
+        pair_table(found, "ratio in plaintext", "ratio with TLS"),
+        table(["server CPU µs per put, 256 clients", "plaintext", "TLS"],
+              [[system, cpu_us(system), cpu_us(system + TLS_SUFFIX)] for system in ("etcd", "flotilla")]),
+        "### Every load, with TLS", detail_table(variant(rounds, TLS_SUFFIX))]
 
 
 # ---- beside PostgreSQL --------------------------------------------------------------------------------
@@ -302,7 +341,7 @@ def beside_parts(rounds, settings):
             f"The same beside one nice-{background.NICE} compute loop per processor, for both systems, in turns with the "
             f"quiet runs. A row keeps at least {BESIDE_SHARE_MIN:g} of its quiet ratio.",
             beside_table(rounds, settings),
-            "### Every load, beside it", detail_table(background.only_beside(rounds))]
+            "### Every load, beside it", detail_table(variant(rounds, background.SUFFIX))]
 
 
 def postgresql_parts(rounds):
@@ -313,7 +352,7 @@ def postgresql_parts(rounds):
              "A primary and two standbys, `synchronous_standby_names = 'ANY 1 (s2, s3)'`, loaded by pgbench with two threads. "
              "A reservation is one call of a function that adds within the limit and inserts the row; a put is an upsert.",
              quiet]
-    busy = postgresql_table(background.only_beside(rounds))
+    busy = postgresql_table(variant(rounds, background.SUFFIX))
     return [*parts, "Beside the load:", busy] if busy else parts
 
 
@@ -332,6 +371,7 @@ def text(rounds, machine, settings, charts=()):
         target_table(rounds, settings),
         *[f"![{title}]({name})" for name, title in charts],
         *beside_parts(rounds, settings),
+        *tls_parts(rounds, settings),
         *postgresql_parts(rounds),
         "## Every load", detail_table(rounds),
         "## Fail-over, restart, memory", single_table(rounds),
@@ -355,4 +395,4 @@ def summary(rounds, settings):
         rows = {name: {**row, "beside": rows_beside.get(name)} for name, row in rows.items()}
     return {"targets_met": sum(row["met"] for row in rows.values()), "targets_measured": len(rows),
             "targets": len(targets(settings)), "fallen_beside": fallen_rows(rounds, settings),
-            "rows": rows}
+            "fallen_with_tls": fallen_with_tls(rounds, settings), "rows": rows}

@@ -9,12 +9,14 @@ import json
 import os
 import shutil
 import socket
+import ssl
 import urllib.request
 
 import cluster
 from cluster import Cluster, Process, free_port, wait_until
 
 MEMBERS = 3
+TLS_SUFFIX = "+tls"  # of a system's name, in pieces and figures that were made with TLS
 
 
 class Etcd:
@@ -23,17 +25,20 @@ class Etcd:
     name = "etcd"
     program = "/usr/bin/etcd"
     quota_bytes = 8 << 30
+    tls = False
+    scheme = "http"
+    context = None  # of TLS, for asking its status
 
     def __init__(self, directory, cuts=""):
         del cuts  # it is one group
         os.makedirs(directory)
         self.directory = directory
         self.ports = [(free_port(), free_port()) for _ in range(MEMBERS)]
-        peers = ",".join(f"m{i + 1}=http://127.0.0.1:{peer}" for i, (_, peer) in enumerate(self.ports))
+        peers = ",".join(f"m{i + 1}={self.scheme}://127.0.0.1:{peer}" for i, (_, peer) in enumerate(self.ports))
         self.members = [self._member(i, peers) for i in range(MEMBERS)]
 
     def _member(self, index, peers):
-        client, peer = (f"http://127.0.0.1:{port}" for port in self.ports[index])
+        client, peer = (f"{self.scheme}://127.0.0.1:{port}" for port in self.ports[index])
         name = f"m{index + 1}"
         return Process(f"etcd-{name}", self.directory, [
             "--name", name, "--data-dir", os.path.join(self.directory, name),
@@ -55,9 +60,9 @@ class Etcd:
     def _status(self, index):
         """None while the member does not answer."""
         request = urllib.request.Request(
-            f"http://127.0.0.1:{self.ports[index][0]}/v3/maintenance/status", data=b"{}")
+            f"{self.scheme}://127.0.0.1:{self.ports[index][0]}/v3/maintenance/status", data=b"{}")
         try:
-            with urllib.request.urlopen(request, timeout=1.0) as answer:
+            with urllib.request.urlopen(request, timeout=1.0, context=self.context) as answer:
                 return json.load(answer)
         except (OSError, ValueError):
             return None
@@ -122,11 +127,13 @@ class Flotilla:
     """Placement, three nodes and a router, with their defaults."""
 
     name = "flotilla"
+    tls = False
 
     def __init__(self, directory, cuts="", node_options=()):
         os.makedirs(directory)
         self.directory = directory
-        self.cluster = Cluster(nodes=MEMBERS, split_keys=cuts, directory=directory, node_options=node_options)
+        self.cluster = Cluster(nodes=MEMBERS, split_keys=cuts, directory=directory, node_options=node_options,
+                               secure=self.tls)
         self.members = self.cluster.nodes
 
     def start(self):
@@ -171,7 +178,44 @@ class Flotilla:
         self.cluster.close()
 
 
+class EtcdWithTls(Etcd):
+    """Mutual TLS for clients and peers, with certificates of the same kind as Flotilla's. Its users and
+    roles stay off, which is in its favour."""
+
+    tls = True
+    scheme = "https"
+
+    def __init__(self, directory, cuts=""):
+        super().__init__(directory, cuts)
+        server, self.client = os.path.join(directory, "server"), os.path.join(directory, "client")
+        for command in (["create-ca"], ["create-node", "node:etcd", "--certs-dir", server],
+                        ["create-client", "root", "--certs-dir", self.client]):
+            code, _, error = cluster.run(["cert", *command, "--ca-dir", os.path.join(directory, "ca")])
+            assert code == 0, error
+        for member in self.members:
+            for side in ("--", "--peer-"):
+                member.arguments += [f"{side}cert-file={server}/tls.crt", f"{side}key-file={server}/tls.key",
+                                     f"{side}trusted-ca-file={server}/ca.crt", f"{side}client-cert-auth"]
+        self.context = ssl.create_default_context(cafile=f"{self.client}/ca.crt")
+        self.context.load_cert_chain(f"{self.client}/tls.crt", f"{self.client}/tls.key")
+
+    def options(self):
+        return [*super().options(), "--certs-dir", self.client]
+
+
+class FlotillaWithTls(Flotilla):
+    """Mutual TLS on every port; the load is the user root's."""
+
+    tls = True
+
+    def start(self):
+        for process in self.cluster.processes():
+            process.arguments.append("--core-dumps")  # else only root may read /proc/PID/io
+        return super().start()
+
+
 SYSTEMS = {system.name: system for system in (Etcd, Flotilla)}
+WITH_TLS = (EtcdWithTls, FlotillaWithTls)
 
 
 def cuts(workload, ranges, **sizes):

@@ -206,6 +206,16 @@ class BesideOtherLoad(unittest.TestCase):
         self.assertIsNotNone(children[0].returncode)
 
 
+class WithTls(unittest.TestCase):
+    def test_a_row_must_keep_four_fifths_of_its_plaintext_ratio(self):
+        def rounds(per_s):
+            rates = {"etcd": 10, "flotilla": 50, "etcd+tls": 5, "flotilla+tls": per_s}
+            return [{name: {"put-256": load_figures(rate)} for name, rate in rates.items()}]
+        self.assertEqual(report.fallen_with_tls(rounds(20), SETTINGS), [])
+        self.assertEqual(len(report.fallen_with_tls(rounds(19.9), SETTINGS)), 1)
+        self.assertIn("**fallen**", report.text(rounds(19.9), {}, SETTINGS))
+
+
 class Postgresql(unittest.TestCase):
     def load(self, name):
         settings = workloads.Settings()
