@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -27,6 +28,10 @@ void secret_done(struct secret *secret) {
     explicit_bzero(secret->data, secret->cap);
     ASSERT(munmap(secret->data, secret->cap) == 0);
     *secret = (struct secret){0};
+}
+
+void secret_forbid_core_dumps(void) {
+    ASSERT(prctl(PR_SET_DUMPABLE, 0L, 0L, 0L, 0L) == 0);
 }
 
 static enum status unreadable(const char *path, struct buf *error) {

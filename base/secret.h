@@ -30,4 +30,8 @@ static inline struct slice slice_from_secret(const struct secret *secret) {
 enum status secret_read_file(const char *path, struct buf *error,
                              struct secret *ret_secret) MUST_CHECK;
 
+/* gRPC and OpenSSL copy keys into ordinary memory. After this the process leaves no core file at
+ * all, and only root may attach a debugger to it. */
+void secret_forbid_core_dumps(void);
+
 #endif

@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "cmd/admin.h"
 #include "cmd/admin_ask.h"
+#include "cmd/admin_security.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "range/replica_goal.h"
@@ -94,6 +95,7 @@ static void node_answered(void *ctx, const struct rpc_status *status,
         return;
     }
     asked->ok = true;
+    admin_security_add(asked->command->json, slice_from_text(asked->address));
     asked->state = admin_node_state(node);
     if (node->state != RPC_NODE_SERVING) buf_printf(&asked->problem, "it is %s", asked->state);
     if (!asked->command->options.node[0]) return;
@@ -177,6 +179,11 @@ static void members_came(void *ctx, enum status status, struct slice text,
     for (uint32_t i = 0; list && list->serves && i < list->count; i++)
         silent += !list->members[i].alive;
     json_add_u64(command->json, "members_silent", silent);
+    for (uint32_t i = 0; list && i < list->count; i++) {
+        const struct placement_member_status *member = &list->members[i];
+        if (member->alive || member->member_id == list->self)
+            admin_security_add(command->json, member->address);
+    }
 }
 
 /* A member that does not lead tells what it knows, and has no map. */
@@ -279,6 +286,7 @@ static void run_cluster(struct status_command *command, struct admin_last_look *
                           asked->ok && asked->problem.len == 0);
     }
     struct buf verdict = {0};
+    admin_security_report(command->loop, ASK_TIMEOUT_US_MAX, command->json, &verdict);
     admin_judge_health(command->json, rpc_loop_now_us(command->loop) / 1000, last, &verdict);
     if (command->options.json) {
         print_json(command);
@@ -314,7 +322,11 @@ static void run_nodes(struct status_command *command) {
             printf("node at %s does NOT ANSWER: %.*s\n", asked->address, (int)asked->problem.len,
                    (const char *)asked->problem.data);
     }
-    if (command->options.json) print_json(command);
+    admin_security_report(command->loop, ASK_TIMEOUT_US_MAX, command->json, &command->text);
+    if (command->options.json)
+        print_json(command);
+    else if (command->text.len > 0)
+        printf("%.*s", (int)command->text.len, (const char *)command->text.data);
 }
 
 /* ---- the command ---- */

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "base/secret.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "rpc/security/authority.h"
@@ -311,6 +312,7 @@ static int run(const struct config_table *table, cert_action_fn *action, int arg
     struct buf error = {0};
     enum common_load loaded = common_load(table, argument_count, arguments, &options, NULL);
     if (loaded != COMMON_GO_ON) return loaded == COMMON_USAGE ? CMD_USAGE : CMD_OK;
+    secret_forbid_core_dumps();
     enum status status = action(&options, &error);
     if (status) common_complain(table->command, &error);
     buf_done(&error);

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/secret.h"
 #include "cmd/commands.h"
 
 #define NESTING_LOOKED_AT 2u
@@ -39,6 +40,8 @@ static enum status apply_common(const struct common_options *common, const char 
     }
     log_set_level(level);
     log_set_user_keys(common->log_user_keys);
+    const char *certs_dir = common->security.certs_dir;
+    if (certs_dir && certs_dir[0] && !common->security.core_dumps) secret_forbid_core_dumps();
     if (common->batch_scheduling) prefer_batches();
     return STATUS_OK;
 }

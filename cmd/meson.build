@@ -1,5 +1,5 @@
 cmd_sources = files(
-  'admin.c', 'admin_ask.c', 'admin_health.c',
+  'admin.c', 'admin_ask.c', 'admin_health.c', 'admin_security.c',
   'admin_members.c', 'admin_placement.c', 'admin_contention.c', 'admin_ranges.c', 'advertise.c', 'admin_replicas.c', 'admin_split.c', 'admin_status.c', 'admin_status_node.c', 'bench.c', 'bench_hot_issuer.c', 'bench_key_value.c',
   'bench_limits.c', 'bench_overload.c', 'bench_raft.c', 'bench_stages.c', 'bench_timestamps.c',
   'cert.c', 'child.c', 'cluster_root.c', 'commands.c', 'common.c', 'confirm.c', 'daemon.c', 'delete.c',

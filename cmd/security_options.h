@@ -14,6 +14,7 @@ struct security_options {
     char *certs_dir;
     char *user, *password_file; /* of clients */
     bool insecure;
+    bool core_dumps;
     char *tls_mode;                /* of servers; else NULL */
     bool insecure_listen_anywhere; /* of servers */
 };
@@ -29,6 +30,8 @@ struct security_options {
                         "as a client, log in by password; --certs-dir then needs ca.crt only"),    \
         SECURITY_OPTION(at, "password-file", CONFIG_TEXT, password_file, "",                       \
                         "its first line is the password of --user; default: ask at the terminal"), \
+        SECURITY_OPTION(at, "core-dumps", CONFIG_BOOL, core_dumps, "false",                        \
+                        "with --certs-dir: allow core files, which reveal the key"),               \
         SECURITY_OPTION(at, "insecure", CONFIG_BOOL, insecure, "false",                            \
                         "permit plaintext, in which nobody is authenticated")
 

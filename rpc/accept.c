@@ -12,6 +12,7 @@
  *    to accept and close whoever waits: he is refused, instead of waiting for nothing.
  *  - Errors of the peer's (it hung up meanwhile) are the next one's chance.
  *  - Plaintext at a port that takes TLS too goes another way (security/dual_port.h).
+ *  - A crowd is let in a few at a time (security/pacing.h, which makes its own edge).
  *
  * The core polls by edges: it must be told "nothing there" only when that is so, else who waits is
  * noticed only when the next one comes. */
@@ -30,6 +31,7 @@
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
 #include "rpc/security/dual_port.h"
+#include "rpc/security/pacing.h"
 #include "rpc/security/unauthenticated.h"
 
 static _Atomic int held_back = -1;
@@ -111,6 +113,7 @@ __attribute__((used)) int accept4(int listener, struct sockaddr *address, sockle
     /* It is gone when another thread took its place between the two steps of refuse_one. */
     rpc_accept_prepare();
     for (uint32_t refused = 0; refused < RPC_REFUSALS_PER_TURN; refused++) {
+        if (rpc_pacing_defers_accept(listener)) break;
         if (address_len) *address_len = room;
         int fd = accept_raw(listener, address, address_len, flags);
         if (fd >= 0 && (uint32_t)fd < descriptors_connection_end()) {

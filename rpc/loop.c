@@ -21,6 +21,7 @@
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
 #include "rpc/security/authenticate.h"
+#include "rpc/security/tls_failures.h"
 #include "rpc/security/tls_internal.h"
 
 /* How long rpc_loop_free waits for the core to give everything back. */
@@ -54,6 +55,7 @@ static void wake_done(struct rpc_tag *tag, bool ok) {
 
 /* The core's complaints repeat what calls and the server report with more context. */
 static void log_from_core(gpr_log_func_args *args) {
+    tls_failures_note(args->message);
     log_debug("grpc", "file=%s line=%d message=\"%s\"", args->file, args->line, args->message);
 }
 

@@ -39,6 +39,8 @@ rpc_sources = files(
   'security/loopback.c',
   'security/tls.c',
   'security/tls_client.c',
+  'security/tls_failures.c',
+  'security/pacing.c',
   'security/tls_files.c',
   'security/authenticate.c',
   'security/authorize.c',

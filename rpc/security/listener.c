@@ -2,7 +2,10 @@
 
 #include <grpc/grpc_security.h>
 
+#include "rpc/metrics.h"
 #include "rpc/security/dual_port.h"
+#include "rpc/security/pacing.h"
+#include "rpc/security/tls_failures.h"
 #include "rpc/security/tls_internal.h"
 
 /* The core asks before every handshake, on any thread. */
@@ -36,6 +39,11 @@ enum status rpc_listener_bind(struct rpc_listener *listener, struct rpc_loop *lo
                    CERTIFICATE_FILE_OWN);
         return STATUS_INVALID;
     }
+    if (listener->tls) {
+        rpc_pacing_enable();
+        tls_failures_enable();
+    }
+    metric_set(&metric_rpc_insecure, rpc_tls_accepts_plaintext(listener->tls));
     grpc_server_credentials *credentials = new_credentials(listener);
     int port = grpc_server_add_http2_port(core, address, credentials);
     grpc_server_credentials_release(credentials);

@@ -23,6 +23,7 @@
 #include "base/memory.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
+#include "rpc/security/pacing.h"
 
 struct endpoint {
     char host[INET6_ADDRSTRLEN]; /* an IPv4 address as such, also on an IPv6 socket */
@@ -236,7 +237,7 @@ static ssize_t receive(int fd, struct msghdr *message, int flags) {
 
 static ssize_t receive_within_budget(struct connection *connection, struct msghdr *message,
                                      int flags) {
-    if (connection->budget_bytes == 0) {
+    if (connection->budget_bytes == 0 || rpc_pacing_defers_read(connection->fd)) {
         errno = EAGAIN;
         return -1;
     }
