@@ -1,5 +1,5 @@
 test_sources = files('abuse_test.c', 'accept_test.c', 'admission_test.c', 'cork_test.c', 'echo.c', 'certified.c', 'echo_server.c', 'handshake_test.c', 'link_test.c', 'local_session_test.c', 'loop_test.c',
-                     'standard_test.c', 'stream_test.c', 'unary_test.c')
+                     'standard_test.c', 'stream_test.c', 'unary_test.c', 'unauthenticated_test.c')
 # A peer that tests can kill; it lies next to the test program.
 rpc_echo_child = executable('rpc_echo_child', files('echo_child.c', 'certified.c', 'echo_server.c'),
                             dependencies: [rpc_dep])

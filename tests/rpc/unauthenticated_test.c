@@ -1,0 +1,56 @@
+/* The budget of a connection that has not authenticated, on a bare socket that is polled by edges
+ * as the core's are. */
+#include <arpa/inet.h>
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <stdio.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "rpc/limits.h"
+#include "rpc/security/unauthenticated.h"
+
+TestSuite(rpc_unauthenticated, .timeout = 60);
+
+static uint16_t local_port(int fd, struct sockaddr_in6 *ret_address) {
+    socklen_t len = sizeof(*ret_address);
+    cr_assert_eq(getsockname(fd, (struct sockaddr *)ret_address, &len), 0);
+    return ntohs(ret_address->sin6_port);
+}
+
+static void pause_and_resume(const char *host, const char *as_the_core_says) {
+    static uint8_t bytes[RPC_UNAUTHENTICATED_BYTES_MAX + 1];
+    struct sockaddr_in6 address = {.sin6_family = AF_INET6};
+    int listener = socket(AF_INET6, SOCK_STREAM, 0), caller = socket(AF_INET6, SOCK_STREAM, 0);
+    cr_assert_eq(inet_pton(AF_INET6, host, &address.sin6_addr), 1);
+    if (bind(listener, (struct sockaddr *)&address, sizeof(address))) cr_skip_test("no IPv6 here");
+    cr_assert_eq(listen(listener, 1), 0);
+    struct rpc_unauthenticated *set = rpc_unauthenticated_new(local_port(listener, &address));
+    cr_assert_eq(connect(caller, (struct sockaddr *)&address, sizeof(address)), 0);
+    int fd = accept(listener, NULL, NULL), poller = epoll_create1(0);
+    rpc_unauthenticated_add(fd);
+    cr_assert_eq(write(caller, bytes, sizeof(bytes)), (ssize_t)sizeof(bytes));
+    cr_assert_eq(recv(fd, bytes, sizeof(bytes), MSG_PEEK | MSG_WAITALL), (ssize_t)sizeof(bytes));
+
+    struct epoll_event event = {.events = EPOLLIN | EPOLLET};
+    struct iovec all = {bytes, sizeof(bytes)};
+    struct msghdr message = {.msg_iov = &all, .msg_iovlen = 1};
+    cr_assert_eq(epoll_ctl(poller, EPOLL_CTL_ADD, fd, &event), 0);
+    cr_assert_eq(epoll_wait(poller, &event, 1, 0), 1);
+    cr_assert_eq(recvmsg(fd, &message, 0), RPC_UNAUTHENTICATED_BYTES_MAX);
+    cr_assert(recvmsg(fd, &message, 0) == -1 && errno == EAGAIN);
+
+    char peer[64];
+    (void)snprintf(peer, sizeof(peer), "%s:%u", as_the_core_says, local_port(caller, &address));
+    rpc_unauthenticated_remove(set, peer);
+    cr_assert_eq(epoll_wait(poller, &event, 1, 0), 1);
+    cr_assert_eq(recvmsg(fd, &message, 0), 1);
+    rpc_unauthenticated_free(set);
+    cr_assert(!close(poller) && !close(fd) && !close(caller) && !close(listener));
+}
+
+Test(rpc_unauthenticated, reading_pauses_until_a_call_authenticates) {
+    pause_and_resume("::ffff:127.0.0.1", "ipv4:127.0.0.1");
+    pause_and_resume("::1", "ipv6:%5B::1%5D");
+    pause_and_resume("::1", "ipv6:[::1]");
+}
