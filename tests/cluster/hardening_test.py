@@ -174,9 +174,9 @@ class Hardening(unittest.TestCase):
             c.router.pause()
             for client in crowd:
                 client.flush()
-            answer = check.future(b"", timeout=30)
             c.router.resume()
-            answer.result()
+            self.assertTrue(selector.select(60))  # the server has begun with the crowd
+            check(b"", timeout=30)
             self.assertLess(len(selector.select(0)), len(crowd) * 0.9)
 
     def test_a_crowd_takes_no_leader(self):
