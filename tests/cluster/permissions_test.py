@@ -146,7 +146,8 @@ class Keys(unittest.TestCase):
             "--certs-dir", c.certs("router")], port).start()
         self.addCleanup(router.kill)
         old = connect("old", f"127.0.0.1:{port}")
-        both = kv.WriteRequest(operations=[{"key": key, "add": {"delta": 1}} for key in (b"d/", b"x/")])
+        both = kv.WriteRequest(operations=[{"key": key, "add": {"delta": 1}}
+                                           for key in (b"d/", b"x/")])
         wait_until("it serves", lambda: not failure(lambda: get(old, b"x/")))
         old.Write(both, timeout=30)
         proxy.cut(router.child.pid)
@@ -198,12 +199,14 @@ class Programs(unittest.TestCase):
         self.assertEqual(get(ada, b"z/account"), b"3")
 
     def test_range_commands_need_admin_on_their_keys(self):
+        def split(key):
+            return shell("ops", "admin", "range", "split", "--key", key)
         store = add_user("ops", "p/")
         c.admin("user", "grant", "ops", "monitor")
         c.admin("role", "grant", "ops", "admin", "o/")
-        wait_until("ops may split", lambda: shell("ops", "admin", "range", "split", "--key", "o/5")[0] == 0)
+        wait_until("ops may split", lambda: split("o/5")[0] == 0)
         wait_audited("node", kind="admin", principal="user:ops", action="range split")
-        self.assertIn("lacks the permission admin", shell("ops", "admin", "range", "split", "--key", "p/5")[1])
+        self.assertIn("lacks the permission admin", split("p/5")[1])
         wait_audited("node", kind="refusal", principal="user:ops", action="range split")
         self.assertEqual(failure(lambda: get(store, b"o/5"))[0], DENIED)
 
