@@ -238,6 +238,7 @@ void placement_view_merge(struct placement_view *view,
     struct placement_view_node *node = placement_view_node(view, request->node_id);
     node->seen = true;
     node->left = request->leaving;
+    node->set_back = false; /* whoever was refused, it was not the process that holds the id */
     node->beat = ++view->beats;
     node->seen_us = now_us;
     node->figures = request->figures;

@@ -128,6 +128,17 @@ Test(placement_registration, a_node_is_unfit_only_while_its_directory_is_an_old_
     cr_assert_not(group_status(&group).nodes[0].set_back);
 }
 
+/* The network may deliver the registration of a dead process after that of its successor. */
+Test(placement_registration, a_late_registration_leaves_the_running_process_fit) {
+    struct placement_register_request late = group_node(1), running = late;
+    group_start_again(&running);
+    cr_assert_eq(ask(running), STATUS_OK);
+    cr_assert_eq(ask(late), STATUS_MISMATCH);
+    call_heartbeat(
+        (struct placement_heartbeat_request){.node_id = 1, .incarnation = running.incarnation});
+    cr_assert_not(group_status(&group).nodes[0].set_back);
+}
+
 Test(placement_registration, a_new_process_is_alive_and_has_to_report_anew) {
     register_nodes(1);
     cr_assert(group_status(&group).nodes[0].alive);
