@@ -34,6 +34,8 @@ def parse_arguments():
     parser.add_argument("--rounds", type=int, default=3, help="of every time-out, in turns; default 3")
     parser.add_argument("--seconds", type=int, default=15, help="of each run beside the load; default 15")
     parser.add_argument("--loops", type=int, default=2, help="busy loops per processor, at the usual priority; default 2")
+    parser.add_argument("--disk-mib", type=int, default=0,
+                        help="also keep the disk busy: write and sync so many MiB without a pause; default 0")
     parser.add_argument("--ranges", type=int, default=16, help="default 16")
     parser.add_argument("--work", default=os.path.join(ROOT, "build", "elections"),
                         help="directory for data, removed at the end; default build/elections")
@@ -67,7 +69,8 @@ def elections_per_minute(directory, timeout_ms, arguments):
         load = workloads.Load("busy", "put", ["--keys", 100_000, "--value-bytes", 256, "--duration-s", arguments.seconds,
                                               "--warm-up-s", 1, "--no-verify"], clients=16, everywhere=True)
         before = leaders_won(system)
-        with background.load(loops=arguments.loops * os.cpu_count(), nice=0):
+        with background.load(loops=arguments.loops * os.cpu_count(), nice=0), \
+                background.busy_disk(directory, arguments.disk_mib):
             generator = measure.Generator(system, load.workload, load.arguments("flotilla", workloads.Settings()))
             figures = generator.run(60 + arguments.seconds)
         return (leaders_won(system) - before) * 60 / arguments.seconds, figures["puts_per_s"]
