@@ -96,7 +96,7 @@ def fill(system, settings, keys):
 
 def describe(figures):
     """One measurement, for the line of progress."""
-    if "per_s" not in figures:
+    if "p50_ms" not in figures or "per_s" not in figures:
         return ", ".join(f"{name} {value:,.1f}" for name, value in figures.items() if isinstance(value, (int, float)))
     text = f"{figures['per_s']:,.0f}/s, p50 {figures['p50_ms']:.2f} ms, p99 {figures['p99_ms']:.2f} ms"
     if figures.get("server_cpu_us") is not None:
