@@ -137,6 +137,7 @@ static bool round_is_full(const struct range_worker *worker) {
     if (commands_max == 0) commands_max = RANGE_APPLY_ROUND_COMMANDS;
     return worker->apply.round_commands >= commands_max ||
            worker->apply.round_bytes >= RANGE_APPLY_ROUND_BYTES ||
+           txn_apply_round_seeks(worker->apply.txn) >= RANGE_APPLY_ROUND_SEEKS ||
            txn_apply_round_steps(worker->apply.txn) >= RANGE_APPLY_ROUND_STEPS;
 }
 

@@ -140,6 +140,8 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 #define RANGE_APPLY_ROUND_BYTES (8u << 20)
 /* The same in steps of commands (txn/limits.h): rows and KiB that they look at. */
 #define RANGE_APPLY_ROUND_STEPS 16384u
+/* The same in keys that are looked up in the engine: each takes as long as dozens of steps. */
+#define RANGE_APPLY_ROUND_SEEKS 1024u
 
 /* ---- apply states (positions.h) ---- */
 #define RANGE_POSITION_SLOTS 64u /* rows that hold the states of a round each, per worker */

@@ -42,6 +42,10 @@ uint64_t txn_apply_round_steps(const struct txn_apply *apply) {
     return apply->round_steps;
 }
 
+uint32_t txn_apply_round_seeks(const struct txn_apply *apply) {
+    return apply->overlay.round_seeks;
+}
+
 uint64_t txn_apply_deletions(const struct txn_apply *apply) {
     return apply->overlay.deletions;
 }
@@ -65,6 +69,7 @@ void txn_apply_begin(struct txn_apply *apply, struct storage_batch *batch) {
     ASSERT(batch);
     apply->batch = batch;
     apply->round_steps = 0;
+    apply->overlay.round_seeks = 0;
 }
 
 void txn_apply_end(struct txn_apply *apply) {

@@ -74,6 +74,7 @@ enum status txn_overlay_load(struct txn_overlay *overlay, struct txn_overlay_key
     if (key->known) return STATUS_OK;
     struct mvcc_version version = {.kind = MVCC_DELETE};
     if (!txn_cache_get(&overlay->cache, key->node.hash, key->node.key, &version)) {
+        overlay->round_seeks++;
         enum status status =
             mvcc_get(&overlay->reader, key->node.key, MVCC_TS_MAX, &overlay->scratch, &version);
         if (status != STATUS_OK && status != STATUS_NOT_FOUND) return status;

@@ -48,6 +48,7 @@ struct txn_overlay {
     uint32_t sorted_count, sorted_cap;
     const struct txn_overlay_key *sorted_until;
     struct txn_overlay_key *staged_first, **staged_last_link;
+    uint32_t round_seeks;                          /* keys that were looked up in the engine */
     uint64_t deletions;                            /* written since it was made */
     struct txn_row_cache open_records, open_locks; /* of this round and earlier ones */
 };

@@ -117,6 +117,20 @@ Test(range_applying, a_turn_applies_so_many_bytes) {
     cr_assert_eq(range_outbox_peer(solo.worker, 2)->frame.cap / RANGE_FRAME_FLUSH_BYTES, 0);
 }
 
+Test(range_applying, a_turn_looks_up_so_many_keys) {
+    solo_start();
+    solo.peers_held = true;
+    const struct range_reply *first = solo_ask(solo_put_many('a', RANGE_APPLY_ROUND_SEEKS, NULL));
+    const struct range_reply *second = solo_ask(solo_put("h", NULL));
+    const struct range_reply *third = solo_ask(solo_put("q", NULL));
+    apply_one_turn();
+    SOLO_EXPECT(first, RANGE_REPLY_OK);
+    SOLO_EXPECT(second, SOLO_WAITS);
+    solo_turn();
+    SOLO_EXPECT(second, RANGE_REPLY_OK);
+    SOLO_EXPECT(third, RANGE_REPLY_OK);
+}
+
 Test(range_applying, a_restart_in_the_middle_of_an_entry_applies_each_command_once) {
     struct txn_op add = {.kind = TXN_OP_ADD, .key = SLICE_LITERAL("a"), .delta = 1, .maximum = 99};
     solo.config.apply_round_commands = 2;
