@@ -98,14 +98,9 @@ enum status admin_router_new(struct rpc_loop *loop, const char *placement,
 static int run_admin(const struct config_table *table, void (*run)(struct admin *admin),
                      int argument_count, char **arguments) {
     struct admin admin = {.table = table};
-    switch (common_load(table, argument_count, arguments, &admin.options, &admin.options.common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded =
+        common_load(table, argument_count, arguments, &admin.options, &admin.options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     /* The answer speaks for itself; connections coming and going do not matter here. */
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
     admin.loop = security_loop_new();

@@ -255,9 +255,9 @@ static bool check_all(struct check *check) {
 static int admin_check(int argument_count, char **arguments) {
     struct check check = {0};
     const uint64_t *counts = check.counts;
-    enum common_load load =
+    int load =
         common_load(&check_table, argument_count, arguments, &check.options, &check.options.common);
-    if (load != COMMON_GO_ON) return load == COMMON_USAGE ? CMD_USAGE : CMD_OK;
+    if (load != COMMON_GO_ON) return load;
     cJSON *json = json_object();
     check.ranges = json_add_array(json, "ranges");
     bool ok = maintenance_open(&check.session, check.options.placement) && check_all(&check);

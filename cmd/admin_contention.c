@@ -163,15 +163,9 @@ static void ask_all(struct contention *command) {
 
 static int run_contention(int argument_count, char **arguments) {
     struct contention command = {0};
-    switch (common_load(&contention_table, argument_count, arguments, &command.options,
-                        &command.options.common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded = common_load(&contention_table, argument_count, arguments, &command.options,
+                             &command.options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     /* The answer speaks for itself; connections coming and going do not matter here. */
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
     cJSON *json = json_object();

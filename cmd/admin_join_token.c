@@ -52,9 +52,8 @@ static bool create(struct admin_asker *asker, uint32_t lifetime_s, cJSON *answer
 static int run_join_token(int argument_count, char **arguments) {
     struct token_options options = {0};
     struct admin_asker asker;
-    enum common_load loaded =
-        common_load(&token_table, argument_count, arguments, &options, &options.common);
-    if (loaded != COMMON_GO_ON) return loaded == COMMON_USAGE ? CMD_USAGE : CMD_OK;
+    int loaded = common_load(&token_table, argument_count, arguments, &options, &options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     cJSON *answer = json_object();
     bool made =
         admin_asker_init(&asker, token_table.command, options.placement, options.timeout_ms) &&

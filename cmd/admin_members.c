@@ -348,15 +348,9 @@ static int run(const struct config_table *table, int (*part)(struct members_comm
     struct members_command command = {.table = table};
     struct buf error = {0};
     int exit_code = CMD_USAGE;
-    switch (
-        common_load(table, argument_count, arguments, &command.options, &command.options.common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded =
+        common_load(table, argument_count, arguments, &command.options, &command.options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
     command.loop = security_loop_new();
     command.deadline_us = rpc_loop_now_us(command.loop) + command.options.timeout_s * 1000000;

@@ -344,9 +344,8 @@ static int run(const struct ask *asked, int argument_count, char **arguments) {
     struct session session = {.ask = asked};
     struct ask_options *options = &session.options;
     int exit_code = CMD_USAGE;
-    enum common_load load =
-        common_load(&asked->table, argument_count, arguments, options, &options->common);
-    if (load != COMMON_GO_ON) return load == COMMON_USAGE ? CMD_USAGE : CMD_OK;
+    int load = common_load(&asked->table, argument_count, arguments, options, &options->common);
+    if (load != COMMON_GO_ON) return load;
     if (admin_asker_init(&session.asker, asked->table.command, options->placement,
                          options->timeout_ms) &&
         check_operands(&session)) {

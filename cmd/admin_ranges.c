@@ -224,9 +224,8 @@ static int run(const struct config_table *table, int argument_count, char **argu
     struct listing listing = {.table = table};
     struct ranges_options *options = &listing.options;
     int exit_code = CMD_USAGE;
-    enum common_load load =
-        common_load(table, argument_count, arguments, options, &options->common);
-    if (load != COMMON_GO_ON) return load == COMMON_USAGE ? CMD_USAGE : CMD_OK;
+    int load = common_load(table, argument_count, arguments, options, &options->common);
+    if (load != COMMON_GO_ON) return load;
     if (admin_asker_init(&listing.asker, table->command, options->placement, options->timeout_ms))
         exit_code = list_all(&listing);
     admin_asker_done(&listing.asker);

@@ -556,9 +556,8 @@ static int run(const struct config_table *table, int (*command)(struct session *
     struct session session = {.table = table, .pause_us = PAUSE_US_MIN};
     struct replicas_options *options = &session.options;
     int exit_code = CMD_USAGE;
-    enum common_load load =
-        common_load(table, argument_count, arguments, options, &options->common);
-    if (load != COMMON_GO_ON) return load == COMMON_USAGE ? CMD_USAGE : CMD_OK;
+    int load = common_load(table, argument_count, arguments, options, &options->common);
+    if (load != COMMON_GO_ON) return load;
     if (admin_asker_init(&session.asker, table->command, options->placement, 0))
         exit_code = run_session(&session, command);
     router_runtime_free(session.runtime);

@@ -139,14 +139,9 @@ static int run(const struct config_table *table, enum router_op op, int argument
     struct split split = {.table = table, .op = op};
     struct buf error = {0};
     int exit_code = CMD_USAGE;
-    switch (common_load(table, argument_count, arguments, &split.options, &split.options.common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded =
+        common_load(table, argument_count, arguments, &split.options, &split.options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
     split.loop = security_loop_new();
     split.deadline_us = rpc_loop_now_us(split.loop) + split.options.timeout_s * 1000000;

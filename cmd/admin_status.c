@@ -347,15 +347,9 @@ static void command_done(struct status_command *command) {
 static int run_status(int argument_count, char **arguments) {
     struct status_command command = {0};
     struct admin_last_look last = {0};
-    switch (common_load(&status_table, argument_count, arguments, &command.options,
-                        &command.options.common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded = common_load(&status_table, argument_count, arguments, &command.options,
+                             &command.options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     /* The answer speaks for itself; connections coming and going do not matter here. */
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
     command.loop = security_loop_new();

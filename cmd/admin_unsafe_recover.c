@@ -389,9 +389,8 @@ static int recover(struct recovery *recovery) {
 static int admin_unsafe_recover(int argument_count, char **arguments) {
     struct recovery recovery = {0};
     struct recover_options *options = &recovery.options;
-    enum common_load load =
-        common_load(&recover_table, argument_count, arguments, options, &options->common);
-    if (load != COMMON_GO_ON) return load == COMMON_USAGE ? CMD_USAGE : CMD_OK;
+    int load = common_load(&recover_table, argument_count, arguments, options, &options->common);
+    if (load != COMMON_GO_ON) return load;
     recovery.text = options->json ? stderr : stdout;
     recovery.json = json_object();
     recovery.lost_ids = memory_zalloc(options->nodes.count * sizeof(*recovery.lost_ids));

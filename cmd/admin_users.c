@@ -134,9 +134,9 @@ static int ask(const char *command, const struct session *session) {
 static int run(const struct config_table *table, const struct placement_admin_request *request,
                int argument_count, char **arguments) {
     struct session session = {.request = *request};
-    enum common_load loaded =
+    int loaded =
         common_load(table, argument_count, arguments, &session.options, &session.options.common);
-    if (loaded != COMMON_GO_ON) return loaded == COMMON_HELP_SHOWN ? CMD_OK : CMD_USAGE;
+    if (loaded != COMMON_GO_ON) return loaded;
     read_operands(&session);
     if (session.error.len) common_complain(table->command, &session.error);
     int exit_code = session.error.len ? CMD_USAGE : ask(table->command, &session);

@@ -189,9 +189,8 @@ static bool judge(const struct bench_append *append, cJSON *figures) {
 
 static int cmd_append(int argument_count, char **arguments) {
     struct append_options options = {0};
-    enum common_load load =
-        common_load(&append_table, argument_count, arguments, &options, &options.common);
-    if (load != COMMON_GO_ON) return load == COMMON_USAGE ? CMD_USAGE : CMD_OK;
+    int load = common_load(&append_table, argument_count, arguments, &options, &options.common);
+    if (load != COMMON_GO_ON) return load;
     if (kv_probe_router(append_table.command, options.router) != CMD_OK) {
         config_free_values(&append_table, &options);
         return CMD_FAILED;

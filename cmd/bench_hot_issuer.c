@@ -190,14 +190,8 @@ static int run_hot_issuer(const struct config_table *table, struct hot_issuer_op
 
 static int run_table(const struct config_table *table, int argument_count, char **arguments) {
     struct hot_issuer_options options = {0};
-    switch (common_load(table, argument_count, arguments, &options, &options.common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded = common_load(table, argument_count, arguments, &options, &options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = run_hot_issuer(table, &options);
     config_free_values(table, &options);
     return exit_code;
@@ -291,14 +285,8 @@ out:
 
 static int bench_verify(int argument_count, char **arguments) {
     struct verify_options options = {0};
-    switch (common_load(&verify_table, argument_count, arguments, &options, &options.common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded = common_load(&verify_table, argument_count, arguments, &options, &options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = run_verify(&options);
     config_free_values(&verify_table, &options);
     return exit_code;
@@ -356,14 +344,8 @@ static int run_split_keys(const struct split_options *options) {
 
 static int bench_split_keys(int argument_count, char **arguments) {
     struct split_options options = {0};
-    switch (common_load(&split_table, argument_count, arguments, &options, NULL)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded = common_load(&split_table, argument_count, arguments, &options, NULL);
+    if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = run_split_keys(&options);
     config_free_values(&split_table, &options);
     return exit_code;

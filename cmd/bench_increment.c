@@ -132,9 +132,8 @@ static bool measure(const struct increment_options *options) {
 
 static int cmd_increment(int argument_count, char **arguments) {
     struct increment_options options = {0};
-    enum common_load load =
-        common_load(&increment_table, argument_count, arguments, &options, &options.common);
-    if (load != COMMON_GO_ON) return load == COMMON_USAGE ? CMD_USAGE : CMD_OK;
+    int load = common_load(&increment_table, argument_count, arguments, &options, &options.common);
+    if (load != COMMON_GO_ON) return load;
     signals_unblock();
     bool verified =
         kv_probe_router(increment_table.command, options.router) == CMD_OK && measure(&options);

@@ -230,14 +230,8 @@ static int run_key_value(const struct config_table *table, const char *unit,
 static int run_command(const struct config_table *table, const char *unit, int argument_count,
                        char **arguments) {
     struct key_value_options options = {0};
-    switch (common_load(table, argument_count, arguments, &options, &options.common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded = common_load(table, argument_count, arguments, &options, &options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = run_key_value(table, unit, &options);
     config_free_values(table, &options);
     return exit_code;

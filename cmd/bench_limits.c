@@ -129,14 +129,8 @@ static int run_limits(const struct limits_options *options) {
 
 static int bench_limits(int argument_count, char **arguments) {
     struct limits_options options = {0};
-    switch (common_load(&limits_table, argument_count, arguments, &options, &options.common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded = common_load(&limits_table, argument_count, arguments, &options, &options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = CMD_USAGE;
     if (options.seconds > 0 && options.seconds <= 60)
         exit_code = run_limits(&options);

@@ -333,9 +333,8 @@ static int bench_overload(int argument_count, char **arguments) {
         {.name = "large, all ranges", .large = true, .many = true},
     };
     struct overload_options options = {0};
-    enum common_load loaded =
-        common_load(&overload_table, argument_count, arguments, &options, &options.common);
-    if (loaded != COMMON_GO_ON) return loaded == COMMON_HELP_SHOWN ? CMD_OK : CMD_USAGE;
+    int loaded = common_load(&overload_table, argument_count, arguments, &options, &options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     struct overload overload = {.options = &options, .loop = security_loop_new()};
     overload.session = open_session(&overload);
     struct signals *signals = signals_watch(overload.loop, signal_caught, &overload);

@@ -243,14 +243,8 @@ static void run(const struct raft_options *options, const struct batches *batche
 
 static int bench_raft(int argument_count, char **arguments) {
     struct raft_options options = {0};
-    switch (common_load(&table, argument_count, arguments, &options, NULL)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded = common_load(&table, argument_count, arguments, &options, NULL);
+    if (loaded != COMMON_GO_ON) return loaded;
     struct batches batches;
     int exit_code = CMD_OK;
     if (parse_batches(options.batches, &batches)) {

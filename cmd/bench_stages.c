@@ -219,14 +219,8 @@ static int run_stages(const struct stages_options *options) {
 
 static int bench_stages_command(int argument_count, char **arguments) {
     struct stages_options options = {0};
-    switch (common_load(&stages_table, argument_count, arguments, &options, &options.common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded = common_load(&stages_table, argument_count, arguments, &options, &options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     signals_restore_in_child(); /* nothing is under way that an interrupt could leave undone */
     int exit_code = run_stages(&options);
     config_free_values(&stages_table, &options);

@@ -76,9 +76,8 @@ static int measure(struct measurement *measurement) {
 static int bench_timestamps(int argument_count, char **arguments) {
     struct timestamps_options options = {0};
     int exit_code = CMD_USAGE;
-    enum common_load load =
-        common_load(&timestamps_table, argument_count, arguments, &options, &options.common);
-    if (load != COMMON_GO_ON) return load == COMMON_USAGE ? CMD_USAGE : CMD_OK;
+    int load = common_load(&timestamps_table, argument_count, arguments, &options, &options.common);
+    if (load != COMMON_GO_ON) return load;
     struct measurement measurement = {
         .probe = {.batch = (uint32_t)options.batch, .duration_us = options.duration_s * 1000000}};
     if (admin_asker_init(&measurement.asker, timestamps_table.command, options.placement, 0))

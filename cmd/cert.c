@@ -310,8 +310,8 @@ static int run(const struct config_table *table, cert_action_fn *action, int arg
                char **arguments) {
     struct cert_options options = {0};
     struct buf error = {0};
-    enum common_load loaded = common_load(table, argument_count, arguments, &options, NULL);
-    if (loaded != COMMON_GO_ON) return loaded == COMMON_USAGE ? CMD_USAGE : CMD_OK;
+    int loaded = common_load(table, argument_count, arguments, &options, NULL);
+    if (loaded != COMMON_GO_ON) return loaded;
     secret_forbid_core_dumps();
     enum status status = action(&options, &error);
     if (status) common_complain(table->command, &error);

@@ -51,26 +51,35 @@ static bool is_client(const struct security_options *options) {
     return options->certs_dir && !options->tls_mode;
 }
 
-enum common_load common_load(const struct config_table *table, int argument_count, char **arguments,
-                             void *target, const struct common_options *common) {
+static int apply_client(const struct security_options *options, const struct config_table *table,
+                        const void *values) {
+    struct buf error = {0};
+    enum status status = security_apply_client(options, table, values, &error);
+    if (status != STATUS_OK) common_complain(table->command, &error);
+    buf_done(&error);
+    if (status == STATUS_UNAVAILABLE) return CMD_UNAVAILABLE;
+    if (status == STATUS_MISMATCH) return CMD_DENIED;
+    return status == STATUS_OK ? COMMON_GO_ON : CMD_USAGE;
+}
+
+int common_load(const struct config_table *table, int argument_count, char **arguments,
+                void *target, const struct common_options *common) {
     bool help = false;
     struct buf text = {0};
-    enum common_load result = COMMON_GO_ON;
+    int result = COMMON_GO_ON;
     if (config_load(table, argument_count, arguments, target, &help, &text) != STATUS_OK) {
         common_complain(table->command, &text);
-        result = COMMON_USAGE;
+        result = CMD_USAGE;
     } else if (help) {
         config_print_help(table, &text);
         (void)fwrite(text.data, 1, text.len, stdout); /* nobody to tell when stdout is gone */
-        result = COMMON_HELP_SHOWN;
+        result = CMD_OK;
     } else if (common && apply_common(common, table->command) != STATUS_OK) {
         config_free_values(table, target);
-        result = COMMON_USAGE;
-    } else if (common && is_client(&common->security) &&
-               security_apply_client(&common->security, table, target, &text) != STATUS_OK) {
-        common_complain(table->command, &text);
-        config_free_values(table, target);
-        result = COMMON_USAGE;
+        result = CMD_USAGE;
+    } else if (common && is_client(&common->security)) {
+        result = apply_client(&common->security, table, target);
+        if (result != COMMON_GO_ON) config_free_values(table, target);
     }
     buf_done(&text);
     return result;

@@ -42,12 +42,13 @@ struct common_options {
 
 #define OPTION_COUNT(options) (sizeof(options) / sizeof((options)[0]))
 
-enum common_load { COMMON_GO_ON, COMMON_HELP_SHOWN, COMMON_USAGE };
+#define COMMON_GO_ON (-1)
 
 /* Loads the configuration and applies `common` (a member of `target`; may be NULL). Help goes to
- * standard output, mistakes to standard error. After COMMON_GO_ON the caller frees the values. */
-enum common_load common_load(const struct config_table *table, int argument_count, char **arguments,
-                             void *target, const struct common_options *common);
+ * standard output, mistakes to standard error. Returns the exit code, or COMMON_GO_ON; then the
+ * caller frees the values. */
+int common_load(const struct config_table *table, int argument_count, char **arguments,
+                void *target, const struct common_options *common);
 
 /* "flotilla node: <sentence>" on standard error. */
 void common_complain(const char *command, const struct buf *sentence);

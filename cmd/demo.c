@@ -574,20 +574,13 @@ static int run_demo(struct demo *demo) {
 
 static int cmd_demo(int argument_count, char **arguments) {
     struct demo *demo = MEMORY_NEW(struct demo);
-    int exit_code = CMD_OK;
-    switch (common_load(&demo_table, argument_count, arguments, &demo->options,
-                        &demo->options.common)) {
-    case COMMON_USAGE:
-        exit_code = CMD_USAGE;
-        break;
-    case COMMON_HELP_SHOWN:
-        break;
-    case COMMON_GO_ON:
+    int exit_code =
+        common_load(&demo_table, argument_count, arguments, &demo->options, &demo->options.common);
+    if (exit_code == COMMON_GO_ON) {
         /* Connections that come and go are part of the show; the table tells of them. */
         if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
         exit_code = check_workload(demo) ? run_demo(demo) : CMD_USAGE;
         config_free_values(&demo_table, &demo->options);
-        break;
     }
     memory_free(demo);
     return exit_code;

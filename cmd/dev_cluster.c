@@ -234,19 +234,12 @@ static int run_dev_cluster(struct dev_cluster *dev) {
 
 static int cmd_dev_cluster(int argument_count, char **arguments) {
     struct dev_cluster *dev = MEMORY_NEW(struct dev_cluster);
-    int exit_code = CMD_OK;
-    switch (
-        common_load(&dev_table, argument_count, arguments, &dev->options, &dev->options.common)) {
-    case COMMON_USAGE:
-        exit_code = CMD_USAGE;
-        break;
-    case COMMON_HELP_SHOWN:
-        break;
-    case COMMON_GO_ON:
+    int exit_code =
+        common_load(&dev_table, argument_count, arguments, &dev->options, &dev->options.common);
+    if (exit_code == COMMON_GO_ON) {
         if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
         exit_code = run_dev_cluster(dev);
         config_free_values(&dev_table, &dev->options);
-        break;
     }
     memory_free(dev);
     return exit_code;

@@ -67,14 +67,8 @@ static int check_output(const struct kv_session *session, int exit_code) {
 
 int kv_main(const struct config_table *table, int argument_count, char **arguments, void *target,
             struct kv_options *options, int (*run)(struct kv_session *session, void *target)) {
-    switch (common_load(table, argument_count, arguments, target, &options->common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded = common_load(table, argument_count, arguments, target, &options->common);
+    if (loaded != COMMON_GO_ON) return loaded;
     struct kv_session session = {.table = table, .options = options};
     const struct kv_client_config config = {.address = options->router, .fail_fast = true};
     session.turn_timer.fire = turn_timer_fired;

@@ -552,15 +552,9 @@ static void close_all(struct node_process *process) {
 static int cmd_node(int argument_count, char **arguments) {
     struct node_process process = {0};
     struct buf error = {0};
-    switch (common_load(&node_table, argument_count, arguments, &process.options,
-                        &process.options.common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded = common_load(&node_table, argument_count, arguments, &process.options,
+                             &process.options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     storage_metrics_register();
     range_metrics_register();
     range_families_register();

@@ -411,15 +411,9 @@ static enum status run(struct placement_process *process, struct buf *error) {
 static int cmd_placement(int argument_count, char **arguments) {
     struct placement_process process = {0};
     struct buf error = {0};
-    switch (common_load(&placement_table, argument_count, arguments, &process.options,
-                        &process.options.common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded = common_load(&placement_table, argument_count, arguments, &process.options,
+                             &process.options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     storage_metrics_register();
     placement_metrics_register();
     rpc_metrics_register();

@@ -156,15 +156,9 @@ static void close_all(struct router_process *process) {
 static int cmd_router(int argument_count, char **arguments) {
     struct router_process process = {0};
     struct buf error = {0};
-    switch (common_load(&router_table, argument_count, arguments, &process.options,
-                        &process.options.common)) {
-    case COMMON_USAGE:
-        return CMD_USAGE;
-    case COMMON_HELP_SHOWN:
-        return CMD_OK;
-    case COMMON_GO_ON:
-        break;
-    }
+    int loaded = common_load(&router_table, argument_count, arguments, &process.options,
+                             &process.options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = CMD_OK;
     router_metrics_register();
     rpc_metrics_register();

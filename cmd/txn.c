@@ -263,13 +263,12 @@ static int run_status(struct shell *shell) {
 
 static int cmd_txn(int argument_count, char **arguments) {
     struct txn_options options = {0};
-    enum common_load load =
-        common_load(&txn_table, argument_count, arguments, &options, &options.common);
-    if (load != COMMON_GO_ON) return load == COMMON_USAGE ? CMD_USAGE : CMD_OK;
+    int load = common_load(&txn_table, argument_count, arguments, &options, &options.common);
+    if (load != COMMON_GO_ON) return load;
     struct shell shell = {.options = &options};
     shell.db = security_connect(options.router, &shell.error);
     signals_unblock();
-    int code = !shell.db           ? CMD_USAGE
+    int code = !shell.db           ? CMD_UNAVAILABLE
                : options.status[0] ? run_status(&shell)
                                    : run_transaction(&shell);
     if (shell.error.len > 0) common_complain("txn", &shell.error);
