@@ -76,7 +76,7 @@ static bool permits(struct range_permission_check *check, struct range_worker *w
     case RANGE_GET:
         return range_permits_get(check, request->keys, request->key_count, request->claim);
     case RANGE_SCAN: /* `admin range split` finds the range of a key by one without values */
-        return range_permits_span(check, ACCESS_READ, request->start, request->end) ||
+        return range_permits_scan(check, request->start, request->end) ||
                (direct && request->keys_only &&
                 range_permits_span(check, ACCESS_ADMIN, request->start, request->end));
     case RANGE_WATCH:

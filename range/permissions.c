@@ -21,6 +21,13 @@ bool range_permits_span(struct range_permission_check *check, enum access_permis
     return access_allows_span(check->policy, check->user, permission, start, end);
 }
 
+/* A scan reads one snapshot, so it is how keys are backed up. A refusal names read. */
+bool range_permits_scan(struct range_permission_check *check, struct slice start,
+                        struct slice end) {
+    return range_permits_span(check, ACCESS_READ, start, end) ||
+           access_allows_span(check->policy, check->user, ACCESS_BACKUP, start, end);
+}
+
 /* A lock keeps writers out, so only a writer may take it. Its holder may always give it back. */
 bool range_permits_get(struct range_permission_check *check, const struct slice *keys,
                        uint32_t key_count, const struct range_claim *claim) {

@@ -27,6 +27,7 @@ bool range_permits_key(struct range_permission_check *check, enum access_permiss
 /* An empty `end`: no end. */
 bool range_permits_span(struct range_permission_check *check, enum access_permission permission,
                         struct slice start, struct slice end);
+bool range_permits_scan(struct range_permission_check *check, struct slice start, struct slice end);
 /* These two assume that the request id is the user's own (rpc/security/kv_access.h).
  * `claim` NULL: the keys are read. */
 bool range_permits_get(struct range_permission_check *check, const struct slice *keys,

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "range/permissions.h"
 #include "rpc/metrics.h"
 
 enum {
@@ -98,6 +99,10 @@ enum rpc_code rpc_authorize(const struct rpc_authorizer *authorizer,
     if (principal->kind == PRINCIPAL_ANONYMOUS) {
         buf_printf(error, "the caller is anonymous; show a client certificate or log in");
         return RPC_UNAUTHENTICATED;
+    }
+    if (principal->kind == PRINCIPAL_USER && rules[role].permissions && !authorizer->policy) {
+        buf_printf(error, RANGE_NO_POLICY);
+        return RPC_UNAVAILABLE;
     }
     char text[PRINCIPAL_TEXT_BYTES];
     buf_printf(error, "%s may not call this method: it needs %s", principal_format(principal, text),

@@ -5,8 +5,10 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "range/permissions.h"
+#include "rpc/security/tls.h"
 #include "txn/status_probe.h"
 
+#define LOOKUP_BLOCK_BYTES 1024u
 #define ID_HASH_BYTES 16u
 #define ID_PREFIX_BYTES_MAX (TXN_REQUEST_ID_BYTES_MAX - ID_HASH_BYTES)
 
@@ -57,8 +59,7 @@ static enum router_code deny(const struct kv_caller *caller,
 static bool permits(struct range_permission_check *check, const struct router_request *request) {
     if (request->op == ROUTER_GET)
         return range_permits_get(check, request->keys, request->key_count, request->claim);
-    if (request->op == ROUTER_SCAN)
-        return range_permits_span(check, ACCESS_READ, request->start, request->end);
+    if (request->op == ROUTER_SCAN) return range_permits_scan(check, request->start, request->end);
     ASSERT_CMP(request->op, ==, ROUTER_WRITE);
     return range_permits_command(check, request->command);
 }
@@ -191,6 +192,87 @@ static void submit_read(const struct kv_caller *caller, struct router_request re
     submit(caller->backend, &request, done, ctx);
 }
 
+static void submit_scoped(const struct kv_caller *caller, const struct router_request *request,
+                          router_done_fn *done, void *ctx) {
+    if (txn_is_status_probe(request->command))
+        submit_probe(caller, *request, done, ctx);
+    else
+        submit_write(caller, *request, done, ctx);
+}
+
+/* ---- the upgrade from plaintext ---- */
+
+/* A user may repeat a write that it first sent in plaintext, under the unscoped id. So a status
+ * probe for that id goes first. It finds the write, or keeps it out should it still come.
+ *
+ * This shows and uses up ids of root. So it is done only while the port accepts plaintext, where
+ * anybody can do that anyway. */
+struct plaintext_lookup {
+    struct arena arena;      /* of the user's name and the command */
+    struct kv_caller caller; /* without its call or stream, which may end meanwhile */
+    struct router_request request;
+    struct txn_command command;
+    router_done_fn *done;
+    void *ctx;
+};
+
+/* An invalid command is left to the router, which says what is wrong. */
+static bool may_repeat_plaintext(const struct kv_backend *backend,
+                                 const struct txn_command *command) {
+    if (!rpc_tls_accepts_plaintext(rpc_loop_tls(backend->loop))) return false;
+    struct buf error = {0};
+    bool may = command->request_id.len > 0 && txn_command_check(command, &error) == STATUS_OK;
+    buf_done(&error);
+    return may;
+}
+
+static void on_looked_up(void *ctx, const struct router_reply *reply) {
+    struct plaintext_lookup *lookup = ctx;
+    if (reply->code != ROUTER_OK) {
+        lookup->done(lookup->ctx, reply);
+    } else if (reply->outcome->result != TXN_DONE) {
+        submit_scoped(&lookup->caller, &lookup->request, lookup->done, lookup->ctx);
+    } else if (txn_command_is_attempt(&lookup->command)) {
+        /* Under the unscoped id it would wait for its own locks. */
+        struct txn_outcome outcome = *reply->outcome;
+        outcome.other_attempt = true;
+        struct router_reply replayed = *reply;
+        replayed.outcome = &outcome;
+        lookup->done(lookup->ctx, &replayed);
+    } else { /* The record tells a repetition from another write with that id. */
+        submit(lookup->caller.backend, &lookup->request, lookup->done, lookup->ctx);
+    }
+    arena_done(&lookup->arena);
+    memory_free(lookup);
+}
+
+static void keep_command(struct plaintext_lookup *lookup, const struct txn_command *command) {
+    struct buf encoded = {0};
+    txn_command_encode(&encoded, command);
+    struct slice kept = arena_copy(&lookup->arena, slice_from_buf(&encoded));
+    ASSERT(txn_command_decode(kept, &lookup->arena, &lookup->command) == STATUS_OK);
+    lookup->request.command = &lookup->command;
+    buf_done(&encoded);
+}
+
+static void look_up_plaintext_id(const struct kv_caller *caller, struct router_request request,
+                                 router_done_fn *done, void *ctx) {
+    const struct txn_command *command = request.command;
+    struct plaintext_lookup *lookup = MEMORY_NEW(struct plaintext_lookup);
+    *lookup = (struct plaintext_lookup){.request = request, .done = done, .ctx = ctx};
+    arena_init(&lookup->arena, LOOKUP_BLOCK_BYTES);
+    lookup->request.user = arena_copy(&lookup->arena, caller->user);
+    lookup->caller = (struct kv_caller){.backend = caller->backend, .user = lookup->request.user};
+    keep_command(lookup, command);
+
+    struct txn_status_probe probe;
+    txn_status_probe_init(&probe, command->request_id, txn_command_anchor(command),
+                          txn_command_inserts(command));
+    request.command = &probe.command;
+    request.user = caller->user;
+    submit(caller->backend, &request, on_looked_up, lookup);
+}
+
 /* ---- requests ---- */
 
 static void refuse(const struct kv_caller *caller, const struct range_permission_check *check,
@@ -213,10 +295,10 @@ void kv_access_submit(const struct kv_caller *caller, const struct router_reques
         refuse(caller, &check, done, ctx);
     else if (request->op != ROUTER_WRITE)
         submit_read(caller, *request, done, ctx);
-    else if (txn_is_status_probe(request->command))
-        submit_probe(caller, *request, done, ctx);
+    else if (may_repeat_plaintext(caller->backend, request->command))
+        look_up_plaintext_id(caller, *request, done, ctx);
     else
-        submit_write(caller, *request, done, ctx);
+        submit_scoped(caller, request, done, ctx);
 }
 
 static void port_submit(void *ctx, const struct router_request *request, router_done_fn *done,

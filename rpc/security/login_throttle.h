@@ -21,7 +21,7 @@ struct login_throttle {
 /* Counts an attempt as failed in advance. False: there were too many. `address`: as
  * rpc_call_address gives it. */
 bool login_throttle_take(struct login_throttle *throttle, const char *address, uint64_t now_us);
-/* An attempt that was taken has succeeded. */
+/* An attempt that was taken has succeeded, or could not be checked. */
 void login_throttle_refund(struct login_throttle *throttle, const char *address);
 
 #endif

@@ -102,6 +102,16 @@ class Keys(unittest.TestCase):
                 self.assertNotIn("s/1", str(record))
         self.assertEqual((get(root, b"s/1"), get(root, b"z/beside")), (b"secret", b"a/1"))
 
+    def test_backup_allows_scans_of_its_prefix_only(self):
+        def scan(end):
+            return store.Scan(kv.ScanRequest(start=b"s/", end=end), timeout=30).rows
+        store = add_user("archive", "r/")
+        c.admin("role", "grant", "archive", "backup", "s/")
+        wait_until("the grant holds", lambda: not failure(lambda: scan(b"s0")), timeout_s=10)
+        self.assertEqual([row.value for row in scan(b"s0")], [b"secret"])
+        for action in lambda: scan(b"t"), lambda: get(store, b"s/1"), lambda: put(store, b"s/1"):
+            self.assertEqual(failure(action)[0], DENIED)
+
     def test_nothing_tells_whether_a_key_exists(self):
         def answers(key):
             probe = kv.WriteRequest(request_id=b"probe", operations=[{"key": key, "remove": {}}],

@@ -167,7 +167,11 @@ class Users(unittest.TestCase):
         wait_monitors(who)
         self.assertEqual([member.stop() for member in c.members], [0, 0, 0])
         self.assertEqual(metrics(c.router, who)[0], 0)
-        self.assertNotEqual(try_login(c.router, "max", PASSWORD)[0], "OK")
+        self.assertEqual(c.router.stop(), 0)
+        c.router.start()
+        self.assertIn("has not heard the users", metrics(c.router, who)[2])
+        for _ in range(10):  # more than may fail
+            self.assertEqual(try_login(c.router, "max", PASSWORD)[0], "UNAVAILABLE")
         for member in c.members:
             member.start()
         self.assertEqual(login(c.router, "max")[0], "OK")
@@ -178,7 +182,8 @@ class Users(unittest.TestCase):
         self.assertEqual(call(c.nodes[0], "Metrics/Read", token=token)[0], "OK")
         for process in c.processes():
             self.assertEqual(metrics(process, by_password("ada"))[0], 0)
-        self.assertIn("password is wrong", metrics(c.router, by_password("ada", "a guess"))[2])
+        code, _, err = metrics(c.router, by_password("ada", "a guess"))
+        self.assertEqual((code, "password is wrong" in err), (5, True), err)
         wait_audit("user=ada", kind="login", succeeded=True)
         wait_audit("user=ada", kind="login", succeeded=False)
         written = audit_text() + "".join(process.log() for process in c.processes())
