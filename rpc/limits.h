@@ -64,6 +64,8 @@
 /* Connections that have not authenticated, and what each may send (security/unauthenticated.h). */
 #define RPC_UNAUTHENTICATED_CONNECTIONS_MAX 2048u
 #define RPC_UNAUTHENTICATED_BYTES_MAX 32768u /* a handshake and one full TLS record */
+/* Calls begun on all of them together. Each holds 12 KiB while its answer is not read. */
+#define RPC_UNAUTHENTICATED_CALLS_MAX 4096u
 
 /* What a router is told to wait before it asks an overloaded node again. */
 #define RPC_NODE_RETRY_AFTER_US 5000u

@@ -42,6 +42,8 @@ rpc_sources = files(
   'security/tls_failures.c',
   'security/pacing.c',
   'security/tls_files.c',
+  'security/tls_read.c',
+  'security/header_limit.c',
   'security/authenticate.c',
   'security/authorize.c',
   'security/unauthenticated.c',

@@ -18,6 +18,8 @@
     X(rpc_access_denied_total, COUNTER, "calls", "refusals for who the caller is")             \
     X(rpc_unauthenticated_closed_total, COUNTER, "connections",                                \
       "connections without credentials that were closed at a bound")                           \
+    X(rpc_headers_refused_total, COUNTER, "connections",                                       \
+      "connections that were closed for oversized or malformed headers")                       \
     X(rpc_peer_certificates_parsed_total, COUNTER, "certificates",                             \
       "certificates of peers that were parsed for a call")                                     \
     X(rpc_client_calls_total, COUNTER, "calls", "unary calls made")                            \

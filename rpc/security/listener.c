@@ -7,6 +7,7 @@
 #include "rpc/security/pacing.h"
 #include "rpc/security/tls_failures.h"
 #include "rpc/security/tls_internal.h"
+#include "rpc/security/tls_read.h"
 
 /* The core asks before every handshake, on any thread. */
 static grpc_ssl_certificate_config_reload_status
@@ -42,6 +43,7 @@ enum status rpc_listener_bind(struct rpc_listener *listener, struct rpc_loop *lo
     if (listener->tls) {
         rpc_pacing_enable();
         tls_failures_enable();
+        tls_read_enable_checks();
     }
     metric_set(&metric_rpc_insecure, rpc_tls_accepts_plaintext(listener->tls));
     grpc_server_credentials *credentials = new_credentials(listener);

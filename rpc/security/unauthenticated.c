@@ -16,14 +16,19 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/codec.h"
 #include "base/descriptors.h"
 #include "base/hashmap.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/prng.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
 #include "rpc/security/pacing.h"
+
+#define HOST_BUCKETS 4096u
+#define IPV6_NETWORK_BYTES 8u
 
 struct endpoint {
     char host[INET6_ADDRSTRLEN]; /* an IPv4 address as such, also on an IPv6 socket */
@@ -35,6 +40,8 @@ struct connection {
     struct idmap_node by_inode;
     int fd;
     struct endpoint peer;
+    uint32_t host_bucket;
+    uint32_t calls;      /* begun so far */
     size_t budget_bytes; /* that may still be read */
     bool exhausted;      /* at the last sweep: a large first call has had its time since */
 };
@@ -44,6 +51,8 @@ struct rpc_unauthenticated {
     uint16_t port;
     struct list_node connections; /* the oldest first */
     uint32_t count;
+    uint32_t count_by_host[HOST_BUCKETS]; /* hosts share buckets by a seeded hash */
+    uint64_t seed;
     uint64_t log_next_us;
 };
 
@@ -52,6 +61,7 @@ static struct list_node sets = {&sets, &sets};
 static struct idmap connections;     /* of all sets, by inode */
 static _Atomic bool any_connections; /* read without the lock */
 static pthread_mutex_t sets_lock = PTHREAD_MUTEX_INITIALIZER;
+static _Thread_local ino_t last_read; /* 0: that socket was none of `connections` */
 
 static void lock(void) {
     int error = pthread_mutex_lock(&sets_lock);
@@ -85,6 +95,14 @@ static struct endpoint endpoint_of(const union socket_address *address) {
     if (inet_ntop(family, host, endpoint.host, sizeof(endpoint.host)))
         endpoint.port = ntohs(address->v4.sin_port); /* in the same place in both families */
     return endpoint;
+}
+
+/* An IPv6 /64 is one host. */
+static struct slice host_of(const union socket_address *address) {
+    const struct in6_addr *v6 = &address->v6.sin6_addr;
+    if (address->any.sa_family != AF_INET6)
+        return slice_make(&address->v4.sin_addr, sizeof(address->v4.sin_addr));
+    return slice_make(v6, IN6_IS_ADDR_V4MAPPED(v6) ? sizeof(*v6) : IPV6_NETWORK_BYTES);
 }
 
 /* "ipv4:HOST:PORT" or "ipv6:[HOST%ZONE]:PORT", with or without percent-encoding. */
@@ -140,6 +158,7 @@ static void forget(struct rpc_unauthenticated *set, struct connection *connectio
     list_remove(&connection->in_set);
     (void)idmap_remove(&connections, connection->by_inode.id); /* It is `connection`. */
     set->count--;
+    set->count_by_host[connection->host_bucket]--;
     memory_free(connection);
 }
 
@@ -157,6 +176,7 @@ static void evict(struct rpc_unauthenticated *set, struct connection *connection
 struct rpc_unauthenticated *rpc_unauthenticated_new(uint16_t port) {
     struct rpc_unauthenticated *set = MEMORY_NEW(struct rpc_unauthenticated);
     set->port = port;
+    set->seed = prng_seed_from_system();
     list_init(&set->connections);
     lock();
     list_push_back(&sets, &set->in_sets);
@@ -175,6 +195,17 @@ void rpc_unauthenticated_free(struct rpc_unauthenticated *set) {
     memory_free(set);
 }
 
+/* Not simply the oldest: one host could then end everybody's handshakes and logins. */
+static struct connection *oldest_of_busiest_host(struct rpc_unauthenticated *set) {
+    struct connection *chosen = connection_of(set->connections.next);
+    LIST_FOR_EACH (at, &set->connections) {
+        struct connection *other = connection_of(at);
+        if (set->count_by_host[other->host_bucket] > set->count_by_host[chosen->host_bucket])
+            chosen = other;
+    }
+    return chosen;
+}
+
 static void add_if_at_port(struct rpc_unauthenticated *set, int fd) {
     union socket_address local = {.v6 = {0}}, peer = {.v6 = {0}};
     socklen_t local_len = sizeof(local), peer_len = sizeof(peer);
@@ -184,12 +215,15 @@ static void add_if_at_port(struct rpc_unauthenticated *set, int fd) {
     struct connection *connection = MEMORY_NEW(struct connection);
     *connection = (struct connection){
         .fd = fd, .peer = endpoint_of(&peer), .budget_bytes = RPC_UNAUTHENTICATED_BYTES_MAX};
+    connection->host_bucket =
+        (uint32_t)(checksum64_seeded(host_of(&peer), set->seed) % HOST_BUCKETS);
+    set->count_by_host[connection->host_bucket]++;
     idmap_put(&connections, &connection->by_inode, inode_of(fd));
     list_push_back(&set->connections, &connection->in_set);
     set->count++;
     if (set->count > RPC_UNAUTHENTICATED_CONNECTIONS_MAX ||
         set->count > descriptors_connection_end() / 2)
-        evict(set, connection_of(set->connections.next), "too many have not authenticated");
+        evict(set, oldest_of_busiest_host(set), "too many have not authenticated");
 }
 
 void rpc_unauthenticated_add(int fd) {
@@ -214,8 +248,25 @@ void rpc_unauthenticated_remove(struct rpc_unauthenticated *set, const char *pee
     unlock();
 }
 
+void rpc_unauthenticated_count_calls(uint32_t calls) {
+    if (!last_read) return;
+    lock();
+    struct idmap_node *found = idmap_get(&connections, last_read);
+    if (found) CONTAINER_OF(found, struct connection, by_inode)->calls += calls;
+    unlock();
+}
+
+static uint32_t calls_allowed_each(struct rpc_unauthenticated *set) {
+    uint64_t calls = 0;
+    LIST_FOR_EACH (at, &set->connections)
+        calls += connection_of(at)->calls;
+    if (calls <= RPC_UNAUTHENTICATED_CALLS_MAX) return UINT32_MAX;
+    return RPC_UNAUTHENTICATED_CALLS_MAX / set->count;
+}
+
 void rpc_unauthenticated_sweep(struct rpc_unauthenticated *set) {
     lock();
+    uint32_t calls_max = calls_allowed_each(set);
     for (struct list_node *at = set->connections.next; at != &set->connections;) {
         struct connection *connection = connection_of(at);
         at = at->next;
@@ -224,7 +275,7 @@ void rpc_unauthenticated_sweep(struct rpc_unauthenticated *set) {
         else if (connection->exhausted)
             evict(set, connection, "it has sent too much without authenticating");
         else
-            connection->exhausted = connection->budget_bytes == 0;
+            connection->exhausted = connection->budget_bytes == 0 || connection->calls > calls_max;
     }
     unlock();
 }
@@ -254,12 +305,14 @@ static ssize_t receive_within_budget(struct connection *connection, struct msghd
 }
 
 __attribute__((used)) ssize_t recvmsg(int fd, struct msghdr *message, int flags) {
+    last_read = 0;
     if (!atomic_load(&any_connections) || message->msg_iovlen == 0)
         return receive(fd, message, flags);
     ino_t inode = inode_of(fd);
     lock();
     struct idmap_node *found = idmap_get(&connections, inode);
     ssize_t len = 0;
+    if (found) last_read = inode;
     if (found)
         len =
             receive_within_budget(CONTAINER_OF(found, struct connection, by_inode), message, flags);

@@ -8,6 +8,7 @@ fuzz_targets = [
   ['access', [rpc_dep]],
   ['config', [base_dep]],
   ['decoder', [base_dep]],
+  ['header_limit', [rpc_dep]],
   ['maintenance', [range_dep, placement_dep]],
   ['mvcc_key', [txn_dep]],
   ['placement_command', [placement_dep]],
