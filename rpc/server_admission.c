@@ -86,6 +86,18 @@ static enum rpc_code check_caller(struct rpc_server *server, struct rpc_accept *
     return code;
 }
 
+/* Not each one: any user could fill the disk. */
+static void log_refused_handshake(struct rpc_server *server, const struct rpc_accept *accept,
+                                  const struct buf *error) {
+    uint64_t now_us = rpc_loop_now_us(server->loop);
+    if (now_us < server->handshake_log_next_us) return;
+    server->handshake_log_next_us = now_us + RPC_REFUSALS_LOG_INTERVAL_US;
+    char *peer = grpc_call_get_peer(accept->call);
+    log_warn("rpc_handshake_refused", "method=%s peer=%s reason=\"%.*s\"",
+             rpc_method_path(method_of(accept)), peer, (int)error->len, (const char *)error->data);
+    gpr_free(peer);
+}
+
 static enum rpc_code check_handshake(struct rpc_server *server, struct rpc_accept *accept,
                                      struct buf *error) {
     const struct rpc_method *method = method_of(accept);
@@ -94,10 +106,7 @@ static enum rpc_code check_handshake(struct rpc_server *server, struct rpc_accep
     enum status status =
         rpc_handshake_check_caller(&server->config.identity, &accept->handshake, error);
     if (status != STATUS_OK) {
-        char *peer = grpc_call_get_peer(accept->call);
-        log_warn("rpc_handshake_refused", "method=%s peer=%s reason=\"%.*s\"",
-                 rpc_method_path(method), peer, (int)error->len, (const char *)error->data);
-        gpr_free(peer);
+        log_refused_handshake(server, accept, error);
         return rpc_code_from_status(status);
     }
     const struct principal *principal = rpc_credentials_principal(&accept->credentials);

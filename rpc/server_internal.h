@@ -61,6 +61,7 @@ struct rpc_server {
     struct rpc_unauthenticated *unauthenticated; /* NULL: plaintext is accepted */
     struct list_node anonymous;                  /* such calls, while their request is awaited */
     uint32_t anonymous_count;
+    uint64_t handshake_log_next_us; /* when a refused one may be logged again */
 };
 
 /* All take the call out of `accept` (call, payload). */

@@ -120,6 +120,12 @@ class Hostile(unittest.TestCase):
         self.assertFalse(survives(crowd[0]))
         self.assertTrue(any(map(survives, others)))
 
+    def test_a_user_cannot_fill_the_log(self):
+        node = self.c.nodes[0]
+        user = self.connect(node, self.c.issue("nobody", "user:nobody"))
+        self.assertTrue(answers(user, calls("/flotilla.v1.Node/Requests", 100), b"internal stream", 100))
+        self.assertIn(node.log().count("rpc_handshake_refused"), range(1, 10))
+
 
 if __name__ == "__main__":
     sys.exit(not unittest.main(exit=False, verbosity=2).result.wasSuccessful())
