@@ -257,8 +257,9 @@ static int run_add(struct members_command *command) {
     if (!command->caught_up)
         fprintf(stderr,
                 "waiting for it; on its machine, with an empty directory:\n"
-                "  flotilla placement --data-dir DIR --listen %s --join %s\n",
-                options->member, options->placement);
+                "  flotilla placement --data-dir DIR --listen %s --join %s %s\n",
+                options->member, options->placement,
+                options->common.security.certs_dir[0] ? "--certs-dir CERTS_DIR" : "--insecure");
     while (!command->caught_up && pause_ends_in_time(command)) {
         if (read_list(command) != STATUS_OK) continue; /* the next may be answered */
         struct slice line = slice_from_buf(&command->progress);

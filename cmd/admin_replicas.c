@@ -232,6 +232,7 @@ static enum router_code ask(struct session *session, struct router_request *requ
     rpc_loop_call(session->asker.loop, submit, session);
     while (!session->answered)
         (void)rpc_loop_run_until(session->asker.loop, &session->answered, REQUEST_US);
+    session->code = router_runtime_explain(session->runtime, session->code, &session->text);
     return session->code;
 }
 

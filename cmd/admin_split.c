@@ -109,6 +109,7 @@ static bool ask(struct split *split, bool reading) {
     rpc_loop_call(split->loop, submit, split);
     while (!split->answered)
         (void)rpc_loop_run_until(split->loop, &split->answered, REQUEST_US);
+    split->code = router_runtime_explain(split->runtime, split->code, &split->text);
     return split->code == ROUTER_OK;
 }
 

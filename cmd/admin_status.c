@@ -146,10 +146,14 @@ static void status_came(void *ctx, enum status status, struct slice text, struct
         if (command->json) return;
         text = SLICE_LITERAL("its JSON cannot be read; is it of another version?");
     }
-    common_complain_text(status_table.command,
-                         "placement at %s did not answer: %.*s; what single nodes know: "
-                         "--node HOST:PORT",
-                         command->options.placement, (int)text.len, (const char *)text.data);
+    if (status == STATUS_MISMATCH)
+        common_complain_text(status_table.command, "placement at %s refuses: %.*s",
+                             command->options.placement, (int)text.len, (const char *)text.data);
+    else
+        common_complain_text(status_table.command,
+                             "placement at %s did not answer: %.*s; what single nodes know: "
+                             "--node HOST:PORT",
+                             command->options.placement, (int)text.len, (const char *)text.data);
     command->exit_code = CMD_FAILED;
 }
 

@@ -5,7 +5,9 @@
  *   stay    look after the processes; one that ends by itself ends all, with its last lines
  *   stop    on Ctrl-C or SIGTERM; the directory goes too, unless it is to be kept */
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -174,9 +176,12 @@ static void print_welcome(const struct dev_cluster *dev) {
         printf("insecure: everyone on this machine may do everything; see --secure\n");
     printf("data and logs: %s%s\n\n", cluster_root_path(&dev->root),
            dev->root.keep ? "" : " (removed at the end)");
-    if (options->secure)
+    if (options->secure) {
+        char absolute[PATH_MAX]; /* the other terminal may be in another directory */
+        const char *root = cluster_root_path(&dev->root);
         printf("    export FLOTILLA_CERTS_DIR='%s/" DEMO_CERTS_DIR "/" ACCESS_ROOT "'\n",
-               cluster_root_path(&dev->root));
+               realpath(root, absolute) ? absolute : root);
+    }
     printf("    flotilla put greeting 'hello, world'%s\n", (const char *)to_router.data);
     printf("    flotilla get greeting%s\n", (const char *)to_router.data);
     printf("    flotilla admin status%s\n\nCtrl-C ends it.\n", (const char *)to_placement.data);

@@ -26,6 +26,8 @@ struct router_runtime {
     bool mapped;                  /* a map with ranges has been seen */
     struct rpc_timer first_timer; /* asks for the first map again */
     uint64_t first_pause_us;
+    struct buf failure; /* why the last request for the map failed; empty: it did not */
+    bool denied;        /* that failure was placement's refusal of this user */
     /* Everything that the router knows is at least as new as this version of the map. 0: none. */
     uint64_t known_version;
     bool news_asked;
@@ -63,6 +65,8 @@ static void set_addresses(struct router_runtime *runtime, const struct placement
 /* False: the answer is of no use. */
 static bool take_page(struct router_runtime *runtime, enum status status, struct slice text,
                       const struct placement_client_map *map) {
+    buf_assign(&runtime->failure, status == STATUS_OK ? SLICE_EMPTY : text);
+    runtime->denied = status == STATUS_MISMATCH;
     if (status != STATUS_OK) {
         complain(runtime, text);
         return false; /* the router asks again by itself */
@@ -227,9 +231,19 @@ void router_runtime_free(struct router_runtime *runtime) {
     router_free(runtime->router);
     router_record_gc_free(runtime->record_gc);
     if (runtime->owns_placement) placement_client_free(runtime->placement);
+    buf_done(&runtime->failure);
     memory_free(runtime);
 }
 
 struct router *router_runtime_router(struct router_runtime *runtime) {
     return runtime->router;
+}
+
+enum router_code router_runtime_explain(const struct router_runtime *runtime, enum router_code code,
+                                        struct buf *text) {
+    if (code != ROUTER_UNAVAILABLE || runtime->mapped || runtime->failure.len == 0) return code;
+    buf_clear(text);
+    buf_printf(text, "no range map from placement at %s: %.*s", runtime->config.placement,
+               (int)runtime->failure.len, (const char *)runtime->failure.data);
+    return runtime->denied ? ROUTER_DENIED : code;
 }

@@ -102,6 +102,11 @@ void security_log_out(void) {
 enum status security_apply_client(const struct security_options *options,
                                   const struct config_table *table, const void *values,
                                   struct buf *error) {
+    if (options->password_file[0] && !options->user[0]) {
+        /* Otherwise the command would run as the user of the certificate, often root. */
+        buf_printf(error, "--password-file is for logging in: give --user NAME with it");
+        return STATUS_INVALID;
+    }
     applied.insecure = options->insecure;
     enum status status = security_use_directory(options->certs_dir, error);
     if (status == STATUS_OK && options->user[0]) return log_in(options, table, values, error);
@@ -133,10 +138,15 @@ static enum status check_kind(const char *certs_dir, enum principal_kind kind, s
     const struct certificate *own = rpc_tls_certificate(applied.tls);
     char text[PRINCIPAL_TEXT_BYTES];
     if (own && own->principal.kind == kind) return STATUS_OK;
+    if (!own) {
+        buf_printf(error, "--certs-dir %s has no tls.crt; `flotilla cert create-node` makes one",
+                   certs_dir);
+        return STATUS_INVALID;
+    }
     buf_printf(error,
-               "--certs-dir %s has the certificate of %s, not of this kind of server; "
-               "`flotilla cert create-node` makes one",
-               certs_dir, own ? principal_format(&own->principal, text) : "nobody");
+               "--certs-dir %s has the certificate of %s, not of this kind of server; give it a "
+               "directory of its own, which `flotilla cert create-node` makes",
+               certs_dir, principal_format(&own->principal, text));
     return STATUS_INVALID;
 }
 

@@ -109,7 +109,7 @@ static enum status check_certificate(struct placement_driver *driver,
             &driver->text,
             "the certificate of node:%.*s is not this node's: it must have the node's id, or "
             "the --name that it has registered with; for an empty --data-dir, one that no "
-            "other node has",
+            "other node has: `flotilla cert create-node` makes one with a new name",
             (int)request->certified.len, (const char *)request->certified.data);
         return STATUS_MISMATCH;
     }

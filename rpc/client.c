@@ -105,6 +105,10 @@ const char *rpc_client_tls_hint(struct slice status_text) {
     if (!mentions(status_text, "failed to connect")) return NULL;
     if (mentions(status_text, "certificate verify failed"))
         return "has its certificate expired, or is its CA missing from ca.crt in --certs-dir?";
+    if (mentions(status_text, "certificate is revoked"))
+        return "does it need a new one, from `flotilla cert create-node`?";
+    if (mentions(status_text, "another kind of process"))
+        return "are the addresses of placement, nodes and routers mixed up?";
     if (mentions(status_text, "wrong version number"))
         return "does it run without TLS, so that --certs-dir must be left out?";
     if (mentions(status_text, "Socket closed") || mentions(status_text, "reset by peer"))

@@ -208,6 +208,19 @@ class Programs(unittest.TestCase):
                         c.certs("ada")], env={"PYTHONPATH": c.path("generated")}, check=True)
         self.assertEqual(get(ada, b"z/account"), b"3")
 
+    def test_admin_commands_tell_a_refusal_from_an_outage(self):
+        for command in (["status"], ["range", "split", "--key", "a/5", "--timeout-s", "600"],
+                        ["range", "show", "--range", "1", "--timeout-s", "600"]):
+            code, text = shell("ada", "admin", *command)
+            self.assertEqual(code, 1, text)
+            self.assertIn("needs the permission monitor", text)
+            self.assertNotIn("not answer", text)
+
+    def test_a_password_without_a_user_is_not_ignored(self):
+        code, text = shell("ada", "get", "a/1", "--password-file", "unread")
+        self.assertEqual(code, 2, text)
+        self.assertIn("give --user", text)
+
     def test_range_commands_need_admin_on_their_keys(self):
         def split(key):
             return shell("ops", "admin", "range", "split", "--key", key)
