@@ -4,12 +4,15 @@
  * first deferred socket comes back, everybody else has had a turn, and the next slice begins. */
 #include "rpc/security/pacing.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/utsname.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/clock.h"
@@ -17,6 +20,8 @@
 
 #define SLICE_US 5000u
 #define ROUND_US_MAX 100000u /* the first deferred socket may be closed and never come back */
+/* After an EAGAIN in the middle of its buffer, the core asks once more before it polls. */
+#define DEFERRALS_PER_BURST 2u
 
 static _Atomic bool enabled;
 
@@ -26,6 +31,13 @@ static struct {
     int first_deferred; /* -1: none yet */
     int last_served;    /* it has used the slice up, and must not get the next one too; -1: none */
 } current = {.mutex = PTHREAD_MUTEX_INITIALIZER, .first_deferred = -1, .last_served = -1};
+
+/* What this thread has read from one socket in a row. */
+static _Thread_local struct burst {
+    int fd;
+    size_t bytes;
+    unsigned deferrals;
+} burst;
 
 void rpc_pacing_enable(void) {
     struct utsname kernel;
@@ -59,10 +71,40 @@ bool rpc_pacing_defers_accept(int listener) {
     return must_wait(listener) && shutdown(listener, SHUT_WR) == 0;
 }
 
-bool rpc_pacing_defers_read(int fd) {
-    const int one_byte = 1;
+static bool has_unread(int fd) {
     int unread = 0;
-    if (!atomic_load(&enabled) || ioctl(fd, FIONREAD, &unread) != 0 || unread == 0) return false;
-    return must_wait(fd) &&
-           setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &one_byte, sizeof(one_byte)) == 0;
+    return ioctl(fd, FIONREAD, &unread) == 0 && unread > 0;
+}
+
+static bool renew_edge(int fd) {
+    const int one_byte = 1;
+    return setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &one_byte, sizeof(one_byte)) == 0;
+}
+
+bool rpc_pacing_defers_read(int fd) {
+    return atomic_load(&enabled) && has_unread(fd) && must_wait(fd) && renew_edge(fd);
+}
+
+/* The core offers up to 4 MiB, in buffers of at most 64 KiB. */
+static size_t buffers_for_burst(const struct msghdr *message) {
+    size_t count = 0;
+    for (size_t bytes = 0; count < message->msg_iovlen && bytes < RPC_PACING_BURST_BYTES; count++)
+        bytes += message->msg_iov[count].iov_len;
+    return count;
+}
+
+ssize_t rpc_pacing_receive(int fd, struct msghdr *message, int flags) {
+    if (!atomic_load(&enabled)) return syscall(SYS_recvmsg, fd, message, flags);
+    if (fd != burst.fd || burst.deferrals == DEFERRALS_PER_BURST) burst = (struct burst){.fd = fd};
+    if (burst.bytes >= RPC_PACING_BURST_BYTES && has_unread(fd) && renew_edge(fd)) {
+        burst.deferrals++;
+        errno = EAGAIN;
+        return -1;
+    }
+    size_t offered = message->msg_iovlen;
+    message->msg_iovlen = buffers_for_burst(message);
+    ssize_t len = syscall(SYS_recvmsg, fd, message, flags);
+    message->msg_iovlen = offered;
+    if (len > 0) burst.bytes += (size_t)len;
+    return len;
 }

@@ -307,7 +307,7 @@ static ssize_t receive_within_budget(struct connection *connection, struct msghd
 __attribute__((used)) ssize_t recvmsg(int fd, struct msghdr *message, int flags) {
     last_read = 0;
     if (!atomic_load(&any_connections) || message->msg_iovlen == 0)
-        return receive(fd, message, flags);
+        return rpc_pacing_receive(fd, message, flags);
     ino_t inode = inode_of(fd);
     lock();
     struct idmap_node *found = idmap_get(&connections, inode);
@@ -317,5 +317,5 @@ __attribute__((used)) ssize_t recvmsg(int fd, struct msghdr *message, int flags)
         len =
             receive_within_budget(CONTAINER_OF(found, struct connection, by_inode), message, flags);
     unlock();
-    return found ? len : receive(fd, message, flags);
+    return found ? len : rpc_pacing_receive(fd, message, flags);
 }

@@ -126,6 +126,11 @@ class Hostile(unittest.TestCase):
         self.assertTrue(answers(user, calls("/flotilla.v1.Node/Requests", 100), b"internal stream", 100))
         self.assertIn(node.log().count("rpc_handshake_refused"), range(1, 10))
 
+    def test_a_user_is_read_on_after_each_burst(self):
+        user = self.connect(self.c.router, self.c.certs("root"))
+        self.assertTrue(answers(user, calls("/none", 1), b"no method"))
+        self.assertTrue(survives(user, 500 * frame(0xee, payload=bytes(16000))))  # of no known type
+
 
 if __name__ == "__main__":
     sys.exit(not unittest.main(exit=False, verbosity=2).result.wasSuccessful())

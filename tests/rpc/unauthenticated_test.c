@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "rpc/limits.h"
+#include "rpc/security/pacing.h"
 #include "rpc/security/unauthenticated.h"
 
 TestSuite(rpc_unauthenticated, .timeout = 60);
@@ -53,4 +54,34 @@ Test(rpc_unauthenticated, reading_pauses_until_a_call_authenticates) {
     pause_and_resume("::ffff:127.0.0.1", "ipv4:127.0.0.1");
     pause_and_resume("::1", "ipv6:%5B::1%5D");
     pause_and_resume("::1", "ipv6:[::1]");
+}
+
+/* A user who never stops sending must not stop the loop. */
+Test(rpc_unauthenticated, other_connections_yield_after_a_burst) {
+    static uint8_t bytes[8192];
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t len = sizeof(address);
+    int listener = socket(AF_INET, SOCK_STREAM, 0), caller = socket(AF_INET, SOCK_STREAM, 0);
+    cr_assert(!bind(listener, (struct sockaddr *)&address, len) && !listen(listener, 1));
+    cr_assert_eq(getsockname(listener, (struct sockaddr *)&address, &len), 0);
+    cr_assert_eq(connect(caller, (struct sockaddr *)&address, len), 0);
+    int fd = accept(listener, NULL, NULL), poller = epoll_create1(0);
+    struct iovec all = {bytes, sizeof(bytes)};
+    struct msghdr message = {.msg_iov = &all, .msg_iovlen = 1};
+    rpc_pacing_enable();
+    for (size_t sent = 0; sent < RPC_PACING_BURST_BYTES; sent += sizeof(bytes)) {
+        cr_assert_eq(write(caller, bytes, sizeof(bytes)), (ssize_t)sizeof(bytes));
+        cr_assert_eq(recvmsg(fd, &message, MSG_WAITALL), (ssize_t)sizeof(bytes));
+    }
+
+    struct epoll_event event = {.events = EPOLLIN | EPOLLET};
+    cr_assert_eq(write(caller, bytes, 1), 1);
+    cr_assert_eq(epoll_ctl(poller, EPOLL_CTL_ADD, fd, &event), 0);
+    cr_assert_eq(epoll_wait(poller, &event, 1, -1), 1);
+    for (int i = 0; i < 2; i++) {
+        cr_assert(recvmsg(fd, &message, 0) == -1 && errno == EAGAIN);
+        cr_assert_eq(epoll_wait(poller, &event, 1, 0), 1);
+    }
+    cr_assert_eq(recvmsg(fd, &message, 0), 1);
+    cr_assert(!close(poller) && !close(fd) && !close(caller) && !close(listener));
 }
