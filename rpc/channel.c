@@ -73,7 +73,12 @@ void rpc_channel_unref(struct rpc_channel *channel) {
 
 bool rpc_channel_usable(const struct rpc_channel *channel, const char *method) {
     if (!channel->tls) return true;
+    if (channel->server_renewed) return false;
     return tls_client_covers(channel->tls, method) && !tls_client_outdated(channel->tls);
+}
+
+bool rpc_channel_outdated(const struct rpc_channel *channel) {
+    return channel->tls && (channel->server_renewed || tls_client_renewed(channel->tls));
 }
 
 bool rpc_channel_stuck(const struct rpc_channel *channel) {

@@ -11,6 +11,7 @@ struct rpc_channel {
     uint32_t refs;
     grpc_channel *core;
     struct tls_client *tls; /* NULL: plaintext */
+    bool server_renewed;    /* a stream has heard that the server has another certificate by now */
 };
 
 /* With TLS, it connects only to a server whose certificate entitles it to serve `method`. */
@@ -19,6 +20,8 @@ struct rpc_channel *rpc_channel_ref(struct rpc_channel *channel);
 void rpc_channel_unref(struct rpc_channel *channel); /* NULL is fine */
 /* A new call of `method` may use it. */
 bool rpc_channel_usable(const struct rpc_channel *channel, const char *method);
+/* Either side has replaced the certificate of its connection. */
+bool rpc_channel_outdated(const struct rpc_channel *channel);
 /* It tries to connect with outdated certificates, perhaps for ever. */
 bool rpc_channel_stuck(const struct rpc_channel *channel);
 

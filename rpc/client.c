@@ -43,6 +43,12 @@ static void start_stuck_timer(struct rpc_client *client) {
                     rpc_loop_now_us(client->loop) + RPC_TLS_RELOAD_US);
 }
 
+static void report_if_outdated(struct rpc_stream *stream) {
+    if (!stream->opened || !stream->channel || !rpc_channel_outdated(stream->channel)) return;
+    if (stream->events && stream->events->on_outdated)
+        stream->events->on_outdated(stream->ctx, stream);
+}
+
 /* A stream may wait for a connection without a deadline. Its owner opens it again, and so comes to
  * the new certificates. An open stream ends with its server's certificate. */
 static void close_stuck_streams(struct rpc_timer *timer) {
@@ -56,6 +62,7 @@ static void close_stuck_streams(struct rpc_timer *timer) {
             rpc_stream_close(stream, RPC_UNAVAILABLE, "the server's certificate %s", problem);
         if (!stream->opened && stream->channel && rpc_channel_stuck(stream->channel))
             rpc_stream_close(stream, RPC_UNAVAILABLE, "no connection with the former certificates");
+        if (!problem) report_if_outdated(stream);
     }
     start_stuck_timer(client);
 }
@@ -212,7 +219,7 @@ static void discard_if_uncertified(struct client_call *call) {
     grpc_slice_unref(call->status_text);
     call->status = GRPC_STATUS_UNAVAILABLE;
     call->status_text =
-        grpc_slice_from_static_string("the server's certificate has expired or is revoked");
+        grpc_slice_from_static_string("the server's certificate is expired, untrusted or revoked");
 }
 
 static void attempt_done(struct rpc_tag *tag, bool ok) {

@@ -52,6 +52,7 @@ struct rpc_open_options {
      * on_open; a mismatch closes the stream with FAILED_PRECONDITION. */
     const struct rpc_identity *identity;
     uint64_t to_node; /* node expected to answer; 0: any */
+    bool successor;   /* see rpc_stream_is_successor */
 };
 
 /* Opens a stream; on_open, on_message … on_close follow, none before this returns. `events` must
@@ -82,6 +83,8 @@ struct rpc_link_config {
 
 /* Dials at once, and again after every loss: back-off 20 ms doubling with jitter to 500 ms, reset
  * by success; a stream that one of the two ended at once, for what the other is or said, is none.
+ * After a certificate is renewed it moves to a new stream, without an event. No message is lost by
+ * that, but those of the two streams may overtake each other.
  * Each change of state is logged once, with its reason. No event before this returns. */
 struct rpc_link *rpc_link_new(struct rpc_loop *loop, const struct rpc_link_config *config,
                               const struct rpc_link_events *events, void *ctx);

@@ -11,12 +11,13 @@
 
 struct rpc_client {
     struct rpc_loop *loop;
-    char *address;                /* owned */
-    struct rpc_channel *channel;  /* of the last call; counted; NULL before the first */
-    struct rpc_timer stuck_timer; /* with TLS */
-    struct rpc_cork cork;         /* of unary calls */
-    struct list_node calls;       /* unary, not answered yet */
-    struct list_node streams;     /* open */
+    char *address;                  /* owned */
+    struct rpc_channel *channel;    /* of the last call; counted; NULL before the first */
+    struct rpc_timer stuck_timer;   /* with TLS */
+    uint64_t announced_certificate; /* the last that a server announced without having shown it */
+    struct rpc_cork cork;           /* of unary calls */
+    struct list_node calls;         /* unary, not answered yet */
+    struct list_node streams;       /* open */
 };
 
 /* A reference to the channel for a new call of `method`. */

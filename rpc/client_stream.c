@@ -32,6 +32,17 @@ static enum rpc_code check_server(const struct rpc_stream *stream, struct buf *e
     return rpc_check_claim(stream->loop, rpc_stream_principal(stream), &stream->handshake, error);
 }
 
+/* The server may have renewed its certificate since the TLS handshake. Each announcement counts
+ * once: behind a proxy the two would always differ. */
+static void note_announced_certificate(struct rpc_stream *stream) {
+    struct rpc_client *client = stream->owner;
+    uint64_t announced = stream->handshake.certificate;
+    if (!announced || announced == stream->credentials.certificate.digest) return;
+    if (!stream->channel || announced == client->announced_certificate) return;
+    client->announced_certificate = announced;
+    stream->channel->server_renewed = true;
+}
+
 /* The server's initial metadata, or nothing when the call failed before it came. */
 static void open_done(struct rpc_tag *tag, bool ok) {
     struct rpc_stream *stream = CONTAINER_OF(tag, struct rpc_stream, open_tag);
@@ -47,6 +58,7 @@ static void open_done(struct rpc_tag *tag, bool ok) {
             rpc_stream_close(stream, code, "%.*s", (int)error.len, (const char *)error.data);
         } else if (answered) {
             stream->opened = true;
+            note_announced_certificate(stream);
             if (stream->events->on_open) stream->events->on_open(stream->ctx, stream);
         }
         buf_done(&error);
@@ -58,6 +70,8 @@ static void open_done(struct rpc_tag *tag, bool ok) {
 static void start(struct rpc_stream *stream, const struct rpc_open_options *options) {
     struct rpc_handshake_metadata metadata = {0};
     if (options->identity) rpc_handshake_write(&metadata, options->identity, &options->to_node);
+    rpc_handshake_write_renewal(&metadata, stream->channel->tls && stream->events->on_outdated,
+                                options->successor);
     rpc_login_write(rpc_loop_login(stream->loop), &metadata);
     grpc_op ops[2] = {{.op = GRPC_OP_SEND_INITIAL_METADATA}, {.op = GRPC_OP_RECV_STATUS_ON_CLIENT}};
     if (options->wait_for_ready)

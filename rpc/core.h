@@ -57,7 +57,7 @@ gpr_timespec rpc_deadline_from_timeout(uint64_t timeout_us);
 uint64_t rpc_timeout_from_deadline(gpr_timespec deadline);
 
 /* ---- handshake metadata (rpc/handshake.h) ---- */
-#define RPC_HANDSHAKE_KEYS 6
+#define RPC_HANDSHAKE_KEYS 8
 
 struct rpc_handshake_metadata {
     size_t count;
@@ -67,6 +67,9 @@ struct rpc_handshake_metadata {
 /* `to_node` is only sent when not NULL. */
 void rpc_handshake_write(struct rpc_handshake_metadata *metadata,
                          const struct rpc_identity *identity, const uint64_t *to_node);
+/* Appends those of the two that are set. */
+void rpc_handshake_write_renewal(struct rpc_handshake_metadata *metadata, uint64_t certificate,
+                                 bool successor);
 void rpc_handshake_metadata_done(struct rpc_handshake_metadata *metadata);
 void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshake *ret_handshake);
 

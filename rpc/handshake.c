@@ -12,6 +12,8 @@
 #define KEY_TO_NODE "flotilla-to-node"
 #define KEY_INCARNATION "flotilla-incarnation"
 #define KEY_MEMBER "flotilla-member"
+#define KEY_SUCCESSOR "flotilla-successor"
+#define KEY_CERTIFICATE "flotilla-certificate"
 
 static void add(struct rpc_handshake_metadata *metadata, const char *key, uint64_t value) {
     char text[24];
@@ -31,6 +33,12 @@ void rpc_handshake_write(struct rpc_handshake_metadata *metadata,
     add(metadata, KEY_INCARNATION, identity->incarnation);
     if (identity->member) add(metadata, KEY_MEMBER, 1);
     if (to_node) add(metadata, KEY_TO_NODE, *to_node);
+}
+
+void rpc_handshake_write_renewal(struct rpc_handshake_metadata *metadata, uint64_t certificate,
+                                 bool successor) {
+    if (certificate) add(metadata, KEY_CERTIFICATE, certificate);
+    if (successor) add(metadata, KEY_SUCCESSOR, 1);
 }
 
 void rpc_handshake_metadata_done(struct rpc_handshake_metadata *metadata) {
@@ -54,7 +62,7 @@ static bool parse_u64(struct slice text, uint64_t *ret_value) {
 }
 
 void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshake *ret_handshake) {
-    uint64_t protocol = 0, member = 0;
+    uint64_t protocol = 0, member = 0, successor = 0;
     *ret_handshake = (struct rpc_handshake){0};
     for (size_t i = 0; i < metadata->count; i++) {
         struct slice key = rpc_slice_view(&metadata->metadata[i].key);
@@ -72,7 +80,12 @@ void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshak
             (void)parse_u64(value, &ret_handshake->incarnation);
         else if (slice_equal(key, SLICE_LITERAL(KEY_MEMBER)))
             (void)parse_u64(value, &member);
+        else if (slice_equal(key, SLICE_LITERAL(KEY_SUCCESSOR)))
+            (void)parse_u64(value, &successor);
+        else if (slice_equal(key, SLICE_LITERAL(KEY_CERTIFICATE)))
+            (void)parse_u64(value, &ret_handshake->certificate);
     }
+    ret_handshake->successor = successor != 0;
     ret_handshake->member = member != 0;
     ret_handshake->protocol = protocol > UINT32_MAX ? UINT32_MAX : (uint32_t)protocol;
 }

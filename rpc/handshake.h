@@ -8,7 +8,9 @@
  *   flotilla-node          the sender's node id; 0: not a node (a router)
  *   flotilla-member        1: that id, and flotilla-to-node, are members' of placement, not nodes'
  *   flotilla-incarnation   of the node's process (placement/messages.h); 0: not a node's
- *   flotilla-to-node       request only: the node id that is expected to answer; 0: any */
+ *   flotilla-to-node       request only: the node id that is expected to answer; 0: any
+ *   flotilla-successor     request only; 1: it replaces a stream that the caller will half-close
+ *   flotilla-certificate   request: 1, to hear of renewals; answer: the server's present digest */
 #ifndef FLOTILLA_RPC_HANDSHAKE_H
 #define FLOTILLA_RPC_HANDSHAKE_H
 
@@ -29,8 +31,8 @@ struct rpc_identity {
 /* What the other side said; `protocol` 0 when it said nothing. */
 struct rpc_handshake {
     uint32_t protocol;
-    uint64_t cluster_id, node_id, to_node, incarnation;
-    bool member;
+    uint64_t cluster_id, node_id, to_node, incarnation, certificate;
+    bool member, successor;
 };
 
 /* The server's view of a caller, and the caller's view of the server that answered. MISMATCH:

@@ -63,6 +63,7 @@ struct kv_client {
     uint64_t next_id;
     struct rpc_stream *pipe; /* NULL: being reopened, or unary */
     bool pipe_open;          /* the router has taken it */
+    bool pipe_outdated;      /* a certificate that it began with has been renewed */
     uint64_t pipe_login;     /* generation of the token that it was opened with */
     bool closing;
     uint64_t reopen_us;
@@ -237,11 +238,11 @@ static bool has_newest_token(const struct kv_client *client) {
 static void end_of_turn(struct rpc_turn_hook *hook) {
     struct kv_client *client = CONTAINER_OF(hook, struct kv_client, hook);
     if (client->pipe_open && !list_empty(&client->unsent)) {
-        /* A pipe ends with its token, so it is drained and replaced while that still holds. */
-        if (has_newest_token(client))
+        /* A pipe ends with its credentials, so it is drained and replaced while they hold. */
+        if (has_newest_token(client) && !client->pipe_outdated)
             flush(client);
         else if (list_empty(&client->sent))
-            rpc_stream_close(client->pipe, RPC_CANCELLED, "there is a newer token");
+            rpc_stream_close(client->pipe, RPC_CANCELLED, "there are newer credentials");
     }
     arm_deadlines(client);
 }
@@ -249,12 +250,18 @@ static void end_of_turn(struct rpc_turn_hook *hook) {
 static void on_pipe_up(void *ctx, struct rpc_stream *stream) {
     struct kv_client *client = ctx;
     client->pipe_open = true;
+    client->pipe_outdated = false;
     client->reopen_us = 0;
     /* How long it was away says nothing about how fast it is. */
     uint64_t waiting = client->pace.queued;
     pace_clear(&client->pace);
     if (waiting > 0) pace_enter(&client->pace, waiting, rpc_loop_now_us(client->loop));
     buf_clear(&client->failure);
+}
+
+static void on_pipe_outdated(void *ctx, struct rpc_stream *stream) {
+    struct kv_client *client = ctx;
+    client->pipe_outdated = true;
 }
 
 static void on_reply(struct kv_client *client, const Flotilla__V1__PipeReply *reply) {
@@ -349,8 +356,10 @@ static void on_reopen(struct rpc_timer *timer) {
 }
 
 static void pipe_dial(struct kv_client *client) {
-    static const struct rpc_stream_events events = {
-        .on_open = on_pipe_up, .on_message = on_pipe_message, .on_close = on_pipe_close};
+    static const struct rpc_stream_events events = {.on_open = on_pipe_up,
+                                                    .on_message = on_pipe_message,
+                                                    .on_outdated = on_pipe_outdated,
+                                                    .on_close = on_pipe_close};
     struct rpc_open_options options = {.stream = {.merge = true},
                                        .wait_for_ready = !client->fail_fast};
     client->pipe_login = rpc_login_generation(rpc_loop_login(client->loop));

@@ -12,6 +12,10 @@
  * fails calls while it is in its own back-off and would not tell when that is over. While a dial
  * waits, the link itself makes the channel try again, on the link's shorter schedule.
  *
+ * When a certificate is renewed the link stays UP, and makes before it breaks. It opens a
+ * successor. Once that is open it sends there, and half-closes the predecessor. The peer ends that
+ * one with OK after its last answer. Any other end may have lost messages, and takes the link down.
+ *
  * Senders on other threads see only `current`, under `lock`: a reference to the stream while UP. */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -37,7 +41,8 @@ struct rpc_link {
     struct rpc_client *client;
     enum link_state state;
     struct rpc_stream *stream; /* while DIALLING or UP; not counted: on_close comes first */
-    struct rpc_timer timer;    /* WAITING: dial; DIALLING: hurry the channel */
+    struct rpc_stream *successor, *predecessor; /* UP: at most one of them; likewise */
+    struct rpc_timer timer;                     /* WAITING: dial; DIALLING: hurry the channel */
     uint64_t backoff_us;
     uint64_t up_at_us;       /* UP: since when */
     struct prng prng;        /* jitter, so that peers do not dial in step */
@@ -87,8 +92,62 @@ static void log_failure(struct rpc_link *link, const struct rpc_status *status) 
              (int)status->text.len, (const char *)status->text.data);
 }
 
+/* ---- renewal ---- */
+
+static const struct rpc_stream_events link_stream_events;
+
+static struct rpc_stream *open_stream(struct rpc_link *link) {
+    struct rpc_open_options options = {.stream = link->config.stream,
+                                       .wait_for_ready = true,
+                                       .identity = &link->config.identity,
+                                       .to_node = link->config.to_node,
+                                       .successor = link->state == LINK_UP};
+    return rpc_client_open(link->client, link->config.method, &options, &link_stream_events, link);
+}
+
+static void link_outdated(void *ctx, struct rpc_stream *stream) {
+    struct rpc_link *link = ctx;
+    if (!link->successor && !link->predecessor) link->successor = open_stream(link);
+}
+
+static void successor_open(struct rpc_link *link) {
+    if (rpc_stream_peer_incarnation(link->successor) != rpc_link_peer_incarnation(link)) {
+        rpc_link_reset(link, "another process answers at the peer's address");
+        return;
+    }
+    link->predecessor = link->stream;
+    link->stream = link->successor;
+    link->successor = NULL;
+    set_current(link, link->stream);
+    rpc_stream_half_close(link->predecessor);
+}
+
+static void predecessor_closed(struct rpc_link *link, const struct rpc_status *status) {
+    link->predecessor = NULL;
+    if (status->code != RPC_OK)
+        rpc_link_reset(link, "the stream of the former certificate ended before it was drained");
+    else if (link->stream->channel && !rpc_channel_outdated(link->stream->channel))
+        log_info("rpc_link_renewed", "to_node=%" PRIu64 " address=%s method=%s peer_serial=%s",
+                 link->config.to_node, link->address, link->config.method,
+                 link->stream->credentials.certificate.serial);
+}
+
+static void abort_renewal(struct rpc_link *link) {
+    struct rpc_stream *other = link->successor ? link->successor : link->predecessor;
+    if (!other) return;
+    other->events = NULL;
+    rpc_stream_close(other, RPC_CANCELLED, "its link is down");
+    link->successor = link->predecessor = NULL;
+}
+
+/* ---- the stream ---- */
+
 static void link_open(void *ctx, struct rpc_stream *stream) {
     struct rpc_link *link = ctx;
+    if (stream == link->successor) {
+        successor_open(link);
+        return;
+    }
     ASSERT(link->state == LINK_DIALLING && link->stream == stream);
     link->state = LINK_UP;
     link->up_at_us = rpc_loop_now_us(link->loop);
@@ -103,7 +162,8 @@ static void link_open(void *ctx, struct rpc_stream *stream) {
 
 static void link_message(void *ctx, struct rpc_stream *stream, struct slice message) {
     struct rpc_link *link = ctx;
-    if (link->state == LINK_UP) link->events->on_message(link->ctx, message);
+    if (link->state == LINK_UP && stream != link->successor)
+        link->events->on_message(link->ctx, message);
 }
 
 /* Whether the peer can be expected to take the next stream for good. It can when the connection
@@ -115,8 +175,8 @@ static bool was_success(const struct rpc_link *link, const struct rpc_status *st
            lasted_us >= (uint64_t)RPC_LINK_LASTED_MS * 1000;
 }
 
-static void link_closed(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
-    struct rpc_link *link = ctx;
+static void go_down(struct rpc_link *link, const struct rpc_status *status) {
+    abort_renewal(link);
     bool was_up = link->state == LINK_UP;
     set_current(link, NULL);
     link->state = LINK_WAITING;
@@ -131,14 +191,22 @@ static void link_closed(void *ctx, struct rpc_stream *stream, const struct rpc_s
     link->events->on_down(link->ctx, status); /* Last: it may free the link. */
 }
 
-static const struct rpc_stream_events link_stream_events = {
-    .on_open = link_open, .on_message = link_message, .on_close = link_closed};
+static void link_closed(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
+    struct rpc_link *link = ctx;
+    if (stream == link->successor)
+        link->successor = NULL; /* link_outdated comes again. */
+    else if (stream == link->predecessor)
+        predecessor_closed(link, status);
+    else
+        go_down(link, status);
+}
+
+static const struct rpc_stream_events link_stream_events = {.on_open = link_open,
+                                                            .on_message = link_message,
+                                                            .on_outdated = link_outdated,
+                                                            .on_close = link_closed};
 
 static void dial(struct rpc_link *link) {
-    struct rpc_open_options options = {.stream = link->config.stream,
-                                       .wait_for_ready = true,
-                                       .identity = &link->config.identity,
-                                       .to_node = link->config.to_node};
     if (link->redial) {
         rpc_client_free(link->client);
         link->client = rpc_client_new(link->loop, link->address);
@@ -146,8 +214,7 @@ static void dial(struct rpc_link *link) {
     }
     link->state = LINK_DIALLING;
     rpc_client_hurry(link->client);
-    link->stream =
-        rpc_client_open(link->client, link->config.method, &options, &link_stream_events, link);
+    link->stream = open_stream(link);
     start_timer(link, next_pause_us(link));
 }
 
@@ -193,6 +260,7 @@ void rpc_link_free(struct rpc_link *link) {
     ASSERT(rpc_loop_on_thread(link->loop));
     rpc_timer_stop(link->loop, &link->timer);
     if (link->stream) link->stream->events = &nobody;
+    abort_renewal(link);
     set_current(link, NULL);
     rpc_client_free(link->client);
     (void)pthread_mutex_destroy(&link->lock); /* Nobody sends any more: cannot fail. */
@@ -205,6 +273,10 @@ enum status rpc_link_send_parts(struct rpc_link *link, const struct slice *parts
     struct rpc_stream *stream = get_current(link);
     if (!stream) return STATUS_UNAVAILABLE;
     enum status status = rpc_stream_send_parts(stream, parts, part_count);
+    /* The loop may have half-closed it just now, for its successor. */
+    struct rpc_stream *next = status == STATUS_UNAVAILABLE ? get_current(link) : NULL;
+    if (next) status = rpc_stream_send_parts(next, parts, part_count);
+    rpc_stream_unref(next);
     rpc_stream_unref(stream);
     return status;
 }

@@ -44,6 +44,7 @@ rpc_sources = files(
   'security/tls_files.c',
   'security/tls_read.c',
   'security/header_limit.c',
+  'security/trust.c',
   'security/authenticate.c',
   'security/authorize.c',
   'security/unauthenticated.c',

@@ -10,12 +10,15 @@
 #include "rpc/metrics.h"
 #include "rpc/node_internal.h"
 
+#define DRAIN_POLL_US 20000u
+
 struct node_session {
     struct range_session base;
     _Atomic uint32_t refs; /* one is the stream's, dropped by its on_close */
     struct rpc_node *node;
     struct rpc_stream *stream; /* counted */
     struct list_node node_link;
+    struct rpc_timer drain_timer; /* from the half-close on */
 };
 
 static struct node_session *session_of(struct range_session *base) {
@@ -73,8 +76,25 @@ static void session_message(void *ctx, struct rpc_stream *stream, struct slice m
                          session->node->identity.node_id);
 }
 
+/* Workers hold references for as long as they owe answers. */
+static void close_when_drained(struct rpc_timer *timer) {
+    struct node_session *session = CONTAINER_OF(timer, struct node_session, drain_timer);
+    struct rpc_loop *loop = session->node->loop;
+    if (atomic_load(&session->refs) == 1)
+        rpc_stream_close(session->stream, RPC_OK, "%s", "");
+    else
+        rpc_timer_start(loop, timer, rpc_loop_now_us(loop) + DRAIN_POLL_US);
+}
+
+static void session_half_closed(void *ctx, struct rpc_stream *stream) {
+    struct node_session *session = ctx;
+    session->drain_timer.fire = close_when_drained;
+    close_when_drained(&session->drain_timer);
+}
+
 static void session_closed(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct node_session *session = ctx;
+    rpc_timer_stop(session->node->loop, &session->drain_timer);
     list_remove(&session->node_link);
     metric_add(&metric_rpc_node_sessions_open, -1);
     log_debug("rpc_node_session_closed", "code=%s reason=\"%.*s\"", rpc_code_name(status->code),
@@ -83,6 +103,7 @@ static void session_closed(void *ctx, struct rpc_stream *stream, const struct rp
 }
 
 static const struct rpc_stream_events session_events = {.on_message = session_message,
+                                                        .on_half_close = session_half_closed,
                                                         .on_close = session_closed};
 
 void rpc_node_open_requests(void *ctx, struct rpc_stream *stream) {

@@ -54,7 +54,7 @@ static struct rpc_peer *find_or_add_peer(struct rpc_peers *peers, uint64_t id) {
 
 static void close_old_streams(struct rpc_peer *peer) {
     for (int kind = 0; kind < RPC_CHANNEL_KINDS; kind++) {
-        struct rpc_channel *channel = &peer->channels[kind];
+        struct rpc_peer_channel *channel = &peer->channels[kind];
         struct rpc_inbound *inbound = channel->inbound;
         if (channel->link && rpc_link_up(channel->link) &&
             rpc_link_peer_incarnation(channel->link) < peer->incarnation)
@@ -113,18 +113,18 @@ static void log_protocol_error(const struct rpc_peer *peer, enum rpc_channel_kin
 
 /* Nothing waits for it: senders try whenever they have something. */
 static void link_up(void *ctx) {
-    struct rpc_channel *channel = ctx;
+    struct rpc_peer_channel *channel = ctx;
     if (!is_newest(channel->peer, rpc_link_peer_incarnation(channel->link)))
         rpc_link_reset(channel->link, "an older process of the peer has answered");
 }
 
 static void link_down(void *ctx, const struct rpc_status *reason) {
-    struct rpc_channel *channel = ctx;
+    struct rpc_peer_channel *channel = ctx;
     report_unreachable(channel->peer);
 }
 
 static void link_message(void *ctx, struct slice message) {
-    struct rpc_channel *channel = ctx;
+    struct rpc_peer_channel *channel = ctx;
     if (rpc_link_peer_incarnation(channel->link) < channel->peer->incarnation) return;
     if (deliver(channel->peer, channel->kind, message) == STATUS_OK) return;
     log_protocol_error(channel->peer, channel->kind);
@@ -141,7 +141,7 @@ static void dial(struct rpc_peer *peer) {
     if (!peers->started || !peer->address) return;
     if (peer_id(peer) <= peers->identity.node_id && !config->all_dial) return;
     for (int kind = 0; kind < RPC_CHANNEL_KINDS; kind++) {
-        struct rpc_channel *channel = &peer->channels[kind];
+        struct rpc_peer_channel *channel = &peer->channels[kind];
         if (!config->methods[kind]) continue;
         if (channel->link) {
             rpc_link_set_address(channel->link, peer->address);
@@ -188,11 +188,11 @@ void rpc_peers_start(struct rpc_peers *peers, const struct rpc_identity *identit
 
 /* ---- streams that a peer dials ---- */
 
-static struct rpc_channel *channel_of(struct rpc_inbound *inbound) {
+static struct rpc_peer_channel *channel_of(struct rpc_inbound *inbound) {
     return &inbound->peer->channels[inbound->kind];
 }
 
-static void set_inbound(struct rpc_channel *channel, struct rpc_inbound *inbound) {
+static void set_inbound(struct rpc_peer_channel *channel, struct rpc_inbound *inbound) {
     lock_for_writing(channel->peer->peers);
     channel->inbound = inbound;
     unlock(channel->peer->peers);
@@ -209,7 +209,7 @@ static void inbound_message(void *ctx, struct rpc_stream *stream, struct slice m
 
 static void inbound_closed(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct rpc_inbound *inbound = ctx;
-    struct rpc_channel *channel = channel_of(inbound);
+    struct rpc_peer_channel *channel = channel_of(inbound);
     if (channel->inbound == inbound) {
         set_inbound(channel, NULL);
         log_info("rpc_node_peer_lost", "peer=%" PRIu64 " method=%s reason=\"%.*s\"",
@@ -217,6 +217,9 @@ static void inbound_closed(void *ctx, struct rpc_stream *stream, const struct rp
                  (int)status->text.len, (const char *)status->text.data);
         report_unreachable(inbound->peer);
     }
+    if (inbound->predecessor)
+        rpc_stream_close(inbound->predecessor, RPC_ABORTED, "its successor has ended");
+    rpc_stream_unref(inbound->predecessor);
     rpc_stream_unref(inbound->stream);
     memory_free(inbound);
 }
@@ -250,19 +253,23 @@ void rpc_peers_open(struct rpc_peers *peers, enum rpc_channel_kind kind,
                           noun, from);
         return;
     }
-    struct rpc_channel *channel = &peer->channels[kind];
+    struct rpc_peer_channel *channel = &peer->channels[kind];
     struct rpc_inbound *older = channel->inbound;
     struct rpc_inbound *inbound = MEMORY_NEW(struct rpc_inbound);
     *inbound = (struct rpc_inbound){.peer = peer, .kind = kind, .stream = rpc_stream_ref(stream)};
     rpc_stream_accept(stream, &inbound_events, inbound);
     set_inbound(channel, inbound);
     log_info("rpc_node_peer_dialled", "peer=%" PRIu64 " method=%s", from, method_of(peer, kind));
+    if (older && rpc_stream_is_successor(stream)) {
+        inbound->predecessor = rpc_stream_ref(older->stream);
+        return;
+    }
     if (older) rpc_stream_close(older->stream, RPC_ABORTED, "the same %s has dialled again", noun);
 }
 
 /* ---- what goes out ---- */
 
-static void dropped(struct rpc_peers *peers, struct rpc_channel *channel) {
+static void dropped(struct rpc_peers *peers, struct rpc_peer_channel *channel) {
     uint64_t now_us = rpc_loop_now_us(peers->config.loop);
     uint64_t last_us = atomic_load(&channel->drop_reported_us);
     if (now_us - last_us < DROP_REPORT_INTERVAL_US) return;
@@ -276,7 +283,7 @@ void rpc_peers_send(struct rpc_peers *peers, uint64_t to, enum rpc_channel_kind 
     enum status status = STATUS_UNAVAILABLE;
     lock_for_reading(peers);
     struct rpc_peer *peer = find_peer(peers, to);
-    struct rpc_channel *channel = peer ? &peer->channels[kind] : NULL;
+    struct rpc_peer_channel *channel = peer ? &peer->channels[kind] : NULL;
     if (channel && channel->link) status = rpc_frame_send_link(channel->link, frame);
     if (status == STATUS_UNAVAILABLE && channel && channel->inbound)
         status = rpc_frame_send(channel->inbound->stream, frame);
@@ -296,7 +303,7 @@ void rpc_peers_send(struct rpc_peers *peers, uint64_t to, enum rpc_channel_kind 
 void rpc_peers_refuse(struct rpc_peers *peers, uint64_t from) {
     lock_for_reading(peers);
     const struct rpc_peer *peer = find_peer(peers, from);
-    const struct rpc_channel *channel = peer ? &peer->channels[RPC_CHANNEL_RAFT] : NULL;
+    const struct rpc_peer_channel *channel = peer ? &peer->channels[RPC_CHANNEL_RAFT] : NULL;
     if (channel && channel->link) rpc_link_drop(channel->link, "the peer breaks protocol");
     if (channel && channel->inbound)
         rpc_stream_close(channel->inbound->stream, RPC_INVALID_ARGUMENT,
@@ -309,7 +316,7 @@ void rpc_peers_refuse(struct rpc_peers *peers, uint64_t from) {
 
 static void stop_peer(struct rpc_peer *peer, const char *why) {
     for (int kind = 0; kind < RPC_CHANNEL_KINDS; kind++) {
-        struct rpc_channel *channel = &peer->channels[kind];
+        struct rpc_peer_channel *channel = &peer->channels[kind];
         struct rpc_link *link = channel->link;
         struct rpc_inbound *inbound = channel->inbound;
         lock_for_writing(peer->peers);

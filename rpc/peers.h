@@ -36,11 +36,13 @@ struct rpc_inbound {
     struct rpc_peer *peer;
     enum rpc_channel_kind kind;
     struct rpc_stream *stream; /* counted */
+    struct rpc_stream
+        *predecessor; /* counted, or NULL: it drains, and ends with this one at last */
 };
 
 /* `link`: we dial; `inbound`: they do; both may be NULL. Written by the loop thread under the lock
  * held for writing, read by senders under it held for reading. */
-struct rpc_channel {
+struct rpc_peer_channel {
     struct rpc_peer *peer;
     enum rpc_channel_kind kind;
     struct rpc_link *link;
@@ -56,7 +58,7 @@ struct rpc_peer {
     /* Of the newest process of the peer's directory that was heard of, from placement or from
      * itself; loop thread. Older ones are not heard, nor told apart from unknown ones. */
     uint64_t incarnation;
-    struct rpc_channel channels[RPC_CHANNEL_KINDS];
+    struct rpc_peer_channel channels[RPC_CHANNEL_KINDS];
 };
 
 struct rpc_peers_config {

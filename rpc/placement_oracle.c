@@ -163,8 +163,9 @@ static void on_grants(void *ctx, struct rpc_stream *stream, struct slice bytes) 
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct placement_client *client = ctx;
     struct placement_oracle *oracle = &client->oracle;
+    if (oracle->stream != stream) return; /* on_outdated has replaced it */
     pthread_mutex_lock(&oracle->mutex);
-    if (oracle->stream == stream) oracle->stream = NULL;
+    oracle->stream = NULL;
     pthread_mutex_unlock(&oracle->mutex);
     if (client->closing) return;
     complain(client, rpc_code_name(status->code), status->text);
@@ -183,8 +184,19 @@ static void ask_all(struct placement_client *client) {
     pthread_mutex_unlock(&oracle->mutex);
 }
 
+static void open_stream(struct placement_client *client);
+
+static void on_outdated(void *ctx, struct rpc_stream *stream) {
+    struct placement_client *client = ctx;
+    if (client->oracle.stream != stream || client->oracle.silent) return;
+    rpc_stream_close(stream, RPC_CANCELLED, "there is a newer certificate");
+    open_stream(client);
+    ask_all(client);
+}
+
 static void open_stream(struct placement_client *client) {
-    static const struct rpc_stream_events events = {.on_message = on_grants, .on_close = on_close};
+    static const struct rpc_stream_events events = {
+        .on_message = on_grants, .on_outdated = on_outdated, .on_close = on_close};
     struct placement_oracle *oracle = &client->oracle;
     const struct rpc_identity identity = {.cluster_id = client->identity.cluster_id,
                                           .node_id = client->identity.node_id,

@@ -203,6 +203,7 @@ static void sweep(struct rpc_timer *timer) {
     rpc_server_reauthorize_calls(server);
     rpc_server_reauthorize_streams(server);
     if (server->unauthenticated) rpc_unauthenticated_sweep(server->unauthenticated);
+    rpc_server_announce_renewal(server);
     rpc_timer_start(server->loop, timer,
                     rpc_loop_now_us(server->loop) + RPC_REAUTHORIZE_INTERVAL_US);
 }

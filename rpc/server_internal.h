@@ -82,6 +82,8 @@ void rpc_server_admission_stop(struct rpc_server *server);
 /* Both end those that would not be admitted now. */
 void rpc_server_reauthorize_calls(struct rpc_server *server);
 void rpc_server_reauthorize_streams(struct rpc_server *server);
+/* Tells the streams that have asked for it when the server's certificate is a new one. */
+void rpc_server_announce_renewal(struct rpc_server *server);
 void rpc_server_free_when_idle(struct rpc_server *server);
 void rpc_server_abandon_calls(struct rpc_server *server);
 

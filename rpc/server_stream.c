@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "rpc/metrics.h"
+#include "rpc/security/tls.h"
 #include "rpc/server_internal.h"
 
 /* ---- a status as the only answer ---- */
@@ -94,6 +95,22 @@ void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept
     rpc_stream_unref(stream);
 }
 
+/* 0: the client has not asked. */
+static uint64_t certificate_to_announce(const struct rpc_stream *stream) {
+    const struct rpc_tls *tls = rpc_loop_tls(stream->loop);
+    return tls && stream->handshake.certificate ? rpc_tls_certificate(tls)->digest : 0;
+}
+
+void rpc_server_announce_renewal(struct rpc_server *server) {
+    LIST_FOR_EACH (at, &server->streams) {
+        struct rpc_stream *stream = CONTAINER_OF(at, struct rpc_stream, owner_node);
+        uint64_t digest = certificate_to_announce(stream);
+        if (digest != stream->announced_certificate &&
+            rpc_stream_send(stream, SLICE_EMPTY) == STATUS_OK)
+            stream->announced_certificate = digest;
+    }
+}
+
 void rpc_stream_accept(struct rpc_stream *stream, const struct rpc_stream_events *events,
                        void *ctx) {
     struct rpc_server *server = stream->owner;
@@ -111,6 +128,8 @@ void rpc_stream_accept(struct rpc_stream *stream, const struct rpc_stream_events
     /* At once, not with the first message: the client waits for it to know that it was taken. */
     struct rpc_handshake_metadata metadata;
     rpc_handshake_write(&metadata, &server->config.identity, NULL);
+    stream->announced_certificate = certificate_to_announce(stream);
+    rpc_handshake_write_renewal(&metadata, stream->announced_certificate, false);
     grpc_op open_op = {.op = GRPC_OP_SEND_INITIAL_METADATA};
     open_op.data.send_initial_metadata.count = metadata.count;
     open_op.data.send_initial_metadata.metadata = metadata.items;

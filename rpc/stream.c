@@ -10,6 +10,7 @@
  * 4. After `events` has become NULL nothing is reported; on_close is what makes it NULL. */
 #include "base/assert.h"
 #include "base/memory.h"
+#include "rpc/channel.h"
 #include "rpc/metrics.h"
 #include "rpc/stream_internal.h"
 
@@ -140,6 +141,12 @@ static void finish_sending_locked(struct rpc_stream *stream) {
     rpc_stream_start_locked(stream, &op, 1, &stream->finish_tag);
 }
 
+/* An empty message would vanish among others. */
+static bool may_merge(size_t batch_bytes, size_t next_bytes) {
+    return batch_bytes > 0 && next_bytes > 0 &&
+           batch_bytes + next_bytes <= RPC_STREAM_MERGE_BYTES_MAX;
+}
+
 /* Starts the next write: one message, or as many as may be merged. */
 static void start_send_locked(struct rpc_stream *stream) {
     grpc_slice batch[RPC_STREAM_MERGE_COUNT_MAX];
@@ -148,7 +155,7 @@ static void start_send_locked(struct rpc_stream *stream) {
     const grpc_slice *front = queue_front(&stream->queue);
     ASSERT(front != NULL && !stream->sending);
     while (front && count < count_max &&
-           (count == 0 || bytes + GRPC_SLICE_LENGTH(*front) <= RPC_STREAM_MERGE_BYTES_MAX)) {
+           (count == 0 || may_merge(bytes, GRPC_SLICE_LENGTH(*front)))) {
         bytes += GRPC_SLICE_LENGTH(*front);
         batch[count++] = queue_pop(&stream->queue);
         front = queue_front(&stream->queue);
@@ -288,6 +295,10 @@ static void deliver(struct rpc_stream *stream, struct slice message) {
     if (stream->expects_handshake && !stream->opened) {
         rpc_stream_close(stream, RPC_FAILED_PRECONDITION,
                          "the server took an internal stream without saying who it is");
+        return;
+    }
+    if (message.len == 0 && stream->events->on_outdated && stream->handshake.certificate) {
+        if (stream->channel) stream->channel->server_renewed = true;
         return;
     }
     uint32_t bytes_max = stream->options.message_bytes_max;
@@ -469,6 +480,10 @@ uint64_t rpc_stream_peer_node(const struct rpc_stream *stream) {
 
 uint64_t rpc_stream_peer_incarnation(const struct rpc_stream *stream) {
     return stream->handshake.incarnation;
+}
+
+bool rpc_stream_is_successor(const struct rpc_stream *stream) {
+    return stream->handshake.successor;
 }
 
 uint64_t rpc_stream_timeout_us(const struct rpc_stream *stream) {

@@ -31,6 +31,10 @@ struct rpc_stream_events {
     void (*on_half_close)(void *ctx, struct rpc_stream *stream);
     /* A write is done and less than a quarter of queue_bytes_max waits. NULL: of no interest. */
     void (*on_drained)(void *ctx, struct rpc_stream *stream);
+    /* Client, once a second: either side has renewed its certificate. This stream will end with the
+     * former one, so its owner should open another. The server tells of its renewal by an empty
+     * message, which must mean nothing else on this stream. NULL: the server is not asked to. */
+    void (*on_outdated)(void *ctx, struct rpc_stream *stream);
     /* The stream is over; nothing is called after this. Server: the code is the one given
      * to rpc_stream_close, CANCELLED when the client or the connection went away. */
     void (*on_close)(void *ctx, struct rpc_stream *stream, const struct rpc_status *status);
@@ -78,6 +82,8 @@ const struct principal *rpc_stream_principal(const struct rpc_stream *stream);
  * client's from on_open on. 0 when it said nothing. */
 uint64_t rpc_stream_peer_node(const struct rpc_stream *stream);
 uint64_t rpc_stream_peer_incarnation(const struct rpc_stream *stream);
+/* Server: it replaces a stream that the peer will half-close. */
+bool rpc_stream_is_successor(const struct rpc_stream *stream);
 /* Time left of the call's deadline in us; UINT64_MAX: none. */
 uint64_t rpc_stream_timeout_us(const struct rpc_stream *stream);
 

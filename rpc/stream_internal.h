@@ -65,6 +65,7 @@ struct rpc_stream {
     grpc_status_code status;               /* client */
     grpc_slice status_text;                /* client */
     grpc_metadata_array initial, trailing; /* client */
+    uint64_t announced_certificate;        /* server: its digest, as the client was told */
     bool unauthorized;                     /* server: closed for that */
     bool finished;                         /* close_tag has come */
     bool opened;                           /* client: the peer has taken the call */

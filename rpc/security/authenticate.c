@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "rpc/metrics.h"
 #include "rpc/security/tls.h"
+#include "rpc/security/trust.h"
 
 /* All calls of a connection share its auth context. The reference that is held here keeps its
  * address from becoming that of another connection. */
@@ -62,17 +63,19 @@ static bool is_tls(const grpc_auth_context *context) {
                         SLICE_LITERAL("insecure"));
 }
 
-static struct cached_session *add_session_take(struct rpc_authenticator *authenticator,
-                                               grpc_auth_context *context) {
+static struct cached_session *add_session_take(struct rpc_loop *loop, grpc_auth_context *context) {
+    struct rpc_authenticator *authenticator = rpc_loop_authenticator(loop);
     if (authenticator->sessions.count == RPC_TLS_SESSIONS_MAX) evict_session(authenticator);
     struct cached_session *cached = MEMORY_NEW(struct cached_session);
     cached->context = context;
     idmap_put(&authenticator->sessions, &cached->by_context, (uintptr_t)context);
     list_push_back(&authenticator->by_use, &cached->by_use);
     struct slice pem = property(context, GRPC_X509_PEM_CERT_PROPERTY_NAME);
-    struct certificate certificate;
-    if (pem.len > 0 && certificate_parse(pem, &certificate) == STATUS_OK) {
-        cached->session.certificate = certificate;
+    if (pem.len > 0) {
+        /* Should it fail, the certificate has no path, which rpc_certificate_problem tells. */
+        (void)trust_verify(rpc_tls_trust(rpc_loop_tls(loop)), pem,
+                           property(context, GRPC_X509_PEM_CERT_CHAIN_PROPERTY_NAME),
+                           &cached->session.certificate);
         metric_add(&metric_rpc_peer_certificates_parsed_total, 1);
     }
     return cached;
@@ -83,7 +86,7 @@ struct rpc_tls_session *rpc_tls_session_of(struct rpc_loop *loop, struct grpc_ca
     if (!context) return NULL;
     struct rpc_authenticator *authenticator = rpc_loop_authenticator(loop);
     struct idmap_node *found = idmap_get(&authenticator->sessions, (uintptr_t)context);
-    if (!found && is_tls(context)) return &add_session_take(authenticator, context)->session;
+    if (!found && is_tls(context)) return &add_session_take(loop, context)->session;
     grpc_auth_context_release(context);
     if (!found) return NULL;
     struct cached_session *cached = CONTAINER_OF(found, struct cached_session, by_context);
@@ -103,6 +106,8 @@ const char *rpc_certificate_problem(const struct rpc_loop *loop,
     if (kind == PRINCIPAL_ANONYMOUS || kind == PRINCIPAL_INSECURE) return NULL;
     int64_t now_s = (int64_t)(clock_wall_ms(clock_system()) / 1000);
     if (now_s > certificate->not_after_s) return "has expired";
+    if (now_s > trust_root_expiry_s(rpc_tls_trust(rpc_loop_tls(loop)), certificate))
+        return "is not from a trusted authority";
     const struct revocation_list *revoked = rpc_tls_revocations(rpc_loop_tls(loop));
     return revocation_list_has(revoked, certificate) ? "is revoked" : NULL;
 }

@@ -1,7 +1,7 @@
 /* Authentication: the certificate behind a call, at its server and at its client.
  *
  * The core has verified the certificate in the handshake. A connection outlasts that moment, so its
- * end and the revocation list are looked at for every call, and again while a call lasts.
+ * end, its authorities and the revocation list are looked at for every call, and while it lasts.
  *
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_SECURITY_AUTHENTICATE_H
@@ -40,7 +40,7 @@ struct rpc_authenticator *rpc_loop_authenticator(struct rpc_loop *loop);
 struct rpc_tls_session *rpc_tls_session_of(struct rpc_loop *loop, struct grpc_call *call);
 
 const struct principal *rpc_credentials_principal(const struct rpc_credentials *credentials);
-/* "has expired", "is revoked"; NULL: it is valid, or there is none. */
+/* "has expired", "is revoked" and the like; NULL: it is valid, or there is none. */
 const char *rpc_certificate_problem(const struct rpc_loop *loop,
                                     const struct certificate *certificate);
 

@@ -10,14 +10,9 @@
 
 #define SERIAL_TEXT_BYTES (2 * CERTIFICATE_SERIAL_BYTES_MAX + 1)
 
-struct revoked {
-    uint64_t issuer;
-    char serial[SERIAL_TEXT_BYTES];
-};
-
 struct revocation_list {
     size_t count;
-    struct revoked *entries; /* by compare_revoked */
+    struct certificate_id *entries; /* by compare_revoked */
 };
 
 static struct slice bytes_of(const ASN1_STRING *string) {
@@ -57,27 +52,41 @@ static struct principal read_principal(const X509 *x509) {
     return count == 1 ? principal : (struct principal){.kind = PRINCIPAL_ANONYMOUS};
 }
 
+enum status certificate_from_x509(const X509 *x509, struct certificate *ret_certificate) {
+    struct certificate certificate = {0};
+    uint8_t fingerprint[CERTIFICATE_FINGERPRINT_BYTES];
+    bool readable = x509 && read_serial(X509_get0_serialNumber(x509), certificate.serial) &&
+                    read_time(X509_get0_notBefore(x509), &certificate.not_before_s) &&
+                    read_time(X509_get0_notAfter(x509), &certificate.not_after_s) &&
+                    X509_digest(x509, EVP_sha256(), fingerprint, NULL);
+    if (!readable) return STATUS_INVALID;
+    certificate.principal = read_principal(x509);
+    certificate.issuer = hash_name(X509_get_issuer_name(x509));
+    for (size_t i = 0; i < sizeof(certificate.digest); i++)
+        certificate.digest = certificate.digest << 8 | fingerprint[i];
+    *ret_certificate = certificate;
+    return STATUS_OK;
+}
+
 enum status certificate_parse(struct slice pem, struct certificate *ret_certificate) {
     STACK_OF(X509_INFO) *items = pem_parse(pem);
     const X509 *x509 = sk_X509_INFO_num(items) > 0 ? sk_X509_INFO_value(items, 0)->x509 : NULL;
-    struct certificate certificate = {0};
-    bool readable = x509 && read_serial(X509_get0_serialNumber(x509), certificate.serial) &&
-                    read_time(X509_get0_notBefore(x509), &certificate.not_before_s) &&
-                    read_time(X509_get0_notAfter(x509), &certificate.not_after_s);
-    if (readable) {
-        certificate.principal = read_principal(x509);
-        certificate.issuer = hash_name(X509_get_issuer_name(x509));
-        *ret_certificate = certificate;
-    }
+    enum status status = certificate_from_x509(x509, ret_certificate);
     pem_items_free(items);
     ERR_clear_error();
-    return readable ? STATUS_OK : STATUS_INVALID;
+    return status;
+}
+
+struct certificate_id certificate_id_of(const struct certificate *certificate) {
+    struct certificate_id id = {.issuer = certificate->issuer};
+    memcpy(id.serial, certificate->serial, sizeof(id.serial));
+    return id;
 }
 
 /* ---- revocation lists ---- */
 
 static int compare_revoked(const void *left, const void *right) {
-    const struct revoked *a = left, *b = right;
+    const struct certificate_id *a = left, *b = right;
     if (a->issuer != b->issuer) return a->issuer < b->issuer ? -1 : 1;
     return strcmp(a->serial, b->serial);
 }
@@ -94,7 +103,7 @@ static bool is_signed_by_one_of(X509_CRL *crl, const STACK_OF(X509_INFO) * autho
 
 static void add_entries(struct revocation_list *list, X509_CRL *crl) {
     const STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(crl);
-    struct revoked entry = {.issuer = hash_name(X509_CRL_get_issuer(crl))};
+    struct certificate_id entry = {.issuer = hash_name(X509_CRL_get_issuer(crl))};
     int count = sk_X509_REVOKED_num(entries);
     if (count <= 0) return;
     list->entries = memory_realloc(list->entries, (list->count + (size_t)count) * sizeof(entry));
@@ -146,10 +155,14 @@ void revocation_list_free(struct revocation_list *list) {
     memory_free(list);
 }
 
+static bool is_listed(const struct revocation_list *list, struct certificate_id id) {
+    return bsearch(&id, list->entries, list->count, sizeof(id), compare_revoked) != NULL;
+}
+
 bool revocation_list_has(const struct revocation_list *list,
                          const struct certificate *certificate) {
     if (!list || !list->count) return false;
-    struct revoked wanted = {.issuer = certificate->issuer};
-    memcpy(wanted.serial, certificate->serial, sizeof(wanted.serial));
-    return bsearch(&wanted, list->entries, list->count, sizeof(wanted), compare_revoked) != NULL;
+    for (uint32_t i = 0; i < certificate->path.intermediate_count; i++)
+        if (is_listed(list, certificate->path.intermediates[i])) return true;
+    return is_listed(list, certificate_id_of(certificate));
 }

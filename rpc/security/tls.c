@@ -92,6 +92,10 @@ uint32_t rpc_tls_connection_age_ms_max(const struct rpc_tls *tls) {
     return given_ms ? given_ms : RPC_TLS_CONNECTION_AGE_MS_DEFAULT;
 }
 
+const struct trust_store *rpc_tls_trust(const struct rpc_tls *tls) {
+    return tls->files->trust;
+}
+
 const struct revocation_list *rpc_tls_revocations(const struct rpc_tls *tls) {
     return tls->files->revocations;
 }

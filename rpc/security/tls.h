@@ -16,6 +16,7 @@
 
 struct rpc_login;
 struct rpc_tls;
+struct trust_store;
 
 /* A running cluster goes from plaintext over ALLOW and PREFER to REQUIRE. */
 enum rpc_tls_mode {
@@ -51,6 +52,7 @@ bool rpc_tls_accepts_plaintext(const struct rpc_tls *tls);
 bool rpc_tls_dials_plaintext(const struct rpc_tls *tls);
 
 /* ---- what was read last: borrowed until the caller returns to the loop ---- */
+const struct trust_store *rpc_tls_trust(const struct rpc_tls *tls);
 const struct revocation_list *rpc_tls_revocations(const struct rpc_tls *tls); /* NULL: none */
 const struct certificate *rpc_tls_certificate(const struct rpc_tls *tls);     /* NULL: none */
 

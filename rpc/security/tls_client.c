@@ -40,22 +40,25 @@ static unsigned kinds_that_serve(const char *method) {
 }
 
 /* OpenSSL has verified the chain. Returns what else is wrong, or NULL. */
-static const char *check_server(struct tls_client *client, const char *pem) {
+static const char *check_server(struct tls_client *client, const char *pem, const char *chain) {
     struct certificate server;
-    if (!pem || certificate_parse(slice_from_text(pem), &server) != STATUS_OK)
-        return "the server's certificate is unreadable";
+    const struct trust_store *trust = client->files->trust;
+    if (!pem || !chain) return "the server has shown no certificate";
+    const char *wrong = trust_verify(trust, slice_from_text(pem), slice_from_text(chain), &server);
+    if (wrong) return wrong;
     if (!(client->kinds & KIND(server.principal.kind)))
         return "the server's certificate is that of another kind of process";
     if (revocation_list_has(client->files->revocations, &server))
         return "the server's certificate is revoked";
-    atomic_store(&client->server_expiry_s, server.not_after_s);
+    atomic_store(&client->server_expiry_s, trust_expiry_s(trust, &server));
     return NULL;
 }
 
 static int verify(void *ctx, grpc_tls_custom_verification_check_request *request,
                   grpc_tls_on_custom_verification_check_done_cb later, void *later_ctx,
                   grpc_status_code *ret_code, char **ret_text) {
-    const char *wrong = check_server(ctx, request->peer_info.peer_cert);
+    const char *wrong =
+        check_server(ctx, request->peer_info.peer_cert, request->peer_info.peer_cert_full_chain);
     *ret_code = wrong ? GRPC_STATUS_UNAUTHENTICATED : GRPC_STATUS_OK;
     if (wrong) *ret_text = gpr_strdup(wrong);
     return true; /* answered at once */
@@ -116,6 +119,11 @@ grpc_channel_credentials *tls_client_credentials(const struct tls_client *client
 
 bool tls_client_covers(const struct tls_client *client, const char *method) {
     return (client->kinds & ~kinds_that_serve(method)) == 0;
+}
+
+bool tls_client_renewed(const struct tls_client *client) {
+    const struct certificate *own = rpc_tls_certificate(client->tls);
+    return own && own->digest != client->files->own.digest;
 }
 
 bool tls_client_outdated(const struct tls_client *client) {

@@ -16,6 +16,8 @@ void tls_client_free(struct tls_client *client); /* NULL is fine */
 grpc_channel_credentials *tls_client_credentials(const struct tls_client *client); /* borrowed */
 /* Every server that it accepts may be asked for `method`. */
 bool tls_client_covers(const struct tls_client *client, const char *method);
+/* The certificate that it shows has been replaced. */
+bool tls_client_renewed(const struct tls_client *client);
 /* The files have changed, or the certificate that its server has shown has expired. */
 bool tls_client_outdated(const struct tls_client *client);
 

@@ -5,12 +5,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
+#include "rpc/security/pem.h"
 
 #define FILE_BYTES_MAX (1024u * 1024u)
 #define READ_BYTES 4096u
@@ -26,6 +24,7 @@ void tls_files_unref(struct tls_files *files) {
     buf_done(&files->crl);
     buf_done(&files->chain);
     secret_done(&files->key);
+    trust_store_free(files->trust);
     revocation_list_free(files->revocations);
     memory_free(files);
 }
@@ -78,6 +77,7 @@ static void copy_pair(struct tls_files *files, const struct tls_files *from) {
     if (from->chain.len == 0) return;
     buf_printf(&files->chain, "%s", (const char *)from->chain.data);
     files->key = secret_from_slice(slice_from_secret(&from->key));
+    files->own = from->own;
 }
 
 static bool same_bytes(const struct tls_files *a, const struct tls_files *b) {
@@ -92,86 +92,47 @@ static bool same_bytes(const struct tls_files *a, const struct tls_files *b) {
 /* Given as the passphrase, so that OpenSSL asks for none at the terminal. */
 static char no_passphrase[] = "";
 
-/* NULL: there is none, or one is damaged. */
-static STACK_OF(X509) * parse_certificates(const struct buf *pem) {
-    if (pem->len == 0) return NULL;
-    BIO *input = BIO_new_mem_buf(pem->data, (int)pem->len);
-    STACK_OF(X509) *all = sk_X509_new_null();
-    if (!input || !all) fatal("out of memory");
-    X509 *one;
-    while ((one = PEM_read_bio_X509(input, NULL, NULL, no_passphrase)))
-        if (!sk_X509_push(all, one)) fatal("out of memory");
-    bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
-    BIO_free(input);
-    if (at_end && sk_X509_num(all) > 0) return all;
-    sk_X509_pop_free(all, X509_free);
-    return NULL;
-}
-
-static bool check_key(const struct secret *pem, const X509 *own, struct buf *error) {
-    BIO *input = BIO_new_mem_buf(pem->data, (int)pem->len);
-    EVP_PKEY *key = input ? PEM_read_bio_PrivateKey(input, NULL, NULL, no_passphrase) : NULL;
+static bool check_key(const struct tls_files *files, struct buf *error) {
+    STACK_OF(X509_INFO) *chain = pem_parse(slice_from_buf(&files->chain));
+    const X509 *own = sk_X509_INFO_num(chain) > 0 ? sk_X509_INFO_value(chain, 0)->x509 : NULL;
+    BIO *input = BIO_new_mem_buf(files->key.data, (int)files->key.len);
+    EVP_PKEY *key = input && own ? PEM_read_bio_PrivateKey(input, NULL, NULL, no_passphrase) : NULL;
     bool matches = key && X509_check_private_key(own, key) == 1;
     EVP_PKEY_free(key);
     BIO_free(input);
+    pem_items_free(chain);
     return matches || refuse(error, CERTIFICATE_FILE_KEY,
                              "it is not the unencrypted key of " CERTIFICATE_FILE_OWN);
 }
 
-static int64_t earliest_end_s(const STACK_OF(X509) * chain) {
-    int64_t earliest_s = INT64_MAX;
-    for (int i = 0; i < sk_X509_num(chain); i++) {
-        struct tm end;
-        bool readable = ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain, i)), &end);
-        int64_t end_s = readable ? timegm(&end) : 0;
-        if (end_s < earliest_s) earliest_s = end_s;
-    }
-    return earliest_s;
-}
-
-static bool check_chain(STACK_OF(X509) * chain, STACK_OF(X509) * trusted, struct buf *error,
-                        int64_t *ret_expiry_s) {
-    X509_STORE_CTX *context = X509_STORE_CTX_new();
-    if (!context || !X509_STORE_CTX_init(context, NULL, sk_X509_value(chain, 0), chain))
-        fatal("out of memory");
-    X509_STORE_CTX_set0_trusted_stack(context, trusted);
-    bool valid = X509_verify_cert(context) == 1;
-    if (valid)
-        *ret_expiry_s = earliest_end_s(X509_STORE_CTX_get0_chain(context));
-    else
+static bool check_pair(struct tls_files *files, struct buf *error) {
+    const struct slice chain = slice_from_buf(&files->chain);
+    if (chain.len == 0) return true;
+    /* The pair in use may have expired. A thief would not mind, so revocations are still taken. */
+    if (trust_root_expiry_s(files->trust, &files->own) > 0) return true;
+    const char *wrong = trust_verify(files->trust, chain, chain, &files->own);
+    if (wrong) {
         buf_printf(error,
                    CERTIFICATE_FILE_OWN ": it is not valid under " CERTIFICATE_FILE_CA " (%s)",
-                   X509_verify_cert_error_string(X509_STORE_CTX_get_error(context)));
-    X509_STORE_CTX_free(context);
-    return valid;
-}
-
-static bool check_pair(struct tls_files *files, STACK_OF(X509) * trusted, struct buf *error) {
-    if (files->chain.len == 0) return true;
-    STACK_OF(X509) *chain = parse_certificates(&files->chain);
-    bool good;
-    if (!chain || certificate_parse(slice_from_buf(&files->chain), &files->own) != STATUS_OK)
-        good = refuse(error, CERTIFICATE_FILE_OWN, "it is not a certificate in PEM");
-    else if (files->own.principal.kind == PRINCIPAL_ANONYMOUS)
-        good = refuse(error, CERTIFICATE_FILE_OWN,
+                   wrong);
+        return false;
+    }
+    if (files->own.principal.kind == PRINCIPAL_ANONYMOUS)
+        return refuse(error, CERTIFICATE_FILE_OWN,
                       "it needs one URI among its subject alternative names that is node:N, "
                       "placement:, router: or user:NAME");
-    else
-        good = check_key(&files->key, sk_X509_value(chain, 0), error) &&
-               check_chain(chain, trusted, error, &files->expiry_s);
-    sk_X509_pop_free(chain, X509_free);
-    return good;
+    return check_key(files, error);
 }
 
 static bool check(struct tls_files *files, struct buf *error) {
-    STACK_OF(X509) *trusted = parse_certificates(&files->ca);
-    bool good =
-        trusted ? check_pair(files, trusted, error)
-                : refuse(error, CERTIFICATE_FILE_CA, "it is missing, or not certificates in PEM");
+    files->trust = trust_store_new(slice_from_buf(&files->ca));
+    if (!files->trust)
+        return refuse(error, CERTIFICATE_FILE_CA, "it is missing, or not certificates in PEM");
+    bool good = check_pair(files, error);
+    files->expiry_s = trust_expiry_s(files->trust, &files->own);
     if (good && files->crl.len > 0)
         good = revocation_list_parse(slice_from_buf(&files->crl), slice_from_buf(&files->ca),
                                      &files->revocations, error) == STATUS_OK;
-    sk_X509_pop_free(trusted, X509_free);
     ERR_clear_error(); /* The core would take what is left for an error of a connection. */
     return good;
 }

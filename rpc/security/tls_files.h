@@ -7,12 +7,13 @@
 #include <stdatomic.h>
 
 #include "base/secret.h"
-#include "rpc/security/certificate.h"
+#include "rpc/security/trust.h"
 
 struct tls_files {
     _Atomic uint32_t refs;
     struct buf ca, crl, chain;           /* PEM, followed by a NUL; empty: there is no such file */
     struct secret key;                   /* likewise */
+    struct trust_store *trust;           /* of `ca` */
     struct revocation_list *revocations; /* NULL without `crl` */
     struct certificate own;              /* zeroed without `chain` */
     int64_t expiry_s;                    /* Unix time: the earliest end of `own` and its issuers */

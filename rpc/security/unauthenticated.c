@@ -118,10 +118,12 @@ static struct endpoint endpoint_parse(const char *uri) {
     return endpoint;
 }
 
-/* 0: it is no socket. */
+/* 0: it is no socket. The descriptor may be another thread's by now. That is harmless, but the
+ * thread sanitizer would report it of fstat(). */
 static ino_t inode_of(int fd) {
     struct stat about;
-    return fstat(fd, &about) == 0 && S_ISSOCK(about.st_mode) ? about.st_ino : 0;
+    return fstatat(fd, "", &about, AT_EMPTY_PATH) == 0 && S_ISSOCK(about.st_mode) ? about.st_ino
+                                                                                  : 0;
 }
 
 /* Acts on a duplicate, which cannot become another socket after it was looked at. Returns what

@@ -22,7 +22,8 @@ class Writer:
     """A stock client that writes key after key, and never tries again: no error is forgiven.
     The request id lets the router repeat a write whose connection to a node was lost."""
 
-    def __init__(self, address):
+    def __init__(self, address, request_ids=True):
+        self.request_ids = request_ids
         self.written, self.errors, self.ended = 0, [], threading.Event()
         self.lock = threading.Lock()
         self.turn_to(address)
@@ -39,8 +40,9 @@ class Writer:
         while not self.ended.wait(0.01):
             with self.lock:
                 key = b"w/%d" % self.written
+                request_id = key if self.request_ids else b""
                 try:
-                    self.stub.Put(messages.PutRequest(key=key, value=b"v", request_id=key), timeout=30)
+                    self.stub.Put(messages.PutRequest(key=key, value=b"v", request_id=request_id), timeout=30)
                 except Exception as error:
                     self.errors.append(error)
                 self.written += 1
@@ -93,6 +95,27 @@ def distribute(c, file, *authorities):
         fresh.write_text("".join(pathlib.Path(c.path(ca), file).read_text() for ca in authorities))
         fresh.rename(fresh.with_name(file))
     change_everywhere(c, replace)
+
+
+def streams_taken(process):
+    metrics = run(["admin", "metrics", "--address", address_of(process)])[1]
+    return int(re.search(r"rpc_server_streams_total (\d+)", metrics)[1])
+
+
+def links_have_moved(process, serials):
+    before, _, since = process.log().rpartition("tls_reloaded")
+    link = r".* (to_node=\S+ address=\S+ method=\S+)"
+    moved = re.findall(f"rpc_link_renewed{link} peer_serial=(?:{'|'.join(serials)})", since)
+    return set(re.findall("rpc_link_up" + link, before)) <= {*moved, *re.findall("rpc_link_up" + link, since)}
+
+
+def renew(c, ca):
+    """Every certificate. Returns when links, the load's pipes and streams of timestamps have moved."""
+    due = {c.router: streams_taken(c.router) + 1, c.placement: streams_taken(c.placement) + len(c.nodes)}
+    change_everywhere(c, lambda name, principal: c.issue(name, principal, ca=ca))
+    serials = [re.findall(r"tls_reloaded.* serial=(\w+)", p.log())[-1] for p in c.processes()]
+    wait_until("links move", lambda: all(links_have_moved(p, serials) for p in c.processes()))
+    wait_until("other streams move", lambda: all(streams_taken(p) >= n for p, n in due.items()))
 
 
 class Tls(unittest.TestCase):
@@ -155,9 +178,9 @@ class Tls(unittest.TestCase):
 
     def test_rotation_under_load(self):
         with Cluster(ranges=2, secure=True) as c:
-            load, writer = c.steady_load(200), Writer(c.router_address)
+            load, writer = c.steady_load(200), Writer(c.router_address, request_ids=False)
             former = [shutil.copytree(c.certs(p.name), c.certs(f"former-{p.name}")) for p in c.processes()]
-            change_everywhere(c, c.issue)
+            renew(c, "ca")
             writer.wait_served()
             for certs in former:
                 c.cert("revoke", certs)
@@ -166,12 +189,15 @@ class Tls(unittest.TestCase):
 
             c.cert("create-ca", ca="new-ca")
             distribute(c, "ca.crt", "ca", "new-ca")
-            change_everywhere(c, lambda name, principal: c.issue(name, principal, ca="new-ca"))
+            renew(c, "new-ca")
             writer.turn_to(c.router_address)
             change_everywhere(c, lambda name, _: os.unlink(os.path.join(c.certs(name), "ca.crl")))
             distribute(c, "ca.crt", "new-ca")
             for process in c.processes():
                 self.assertIn(handshake(process)[1], pathlib.Path(c.certs(process.name), "tls.crt").read_text())
+                self.assertNotRegex(process.log(), "rpc_link_down.*certificate")
+            writer.request_ids = True
+            writer.wait_served()
             for node in c.nodes[:2]:  # so that the quorum needs connections of the new authority
                 self.assertEqual(node.stop(), 0)
                 node.start()

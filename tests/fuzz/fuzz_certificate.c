@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "rpc/security/certificate.h"
 #include "rpc/security/pem.h"
+#include "rpc/security/trust.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -38,6 +39,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (!certificate_parse(input, &certificate)) check_principal(&certificate.principal);
     ASSERT(!ERR_peek_error());
     EVP_PKEY_free(pem_request_key(input));
+    ASSERT(!ERR_peek_error());
+    struct trust_store *store = trust_store_new(input);
+    if (store && !trust_verify(store, input, input, &certificate))
+        check_principal(&certificate.principal);
+    trust_store_free(store);
     ASSERT(!ERR_peek_error());
     read_list(input);
     ASSERT(!ERR_peek_error());

@@ -151,13 +151,14 @@ Test(rpc_admission, certificates_and_tokens_end) {
     start("node:2", "user:ada");
     const struct rpc_authorizer authorizer = {.loop = loop, .tokens.holds = is_first_password};
     const struct principal ada = {PRINCIPAL_USER, "ada"};
+    const struct certificate_path path = rpc_tls_certificate(rpc_loop_tls(loop))->path;
     const int64_t past_s = time(NULL) - HOUR_S, future_s = time(NULL) + HOUR_S;
     const struct {
         struct rpc_credentials credentials;
         enum rpc_code code;
     } cases[] = {
-        {{.certificate = {ada, .not_after_s = future_s}}, RPC_OK},
-        {{.certificate = {ada, .not_after_s = past_s}}, RPC_UNAUTHENTICATED},
+        {{.certificate = {ada, .not_after_s = future_s, .path = path}}, RPC_OK},
+        {{.certificate = {ada, .not_after_s = past_s, .path = path}}, RPC_UNAUTHENTICATED},
         {{.token = {ada, future_s, .generation = 1}}, RPC_OK},
         {{.token = {ada, past_s, .generation = 1}}, RPC_UNAUTHENTICATED},
         {{.token = {ada, future_s, .generation = 2}}, RPC_UNAUTHENTICATED},

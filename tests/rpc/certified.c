@@ -46,16 +46,25 @@ static const char *authority_directory(void) {
     return own_directory;
 }
 
-struct rpc_loop *certified_loop_new(const char *principal, int64_t lifetime_s) {
-    char directory[PATH_BYTES], list[PATH_BYTES];
+static struct {
+    char directory[PATH_BYTES];
+    struct authority_profile profile;
+} last;
+
+void certified_renew_last(void) {
     struct authority *authority;
-    struct authority_profile profile = {.lifetime_s = lifetime_s};
-    struct rpc_tls *tls;
-    ASSERT(principal_parse(slice_from_text(principal), &profile.principal));
-    ASSERT(mkdtemp(join(directory, authority_directory(), "holder-XXXXXX")));
     must(authority_load(authority_directory(), &error, &authority));
-    must(authority_issue(authority, &profile, directory, &error));
+    must(authority_issue(authority, &last.profile, last.directory, &error));
     authority_free(authority);
+}
+
+struct rpc_loop *certified_loop_new(const char *principal, int64_t lifetime_s) {
+    char *directory = last.directory, list[PATH_BYTES];
+    struct rpc_tls *tls;
+    last.profile.lifetime_s = lifetime_s;
+    ASSERT(principal_parse(slice_from_text(principal), &last.profile.principal));
+    ASSERT(mkdtemp(join(directory, authority_directory(), "holder-XXXXXX")));
+    certified_renew_last();
     ASSERT(symlink("../" CERTIFICATE_FILE_CRL, join(list, directory, CERTIFICATE_FILE_CRL)) == 0);
     must(rpc_tls_new(&(struct rpc_tls_config){.directory = directory}, &error, &tls));
     struct rpc_loop *loop = rpc_loop_new();

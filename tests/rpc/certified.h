@@ -15,6 +15,7 @@ struct rpc_loop *suite_loop_new(const char *principal);
 struct rpc_loop *suite_user_loop(struct rpc_loop *loop);
 
 struct rpc_loop *certified_loop_new(const char *principal, int64_t lifetime_s);
+void certified_renew_last(void); /* the certificate of the loop that was made last */
 /* Every loop reads of it within a second. */
 void certified_revoke(const struct rpc_loop *holder);
 

@@ -2,10 +2,12 @@
 #include <criterion/criterion.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/log.h"
 #include "base/memory.h"
 #include "rpc/frame.h"
+#include "rpc/metrics.h"
 #include "rpc/node_client.h"
 #include "rpc/node_status.h"
 #include "rpc/security/authenticate.h"
@@ -540,4 +542,99 @@ Test(rpc_node, node_client_drops_a_node_that_breaks_protocol) {
     ECHO_WAIT(loop, router.downs == 1 && router.ups == 2);
     rpc_node_client_free(client);
     buf_done(&router.last_reply);
+}
+
+/* ---- renewed certificates ---- */
+
+static void set_up_with_tls(void) {
+    cr_assert_eq(setenv("FLOTILLA_TEST_SECURE", "1", true), 0);
+    set_up();
+}
+
+TestSuite(rpc_renewal, .init = set_up_with_tls, .fini = tear_down, .timeout = 60);
+
+static bool streams_are(int64_t total, int64_t open) {
+    return metric_rpc_server_streams_total.value >= total &&
+           metric_rpc_server_streams_open.value == open;
+}
+
+Test(rpc_renewal, peers_lose_no_frame) {
+    node_introduce(&one, &two);
+    ECHO_WAIT(loop, metric_rpc_link_up_total.value == 2);
+    certified_renew_last();
+    uint64_t sent = 0;
+    for (; !streams_are(4, 2); sent++) {
+        one.transport->send_raft(one.transport->ctx, 2, SLICE_LITERAL("append"));
+        two.transport->send_raft(two.transport->ctx, 1, SLICE_LITERAL("ack"));
+        turn(500);
+    }
+    cr_assert_eq(one.store.unreachables + two.store.unreachables, 0);
+    ECHO_WAIT(loop, one.store.raft_frames == sent && two.store.raft_frames == sent);
+}
+
+/* Else a forgotten node could keep a stream that nobody closes. */
+Test(rpc_renewal, predecessor_ends_with_its_successor) {
+    static struct echo_answer older, newer;
+    const struct rpc_identity self = {.cluster_id = NODE_CLUSTER, .node_id = 1};
+    const struct rpc_open_options options = {.identity = &self, .successor = true};
+    struct rpc_client *client = rpc_client_new(loop, two.address);
+    struct rpc_stream *predecessor =
+        rpc_client_open(client, "/flotilla.v1.Node/Raft", &options, &echo_client_events, &older);
+    ECHO_WAIT(loop, older.opened);
+    rpc_client_open(client, "/flotilla.v1.Node/Raft", &options, &echo_client_events, &newer);
+    ECHO_WAIT(loop, newer.opened);
+    cr_assert_not(older.closed);
+    cr_assert_eq(rpc_frame_send(predecessor, SLICE_LITERAL("still heard")), STATUS_OK);
+    ECHO_WAIT(loop, two.store.raft_frames == 1);
+    rpc_node_end_book(two.rpc);
+    ECHO_WAIT(loop, older.closed && newer.closed);
+    rpc_client_free(client);
+    echo_answer_done(&older);
+    echo_answer_done(&newer);
+}
+
+/* Returns when the link has moved, with the session that still owes an answer on the old stream. */
+static struct range_session *renew_during_a_request(struct rpc_node_client *client,
+                                                    struct router *router) {
+    rpc_node_client_set_router(client, router);
+    rpc_node_client_set_address(client, 2, two.address);
+    cr_assert_eq(rpc_node_client_set_cluster(client, NODE_CLUSTER), STATUS_OK);
+    ECHO_WAIT(loop, router->ups == 1);
+    two.store.keep_session = true;
+    cr_assert_eq(rpc_node_client_send(client, 2, SLICE_LITERAL("slow")), STATUS_OK);
+    ECHO_WAIT(loop, two.store.session);
+    struct range_session *former = two.store.session;
+    former->retain(former);
+    certified_renew_last();
+    while (two.store.session == former) {
+        former->release(former);
+        two.store.session = NULL; /* The store keeps the next one. */
+        cr_assert_eq(rpc_node_client_send(client, 2, SLICE_LITERAL("more")), STATUS_OK);
+        turn(50000);
+        ECHO_WAIT(loop, two.store.session);
+    }
+    return former;
+}
+
+Test(rpc_renewal, router_gets_the_answers_that_were_owed) {
+    static struct router router = {.next_us = UINT64_MAX};
+    struct rpc_node_client *client = rpc_node_client_new(loop);
+    struct range_session *former = renew_during_a_request(client, &router);
+    former->send(former, SLICE_LITERAL("late"));
+    former->release(former);
+    ECHO_WAIT(loop, router.replies == 1 && streams_are(2, 1));
+    cr_assert_eq(router.downs, 0);
+    rpc_node_client_free(client);
+    buf_done(&router.last_reply);
+}
+
+Test(rpc_renewal, router_is_told_when_owed_answers_are_lost) {
+    static struct router router = {.next_us = UINT64_MAX};
+    static uint8_t too_large[RPC_MESSAGE_BYTES_MAX + 1];
+    struct rpc_node_client *client = rpc_node_client_new(loop);
+    struct range_session *former = renew_during_a_request(client, &router);
+    former->send(former, slice_make(too_large, sizeof(too_large)));
+    former->release(former);
+    ECHO_WAIT(loop, router.downs == 1);
+    rpc_node_client_free(client);
 }

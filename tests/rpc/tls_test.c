@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <openssl/x509v3.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -11,6 +12,7 @@
 #include "rpc/metrics.h"
 #include "rpc/security/authority.h"
 #include "rpc/security/loopback.h"
+#include "rpc/security/pem.h"
 #include "rpc/security/tls_internal.h"
 #include "tests/rpc/echo.h"
 
@@ -210,7 +212,7 @@ Test(rpc_tls, client_leaves_a_revoked_server) {
     ECHO_WAIT(loop, served());
     revoke_holder("server");
     copy("ca/ca.crl", "client/ca.crl", O_TRUNC);
-    ECHO_WAIT(loop, answers(ECHO_UNARY, RPC_UNAVAILABLE, "revoked"));
+    ECHO_WAIT(loop, answers(ECHO_UNARY, RPC_UNAVAILABLE, "certificate is revoked"));
     issue("ca", "router:", "server");
     ECHO_WAIT(loop, served());
 }
@@ -267,7 +269,130 @@ Test(rpc_tls, waiting_stream_ends_when_the_files_change) {
     echo_answer_done(&heard);
 }
 
-/* Only a handshake shows that the client's authority is no longer trusted. */
+static void note_outdated(void *ctx, struct rpc_stream *stream) {
+    *(bool *)ctx = true;
+}
+
+/* Opens a stream, renews the certificate in `directory` if any, and waits to be told. */
+static void expect_outdated(const char *name, const char *directory) {
+    static const struct rpc_stream_events events = {.on_outdated = note_outdated};
+    static bool outdated;
+    struct rpc_stream *stream =
+        rpc_client_open(client, ECHO_STREAM, &(struct rpc_open_options){.wait_for_ready = true},
+                        &events, &outdated);
+    ECHO_WAIT(loop, rpc_stream_principal(stream)->kind == PRINCIPAL_ROUTER);
+    if (directory) issue("ca", name, directory);
+    ECHO_WAIT(loop, outdated);
+}
+
+Test(rpc_tls, stream_hears_of_its_own_renewal) {
+    serve("server");
+    dial("client");
+    expect_outdated("node:3", "client");
+}
+
+Test(rpc_tls, stream_hears_of_the_servers_renewal) {
+    serve("server");
+    dial("client");
+    expect_outdated("router:", "server");
+}
+
+Test(rpc_tls, stream_hears_of_a_renewal_before_it_began) {
+    serve("server");
+    dial("client");
+    ECHO_WAIT(loop, served());
+    issue("ca", "router:", "server");
+    ECHO_WAIT(loop, metric_rpc_tls_reloads_total.value == 1);
+    expect_outdated(NULL, NULL);
+}
+
+/* Opens a stream, and replaces the file `to`. */
+static void expect_stream_to_end(const char *from, const char *to, enum rpc_code code) {
+    static struct echo_answer heard;
+    open_stream(&heard);
+    ECHO_WAIT(loop, heard.opened);
+    copy(from, to, O_TRUNC);
+    ECHO_WAIT(loop, heard.closed);
+    cr_assert_eq(heard.code, code);
+    echo_answer_done(&heard);
+}
+
+Test(rpc_tls, removed_authority_ends_its_clients) {
+    copy("other-ca/ca.crt", "server/ca.crt", O_APPEND);
+    serve("server");
+    dial("stranger");
+    expect_stream_to_end("ca/ca.crt", "server/ca.crt", RPC_UNAUTHENTICATED);
+    cr_assert_not(served());
+}
+
+Test(rpc_tls, removed_authority_ends_its_servers) {
+    copy("other-ca/ca.crt", "client/ca.crt", O_APPEND);
+    serve("stranger");
+    dial("client");
+    expect_stream_to_end("ca/ca.crt", "client/ca.crt", RPC_UNAVAILABLE);
+}
+
+/* Makes "ca" the issuer of the authority in `directory`, without a limit on the path's length. */
+static void sign_authority(const char *directory) {
+    struct buf own = {0}, above = {0};
+    EVP_PKEY *key;
+    cr_assert_eq(pem_file_read(directory, "ca.crt", &own, &error), STATUS_OK);
+    cr_assert_eq(pem_file_read("ca", "ca.crt", &above, &error), STATUS_OK);
+    cr_assert_eq(pem_key_read("ca", AUTHORITY_FILE_KEY, &error, &key), STATUS_OK);
+    buf_append(&own, slice_from_buf(&above));
+    STACK_OF(X509_INFO) *both = pem_parse(slice_from_buf(&own));
+    X509 *x509 = sk_X509_INFO_value(both, 0)->x509, *issuer = sk_X509_INFO_value(both, 1)->x509;
+    BASIC_CONSTRAINTS constraints = {.ca = 0xff};
+    BIO *writer = pem_writer_new();
+    cr_assert(
+        X509_add1_ext_i2d(x509, NID_basic_constraints, &constraints, true, X509V3_ADD_REPLACE));
+    cr_assert(X509_set_issuer_name(x509, X509_get_subject_name(issuer)));
+    cr_assert(X509_sign(x509, key, NULL) && PEM_write_bio_X509(writer, x509));
+    buf_clear(&own);
+    pem_append_take(&own, writer);
+    cr_assert_eq(pem_file_write(directory, "ca.crt", slice_from_buf(&own), &error), STATUS_OK);
+    pem_items_free(both);
+    EVP_PKEY_free(key);
+    buf_done(&own);
+    buf_done(&above);
+}
+
+/* "other-ca" becomes an intermediate that only "stranger" knows, and that ca/ca.crl lists. */
+static void make_revoked_intermediate(void) {
+    struct authority *authority;
+    sign_authority("ca");
+    sign_authority("other-ca");
+    copy("other-ca/ca.crt", "stranger/tls.crt", O_APPEND);
+    copy("ca/ca.crt", "stranger/ca.crt", O_TRUNC);
+    copy("ca/ca.crt", "client/ca.crt", O_TRUNC);
+    copy("ca/ca.crt", "server/ca.crt", O_TRUNC);
+    struct tls_files *files = tls_files_read("stranger", NULL, &error);
+    cr_assert(files, "%s", error.data);
+    cr_assert_eq(authority_load("ca", &error, &authority), STATUS_OK);
+    cr_assert_eq(authority_revoke(authority, files->own.path.intermediates[0].serial, &error),
+                 STATUS_OK);
+    authority_free(authority);
+    tls_files_unref(files);
+}
+
+Test(rpc_tls, revoked_intermediate_ends_its_clients) {
+    make_revoked_intermediate();
+    serve("server");
+    dial("stranger");
+    expect_stream_to_end("ca/ca.crl", "server/ca.crl", RPC_UNAUTHENTICATED);
+    dial("stranger");
+    ECHO_WAIT(loop, answers(ECHO_UNARY, RPC_UNAUTHENTICATED, "is revoked"));
+}
+
+Test(rpc_tls, revoked_intermediate_ends_its_servers) {
+    make_revoked_intermediate();
+    serve("stranger");
+    dial("client");
+    expect_stream_to_end("ca/ca.crl", "client/ca.crl", RPC_UNAVAILABLE);
+    ECHO_WAIT(loop, answers(ECHO_UNARY, RPC_UNAVAILABLE, "certificate is revoked"));
+}
+
+/* A handshake that fails shows that there was one. */
 Test(rpc_tls, old_connection_takes_no_new_calls) {
     copy("other-ca/ca.crt", "server/ca.crt", O_APPEND);
     serve_with((struct rpc_tls_config){.directory = "server", .connection_age_ms_max = 300});
@@ -275,6 +400,18 @@ Test(rpc_tls, old_connection_takes_no_new_calls) {
     ECHO_WAIT(loop, served());
     copy("ca/ca.crt", "server/ca.crt", O_TRUNC);
     ECHO_WAIT(loop, answers(ECHO_UNARY, RPC_UNAVAILABLE, "failed to connect"));
+}
+
+Test(rpc_tls, stream_outlasts_the_age_of_its_connection) {
+    struct echo_answer heard = {0};
+    serve_with((struct rpc_tls_config){.directory = "server", .connection_age_ms_max = 1000});
+    dial("client");
+    struct rpc_stream *stream = open_stream(&heard);
+    ECHO_WAIT(loop, heard.opened);
+    const int64_t of_three_connections = 6;
+    ECHO_WAIT(loop,
+              served() && metric_rpc_peer_certificates_parsed_total.value >= of_three_connections);
+    expect_echo_and_close(stream, &heard);
 }
 
 static void expect_kept(struct tls_files *present, const char *words) {
@@ -318,4 +455,13 @@ Test(rpc_tls, bad_key_holds_back_no_revocation) {
     cr_assert(slice_equal(slice_from_secret(&files->key), slice_from_secret(&present->key)));
     tls_files_unref(files);
     tls_files_unref(present);
+}
+
+Test(rpc_tls, expired_certificate_holds_back_no_revocation) {
+    issue_for(3, "ca", "router:", "server");
+    loop = loop_with((struct rpc_tls_config){.directory = "server"});
+    ECHO_WAIT(loop, time(NULL) > rpc_tls_certificate(rpc_loop_tls(loop))->not_after_s);
+    revoke_holder("client");
+    copy("ca/ca.crl", "server/ca.crl", O_TRUNC);
+    ECHO_WAIT(loop, rpc_tls_revocations(rpc_loop_tls(loop)));
 }
