@@ -18,9 +18,12 @@
  * noticed only when the next one comes. */
 #include "rpc/accept.h"
 
+#include <arpa/inet.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -43,6 +46,25 @@ void rpc_accept_prepare(void) {
     int none = -1;
     if (fd >= 0 && !atomic_compare_exchange_strong(&held_back, &none, fd))
         (void)close(fd); /* Another thread was quicker. */
+}
+
+static bool is_accepted_at(int fd, uint16_t port) {
+    struct sockaddr_in6 address = {0}; /* an IPv4 one has its port in the same place */
+    socklen_t peer_len = sizeof(address), local_len = sizeof(address);
+    return getpeername(fd, (struct sockaddr *)&address, &peer_len) == 0 &&
+           getsockname(fd, (struct sockaddr *)&address, &local_len) == 0 &&
+           (address.sin6_family == AF_INET || address.sin6_family == AF_INET6) &&
+           ntohs(address.sin6_port) == port;
+}
+
+void rpc_accept_disconnect_all(uint16_t port) {
+    DIR *directory = opendir("/proc/self/fd");
+    if (!directory) return;
+    for (const struct dirent *entry; (entry = readdir(directory));) {
+        int fd = (int)strtol(entry->d_name, NULL, 10);
+        if (is_accepted_at(fd, port)) (void)shutdown(fd, SHUT_RDWR); /* Or it has just ended. */
+    }
+    (void)closedir(directory); /* It was only read. */
 }
 
 static void say_refused(void) {

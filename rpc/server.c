@@ -28,6 +28,8 @@
 
 /* How long rpc_server_free waits for the port to be free, when it can wait. */
 #define SERVER_SETTLE_US 5000000u
+/* Connections that have not ended by then are cut. */
+#define SERVER_DISCONNECT_US 2000000u
 
 static void set_int(grpc_arg *args, size_t *count, const char *key, int value) {
     args[*count].type = GRPC_ARG_INTEGER;
@@ -100,6 +102,7 @@ struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server
     server->authorizer.loop = loop;
     list_init(&server->anonymous);
     list_init(&server->calls);
+    list_init(&server->unread);
     list_init(&server->streams);
     server->core = new_core(rpc_loop_tls(loop));
     grpc_server_register_completion_queue(server->core, rpc_loop_queue(loop), NULL);
@@ -191,6 +194,7 @@ static void take(struct rpc_server *server, struct rpc_accept *accept) {
 
 void rpc_server_free_when_idle(struct rpc_server *server) {
     if (!server->freed || !server->shut_down || server->accepts_open > 0) return;
+    rpc_timer_stop(server->loop, &server->disconnect_timer);
     grpc_server_destroy(server->core);
     rpc_listener_done(&server->listener);
     struct rpc_loop *loop = server->loop;
@@ -330,6 +334,12 @@ static void shutdown_done(struct rpc_tag *tag, bool ok) {
     rpc_server_free_when_idle(server);
 }
 
+/* The core waits for its writes, and a peer that does not read decides how long those take. */
+static void disconnect_peers(struct rpc_timer *timer) {
+    const struct rpc_server *server = CONTAINER_OF(timer, struct rpc_server, disconnect_timer);
+    if (server->started) rpc_accept_disconnect_all(server->port);
+}
+
 void rpc_server_free(struct rpc_server *server) {
     if (!server) return;
     ASSERT(rpc_loop_on_thread(server->loop) && !server->freed);
@@ -352,6 +362,8 @@ void rpc_server_free(struct rpc_server *server) {
     server->shutdown_tag.done = shutdown_done;
     grpc_server_shutdown_and_notify(server->core, rpc_loop_queue(loop), &server->shutdown_tag);
     grpc_server_cancel_all_calls(server->core);
+    server->disconnect_timer.fire = disconnect_peers;
+    rpc_timer_start(loop, &server->disconnect_timer, rpc_loop_now_us(loop) + SERVER_DISCONNECT_US);
     if (!waits || rpc_loop_run_until(loop, &gone, SERVER_SETTLE_US)) return;
     server->gone = NULL; /* It is not gone, so it is still there. */
     log_warn("rpc_server_slow_shutdown", "listen=%s waited_ms=%u", server->listen,

@@ -117,6 +117,15 @@ static enum rpc_code check_handshake(struct rpc_server *server, struct rpc_accep
     return RPC_OK;
 }
 
+static enum rpc_code check_room(const struct rpc_server *server, const struct rpc_accept *accept,
+                                struct buf *error) {
+    if (!server->unread_full ||
+        rpc_credentials_principal(&accept->credentials)->kind != PRINCIPAL_USER)
+        return RPC_OK;
+    buf_printf(error, "busy: clients leave too many answers unread; retry after a pause");
+    return RPC_RESOURCE_EXHAUSTED;
+}
+
 /* Refuses unless the code is OK. Consumes `error`. */
 static bool conclude(struct rpc_server *server, struct rpc_accept *accept, enum rpc_code code,
                      struct buf *error) {
@@ -133,6 +142,7 @@ bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept) {
     struct buf error = {0};
     enum rpc_code code = check_caller(server, accept, &error);
     if (code == RPC_OK) code = check_handshake(server, accept, &error);
+    if (code == RPC_OK) code = check_room(server, accept, &error);
     return conclude(server, accept, code, &error);
 }
 
@@ -172,6 +182,7 @@ static void request_done(struct rpc_tag *tag, bool ok) {
         struct buf error = {0};
         enum rpc_code code = rpc_authorize(&server->authorizer, &accept->credentials,
                                            method_of(accept)->role, &error);
+        if (code == RPC_OK) code = check_room(server, accept, &error);
         if (conclude(server, accept, code, &error)) rpc_server_take_unary(server, accept);
     } else {
         grpc_call_unref(accept->call);
@@ -202,6 +213,7 @@ static void sweep(struct rpc_timer *timer) {
     struct rpc_server *server = CONTAINER_OF(timer, struct rpc_server, sweep_timer);
     rpc_server_reauthorize_calls(server);
     rpc_server_reauthorize_streams(server);
+    rpc_server_bound_unread(server);
     if (server->unauthenticated) rpc_unauthenticated_sweep(server->unauthenticated);
     rpc_server_announce_renewal(server);
     rpc_timer_start(server->loop, timer,

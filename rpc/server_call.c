@@ -22,6 +22,7 @@ struct rpc_call {
     bool unauthorized;  /* cancelled for that; its handler has yet to answer */
     size_t request_bytes;
     grpc_byte_buffer *response;
+    struct rpc_unread_answer unread;
     int cancelled; /* written by the core */
 };
 
@@ -94,6 +95,8 @@ static void unlink_call(struct rpc_call *call) {
 }
 
 void rpc_server_abandon_calls(struct rpc_server *server) {
+    while (!list_empty(&server->unread))
+        list_remove(server->unread.next);
     while (!list_empty(&server->calls)) {
         struct rpc_call *call = CONTAINER_OF(server->calls.next, struct rpc_call, node);
         unlink_call(call);
@@ -106,10 +109,19 @@ void rpc_server_abandon_calls(struct rpc_server *server) {
 static void answered(struct rpc_tag *tag, bool ok) {
     /* Whether the answer arrived is for the client to find out: it may ask again. */
     struct rpc_call *call = CONTAINER_OF(tag, struct rpc_call, tag);
+    list_remove(&call->unread.node);
     grpc_byte_buffer_destroy(call->response);
     grpc_call_unref(call->call);
     rpc_loop_release(call->loop);
     memory_free(call);
+}
+
+static void list_unread(struct rpc_call *call, grpc_byte_buffer *response) {
+    list_init(&call->unread.node);
+    if (!response || rpc_call_principal(call)->kind != PRINCIPAL_USER) return;
+    call->unread.call = call->call;
+    call->unread.bytes = grpc_byte_buffer_length(response);
+    list_push_back(&call->server->unread, &call->unread.node);
 }
 
 static void answer(struct rpc_call *call, grpc_byte_buffer *response, enum rpc_code code,
@@ -121,6 +133,7 @@ static void answer(struct rpc_call *call, grpc_byte_buffer *response, enum rpc_c
         return;
     }
     struct rpc_cork *cork = &call->server->cork;
+    list_unread(call, response);
     unlink_call(call);
     call->response = response;
     call->tag.done = answered;

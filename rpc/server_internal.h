@@ -34,6 +34,13 @@ struct rpc_accept {
     struct rpc_handshake handshake;     /* likewise */
 };
 
+/* A unary answer to a user, until the core has sent it. */
+struct rpc_unread_answer {
+    struct list_node node;
+    grpc_call *call;
+    size_t bytes;
+};
+
 struct rpc_server {
     struct rpc_loop *loop;
     struct rpc_server_config config; /* `listen` is owned; bounds are filled in */
@@ -51,10 +58,14 @@ struct rpc_server {
     struct rpc_server_method methods[RPC_SERVER_METHODS_MAX];
     struct rpc_server_method unknown;
     struct rpc_tag shutdown_tag;
-    struct list_node calls;   /* unary calls to be answered */
-    struct list_node streams; /* open */
+    struct rpc_timer disconnect_timer; /* runs while the core shuts down */
+    struct list_node calls;            /* unary calls to be answered */
+    struct list_node streams;          /* open */
     uint32_t call_count, stream_count;
     size_t request_bytes; /* of `calls` */
+    /* ---- server_unread.c ---- */
+    struct list_node unread;
+    bool unread_full; /* at the last sweep */
     /* ---- server_admission.c ---- */
     struct rpc_authorizer authorizer;
     struct rpc_timer sweep_timer;                /* runs with TLS only */
@@ -84,6 +95,7 @@ void rpc_server_reauthorize_calls(struct rpc_server *server);
 void rpc_server_reauthorize_streams(struct rpc_server *server);
 /* Tells the streams that have asked for it when the server's certificate is a new one. */
 void rpc_server_announce_renewal(struct rpc_server *server);
+void rpc_server_bound_unread(struct rpc_server *server);
 void rpc_server_free_when_idle(struct rpc_server *server);
 void rpc_server_abandon_calls(struct rpc_server *server);
 

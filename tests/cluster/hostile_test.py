@@ -2,7 +2,9 @@
 """Strangers, and users without permissions, who write their HTTP/2 frames by hand."""
 
 import contextlib
+import json
 import os
+import pathlib
 import resource
 import socket
 import ssl
@@ -62,14 +64,20 @@ class Hostile(unittest.TestCase):
     def setUp(self):
         self.c = self.enterContext(Cluster(nodes=1, ranges=1, secure=True))
 
-    def connect(self, process, certs=None, host="127.0.0.1"):
+    def connect(self, process, certs=None, host="127.0.0.1", small_buffers=False):
         """It does not acknowledge the server's settings."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         context.set_alpn_protocols(["h2"])
         if certs:
             context.load_cert_chain(f"{certs}/tls.crt", f"{certs}/tls.key")
-        plain = socket.create_connection(("127.0.0.1", process.port), 30, (host, 0))
+        plain = socket.socket()
+        if small_buffers:
+            plain.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
+            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 100)  # it sizes the server's
+        plain.settimeout(30)
+        plain.bind((host, 0))
+        plain.connect(("127.0.0.1", process.port))
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         connection = self.enterContext(context.wrap_socket(plain))
         connection.sendall(PREFACE + frame(SETTINGS))
@@ -130,6 +138,19 @@ class Hostile(unittest.TestCase):
         user = self.connect(self.c.router, self.c.certs("root"))
         self.assertTrue(answers(user, calls("/none", 1), b"no method"))
         self.assertTrue(survives(user, 500 * frame(0xee, payload=bytes(16000))))  # of no known type
+
+    def test_a_stranger_who_does_not_read_cannot_spoil_a_stop(self):
+        router = self.c.router
+        router.stop()
+        audit = pathlib.Path(self.c.path("audit.log"))
+        router.launch(["--audit-log", audit]).wait_ready()
+        self.connect(router, small_buffers=True).sendall(calls("/none", 1000))
+
+        def refused():
+            lines = audit.read_text().split("\n")[:-1]
+            return sum(json.loads(line).get("records", 1) for line in lines)
+        wait_until("all are refused", lambda: refused() >= 1000, poll_s=0.2)
+        self.assertEqual(router.stop(), 0)
 
 
 if __name__ == "__main__":

@@ -7,18 +7,21 @@
 #include "base/log.h"
 #include "rpc/metrics.h"
 #include "rpc/security/authorize.h"
+#include "rpc/server_internal.h"
 #include "tests/base/access_policies.h"
 #include "tests/rpc/certified.h"
 #include "tests/rpc/echo.h"
 
 #define HOUR_S 3600
 #define STREAMS_MAX 8
+#define REQUEST_BYTES_MAX (1u << 20)
 #define MONITORED "/test.Echo/Monitored"
 
 static struct rpc_loop *loop, *caller_loop;
 static struct rpc_server *server;
 static struct rpc_client *client;
 static struct rpc_call *hanging;
+static struct rpc_stream *taken; /* the latest */
 static struct echo_answer answers[2 * STREAMS_MAX];
 static size_t answer_count;
 
@@ -29,6 +32,7 @@ static void hang(void *ctx, struct rpc_call *call, struct slice request) {
 static void take(void *ctx, struct rpc_stream *stream) {
     static const struct rpc_stream_events events = {0};
     rpc_stream_accept(stream, &events, NULL);
+    taken = stream;
 }
 
 /* The server says that it is node 2, whatever its certificate says. */
@@ -194,4 +198,24 @@ Test(rpc_admission, only_the_first_call_of_a_connection_parses_certificates) {
     for (int i = 0; i < 3; i++)
         cr_assert(open_stream(client, ECHO_STREAM, 0)->opened);
     cr_assert_eq(atomic_load(&metric_rpc_peer_certificates_parsed_total.value), 2);
+}
+
+/* Neither answer alone is above the bound. The loop does not turn, so nothing is read. */
+Test(rpc_admission, answers_that_users_leave_unread_are_bounded) {
+    static uint8_t large[REQUEST_BYTES_MAX / 2 * 3];
+    start("router", "user:ada");
+    const struct echo_answer *idle = open_stream(client, ECHO_STREAM, 0);
+    const struct echo_answer *stream = open_stream(client, ECHO_STREAM, 0);
+    (void)call_hanging();
+    server->config.request_bytes_max = REQUEST_BYTES_MAX;
+    rpc_timer_stop(loop, &server->sweep_timer);
+    rpc_call_reply(hanging, slice_make(large, sizeof(large)));
+    hanging = NULL;
+    cr_assert_eq(rpc_stream_send(taken, slice_make(large, sizeof(large))), STATUS_OK);
+    rpc_server_bound_unread(server);
+    cr_assert_eq(open_stream(client, ECHO_STREAM, 0)->code, RPC_RESOURCE_EXHAUSTED);
+    ECHO_WAIT(loop, stream->closed && list_empty(&server->unread));
+    cr_assert_eq(stream->code, RPC_CANCELLED);
+    rpc_server_bound_unread(server);
+    cr_assert(open_stream(client, ECHO_STREAM, 0)->opened && !idle->closed);
 }
