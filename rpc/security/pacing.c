@@ -28,8 +28,9 @@ static _Atomic bool enabled;
 static struct {
     pthread_mutex_t mutex;
     uint64_t began_us;
-    int first_deferred; /* -1: none yet */
-    int last_served;    /* it has used the slice up, and must not get the next one too; -1: none */
+    uint64_t deferred_us; /* when first_deferred was set */
+    int first_deferred;   /* -1: none yet */
+    int last_served; /* it has used the slice up, and must not get the next one too; -1: none */
 } current = {.mutex = PTHREAD_MUTEX_INITIALIZER, .first_deferred = -1, .last_served = -1};
 
 /* What this thread has read from one socket in a row. */
@@ -53,13 +54,17 @@ void rpc_pacing_enable(void) {
 static bool must_wait(int fd) {
     ASSERT(pthread_mutex_lock(&current.mutex) == 0);
     uint64_t now_us = clock_monotonic_us(clock_system());
-    if (fd == current.first_deferred || now_us - current.began_us > ROUND_US_MAX) {
+    /* Not from the slice's beginning: one read may take that long, and all would follow it. */
+    bool overdue = current.first_deferred >= 0 && now_us - current.deferred_us > ROUND_US_MAX;
+    if (fd == current.first_deferred || overdue) {
         current.began_us = now_us;
         current.first_deferred = -1;
     }
     bool waits = now_us - current.began_us > SLICE_US;
-    if (waits && current.first_deferred < 0 && fd != current.last_served)
+    if (waits && current.first_deferred < 0 && fd != current.last_served) {
         current.first_deferred = fd;
+        current.deferred_us = now_us;
+    }
     current.last_served = waits ? -1 : fd;
     ASSERT(pthread_mutex_unlock(&current.mutex) == 0);
     return waits;

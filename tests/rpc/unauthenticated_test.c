@@ -85,3 +85,16 @@ Test(rpc_unauthenticated, other_connections_yield_after_a_burst) {
     cr_assert_eq(recvmsg(fd, &message, 0), 1);
     cr_assert(!close(poller) && !close(fd) && !close(caller) && !close(listener));
 }
+
+/* One TLS record can begin 1,800 calls. */
+Test(rpc_unauthenticated, a_slice_that_overruns_is_not_followed_by_another) {
+    int fds[2];
+    cr_assert_eq(socketpair(AF_UNIX, SOCK_STREAM, 0, fds), 0);
+    cr_assert(write(fds[0], "x", 1) == 1 && write(fds[1], "x", 1) == 1);
+    rpc_pacing_enable();
+    if (rpc_pacing_defers_read(fds[0])) cr_assert_not(rpc_pacing_defers_read(fds[0]));
+    cr_assert_eq(usleep(150000), 0); /* the core's work on what it has read */
+    cr_assert(rpc_pacing_defers_read(fds[1]));
+    cr_assert_not(rpc_pacing_defers_read(fds[1]));
+    cr_assert(!close(fds[0]) && !close(fds[1]));
+}
