@@ -19,7 +19,7 @@
     X(rpc_unauthenticated_closed_total, COUNTER, "connections",                                \
       "connections without credentials that were closed at a bound")                           \
     X(rpc_headers_refused_total, COUNTER, "connections",                                       \
-      "connections that were closed for oversized or malformed headers")                       \
+      "connections that were closed for oversized, malformed or too many headers")             \
     X(rpc_peer_certificates_parsed_total, COUNTER, "certificates",                             \
       "certificates of peers that were parsed for a call")                                     \
     X(rpc_client_calls_total, COUNTER, "calls", "unary calls made")                            \

@@ -12,6 +12,10 @@
 #include "rpc/security/header_limit.h"
 #include "rpc/security/unauthenticated.h"
 
+/* Before one has authenticated, without a certificate. The core sets up all that it has read in
+ * one go, and the 3,000 that fit into the budget would take as long as an election timeout. */
+#define ANONYMOUS_CALLS_MAX 512u
+
 static _Atomic int limit_idx = -1; /* of a connection's header_limit in its SSL; -1: no checks */
 static _Atomic uint64_t log_next_us;
 
@@ -38,8 +42,9 @@ static void report_refusal(void) {
                                                            now_us + RPC_REFUSALS_LOG_INTERVAL_US))
         return;
     log_warn("rpc_headers_refused",
-             "bytes_max=%u way_out=\"if it is a client of yours, send less metadata\"",
-             HEADER_LIMIT_BYTES);
+             "bytes_max=%u calls_max=%u way_out=\"if it is a client of yours, send less metadata, "
+             "or fewer calls before the first answer\"",
+             HEADER_LIMIT_BYTES, ANONYMOUS_CALLS_MAX);
 }
 
 static bool passes(SSL *ssl, struct slice bytes) {
@@ -51,8 +56,9 @@ static bool passes(SSL *ssl, struct slice bytes) {
         ASSERT(SSL_set_ex_data(ssl, idx, limit) == 1);
     }
     int blocks = header_limit_scan(limit, bytes);
-    if (blocks > 0) rpc_unauthenticated_count_calls((uint32_t)blocks);
-    return blocks >= 0;
+    if (blocks <= 0) return blocks == 0;
+    uint32_t calls = rpc_unauthenticated_count_calls((uint32_t)blocks);
+    return calls <= ANONYMOUS_CALLS_MAX || SSL_get0_peer_certificate(ssl);
 }
 
 __attribute__((used)) int SSL_read(SSL *ssl, void *buf, int num) {

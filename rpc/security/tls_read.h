@@ -1,7 +1,8 @@
 /* Checks what clients send, after TLS has decrypted it and before the core parses it.
  *
  * The core has no hook there, so SSL_read() is the program's own, as accept4() is (rpc/accept.c).
- * It ends a connection that breaks header_limit.h, and counts calls for unauthenticated.h. */
+ * It ends a connection that breaks header_limit.h or begins too many anonymous calls. It also
+ * counts calls for unauthenticated.h. */
 #ifndef FLOTILLA_RPC_SECURITY_TLS_READ_H
 #define FLOTILLA_RPC_SECURITY_TLS_READ_H
 

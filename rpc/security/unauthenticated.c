@@ -250,12 +250,14 @@ void rpc_unauthenticated_remove(struct rpc_unauthenticated *set, const char *pee
     unlock();
 }
 
-void rpc_unauthenticated_count_calls(uint32_t calls) {
-    if (!last_read) return;
+uint32_t rpc_unauthenticated_count_calls(uint32_t calls) {
+    if (!last_read) return 0;
     lock();
     struct idmap_node *found = idmap_get(&connections, last_read);
-    if (found) CONTAINER_OF(found, struct connection, by_inode)->calls += calls;
+    uint32_t total = 0;
+    if (found) total = CONTAINER_OF(found, struct connection, by_inode)->calls += calls;
     unlock();
+    return total;
 }
 
 static uint32_t calls_allowed_each(struct rpc_unauthenticated *set) {

@@ -20,8 +20,8 @@ void rpc_unauthenticated_free(struct rpc_unauthenticated *set); /* NULL is fine 
 /* A socket that was just accepted, at whatever port. It stays the caller's. */
 void rpc_unauthenticated_add(int fd);
 /* Calls begin on the socket that this thread has read last: the core decrypts right after it reads.
- */
-void rpc_unauthenticated_count_calls(uint32_t calls);
+ Returns how many it has begun in all; 0 once it has authenticated. */
+uint32_t rpc_unauthenticated_count_calls(uint32_t calls);
 /* It has authenticated. `peer` as the core writes it: "ipv4:127.0.0.1:41234". */
 void rpc_unauthenticated_remove(struct rpc_unauthenticated *set, const char *peer);
 /* Closes those that had sent too much at the last sweep already, and forgets closed ones. */

@@ -114,10 +114,14 @@ class Hostile(unittest.TestCase):
         no_window = frame(SETTINGS, payload=b"\0\4" + bytes(4))
         modest, user = self.connect(placement), self.connect(placement, self.c.certs("root"))
         self.assertTrue(survives(modest, calls(path, 2)) and survives(user, calls(path, 900)))
-        for _ in range(5):
-            self.connect(placement).sendall(no_window + calls(path, 900))
+        for _ in range(9):
+            self.connect(placement).sendall(no_window + calls(path, 500))
         wait_until("they are closed", lambda: "has sent too much" in placement.log(), 15)
         self.assertTrue(survives(modest) and survives(user))
+
+    def test_a_stranger_begins_few_calls(self):
+        self.assertTrue(survives(self.connect(self.c.router), calls("/none", 512)))
+        self.assertFalse(survives(self.connect(self.c.router), calls("/none", 513)))
 
     def test_a_host_displaces_only_its_own_connections(self):
         router = self.c.router
@@ -139,12 +143,13 @@ class Hostile(unittest.TestCase):
         self.assertTrue(answers(user, calls("/none", 1), b"no method"))
         self.assertTrue(survives(user, 500 * frame(0xee, payload=bytes(16000))))  # of no known type
 
-    def test_a_stranger_who_does_not_read_cannot_spoil_a_stop(self):
+    def test_a_client_that_does_not_read_cannot_spoil_a_stop(self):
         router = self.c.router
         router.stop()
         audit = pathlib.Path(self.c.path("audit.log"))
         router.launch(["--audit-log", audit]).wait_ready()
-        self.connect(router, small_buffers=True).sendall(calls("/none", 1000))
+        client = self.connect(router, self.c.certs("node1"), small_buffers=True)
+        client.sendall(calls("/flotilla.v1.KeyValue/Get", 1000))
 
         def refused():
             lines = audit.read_text().split("\n")[:-1]
