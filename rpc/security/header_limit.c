@@ -8,9 +8,11 @@
 #define FIELD_OVERHEAD_BYTES 32u /* RFC 7541, 4.1 */
 #define DYNAMIC_INDEX_MIN 62u
 #define DYNAMIC_ENTRIES_MAX (4096u / FIELD_OVERHEAD_BYTES)
-#define INTEGER_SHIFT_MAX 21u /* no length or index within the limit needs more */
+#define INTEGER_SHIFT_MAX 21u  /* no length or index within the limit needs more */
+#define CONTINUATIONS_MAX 8u   /* the core decodes an unfinished field anew with each */
+#define GOAWAY_BYTES_MAX 1024u /* it copies this text for each open call */
 
-enum { FRAME_HEADERS = 1, FRAME_CONTINUATION = 9 };
+enum { FRAME_HEADERS = 1, FRAME_GOAWAY = 7, FRAME_CONTINUATION = 9 };
 enum { FLAG_END_HEADERS = 0x04, FLAG_PADDED = 0x08, FLAG_PRIORITY = 0x20 };
 
 /* What the integer at hand means. */
@@ -38,6 +40,7 @@ struct header_limit {
     uint32_t frame_header_len;
     uint32_t payload_left_bytes;
     bool has_fields, ends_block; /* the frame at hand */
+    uint32_t continuations;      /* of the block at hand */
     bool failed;
     struct block_scanner block;
 };
@@ -139,6 +142,9 @@ static bool begin_frame(struct header_limit *limit) {
     const uint8_t *header = limit->frame_header, type = header[3], flags = header[4];
     limit->frame_header_len = 0;
     limit->payload_left_bytes = (uint32_t)(header[0] << 16 | header[1] << 8 | header[2]);
+    if (type == FRAME_HEADERS) limit->continuations = 0;
+    limit->failed = (type == FRAME_CONTINUATION && ++limit->continuations > CONTINUATIONS_MAX) ||
+                    (type == FRAME_GOAWAY && limit->payload_left_bytes > GOAWAY_BYTES_MAX);
     limit->has_fields = type == FRAME_HEADERS || type == FRAME_CONTINUATION;
     limit->ends_block = limit->has_fields && (flags & FLAG_END_HEADERS);
     if (type != FRAME_HEADERS) return false;

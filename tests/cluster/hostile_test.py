@@ -13,7 +13,7 @@ import unittest
 
 from cluster import Cluster, wait_until
 
-DATA, HEADERS, SETTINGS, PING, CONTINUATION = 0, 1, 4, 6, 9
+DATA, HEADERS, SETTINGS, PING, GOAWAY, CONTINUATION = 0, 1, 4, 6, 7, 9
 END_STREAM, ACK, END_HEADERS, PADDED, PRIORITY = 1, 1, 4, 8, 32
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 POST_HTTPS = b"\x83\x87"
@@ -107,6 +107,15 @@ class Hostile(unittest.TestCase):
                      frame(HEADERS, END_HEADERS | PADDED, 1, headers()),
                      frame(HEADERS, PRIORITY, 1) + frame(CONTINUATION, END_HEADERS, 1, field("a", "b"))):
             self.assertFalse(survives(self.connect(self.c.router), sent), sent)
+
+    def test_frames_that_multiply_work_are_bounded(self):
+        def call(stream, continuations):
+            return (frame(HEADERS, 0, stream, headers()) + (continuations - 1) * frame(CONTINUATION, 0, stream) +
+                    frame(CONTINUATION, END_HEADERS, stream))
+        router = self.c.router
+        self.assertTrue(survives(self.connect(router), call(1, 8) + call(3, 8) + frame(GOAWAY, payload=bytes(1024))))
+        self.assertFalse(survives(self.connect(router), call(1, 9)))
+        self.assertFalse(survives(self.connect(router), call(1, 1) + frame(GOAWAY, payload=bytes(1025))))
 
     def test_strangers_cannot_pile_up_unread_answers(self):
         placement = self.c.placement
