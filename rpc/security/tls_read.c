@@ -71,3 +71,27 @@ __attribute__((used)) int SSL_read(SSL *ssl, void *buf, int num) {
     ERR_raise(ERR_LIB_SSL, SSL_R_EXCESSIVE_MESSAGE_SIZE);
     return -1;
 }
+
+/* ---- certificates ---- */
+
+/* OpenSSL decodes the key of each certificate that a peer sends, before it verifies any. A
+ * compressed point takes a square root, which lasts 0.3 s modulo a prime of the peer's choice. */
+static bool has_costly_curve(struct slice der) {
+    /* Contents of object identifiers, which have only one encoding. */
+    const struct slice costly[] = {
+        SLICE_LITERAL("\x2a\x86\x48\xce\x3d\x01"), /* explicit parameters; RFC 5480 forbids them */
+        SLICE_LITERAL("\x2b\x81\x04\x00\x21"),     /* P-224, whose prime is of that kind */
+        SLICE_LITERAL("\x67\x2b\x01\x04\x0c"),     /* the same curve in WTLS */
+    };
+    for (size_t i = 0; i < sizeof(costly) / sizeof(costly[0]); i++)
+        if (memmem(der.data, der.len, costly[i].data, costly[i].len)) return true;
+    return false;
+}
+
+__attribute__((used)) X509 *d2i_X509(X509 **a, const unsigned char **in, long len) {
+    if (len > 0 && has_costly_curve(slice_make(*in, (size_t)len))) {
+        ERR_raise(ERR_LIB_SSL, SSL_R_UNSUPPORTED_ELLIPTIC_CURVE);
+        return NULL;
+    }
+    return (X509 *)ASN1_item_d2i((ASN1_VALUE **)a, in, len, ASN1_ITEM_rptr(X509));
+}

@@ -2,7 +2,10 @@
  *
  * The core has no hook there, so SSL_read() is the program's own, as accept4() is (rpc/accept.c).
  * It ends a connection that breaks header_limit.h or begins too many anonymous calls. It also
- * counts calls for unauthenticated.h. */
+ * counts calls for unauthenticated.h.
+ *
+ * d2i_X509() is ours too. It always refuses certificates that are costly to decode, also a
+ * server's. */
 #ifndef FLOTILLA_RPC_SECURITY_TLS_READ_H
 #define FLOTILLA_RPC_SECURITY_TLS_READ_H
 

@@ -8,6 +8,7 @@ import pathlib
 import resource
 import socket
 import ssl
+import subprocess
 import sys
 import unittest
 
@@ -116,6 +117,16 @@ class Hostile(unittest.TestCase):
         self.assertTrue(survives(self.connect(router), call(1, 8) + call(3, 8) + frame(GOAWAY, payload=bytes(1024))))
         self.assertFalse(survives(self.connect(router), call(1, 9)))
         self.assertFalse(survives(self.connect(router), call(1, 1) + frame(GOAWAY, payload=bytes(1025))))
+
+    def test_a_curve_of_the_peers_choice_is_not_decoded(self):
+        router, certs = self.c.router, self.c.issue("curve", "user:root")
+        with open(f"{certs}/tls.crt", "a") as chain:
+            subprocess.run(["openssl", "req", "-x509", "-subj", "/CN=x", "-noenc", "-keyout", self.c.path("key"),
+                            "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+                            "-pkeyopt", "ec_param_enc:explicit"], stdout=chain, check=True)
+        with contextlib.suppress(ConnectionError, ssl.SSLError):
+            self.assertFalse(survives(self.connect(router, certs)))
+        wait_until("it is logged", lambda: "unsupported elliptic curve" in router.log())
 
     def test_strangers_cannot_pile_up_unread_answers(self):
         placement = self.c.placement
