@@ -2,6 +2,7 @@
 #include "rpc/security/tls_internal.h"
 
 #include <inttypes.h>
+#include <openssl/crypto.h>
 #include <pthread.h>
 #include <time.h>
 
@@ -171,4 +172,11 @@ void rpc_tls_watch(struct rpc_tls *tls, struct rpc_loop *loop) {
     tls->timer.fire = timer_fired;
     report_expiry(tls);
     start_timer(tls);
+}
+
+/* gRPC's threads may outlive main(). OpenSSL's exit handler would free what they still use, and
+ * lose their thread-local state. It can be declined only before OpenSSL's first use. */
+__attribute__((constructor)) static void keep_openssl_at_exit(void) {
+    if (!OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL))
+        fatal("OpenSSL cannot be initialised; check the installation of libssl3");
 }
