@@ -589,6 +589,14 @@ bool sim_rules_converged(struct sim *sim) {
     return true;
 }
 
+bool sim_rules_none_frozen(struct sim *sim) {
+    SIM_EACH_RANGE(sim, slot, range_id) {
+        struct sim_node *leader = sim_rules_leader(sim, range_id);
+        if (!leader || sim_replica_on(leader, range_id)->range_state.freeze.left_id) return false;
+    }
+    return true;
+}
+
 bool sim_rules_quiet(struct sim *sim) {
     SIM_EACH_RANGE(sim, slot, range_id) {
         for (uint32_t i = 0; i < sim->config.nodes; i++) {

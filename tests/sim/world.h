@@ -687,6 +687,8 @@ bool sim_rules_led(struct sim *sim); /* every range, by a node that is up */
 /* Timestamps are as late as it is: a day that has passed is over for request ids, too. */
 bool sim_rules_wall_believed(struct sim *sim);
 bool sim_rules_quiet(struct sim *sim); /* every replica is */
+/* Every range has a leader, and none is frozen for a merge. */
+bool sim_rules_none_frozen(struct sim *sim);
 void sim_rules_compare_content(struct sim *sim);
 /* rules_membership.c: no node holds anything of a range that it has no replica of. */
 bool sim_rules_removed_are_gone(struct sim *sim);
