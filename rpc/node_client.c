@@ -292,8 +292,9 @@ enum status rpc_node_client_send(struct rpc_node_client *client, uint64_t node_i
     if (node_id == client->local_node) return send_local(client, frame);
     struct idmap_node *found = idmap_get(&client->nodes, node_id);
     struct node_entry *entry = found ? CONTAINER_OF(found, struct node_entry, map_node) : NULL;
-    if (entry && !entry->link) dial(entry); /* The router hears when it is up. */
-    if (!entry || !entry->link) return STATUS_UNAVAILABLE;
+    if (!entry) return STATUS_NOT_FOUND;
+    if (!entry->link) dial(entry); /* The router hears when it is up. */
+    if (!entry->link) return STATUS_UNAVAILABLE;
     enum status status =
         entry->up ? rpc_frame_send_link(entry->link, frame) : send_around(entry, frame);
     /* The router cuts its frames far below the limit of a message: any other failure is its bug. */

@@ -41,7 +41,8 @@ void rpc_node_client_unset_store(struct rpc_node_client *client);
  * looked for when there is something to send. The router hears that the node is up when one of the
  * two is, and that it is down when one was lost over which something may be under way.
  *
- * For router_io.send: UNAVAILABLE: no stream to that node now; BUSY: its queue is full. */
+ * For router_io.send: UNAVAILABLE: no stream to that node now; BUSY: its queue is full;
+ * NOT_FOUND: its address was never set. */
 enum status rpc_node_client_send(struct rpc_node_client *client, uint64_t node_id,
                                  struct slice frame) MUST_CHECK;
 

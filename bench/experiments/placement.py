@@ -133,19 +133,20 @@ def scale_out_once(options):
         "--keys", (options.mib << 20) // snapshot.VALUE_BYTES)
     with new_cluster(options, split_keys=keys, schedulers=True) as c:
         snapshot.fill(c, options)
-        # The first two are about as long: a short phase would miss the disk's own rare stalls.
+        # All are about as long: a short phase would miss the disk's own rare stalls.
         phases = {"before": lambda: rest(4 * options.ranges), "during": grow,
-                  "after": lambda: rest(options.seconds)}
-        p99_ms = {phase: during(c, options, event, "--zipf", 0)["p99_ms"]
-                  for phase, event in phases.items()}
-    snapshot.say(f"p99 in ms: {p99_ms}")
-    return {"p99_ms": p99_ms, **more}
+                  "after": lambda: rest(4 * options.ranges)}
+        figures = {phase: during(c, options, event, "--zipf", 0) for phase, event in phases.items()}
+    for name in ("p99_ms", "max_ms"):
+        more[name] = {phase: of_phase[name] for phase, of_phase in figures.items()}
+    snapshot.say(json.dumps(more))
+    return more
 
 
 def scale_out(options):
     rounds = [scale_out_once(options) for _ in range(options.rounds)]
-    ratios = [one["p99_ms"]["during"] / one["p99_ms"]["before"] for one in rounds]
-    yield at_most("scale_out_p99_ratio", ratios, 2, rounds=rounds)
+    for name, base in (("scale_out_p99_ratio", "before"), ("scale_out_p99_to_five_at_rest", "after")):
+        yield at_most(name, [one["p99_ms"]["during"] / one["p99_ms"][base] for one in rounds], 2)
 
 
 def members(options):

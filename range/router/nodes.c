@@ -74,6 +74,8 @@ void router_node_send(struct router *router, struct router_node *node) {
         return;
     }
     if (status != STATUS_BUSY) mark_down(router, node);
+    /* A node that has joined since the last map: only placement knows where it is. */
+    if (status == STATUS_NOT_FOUND) router_want_refresh(router);
     while (!list_empty(&node->framed))
         unsend(CONTAINER_OF(node->framed.next, struct router_part, link), status == STATUS_BUSY);
 }

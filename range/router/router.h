@@ -29,8 +29,8 @@ struct router_lack {
 
 struct router_io {
     void *ctx;
-    /* One frame of requests to a node (borrowed). UNAVAILABLE: no connection; BUSY: queue full.
-     * Either way nothing was sent. */
+    /* One frame of requests to a node (borrowed). UNAVAILABLE: no connection; BUSY: queue full;
+     * NOT_FOUND: no map has told the node's address yet. In each case nothing was sent. */
     enum status (*send)(void *ctx, uint64_t node_id, struct slice frame);
     /* Ask placement for this part of the range map, and as much of what is behind it as pays; the
      * answer comes by router_set_ranges or router_no_range (or nothing, and the router asks again

@@ -59,6 +59,14 @@ Test(router_search, a_hint_to_oneself_or_to_a_dead_node_is_ignored) {
     }
 }
 
+Test(router_search, placement_is_asked_at_once_where_a_new_node_is) {
+    wire.send_status[4] = STATUS_NOT_FOUND;
+    wire_get("a");
+    REPLY(TAKE(1), NOT_LEADER, .leader_node = 4);
+    cr_assert_eq(wire.refreshes, 1);
+    cr_assert_eq(wire.lack.kind, ROUTER_LACKS_CHANGES);
+}
+
 Test(router_search, a_hint_is_followed_once) {
     REPLY(begin_search(), NOT_LEADER, .leader_node = 4);
     REPLY(TAKE(4), NOT_LEADER);

@@ -483,7 +483,7 @@ Test(rpc_node, node_client_serves_a_router) {
     cr_assert_eq(rpc_node_client_send(client, 2, SLICE_LITERAL("early")), STATUS_UNAVAILABLE);
     cr_assert_eq(rpc_node_client_set_cluster(client, NODE_CLUSTER), STATUS_OK);
     ECHO_WAIT(loop, router.ups == 1);
-    cr_assert_eq(rpc_node_client_send(client, 3, SLICE_LITERAL("x")), STATUS_UNAVAILABLE);
+    cr_assert_eq(rpc_node_client_send(client, 3, SLICE_LITERAL("x")), STATUS_NOT_FOUND);
     cr_assert_eq(rpc_node_client_send(client, 2, SLICE_LITERAL("frame")), STATUS_OK);
     ECHO_WAIT(loop, router.replies == 1);
     cr_assert(slice_equal(slice_from_buf(&router.last_reply), SLICE_LITERAL("frame")));
