@@ -58,6 +58,36 @@ class PackageManager(unittest.TestCase):
         self.assertIn("is the network there?", err)
 
 
+class Commands(unittest.TestCase):
+    def dev(self, *arguments):
+        return subprocess.run([f"{ROOT}/dev", *arguments], capture_output=True, text=True, check=False)
+
+    def test_each_is_listed_and_has_help(self):
+        listed = self.dev("help").stdout
+        for name in (file.removesuffix(".sh") for file in os.listdir(f"{ROOT}/tests/dev/commands")):
+            self.assertRegex(listed, f"\n    {name} +[a-zA-Z]")
+            done = self.dev(name, "--help")
+            self.assertEqual((done.returncode, done.stdout.split()[:2]), (0, ["./dev", name]), done.stderr)
+
+    def test_an_unknown_one_names_the_way_out(self):
+        done = self.dev("tset")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("./dev help", done.stderr)
+
+
+class Prose(unittest.TestCase):
+    def test_wide_prose_is_found_and_wrapped_and_nothing_else(self):
+        kept = "| " + "cell " * 30 + "|\n\n```\n" + "code " * 30 + "\n```\n\n"
+        with tempfile.NamedTemporaryFile("w+", suffix=".md") as file:
+            file.write(kept + "- " + "a" * 96 + " b - c\n")
+            file.flush()
+            codes = [subprocess.run([f"{ROOT}/tests/dev/prose.py", *options, file.name], check=False,
+                                    stdout=subprocess.DEVNULL).returncode for options in ([], ["--wrap"], [])]
+            self.assertEqual(codes, [1, 0, 0])
+            file.seek(0)
+            self.assertEqual(file.read(), kept + "- " + "a" * 96 + "\n  b - c\n")
+
+
 class Filter(unittest.TestCase):
     def test_only_criterions_programs_get_a_filter(self):
         """`--filter` is an argument that any other program refuses: those are in the suite `program`."""

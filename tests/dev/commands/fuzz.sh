@@ -1,5 +1,5 @@
-# `./dev fuzz`. Sourced by ./dev, which provides say, die, configure, seconds_since.
-# shellcheck shell=bash
+# ./dev fuzz: random bytes into whatever parses them, for as long as you like
+# shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 fuzz_targets() {
     find tests/fuzz -maxdepth 1 -name 'fuzz_*.c' -printf '%f\n' | sed 's/^fuzz_//; s/\.c$//' | sort
@@ -81,4 +81,28 @@ run_fuzz() {
     [[ ${#fuzz_findings[@]} -gt 0 ]] || list=","
     echo "{\"targets\":${#names[@]},\"minutes_each\":$minutes,\"inputs\":$fuzz_executions,\"findings\":[${list:1}],\"wall_s\":$(seconds_since "$start")}"
     [[ ${#fuzz_findings[@]} -eq 0 ]]
+}
+
+command_help() {
+    cat <<'TEXT'
+./dev fuzz [NAME...] [--minutes M] [--jobs J] [--list]
+
+Builds the fuzz targets with clang, libFuzzer and the address and undefined-behaviour sanitizers, and
+runs one after the other at low priority, from the committed inputs and what earlier runs kept. Ends
+with one line of JSON; exit code 0 only if nothing was found.
+
+    NAME          targets (default: all; --list prints them)
+    --minutes M   for each (default 1)
+    --jobs J      processes at a time (default 1)
+
+    ./dev fuzz raft_entry raft_message snapshot_frame txn_command --minutes 10
+
+What was found is in build/fuzz-findings/: it goes into tests/fuzz/corpus/NAME/ with its repair. The
+grown corpora stay in build/fuzz-corpus/.
+TEXT
+}
+
+command_run() {
+    need "$packages_build clang libclang-rt-14-dev"
+    run_fuzz "$@"
 }

@@ -1,5 +1,5 @@
-# The stages of `./dev test`. Sourced by ./dev, which provides say, die, configure, seconds_since.
-# shellcheck shell=bash
+# ./dev test: build everything and run all tests
+# shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 passed=0 failed=0 skipped=0
 stage_number=0 stage_count=0 stage_name="" stage_start=0 stage_log=""
@@ -285,4 +285,23 @@ run_tests() {
         fail_stage "there is nothing to test: the gcc build failed"
     fi
     report "$start"
+}
+
+command_help() {
+    cat <<'TEXT'
+./dev test [--quick] [--filter TEXT]
+
+Builds with gcc and clang, runs the unit tests, again under the address, undefined-behaviour and
+thread sanitizers, then the tests of real clusters. Ends with a line of JSON and a line of text.
+
+    --quick          the gcc build and its unit tests only
+    --filter TEXT    only tests whose name (suite/test, or file) contains TEXT
+
+Logs of every stage are in build/logs/. Exit code 0 only if at least one test ran and none failed.
+TEXT
+}
+
+command_run() {
+    need "$packages_build $packages_test"
+    run_tests "$@"
 }

@@ -1,5 +1,5 @@
-# `./dev libraries`. Sourced by ./dev, which provides say, die, seconds_since.
-# shellcheck shell=bash
+# ./dev libraries: RocksDB and gRPC compiled for production, for release builds
+# shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 #
 # Debian compiles RocksDB, gRPC and Abseil without -DNDEBUG: every step of a search in a memtable checks the
 # order of its neighbours with two more comparisons, checksums do without the processor's instruction, and
@@ -130,4 +130,23 @@ run_libraries() {
         touch "$libraries/ready"
     fi
     echo "{\"libraries\":\"for production\",\"seconds\":$(seconds_since "$start")}"
+}
+
+command_help() {
+    cat <<'TEXT'
+./dev libraries [--remove]
+
+Builds RocksDB and gRPC (with Abseil) for production from Debian's own source packages, into build/libraries/:
+without the assertions that Debian's binary packages are compiled with, which cost a put a third of its
+processor time and a get a fifth. Release builds (demo, bench) use them from then on; tests go on
+using Debian's binaries, where an assertion more is welcome. Takes ten minutes or so on two processors, once, until
+./dev clean. `flotilla version` says which are in use. Ends with one line of JSON.
+
+    --remove    back to Debian's binaries
+TEXT
+}
+
+command_run() {
+    need "$packages_build $packages_libraries"
+    run_libraries "$@"
 }

@@ -1,9 +1,5 @@
-# `./dev fmt` and `./dev lint`. Sourced by ./dev, which provides say, die, configure, build_release, seconds_since.
-# shellcheck shell=bash
-
-c_files() {
-    find base raft storage txn range placement rpc bench cmd examples tests -name '*.[ch]' | sort
-}
+# ./dev lint: static checks
+# shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 shell_files() {
     local file
@@ -15,28 +11,6 @@ shell_files() {
             echo "$file"
         fi
     done < <(find tests \( -name '*.sh' -o -type f -perm -u+x ! -name '*.py' \) | sort -u)
-}
-
-run_fmt() {
-    local check=false files unformatted=0 changed start=$EPOCHREALTIME
-    case ${1:-} in
-    "") ;;
-    --check) check=true ;;
-    *) die "fmt: unknown option '$1'; see ./dev fmt --help" ;;
-    esac
-    mapfile -t files < <(c_files)
-    # clang-format says what it would replace; a file counts once.
-    mapfile -t changed < <(clang-format --dry-run "${files[@]}" 2>&1 |
-        sed -n 's/^\([^:]*\):[0-9]*:[0-9]*: warning: code should be.*/\1/p' | sort -u)
-    unformatted=${#changed[@]}
-    if [[ $unformatted -gt 0 ]]; then
-        printf '%s\n' "${changed[@]}" >&2
-        [[ $check == true ]] || clang-format -i "${changed[@]}"
-    fi
-    echo "{\"files\":${#files[@]},\"unformatted\":$unformatted,\"changed\":$(
-        [[ $check == true ]] && echo 0 || echo "$unformatted"
-    ),\"wall_s\":$(seconds_since "$start")}"
-    [[ $check == false || $unformatted -eq 0 ]]
 }
 
 # Runs one check; its findings go to standard error and are counted by the pattern.
@@ -90,7 +64,7 @@ hardening_all() (
 
 run_lint() {
     [[ $# -eq 0 ]] || die "lint: unknown option '$1'; see ./dev lint --help"
-    local start=$EPOCHREALTIME tidy cpp shell layering mutations scenarios hardening total lint_build_failed=0
+    local start=$EPOCHREALTIME tidy cpp shell layering mutations scenarios prose hardening total lint_build_failed=0
     mkdir -p build/logs
     say "Static checks"
     lint_step layering '^[^ ]*: ' tests/layering.sh
@@ -99,6 +73,8 @@ run_lint() {
     mutations=$findings
     lint_step scenarios '^scenario: ' tests/dev/scenarios.py
     scenarios=$findings
+    lint_step prose '^prose: ' tests/dev/prose.py
+    prose=$findings
     lint_step shellcheck ': (error|warning|note): ' shellcheck_all
     shell=$findings
     lint_step cppcheck ': (error|warning|performance|portability): ' cppcheck_all
@@ -113,7 +89,22 @@ run_lint() {
     if [[ $lint_build_failed -ne 0 ]]; then
         say "    the clang build failed, so some files could not be judged: see build/logs/lint_build.log"
     fi
-    total=$((layering + mutations + scenarios + hardening + shell + cpp + tidy + lint_build_failed))
-    echo "{\"layering\":$layering,\"mutations\":$mutations,\"scenarios\":$scenarios,\"hardening\":$hardening,\"shellcheck\":$shell,\"cppcheck\":$cpp,\"clang_tidy\":$tidy,\"wall_s\":$(seconds_since "$start")}"
+    total=$((layering + mutations + scenarios + prose + hardening + shell + cpp + tidy + lint_build_failed))
+    echo "{\"layering\":$layering,\"mutations\":$mutations,\"scenarios\":$scenarios,\"prose\":$prose,\"hardening\":$hardening,\"shellcheck\":$shell,\"cppcheck\":$cpp,\"clang_tidy\":$tidy,\"wall_s\":$(seconds_since "$start")}"
     [[ $total -eq 0 ]]
+}
+
+command_help() {
+    cat <<'TEXT'
+./dev lint
+
+Runs clang-tidy, cppcheck, shellcheck, the check of the folders' layering, the check that every patch of
+tests/mutations still applies, and the check that the tests which docs/testing-raft.md names exist. Prose in Markdown
+must keep to 100 columns. Builds the release binary and checks its hardening, and that of the systemd units. Fails on any finding.
+TEXT
+}
+
+command_run() {
+    need "$packages_build $packages_lint"
+    run_lint "$@"
 }

@@ -1,0 +1,143 @@
+# ./dev bench: the load generator
+# shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
+
+command_help() {
+    cat <<'TEXT'
+./dev bench hot-issuer|hot-pair|counterparties|bank|put|get|mixed|scan [OPTIONS]
+./dev bench limits [--seconds 3] [--directory DIR] [--json FILE]
+./dev bench raft [--duration-ms 1000] [--batches 1,8,64,512]
+./dev bench instructions [PATH...] [--check] [--update] [--tolerance 5] [--profile] [--json FILE]
+
+Builds Flotilla and runs its load generator against a running router. Three need none: `limits` measures
+the roofs of this machine (disk, engine, gRPC, sockets) in less than a minute, `raft` the Raft core alone
+(entries and steps per second, bytes allocated per entry, memory of an idle core).
+
+`instructions` counts the instructions of hot paths under callgrind, which do not depend on the
+neighbours, and shows the change against bench/instructions.json. Exit code 1 only with --check and
+when a path grew by more than --tolerance percent; --update rewrites the file (of the named paths, or
+all); --profile shows where each path's instructions go.
+
+Every option of the load generator:
+
+    ./dev bench hot-issuer --help     (the binary's own text, once it is built)
+    ./dev bench raft --help
+
+./dev bench compare [--quick] [--rounds N] [--workloads LIST] [--out DIR] [--resume] [--neighbours]
+                    [--with postgresql] [--tls]
+
+Starts a cluster of three etcd members and one of three Flotilla nodes, alternately, each on this disk with
+fsync on, drives both through the same load generator, and writes medians, ratios and charts to
+docs/benchmarks/. Ends with one line of JSON. --quick is one short round, under four minutes; a full run takes
+over an hour and can be interrupted and continued with --resume. --neighbours measures everything a second time
+beside one nice-15 compute loop per processor; exit code 1 when a row falls below half of its quiet ratio.
+--tls measures both systems with mutual TLS too; exit code 1 when a row falls below 0.8 of its plaintext ratio.
+--with postgresql puts a primary with two standbys beside them (pgbench). Every option:
+
+    ./dev bench compare --options
+
+./dev bench scale [--groups LIST] [--rounds N] [--minutes M] [--resume] [--out DIR]
+
+Puts against the number of ranges (1 to 1,024), the size of values (16 B to 64 KiB) and the offered load, and
+what idle ranges cost; each on a fresh cluster, in turns, into docs/benchmarks/scale.*. Measures again when
+others use the machine meanwhile. Ends with one line of JSON; exit code 1 when any number of ranges is more
+than 15% slower than one. Every option: ./dev bench scale --help
+
+./dev bench transactions [--groups NAME...] [--rounds N] [--seconds S]
+
+Writes over several ranges beside those of one and beside etcd, snapshot scans and orphan locks: one
+table, each row with its target. Five minutes. Exit code 1 when one is missed. The same as
+./dev bench compare --transactions.
+
+./dev bench slow-follower [--pairs N] [--seconds S] [--clients LIST] [--delay-ms D]
+
+Makes the disk of one of three nodes slow and quick in turns (strace delays its syncs) under puts, and compares
+the medians; shows the follower's append latency beside the quorum's. Exit code 1 when the median rose by more
+than 10%.
+
+./dev bench elections [--timeouts-ms LIST] [--rounds N] [--seconds S] [--loops N] [--disk-mib N]
+
+What the election time-out is chosen by: the gap after a killed leader on a quiet machine, against elections per
+minute while busy loops compete for the processors. Ends with one line of JSON.
+
+./dev bench split [--splits N] [--writers N]
+
+Splits ranges that are written to, again and again: the longest write around each split, beside as long a time
+without one. Exit code 1 when it is above 50 ms at the 99th percentile.
+
+./dev bench merge [--merges N] [--writers N]
+
+The same of merges. Exit code 1 above 150 ms.
+
+./dev bench grow [--mib N] [--kills N]
+
+Writes two gigabytes into one range, which becomes about thirty, kills nodes on the way, and reads all of it back.
+Then deletes it. Exit code 1 unless the ranges are merged again.
+
+./dev bench quiet [--ranges N] [--seconds S]
+
+What 10,000 ranges cost that nobody uses: processor time of a node when idle and while another node is down, memory
+per range, and how long a node takes to serve again. Ends with one line of JSON.
+
+./dev bench thaw [--rounds N] [--still-s S] [--value-bytes N] [--in-flight N]
+
+Stops one of three nodes for some seconds under puts and lets it go on: what is left of the puts while it catches
+up, in the median and in the worst second. Exit code 1 when the worst is below 30% of before.
+
+./dev bench snapshot [--rounds N] [--mib N] [--rate N] [--seconds S] [--node-options TEXT]
+
+Moves the replica of a large range to a node and away from it again, while the node's other ranges are written:
+their p99 and longest gap, and the node's longest turn and disk write, with and without. Ends with one line of JSON.
+
+./dev bench placement [oracle|transfer|failover|move|scale-out|members]... [--small] [--rate N]
+
+Placement's figures, each beside its bound: timestamps, leader transfer, a killed node, a replica
+that moves, two nodes more, and placement's leader killed, frozen and cut off. Ends with one line of
+JSON; exit code 1 when a bound is missed.
+
+./dev bench queue [--rounds N] [--rows N] [--overwrites N] [--retention-s S]
+
+What history costs: scans a queue that was filled and emptied a hundred times beside one that was filled once, and
+overwrites a key a million times. Exit code 1 when the old queue takes half as long again, or the key keeps its history.
+TEXT
+    [[ ${1:-} != compare ]] || return 0
+    help_of_program "$flotilla" bench "$@"
+}
+
+count_instructions() {
+    need "$packages_build valgrind python3"
+    build_release tests/instructions/flotilla_instructions
+    exec tests/instructions/instructions.py --binary build/release/tests/instructions/flotilla_instructions "$@"
+}
+
+run_experiment() { # the name of one in bench/experiments/, options...
+    local program=bench/experiments/${1/-/_}.py packages=$packages_scale
+    [[ $1 != slow-follower ]] || packages=$packages_slow
+    [[ $1 != transactions ]] || packages=$packages_compare
+    [[ $1 != placement ]] || packages=$packages_placement
+    shift
+    [[ ${1:-} != --help ]] || exec "$program" --help
+    need "$packages"
+    build_for_comparison
+    FLOTILLA_BIN=$root/$flotilla exec "$program" "$@"
+}
+
+command_run() {
+    if [[ ${1:-} == compare ]]; then
+        shift
+        [[ ${1:-} != --transactions ]] || run_experiment transactions "${@:2}"
+        [[ ${1:-} != --options ]] || exec bench/compare/compare.py --help
+        need "$packages_compare"
+        [[ " $* " != *" --with postgresql "* && " $* " != *" --with=postgresql "* ]] || need "$packages_postgresql"
+        build_for_comparison
+        FLOTILLA_BIN=$root/$flotilla exec bench/compare/compare.py "$@"
+    fi
+    if [[ -n ${1:-} && -x bench/experiments/${1//-/_}.py ]]; then
+        run_experiment "$@"
+    fi
+    if [[ ${1:-} == instructions ]]; then
+        shift
+        count_instructions "$@"
+    fi
+    build_release cmd/flotilla
+    exec "$flotilla" bench "$@"
+}

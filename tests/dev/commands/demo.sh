@@ -1,0 +1,29 @@
+# ./dev demo: a whole cluster on this machine, under load, with a failure on request
+# shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
+
+command_help() {
+    cat <<'TEXT'
+./dev demo [--seconds N] [--nodes 3] [--ranges 16] [--grow] [--kill-leader] [--keep] [--secure]
+./dev demo --workload bank|counterparties [the same options]
+./dev demo --story [--nodes 5] [--rate 300]
+
+Builds Flotilla and starts a whole cluster on this machine, as separate processes with data on
+disk: placement, nodes, router. Loads it with reservations against issuers, of which one is hot,
+kills the busiest node on request, verifies, and ends with one line of JSON. Exit code 0 only if
+nothing was lost, doubled or overbooked.
+
+    ./dev demo --seconds 20 --kill-leader
+    ./dev demo --seconds 20 --ranges 1 --grow     one range becomes many, under load
+    ./dev demo --nodes 5 --story                  nodes come, go, fail and restart, with commentary
+TEXT
+    help_of_program "$flotilla" demo "$@"
+}
+
+command_run() {
+    build_release cmd/flotilla
+    if [[ " $* " == *" --story "* ]]; then
+        need python3
+        FLOTILLA_BIN=$root/$flotilla exec bench/story.py "$@"
+    fi
+    exec "$flotilla" demo "$@"
+}

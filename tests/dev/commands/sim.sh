@@ -1,0 +1,25 @@
+# ./dev sim: whole clusters in virtual time, from seeds
+# shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
+
+command_help() {
+    cat <<'TEXT'
+./dev sim [--seeds N] [--from S] [--scenario NAME|all] [--minutes M] [--seconds V] [--jobs J] [--life] [--verbose]
+
+Builds the simulator and runs whole clusters in virtual time, each made from a seed: hurt by faults,
+loaded by clients, checked all the time. A seed that breaks a rule is told with the rule, the last
+events and the command that replays it. Ends with one line of JSON; exit code 0 only if none failed.
+
+    ./dev sim --seeds 1000 --scenario all
+    ./dev sim --from 17 --seeds 1 --verbose
+
+Scenarios and every option: ./dev sim --help (the program's own text, once it is built).
+TEXT
+    help_of_program "$simulator" --help
+}
+
+simulator=build/simulator/tests/sim/flotilla_sim
+
+command_run() {
+    build_simulator
+    exec "$simulator" "$@"
+}

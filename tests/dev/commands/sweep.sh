@@ -1,0 +1,18 @@
+# ./dev sweep: every small mutant of a file: which of them does no test notice?
+# shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
+
+command_help() {
+    cat <<'EOF'
+./dev sweep PATH... [--seconds S] [--seeds N] [--tests PATTERN] [--fresh]
+
+Makes every small mutant of files in raft/, txn/, range/ or placement/, and lists those that no test
+notices. It shows where a test is missing: tests/sweep/README.md. Ends with one line of JSON.
+
+    ./dev sweep range/merge.c
+EOF
+}
+
+command_run() {
+    need "$packages_build python3"
+    exec tests/sweep/sweep.py "$@"
+}

@@ -1,0 +1,146 @@
+# What the commands of ./dev share: packages, messages and builds.
+# shellcheck shell=bash disable=SC2034,SC2154 # variables are shared with ./dev and its commands
+
+# ---- what a bare Debian 12 needs -------------------------------------------------------------
+
+packages_build="gcc libc6-dev libstdc++-12-dev meson ninja-build pkg-config libgrpc-dev librocksdb-dev libprotobuf-c-dev
+    protobuf-c-compiler protobuf-compiler libcriterion-dev libjemalloc-dev libyaml-dev libxxhash-dev
+    libcjson-dev libargon2-dev libssl-dev openssl"
+packages_test="clang libclang-rt-14-dev llvm-14 valgrind python3 python3-grpcio python3-protobuf
+    protobuf-compiler-grpc iproute2 spin"
+packages_model="spin gcc libc6-dev python3"
+packages_libraries="g++ cmake dpkg-dev liblz4-dev libprotobuf-dev libprotoc-dev"
+packages_compare="etcd-server etcd-client gnuplot-nox python3"
+packages_postgresql="postgresql-15"
+packages_scale="gnuplot-nox python3"
+packages_placement="iproute2 python3"
+packages_slow="strace python3"
+packages_lint="clang clang-format clang-tidy cppcheck shellcheck binutils systemd"
+
+# ---- talking -----------------------------------------------------------------------------------
+
+bold="" red="" plain=""
+if [[ -t 2 && -z ${NO_COLOR:-} && ${TERM:-dumb} != dumb ]]; then
+    bold=$'\e[1m' red=$'\e[31m' plain=$'\e[0m'
+fi
+
+# Progress goes to standard error, so that standard output ends with the result.
+say() {
+    echo "${bold}$*${plain}" >&2
+}
+
+die() {
+    echo "${red}dev: $*${plain}" >&2
+    exit 1
+}
+
+seconds_since() { # EPOCHREALTIME of the start
+    local now=$EPOCHREALTIME
+    printf '%d.%d' $(((${now/./} - ${1/./}) / 1000000)) $(((${now/./} - ${1/./}) / 100000 % 10))
+}
+
+# A program knows its options best, but nobody should wait for a build to read a text.
+help_of_program() { # program, arguments...
+    [[ -x $1 ]] || return 0
+    echo
+    "$@"
+}
+
+# ---- set-up ------------------------------------------------------------------------------------
+
+missing_packages() { # names...
+    local installed name
+    installed=" $(dpkg-query -W -f '${db:Status-Abbrev}${Package}\n' "$@" 2>/dev/null |
+        sed -n 's/^.i *//p' | tr '\n' ' ') " || true
+    for name in "$@"; do
+        [[ $installed == *" $name "* ]] || echo "$name"
+    done
+}
+
+package_manager_wait_s=120
+package_manager_poll_s=2
+
+# apt-get; another caller's lock (another ./dev, the nightly upgrade) is waited for.
+package_manager() { # apt-get's arguments...
+    local as_root=() log waited_s=0
+    [[ $(id -u) -eq 0 ]] || as_root=(sudo)
+    log=$(mktemp)
+    until "${as_root[@]}" env LC_ALL=C DEBIAN_FRONTEND=noninteractive apt-get "$@" </dev/null 2>&1 |
+        tee "$log" >&2; do
+        if ! grep -q 'Could not get lock\|Unable to lock\|Unable to acquire' "$log"; then
+            rm -f "$log"
+            return 1
+        fi
+        if ((waited_s >= package_manager_wait_s)); then
+            rm -f "$log"
+            die "the package manager was busy for $waited_s s: another process has its lock, see above; try again when that has ended"
+        fi
+        say "Waiting for the package manager: another process has its lock ($waited_s of at most $package_manager_wait_s s)"
+        sleep "$package_manager_poll_s"
+        waited_s=$((waited_s + package_manager_poll_s))
+    done
+    rm -f "$log"
+}
+
+# Installs what is missing; costs one dpkg-query when nothing is.
+need() { # a list of package names
+    local missing
+    if ! command -v dpkg-query >/dev/null; then
+        say "Not a Debian system: the equivalents of these must be there: $*"
+        return
+    fi
+    # shellcheck disable=SC2086,SC2048 # the lists are words
+    mapfile -t missing < <(missing_packages $*)
+    [[ ${#missing[@]} -gt 0 ]] || return 0
+    if [[ $(id -u) -ne 0 ]]; then
+        command -v sudo >/dev/null ||
+            die "these packages are missing, and neither root nor sudo is at hand: ${missing[*]}"
+    fi
+    say "Installing ${#missing[@]} packages: ${missing[*]}"
+    package_manager update -q || die "apt-get update failed; is the network there?"
+    package_manager install -y -q --no-install-recommends "${missing[@]}" ||
+        die "apt-get install failed; see above"
+}
+
+# ---- building ----------------------------------------------------------------------------------
+
+# Configures build/NAME on first use, and again when its options have changed. Returns its failure.
+configure() { # name, compiler, meson options...
+    local name=$1 compiler=$2 wanted
+    shift 2
+    wanted="$compiler $*"
+    if [[ -f build/$name/build.ninja && $(cat "build/$name/.options" 2>/dev/null) == "$wanted" ]]; then
+        return 0
+    fi
+    rm -rf "build/$name"
+    mkdir -p build
+    CC=$compiler meson setup "build/$name" "$@" || return
+    echo "$wanted" >"build/$name/.options"
+}
+
+# With what `./dev libraries` has made, once it is there.
+build_release() { # targets...
+    local options=(--buildtype=release -Doptimization=3 -Ddebug=true -Db_lto=true)
+    need "$packages_build"
+    [[ ! -f build/libraries/ready ]] || options+=("-Dpkg_config_path=$root/build/libraries/lib/pkgconfig")
+    configure release gcc "${options[@]}" >&2 ||
+        die "configuring failed; see above"
+    ninja -C build/release "$@" >&2 || die "the build failed; see above"
+}
+
+# Many hours of virtual time are worth a build of their own, optimised as far as it goes.
+build_simulator() {
+    need "$packages_build"
+    configure simulator gcc --buildtype=release -Doptimization=3 -Ddebug=true -Db_lto=true >&2 ||
+        die "configuring failed; see above"
+    ninja -C build/simulator tests/sim/flotilla_sim >&2 || die "the build failed; see above"
+}
+
+# For figures that are to be published.
+build_for_comparison() {
+    build_release cmd/flotilla
+    [[ -f build/libraries/ready ]] ||
+        say "Debian's RocksDB and gRPC are compiled with assertions; ./dev libraries builds them for production"
+}
+
+flotilla=build/release/cmd/flotilla
