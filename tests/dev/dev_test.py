@@ -3,6 +3,7 @@
 
 import json
 import os
+import pathlib
 import subprocess
 import sys
 import tempfile
@@ -86,6 +87,21 @@ class Prose(unittest.TestCase):
             self.assertEqual(codes, [1, 0, 0])
             file.seek(0)
             self.assertEqual(file.read(), kept + "- " + "a" * 96 + "\n  b - c\n")
+
+
+class Links(unittest.TestCase):
+    def test_only_those_that_lead_nowhere_are_found(self):
+        with tempfile.TemporaryDirectory() as directory:
+            page, other = pathlib.Path(directory, "page.md"), pathlib.Path(directory, "other.md")
+            other.write_text("# The `put` call, at 0.6 ms\n## Twice\n## Twice\n```\n# comment\n```\n")
+            page.write_text("# Top\n[a](#top) [b](other.md#the-put-call-at-06-ms) [c](other.md#twice-1)\n"
+                            "[d](https://example.org/x) `[e](code)` [two\nlines](gone.md)\n"
+                            "![f](gone.svg) [g](other.md#comment) [h](#twice)\n\n[i]: lost.md\n")
+            done = subprocess.run([f"{ROOT}/tests/dev/links.py", page], check=False,
+                                  capture_output=True, text=True)
+        self.assertEqual(done.returncode, 1)
+        self.assertEqual([line.split(": ")[2] for line in done.stdout.splitlines()],
+                         ["gone.md", "gone.svg", "other.md#comment", "#twice", "lost.md"])
 
 
 class Filter(unittest.TestCase):

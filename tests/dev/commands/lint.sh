@@ -64,7 +64,7 @@ hardening_all() (
 
 run_lint() {
     [[ $# -eq 0 ]] || die "lint: unknown option '$1'; see ./dev lint --help"
-    local start=$EPOCHREALTIME tidy cpp shell layering mutations scenarios prose hardening total lint_build_failed=0
+    local start=$EPOCHREALTIME tidy cpp shell layering mutations scenarios prose links hardening total lint_build_failed=0
     mkdir -p build/logs
     say "Static checks"
     lint_step layering '^[^ ]*: ' tests/layering.sh
@@ -75,6 +75,8 @@ run_lint() {
     scenarios=$findings
     lint_step prose '^prose: ' tests/dev/prose.py
     prose=$findings
+    lint_step links '^link: ' tests/dev/links.py
+    links=$findings
     lint_step shellcheck ': (error|warning|note): ' shellcheck_all
     shell=$findings
     lint_step cppcheck ': (error|warning|performance|portability): ' cppcheck_all
@@ -89,8 +91,8 @@ run_lint() {
     if [[ $lint_build_failed -ne 0 ]]; then
         say "    the clang build failed, so some files could not be judged: see build/logs/lint_build.log"
     fi
-    total=$((layering + mutations + scenarios + prose + hardening + shell + cpp + tidy + lint_build_failed))
-    echo "{\"layering\":$layering,\"mutations\":$mutations,\"scenarios\":$scenarios,\"prose\":$prose,\"hardening\":$hardening,\"shellcheck\":$shell,\"cppcheck\":$cpp,\"clang_tidy\":$tidy,\"wall_s\":$(seconds_since "$start")}"
+    total=$((layering + mutations + scenarios + prose + links + hardening + shell + cpp + tidy + lint_build_failed))
+    echo "{\"layering\":$layering,\"mutations\":$mutations,\"scenarios\":$scenarios,\"prose\":$prose,\"links\":$links,\"hardening\":$hardening,\"shellcheck\":$shell,\"cppcheck\":$cpp,\"clang_tidy\":$tidy,\"wall_s\":$(seconds_since "$start")}"
     [[ $total -eq 0 ]]
 }
 
@@ -100,7 +102,8 @@ command_help() {
 
 Runs clang-tidy, cppcheck, shellcheck, the check of the folders' layering, the check that every patch of
 tests/mutations still applies, and the check that the tests which docs/testing-raft.md names exist. Prose in Markdown
-must keep to 100 columns. Builds the release binary and checks its hardening, and that of the systemd units. Fails on any finding.
+must keep to 100 columns, and its relative links and anchors must lead somewhere.
+Builds the release binary and checks its hardening, and that of the systemd units. Fails on any finding.
 TEXT
 }
 
