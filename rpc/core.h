@@ -44,6 +44,8 @@ static inline struct slice rpc_slice_view(const grpc_slice *slice) {
 
 /* The parts joined in a slice of the core's. */
 grpc_slice rpc_slice_join(const struct slice *parts, size_t count, size_t len);
+struct ProtobufCMessage;
+grpc_slice rpc_slice_pack(const struct ProtobufCMessage *message); /* message.c */
 
 /* As rpc_call_reply and rpc_client_call, for bytes that are in a slice of the core already; take
  * them. */

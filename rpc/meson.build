@@ -76,7 +76,9 @@ rpc_sources += files(
 )
 
 rpc_proto_inc = include_directories('proto')
-rpc_private = [grpc_dep, protobuf_c_dep, openssl_dep, argon2_dep]
+# Without the core itself: the programs and libflotilla.so link different ones.
+rpc_private = [grpc_core_dep.partial_dependency(compile_args: true, includes: true),
+               protobuf_c_dep, openssl_dep, argon2_dep]
 rpc_uses = [base_dep, storage_dep, raft_dep, txn_dep, range_dep, placement_dep]
 
 # Generated code is not held to our warnings.
@@ -93,12 +95,9 @@ rpc_lib = static_library('rpc', rpc_sources + rpc_proto_headers + [descriptor_so
   implicit_include_directories: false,
   include_directories: [root_inc, rpc_proto_inc], dependencies: rpc_private + rpc_uses)
 rpc_dep = declare_dependency(link_with: [rpc_lib, rpc_proto_lib], include_directories: root_inc,
-  dependencies: rpc_uses + rpc_private)
+  dependencies: rpc_uses + grpc_dep + rpc_private)
 
-# The C client library; its users include <flotilla.h>.
-flotilla_lib = static_library('flotilla', 'library/flotilla.c', 'library/renewer.c',
-  implicit_include_directories: false, dependencies: rpc_dep)
-flotilla_dep = declare_dependency(link_with: flotilla_lib, include_directories: 'library')
+subdir('library')
 
 # A client of etcd's API, for the comparing benchmark: no part of a server.
 etcd_proto_lib = static_library('etcd_proto', etcd_generated, c_args: ['-w'],

@@ -85,7 +85,7 @@ enum status rpc_message_unpack_request(struct arena *arena,
     return STATUS_OK;
 }
 
-static grpc_slice pack(const ProtobufCMessage *message) {
+grpc_slice rpc_slice_pack(const ProtobufCMessage *message) {
     size_t len = protobuf_c_message_get_packed_size(message);
     grpc_slice slice = grpc_slice_malloc(len);
     size_t written = protobuf_c_message_pack(message, GRPC_SLICE_START_PTR(slice));
@@ -93,17 +93,13 @@ static grpc_slice pack(const ProtobufCMessage *message) {
     return slice;
 }
 
-void rpc_call_reply_message(struct rpc_call *call, const ProtobufCMessage *message) {
-    rpc_call_reply_slice(call, pack(message));
-}
-
 enum status rpc_stream_send_message(struct rpc_stream *stream, const ProtobufCMessage *message) {
-    return rpc_stream_send_slice(stream, pack(message));
+    return rpc_stream_send_slice(stream, rpc_slice_pack(message));
 }
 
 void rpc_client_call_message(struct rpc_client *client, const char *method,
                              const ProtobufCMessage *request,
                              const struct rpc_call_options *options, rpc_response_fn *done,
                              void *ctx) {
-    rpc_client_call_slice(client, method, pack(request), options, done, ctx);
+    rpc_client_call_slice(client, method, rpc_slice_pack(request), options, done, ctx);
 }

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "rpc/message.h"
 #include "rpc/metrics.h"
 #include "rpc/server_internal.h"
 
@@ -161,6 +162,10 @@ void rpc_call_reply_slice(struct rpc_call *call, grpc_slice response) {
         answer(call, grpc_raw_byte_buffer_create(&response, 1), RPC_OK, "");
     }
     grpc_slice_unref(response);
+}
+
+void rpc_call_reply_message(struct rpc_call *call, const ProtobufCMessage *message) {
+    rpc_call_reply_slice(call, rpc_slice_pack(message));
 }
 
 void rpc_call_reply(struct rpc_call *call, struct slice response) {

@@ -8,6 +8,7 @@ endif
 
 subdir('bench')
 subdir('dev')
+subdir('library')
 
 # A program that drives the Raft core with public data files; ./dev conformance is its front end.
 subdir('conformance')

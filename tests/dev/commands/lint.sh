@@ -59,7 +59,7 @@ shellcheck_all() {
 
 # In a subshell: a build that fails is a finding, and the other checks go on.
 hardening_all() (
-    build_release cmd/flotilla && tests/dev/hardening.sh build/release
+    build_release cmd/flotilla rpc/library/libflotilla.so.1.0.0 && tests/dev/hardening.sh build/release
 )
 
 run_lint() {

@@ -1,0 +1,28 @@
+# The C client library. The program links its code statically, everybody else libflotilla.so.
+library_lib = static_library('library', files('flotilla.c', 'renewer.c'),
+  implicit_include_directories: false, include_directories: root_inc,
+  dependencies: rpc_uses + rpc_private)
+library_dep = declare_dependency(link_with: library_lib, dependencies: rpc_dep)
+
+# The system's shared core, also where the program links another one statically.
+system_grpc = []
+foreach name : ['grpc', 'gpr']
+  system_grpc += meson.get_compiler('c').find_library(name, static: false)
+endforeach
+
+# Of the other archives the linker takes what a client calls; tests/library/symbols.py checks that
+# no server comes along. `nodelete`: threads of the core may outlive dlclose.
+flotilla_so = shared_library('flotilla', 'shared.c',
+  version: '1.0.0', soversion: '1', install: true,
+  implicit_include_directories: false, include_directories: root_inc,
+  link_whole: library_lib, link_with: [rpc_lib, rpc_proto_lib],
+  dependencies: rpc_uses + rpc_private + system_grpc,
+  link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'flotilla.map',
+              '-Wl,-z,nodelete'],
+  link_depends: 'flotilla.map')
+flotilla_dep = declare_dependency(link_with: flotilla_so, include_directories: '.')
+
+install_headers('flotilla.h')
+# By flags, not by the target: that would name all that the library itself is built with.
+import('pkgconfig').generate(name: 'flotilla', libraries: ['-L${libdir}', '-lflotilla'],
+  description: 'Client of Flotilla, a replicated key-value store')
