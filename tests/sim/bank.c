@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "tests/sim/trace.h"
 #include "txn/command.h"
 #include "txn/number.h"
 
@@ -144,6 +145,7 @@ static void done(void *ctx, const struct router_reply *reply) {
     struct banker *banker = ctx;
     struct sim *sim = banker->sim;
     banker->waiting = false;
+    sim_trace_client(&sim->routers[banker->router].host, "answer", banker->request_id);
     banker->last_code = reply->code;
     sim_trace(sim, UINT64_C(7) << 40 | reply->code, SLICE_EMPTY);
     if (reply->code == ROUTER_INVALID && (!banker->looks || banker->plainly))
@@ -276,6 +278,7 @@ static void send(struct banker *banker) {
         request.key_count = 2 * bank->count;
     }
     banker->waiting = true;
+    sim_trace_client(&router->host, "ask", banker->request_id);
     router_submit(router->router, &request, host_us, done, banker);
     sim_router_settle(router);
 }

@@ -1,6 +1,7 @@
 /* Machines: clocks, and the life of processes. */
 #include <setjmp.h>
 
+#include "tests/sim/trace.h"
 #include "tests/sim/world.h"
 
 #define WALL_MS_AT_START UINT64_C(1700000000000)
@@ -159,6 +160,7 @@ void sim_host_stop(struct sim_host *host, enum sim_end end) {
     host->stopped.reads = 0;
     host->stopped.turn = false;
     sim_note(host->sim, "%s %u: %s", names[host->kind], host->number, ends[end]);
+    sim_trace_stop(host);
     struct sim_life *life = &host->sim->life;
     *(end == SIM_END_KILL    ? &life->kills
       : end == SIM_END_CRASH ? &life->crashes

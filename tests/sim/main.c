@@ -23,7 +23,7 @@
 
 static const char *const usage =
     "flotilla_sim [--seeds N] [--from S] [--scenario NAME|all] [--minutes M] [--seconds V]\n"
-    "             [--jobs J] [--life] [--verbose]\n"
+    "             [--jobs J] [--life] [--verbose] [--trace FILE]\n"
     "\n"
     "Runs whole clusters in virtual time, each made from a seed, hurts and checks them.\n"
     "    --seeds N      how many (default 100; with --minutes: no end)\n"
@@ -34,6 +34,7 @@ static const char *const usage =
     "    --jobs J       processes at a time (default: processors)\n"
     "    --life         at the end, what the clusters lived through\n"
     "    --verbose      every fault, restart and leader as it happens; best with --seeds 1\n"
+    "    --trace FILE   of one seed: its messages, syncs and leaders, as lines of JSON\n"
     "Scenarios:\n";
 
 static const char *const every_scenario[] = {
@@ -45,6 +46,7 @@ static const char *const every_scenario[] = {
 struct arguments {
     uint64_t seeds, from, minutes, seconds, jobs;
     const char *scenario;
+    const char *trace_path; /* NULL: none is written */
     bool verbose, life, seeds_given;
 };
 
@@ -83,6 +85,18 @@ static void keep_freed_memory(void) {
     (void)mallopt(M_MXFAST, 0); /* else large requests gather what is free, again and again */
 }
 
+/* Line by line, so that it is complete when a broken rule ends the process. It stays open. */
+static FILE *open_trace(const char *path) {
+    FILE *trace = fopen(path, "we");
+    if (!trace) {
+        fprintf(stderr, "flotilla_sim: cannot write %s: %s; give --trace another file\n", path,
+                strerror(errno));
+        _exit(1);
+    }
+    setlinebuf(trace);
+    return trace;
+}
+
 static _Noreturn void run_child(const struct arguments *arguments, uint64_t seed, int out) {
     struct sim_options options = {.seed = seed,
                                   .scenario = scenario_of(arguments, seed),
@@ -91,6 +105,7 @@ static _Noreturn void run_child(const struct arguments *arguments, uint64_t seed
     struct sim_result result;
     alarm(SEED_WALL_S);
     keep_freed_memory();
+    if (arguments->trace_path) options.trace = open_trace(arguments->trace_path);
     sim_run(&options, &result);
     ssize_t written = write(out, &result, sizeof(result)); /* less than a pipe holds */
     _exit(written == (ssize_t)sizeof(result) ? 0 : 1);
@@ -195,6 +210,10 @@ static bool parse_option(struct arguments *arguments, const char *name, const ch
     if (strcmp(name, "--jobs") == 0)
         return parse_number(value, &arguments->jobs) && arguments->jobs > 0 &&
                arguments->jobs <= JOBS_MAX;
+    if (strcmp(name, "--trace") == 0) {
+        arguments->trace_path = value;
+        return value != NULL;
+    }
     if (strcmp(name, "--scenario") != 0 || !value) return false;
     arguments->scenario = value;
     return strcmp(value, "all") == 0 || sim_scenario_exists(value);
@@ -224,6 +243,10 @@ static int parse(int argc, char **argv, struct arguments *arguments) {
         i++;
     }
     if (arguments->minutes && !arguments->seeds_given) arguments->seeds = UINT64_MAX;
+    if (arguments->trace_path && arguments->seeds != 1) {
+        fprintf(stderr, "flotilla_sim: a trace is of one run; add --seeds 1\n");
+        return 3;
+    }
     return 0;
 }
 

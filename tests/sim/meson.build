@@ -8,7 +8,7 @@ sim_sources = files(
   'ranges.c',
   'router.c',
   'rules.c', 'rules_bounds.c', 'rules_leases.c', 'rules_membership.c', 'rules_operator.c', 'rules_placement.c', 'rules_wire.c',
-  'rules_status.c', 'scenario.c', 'sim.c', 'watchers.c')
+  'rules_status.c', 'scenario.c', 'sim.c', 'trace.c', 'watchers.c')
 sim_sources += files('transactions.c', '../../bench/append.c', '../../bench/history.c')
 sim_sources += files('crash_points.c', 'orphans.c', 'programs.c', 'rules_locks.c', 'serial.c', 'workloads.c')
 # Neither gRPC nor RocksDB: if this does not link, the layering is broken.

@@ -1,6 +1,7 @@
 /* Messages between hosts. What is lost, delayed, repeated or cut is decided when it is sent; what
  * arrives at a paused process waits there in order, as in its sockets. */
 #include "tests/sim/programs.h"
+#include "tests/sim/trace.h"
 #include "tests/sim/world.h"
 
 /* Streams keep their order, as TCP does. Those between nodes are opened anew now and then, and
@@ -94,6 +95,7 @@ static bool is_there(struct sim *sim, const struct sim_message *message) {
                  (message->to_incarnation == 0 || message->to_incarnation == to->incarnation);
     sim_trace(sim, (uint64_t)message->kind << 32 | message->from << 16 | message->to,
               slice_from_buf(&message->frame));
+    sim_trace_message(sim, message, !there);
     return there;
 }
 
@@ -115,6 +117,7 @@ static void start_message(struct sim *sim, struct sim_message *message) {
     uint64_t clogged_us = sim->clogged_until_us[message->from][message->to];
     if (at_us < clogged_us) at_us = clogged_us;
     at_us = sim_stream_turn(sim, message, at_us);
+    message->sent_us = sim->now_us;
     message->timer.fire = arrive;
     message->timer.drop = drop;
     list_init(&message->in_backlog);

@@ -5,6 +5,7 @@
 #include "range/migration.h"
 #include "range/worker.h"
 #include "tests/sim/rules.h"
+#include "tests/sim/trace.h"
 
 /* A worker sleeps at least so long between turns, so that messages gather as they do in a process
  * that has other things to do. */
@@ -288,9 +289,11 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
             fatal("node %u: the sync of its log failed: %s", node->host.number,
                   status_text(status));
         driver->syncing = false;
+        sim_trace_sync(&node->host, driver->sync_began_us);
         range_worker_synced(worker, host_us);
     } else if (range_worker_turn(worker, host_us)) {
         driver->syncing = true;
+        driver->sync_began_us = sim->now_us;
         driver->sync_done_us = sim->now_us + sim_disk_sync_time(&node->host);
     }
     driver->rest_until_us = sim->now_us + TURN_US + sim_disk_stall_time(&node->host);

@@ -8,6 +8,7 @@
 
 #include "tests/sim/programs.h"
 #include "tests/sim/rules.h"
+#include "tests/sim/trace.h"
 #include "tests/sim/transactions.h"
 
 /* ---- places ---- */
@@ -87,6 +88,7 @@ void sim_rules_span(struct sim *sim, const struct sim_node *node,
     seen->safe_point = replica->range_state.safe_point;
     if (seen->span_version == version) return;
     seen->span_version = version;
+    sim_trace_span(&node->host, descriptor);
     sim_note(sim,
              "node %u: range %" PRIu64 " has [%.*s, %.*s) since span version %" PRIu64
              ", of %" PRIu64,

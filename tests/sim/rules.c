@@ -17,6 +17,7 @@
 #include "placement/driver.h"
 #include "raft/message_codec.h"
 #include "storage/mvcc.h"
+#include "tests/sim/trace.h"
 #include "txn/sweep.h"
 
 /* A walk over a worker's invariants costs as much as there is in its logs: a turn more between two
@@ -298,6 +299,7 @@ static void check_new_leader(struct sim *sim, struct sim_node *node,
     raft_view(replica->raft, &view);
     sim_note(sim, "node %u: leads range %" PRIu64 " in term %" PRIu64, node->host.number, range_id,
              view.term);
+    sim_trace_leader(&node->host, range_id, view.term);
     sim->life.leaders++;
     uint32_t kept = rules->leader_count < LEADERS_KEPT ? rules->leader_count : LEADERS_KEPT;
     for (uint32_t i = 0; i < kept; i++) {

@@ -15,6 +15,7 @@
 
 #include "range/metrics.h"
 #include "tests/sim/programs.h"
+#include "tests/sim/trace.h"
 #include "tests/sim/transactions.h"
 #include "tests/sim/world.h"
 
@@ -222,6 +223,7 @@ static void create(struct sim *sim) {
     sim_note(sim, "%u nodes, %u of placement, %u ranges, %u workers, %u clients, lease reads %s",
              sim->config.nodes, sim->config.members, sim->config.ranges, sim->config.workers,
              sim->config.clients, sim->config.lease_reads ? "on" : "off");
+    sim_trace_cluster(sim);
     sim_rules_new(sim);
     sim->range_count = sim->config.ranges;
     for (uint32_t i = 0; i < sim->config.nodes; i++) {

@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 
 struct sim_options {
     uint64_t seed;
@@ -14,6 +15,7 @@ struct sim_options {
     bool disks_lie;       /* a sync says it is done and is not: the rules must notice */
     bool trust_leases;    /* although clocks pass the bound: the rules must notice */
     bool verbose;         /* every noted event to standard error as it happens */
+    FILE *trace;          /* borrowed; gets the events of trace.h. NULL: nobody does */
 };
 
 /* What the cluster lived through; a scenario whose numbers are zero tests little. */

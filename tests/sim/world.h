@@ -139,6 +139,7 @@ struct sim_message {
     enum sim_message_kind kind;
     uint32_t from, to;                         /* hosts */
     uint64_t from_incarnation, to_incarnation; /* to: 0: whichever is there */
+    uint64_t sent_us;
     struct buf frame;
     struct sim_body *body; /* owned; NULL: none */
 };
@@ -184,7 +185,7 @@ struct sim_host {
 /* Of one worker, or of a placement member. */
 struct sim_driver {
     bool syncing;
-    uint64_t sync_done_us, rest_until_us;
+    uint64_t sync_began_us, sync_done_us, rest_until_us;
 };
 
 struct sim_ask {

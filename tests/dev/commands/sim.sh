@@ -4,6 +4,7 @@
 command_help() {
     cat <<'TEXT'
 ./dev sim [--seeds N] [--from S] [--scenario NAME|all] [--minutes M] [--seconds V] [--jobs J] [--life] [--verbose]
+          [--trace FILE]
 
 Builds the simulator and runs whole clusters in virtual time, each made from a seed: hurt by faults,
 loaded by clients, checked all the time. A seed that breaks a rule is told with the rule, the last
