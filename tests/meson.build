@@ -19,6 +19,9 @@ subdir('fuzz')
 # Whole clusters from a seed; ./dev sim is the front end.
 subdir('sim')
 
+# Pictures from its trace; ./dev tour is the front end.
+subdir('tour')
+
 # The planner against large virtual clusters; ./dev placement-sim is the front end.
 subdir('placement_sim')
 

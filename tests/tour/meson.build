@@ -1,0 +1,5 @@
+# Each story of docs/tour.md still happens as it is told, and a trace changes no run.
+if not sanitized
+  test('tour', find_program('tour.py'), args: [flotilla_sim, meson.current_build_dir() / 'pictures'],
+    suite: 'program', timeout: 120)
+endif
