@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/metrics_registry.h"
 
 static struct metric *registry_first, **registry_last = &registry_first;
 
@@ -17,6 +18,10 @@ void metrics_register(struct metric *metric) {
     metric->next = NULL;
     *registry_last = metric;
     registry_last = &metric->next;
+}
+
+const struct metric *metrics_registry_first(void) {
+    return registry_first;
 }
 
 void metric_add(struct metric *metric, int64_t delta) {

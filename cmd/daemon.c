@@ -10,6 +10,8 @@
 
 #include "base/audit.h"
 #include "cmd/common.h"
+#include "rpc/http/metrics.h"
+#include "rpc/security/loopback.h"
 
 static enum status open_audit_log(const struct daemon_options *options, struct buf *error) {
     const struct audit_config config = {.path = options->audit_log,
@@ -28,7 +30,32 @@ static enum status open_audit_log(const struct daemon_options *options, struct b
 enum status daemon_start(const struct daemon_options *options, struct buf *error) {
     umask(S_IRWXG | S_IRWXO);
     audit_metrics_register();
+    http_metrics_register();
     return options->audit_log[0] ? open_audit_log(options, error) : STATUS_OK;
+}
+
+enum status daemon_serve_http(const struct daemon_options *options,
+                              const struct security_options *security, struct http_server *http,
+                              struct http_monitoring *monitoring, struct buf *error) {
+    const char *listen = options->http_listen;
+    bool plaintext = !security->certs_dir[0];
+    if (!listen[0]) return STATUS_OK;
+    if (plaintext && !security->insecure_listen_anywhere && !rpc_all_loopback(listen)) {
+        buf_printf(error,
+                   "--insecure with --http-listen %s shows the cluster to the whole network; use "
+                   "TLS (--certs-dir), or add --insecure-listen-anywhere",
+                   listen);
+        return STATUS_INVALID;
+    }
+    monitoring->version = common_version();
+    http_monitoring_add(http, monitoring);
+    enum status status = http_server_start(http, listen, error);
+    if (status == STATUS_OK)
+        log_info("http_listening", "url=%s://%.*s:%u", plaintext ? "http" : "https",
+                 (int)(strrchr(listen, ':') - listen), listen, http_server_port(http));
+    else
+        buf_printf(error, " (--http-listen)");
+    return status;
 }
 
 /* The protocol of sd_notify(3). The variable may be inherited from a service that has ended, so a

@@ -48,6 +48,7 @@ static enum status take_ports(struct demo_cluster *cluster, uint16_t port, struc
         cluster->nodes[i].port = (uint16_t)(port + 101 + i);
     for (uint32_t i = 0; i < cluster->node_count + 2; i++) {
         uint16_t each = i < 2 ? (uint16_t)(port + i) : cluster->nodes[i - 2].port;
+        if (port_is_free(each)) each += DEMO_HTTP_PORT_OFFSET;
         if (port_is_free(each)) continue;
         buf_printf(error,
                    "port %u of 127.0.0.1 is taken, perhaps by another cluster; choose others with "
@@ -114,7 +115,7 @@ static enum status wait_ready(struct child *child, const char *ready_path, struc
 /* The paths and addresses of one process, as text. */
 struct process_texts {
     struct buf data_dir, listen, ready_file;
-    struct buf security, ca; /* whole arguments */
+    struct buf security, ca, http; /* whole arguments */
 };
 
 static void texts_make(struct process_texts *texts, const struct demo_cluster *cluster,
@@ -124,6 +125,10 @@ static void texts_make(struct process_texts *texts, const struct demo_cluster *c
     append_text(&texts->listen, "127.0.0.1:%u", port);
     append_text(&texts->ready_file, "%s/%s.ready", cluster->root, file_name);
     append_text(&child->log_path, "%s/%s.log", cluster->root, file_name);
+    if (cluster->http)
+        append_text(&texts->http, "--http-listen=127.0.0.1:%u", port + DEMO_HTTP_PORT_OFFSET);
+    else
+        append_text(&texts->http, "--http-listen=");
     if (cluster->secure) {
         append_text(&texts->security, "--certs-dir=%s/" DEMO_CERTS_DIR "/%s", cluster->root,
                     file_name);
@@ -140,6 +145,7 @@ static void texts_done(struct process_texts *texts) {
     buf_done(&texts->ready_file);
     buf_done(&texts->security);
     buf_done(&texts->ca);
+    buf_done(&texts->http);
 }
 
 static const char *text_of(const struct buf *buf) {
@@ -155,6 +161,7 @@ static enum status start_placement(struct demo_cluster *cluster, const char *spl
     texts_make(&texts, cluster, &cluster->placement, "placement", cluster->placement_port);
     const char *factor = cluster->node_count >= 3 ? "3" : "1";
     const char *arguments[] = {"placement",
+                               text_of(&texts.http),
                                text_of(&texts.security),
                                "--data-dir",
                                text_of(&texts.data_dir),
@@ -187,7 +194,7 @@ static enum status launch_node(struct demo_cluster *cluster, uint32_t index, str
     snprintf(file_name, sizeof(file_name), "node%u", index + 1);
     texts_make(&texts, cluster, &node->child, file_name, node->port);
     /* The last nodes to stop have nobody to hand leaders to: no long drain. */
-    const char *arguments[] = {"node", text_of(&texts.security), "--data-dir",
+    const char *arguments[] = {"node", text_of(&texts.http), text_of(&texts.security), "--data-dir",
                                text_of(&texts.data_dir), "--listen", text_of(&texts.listen),
                                "--ready-file", text_of(&texts.ready_file), "--placement",
                                text_of(&cluster->placement_address), "--drain-ms", "500",
@@ -213,6 +220,7 @@ static enum status start_router(struct demo_cluster *cluster, struct buf *error)
     snprintf(cluster->router.name, sizeof(cluster->router.name), "router");
     texts_make(&texts, cluster, &cluster->router, "router", cluster->router_port);
     const char *arguments[] = {"router",
+                               text_of(&texts.http),
                                text_of(&texts.security),
                                "--listen",
                                text_of(&texts.listen),
@@ -248,7 +256,8 @@ enum status demo_cluster_start(struct demo_cluster *cluster,
     *cluster = (struct demo_cluster){.root = config->root,
                                      .node_count = config->nodes,
                                      .split_bytes = config->split_bytes,
-                                     .secure = config->secure};
+                                     .secure = config->secure,
+                                     .http = config->port != 0};
     enum status status =
         config->port ? take_ports(cluster, config->port, error) : choose_ports(cluster, error);
     if (status == STATUS_OK) status = set_up_security(cluster, error);

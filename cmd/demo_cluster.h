@@ -6,6 +6,8 @@
 #include "cmd/child.h"
 
 #define DEMO_NODES_MAX 16u
+/* With fixed ports, each process serves HTTP so far above its own. */
+#define DEMO_HTTP_PORT_OFFSET 50u
 
 struct demo_node {
     struct child child;
@@ -19,7 +21,7 @@ struct demo_cluster {
     uint16_t placement_port, router_port;
     uint32_t node_count;
     uint64_t split_bytes;
-    bool secure;
+    bool secure, http;
     struct demo_node nodes[DEMO_NODES_MAX];
     struct buf placement_address, router_address; /* NUL-terminated */
 };

@@ -40,7 +40,8 @@ static const struct config_option dev_option_table[] = {
                "or 1"),
     DEV_OPTION(
         "port", CONFIG_U64, port, "7000", "", 1024, 65000,
-        "port of the router; placement has the next one, the nodes those from PORT + 101 on"),
+        "port of the router; placement has the next one, the nodes those from PORT + 101 on; "
+        "each serves HTTP 50 above its own"),
     DEV_OPTION("data-dir", CONFIG_TEXT, data_dir, "", "", 0, 0,
                "directory that keeps data and logs: new, empty, or of an earlier dev-cluster, "
                "which goes on; default: a temporary one"),
@@ -172,6 +173,9 @@ static void print_welcome(const struct dev_cluster *dev) {
     buf_append_byte(&to_placement, 0);
     printf("ready: %" PRIu64 " node%s, router at %s, placement at %s\n", options->nodes,
            options->nodes > 1 ? "s" : "", router, placement);
+    printf("console: %s://127.0.0.1:%u/%s\n", options->secure ? "https" : "http",
+           dev->cluster.placement_port + DEMO_HTTP_PORT_OFFSET,
+           options->secure ? " (needs a client certificate: docs/security.md)" : "");
     if (!options->secure)
         printf("insecure: everyone on this machine may do everything; see --secure\n");
     printf("data and logs: %s%s\n\n", cluster_root_path(&dev->root),

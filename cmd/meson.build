@@ -23,7 +23,7 @@ foreach name, library : {'ROCKSDB': rocksdb_dep, 'GRPC': grpc_core_dep}
   library_args += '-DFLOTILLA_@0@="@1@, @2@"'.format(name, library.version(),
     library.get_variable('flotilla_build', default_value: 'of the system'))
 endforeach
-cmd_deps = [base_dep, storage_dep, storage_rocksdb_dep, range_dep, placement_dep, rpc_dep, bench_dep, library_dep]
+cmd_deps = [base_dep, storage_dep, storage_rocksdb_dep, range_dep, placement_dep, rpc_dep, http_dep, bench_dep, library_dep]
 cmd_lib = static_library('cmd', cmd_sources,
   implicit_include_directories: false,
   c_args: ['-DFLOTILLA_VERSION="@0@"'.format(meson.project_version())] + library_args,

@@ -47,6 +47,8 @@
 #include "storage/rocksdb_engine.h"
 
 #define LEAVE_TIMEOUT_MS 300u
+/* Without an answer to its heartbeats for so long a node is not ready: longer than an election. */
+#define PLACEMENT_SILENCE_US 5000000u
 
 struct node_options {
     struct common_options common;
@@ -163,6 +165,8 @@ struct node_process {
     struct rpc_server *server;
     struct rpc_health *health;
     struct rpc_reflection *reflection;
+    struct http_server *http;
+    struct http_monitoring monitoring;
     struct rpc_node *node;
     struct placement_client *placement;
     struct router_runtime *router; /* for clients, and for orphan locks */
@@ -491,6 +495,32 @@ static enum status open_network(struct node_process *process, struct buf *error)
     return STATUS_OK;
 }
 
+static void explain_unready(void *ctx, struct buf *reason) {
+    const struct node_process *process = ctx;
+    const char *placement = process->options.placement;
+    uint64_t answered_us = placement_client_answered_us(process->placement);
+    uint64_t silent_us = rpc_loop_now_us(process->loop) - answered_us;
+    if (process->state > SERVING)
+        buf_printf(reason, "draining: this node hands its leaders over and stops");
+    else if (process->state < SERVING || answered_us == 0)
+        buf_printf(reason, "starting: waits for placement at %s; the log says why", placement);
+    else if (silent_us > PLACEMENT_SILENCE_US)
+        buf_printf(reason,
+                   "no placement leader: %s has not answered for %" PRIu64
+                   " s, so writes get no timestamps; check its members and the network",
+                   placement, silent_us / 1000000);
+    else if (process->options.serve_clients)
+        router_runtime_explain_unmapped(process->router, reason);
+}
+
+static enum status open_http(struct node_process *process, struct buf *error) {
+    process->http = http_server_new(process->loop, process->server);
+    process->monitoring = (struct http_monitoring){
+        .role = "node", .explain_unready = explain_unready, .ctx = process};
+    return daemon_serve_http(&process->options.daemon, &process->options.common.security,
+                             process->http, &process->monitoring, error);
+}
+
 static enum status check_options(const struct node_options *options, struct buf *error) {
     if (options->heartbeat_ms < options->tick_ms) {
         buf_printf(error, "--heartbeat-ms (%" PRIu64 ") must be at least --tick-ms (%" PRIu64 ")",
@@ -521,6 +551,7 @@ static void close_all(struct node_process *process) {
     if (process->loop) rpc_timer_stop(process->loop, &process->drain_timer);
     disk_watch_stop(&process->disk);
     signals_free(process->signals);
+    http_server_free(process->http);
     if (process->store) {
         rpc_node_stop(process->node);
         router_runtime_unset_store(process->router);
@@ -568,6 +599,7 @@ static int cmd_node(int argument_count, char **arguments) {
                                        process.options.listen, &error);
     if (status == STATUS_OK) status = open_engine(&process, &error);
     if (status == STATUS_OK) status = open_network(&process, &error);
+    if (status == STATUS_OK) status = open_http(&process, &error);
     if (status != STATUS_OK && status != STATUS_SHUTDOWN) {
         common_complain("node", &error);
         process.exit_code = common_exit_code(status);

@@ -146,7 +146,7 @@ static const struct config_table placement_table = {
 struct placement_process {
     struct placement_options options;
     int exit_code;
-    bool serves;
+    bool serves, leaving;
     struct buf engine_path, address;
     struct storage_engine *engine;
     struct member_identity identity;
@@ -154,6 +154,8 @@ struct placement_process {
     struct rpc_server *server;
     struct rpc_health *health;
     struct rpc_reflection *reflection;
+    struct http_server *http;
+    struct http_monitoring monitoring;
     struct member_service *members;
     struct placement_driver *driver;
     struct placement_service *service;
@@ -317,6 +319,25 @@ static enum status open_network(struct placement_process *process, struct buf *e
     return start_member(process, error);
 }
 
+static void explain_unready(void *ctx, struct buf *reason) {
+    const struct placement_process *process = ctx;
+    struct placement_member_list list;
+    placement_driver_members(process->driver, rpc_loop_now_us(process->loop), &list);
+    if (process->leaving)
+        buf_printf(reason, "draining: this member hands the lead over and stops");
+    else if (list.leader == 0 || (list.leader == list.self && !list.serves))
+        buf_printf(reason, "no placement leader: this member reaches no majority; start the others "
+                           "(`flotilla admin members list`), or check the network");
+}
+
+static enum status open_http(struct placement_process *process, struct buf *error) {
+    process->http = http_server_new(process->loop, process->server);
+    process->monitoring = (struct http_monitoring){
+        .role = "placement", .explain_unready = explain_unready, .ctx = process};
+    return daemon_serve_http(&process->options.daemon, &process->options.common.security,
+                             process->http, &process->monitoring, error);
+}
+
 static enum status tell_ready(struct placement_process *process, struct buf *error) {
     const char *address = (const char *)process->address.data;
     rpc_health_set(process->health, "", true);
@@ -332,6 +353,7 @@ static void left(void *ctx) {
 static void signal_caught(void *ctx, uint32_t number) {
     struct placement_process *process = ctx;
     log_info("stopping", "role=placement signals=%u", number);
+    process->leaving = true;
     if (process->serves && number == 1)
         member_service_leave(process->members, HAND_OVER_US, left, process);
     else
@@ -345,6 +367,7 @@ static enum status open_all(struct placement_process *process, struct buf *error
     if (!status) make_server(process);
     if (!status) status = open_driver(process, error);
     if (!status) status = open_network(process, error);
+    if (!status) status = open_http(process, error);
     if (!status) status = tell_ready(process, error);
     return status;
 }
@@ -352,6 +375,7 @@ static enum status open_all(struct placement_process *process, struct buf *error
 static void close_all(struct placement_process *process) {
     disk_watch_stop(&process->disk);
     signals_free(process->signals);
+    http_server_free(process->http);
     policy_source_free(process->policy);
     member_service_stop(process->members);
     if (process->server) rpc_server_free(process->server);

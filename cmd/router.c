@@ -78,6 +78,8 @@ struct router_process {
     struct rpc_server *server;
     struct rpc_health *health;
     struct rpc_reflection *reflection;
+    struct http_server *http;
+    struct http_monitoring monitoring;
     struct router_runtime *runtime;
     struct kv_service *service;
     struct policy_feed *policy;
@@ -128,6 +130,19 @@ static enum status open_router(struct router_process *process, struct buf *error
     return rpc_server_start(process->server, error);
 }
 
+static void explain_unready(void *ctx, struct buf *reason) {
+    const struct router_process *process = ctx;
+    router_runtime_explain_unmapped(process->runtime, reason);
+}
+
+static enum status open_http(struct router_process *process, struct buf *error) {
+    process->http = http_server_new(process->loop, process->server);
+    process->monitoring = (struct http_monitoring){
+        .role = "router", .explain_unready = explain_unready, .ctx = process};
+    return daemon_serve_http(&process->options.daemon, &process->options.common.security,
+                             process->http, &process->monitoring, error);
+}
+
 static enum status tell_ready(struct router_process *process, struct buf *error) {
     struct buf address = {0};
     rpc_server_address(process->server, &address);
@@ -141,6 +156,7 @@ static enum status tell_ready(struct router_process *process, struct buf *error)
 
 static void close_all(struct router_process *process) {
     signals_free(process->signals);
+    http_server_free(process->http);
     policy_feed_free(process->policy);
     /* Calls are cancelled first, so that what the router still holds is answered to nobody. */
     if (process->server) rpc_server_free(process->server);
@@ -167,6 +183,7 @@ static int cmd_router(int argument_count, char **arguments) {
         status = security_apply_server(&process.options.common.security, PRINCIPAL_ROUTER,
                                        process.options.listen, &error);
     if (status == STATUS_OK) status = open_router(&process, &error);
+    if (status == STATUS_OK) status = open_http(&process, &error);
     if (status == STATUS_OK) status = tell_ready(&process, &error);
     if (status != STATUS_OK) {
         common_complain("router", &error);

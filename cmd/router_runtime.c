@@ -239,11 +239,20 @@ struct router *router_runtime_router(struct router_runtime *runtime) {
     return runtime->router;
 }
 
+void router_runtime_explain_unmapped(const struct router_runtime *runtime, struct buf *reason) {
+    if (runtime->mapped) return;
+    buf_printf(reason, "no range map from placement at %s: ", runtime->config.placement);
+    buf_append(
+        reason,
+        runtime->failure.len
+            ? slice_from_buf(&runtime->failure)
+            : SLICE_LITERAL("it has not answered yet, or waits for the cluster's first nodes"));
+}
+
 enum router_code router_runtime_explain(const struct router_runtime *runtime, enum router_code code,
                                         struct buf *text) {
     if (code != ROUTER_UNAVAILABLE || runtime->mapped || runtime->failure.len == 0) return code;
     buf_clear(text);
-    buf_printf(text, "no range map from placement at %s: %.*s", runtime->config.placement,
-               (int)runtime->failure.len, (const char *)runtime->failure.data);
+    router_runtime_explain_unmapped(runtime, text);
     return runtime->denied ? ROUTER_DENIED : code;
 }

@@ -35,6 +35,8 @@ void router_runtime_unset_store(struct router_runtime *runtime);
 /* Every outstanding request is answered first (see router_free). NULL is fine. */
 void router_runtime_free(struct router_runtime *runtime);
 struct router *router_runtime_router(struct router_runtime *runtime);
+/* Appends why no range map has ever come; nothing when one has. */
+void router_runtime_explain_unmapped(const struct router_runtime *runtime, struct buf *reason);
 /* For a request that ended with `code` and `text`. If it failed because no range map has ever come,
  * replaces `text` by the cause. Returns `code`, or DENIED if placement refuses this user. */
 enum router_code router_runtime_explain(const struct router_runtime *runtime, enum router_code code,

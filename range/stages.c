@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/trace.h"
 #include "range/metrics.h"
 #include "range/worker.h"
 
@@ -144,6 +145,26 @@ static bool is_slow(const struct range_worker *worker, uint64_t total_us) {
     return slow_us > 0 && total_us >= slow_us;
 }
 
+static void emit_slow(uint64_t node_id, const struct range_stage_run *run,
+                      const struct stage_times *times) {
+    struct trace trace = {.name = "slow_write",
+                          .duration_us = times->total_us,
+                          .attributes = {{"node", .number = node_id},
+                                         {"range", .number = run->range_id},
+                                         {"index", .number = run->index},
+                                         {"call", .number = run->call_id},
+                                         {"commands", .number = run->count}}};
+    trace_add_stage(&trace, "mailbox", times->mailbox_us);
+    trace_add_stage(&trace, "gather", times->gather_us);
+    trace_add_stage(&trace, "timestamp", times->timestamp_us);
+    trace_add_stage(&trace, "propose", times->propose_us);
+    trace_add_stage(&trace, "quorum", times->quorum_us);
+    trace_add_stage(&trace, "apply", times->apply_us);
+    trace_add_stage(&trace, "reply", times->reply_us);
+    if (times->synced) trace_add_stage_beside(&trace, "quorum", "fsync", times->fsync_us);
+    trace_emit(&trace);
+}
+
 static void trace(struct range_worker *worker, const struct range_stage_run *run,
                   const struct stage_times *times, uint64_t now_us) {
     if (!is_slow(worker, times->total_us) || !may_trace(&worker->stages, now_us)) return;
@@ -156,11 +177,29 @@ static void trace(struct range_worker *worker, const struct range_stage_run *run
              times->total_us, times->mailbox_us, times->gather_us, times->timestamp_us,
              times->propose_us, times->quorum_us, times->fsync_us, times->apply_us,
              times->reply_us);
+    emit_slow(worker->store->config.node_id, run, times);
 }
 
 static const char *waits_for(const struct range_pending *pending) {
     if (pending->state == RANGE_PENDING_PROPOSED) return "quorum";
     return pending->covered ? "timestamp" : "entry";
+}
+
+static void emit_expired(const struct range_pending *pending, const struct stage_times *times) {
+    const struct range_replica *replica = pending->replica;
+    struct trace trace = {.name = "expired_write",
+                          .failed = true,
+                          .duration_us = times->total_us,
+                          .attributes = {{"node", .number = replica->worker->store->config.node_id},
+                                         {"range", .number = range_replica_id(replica)},
+                                         {"index", .number = pending->id.index},
+                                         {"call", .number = pending->call_id},
+                                         {"waits_for", waits_for(pending)}}};
+    trace_add_stage(&trace, "mailbox", times->mailbox_us);
+    trace_add_stage(&trace, "gather", times->gather_us);
+    trace_add_stage(&trace, "timestamp", times->timestamp_us);
+    trace_add_stage(&trace, "quorum", times->quorum_us);
+    trace_emit(&trace);
 }
 
 void range_stages_expired(const struct range_pending *pending) {
@@ -170,15 +209,22 @@ void range_stages_expired(const struct range_pending *pending) {
     uint64_t total_us = between(pending->arrived_us, worker->now_us);
     if (!is_slow(worker, total_us) || !may_trace(&worker->stages, worker->now_us)) return;
     uint64_t asked_us = proposed || pending->covered ? pending->asked_us : worker->now_us;
+    uint64_t proposed_us = proposed ? pending->since_us : worker->now_us;
+    const struct stage_times times = {
+        .mailbox_us = between(pending->arrived_us, pending->admitted_us),
+        .gather_us = between(pending->admitted_us, asked_us),
+        .timestamp_us = between(asked_us, proposed_us),
+        .quorum_us = between(proposed_us, worker->now_us),
+        .total_us = total_us,
+    };
     log_warn("expired_write",
              "node=%" PRIu64 " range=%" PRIu64 " index=%" PRIu64 " call=%" PRIu64
              " waits_for=%s total_us=%" PRIu64 " mailbox_us=%" PRIu64 " gather_us=%" PRIu64
              " timestamp_us=%" PRIu64,
              worker->store->config.node_id, range_replica_id(pending->replica), pending->id.index,
-             pending->call_id, waits_for(pending), total_us,
-             between(pending->arrived_us, pending->admitted_us),
-             between(pending->admitted_us, asked_us),
-             between(asked_us, proposed ? pending->since_us : worker->now_us));
+             pending->call_id, waits_for(pending), total_us, times.mailbox_us, times.gather_us,
+             times.timestamp_us);
+    emit_expired(pending, &times);
 }
 
 void range_stages_flush(struct range_worker *worker) {

@@ -14,6 +14,10 @@
 static const struct rpc_method unknown_method = {
     RPC_METHOD("unknown method", RPC_ROLE_AUTHENTICATED)};
 
+struct rpc_authorizer *rpc_server_authorizer(struct rpc_server *server) {
+    return &server->authorizer;
+}
+
 void rpc_server_set_policy(struct rpc_server *server, struct access_policy *policy) {
     struct access_policy *before = server->authorizer.policy;
     server->authorizer.policy = access_policy_ref(policy);

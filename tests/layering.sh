@@ -31,6 +31,8 @@ library_rules() {
 ^grpc/ rpc tests
 ^protobuf-c/ rpc tests
 ^google/ rpc tests
+^microhttpd\.h$ rpc
+^gnutls/ rpc
 ^rocksdb/ storage tests
 ^xxhash\.h$ base
 ^yaml\.h$ base

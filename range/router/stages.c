@@ -10,6 +10,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "base/trace.h"
 #include "range/router/internal.h"
 #include "range/router/metrics.h"
 
@@ -77,13 +78,26 @@ static void trace(const struct router_call *call, enum router_code code) {
         return;
     bool sent = call->first_sent_us != 0;
     uint64_t queue_us = sent ? call->first_sent_us - call->begun_us : total_us;
+    uint64_t retry_us = sent ? call->last_sent_us - call->first_sent_us : 0;
+    uint64_t node_us = sent ? router->now_us - call->last_sent_us : 0;
     log_warn("slow_call",
              "op=%s code=%d range=%" PRIu64 " node=%" PRIu64 " call=%" PRIu64 " attempts=%" PRIu32
              " total_us=%" PRIu64 " queue_us=%" PRIu64 " retry_us=%" PRIu64 " node_us=%" PRIu64,
              ops[call->op], (int)code, call->last_range_id, call->last_node_id,
-             call->last_attempt_id, call->attempts, total_us, queue_us,
-             sent ? call->last_sent_us - call->first_sent_us : 0,
-             sent ? router->now_us - call->last_sent_us : 0);
+             call->last_attempt_id, call->attempts, total_us, queue_us, retry_us, node_us);
+    struct trace slow = {.name = "slow_call",
+                         .failed = code != ROUTER_OK,
+                         .duration_us = total_us,
+                         .attributes = {{"op", ops[call->op]},
+                                        {"code", .number = code},
+                                        {"range", .number = call->last_range_id},
+                                        {"node", .number = call->last_node_id},
+                                        {"call", .number = call->last_attempt_id},
+                                        {"attempts", .number = call->attempts}}};
+    trace_add_stage(&slow, "queue", queue_us);
+    trace_add_stage(&slow, "retry", retry_us);
+    trace_add_stage(&slow, "node", node_us);
+    trace_emit(&slow);
 }
 
 void router_stages_done(const struct router_call *call, enum router_code code) {

@@ -18,7 +18,7 @@ struct http_request; /* valid until it is answered */
 struct http_route {
     const char *path;   /* "/api/v1/nodes"; static */
     enum rpc_role role; /* checked before the handler is called */
-    /* Answers exactly once: now, or later on the loop thread, before http_server_free. */
+    /* Answers exactly once: now, or later on the loop thread. */
     void (*handle)(void *ctx, struct http_request *request);
 };
 
@@ -31,8 +31,10 @@ void http_server_add(struct http_server *server, const struct http_route *routes
  * a sentence. */
 enum status http_server_start(struct http_server *server, const char *listen,
                               struct buf *error) MUST_CHECK;
-uint16_t http_server_port(const struct http_server *server);
-void http_server_free(struct http_server *server); /* NULL is fine */
+uint16_t http_server_port(const struct http_server *server); /* 0: not started */
+/* Before rpc_server_free. No handler is called afterwards. Requests that are still to be answered
+ * stay valid until they are; their clients get 503. NULL is fine. */
+void http_server_free(struct http_server *server);
 
 const char *http_request_path(const struct http_request *request);
 /* A parameter of the query, decoded. NULL: there is none. */
@@ -42,5 +44,14 @@ const char *http_request_parameter(const struct http_request *request, const cha
 void http_answer(struct http_request *request, unsigned code, const char *content_type,
                  struct slice body);
 void http_answer_json_take(struct http_request *request, unsigned code, cJSON *body);
+/* One line of plain text. */
+void http_answer_text(struct http_request *request, unsigned code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* 200, with a body that the HTTP thread makes: for one that takes long and needs nothing of the
+ * loop. `ctx` must outlive the server. */
+typedef void http_render_fn(const void *ctx, struct buf *out);
+void http_answer_rendered(struct http_request *request, const char *content_type,
+                          http_render_fn *render, const void *ctx);
 
 #endif

@@ -133,7 +133,7 @@ void rpc_audit(struct rpc_authorizer *authorizer, struct grpc_call *call,
     char text[PRINCIPAL_TEXT_BYTES];
     char *address = call ? grpc_call_get_peer(call) : NULL;
     struct audit_event whole = *event;
-    whole.address = address;
+    if (call) whole.address = address;
     if (!whole.principal)
         whole.principal = principal_format(rpc_credentials_principal(credentials), text);
     if (!whole.action) whole.action = path;

@@ -15,6 +15,8 @@ struct rpc_authorizer {
     uint64_t suppressed;              /* refusals since the last one that was logged */
 };
 
+struct rpc_authorizer *rpc_server_authorizer(struct rpc_server *server);
+
 /* `header`: the value of `authorization`. UNAUTHENTICATED or UNAVAILABLE, with a text. */
 enum rpc_code rpc_verify_token(const struct rpc_authorizer *authorizer, struct slice header,
                                struct buf *error, struct rpc_token_claims *ret_claims) MUST_CHECK;
@@ -25,7 +27,8 @@ enum rpc_code rpc_authorize(const struct rpc_authorizer *authorizer,
                             const struct rpc_credentials *credentials, enum rpc_role role,
                             struct buf *error) MUST_CHECK;
 
-/* As rpc_call_audit. `authorizer` and `call` are NULL when they are gone. */
+/* As rpc_call_audit. `authorizer` and `call` are NULL when they are gone; without a call,
+ * the event's own address is recorded. */
 void rpc_audit(struct rpc_authorizer *authorizer, struct grpc_call *call,
                const struct rpc_credentials *credentials, const char *path,
                const struct audit_event *event);

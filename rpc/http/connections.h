@@ -1,0 +1,51 @@
+/* The open connections, and the bounds on their number and time (limits.h).
+ *
+ * When the port is full, one connection ends for each that arrives: a stranger's before one that
+ * was admitted, and of those the oldest of the host that has most. So strangers can neither fill
+ * the port nor push a scraper out. A connection that waits for the loop is never ended.
+ *
+ * Threads: the HTTP thread. */
+#ifndef FLOTILLA_RPC_HTTP_CONNECTIONS_H
+#define FLOTILLA_RPC_HTTP_CONNECTIONS_H
+
+#include <microhttpd.h>
+
+#include "base/list.h"
+#include "rpc/http/tls.h"
+
+enum http_connection_state {
+    HTTP_READING,  /* or writing the last answer */
+    HTTP_WAITING,  /* suspended: its request is in the exchange */
+    HTTP_ANSWERED, /* resumed: `response` is to be queued */
+    HTTP_CUT,      /* its socket is shut down; libmicrohttpd has yet to notice */
+};
+
+struct http_connection {
+    struct list_node node; /* in order of arrival */
+    struct MHD_Connection *mhd;
+    struct http_tls_credentials *credentials; /* NULL: plaintext */
+    struct http_peer peer;                    /* its certificate: once it is `used` */
+    enum http_connection_state state;
+    bool used;            /* a request has come */
+    bool admitted;        /* and was let in */
+    uint64_t deadline_us; /* for its next request; monotonic */
+    struct MHD_Response *response;
+    unsigned code;
+};
+
+struct http_connections {
+    struct list_node all;
+    struct http_tls *tls;
+};
+
+struct http_connection *http_connections_add(struct http_connections *connections,
+                                             struct MHD_Connection *mhd, uint64_t now_us);
+void http_connection_free(struct http_connection *connection);
+/* When a request has come. The first time, this verifies the certificate. */
+const struct http_peer *http_connection_peer(struct http_connection *connection);
+
+/* Ends one if the port is full. False: it stays full. */
+bool http_connections_make_room(struct http_connections *connections);
+void http_connections_cut_overdue(struct http_connections *connections, uint64_t now_us);
+
+#endif

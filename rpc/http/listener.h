@@ -1,0 +1,34 @@
+/* The listening socket. It is ours and not libmicrohttpd's, which would call the program's accept4:
+ * that one paces gRPC's handshakes on the loop, and must not see other listeners (rpc/accept.c).
+ *
+ * Threads: one at a time. */
+#ifndef FLOTILLA_RPC_HTTP_LISTENER_H
+#define FLOTILLA_RPC_HTTP_LISTENER_H
+
+#include <sys/socket.h>
+
+#include "base/slice.h"
+#include "base/status.h"
+
+struct http_listener {
+    int fd; /* does not block */
+    uint16_t port;
+};
+
+/* As http_server_start. */
+enum status http_listener_open(const char *listen, struct buf *error,
+                               struct http_listener *ret_listener) MUST_CHECK;
+void http_listener_close(struct http_listener *listener);
+
+struct http_arrival {
+    int fd; /* the caller's */
+    struct sockaddr_storage address;
+    socklen_t address_len;
+};
+
+/* NOT_FOUND: nobody waits any more. BUSY: connections have used up their share of the descriptors
+ * (base/descriptors.h), or the system has no room; try again after a pause. */
+enum status http_listener_accept(const struct http_listener *listener,
+                                 struct http_arrival *ret_arrival) MUST_CHECK;
+
+#endif

@@ -1,0 +1,17 @@
+/* Who is at the other end of a connection, as far as the connection itself tells. A plain value. */
+#ifndef FLOTILLA_RPC_HTTP_PEER_H
+#define FLOTILLA_RPC_HTTP_PEER_H
+
+#include <netinet/in.h>
+
+#include "rpc/security/certificate.h"
+
+struct http_peer {
+    char host[sizeof("ipv6:[]") + INET6_ADDRSTRLEN]; /* "ipv4:127.0.0.1", as gRPC writes it */
+    uint16_t port;
+    /* Verified; anonymous without one. Of plaintext: only its principal, PRINCIPAL_INSECURE. */
+    struct certificate certificate;
+    const char *problem; /* static: why the certificate that it showed is not taken; else NULL */
+};
+
+#endif

@@ -1,0 +1,257 @@
+/* libmicrohttpd runs in its mode for an outside event loop, so that this one thread also keeps the
+ * deadlines. While a request is with the loop its connection is suspended. */
+#include "rpc/http/thread.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "rpc/http/connections.h"
+#include "rpc/http/limits.h"
+#include "rpc/http/listener.h"
+#include "rpc/http/message.h"
+#include "rpc/http/metrics.h"
+#include "rpc/security/tls.h"
+
+METRICS_DEFINE(http, HTTP_METRICS)
+
+struct http_thread {
+    struct http_exchange *exchange;
+    struct http_tls tls;
+    struct http_listener listener;
+    bool accepts_paused; /* for one wait: there was no descriptor */
+    struct http_connections connections;
+    struct MHD_Daemon *daemon;
+    pthread_t id;
+    _Atomic bool stopping;
+};
+
+static uint64_t now_us(const struct http_thread *thread) {
+    return rpc_loop_now_us(thread->exchange->loop);
+}
+
+/* ---- what libmicrohttpd calls ---- */
+
+static void connection_changed(void *ctx, struct MHD_Connection *mhd, void **slot,
+                               enum MHD_ConnectionNotificationCode change) {
+    struct http_thread *thread = ctx;
+    if (change == MHD_CONNECTION_NOTIFY_STARTED)
+        *slot = http_connections_add(&thread->connections, mhd, now_us(thread));
+    else
+        http_connection_free(*slot);
+}
+
+static enum MHD_Result queue_take(struct MHD_Connection *mhd, unsigned code,
+                                  struct MHD_Response *response) {
+    enum MHD_Result result = MHD_queue_response(mhd, code, response);
+    MHD_destroy_response(response);
+    return result;
+}
+
+static enum MHD_Result queue_answer(struct http_connection *connection) {
+    struct MHD_Response *response = connection->response;
+    connection->response = NULL;
+    connection->state = HTTP_READING;
+    return queue_take(connection->mhd, connection->code, response);
+}
+
+static enum MHD_Result refuse_method(struct MHD_Connection *mhd) {
+    const unsigned code = MHD_HTTP_METHOD_NOT_ALLOWED;
+    return queue_take(mhd, code, http_message_from_failure(code, "use GET or HEAD\n"));
+}
+
+static void submit(struct http_thread *thread, struct http_connection *connection,
+                   const char *path) {
+    struct http_request *request = http_message_read(connection->mhd, path);
+    request->connection = connection;
+    request->peer = *http_connection_peer(connection);
+    request->deadline_us = now_us(thread) + HTTP_LOOP_DEADLINE_US;
+    connection->state = HTTP_WAITING;
+    MHD_suspend_connection(connection->mhd);
+    metric_add(&metric_http_requests_total, 1);
+    http_exchange_submit(thread->exchange, request);
+}
+
+/* Called when the headers have come, for each piece of a body, at the request's end, and again when
+ * the connection is resumed. MHD_NO ends the connection. */
+static enum MHD_Result request_advanced(void *ctx, struct MHD_Connection *mhd, const char *path,
+                                        const char *method, const char *version, const char *body,
+                                        size_t *body_len, void **has_headers) {
+    struct http_thread *thread = ctx;
+    struct http_connection *connection =
+        MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+    if (connection->state == HTTP_ANSWERED) return queue_answer(connection);
+    if (connection->state == HTTP_WAITING) return MHD_YES;
+    if (connection->state == HTTP_CUT || *body_len > 0 || thread->stopping) return MHD_NO;
+    if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0)
+        return refuse_method(mhd);
+    if (*has_headers) submit(thread, connection, path);
+    *has_headers = connection;
+    return MHD_YES;
+}
+
+/* ---- answers ---- */
+
+static void resume_take(struct http_connection *connection, unsigned code,
+                        struct MHD_Response *response) {
+    connection->state = HTTP_ANSWERED;
+    connection->code = code;
+    connection->response = response;
+    MHD_resume_connection(connection->mhd);
+}
+
+static void resume_unavailable(struct http_connection *connection, const char *text) {
+    const unsigned code = MHD_HTTP_SERVICE_UNAVAILABLE;
+    resume_take(connection, code, http_message_from_failure(code, text));
+}
+
+static void collect_answers(struct http_thread *thread) {
+    uint64_t began_us = now_us(thread);
+    for (struct http_request *request;
+         (request = http_exchange_collect(thread->exchange, began_us));) {
+        struct http_connection *connection = request->connection;
+        connection->admitted = request->admitted;
+        if (request->admitted) connection->deadline_us = began_us + HTTP_NEXT_REQUEST_US;
+        if (request->code) {
+            resume_take(connection, request->code, http_message_from_answer(request));
+        } else {
+            metric_add(&metric_http_requests_overdue_total, 1);
+            resume_unavailable(connection, "the event loop does not turn; look at the log and the "
+                                           "disk, and restart the process if it lasts\n");
+        }
+        http_request_free(request);
+    }
+}
+
+/* ---- turns ---- */
+
+static void accept_some(struct http_thread *thread) {
+    for (uint32_t i = 0; i < HTTP_ACCEPTS_PER_TURN; i++) {
+        struct http_arrival arrival;
+        enum status status = http_listener_accept(&thread->listener, &arrival);
+        thread->accepts_paused = status == STATUS_BUSY;
+        if (status != STATUS_OK) return;
+        bool taken = false;
+        if (http_connections_make_room(&thread->connections)) /* It closes what it does not take. */
+            taken = MHD_add_connection(thread->daemon, arrival.fd,
+                                       (const struct sockaddr *)&arrival.address,
+                                       arrival.address_len) == MHD_YES;
+        else
+            (void)close(arrival.fd); /* Nothing was written to it. */
+        if (!taken) metric_add(&metric_http_connections_cut_total, 1);
+    }
+}
+
+static int timeout_ms(const struct http_thread *thread) {
+    MHD_UNSIGNED_LONG_LONG wanted_ms;
+    if (MHD_get_timeout(thread->daemon, &wanted_ms) == MHD_YES && wanted_ms < HTTP_SWEEP_MS)
+        return (int)wanted_ms;
+    return thread->accepts_paused || !list_empty(&thread->connections.all) ? HTTP_SWEEP_MS : -1;
+}
+
+static void wait_for_work(const struct http_thread *thread) {
+    struct pollfd sources[] = {
+        {thread->exchange->wake_fd, POLLIN},
+        {MHD_get_daemon_info(thread->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, POLLIN},
+        {thread->accepts_paused ? -1 : thread->listener.fd, POLLIN},
+    };
+    eventfd_t wakes;
+    if (poll(sources, sizeof(sources) / sizeof(sources[0]), timeout_ms(thread)) < 0)
+        ASSERT(errno == EINTR);
+    if (sources[0].revents) ASSERT(eventfd_read(sources[0].fd, &wakes) == 0);
+}
+
+static void serve(struct http_thread *thread) {
+    collect_answers(thread);
+    ASSERT(MHD_run(thread->daemon) == MHD_YES);
+}
+
+/* libmicrohttpd cannot stop while a connection is suspended. */
+static void dismiss_waiting(struct http_thread *thread) {
+    collect_answers(thread);
+    LIST_FOR_EACH (at, &thread->connections.all) {
+        struct http_connection *connection = CONTAINER_OF(at, struct http_connection, node);
+        if (connection->state == HTTP_WAITING) resume_unavailable(connection, "stopping\n");
+    }
+    ASSERT(MHD_run(thread->daemon) == MHD_YES);
+}
+
+static void *run(void *ctx) {
+    struct http_thread *thread = ctx;
+    while (!thread->stopping) {
+        wait_for_work(thread);
+        accept_some(thread);
+        http_connections_cut_overdue(&thread->connections, now_us(thread));
+        serve(thread);
+    }
+    dismiss_waiting(thread);
+    MHD_stop_daemon(thread->daemon);
+    return NULL;
+}
+
+/* ---- start and stop ---- */
+
+/* It insists on a certificate of its own, which each connection replaces (tls.h). Its bound on
+ * connections is above ours, since those that were cut count until it has noticed. */
+static struct MHD_Daemon *start_daemon(struct http_thread *thread) {
+    const struct tls_files *files = thread->tls.files;
+    struct MHD_OptionItem plaintext[] = {{MHD_OPTION_END}};
+    struct MHD_OptionItem tls[] = {
+        {MHD_OPTION_HTTPS_MEM_CERT, 0, files ? files->chain.data : NULL},
+        {MHD_OPTION_HTTPS_MEM_KEY, 0, files ? files->key.data : NULL},
+        {MHD_OPTION_HTTPS_PRIORITIES, 0, HTTP_TLS_PRIORITIES},
+        {MHD_OPTION_END},
+    };
+    unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME;
+    return MHD_start_daemon(flags | (files ? MHD_USE_TLS : 0), 0, NULL, NULL, request_advanced,
+                            thread, MHD_OPTION_NOTIFY_CONNECTION, connection_changed, thread,
+                            MHD_OPTION_CONNECTION_LIMIT, 2 * HTTP_CONNECTIONS_MAX,
+                            MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_CONNECTION_BYTES,
+                            MHD_OPTION_ARRAY, files ? tls : plaintext, MHD_OPTION_END);
+}
+
+static enum status open_port(struct http_thread *thread, const char *listen, struct buf *error) {
+    enum status status = http_listener_open(listen, error, &thread->listener);
+    if (status != STATUS_OK) return status;
+    thread->daemon = start_daemon(thread);
+    if (thread->daemon) return STATUS_OK;
+    buf_printf(error, "libmicrohttpd does not start; it must be built with epoll and HTTPS");
+    http_listener_close(&thread->listener);
+    return STATUS_IO;
+}
+
+enum status http_thread_start(struct http_exchange *exchange, const char *listen, struct buf *error,
+                              struct http_thread **ret_thread) {
+    struct http_thread *thread = MEMORY_NEW(struct http_thread);
+    thread->exchange = exchange;
+    thread->connections.tls = &thread->tls;
+    list_init(&thread->connections.all);
+    enum status status = http_tls_init(&thread->tls, rpc_loop_tls(exchange->loop), error);
+    if (status == STATUS_OK) status = open_port(thread, listen, error);
+    if (status != STATUS_OK) {
+        http_tls_done(&thread->tls);
+        memory_free(thread);
+        return status;
+    }
+    if (pthread_create(&thread->id, NULL, run, thread) != 0)
+        fatal("cannot start the HTTP thread; raise the limit on threads (ulimit -u)");
+    *ret_thread = thread;
+    return STATUS_OK;
+}
+
+uint16_t http_thread_port(const struct http_thread *thread) {
+    return thread->listener.port;
+}
+
+void http_thread_stop(struct http_thread *thread) {
+    if (!thread) return;
+    thread->stopping = true;
+    http_exchange_wake(thread->exchange);
+    ASSERT(pthread_join(thread->id, NULL) == 0);
+    http_listener_close(&thread->listener);
+    http_tls_done(&thread->tls);
+    memory_free(thread);
+}

@@ -1,0 +1,146 @@
+#!/usr/bin/python3
+"""The HTTP port with TLS: who is let in, for how long, and what a stranger gets."""
+
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import shutil
+import ssl
+import subprocess
+import unittest
+
+import cluster
+from cluster import Cluster, wait_until
+from http_port import EVERYWHERE, ask, connect, get, scrape
+
+PATHS = ("/", "/metrics", "/healthz", "/readyz", "/nothing")
+
+
+def wait_status(status, request):
+    return wait_until(f"the answer is {status}", lambda: (a := request()).status == status and a, poll_s=0.1)
+
+
+def wait_audited(process, **fields):
+    def found():
+        lines = pathlib.Path(c.path(f"{process.name}.audit")).read_text().split("\n")[:-1]
+        return [r for r in map(json.loads, lines) if fields.items() <= r.items()]
+    return wait_until(f"the audit log has {fields}", found, poll_s=0.1)[0]
+
+
+def trusting(name):
+    """The directory of that name, with this cluster's authority as the one that it trusts."""
+    os.makedirs(c.certs(name), 0o700, exist_ok=True)
+    shutil.copy(os.path.join(c.certs("root"), "ca.crt"), c.certs(name))
+    return c.certs(name)
+
+
+def add_monitor(name):
+    c.admin("user", "add", name)
+    c.admin("user", "grant", name, "monitor")
+
+
+class Strangers(unittest.TestCase):
+    def test_nothing_without_credentials(self):
+        for process in c.processes():
+            before = scrape(process, c.certs("root"))["flotilla_rpc_access_denied_total"]
+            answers = {get(process, path, trusting("anonymous"))[:2] for path in PATHS}
+            self.assertEqual([status for status, _ in answers], [401], "all paths look the same")
+            after = scrape(process, c.certs("root"))["flotilla_rpc_access_denied_total"]
+            self.assertEqual(after - before, len(PATHS))
+            record = wait_audited(process, kind="refusal", principal="anonymous", action="GET /metrics")
+            self.assertRegex(record["address"], r"^ipv4:127\.0\.0\.1:\d+$")
+
+    def test_no_plaintext(self):
+        with self.assertRaises((OSError, http.client.HTTPException)):
+            get(c.router, "/metrics")
+
+    def test_root_of_another_authority_is_refused(self):
+        c.cert("create-ca", ca="other-ca")
+        c.issue("impostor", "user:root", ca="other-ca")
+        answer = get(c.router, "/metrics", trusting("impostor"))
+        self.assertEqual(answer.status, 401)
+        self.assertIn("not from a trusted authority", answer.text)
+
+    def test_a_certificate_for_servers_only_is_refused(self):
+        certs = trusting("server-only")
+        subprocess.run(
+            ["openssl", "req", "-x509", "-CA", c.path("ca/ca.crt"), "-CAkey", c.path("ca/ca.key"), "-subj", "/CN=x",
+             "-noenc", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-keyout", "tls.key", "-out", "tls.crt",
+             "-addext", "basicConstraints=CA:FALSE", "-addext", "subjectAltName=URI:user:root",
+             "-addext", "extendedKeyUsage=serverAuth"], cwd=certs, check=True, capture_output=True)
+        self.assertIn("not meant for clients", get(c.router, "/metrics", certs).text)
+
+
+class Users(unittest.TestCase):
+    def test_the_permission_monitor_is_needed(self):
+        monitor = c.issue("monitor", "user:monitor")
+        c.admin("user", "add", "ada")
+        ada = c.issue("ada", "user:ada")
+        for process in c.processes():
+            for path in ("/metrics", "/healthz", "/readyz"):
+                wait_status(200, lambda: get(process, path, monitor))
+                self.assertIn("permission monitor", wait_status(403, lambda: get(process, path, ada)).text)
+        self.assertEqual(get(c.router, "/metrics", c.certs("node1")).status, 403)
+
+    def test_a_token_counts_while_its_user_may(self):
+        password = pathlib.Path(c.path("password"))
+        password.touch(0o600)
+        password.write_text("correct horse\n")
+        add_monitor("bob")
+        c.admin("user", "password", "bob", "--new-password-file", password)
+        auth, services = cluster.generated_client(c.directory, "auth")
+        anonymous = trusting("anonymous")
+        with cluster.grpc_channel(c.placement_address, certs=anonymous) as channel:
+            token = services.AuthStub(channel).Login(auth.LoginRequest(user="bob", password=b"correct horse"), 30).token
+
+        def request(token=token):
+            return get(c.router, "/metrics", anonymous, Authorization=f"Bearer {token}")
+        wait_status(200, request)
+        self.assertEqual(request(token[::-1]).status, 401)
+        c.admin("user", "revoke", "bob", "monitor")
+        wait_status(403, request)
+
+
+class Certificates(unittest.TestCase):
+    def wait_refused_on_its_connection(self, certs, words, then=lambda: None):
+        connection = self.enterContext(contextlib.closing(connect(c.router, certs)))
+        self.assertEqual(ask(connection, "/healthz").status, 200)
+        then()
+        self.assertIn(words, wait_status(401, lambda: ask(connection, "/healthz")).text)
+
+    def test_revocation_reaches_an_open_connection(self):
+        certs = c.issue("stolen", "user:root")
+
+        def revoke():
+            c.cert("revoke", certs)
+            shutil.copy(c.path("ca/ca.crl"), c.certs("router"))
+        self.wait_refused_on_its_connection(certs, "is revoked", revoke)
+        self.assertIn("is revoked", get(c.router, "/healthz", certs).text)
+
+    def test_expiry_reaches_an_open_connection(self):
+        self.wait_refused_on_its_connection(c.issue("brief", "user:root", "--lifetime-s", 4), "has expired")
+
+    def test_a_renewed_certificate_is_served_without_a_restart(self):
+        earlier = self.enterContext(contextlib.closing(connect(c.router, c.certs("root"))))
+        self.assertEqual(ask(earlier, "/healthz").status, 200)
+        self.assertEqual(earlier.sock.version(), "TLSv1.3")
+        pem = pathlib.Path(c.issue("router", "router"), "tls.crt").read_text()
+        renewed = ssl.PEM_cert_to_DER_cert(pem[:pem.index(ssl.PEM_FOOTER)] + ssl.PEM_FOOTER)
+
+        def served():
+            with contextlib.closing(connect(c.router, c.certs("root"))) as connection:
+                connection.connect()
+                return connection.sock.getpeercert(True) == renewed
+        wait_until("the new certificate is served", served, poll_s=0.1)
+        self.assertEqual(ask(earlier, "/healthz").status, 200)
+
+
+if __name__ == "__main__":
+    c = Cluster(nodes=1, ranges=1, secure=True, **EVERYWHERE)
+    for server in c.processes():
+        server.arguments += ["--audit-log", c.path(f"{server.name}.audit")]
+    with c:
+        passed = unittest.main(exit=False).result.wasSuccessful()
+        assert passed and [server.stop() for server in reversed(c.processes())] == [0] * 3
