@@ -16,7 +16,6 @@
 #include "base/memory.h"
 
 #define CONFIG_FILE_BYTES_MAX (1024u * 1024u)
-#define HELP_COLUMN 30
 
 enum source_kind { SOURCE_DEFAULT, SOURCE_FILE, SOURCE_ENVIRONMENT, SOURCE_FLAG };
 
@@ -91,8 +90,7 @@ static bool is_text(enum config_kind kind) {
            kind == CONFIG_ADDRESSES;
 }
 
-/* "1 to 10000 ms" */
-static void append_allowed(struct buf *out, const struct config_option *option) {
+void config_append_allowed(struct buf *out, const struct config_option *option) {
     const char *gap = option->unit[0] ? " " : "";
     switch (option->kind) {
     case CONFIG_TEXT:
@@ -130,7 +128,7 @@ static enum status refuse_value(struct loader *loader, const struct config_optio
     buf_printf(loader->error, ": '%s' %s", text, problem);
     append_source(loader->error, source);
     buf_printf(loader->error, "; allowed ");
-    append_allowed(loader->error, option);
+    config_append_allowed(loader->error, option);
     return STATUS_INVALID;
 }
 
@@ -414,7 +412,7 @@ static enum status walk_one(struct loader *loader, const struct flag *flag, cons
         buf_printf(loader->error, "--%s: the value is missing (from the command line); allowed ",
                    option ? option->name : "config");
         if (option) {
-            append_allowed(loader->error, option);
+            config_append_allowed(loader->error, option);
         } else {
             buf_printf(loader->error, "the path of a YAML file");
         }
@@ -492,7 +490,7 @@ static enum status check_required(struct loader *loader) {
                    "--%s: required, but given nowhere; give --%s, or `%s:` in the --config file, or"
                    " %s in the environment; allowed ",
                    option->name, option->name, option->name, variable);
-        append_allowed(loader->error, option);
+        config_append_allowed(loader->error, option);
         return STATUS_INVALID;
     }
     if (loader->operands.count < loader->table->operands_min) {
@@ -653,47 +651,4 @@ void config_print_values(const struct config_table *table, const void *source, s
         append_value(out, &table->options[i], source);
         buf_append_byte(out, '\n');
     }
-}
-
-static void print_option(const struct config_option *option, struct buf *out) {
-    static const char *const placeholders[] = {
-        [CONFIG_TEXT] = " TEXT",         [CONFIG_U64] = " N",
-        [CONFIG_DOUBLE] = " X",          [CONFIG_BOOL] = "",
-        [CONFIG_LIST] = " TEXT",         [CONFIG_LISTEN] = " HOST:PORT",
-        [CONFIG_ADDRESS] = " HOST:PORT", [CONFIG_ADDRESSES] = " HOST:PORT,..."};
-    size_t start = out->len;
-    buf_printf(out, "  --%s%s%s", option->kind == CONFIG_BOOL ? "[no-]" : "", option->name,
-               placeholders[option->kind]);
-    int width = (int)(out->len - start);
-    if (width < HELP_COLUMN) {
-        buf_printf(out, "%*s", HELP_COLUMN - width, "");
-    } else {
-        buf_printf(out, "\n%*s", HELP_COLUMN, "");
-    }
-    buf_printf(out, "%s (", option->help);
-    if (option->kind == CONFIG_U64 || option->kind == CONFIG_DOUBLE) {
-        append_allowed(out, option);
-        buf_printf(out, "; ");
-    }
-    if (option->kind == CONFIG_LIST) {
-        buf_printf(out, "any number of times)\n");
-    } else if (!option->default_text) {
-        buf_printf(out, "required)\n");
-    } else {
-        buf_printf(out, "default %s)\n", option->default_text[0] ? option->default_text : "empty");
-    }
-}
-
-void config_print_help(const struct config_table *table, struct buf *out) {
-    const char *operands = table->operands ? table->operands : "";
-    buf_printf(out, "Usage: flotilla %s%s%s [--config FILE] [OPTIONS]\n\n%s\n\nOptions:\n",
-               table->command, operands[0] ? " " : "", operands, table->synopsis);
-    for (size_t i = 0; i < table->option_count; i++)
-        print_option(&table->options[i], out);
-    buf_printf(out, "  %-*sread options from this YAML file\n", HELP_COLUMN - 2, "--config FILE");
-    buf_printf(out, "  %-*sprint this text\n", HELP_COLUMN - 2, "--help");
-    buf_printf(out, "\nEvery option is also a key of the YAML file (`option-name: value`) and an\n"
-                    "environment variable (FLOTILLA_OPTION_NAME). The command line wins over the\n"
-                    "environment, the environment over the file, the file over the defaults.\n");
-    if (table->examples) buf_printf(out, "\nExamples:\n%s\n", table->examples);
 }

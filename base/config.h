@@ -68,7 +68,7 @@ enum status config_load(const struct config_table *table, int argument_count, ch
  * whoever sets one expects an effect. INVALID: `error` names it, and a near one. */
 enum status config_check_environment(const struct config_table *const *tables, size_t table_count,
                                      struct buf *error) MUST_CHECK;
-void config_print_help(const struct config_table *table, struct buf *out);
+void config_append_allowed(struct buf *out, const struct config_option *option); /* "1 to 9 ms" */
 void config_print_values(const struct config_table *table, const void *source, struct buf *out);
 void config_free_values(const struct config_table *table, void *target);
 

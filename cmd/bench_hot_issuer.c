@@ -314,9 +314,8 @@ static const struct config_table split_table = {
     .command = "bench split-keys",
     .synopsis = "Prints the keys, comma-separated, at which to cut the key space at a cluster's "
                 "birth so that a workload spreads over all ranges.",
-    .examples =
-        "  flotilla placement --insecure --data-dir p1 --split-keys \"$(flotilla bench split-keys "
-        "--ranges 16)\"\n",
+    .examples = "  flotilla placement --insecure --data-dir p1 \\\n"
+                "      --split-keys \"$(flotilla bench split-keys --ranges 16)\"\n",
     .options = split_options,
     .option_count = OPTION_COUNT(split_options),
 };

@@ -4,9 +4,10 @@
 
 #include "base/assert.h"
 #include "cmd/common.h"
+#include "cmd/help.h"
 #include "cmd/signals.h"
 
-#define TABLES_MAX 128u
+#define TABLES_MAX 256u
 
 static int run_version(int argument_count, char **arguments);
 static int run_help(int argument_count, char **arguments);
@@ -18,12 +19,11 @@ static const struct command command_help = {
     .help = "this text; `flotilla help COMMAND` for a command's options",
     .run = run_help};
 
-const struct command *const commands[] = {&command_dev_cluster, &command_get,   &command_put,
-                                          &command_delete,      &command_scan,  &command_watch,
-                                          &command_write,       &command_txn,   &command_admin,
-                                          &command_cert,        &command_bench, &command_demo,
-                                          &command_placement,   &command_node,  &command_router,
-                                          &command_version,     &command_help,  NULL};
+const struct command *const commands[] = {
+    &command_dev_cluster, &command_get,    &command_put,       &command_delete, &command_scan,
+    &command_watch,       &command_write,  &command_txn,       &command_admin,  &command_cert,
+    &command_bench,       &command_demo,   &command_placement, &command_node,   &command_router,
+    &command_completion,  &command_manual, &command_version,   &command_help,   NULL};
 
 static const struct command *find(const struct command *const *list, const char *name) {
     for (; *list; list++)
@@ -43,68 +43,48 @@ void commands_each(void (*visit)(void *ctx, const struct command *command), void
     each(commands, visit, ctx);
 }
 
-/* ---- help ---- */
-
-/* Of the longest name with its prefix, and one blank: "flotilla admin members transfer-leader". */
-#define NAMES_COLUMNS 39
-
-static void print_list(FILE *out, const char *prefix, const struct command *const *list) {
+void commands_walk(const struct command *const *list, const char *above, commands_visit_fn *visit,
+                   void *ctx) {
     for (; *list; list++) {
-        int width = NAMES_COLUMNS - (int)strlen(prefix);
-        fprintf(out, "  %s%-*s %s\n", prefix, width, (*list)->name, (*list)->help);
-        if (!(*list)->parts) continue;
-        char name[64];
-        snprintf(name, sizeof(name), "%s%s ", prefix, (*list)->name);
-        print_list(out, name, (*list)->parts);
+        struct buf path = {0};
+        buf_printf(&path, "%s%s%s", above, above[0] ? " " : "", (*list)->name);
+        visit(ctx, (const char *)path.data, *list);
+        if ((*list)->parts) commands_walk((*list)->parts, (const char *)path.data, visit, ctx);
+        buf_done(&path);
     }
 }
 
-static void print_usage(FILE *out) {
-    fprintf(out,
-            "flotilla %s: a multi-Raft sharded range store\n\n"
-            "  flotilla COMMAND [OPERANDS] [--option VALUE ...]\n\n",
-            common_version());
-    print_list(out, "", commands);
-    fprintf(out,
-            "\nEvery option is a flag (--data-dir), a key of the --config FILE (data-dir:), and "
-            "an\nenvironment variable (FLOTILLA_DATA_DIR); flags win over environment over "
-            "file.\n\n"
-            "A cluster on this machine, and the first key:\n\n"
-            "  flotilla dev-cluster &\n"
-            "  flotilla put greeting 'hello, world'\n"
-            "  flotilla get greeting\n\n"
-            "Exit codes: 0 done, 1 failed, not found or refused, 2 called wrongly; of get, put, "
-            "delete,\nscan and write also 3 not done in time, nothing was changed, 4 "
-            "unknown, 5 permission denied.\n");
+struct path_search {
+    const struct command *wanted; /* NULL once it is found */
+    struct buf *out;
+};
+
+static void append_if_wanted(void *ctx, const char *path, const struct command *command) {
+    struct path_search *search = ctx;
+    if (command != search->wanted) return;
+    buf_printf(search->out, "%s", path);
+    search->wanted = NULL;
 }
 
-/* As it is called: "admin members". */
-static bool find_path(const struct command *const *list, const struct command *wanted,
-                      struct buf *path) {
-    size_t above = path->len;
-    for (; *list; list++) {
-        path->len = above;
-        buf_printf(path, "%s%s", above > 0 ? " " : "", (*list)->name);
-        if (*list == wanted || ((*list)->parts && find_path((*list)->parts, wanted, path)))
-            return true;
+void commands_append_path(struct buf *out, const struct command *command) {
+    struct path_search search = {.wanted = command, .out = out};
+    commands_walk(commands, "", append_if_wanted, &search);
+    ASSERT(!search.wanted);
+}
+
+const struct command *commands_find(char *const *words, size_t word_count, size_t *ret_used) {
+    const struct command *const *list = commands;
+    const struct command *found = NULL, *next;
+    size_t used = 0;
+    for (; list && used < word_count && (next = find(list, words[used])); used++) {
+        found = next;
+        list = found->parts;
     }
-    return false;
+    *ret_used = used;
+    return found;
 }
 
-/* `missing`: what was asked for and is no part of it; NULL: nothing. */
-static void print_group(FILE *out, const struct command *group, const char *missing) {
-    struct buf path = {0};
-    char prefix[64];
-    (void)find_path(commands, group, &path); /* every command is there */
-    if (missing)
-        fprintf(out, "flotilla %.*s: there is no '%s'\n", (int)path.len, (const char *)path.data,
-                missing);
-    snprintf(prefix, sizeof(prefix), "flotilla %.*s ", (int)path.len, (const char *)path.data);
-    fprintf(out, "%.*s: %s\n\n", (int)path.len, (const char *)path.data, group->help);
-    print_list(out, prefix, group->parts);
-    fprintf(out, "\nEach has --help.\n");
-    buf_done(&path);
-}
+/* ---- version and help ---- */
 
 static int run_version(int argument_count, char **arguments) {
     printf("flotilla %s\n%s\n", common_version(), common_libraries());
@@ -112,29 +92,17 @@ static int run_version(int argument_count, char **arguments) {
 }
 
 static int run_help(int argument_count, char **arguments) {
-    const struct command *const *list = commands;
-    const struct command *command = NULL;
-    for (int i = 0; i < argument_count && list; i++) {
-        command = find(list, arguments[i]);
-        if (!command) {
-            common_complain_text("help", "there is no command '%s'; `flotilla help` lists them",
-                                 arguments[i]);
-            return CMD_USAGE;
-        }
-        list = command->parts;
+    size_t used;
+    const struct command *command = commands_find(arguments, (size_t)argument_count, &used);
+    if (used < (size_t)argument_count && (!command || command->parts)) {
+        common_complain_text("help", "there is no command '%s'; `flotilla help` lists them",
+                             arguments[used]);
+        return CMD_USAGE;
     }
-    if (!command || command->run == run_help) {
-        print_usage(stdout);
-    } else if (command->parts) {
-        print_group(stdout, command, NULL);
-    } else if (command->table) {
-        struct buf text = {0};
-        config_print_help(command->table, &text);
-        (void)fwrite(text.data, 1, text.len, stdout); /* nobody to tell when stdout is gone */
-        buf_done(&text);
-    } else {
-        printf("flotilla %s: %s\n", command->name, command->help);
-    }
+    if (!command || command == &command_help)
+        help_print_overview(stdout);
+    else
+        help_print_command(stdout, command);
     return CMD_OK;
 }
 
@@ -168,29 +136,37 @@ static bool is_help(const char *argument) {
 }
 
 static bool asks_for_help(int argument_count, char **arguments) {
-    for (int i = 0; i < argument_count; i++)
+    for (int i = 0; i < argument_count && strcmp(arguments[i], "--") != 0; i++)
         if (is_help(arguments[i])) return true;
     return false;
+}
+
+static int refuse_part(const struct command *group, const char *name) {
+    struct buf path = {0};
+    commands_append_path(&path, group);
+    common_complain_text((const char *)path.data, "there is no '%s'", name);
+    help_print_command(stderr, group);
+    buf_done(&path);
+    return CMD_USAGE;
 }
 
 static int run(const struct command *command, int argument_count, char **arguments) {
     while (command->parts) {
         const struct command *group = command;
         if (argument_count == 0 || is_help(arguments[0])) {
-            print_group(stdout, group, NULL);
+            help_print_command(stdout, group);
             return CMD_OK;
         }
         command = find(group->parts, arguments[0]);
-        if (!command) {
-            print_group(stderr, group, arguments[0]);
-            return CMD_USAGE;
-        }
+        if (!command) return refuse_part(group, arguments[0]);
         argument_count--;
         arguments++;
     }
-    if (command->table && !asks_for_help(argument_count, arguments) &&
-        check_environment(command) != STATUS_OK)
-        return CMD_USAGE;
+    if (asks_for_help(argument_count, arguments) && command != &command_help) {
+        help_print_command(stdout, command);
+        return CMD_OK;
+    }
+    if (command->table && check_environment(command) != STATUS_OK) return CMD_USAGE;
     return command->run(argument_count, arguments);
 }
 
@@ -198,7 +174,7 @@ int commands_run(int argument_count, char **arguments) {
     const struct command *top = argument_count > 0 ? find(commands, arguments[0]) : NULL;
     if (top && top->interruptible) signals_unblock();
     if (argument_count == 0) {
-        print_usage(stderr);
+        help_print_overview(stderr);
         return CMD_USAGE;
     }
     const char *name = arguments[0];

@@ -1,7 +1,7 @@
 /* The commands of the binary. Each file of a command ends with its `struct command`: the name, the
  * line that `flotilla help` prints, the options, and the function. commands.c puts them together;
- * help, the dispatch and the check of the environment read nothing else, and neither will
- * completions and manual pages. */
+ * the dispatch, help, completion, the manual pages and the check of the environment read nothing
+ * else. */
 #ifndef FLOTILLA_CMD_COMMANDS_H
 #define FLOTILLA_CMD_COMMANDS_H
 
@@ -34,6 +34,7 @@ extern const struct command command_dev_cluster, command_get, command_put, comma
     command_scan, command_watch, command_write, command_admin, command_bench, command_demo,
     command_placement, command_node, command_router;
 extern const struct command command_txn, command_cert;
+extern const struct command command_completion, command_manual;
 
 /* admin's */
 extern const struct command command_admin_status, command_admin_contention, command_admin_ranges,
@@ -61,6 +62,14 @@ extern const struct command command_bench_hot_issuer, command_bench_put, command
 extern const struct command *const commands[]; /* NULL at the end */
 /* Calls `visit` for each command that has options. */
 void commands_each(void (*visit)(void *ctx, const struct command *command), void *ctx);
+/* Calls `visit` for all of `list` and their parts, a group first. A path is the words that name
+ * the command, behind `above`: "admin node drain". */
+typedef void commands_visit_fn(void *ctx, const char *path, const struct command *command);
+void commands_walk(const struct command *const *list, const char *above, commands_visit_fn *visit,
+                   void *ctx);
+void commands_append_path(struct buf *out, const struct command *command); /* its first one */
+/* The command or group that the first *ret_used of the words name; NULL: the first names none. */
+const struct command *commands_find(char *const *words, size_t word_count, size_t *ret_used);
 /* main() after the signals are blocked. */
 int commands_run(int argument_count, char **arguments);
 

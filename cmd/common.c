@@ -12,6 +12,7 @@
 
 #include "base/secret.h"
 #include "cmd/commands.h"
+#include "cmd/help.h"
 
 #define NESTING_LOOKED_AT 2u
 
@@ -71,8 +72,7 @@ int common_load(const struct config_table *table, int argument_count, char **arg
         common_complain(table->command, &text);
         result = CMD_USAGE;
     } else if (help) {
-        config_print_help(table, &text);
-        (void)fwrite(text.data, 1, text.len, stdout); /* nobody to tell when stdout is gone */
+        help_print_options(stdout, table);
         result = CMD_OK;
     } else if (common && apply_common(common, table->command) != STATUS_OK) {
         config_free_values(table, target);

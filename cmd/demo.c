@@ -27,6 +27,7 @@
 #include "cmd/commands.h"
 #include "cmd/demo_cluster.h"
 #include "cmd/signals.h"
+#include "cmd/terminal.h"
 #include "rpc/placement_client.h"
 
 #define MAP_POLL_US 200000u /* between looks at the range map */
@@ -132,7 +133,7 @@ struct demo {
      * dead node may have sent before. */
     uint64_t watched_at_kill, watched_before;
 
-    bool terminal;
+    bool colour;
     uint32_t rows;
     struct bench_totals before; /* at the last row */
     struct buf error;
@@ -152,8 +153,8 @@ static void print_event(struct demo *demo, const char *format, ...) {
     double at_s = 0;
     if (demo->load_began_us)
         at_s = (double)(rpc_loop_now_us(demo->loop) - demo->load_began_us) / 1e6;
-    fprintf(stderr, "%s%6.1f s  * %s%s\n", demo->terminal ? "\033[1m" : "", at_s, text,
-            demo->terminal ? "\033[0m" : "");
+    fprintf(stderr, "%s%6.1f s  * %s%s\n", demo->colour ? "\033[1m" : "", at_s, text,
+            demo->colour ? "\033[0m" : "");
 }
 
 static void print_row(void *ctx, struct bench_load *load) {
@@ -545,7 +546,7 @@ static void disconnect_all(struct demo *demo) {
 
 static int run_demo(struct demo *demo) {
     struct buf json = {0};
-    demo->terminal = isatty(STDERR_FILENO);
+    demo->colour = terminal_takes_colour(STDERR_FILENO);
     issuer_append_exposure_key(&demo->hottest_key, 0);
     bool good = start_cluster(demo) == STATUS_OK && connect_all(demo) == STATUS_OK;
     if (good) {

@@ -9,6 +9,7 @@ cmd_sources = files(
 cmd_sources += files('admin_check.c', 'admin_unsafe_recover.c', 'maintenance.c', 'placement_backup.c', 'admin_join_token.c')
 cmd_sources += files('admin_users.c', 'password.c')
 cmd_sources += files('bench_append.c', 'bench_increment.c', 'txn.c')
+cmd_sources += files('complete.c', 'completion.c', 'help.c', 'manual.c', 'terminal.c')
 
 # jemalloc replaces the allocator of the whole process, RocksDB and gRPC included; the sanitizers
 # and valgrind bring allocators of their own.
@@ -32,3 +33,5 @@ cmd_dep = declare_dependency(link_with: cmd_lib, include_directories: root_inc, 
 
 flotilla_exe = executable('flotilla', 'main.c', implicit_include_directories: false, include_directories: root_inc,
   dependencies: [cmd_dep, malloc_dep], pie: true)
+
+subdir('generated')

@@ -324,24 +324,12 @@ Test(base_config, unreadable_and_huge_files_are_refused) {
     memory_free(huge);
 }
 
-/* Protects `--help` from asking for what is missing, and the text from forgetting an option. */
-Test(base_config, help_needs_nothing_and_lists_everything) {
+/* Protects `--help` from asking for what is missing. */
+Test(base_config, help_needs_nothing) {
     struct loaded result = load(NO_FILE, ARGUMENTS("--help"));
     cr_assert_eq(result.status, STATUS_OK);
     cr_assert(result.help);
     cr_assert_null(result.settings.data_dir);
-    struct buf out = {0};
-    config_print_help(&table, &out);
-    buf_append_byte(&out, 0);
-    const char *text = (const char *)out.data;
-    cr_assert(strstr(text, "Usage: flotilla node "));
-    cr_assert(strstr(text, "  --data-dir TEXT             where the data lies (required)\n"), "%s",
-              text);
-    cr_assert(strstr(text, "time between heartbeats (1 to 10000 ms; default 50)\n"), "%s", text);
-    cr_assert(strstr(text, "--[no-]lease-reads"), "%s", text);
-    cr_assert(strstr(text, "the others (default empty)\n"), "%s", text);
-    cr_assert(strstr(text, "\nExamples:\n  flotilla node --data-dir /data\n"), "%s", text);
-    buf_done(&out);
 }
 
 /* Protects `--print-config`: what is printed can be loaded again and gives the same. */

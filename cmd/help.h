@@ -1,0 +1,34 @@
+/* The texts of `flotilla help` and `--help`, made from the table of commands. The manual pages
+ * (manual.c) take their sentences from here, so that the two cannot differ. */
+#ifndef FLOTILLA_CMD_HELP_H
+#define FLOTILLA_CMD_HELP_H
+
+#include <stdio.h>
+
+#include "cmd/commands.h"
+
+#define HELP_TAGLINE "a multi-Raft sharded range store"
+#define HELP_USAGE "flotilla COMMAND [OPERANDS] [--option VALUE ...]"
+#define HELP_SOURCES                                                                             \
+    "Every option is a flag (--data-dir), a key of the --config FILE (data-dir:), and an "       \
+    "environment variable (FLOTILLA_DATA_DIR). The command line wins over the environment, the " \
+    "environment over the file, the file over the defaults."
+#define HELP_EXIT_CODES                                                                          \
+    "0 done, 1 failed, not found or refused, 2 called wrongly. Of the commands on keys also: 3 " \
+    "not done in time, nothing was changed, 4 unknown, 5 permission denied."
+#define HELP_FIRST_STEPS                       \
+    "  flotilla dev-cluster &\n"               \
+    "  flotilla put greeting 'hello, world'\n" \
+    "  flotilla get greeting\n"
+
+/* These wrap at the width of `out` (terminal.h). Examples stay as they are, to be copied. */
+void help_print_overview(FILE *out);
+void help_print_command(FILE *out, const struct command *command); /* or a group */
+void help_print_options(FILE *out, const struct config_table *table);
+
+/* Calls `visit` for each option, --config and --help too: with "--workers N", and with
+ * "threads (1 to 64; default 2)". */
+typedef void help_option_fn(void *ctx, const char *usage, const char *description);
+void help_each_option(const struct config_table *table, help_option_fn *visit, void *ctx);
+
+#endif
