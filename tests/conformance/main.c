@@ -8,6 +8,7 @@
 #include <ftw.h>
 #include <stdlib.h>
 
+#include "base/json.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "tests/conformance/cases.h"
@@ -184,7 +185,13 @@ int main(int argc, char **argv) {
         memory_free(found.paths[at]);
     }
     memory_free(found.paths);
-    printf("{\"files\":%zu,\"passed\":%zu,\"failed\":%zu}\n", found.count, passed,
-           found.count - passed);
+    cJSON *summary = json_object();
+    json_add_u64(summary, "files", found.count);
+    json_add_u64(summary, "passed", passed);
+    json_add_u64(summary, "failed", found.count - passed);
+    struct buf line = {0};
+    json_print_take(&line, summary);
+    printf("%.*s\n", (int)line.len, (const char *)line.data);
+    buf_done(&line);
     return found.count > 0 && passed == found.count ? 0 : 1;
 }

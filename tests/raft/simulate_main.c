@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/json.h"
 #include "base/log.h"
 #include "tests/raft/simulation.h"
 
@@ -33,13 +34,21 @@ int main(int argc, char **argv) {
         total.conf_changes += result.conf_changes;
         total.quiet += result.quiet;
     }
-    printf("{\"seeds\":%lu,\"failed\":%lu,\"events\":%lu,\"commits\":%lu,\"elections\":%lu,"
-           "\"reads\":%lu,\"lease_reads\":%lu,\"crashes\":%lu,\"snapshots\":%lu,"
-           "\"conf_changes\":%lu,\"quiet\":%lu}\n",
-           (unsigned long)count, (unsigned long)failed, (unsigned long)total.events,
-           (unsigned long)total.commits, (unsigned long)total.elections, (unsigned long)total.reads,
-           (unsigned long)total.lease_reads, (unsigned long)total.crashes,
-           (unsigned long)total.snapshots, (unsigned long)total.conf_changes,
-           (unsigned long)total.quiet);
+    cJSON *summary = json_object();
+    json_add_u64(summary, "seeds", count);
+    json_add_u64(summary, "failed", failed);
+    json_add_u64(summary, "events", total.events);
+    json_add_u64(summary, "commits", total.commits);
+    json_add_u64(summary, "elections", total.elections);
+    json_add_u64(summary, "reads", total.reads);
+    json_add_u64(summary, "lease_reads", total.lease_reads);
+    json_add_u64(summary, "crashes", total.crashes);
+    json_add_u64(summary, "snapshots", total.snapshots);
+    json_add_u64(summary, "conf_changes", total.conf_changes);
+    json_add_u64(summary, "quiet", total.quiet);
+    struct buf line = {0};
+    json_print_take(&line, summary);
+    printf("%.*s\n", (int)line.len, (const char *)line.data);
+    buf_done(&line);
     return failed ? 1 : 0;
 }

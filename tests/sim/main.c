@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/json.h"
 #include "base/log.h"
 #include "tests/sim/sim.h"
 
@@ -256,6 +257,24 @@ static void print_life(const struct sim_life *life) {
 #undef PRINT
 }
 
+static void print_summary(const struct totals *totals) {
+    cJSON *summary = json_object();
+    json_add_u64(summary, "seeds", totals->finished);
+    cJSON *failed = json_add_array(summary, "failed");
+    for (uint64_t i = 0; i < totals->failed_count && i < FAILED_MAX; i++)
+        json_add_u64(failed, NULL, totals->failed[i]);
+    json_add_decimal(summary, "simulated_hours", (double)totals->virtual_us / 3.6e9, 3);
+    json_add_decimal(summary, "wall_s", now_s() - totals->began_s, 1);
+    json_add_u64(summary, "events", totals->events);
+    json_add_u64(summary, "operations", totals->operations);
+    json_add_u64(summary, "histories", totals->histories);
+    json_add_u64(summary, "undecided", totals->undecided);
+    struct buf line = {0};
+    json_print_take(&line, summary);
+    printf("%.*s\n", (int)line.len, (const char *)line.data);
+    buf_done(&line);
+}
+
 int main(int argc, char **argv) {
     long processors = sysconf(_SC_NPROCESSORS_ONLN);
     struct arguments arguments = {.seeds = 100,
@@ -279,13 +298,6 @@ int main(int argc, char **argv) {
         fprintf(stderr, "trace %016" PRIx64 ", %" PRIu64 " operations\n", totals.last_hash,
                 totals.operations);
     if (arguments.verbose || arguments.life) print_life(&totals.life);
-    printf("{\"seeds\":%" PRIu64 ",\"failed\":[", totals.finished);
-    uint64_t listed = totals.failed_count < FAILED_MAX ? totals.failed_count : FAILED_MAX;
-    for (uint64_t i = 0; i < listed; i++)
-        printf("%s%" PRIu64, i ? "," : "", totals.failed[i]);
-    printf("],\"simulated_hours\":%.3f,\"wall_s\":%.1f,\"events\":%" PRIu64
-           ",\"operations\":%" PRIu64 ",\"histories\":%" PRIu64 ",\"undecided\":%" PRIu64 "}\n",
-           (double)totals.virtual_us / 3.6e9, now_s() - totals.began_s, totals.events,
-           totals.operations, totals.histories, totals.undecided);
+    print_summary(&totals);
     return totals.failed_count || blind ? 1 : 0;
 }
