@@ -190,7 +190,7 @@ class Programs(unittest.TestCase):
     def test_default_retention_outlasts_the_longest_transaction(self):
         def default(command, option):
             text = finish(launch(cluster.BIN, command, "--help"))[1]
-            return int(re.search(rf"^ +--{option}\b.*?default:? (\d+)", text, re.S | re.M)[1])
+            return int(re.search(rf"^ +--{option}\b.*?default:?\s+(\d+)", text, re.S | re.M)[1])
         self.assertGreaterEqual(1000 * default("node", "retention-s"),
                                 2 * default("txn", "deadline-ms"))
 
