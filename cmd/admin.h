@@ -4,8 +4,8 @@
 
 #include "base/config.h"
 #include "base/json.h"
-#include "cmd/router_runtime.h"
 #include "rpc/node_status.h"
+#include "rpc/router_runtime.h"
 
 /* Entries of option tables whose struct has the fields `placement` and `common`. */
 #define ADMIN_OPTION(type, name, kind, field, fallback, unit, minimum, maximum, help) \

@@ -7,7 +7,6 @@
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/daemon.h"
-#include "cmd/router_runtime.h"
 #include "cmd/signals.h"
 #include "range/router/metrics.h"
 #include "rpc/health.h"
@@ -15,6 +14,7 @@
 #include "rpc/metrics.h"
 #include "rpc/metrics_service.h"
 #include "rpc/reflection.h"
+#include "rpc/router_runtime.h"
 #include "rpc/security/policy_feed.h"
 
 struct router_options {

@@ -33,6 +33,7 @@ rpc_sources = files(
   'placement_queries.c', 'placement_service.c',
   'member_requests.c', 'member_service.c',
   'node_maintenance.c',
+  'node_client_store.c', 'placement_node.c', 'router_runtime.c', 'router_runtime_store.c',
   'channel.c',
   'security/dual_port.c',
   'security/listener.c',

@@ -1,5 +1,5 @@
 /* The router's streams to the nodes, and what keeps the router going on the loop. */
-#include "rpc/node_client.h"
+#include "rpc/node_client_internal.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -10,7 +10,6 @@
 #include "base/memory.h"
 #include "rpc/frame.h"
 #include "rpc/limits.h"
-#include "rpc/local_session.h"
 #include "rpc/relay.h"
 
 struct node_entry {
@@ -21,20 +20,6 @@ struct node_entry {
     bool up;                 /* the link is, as the router was told */
     uint64_t down_us;        /* unless up: since when the link has been down */
     struct rpc_relay *relay; /* NULL until there was need for one */
-};
-
-struct rpc_node_client {
-    struct rpc_loop *loop;
-    struct router *router;
-    struct rpc_identity identity; /* node id 0: a router */
-    struct idmap nodes;           /* struct node_entry */
-    struct rpc_timer timer;       /* router_tick */
-    struct rpc_turn_hook hook;    /* router_flush */
-
-    /* Beside a store only. `local_node` stays when the store has gone. */
-    uint64_t local_node;
-    struct range_store *store;
-    struct rpc_local_session *session;
 };
 
 static void arm_timer(struct rpc_node_client *client) {
@@ -250,46 +235,12 @@ void rpc_node_client_set_address(struct rpc_node_client *client, uint64_t node_i
     if (client->local_node == 0 || entry->link) dial(entry);
 }
 
-/* ---- the store beside the router ---- */
-
-static void local_replies(void *ctx, struct slice frame) {
-    struct rpc_node_client *client = ctx;
-    enum status status =
-        router_replies(client->router, client->local_node, frame, rpc_loop_now_us(client->loop));
-    ASSERT(status == STATUS_OK); /* It never was on a wire. */
-}
-
-void rpc_node_client_set_store(struct rpc_node_client *client, uint64_t node_id,
-                               struct range_store *store) {
-    ASSERT(rpc_loop_on_thread(client->loop));
-    ASSERT(client->local_node == 0 && client->nodes.count == 0);
-    client->local_node = node_id;
-    client->store = store;
-    client->session = rpc_local_session_new(client->loop, local_replies, client);
-}
-
-void rpc_node_client_unset_store(struct rpc_node_client *client) {
-    ASSERT(rpc_loop_on_thread(client->loop));
-    if (!client->store) return;
-    client->store = NULL;
-    rpc_local_session_close(client->session);
-    client->session = NULL;
-    router_node_down(client->router, client->local_node, rpc_loop_now_us(client->loop));
-}
-
-static enum status send_local(struct rpc_node_client *client, struct slice frame) {
-    if (!client->store) return STATUS_UNAVAILABLE;
-    enum status status =
-        range_store_requests(client->store, rpc_local_session_base(client->session), frame);
-    ASSERT(status != STATUS_CORRUPTION && status != STATUS_TOO_LARGE); /* the router's bug */
-    return status == STATUS_OK || status == STATUS_BUSY ? status : STATUS_UNAVAILABLE;
-}
-
 /* ---- sending ---- */
 
 enum status rpc_node_client_send(struct rpc_node_client *client, uint64_t node_id,
                                  struct slice frame) {
-    if (node_id == client->local_node) return send_local(client, frame);
+    if (client->send_local && node_id == client->local_node)
+        return client->send_local(client, frame);
     struct idmap_node *found = idmap_get(&client->nodes, node_id);
     struct node_entry *entry = found ? CONTAINER_OF(found, struct node_entry, map_node) : NULL;
     if (!entry) return STATUS_NOT_FOUND;

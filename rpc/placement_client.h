@@ -26,6 +26,10 @@ struct placement_client_config {
 /* INVALID: `error` names the address and what it should look like. */
 enum status placement_client_new(const struct placement_client_config *config, struct buf *error,
                                  struct placement_client **ret_client) MUST_CHECK;
+/* The same without registration, heartbeats and timestamps, which would link a node's store. */
+enum status placement_client_new_for_queries(const struct placement_client_config *config,
+                                             struct buf *error,
+                                             struct placement_client **ret_client) MUST_CHECK;
 /* Drops what is under way without calling back. The loop must not run or be on this thread. */
 void placement_client_free(struct placement_client *client);
 

@@ -1,6 +1,6 @@
-/* The object behind placement_client.h, shared by its files: members and registration
- * (placement_client.c, placement_cursor.c), joins and changes of the members
- * (placement_members.c), heartbeats (placement_heartbeat.c), timestamps (placement_oracle.c), range
+/* The object behind placement_client.h, shared by its files: members (placement_client.c,
+ * placement_cursor.c), joins and changes of the members (placement_members.c), registration
+ * (placement_node.c), heartbeats (placement_heartbeat.c), timestamps (placement_oracle.c), range
  * map and status (placement_queries.c). */
 #ifndef FLOTILLA_RPC_PLACEMENT_CLIENT_INTERNAL_H
 #define FLOTILLA_RPC_PLACEMENT_CLIENT_INTERNAL_H
@@ -120,6 +120,8 @@ struct placement_client {
     struct prng prng;
     bool closing;
 
+    /* Frees registration, heartbeats and oracle, when the members are gone. NULL: it has none. */
+    void (*node_done)(struct placement_client *client);
     struct placement_identity identity;
     uint64_t incarnation;
     char *advertise, *version, *name, *labels;

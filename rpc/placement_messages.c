@@ -63,17 +63,6 @@ Flotilla__V1__PlacementOutcome *placement_outcome_to_proto(struct arena *arena, 
     return outcome;
 }
 
-Flotilla__V1__PlacementOutcome *placement_outcome_of(struct arena *arena,
-                                                     const struct placement_driver *driver,
-                                                     enum status status, struct slice text,
-                                                     uint32_t retry_after_ms) {
-    Flotilla__V1__PlacementOutcome *outcome =
-        placement_outcome_to_proto(arena, status, text, retry_after_ms);
-    if (status == STATUS_NOT_LEADER)
-        outcome->leader = placement_text(arena, placement_driver_leader_address(driver));
-    return outcome;
-}
-
 #define SAME_ROLE(name)                                                        \
     _Static_assert((int)PLACEMENT_##name == (int)RANGE_##name &&               \
                        (int)PLACEMENT_##name ==                                \

@@ -55,6 +55,17 @@ static ProtobufCMessage *unpack(struct placement_service *service, struct rpc_ca
     return message;
 }
 
+Flotilla__V1__PlacementOutcome *placement_outcome_of(struct arena *arena,
+                                                     const struct placement_driver *driver,
+                                                     enum status status, struct slice text,
+                                                     uint32_t retry_after_ms) {
+    Flotilla__V1__PlacementOutcome *outcome =
+        placement_outcome_to_proto(arena, status, text, retry_after_ms);
+    if (status == STATUS_NOT_LEADER)
+        outcome->leader = placement_text(arena, placement_driver_leader_address(driver));
+    return outcome;
+}
+
 /* ---- registration ---- */
 
 static void audit_wrong_certificate(const struct rpc_call *call, struct slice text) {

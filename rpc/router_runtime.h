@@ -1,6 +1,6 @@
 /* A router on a loop with everything it needs: its connections to the nodes and to placement. What
  * `flotilla router` serves from, what a node serves clients from beside its store, and what a
- * program uses that skips the hop (`flotilla admin`).
+ * program uses that skips the hop (`flotilla admin`, libflotilla).
  * Threads: the loop thread. */
 #ifndef FLOTILLA_CMD_ROUTER_RUNTIME_H
 #define FLOTILLA_CMD_ROUTER_RUNTIME_H
@@ -37,6 +37,7 @@ void router_runtime_free(struct router_runtime *runtime);
 struct router *router_runtime_router(struct router_runtime *runtime);
 /* Appends why no range map has ever come; nothing when one has. */
 void router_runtime_explain_unmapped(const struct router_runtime *runtime, struct buf *reason);
+bool router_runtime_mapped(const struct router_runtime *runtime); /* a range map has come */
 /* For a request that ended with `code` and `text`. If it failed because no range map has ever come,
  * replaces `text` by the cause. Returns `code`, or DENIED if placement refuses this user. */
 enum router_code router_runtime_explain(const struct router_runtime *runtime, enum router_code code,

@@ -1,10 +1,9 @@
-#include "cmd/router_runtime.h"
+#include "rpc/router_runtime_internal.h"
 
 #include <inttypes.h>
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "range/orphans.h"
 #include "range/router/record_gc.h"
 #include "rpc/node_client.h"
 #include "rpc/placement_client.h"
@@ -14,30 +13,6 @@
 /* Pause between questions for the first map, doubling. */
 #define FIRST_MAP_PAUSE_US_MIN 50000u
 #define FIRST_MAP_PAUSE_US_MAX 1000000u
-
-struct router_runtime {
-    struct rpc_loop *loop;
-    struct router_runtime_config config;
-    struct placement_client *placement;
-    bool owns_placement;
-    struct rpc_node_client *nodes;
-    struct router *router;
-    uint64_t complained_us;
-    bool mapped;                  /* a map with ranges has been seen */
-    struct rpc_timer first_timer; /* asks for the first map again */
-    uint64_t first_pause_us;
-    struct buf failure; /* why the last request for the map failed; empty: it did not */
-    bool denied;        /* that failure was placement's refusal of this user */
-    /* Everything that the router knows is at least as new as this version of the map. 0: none. */
-    uint64_t known_version;
-    bool news_asked;
-    uint64_t news_version; /* that the news under way lead to; 0: no page of them came yet */
-    /* ---- beside a store ---- */
-    struct range_store *store;
-    struct range_orphan_sweep sweep;
-    struct rpc_timer sweep_timer;
-    struct router_record_gc *record_gc;
-};
 
 static enum status send(void *ctx, uint64_t node_id, struct slice frame) {
     struct router_runtime *runtime = ctx;
@@ -164,18 +139,21 @@ static void first_map_came(void *ctx, enum status status, struct slice text,
         runtime->first_pause_us = FIRST_MAP_PAUSE_US_MAX;
 }
 
-static void ask_first_map(struct rpc_timer *timer) {
-    struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, first_timer);
+void router_runtime_ask_first_map(struct router_runtime *runtime) {
     static const struct placement_ranges_query first_page;
     if (!runtime->mapped)
         placement_client_ranges(runtime->placement, &first_page, first_map_came, runtime);
+}
+
+static void first_timer_fired(struct rpc_timer *timer) {
+    router_runtime_ask_first_map(CONTAINER_OF(timer, struct router_runtime, first_timer));
 }
 
 enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtime_config *config,
                                struct buf *error, struct router_runtime **ret_runtime) {
     struct placement_client *placement = config->client;
     if (!placement) {
-        enum status status = placement_client_new(
+        enum status status = placement_client_new_for_queries(
             &(struct placement_client_config){.loop = loop, .addresses = config->placement}, error,
             &placement);
         if (status != STATUS_OK) return status;
@@ -189,39 +167,11 @@ enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtim
     struct router_io io = {.ctx = runtime, .send = send, .refresh = refresh};
     runtime->router = router_new(&runtime->config.router, &io);
     rpc_node_client_set_router(runtime->nodes, runtime->router);
-    runtime->first_timer.fire = ask_first_map;
+    runtime->first_timer.fire = first_timer_fired;
     runtime->first_pause_us = FIRST_MAP_PAUSE_US_MIN;
-    if (!config->beside_store) ask_first_map(&runtime->first_timer);
+    if (!config->beside_store) router_runtime_ask_first_map(runtime);
     *ret_runtime = runtime;
     return STATUS_OK;
-}
-
-static void sweep_orphans(struct rpc_timer *timer) {
-    struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, sweep_timer);
-    uint64_t now_us = rpc_loop_now_us(runtime->loop);
-    struct buf locks = {0};
-    range_orphans_sweep(runtime->store, &runtime->sweep, &locks);
-    router_resolve_locks(runtime->router, slice_from_buf(&locks), now_us);
-    buf_done(&locks);
-    if (runtime->mapped) router_record_gc_tick(runtime->record_gc, now_us);
-    rpc_timer_start(runtime->loop, timer, now_us + RANGE_ORPHAN_SWEEP_US);
-}
-
-void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
-                              struct range_store *store, struct storage_engine *engine) {
-    rpc_node_client_set_store(runtime->nodes, node_id, store);
-    router_set_near_node(runtime->router, node_id);
-    ask_first_map(&runtime->first_timer);
-    runtime->store = store;
-    runtime->record_gc = router_record_gc_new(runtime->router, engine, TXN_REQUEST_WINDOW_MS);
-    runtime->sweep_timer.fire = sweep_orphans;
-    sweep_orphans(&runtime->sweep_timer);
-}
-
-void router_runtime_unset_store(struct router_runtime *runtime) {
-    if (!runtime) return;
-    rpc_timer_stop(runtime->loop, &runtime->sweep_timer);
-    rpc_node_client_unset_store(runtime->nodes);
 }
 
 void router_runtime_free(struct router_runtime *runtime) {
@@ -247,6 +197,10 @@ void router_runtime_explain_unmapped(const struct router_runtime *runtime, struc
         runtime->failure.len
             ? slice_from_buf(&runtime->failure)
             : SLICE_LITERAL("it has not answered yet, or waits for the cluster's first nodes"));
+}
+
+bool router_runtime_mapped(const struct router_runtime *runtime) {
+    return runtime->mapped;
 }
 
 enum router_code router_runtime_explain(const struct router_runtime *runtime, enum router_code code,
