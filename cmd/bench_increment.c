@@ -55,19 +55,19 @@ static enum flotilla_code increment(struct flotilla_txn *txn, void *ctx) {
     const struct flotilla_bytes keys[] = {flotilla_text("increment/0"),
                                           flotilla_text("increment/1")};
     struct flotilla_row rows[] = {{.key = keys[0]}, {.key = keys[1]}};
-    enum flotilla_code code = flotilla_get_for_update(txn, rows, 2);
+    enum flotilla_code code = flotilla_txn_get_for_update(txn, rows, 2);
     for (int i = 0; i < 2 && code == FLOTILLA_OK; i++)
         client->written[i] = 1 + (rows[i].found ? strtoull(rows[i].value.data, NULL, 10) : 0);
     for (int i = 0; i < 2 && code == FLOTILLA_OK; i++) {
         char text[24];
         (void)snprintf(text, sizeof(text), "%" PRIu64, client->written[i]); /* it fits */
-        code = flotilla_put(txn, keys[i], flotilla_text(text));
+        code = flotilla_txn_put(txn, keys[i], flotilla_text(text));
     }
     return code;
 }
 
 static void *run_client(void *ctx) {
-    const struct flotilla_options options = {.timeout_ms = TIMEOUT_MS};
+    const struct flotilla_txn_options options = {.size = sizeof(options), .timeout_ms = TIMEOUT_MS};
     struct client *client = ctx;
     struct buf error = {0};
     struct flotilla *db = security_connect(client->router, &error);

@@ -8,51 +8,43 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/memory.h"
-#include "base/prng.h"
 #include "cmd/commands.h"
 #include "cmd/signals.h"
-#include "rpc/kv_client.h"
+#include "rpc/library/retry.h"
 
-/* An attempt takes a part of the time, so that an unknown outcome can still be settled. */
-#define ATTEMPTS_PLANNED 4u
-#define ATTEMPT_US_MIN 100000u
-#define PAUSE_US_MIN 20000u
-#define PAUSE_US_MAX 500000u
-#define PROBE_POLL_US 1000u
-#define PROBE_POLLS 1000u
+#define PROBE_US 1000000u
 
 struct kv_session {
     const struct config_table *table;
     const struct kv_options *options;
     struct rpc_loop *loop;
-    struct kv_client *client;
-    struct signals *signals;
-    struct rpc_timer turn_timer;
-    uint64_t deadline_us;
-    int output_errno;           /* of the first write to standard output that failed; 0: none */
-    bool answered, interrupted; /* interrupted: answered as well, so that the wait ends */
+    struct library_client *client;
+    int output_errno; /* of the first write to standard output that failed; 0: none */
+    bool answered;    /* ends kv_wait */
 };
 
 /* ---- the life of a command ---- */
 
+/* NULL: said why. */
+static struct library_client *client_new(const char *command, struct rpc_loop *loop,
+                                         const char *addresses) {
+    const struct library_route_config config = {.addresses = addresses, .fail_fast = true};
+    struct library_client *client = NULL;
+    struct buf error = {0};
+    if (library_client_new(loop, &config, &error, &client) != STATUS_OK)
+        common_complain(command, &error);
+    buf_done(&error);
+    return client;
+}
+
 static void signal_caught(void *ctx, uint32_t number) {
-    struct kv_session *session = ctx;
-    session->interrupted = session->answered = true;
+    const struct kv_session *session = ctx;
+    if (session->client) library_client_interrupt(session->client);
 }
 
-static void turn_timer_fired(struct rpc_timer *timer) {
-    /* The client sends at the end of this turn. */
-}
-
-/* Submits one request and waits; its deadline ends the wait. The client sends at the end of a turn:
- * the timer sees to it that there is one. */
-static void submit_and_wait(struct kv_session *session, const struct router_request *request,
-                            router_done_fn *done, void *ctx) {
-    session->answered = session->interrupted;
-    kv_client_submit(session->client, request, done, ctx);
-    rpc_timer_start(session->loop, &session->turn_timer, rpc_loop_now_us(session->loop));
-    (void)rpc_loop_run_until(session->loop, &session->answered, UINT64_MAX / 2);
+static int exit_code_of_failure(enum router_code code) {
+    if (code == ROUTER_INVALID || code == ROUTER_CROSS_RANGE) return CMD_USAGE;
+    return code == ROUTER_DENIED ? CMD_DENIED : CMD_UNAVAILABLE;
 }
 
 /* An answer that could not be written was not given: a full disk, or a reader that has left
@@ -70,37 +62,31 @@ int kv_main(const struct config_table *table, int argument_count, char **argumen
     int loaded = common_load(table, argument_count, arguments, target, &options->common);
     if (loaded != COMMON_GO_ON) return loaded;
     struct kv_session session = {.table = table, .options = options};
-    const struct kv_client_config config = {.address = options->router, .fail_fast = true};
-    session.turn_timer.fire = turn_timer_fired;
     session.loop = security_loop_new();
-    session.client = kv_client_new(session.loop, &config);
-    session.signals = signals_watch(session.loop, signal_caught, &session);
-    session.deadline_us = rpc_loop_now_us(session.loop) + options->timeout_ms * 1000;
-    int exit_code = check_output(&session, run(&session, target));
-    rpc_timer_stop(session.loop, &session.turn_timer);
-    signals_free(session.signals);
-    kv_client_free(session.client);
+    session.client = client_new(table->command, session.loop, options->router);
+    int exit_code = CMD_USAGE;
+    if (session.client) {
+        struct signals *signals = signals_watch(session.loop, signal_caught, &session);
+        exit_code = check_output(&session, run(&session, target));
+        signals_free(signals);
+    }
+    library_client_free(session.client);
+    session.client = NULL; /* the loop's last turns may still tell of a signal */
     rpc_loop_free(session.loop);
     config_free_values(table, target);
     return exit_code;
 }
 
 int kv_probe_router(const char *command, const char *addresses) {
-    const struct kv_client_config config = {.address = addresses, .fail_fast = true};
     struct rpc_loop *loop = security_loop_new();
-    struct kv_client *probe = kv_client_new(loop, &config);
-    const bool never = false;
-    for (uint32_t i = 0; i < PROBE_POLLS; i++) {
-        if (kv_client_connected(probe) || kv_client_failure(probe).len > 0) break;
-        (void)rpc_loop_run_until(loop, &never, PROBE_POLL_US); /* it is false */
-    }
-    struct slice failure = kv_client_failure(probe);
-    if (failure.len > 0)
-        common_complain_text(command, "%.*s", (int)failure.len, (const char *)failure.data);
-    int exit_code = kv_client_denied(probe) ? CMD_DENIED : CMD_UNAVAILABLE;
-    kv_client_free(probe);
+    struct library_client *probe = client_new(command, loop, addresses);
+    struct buf why = {0};
+    enum router_code code = probe ? library_client_probe(probe, PROBE_US, &why) : ROUTER_INVALID;
+    if (why.len > 0) common_complain(command, &why);
+    buf_done(&why);
+    library_client_free(probe);
     rpc_loop_free(loop);
-    return failure.len == 0 ? CMD_OK : exit_code;
+    return code == ROUTER_OK ? CMD_OK : exit_code_of_failure(code);
 }
 
 struct rpc_loop *kv_loop(struct kv_session *session) {
@@ -108,8 +94,9 @@ struct rpc_loop *kv_loop(struct kv_session *session) {
 }
 
 void kv_wait(struct kv_session *session) {
-    session->answered = session->interrupted;
-    (void)rpc_loop_run_until(session->loop, &session->answered, UINT64_MAX / 2);
+    session->answered = false;
+    /* Who is interrupted is done waiting, too. */
+    (void)library_client_wait(session->client, &session->answered, LIBRARY_FOR_EVER_US);
 }
 
 void kv_answered(struct kv_session *session) {
@@ -229,7 +216,8 @@ void kv_print_json_take(struct kv_session *session, cJSON *object) {
 
 struct read_ctx {
     struct kv_session *session;
-    router_done_fn *done;
+    router_done_fn *done;                                      /* of kv_read */
+    bool (*page)(void *ctx, const struct router_reply *reply); /* of kv_scan */
     void *ctx;
     int exit_code;
 };
@@ -238,21 +226,23 @@ static void complain(const struct kv_session *session, struct slice text) {
     common_complain_text(session->table->command, "%.*s", (int)text.len, (const char *)text.data);
 }
 
-static int exit_code_of_failure(enum router_code code) {
-    if (code == ROUTER_INVALID || code == ROUTER_CROSS_RANGE) return CMD_USAGE;
-    return code == ROUTER_DENIED ? CMD_DENIED : CMD_UNAVAILABLE;
+/* False: said why. */
+static bool is_answer(struct read_ctx *read, const struct router_reply *reply) {
+    if (reply->code == ROUTER_OK) return true;
+    bool interrupted = library_client_interrupted(read->session->client);
+    complain(read->session, interrupted ? SLICE_LITERAL("interrupted") : reply->text);
+    read->exit_code = exit_code_of_failure(reply->code);
+    return false;
 }
 
 static void read_done(void *ctx, const struct router_reply *reply) {
     struct read_ctx *read = ctx;
-    read->session->answered = true;
-    if (reply->code == ROUTER_OK) {
-        read->done(read->ctx, reply);
-        return;
-    }
-    if (read->session->interrupted) return; /* the client's end; it is said below */
-    read->exit_code = exit_code_of_failure(reply->code);
-    complain(read->session, reply->text);
+    if (is_answer(read, reply)) read->done(read->ctx, reply);
+}
+
+static bool page_done(void *ctx, const struct router_reply *reply) {
+    struct read_ctx *read = ctx;
+    return is_answer(read, reply) && read->page(read->ctx, reply);
 }
 
 bool kv_parse_priority(const char *command, const char *text, enum txn_priority *ret_priority) {
@@ -302,21 +292,34 @@ static bool parse_max_age(const struct kv_session *session, uint64_t *ret_ms) {
     return false;
 }
 
-int kv_read(struct kv_session *session, struct router_request *request, router_done_fn *done,
-            void *ctx) {
-    struct read_ctx read = {.session = session, .done = done, .ctx = ctx, .exit_code = CMD_OK};
-    if (!parse_max_age(session, &request->max_age_ms)) return CMD_USAGE;
-    request->deadline_us = rpc_loop_now_us(session->loop) + session->options->timeout_ms * 1000;
+/* False: said what is wrong. */
+static bool set_read_mode(const struct kv_session *session, struct router_request *request) {
     if (request->at > 0)
         request->read_mode = RANGE_READ_AT;
     else
         request->read_mode = session->options->stale ? RANGE_READ_STALE : RANGE_READ_LINEARIZABLE;
-    submit_and_wait(session, request, read_done, &read);
-    if (!session->interrupted) return read.exit_code;
-    kv_client_free(session->client); /* `read` is on this stack: no answer after this */
-    session->client = NULL;
-    common_complain_text(session->table->command, "interrupted");
-    return CMD_UNAVAILABLE;
+    return parse_max_age(session, &request->max_age_ms);
+}
+
+int kv_read(struct kv_session *session, struct router_request *request, router_done_fn *done,
+            void *ctx) {
+    struct read_ctx read = {.session = session, .done = done, .ctx = ctx, .exit_code = CMD_OK};
+    if (!set_read_mode(session, request)) return CMD_USAGE;
+    library_read(session->client, request, session->options->timeout_ms * 1000, read_done, &read);
+    return read.exit_code;
+}
+
+int kv_scan(struct kv_session *session, struct router_request *request, uint64_t row_limit,
+            bool (*page)(void *ctx, const struct router_reply *reply), void *ctx) {
+    struct read_ctx read = {.session = session, .page = page, .ctx = ctx, .exit_code = CMD_OK};
+    if (!set_read_mode(session, request)) return CMD_USAGE;
+    const struct library_scan scan = {.request = *request,
+                                      .row_limit = row_limit,
+                                      .timeout_us = session->options->timeout_ms * 1000,
+                                      .page = page_done,
+                                      .ctx = &read};
+    library_scan(session->client, &scan);
+    return read.exit_code;
 }
 
 /* ---- writes ---- */
@@ -325,10 +328,6 @@ struct write_ctx {
     struct kv_session *session;
     struct txn_command *command;
     const char *request_id;
-    enum router_code code; /* of the last attempt */
-    struct buf text;       /* of the last attempt */
-    uint32_t retry_after_us;
-    bool unknown; /* an attempt may have been done */
     int exit_code;
 };
 
@@ -343,15 +342,6 @@ static const char *const refusal_names[] = {
     [TXN_REFUSED_WORK] = "work",
     [TXN_REFUSED_TOO_OLD] = "too-old",
 };
-
-static struct slice part_key(const struct write_ctx *write, const struct txn_outcome *outcome) {
-    const struct txn_command *command = write->command;
-    if (outcome->result == TXN_REFUSED_REQUEST_ID_REUSED) return SLICE_EMPTY;
-    if (outcome->result == TXN_REFUSED_GUARD || outcome->result == TXN_REFUSED_TOO_OLD)
-        return outcome->index < command->guard_count ? command->guards[outcome->index].key
-                                                     : SLICE_EMPTY;
-    return outcome->index < command->op_count ? command->ops[outcome->index].key : SLICE_EMPTY;
-}
 
 /* What `flotilla txn --status` asks for. */
 static void add_identity(cJSON *object, const struct write_ctx *write) {
@@ -373,7 +363,8 @@ static void print_outcome_json(const struct write_ctx *write, const struct txn_o
         json_add_text(object, "refusal", refusal_names[outcome->result]);
         json_add_text(object, "text", txn_result_text(outcome->result));
         json_add_u64(object, "index", outcome->index);
-        json_add_bytes(object, "key", part_key(write, outcome), write->session->options->hex);
+        json_add_bytes(object, "key", library_refused_key(write->command, outcome),
+                       write->session->options->hex);
         if (outcome->result == TXN_REFUSED_BOUND) json_add_i64(object, "number", outcome->number);
     }
     json_add_bool(object, "replayed", outcome->replayed);
@@ -403,7 +394,7 @@ static void print_outcome(const struct write_ctx *write, const struct txn_outcom
         (void)kv_print_take(write->session, &out); /* kv_main tells */
         return;
     }
-    struct slice key = part_key(write, outcome);
+    struct slice key = library_refused_key(write->command, outcome);
     buf_printf(&out, "refused%s, nothing was changed: ", before);
     if (key.len > 0) {
         kv_append_word(&out, key, write->session->options->hex);
@@ -417,73 +408,22 @@ static void print_outcome(const struct write_ctx *write, const struct txn_outcom
     buf_done(&out);
 }
 
-static void write_done(void *ctx, const struct router_reply *reply) {
-    struct write_ctx *write = ctx;
-    if (write->session->interrupted) return; /* the client's end */
-    write->session->answered = true;
-    write->code = reply->code;
-    write->retry_after_us = reply->retry_after_us;
-    buf_assign(&write->text, reply->text);
-    if (reply->code == ROUTER_UNKNOWN) write->unknown = true;
-    if (reply->code != ROUTER_OK || !reply->outcome) return;
-    write->exit_code = reply->outcome->result == TXN_DONE ? CMD_OK : CMD_FAILED;
+static int say_decided(const struct write_ctx *write, const struct txn_outcome *outcome) {
     if (write->session->options->json)
-        print_outcome_json(write, reply->outcome);
+        print_outcome_json(write, outcome);
     else
-        print_outcome(write, reply->outcome);
+        print_outcome(write, outcome);
+    return outcome->result == TXN_DONE ? CMD_OK : CMD_FAILED;
 }
 
-static void attempt(struct write_ctx *write) {
+static int say_undecided(const struct write_ctx *write, enum router_code code, const char *why) {
     struct kv_session *session = write->session;
-    uint64_t now_us = rpc_loop_now_us(session->loop);
-    uint64_t part_us = session->options->timeout_ms * 1000 / ATTEMPTS_PLANNED;
-    if (part_us < ATTEMPT_US_MIN) part_us = ATTEMPT_US_MIN;
-    struct router_request request = {
-        .op = ROUTER_WRITE, .command = write->command, .priority = session->options->priority};
-    request.deadline_us =
-        now_us + part_us < session->deadline_us ? now_us + part_us : session->deadline_us;
-    submit_and_wait(session, &request, write_done, write);
-}
-
-/* May another attempt bring a decision? A router that nobody answers at is a wrong address, unless
- * one was there before. */
-static bool goes_on(const struct write_ctx *write) {
-    const struct kv_session *session = write->session;
-    if (session->interrupted || rpc_loop_now_us(session->loop) >= session->deadline_us)
-        return false;
-    switch (write->code) {
-    case ROUTER_OK:
-    case ROUTER_INVALID:
-    case ROUTER_CROSS_RANGE:
-    case ROUTER_DENIED:
-        return false;
-    case ROUTER_UNAVAILABLE:
-        return write->unknown || kv_client_failure(session->client).len == 0;
-    case ROUTER_BUSY:
-    case ROUTER_TIMEOUT:
-    case ROUTER_UNKNOWN:
-        return true;
-    }
-    return false;
-}
-
-static void pause_before_next(struct write_ctx *write, uint64_t *pause_us) {
-    struct kv_session *session = write->session;
-    uint64_t wait_us = write->retry_after_us > *pause_us ? write->retry_after_us : *pause_us;
-    session->answered = session->interrupted; /* a signal ends the pause */
-    (void)rpc_loop_run_until(session->loop, &session->answered, wait_us);
-    *pause_us = *pause_us * 2 < PAUSE_US_MAX ? *pause_us * 2 : PAUSE_US_MAX;
-}
-
-static int say_undecided(const struct write_ctx *write) {
-    struct kv_session *session = write->session;
-    const char *why = session->interrupted ? "interrupted" : (const char *)write->text.data;
     /* An id that was given is that of an earlier attempt, as far as anybody here knows. */
-    bool unknown = write->unknown || session->options->request_id[0];
+    bool unknown = code == ROUTER_UNKNOWN || session->options->request_id[0];
     if (session->options->json) {
         cJSON *object = json_object();
         json_add_text(object, "outcome", unknown ? "unknown" : "not-done");
-        json_add_text(object, "text", why ? why : "");
+        json_add_text(object, "text", why);
         add_identity(object, write);
         kv_print_json_take(write->session, object);
     }
@@ -495,18 +435,31 @@ static int say_undecided(const struct write_ctx *write) {
         return CMD_UNKNOWN;
     }
     common_complain_text(session->table->command, "not done: %s", why);
-    return exit_code_of_failure(write->code);
+    return exit_code_of_failure(code);
+}
+
+static void write_done(void *ctx, const struct router_reply *reply) {
+    struct write_ctx *write = ctx;
+    if (reply->code == ROUTER_OK) {
+        write->exit_code = say_decided(write, reply->outcome);
+        return;
+    }
+    struct buf why = buf_from_slice(reply->text);
+    buf_append_byte(&why, 0);
+    write->exit_code = say_undecided(write, reply->code, (const char *)why.data);
+    buf_done(&why);
+}
+
+static void say_asks_again(void *ctx) {
+    const struct write_ctx *write = ctx;
+    fprintf(stderr, "no answer yet; asking again with request id %s\n", write->request_id);
 }
 
 int kv_write(struct kv_session *session, struct txn_command *command) {
-    char fresh[40];
+    const struct library_request_id fresh = library_request_id_new();
     const char *given = session->options->request_id;
-    snprintf(fresh, sizeof(fresh), "%016" PRIx64 "%016" PRIx64, prng_seed_from_system(),
-             prng_seed_from_system());
-    struct write_ctx write = {.session = session,
-                              .command = command,
-                              .request_id = given[0] ? given : fresh,
-                              .exit_code = CMD_UNKNOWN};
+    struct write_ctx write = {
+        .session = session, .command = command, .request_id = given[0] ? given : fresh.text};
     command->request_id = slice_from_text(write.request_id);
     struct buf problem = {0};
     if (txn_command_check(command, &problem) != STATUS_OK) {
@@ -514,21 +467,12 @@ int kv_write(struct kv_session *session, struct txn_command *command) {
         buf_done(&problem);
         return CMD_USAGE;
     }
-    uint64_t pause_us = PAUSE_US_MIN;
-    attempt(&write);
-    while (goes_on(&write)) {
-        if (write.code == ROUTER_UNKNOWN)
-            fprintf(stderr, "no answer yet; asking again with request id %s\n", write.request_id);
-        pause_before_next(&write, &pause_us);
-        if (!session->interrupted) attempt(&write);
-    }
-    if (session->interrupted) { /* what is under way may be done; `write` is on this stack */
-        write.unknown = write.unknown || kv_client_outstanding(session->client) > 0;
-        kv_client_free(session->client);
-        session->client = NULL;
-    }
-    buf_append_byte(&write.text, 0);
-    if (session->interrupted || write.code != ROUTER_OK) write.exit_code = say_undecided(&write);
-    buf_done(&write.text);
+    const struct library_write attempts = {.command = command,
+                                           .priority = session->options->priority,
+                                           .timeout_us = session->options->timeout_ms * 1000,
+                                           .done = write_done,
+                                           .asks_again = say_asks_again,
+                                           .ctx = &write};
+    library_write(session->client, &attempts);
     return write.exit_code;
 }

@@ -1,14 +1,9 @@
-/* What `flotilla get`, `put`, `delete`, `scan` and `write` share: a client on a loop, one request
- * at a time, bytes from the command line and to the terminal, and what the exit code says.
+/* What `flotilla get`, `put`, `delete`, `scan` and `write` share: the client of libflotilla
+ * (rpc/library/retry.h), bytes from the command line and to the terminal, and what the exit code
+ * says.
  *
- * A write is sent with a request id, and sent again with the same one until it is decided:
- *
- *   sent ──▶ done, refused                    decided
- *     │ ▲
- *     ▼ │ unknown; busy; not in time           again, after a pause, until --timeout-ms
- *
- * When the time is over: "nothing was changed" if every attempt was answered so, else unknown, with
- * the id and how to go on. */
+ * A write is sent again under its request id until it is decided, or --timeout-ms is over. Then it
+ * is "not done" if every attempt was answered so, else unknown, with the id and how to go on. */
 #ifndef FLOTILLA_CMD_KV_H
 #define FLOTILLA_CMD_KV_H
 
@@ -92,6 +87,9 @@ bool kv_parse_priority(const char *command, const char *text, enum txn_priority 
  * OK, or said why. */
 int kv_read(struct kv_session *session, struct router_request *request, router_done_fn *done,
             void *ctx);
+/* The same for a scan of up to `row_limit` rows (0: all), page by page. `page` false: no more. */
+int kv_scan(struct kv_session *session, struct router_request *request, uint64_t row_limit,
+            bool (*page)(void *ctx, const struct router_reply *reply), void *ctx);
 /* For commands that hear of more than one answer. */
 struct rpc_loop *kv_loop(struct kv_session *session);
 /* Runs until kv_answered was called, or the command interrupted. */

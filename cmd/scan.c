@@ -5,10 +5,6 @@
 #include "cmd/commands.h"
 #include "cmd/kv.h"
 
-/* The first page may have to be read twice. The others are about what a node reads in one turn. */
-#define FIRST_PAGE_ROWS 1000u
-#define PAGE_ROWS 4000u
-
 struct scan_options {
     struct kv_options kv;
     char *prefix;
@@ -54,7 +50,7 @@ static const struct config_table scan_table = {
 struct scan {
     struct kv_session *session;
     const struct scan_options *options;
-    struct buf start, end; /* of what is still to be read */
+    struct buf start, end;
     uint64_t rows;
     bool more;
     bool cut_off; /* nobody takes the rows */
@@ -79,38 +75,28 @@ static void append_row(const struct scan *scan, const struct range_row *row, str
     buf_append_byte(out, '\n');
 }
 
-static void page_done(void *ctx, const struct router_reply *reply) {
+static bool page_done(void *ctx, const struct router_reply *reply) {
     struct scan *scan = ctx;
-    const struct scan_options *options = scan->options;
     struct buf out = {0};
     for (uint32_t i = 0; i < reply->row_count; i++)
         append_row(scan, &reply->rows[i], &out);
     scan->cut_off = !kv_print_take(scan->session, &out);
     scan->rows += reply->row_count;
     scan->more = reply->more;
-    if (!options->kv.stale) scan->at = reply->as_of; /* the next pages are of the same moment */
-    if (reply->more) buf_assign(scan->options->reverse ? &scan->end : &scan->start, reply->resume);
+    return !scan->cut_off;
 }
 
 static int read_pages(struct scan *scan) {
-    int exit_code = CMD_OK;
-    uint64_t limit = scan->options->limit ? scan->options->limit : UINT64_MAX;
-    scan->more = true;
-    while (exit_code == CMD_OK && scan->more && scan->rows < limit && !scan->cut_off) {
-        uint64_t left = limit - scan->rows;
-        uint32_t page_rows = scan->rows == 0 ? FIRST_PAGE_ROWS : PAGE_ROWS;
-        struct router_request request = {
-            .op = ROUTER_SCAN,
-            .at = scan->at,
-            .per_range = scan->options->per_range,
-            .start = slice_from_buf(&scan->start),
-            .end = slice_from_buf(&scan->end),
-            .reverse = scan->options->reverse,
-            .keys_only = scan->options->keys_only,
-            .row_limit = left < page_rows ? (uint32_t)left : page_rows,
-        };
-        exit_code = kv_read(scan->session, &request, page_done, scan);
-    }
+    struct router_request request = {
+        .op = ROUTER_SCAN,
+        .at = scan->at,
+        .per_range = scan->options->per_range,
+        .start = slice_from_buf(&scan->start),
+        .end = slice_from_buf(&scan->end),
+        .reverse = scan->options->reverse,
+        .keys_only = scan->options->keys_only,
+    };
+    int exit_code = kv_scan(scan->session, &request, scan->options->limit, page_done, scan);
     if (exit_code == CMD_OK && scan->more && !scan->cut_off)
         fprintf(stderr, "%" PRIu64 " rows; there are more\n", scan->rows);
     return exit_code;

@@ -189,7 +189,8 @@ struct rpc_loop *security_loop_new(void) {
 }
 
 struct flotilla *security_connect(const char *addresses, struct buf *error) {
-    const struct flotilla_config config = {.addresses = addresses,
+    const struct flotilla_config config = {.size = sizeof(config),
+                                           .addresses = addresses,
                                            .certs_dir = (const char *)applied.certs_dir.data,
                                            .insecure = applied.insecure,
                                            .user = (const char *)applied.user.data,

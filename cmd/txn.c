@@ -116,7 +116,7 @@ static int say_outcome(const struct shell *shell, enum flotilla_code code) {
 
 /* ---- statements ---- */
 
-static void print_row(void *ctx, const struct flotilla_row *row) {
+static bool print_row(void *ctx, const struct flotilla_row *row) {
     const struct shell *shell = ctx;
     struct buf out = {0};
     kv_append_word(&out, slice_make(row->key.data, row->key.len), shell->options->hex);
@@ -124,6 +124,7 @@ static void print_row(void *ctx, const struct flotilla_row *row) {
     kv_append_word(&out, slice_make(row->value.data, row->value.len), shell->options->hex);
     printf("%.*s\n", (int)out.len, (const char *)out.data);
     buf_done(&out);
+    return true;
 }
 
 static int get(struct shell *shell, struct write_parts *parts, bool for_update) {
@@ -131,8 +132,8 @@ static int get(struct shell *shell, struct write_parts *parts, bool for_update) 
     struct flotilla_row *rows = ARENA_NEW_ARRAY(&parts->arena, struct flotilla_row, count + 1);
     for (uint32_t i = 0; i < count; i++)
         rows[i].key = bytes_of(parts->command.ops[i].key);
-    enum flotilla_code code = for_update ? flotilla_get_for_update(shell->txn, rows, count)
-                                         : flotilla_get(shell->txn, rows, count);
+    enum flotilla_code code = for_update ? flotilla_txn_get_for_update(shell->txn, rows, count)
+                                         : flotilla_txn_get(shell->txn, rows, count);
     for (uint32_t i = 0; code == FLOTILLA_OK && i < count; i++)
         print_row(shell, &rows[i]);
     return check(shell, code);
@@ -148,16 +149,16 @@ static int scan(struct shell *shell, const struct txn_command *keys) {
     if (keys->op_count > 2) return refuse(shell, "write scan [START [END]]");
     if (keys->op_count > 0) interval.start = bytes_of(keys->ops[0].key);
     if (keys->op_count > 1) interval.end = bytes_of(keys->ops[1].key);
-    return check(shell, flotilla_scan(shell->txn, &interval, print_row, shell));
+    return check(shell, flotilla_txn_scan(shell->txn, &interval, print_row, shell));
 }
 
 static enum flotilla_code write_op(struct flotilla_txn *txn, const struct txn_op *op) {
     const struct flotilla_bounds bounds = {op->minimum, op->maximum};
     struct flotilla_bytes key = bytes_of(op->key), value = bytes_of(op->value);
-    if (op->kind == TXN_OP_ADD) return flotilla_add(txn, key, op->delta, &bounds);
-    if (op->kind == TXN_OP_DELETE) return flotilla_delete(txn, key);
-    return op->kind == TXN_OP_PUT ? flotilla_put(txn, key, value)
-                                  : flotilla_insert(txn, key, value);
+    if (op->kind == TXN_OP_ADD) return flotilla_txn_add(txn, key, op->delta, &bounds);
+    if (op->kind == TXN_OP_DELETE) return flotilla_txn_delete(txn, key);
+    return op->kind == TXN_OP_PUT ? flotilla_txn_put(txn, key, value)
+                                  : flotilla_txn_insert(txn, key, value);
 }
 
 static bool is(const char *word, const char *name) {
@@ -173,13 +174,13 @@ static int control(struct shell *shell, const char *word) {
     if (is(word, "savepoint")) {
         if (shell->savepoint_count == SAVEPOINTS_MAX)
             return refuse(shell, "there may be 100 savepoints at a time");
-        shell->savepoints[shell->savepoint_count++] = flotilla_savepoint(shell->txn);
+        shell->savepoints[shell->savepoint_count++] = flotilla_txn_savepoint(shell->txn);
         return GO_ON;
     }
     if (!is(word, "undo")) return refuse(shell, "the statements are " STATEMENTS);
     if (shell->savepoint_count == 0) return refuse(shell, "undo needs a savepoint before it");
-    return check(shell,
-                 flotilla_roll_back_to(shell->txn, shell->savepoints[--shell->savepoint_count]));
+    return check(
+        shell, flotilla_txn_roll_back_to(shell->txn, shell->savepoints[--shell->savepoint_count]));
 }
 
 static int run_statement(struct shell *shell, char *line, size_t len) {
@@ -213,13 +214,14 @@ static int run_transaction(struct shell *shell) {
     if (!kv_parse_priority("txn", given->priority, &priority)) return CMD_USAGE;
     int probed = kv_probe_router("txn", given->router);
     if (probed != CMD_OK) return probed;
-    const struct flotilla_options options = {.request_id = flotilla_text(given->request_id),
-                                             .timeout_ms = (uint32_t)given->deadline_ms,
-                                             .step_timeout_ms = (uint32_t)given->timeout_ms,
-                                             .snapshot_isolation = given->snapshot_isolation,
-                                             .priority = (enum flotilla_priority)priority,
-                                             .read_only = given->read_only,
-                                             .at = given->at};
+    const struct flotilla_txn_options options = {.size = sizeof(options),
+                                                 .request_id = flotilla_text(given->request_id),
+                                                 .timeout_ms = (uint32_t)given->deadline_ms,
+                                                 .step_timeout_ms = (uint32_t)given->timeout_ms,
+                                                 .snapshot_isolation = given->snapshot_isolation,
+                                                 .priority = (enum flotilla_priority)priority,
+                                                 .read_only = given->read_only,
+                                                 .at = given->at};
     char *line = NULL;
     size_t cap = 0;
     ssize_t len;

@@ -1,1 +1,2 @@
 executable('transfer', 'transfer.c', dependencies: flotilla_dep)
+executable('reserve', 'reserve.c', dependencies: flotilla_dep)

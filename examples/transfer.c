@@ -16,16 +16,16 @@ struct transfer {
 static enum flotilla_code move(struct flotilla_txn *txn, void *ctx) {
     struct transfer *transfer = ctx;
     struct flotilla_row from = {.key = flotilla_text(transfer->from)};
-    enum flotilla_code code = flotilla_get_for_update(txn, &from, 1);
+    enum flotilla_code code = flotilla_txn_get_for_update(txn, &from, 1);
     if (code != FLOTILLA_OK) return code;
     int64_t balance = from.found ? strtoll(from.value.data, NULL, 10) : 0;
     transfer->covered = balance >= transfer->amount;
     if (!transfer->covered) return FLOTILLA_OK;
     char rest[24];
     snprintf(rest, sizeof(rest), "%" PRId64, balance - transfer->amount);
-    code = flotilla_put(txn, from.key, flotilla_text(rest));
+    code = flotilla_txn_put(txn, from.key, flotilla_text(rest));
     if (code != FLOTILLA_OK) return code;
-    return flotilla_add(txn, flotilla_text(transfer->to), transfer->amount, NULL);
+    return flotilla_txn_add(txn, flotilla_text(transfer->to), transfer->amount, NULL);
 }
 
 int main(int argc, char **argv) {
@@ -34,8 +34,8 @@ int main(int argc, char **argv) {
         fprintf(stderr, "usage: transfer HOST:PORT FROM TO AMOUNT\n");
         return 2;
     }
-    const struct flotilla_config config = {.addresses = argv[1],
-                                           .certs_dir = getenv("FLOTILLA_CERTS_DIR")};
+    const struct flotilla_config config = {
+        .size = sizeof(config), .addresses = argv[1], .certs_dir = getenv("FLOTILLA_CERTS_DIR")};
     char error[FLOTILLA_ERROR_BYTES];
     struct flotilla *db = flotilla_connect(&config, error);
     if (!db) {
@@ -43,7 +43,7 @@ int main(int argc, char **argv) {
         return 2;
     }
     struct transfer transfer = {.from = argv[2], .to = argv[3], .amount = amount};
-    const struct flotilla_options options = {.timeout_ms = 60000};
+    const struct flotilla_txn_options options = {.size = sizeof(options), .timeout_ms = 60000};
     enum flotilla_code code = flotilla_run(db, &options, move, &transfer);
     const struct flotilla_report *report = flotilla_last(db);
     if (code == FLOTILLA_OK)

@@ -7,6 +7,8 @@
  * This saves work and decides nothing. But locks stay longer, so steps that remove locks do not
  * linger while there are signs that somebody may wait for them: reads, and conflicts. Every request
  * empties the list, so it is no longer than the number of requests that were under way. */
+#include "range/router/linger.h"
+
 #include "range/router/transaction.h"
 
 void router_linger_flush(struct router *router) {
@@ -17,6 +19,15 @@ void router_linger_flush(struct router *router) {
             CONTAINER_OF(link, struct router_transaction, in_linger);
         transaction->next_step(transaction);
     }
+}
+
+bool router_drain(struct router *router, uint64_t now_us) {
+    router_enter(router, now_us);
+    router_linger_flush(router);
+    router_settle(router);
+    LIST_FOR_EACH (link, &router->calls) /* the question of a watch that has ended holds nothing */
+        if (CONTAINER_OF(link, struct router_call, in_router)->op != ROUTER_WATCH) return false;
+    return router->transactions.count == 0;
 }
 
 void router_linger_suspend(struct router *router) {

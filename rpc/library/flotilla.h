@@ -1,9 +1,15 @@
-/* libflotilla: transactions for C programs. What they promise is in docs/transactions.md;
- * examples/transfer.c shows their use.
+/* libflotilla: the client of Flotilla for C programs. docs/library.md is its guide.
  *
- * Calls block. A connection and its transactions belong to the thread that opened it, and do not
- * survive a fork. A transaction lives in this process until it commits; no router holds it.
- * Arguments are copied. Running out of memory ends the process. */
+ * Threads. Calls block. A connection and its transactions are used by one thread at a time; only
+ * flotilla_interrupt may be called meanwhile. Connections are independent of each other. Callbacks
+ * run on the calling thread, and must not use the connection. A connection does not survive a fork.
+ *
+ * Ownership. Arguments are borrowed until the call returns. What a call hands out belongs to the
+ * library, and says how long it is valid. Running out of memory ends the process.
+ *
+ * Growth. A struct that begins with `size` may get more members: zero it, and set `size` to its
+ * sizeof. Zeros are the defaults, and so is NULL for options. The structs that the library hands
+ * out may grow at their end, and there may be more codes. All other structs stay as they are. */
 #ifndef FLOTILLA_H
 #define FLOTILLA_H
 
@@ -16,21 +22,25 @@ extern "C" {
 #endif
 
 struct flotilla;
+struct flotilla_command;
 struct flotilla_txn;
 
 enum flotilla_code {
     FLOTILLA_OK = 0,
-    FLOTILLA_UNKNOWN, /* it may be committed; run it again under its id, or ask flotilla_status */
-    /* ---- not committed; another attempt may succeed ---- */
+    FLOTILLA_UNKNOWN, /* it may be done; send it again under its id, or ask flotilla_status */
+    /* ---- not done; another attempt may succeed ---- */
     FLOTILLA_CONFLICT,
-    FLOTILLA_UNAVAILABLE, /* after a read, the transaction is still open */
-    /* ---- not committed ---- */
-    FLOTILLA_ABORTED, /* by the question for its status, which uses the request id up */
-    FLOTILLA_REFUSED, /* by an insert or an add, or for its request id */
-    FLOTILLA_DEADLINE,
+    FLOTILLA_UNAVAILABLE, /* after a transaction's read, the transaction is still open */
+    /* ---- not done ---- */
+    FLOTILLA_ABORTED,  /* by the question for its status, which uses the request id up */
+    FLOTILLA_REFUSED,  /* by a guard, an insert or an add, or for its request id */
+    FLOTILLA_DEADLINE, /* of a transaction or a watch */
     FLOTILLA_TOO_LARGE,
     FLOTILLA_INVALID,
-    FLOTILLA_DENIED, /* a permission is missing; after a plain read, the transaction is open */
+    FLOTILLA_DENIED, /* a permission is missing; after a read that locks nothing, it is still open
+                      */
+    FLOTILLA_INTERRUPTED,
+    FLOTILLA_COMPACTED, /* what a watch was to tell is forgotten by now */
 };
 
 struct flotilla_bytes {
@@ -38,45 +48,45 @@ struct flotilla_bytes {
     size_t len;
 };
 
+struct flotilla_bytes flotilla_text(const char *text); /* borrows */
+
 struct flotilla_row {
-    struct flotilla_bytes key, value; /* a zero byte follows a value that a get has found */
+    struct flotilla_bytes key, value; /* a zero byte follows the value of a get */
+    uint64_t version; /* of the write that set it. 0: none. UINT64_MAX: the transaction's own */
     bool found;
 };
 
-/* Of two transactions that want one lock, the one of lower priority gives way. */
+/* Borrows the rows of a scan in order. False: no more are wanted. */
+typedef bool flotilla_row_fn(void *ctx, const struct flotilla_row *row);
+
+struct flotilla_interval {
+    struct flotilla_bytes start, end; /* [start, end); empty end: no end */
+    bool prefix;                      /* the keys that begin with `start`; `end` is ignored */
+    bool reverse;                     /* of a scan: the last key first */
+    uint64_t row_limit;               /* of a scan; 0: all */
+};
+
+struct flotilla_bounds {
+    int64_t minimum, maximum; /* inclusive */
+};
+
+/* Of two writers that want one lock, the one of lower priority gives way. */
 enum flotilla_priority { FLOTILLA_PRIORITY_NORMAL, FLOTILLA_PRIORITY_LOW, FLOTILLA_PRIORITY_HIGH };
 
-/* Zeros, or NULL, are the defaults. */
-struct flotilla_options {
-    /* Up to 64 bytes; default: a random one. Of the attempts under one id, one commits at most. As
-     * a key it is the anchor: an id that begins like the keys that are written saves a range. */
-    struct flotilla_bytes request_id;
-    uint32_t timeout_ms;      /* of all; default and at most: 5 minutes */
-    uint32_t step_timeout_ms; /* of each request to the cluster; default: 5 s */
-    bool snapshot_isolation;  /* default: strict serializability */
-    bool read_only;
-    uint64_t at; /* read-only, as of this version; default: as of the first read */
-    enum flotilla_priority priority;
-};
-
-/* More about the last call that returned a code; valid until the next one on the connection. */
-struct flotilla_report {
-    const char *text;                         /* what went wrong, for people; "" when nothing did */
-    struct flotilla_bytes key;                /* CONFLICT, REFUSED */
-    uint64_t version;                         /* of a commit */
-    struct flotilla_bytes request_id, anchor; /* for flotilla_status */
-    uint32_t attempts;                        /* of flotilla_run */
-    bool replayed; /* the outcome is an earlier attempt's; this one has changed nothing */
-};
-
-struct flotilla_bytes flotilla_text(const char *text); /* borrows */
+/* ---- connections ---- */
 
 struct flotilla_config {
-    const char *addresses; /* "host:port" of routers or nodes, with commas */
+    size_t size;
+    /* One of the two, each "host:port" with commas. */
+    const char *addresses; /* of routers or nodes; the first that answers is used */
+    /* Of placement's members. The connection has a router of its own then, and talks to the nodes.
+     * With TLS that needs the permission monitor to read, and admin to write, lock or watch. */
+    const char *placement;
+    bool insecure;  /* permits plaintext to other addresses than loopback */
+    bool fail_fast; /* while nobody takes the connection, calls fail instead of waiting for it */
     /* TLS, with ca.crt, tls.crt and tls.key of this directory, which are reloaded when they change
      * (docs/security.md). NULL or "": plaintext. */
     const char *certs_dir;
-    bool insecure; /* permits plaintext to other addresses than loopback */
     /* Logs in by password, and again before the token ends; `certs_dir` then needs ca.crt only.
      * NULL or "": the certificate names the user. */
     const char *user, *password;
@@ -84,68 +94,209 @@ struct flotilla_config {
 
 #define FLOTILLA_ERROR_BYTES 512
 
-/* Logs in at once, and else connects when needed. NULL: the configuration cannot be used or the
- * login failed, and `error` says why. */
+/* Waits up to ten seconds for a login, and as long for placement's range map. Routers are connected
+ * to when needed. NULL: one of these failed, or the configuration is wrong; `error` says why. */
 struct flotilla *flotilla_connect(const struct flotilla_config *config,
                                   char error[FLOTILLA_ERROR_BYTES]);
-/* The same with nothing but addresses: plaintext, to loopback only. */
+/* The same with nothing but the addresses of routers: plaintext, to loopback only. */
 struct flotilla *flotilla_open(const char *addresses);
 void flotilla_close(struct flotilla *db); /* after its transactions are freed; NULL is fine */
+/* Ends the call that is under way, and all later ones: they return INTERRUPTED, or UNKNOWN where a
+ * write may be done. Any thread, until flotilla_close is called; not a signal handler. */
+void flotilla_interrupt(struct flotilla *db);
+
+/* The library logs to standard error from this level on: "debug", "info", "warn", "error", or
+ * "none", which is the default. Call it before the first connection. False: it is no level. */
+bool flotilla_set_log_level(const char *level);
+
+enum flotilla_refusal {
+    FLOTILLA_REFUSAL_NONE = 0,
+    FLOTILLA_REFUSAL_GUARD,
+    FLOTILLA_REFUSAL_EXISTS, /* the key of an insert */
+    FLOTILLA_REFUSAL_NOT_A_NUMBER,
+    FLOTILLA_REFUSAL_OVERFLOW,
+    FLOTILLA_REFUSAL_BOUND,
+    FLOTILLA_REFUSAL_REQUEST_ID_REUSED, /* for something else */
+    FLOTILLA_REFUSAL_OTHER,             /* see the text */
+};
+
+/* More about the last call that returned a code. It is valid until the next such call, and may be
+ * passed to that. A zero byte follows each of its texts and keys. */
+struct flotilla_report {
+    const char *text;          /* what went wrong, for people; "" when nothing did */
+    struct flotilla_bytes key; /* CONFLICT, REFUSED */
+    enum flotilla_refusal refusal;
+    /* Of a write or a commit. Of a read: as of when, if it is stale or at a timestamp. Of a watch:
+     * where the next one goes on. */
+    uint64_t version;
+    struct flotilla_bytes request_id, anchor; /* for flotilla_status */
+    uint32_t attempts;                        /* of flotilla_run */
+    bool replayed; /* the outcome is an earlier attempt's; this one has changed nothing */
+    /* Of flotilla_write. OK: the sum of each add but escrows. Beyond a bound: what the key holds.
+     */
+    const int64_t *numbers;
+    size_t number_count;
+};
+
 const struct flotilla_report *flotilla_last(const struct flotilla *db);
+
+/* ---- reads ---- */
+
+#define FLOTILLA_AT_NOW UINT64_MAX
+
+/* By default a read is linearizable, and a scan is of one moment. */
+struct flotilla_read_options {
+    size_t size;
+    uint32_t timeout_ms; /* of a get, and of each page of a scan; default: 10 s */
+    bool stale;          /* what any replica has; answered without a quorum, too */
+    bool keys_only;      /* a scan leaves out the values */
+    bool per_range;      /* a scan reads each range and page at its own instant */
+    uint64_t max_age_ms; /* stale: no older than that; default: any age */
+    uint64_t at;         /* as of this version, or FLOTILLA_AT_NOW, which the report names */
+};
+
+/* A key without a value is OK, and not `found`. The row is valid as long as the report. */
+enum flotilla_code flotilla_get(struct flotilla *db, struct flotilla_bytes key,
+                                const struct flotilla_read_options *options,
+                                struct flotilla_row *ret_row);
+/* After a failure, the rows that `each` has got are the first ones. */
+enum flotilla_code flotilla_scan(struct flotilla *db, const struct flotilla_interval *interval,
+                                 const struct flotilla_read_options *options, flotilla_row_fn *each,
+                                 void *ctx);
+
+/* ---- writes: each is sent again under its request id until it is decided ---- */
+
+struct flotilla_write_options {
+    size_t size;
+    uint32_t timeout_ms; /* of all attempts; default: 10 s */
+    enum flotilla_priority priority;
+    /* Up to 64 bytes; default: a random one. For 24 hours a write under one id is done once at
+     * most. A code other than OK and REFUSED says nothing about earlier calls with that id. */
+    struct flotilla_bytes request_id;
+};
+
+enum flotilla_code flotilla_put(struct flotilla *db, struct flotilla_bytes key,
+                                struct flotilla_bytes value,
+                                const struct flotilla_write_options *options);
+enum flotilla_code flotilla_delete(struct flotilla *db, struct flotilla_bytes key,
+                                   const struct flotilla_write_options *options);
+/* Checks all guards, then does all operations in their order, at one instant; or nothing. */
+enum flotilla_code flotilla_write(struct flotilla *db, const struct flotilla_command *command,
+                                  const struct flotilla_write_options *options);
+/* Of a write or transaction of the last 24 hours. OK: done. ABORTED: not, and it never will be.
+ * UNKNOWN: nobody could tell within the time. */
+enum flotilla_code flotilla_status(struct flotilla *db, struct flotilla_bytes request_id,
+                                   struct flotilla_bytes anchor, uint32_t timeout_ms);
+
+/* A command holds copies, and belongs to no connection. flotilla_write checks its limits. */
+struct flotilla_command *flotilla_command_new(void);
+void flotilla_command_free(struct flotilla_command *command); /* NULL is fine */
+
+void flotilla_command_if_exists(struct flotilla_command *command, struct flotilla_bytes key);
+void flotilla_command_if_absent(struct flotilla_command *command, struct flotilla_bytes key);
+void flotilla_command_if_equals(struct flotilla_command *command, struct flotilla_bytes key,
+                                struct flotilla_bytes value);
+/* The version of its row; 0: it has no value. */
+void flotilla_command_if_version(struct flotilla_command *command, struct flotilla_bytes key,
+                                 uint64_t version);
+/* Nothing was written in [start, end) after `version`. An empty end: to the key `start`. */
+void flotilla_command_if_unchanged(struct flotilla_command *command, struct flotilla_bytes start,
+                                   struct flotilla_bytes end, uint64_t version);
+
+void flotilla_command_put(struct flotilla_command *command, struct flotilla_bytes key,
+                          struct flotilla_bytes value);
+/* REFUSED if the key has a value. */
+void flotilla_command_insert(struct flotilla_command *command, struct flotilla_bytes key,
+                             struct flotilla_bytes value);
+void flotilla_command_delete(struct flotilla_command *command, struct flotilla_bytes key);
+/* Adds to decimal text; an absent key counts as 0. REFUSED outside the bounds (NULL: none). */
+void flotilla_command_add(struct flotilla_command *command, struct flotilla_bytes key,
+                          int64_t delta, const struct flotilla_bounds *bounds);
+/* The same without a sum in the report, so that writes over several ranges may share the key. */
+void flotilla_command_add_escrow(struct flotilla_command *command, struct flotilla_bytes key,
+                                 int64_t delta, const struct flotilla_bounds *bounds);
+
+/* ---- watches ---- */
+
+struct flotilla_watch_options {
+    size_t size;
+    uint32_t timeout_ms;  /* then it ends with DEADLINE; default: never */
+    bool previous_values; /* events have them */
+    uint64_t after;       /* what happened since this version; default: from now on */
+};
+
+struct flotilla_event {
+    struct flotilla_bytes key, value;
+    uint64_t version;
+    bool deleted;
+    uint64_t previous_version; /* 0: the key had none */
+    struct flotilla_bytes previous_value;
+};
+
+/* Borrows an event. False: the watch ends with OK. */
+typedef bool flotilla_event_fn(void *ctx, const struct flotilla_event *event);
+
+/* Of each key every version comes once and in order, also over lost connections. Between keys there
+ * is no order. A watch after the report's version misses nothing, but may repeat events. COMPACTED:
+ * read the keys at FLOTILLA_AT_NOW, and watch after that version. */
+enum flotilla_code flotilla_watch(struct flotilla *db, const struct flotilla_interval *interval,
+                                  const struct flotilla_watch_options *options,
+                                  flotilla_event_fn *each, void *ctx);
+
+/* ---- transactions (docs/transactions.md): they live in this process until they commit ---- */
+
+struct flotilla_txn_options {
+    size_t size;
+    /* Up to 64 bytes; default: a random one. Of the attempts under one id, one commits at most. As
+     * a key it is the anchor: an id that begins like the keys that are written saves a range. */
+    struct flotilla_bytes request_id;
+    uint32_t timeout_ms;      /* of all; default and at most: 5 minutes */
+    uint32_t step_timeout_ms; /* of each request to the cluster; default: 5 s */
+    bool snapshot_isolation;  /* default: strict serializability */
+    bool read_only;
+    enum flotilla_priority priority;
+    uint64_t at; /* read-only, as of this version; default: as of the first read */
+};
 
 /* Runs `body` in a transaction and commits, unless it returns an error. Does so again, after a
  * random pause, while another attempt may succeed and timeout_ms has not passed: never after
  * UNKNOWN. All attempts have one request id, and one commits at most. */
-enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_options *options,
+enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_options *options,
                                 enum flotilla_code (*body)(struct flotilla_txn *txn, void *ctx),
                                 void *ctx);
 
 /* Never NULL: bad options show at the first use. flotilla_last names request id and anchor. */
-struct flotilla_txn *flotilla_begin(struct flotilla *db, const struct flotilla_options *options);
+struct flotilla_txn *flotilla_begin(struct flotilla *db,
+                                    const struct flotilla_txn_options *options);
 /* When the answer is lost it asks again, for four step time-outs; then it is UNKNOWN. */
 enum flotilla_code flotilla_commit(struct flotilla_txn *txn);
 void flotilla_txn_free(struct flotilla_txn *txn); /* rolls back what is open; NULL is fine */
-/* Of a transaction or write of the last 24 hours. OK: committed. ABORTED: not, and it never will
- * be. UNKNOWN: nobody could tell within the time. */
-enum flotilla_code flotilla_status(struct flotilla *db, struct flotilla_bytes request_id,
-                                   struct flotilla_bytes anchor, uint32_t timeout_ms);
 
-/* ---- reads: they see the transaction's writes ---- */
-/* Fills in the rows, up to 10,000, whose keys the caller has set. Values are valid until the
- * transaction's next get or its end. */
-enum flotilla_code flotilla_get(struct flotilla_txn *txn, struct flotilla_row *rows, size_t count);
+/* Reads see the transaction's writes. A get fills in the rows, up to 10,000, whose keys the caller
+ * has set. Values are valid until the transaction's next get or its end. */
+enum flotilla_code flotilla_txn_get(struct flotilla_txn *txn, struct flotilla_row *rows,
+                                    size_t count);
 /* Locks the keys until the transaction ends, and gets their newest values. It waits in line, up to
  * the transaction's deadline; CONFLICT: it gave way in a deadlock. The connection's first lock
  * starts a thread that renews them. */
-enum flotilla_code flotilla_get_for_update(struct flotilla_txn *txn, struct flotilla_row *rows,
-                                           size_t count);
-struct flotilla_interval {
-    struct flotilla_bytes start, end; /* [start, end); empty end: no end */
-    bool reverse;
-    uint64_t row_limit; /* 0: all */
-};
-/* `each` borrows the rows in order, and must not use the connection. */
-enum flotilla_code flotilla_scan(struct flotilla_txn *txn, const struct flotilla_interval *interval,
-                                 void (*each)(void *ctx, const struct flotilla_row *row),
-                                 void *ctx);
+enum flotilla_code flotilla_txn_get_for_update(struct flotilla_txn *txn, struct flotilla_row *rows,
+                                               size_t count);
+enum flotilla_code flotilla_txn_scan(struct flotilla_txn *txn,
+                                     const struct flotilla_interval *interval,
+                                     flotilla_row_fn *each, void *ctx);
 
-/* ---- writes: buffered. One that fails ends the transaction, so the commit tells of it, too ----
- */
-enum flotilla_code flotilla_put(struct flotilla_txn *txn, struct flotilla_bytes key,
-                                struct flotilla_bytes value);
-/* The commit is REFUSED if the key has a value then. */
-enum flotilla_code flotilla_insert(struct flotilla_txn *txn, struct flotilla_bytes key,
-                                   struct flotilla_bytes value);
-enum flotilla_code flotilla_delete(struct flotilla_txn *txn, struct flotilla_bytes key);
-struct flotilla_bounds {
-    int64_t minimum, maximum; /* inclusive */
-};
-/* Adds to decimal text, at the commit; that is REFUSED outside the bounds (NULL: none). */
-enum flotilla_code flotilla_add(struct flotilla_txn *txn, struct flotilla_bytes key, int64_t delta,
-                                const struct flotilla_bounds *bounds);
-uint64_t flotilla_savepoint(const struct flotilla_txn *txn);
+/* Writes are buffered. One that fails ends the transaction, so the commit tells of it, too. Inserts
+ * and bounds are judged at the commit. */
+enum flotilla_code flotilla_txn_put(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                    struct flotilla_bytes value);
+enum flotilla_code flotilla_txn_insert(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                       struct flotilla_bytes value);
+enum flotilla_code flotilla_txn_delete(struct flotilla_txn *txn, struct flotilla_bytes key);
+enum flotilla_code flotilla_txn_add(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                    int64_t delta, const struct flotilla_bounds *bounds);
+uint64_t flotilla_txn_savepoint(const struct flotilla_txn *txn);
 /* Drops the writes made since. */
-enum flotilla_code flotilla_roll_back_to(struct flotilla_txn *txn, uint64_t savepoint);
+enum flotilla_code flotilla_txn_roll_back_to(struct flotilla_txn *txn, uint64_t savepoint);
 
 #ifdef __cplusplus
 }

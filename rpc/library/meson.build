@@ -1,5 +1,8 @@
 # The C client library. The program links its code statically, everybody else libflotilla.so.
-library_lib = static_library('library', files('flotilla.c', 'renewer.c'),
+library_sources = files(
+  'arguments.c', 'client.c', 'command.c', 'connection.c', 'read.c', 'renewer.c', 'report.c',
+  'retry.c', 'route.c', 'transaction.c', 'watch.c', 'write.c')
+library_lib = static_library('library', library_sources,
   implicit_include_directories: false, include_directories: root_inc,
   dependencies: rpc_uses + rpc_private)
 library_dep = declare_dependency(link_with: library_lib, dependencies: rpc_dep)

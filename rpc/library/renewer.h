@@ -5,13 +5,13 @@
 #define FLOTILLA_RPC_LIBRARY_RENEWER_H
 
 #include "base/list.h"
-#include "range/router/interactive.h"
+#include "rpc/library/route.h"
 #include "rpc/security/tls.h"
 
-struct flotilla_renewer;
+struct library_renewer;
 
 /* Of one transaction; its fields are the renewer's. Zeroed: not renewed. */
-struct flotilla_renewal {
+struct library_renewal {
     struct list_node link;
     struct router_request request;
     struct range_claim claim;
@@ -19,11 +19,12 @@ struct flotilla_renewal {
     bool seen; /* by an earlier round */
 };
 
-/* Copies the addresses, borrows `tls` (NULL: plaintext). The thread begins with the first lock. */
-struct flotilla_renewer *flotilla_renewer_new(const char *addresses, const struct rpc_tls *tls);
-void flotilla_renewer_free(struct flotilla_renewer *renewer);
+/* Borrows both; `tls` NULL: plaintext. The thread begins with the first lock. */
+struct library_renewer *library_renewer_new(const struct library_route_config *route,
+                                            const struct rpc_tls *tls);
+void library_renewer_free(struct library_renewer *renewer); /* NULL is fine */
 /* From now on renews what the transaction holds now. NULL: nothing; say so before it is freed. */
-void flotilla_renewer_set(struct flotilla_renewer *renewer, struct flotilla_renewal *renewal,
-                          struct router_txn *txn);
+void library_renewer_set(struct library_renewer *renewer, struct library_renewal *renewal,
+                         struct router_txn *txn);
 
 #endif

@@ -35,7 +35,7 @@ class Symbols(unittest.TestCase):
 
     def test_the_library_exports_the_functions_of_its_header_and_nothing_else(self):
         code = re.sub(r"/\*.*?\*/", "", HEADER.read_text(), flags=re.DOTALL)
-        declared = set(re.findall(r"\b(flotilla_\w+)\(", code))
+        declared = set(re.findall(r"\b(flotilla_\w+)(?<!_fn)\(", code))
         self.assertIn("flotilla_connect", declared)
         self.assertEqual(defined(self.library, "--dynamic"), declared)
 

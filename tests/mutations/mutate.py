@@ -179,7 +179,8 @@ def program_of(check):
 
 def build(copy, check):
     """One program at a time: most bugs are seen by the first check, and the others need no build."""
-    run(["ninja", "-j1", "-C", str(copy / BUILD), program_of(check)], ROOT, "the build")
+    beside = ["tests/library/calls"] if check.startswith("cluster:library") else []
+    run(["ninja", "-j1", "-C", str(copy / BUILD), program_of(check), *beside], ROOT, "the build")
 
 
 def make_copy(name):

@@ -1,0 +1,103 @@
+/* Guards and operations, as a program puts them together. */
+#include "base/memory.h"
+#include "rpc/library/internal.h"
+
+#define ARENA_BLOCK_BYTES 1024u
+
+struct flotilla_command {
+    struct arena arena; /* of keys and values */
+    struct buf guards;  /* an array of struct txn_guard */
+    struct buf ops;     /* an array of struct txn_op */
+};
+
+struct flotilla_command *flotilla_command_new(void) {
+    struct flotilla_command *command = MEMORY_NEW(struct flotilla_command);
+    arena_init(&command->arena, ARENA_BLOCK_BYTES);
+    return command;
+}
+
+void flotilla_command_free(struct flotilla_command *command) {
+    if (!command) return;
+    arena_done(&command->arena);
+    buf_done(&command->guards);
+    buf_done(&command->ops);
+    memory_free(command);
+}
+
+struct txn_command library_command_view(const struct flotilla_command *command) {
+    return (struct txn_command){.guard_count =
+                                    (uint32_t)(command->guards.len / sizeof(struct txn_guard)),
+                                .op_count = (uint32_t)(command->ops.len / sizeof(struct txn_op)),
+                                .guards = (void *)command->guards.data,
+                                .ops = (void *)command->ops.data};
+}
+
+/* ---- guards ---- */
+
+static void add_guard(struct flotilla_command *command, struct flotilla_bytes key,
+                      struct txn_guard guard) {
+    guard.key = arena_copy(&command->arena, library_slice(key));
+    guard.end = arena_copy(&command->arena, guard.end);
+    guard.value = arena_copy(&command->arena, guard.value);
+    buf_append(&command->guards, slice_make(&guard, sizeof(guard)));
+}
+
+void flotilla_command_if_exists(struct flotilla_command *command, struct flotilla_bytes key) {
+    add_guard(command, key, (struct txn_guard){.kind = TXN_GUARD_EXISTS});
+}
+
+void flotilla_command_if_absent(struct flotilla_command *command, struct flotilla_bytes key) {
+    add_guard(command, key, (struct txn_guard){.kind = TXN_GUARD_ABSENT});
+}
+
+void flotilla_command_if_equals(struct flotilla_command *command, struct flotilla_bytes key,
+                                struct flotilla_bytes value) {
+    add_guard(command, key,
+              (struct txn_guard){.kind = TXN_GUARD_EQUALS, .value = library_slice(value)});
+}
+
+void flotilla_command_if_version(struct flotilla_command *command, struct flotilla_bytes key,
+                                 uint64_t version) {
+    add_guard(command, key, (struct txn_guard){.kind = TXN_GUARD_VERSION, .version = version});
+}
+
+void flotilla_command_if_unchanged(struct flotilla_command *command, struct flotilla_bytes start,
+                                   struct flotilla_bytes end, uint64_t version) {
+    add_guard(command, start,
+              (struct txn_guard){
+                  .kind = TXN_GUARD_UNCHANGED, .end = library_slice(end), .version = version});
+}
+
+/* ---- operations ---- */
+
+static void add_op(struct flotilla_command *command, struct flotilla_bytes key, struct txn_op op) {
+    op.key = arena_copy(&command->arena, library_slice(key));
+    op.value = arena_copy(&command->arena, op.value);
+    buf_append(&command->ops, slice_make(&op, sizeof(op)));
+}
+
+void flotilla_command_put(struct flotilla_command *command, struct flotilla_bytes key,
+                          struct flotilla_bytes value) {
+    add_op(command, key, (struct txn_op){.kind = TXN_OP_PUT, .value = library_slice(value)});
+}
+
+void flotilla_command_insert(struct flotilla_command *command, struct flotilla_bytes key,
+                             struct flotilla_bytes value) {
+    add_op(command, key, (struct txn_op){.kind = TXN_OP_INSERT, .value = library_slice(value)});
+}
+
+void flotilla_command_delete(struct flotilla_command *command, struct flotilla_bytes key) {
+    add_op(command, key, (struct txn_op){.kind = TXN_OP_DELETE});
+}
+
+void flotilla_command_add(struct flotilla_command *command, struct flotilla_bytes key,
+                          int64_t delta, const struct flotilla_bounds *bounds) {
+    add_op(command, key, library_add_op(key, delta, bounds));
+}
+
+void flotilla_command_add_escrow(struct flotilla_command *command, struct flotilla_bytes key,
+                                 int64_t delta, const struct flotilla_bounds *bounds) {
+    struct txn_op op = library_add_op(key, delta, bounds);
+    op.escrow = true;
+    add_op(command, key, op);
+}

@@ -1,0 +1,67 @@
+/* What the files behind flotilla.h share. Threads: the connection's. */
+#ifndef FLOTILLA_RPC_LIBRARY_INTERNAL_H
+#define FLOTILLA_RPC_LIBRARY_INTERNAL_H
+
+#include "base/prng.h"
+#include "range/router/watch.h"
+#include "rpc/library/client.h"
+#include "rpc/library/flotilla.h"
+
+/* A report is made in the arena that the former one does not use: a call's arguments may lie there.
+ */
+struct library_reports {
+    enum flotilla_code code;
+    struct flotilla_report last;
+    struct arena arenas[2];
+    unsigned used; /* index of the last one's arena */
+};
+
+struct flotilla {
+    struct buf addresses; /* with a zero byte */
+    struct library_route_config route;
+    struct rpc_loop *loop;
+    struct library_client *client;
+    struct library_renewer *renewer;
+    struct library_reports reports;
+    struct prng prng;
+};
+
+static inline struct slice library_slice(struct flotilla_bytes bytes) {
+    return slice_make(bytes.data, bytes.len);
+}
+
+static inline struct flotilla_bytes library_bytes(struct slice slice) {
+    return (struct flotilla_bytes){slice.data, slice.len};
+}
+
+/* ---- arguments.c ---- */
+/* Copies a struct that begins with its size, from a program that may be older or newer than the
+ * library, into `own`, which is zeroed. `given` may be NULL. Returns what is wrong, or NULL. */
+const char *library_copy_sized(void *own, size_t own_size, const void *given);
+/* Of a plain call; 0 is the default. */
+uint64_t library_timeout_us(uint32_t timeout_ms);
+/* The end of a prefix is put into `storage`. */
+struct router_interval library_interval(const struct flotilla_interval *interval,
+                                        struct buf *storage);
+struct txn_op library_add_op(struct flotilla_bytes key, int64_t delta,
+                             const struct flotilla_bounds *bounds);
+
+/* ---- report.c: each of the first three replaces the last report, and returns its code ---- */
+enum flotilla_code library_report(struct flotilla *db, const struct router_txn_view *view);
+enum flotilla_code library_report_text(struct flotilla *db, enum flotilla_code code,
+                                       struct slice text);
+enum flotilla_code library_report_invalid(struct flotilla *db, const char *text);
+/* What the code of a plain request means. */
+enum flotilla_code library_code(enum router_code code);
+struct arena *library_report_arena(struct flotilla *db); /* of the last report */
+struct flotilla_bytes library_copy_terminated(struct arena *arena, struct slice bytes);
+
+/* ---- read.c ---- */
+/* Hands the rows of a page to a program. False: it wants no more. */
+bool library_deliver_rows(const struct router_reply *page, flotilla_row_fn *each, void *ctx);
+
+/* ---- command.c ---- */
+/* Borrows from the command, until that changes. */
+struct txn_command library_command_view(const struct flotilla_command *command);
+
+#endif

@@ -1,0 +1,116 @@
+/* Reads without a transaction. */
+#include "rpc/library/internal.h"
+#include "rpc/library/retry.h"
+
+_Static_assert(FLOTILLA_AT_NOW == RANGE_AT_NOW, "it is passed on as it is");
+
+static const char *read_options(const struct flotilla_read_options *given,
+                                struct flotilla_read_options *own) {
+    const char *problem = library_copy_sized(own, sizeof(*own), given);
+    if (problem) return problem;
+    if (own->stale && own->at > 0) return "the options `at` and `stale` exclude each other";
+    return own->max_age_ms > 0 && !own->stale ? "the option `max_age_ms` belongs to `stale`" : NULL;
+}
+
+static struct router_request request_of(enum router_op op,
+                                        const struct flotilla_read_options *options) {
+    enum range_read_mode mode = options->stale ? RANGE_READ_STALE : RANGE_READ_LINEARIZABLE;
+    return (struct router_request){.op = op,
+                                   .read_mode = options->at > 0 ? RANGE_READ_AT : mode,
+                                   .at = options->at,
+                                   .max_age_ms = options->max_age_ms};
+}
+
+/* ---- get ---- */
+
+struct get {
+    struct flotilla *db;
+    struct slice key;
+    struct flotilla_row *row;
+};
+
+static void on_value(void *ctx, const struct router_reply *reply) {
+    struct get *get = ctx;
+    struct slice text = reply->code == ROUTER_OK ? SLICE_EMPTY : reply->text;
+    if (library_report_text(get->db, library_code(reply->code), text) != FLOTILLA_OK) return;
+    const struct range_row row = reply->row_count > 0 ? reply->rows[0] : (struct range_row){0};
+    struct arena *arena = library_report_arena(get->db);
+    get->db->reports.last.version = reply->as_of;
+    *get->row = (struct flotilla_row){.key = library_copy_terminated(arena, get->key),
+                                      .value = library_copy_terminated(arena, row.value),
+                                      .version = row.version,
+                                      .found = row.version > 0};
+}
+
+enum flotilla_code flotilla_get(struct flotilla *db, struct flotilla_bytes key,
+                                const struct flotilla_read_options *options,
+                                struct flotilla_row *ret_row) {
+    struct flotilla_read_options own = {0};
+    const char *problem = read_options(options, &own);
+    if (problem) return library_report_invalid(db, problem);
+    struct get get = {.db = db, .key = library_slice(key), .row = ret_row};
+    struct router_request request = request_of(ROUTER_GET, &own);
+    request.key_count = 1;
+    request.keys = &get.key;
+    library_read(db->client, &request, library_timeout_us(own.timeout_ms), on_value, &get);
+    return db->reports.code;
+}
+
+/* ---- scan ---- */
+
+struct scan {
+    flotilla_row_fn *each;
+    void *ctx;
+    uint64_t as_of; /* the oldest of the pages' */
+    enum router_code code;
+    struct buf text;
+};
+
+bool library_deliver_rows(const struct router_reply *page, flotilla_row_fn *each, void *ctx) {
+    for (uint32_t i = 0; i < page->row_count; i++) {
+        const struct flotilla_row row = {.key = library_bytes(page->rows[i].key),
+                                         .value = library_bytes(page->rows[i].value),
+                                         .version = page->rows[i].version,
+                                         .found = true};
+        if (!each(ctx, &row)) return false;
+    }
+    return true;
+}
+
+static bool on_page(void *ctx, const struct router_reply *reply) {
+    struct scan *scan = ctx;
+    scan->code = reply->code;
+    if (reply->code != ROUTER_OK) {
+        buf_assign(&scan->text, reply->text);
+        return false;
+    }
+    if (reply->as_of < scan->as_of) scan->as_of = reply->as_of;
+    return library_deliver_rows(reply, scan->each, scan->ctx);
+}
+
+enum flotilla_code flotilla_scan(struct flotilla *db, const struct flotilla_interval *interval,
+                                 const struct flotilla_read_options *options, flotilla_row_fn *each,
+                                 void *ctx) {
+    struct flotilla_read_options own = {0};
+    const char *problem = read_options(options, &own);
+    if (problem) return library_report_invalid(db, problem);
+    struct buf end = {0};
+    const struct router_interval keys = library_interval(interval, &end);
+    struct scan scan = {.each = each, .ctx = ctx, .as_of = UINT64_MAX};
+    struct library_scan pages = {.request = request_of(ROUTER_SCAN, &own),
+                                 .row_limit = interval->row_limit,
+                                 .timeout_us = library_timeout_us(own.timeout_ms),
+                                 .page = on_page,
+                                 .ctx = &scan};
+    pages.request.start = keys.start;
+    pages.request.end = keys.end;
+    pages.request.reverse = interval->reverse;
+    pages.request.keys_only = own.keys_only;
+    pages.request.per_range = own.per_range;
+    library_scan(db->client, &pages);
+    if (library_report_text(db, library_code(scan.code), slice_from_buf(&scan.text)) == FLOTILLA_OK)
+        db->reports.last.version = scan.as_of;
+    buf_done(&scan.text);
+    buf_done(&end);
+    return db->reports.code;
+}

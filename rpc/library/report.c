@@ -1,0 +1,91 @@
+/* What a call tells beyond its code. */
+#include "rpc/library/internal.h"
+
+static const enum flotilla_code codes[] = {
+    [ROUTER_TXN_OPEN] = FLOTILLA_OK,
+    [ROUTER_TXN_COMMITTED] = FLOTILLA_OK,
+    [ROUTER_TXN_UNKNOWN] = FLOTILLA_UNKNOWN,
+    [ROUTER_TXN_CONFLICT] = FLOTILLA_CONFLICT,
+    [ROUTER_TXN_UNAVAILABLE] = FLOTILLA_UNAVAILABLE,
+    [ROUTER_TXN_ABORTED] = FLOTILLA_ABORTED,
+    [ROUTER_TXN_REFUSED] = FLOTILLA_REFUSED,
+    [ROUTER_TXN_DEADLINE] = FLOTILLA_DEADLINE,
+    [ROUTER_TXN_TOO_LARGE] = FLOTILLA_TOO_LARGE,
+    [ROUTER_TXN_INVALID] = FLOTILLA_INVALID,
+    [ROUTER_TXN_DENIED] = FLOTILLA_DENIED,
+};
+
+static enum flotilla_refusal refusal_of(enum txn_result result) {
+    switch (result) {
+    case TXN_REFUSED_GUARD:
+        return FLOTILLA_REFUSAL_GUARD;
+    case TXN_REFUSED_EXISTS:
+        return FLOTILLA_REFUSAL_EXISTS;
+    case TXN_REFUSED_NOT_A_NUMBER:
+        return FLOTILLA_REFUSAL_NOT_A_NUMBER;
+    case TXN_REFUSED_OVERFLOW:
+        return FLOTILLA_REFUSAL_OVERFLOW;
+    case TXN_REFUSED_BOUND:
+        return FLOTILLA_REFUSAL_BOUND;
+    case TXN_REFUSED_REQUEST_ID_REUSED:
+        return FLOTILLA_REFUSAL_REQUEST_ID_REUSED;
+    default:
+        return FLOTILLA_REFUSAL_OTHER;
+    }
+}
+
+const struct flotilla_report *flotilla_last(const struct flotilla *db) {
+    return &db->reports.last;
+}
+
+struct arena *library_report_arena(struct flotilla *db) {
+    return &db->reports.arenas[db->reports.used];
+}
+
+struct flotilla_bytes library_copy_terminated(struct arena *arena, struct slice bytes) {
+    uint8_t *copy = arena_alloc(arena, bytes.len + 1);
+    if (bytes.len > 0) memcpy(copy, bytes.data, bytes.len);
+    copy[bytes.len] = 0;
+    return (struct flotilla_bytes){copy, bytes.len};
+}
+
+enum flotilla_code library_code(enum router_code code) {
+    if (code == ROUTER_OK) return FLOTILLA_OK;
+    return code == ROUTER_UNKNOWN ? FLOTILLA_UNKNOWN : codes[router_txn_state_of_failure(code)];
+}
+
+static enum flotilla_code report(struct flotilla *db, enum flotilla_code code,
+                                 struct router_txn_view view) {
+    struct library_reports *reports = &db->reports;
+    if (code == FLOTILLA_UNAVAILABLE && library_client_interrupted(db->client)) {
+        code = FLOTILLA_INTERRUPTED;
+        view.outcome.text = SLICE_LITERAL("interrupted; close the connection");
+    }
+    reports->used ^= 1;
+    struct arena *arena = library_report_arena(db);
+    arena_reset(arena);
+    reports->last = (struct flotilla_report){
+        .text = library_copy_terminated(arena, view.outcome.text).data,
+        .key = library_copy_terminated(arena, view.outcome.key),
+        .refusal =
+            code == FLOTILLA_REFUSED ? refusal_of(view.outcome.refusal) : FLOTILLA_REFUSAL_NONE,
+        .version = view.outcome.commit_ts,
+        .replayed = view.outcome.replayed,
+        .request_id = library_copy_terminated(arena, view.request_id),
+        .anchor = library_copy_terminated(arena, view.anchor)};
+    reports->code = code;
+    return code;
+}
+
+enum flotilla_code library_report(struct flotilla *db, const struct router_txn_view *view) {
+    return report(db, codes[view->outcome.state], *view);
+}
+
+enum flotilla_code library_report_text(struct flotilla *db, enum flotilla_code code,
+                                       struct slice text) {
+    return report(db, code, (struct router_txn_view){.outcome.text = text});
+}
+
+enum flotilla_code library_report_invalid(struct flotilla *db, const char *text) {
+    return library_report_text(db, FLOTILLA_INVALID, slice_from_text(text));
+}

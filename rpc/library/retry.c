@@ -1,0 +1,213 @@
+#include "rpc/library/retry.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/prng.h"
+
+#define READ_ATTEMPTS_MAX 3u
+/* The first page may have to be read twice. The others are about what a node reads in one turn. */
+#define FIRST_PAGE_ROWS 1000u
+#define PAGE_ROWS 4000u
+/* An attempt takes a part of the time, so that an unknown outcome can still be settled. */
+#define WRITE_ATTEMPTS_PLANNED 4u
+#define WRITE_ATTEMPT_US_MIN 100000u
+#define PAUSE_US_MIN 20000u
+#define PAUSE_US_MAX 500000u
+
+static void ask(struct library_client *client, const struct router_request *request,
+                router_done_fn *done, void *ctx, bool *answered) {
+    const struct router_port port = library_client_port(client);
+    *answered = false;
+    port.submit(port.ctx, request, done, ctx);
+    library_client_await(client, answered);
+}
+
+static bool has_time(const struct library_client *client, uint64_t deadline_us) {
+    return !library_client_interrupted(client) && library_client_now_us(client) < deadline_us;
+}
+
+/* Nobody takes the connection, and the route does not wait for that to change. */
+static bool is_refused(struct library_client *client) {
+    struct buf why = {0};
+    bool refused = library_route_failure(library_client_route(client), &why) != ROUTER_OK;
+    buf_done(&why);
+    return refused;
+}
+
+/* ---- reads ---- */
+
+struct read {
+    struct library_client *client;
+    struct router_request request;
+    router_done_fn *done;
+    void *ctx;
+    uint32_t attempts;
+    bool answered, again;
+};
+
+static void on_read(void *ctx, const struct router_reply *reply) {
+    struct read *read = ctx;
+    struct library_client *client = read->client;
+    read->answered = true;
+    read->again = reply->code == ROUTER_UNAVAILABLE && ++read->attempts < READ_ATTEMPTS_MAX &&
+                  has_time(client, read->request.deadline_us) &&
+                  !library_route_ready(library_client_route(client)) && !is_refused(client);
+    if (!read->again) read->done(read->ctx, reply);
+}
+
+void library_read(struct library_client *client, const struct router_request *request,
+                  uint64_t timeout_us, router_done_fn *done, void *ctx) {
+    struct read read = {.client = client, .request = *request, .done = done, .ctx = ctx};
+    read.request.deadline_us = library_client_now_us(client) + timeout_us;
+    do {
+        ask(client, &read.request, on_read, &read, &read.answered);
+    } while (read.again);
+}
+
+/* ---- scans ---- */
+
+struct pages {
+    const struct library_scan *scan;
+    struct router_request request; /* of the next page */
+    struct buf resume;
+    uint64_t rows_left;
+    bool more;
+};
+
+static void on_page(void *ctx, const struct router_reply *reply) {
+    struct pages *pages = ctx;
+    struct router_request *next = &pages->request;
+    pages->more =
+        pages->scan->page(pages->scan->ctx, reply) && reply->code == ROUTER_OK && reply->more;
+    if (!pages->more) return;
+    pages->rows_left -= reply->row_count;
+    buf_assign(&pages->resume, reply->resume);
+    *(next->reverse ? &next->end : &next->start) = slice_from_buf(&pages->resume);
+    if (next->read_mode == RANGE_READ_STALE || reply->as_of == 0) return;
+    next->read_mode = RANGE_READ_AT;
+    next->at = reply->as_of;
+}
+
+void library_scan(struct library_client *client, const struct library_scan *scan) {
+    struct pages pages = {.scan = scan,
+                          .request = scan->request,
+                          .rows_left = scan->row_limit ? scan->row_limit : UINT64_MAX,
+                          .more = true};
+    for (uint32_t rows = FIRST_PAGE_ROWS; pages.more && pages.rows_left > 0; rows = PAGE_ROWS) {
+        pages.request.row_limit = pages.rows_left < rows ? (uint32_t)pages.rows_left : rows;
+        library_read(client, &pages.request, scan->timeout_us, on_page, &pages);
+    }
+    buf_done(&pages.resume);
+}
+
+/* ---- writes ---- */
+
+struct library_request_id library_request_id_new(void) {
+    struct library_request_id id;
+    (void)snprintf(id.text, sizeof(id.text), "%016" PRIx64 "%016" PRIx64, prng_seed_from_system(),
+                   prng_seed_from_system()); /* it fits */
+    return id;
+}
+
+struct attempts {
+    struct library_client *client;
+    const struct library_write *write;
+    uint64_t deadline_us;
+    uint64_t pause_us;
+    bool answered;
+    bool unknown; /* one of them may have been done */
+    /* ---- of the last one ---- */
+    enum router_code code;
+    struct buf text;
+    uint32_t retry_after_us;
+};
+
+static void on_written(void *ctx, const struct router_reply *reply) {
+    struct attempts *attempts = ctx;
+    attempts->answered = true;
+    attempts->code = reply->code;
+    if (reply->code == ROUTER_OK) {
+        attempts->write->done(attempts->write->ctx, reply);
+        return;
+    }
+    if (reply->code == ROUTER_UNKNOWN) attempts->unknown = true;
+    attempts->retry_after_us = reply->retry_after_us;
+    buf_assign(&attempts->text, reply->text);
+}
+
+static void attempt(struct attempts *attempts) {
+    const struct library_write *write = attempts->write;
+    uint64_t part_us = write->timeout_us / WRITE_ATTEMPTS_PLANNED;
+    if (part_us < WRITE_ATTEMPT_US_MIN) part_us = WRITE_ATTEMPT_US_MIN;
+    uint64_t end_us = library_client_now_us(attempts->client) + part_us;
+    const struct router_request request = {
+        .op = ROUTER_WRITE,
+        .command = write->command,
+        .priority = write->priority,
+        .deadline_us = end_us < attempts->deadline_us ? end_us : attempts->deadline_us};
+    ask(attempts->client, &request, on_written, attempts, &attempts->answered);
+}
+
+/* May another attempt bring a decision? A router that nobody answers at is a wrong address, unless
+ * one was there before. */
+static bool is_worth_repeating(const struct attempts *attempts) {
+    if (!has_time(attempts->client, attempts->deadline_us)) return false;
+    switch (attempts->code) {
+    case ROUTER_OK:
+    case ROUTER_INVALID:
+    case ROUTER_CROSS_RANGE:
+    case ROUTER_DENIED:
+        return false;
+    case ROUTER_UNAVAILABLE:
+        return attempts->unknown || !is_refused(attempts->client);
+    case ROUTER_BUSY:
+    case ROUTER_TIMEOUT:
+    case ROUTER_UNKNOWN:
+        return true;
+    }
+    return false;
+}
+
+/* False: no time is left for another attempt. */
+static bool back_off(struct attempts *attempts) {
+    const struct library_write *write = attempts->write;
+    uint64_t pause_us = attempts->pause_us;
+    if (attempts->retry_after_us > pause_us) pause_us = attempts->retry_after_us;
+    if (library_client_now_us(attempts->client) + pause_us >= attempts->deadline_us) return false;
+    if (attempts->code == ROUTER_UNKNOWN && write->asks_again) write->asks_again(write->ctx);
+    attempts->pause_us *= 2;
+    if (attempts->pause_us > PAUSE_US_MAX) attempts->pause_us = PAUSE_US_MAX;
+    return library_client_pause(attempts->client, pause_us);
+}
+
+static void give_up(const struct attempts *attempts) {
+    struct router_reply reply = {.code = attempts->unknown ? ROUTER_UNKNOWN : attempts->code,
+                                 .text = slice_from_buf(&attempts->text)};
+    if (library_client_interrupted(attempts->client)) reply.text = SLICE_LITERAL("interrupted");
+    attempts->write->done(attempts->write->ctx, &reply);
+}
+
+void library_write(struct library_client *client, const struct library_write *write) {
+    ASSERT_CMP(write->command->request_id.len, >, 0);
+    struct attempts attempts = {.client = client,
+                                .write = write,
+                                .deadline_us = library_client_now_us(client) + write->timeout_us,
+                                .pause_us = PAUSE_US_MIN};
+    do {
+        attempt(&attempts);
+    } while (is_worth_repeating(&attempts) && back_off(&attempts));
+    if (attempts.code != ROUTER_OK) give_up(&attempts);
+    buf_done(&attempts.text);
+    library_client_drain(client);
+}
+
+struct slice library_refused_key(const struct txn_command *command,
+                                 const struct txn_outcome *outcome) {
+    if (outcome->result == TXN_REFUSED_REQUEST_ID_REUSED) return SLICE_EMPTY;
+    if (outcome->result == TXN_REFUSED_GUARD || outcome->result == TXN_REFUSED_TOO_OLD)
+        return outcome->index < command->guard_count ? command->guards[outcome->index].key
+                                                     : SLICE_EMPTY;
+    return outcome->index < command->op_count ? command->ops[outcome->index].key : SLICE_EMPTY;
+}

@@ -1,0 +1,54 @@
+/* Requests that are seen through: a read, a scan page by page, a write until it is decided.
+ *
+ * A write is sent with a request id, and sent again with the same one:
+ *
+ *   sent ──▶ done, refused                    decided
+ *     │ ▲
+ *     ▼ │ unknown; busy; not in time           again, after a pause, until the time is over
+ *
+ * Each function blocks, and calls back before it returns. Threads: the client's. */
+#ifndef FLOTILLA_RPC_LIBRARY_RETRY_H
+#define FLOTILLA_RPC_LIBRARY_RETRY_H
+
+#include "rpc/library/client.h"
+
+/* A GET or SCAN, whose deadline_us is ignored. It is sent again if its connection is lost, which
+ * may have happened long before, while the loop stood still. `done` is called once. */
+void library_read(struct library_client *client, const struct router_request *request,
+                  uint64_t timeout_us, router_done_fn *done, void *ctx);
+
+struct library_scan {
+    struct router_request request; /* of the first page; its row_limit and deadline are ignored */
+    uint64_t row_limit;            /* of all pages; 0: none */
+    uint64_t timeout_us;           /* of each page */
+    /* Gets each page, and a failure, which is the last call. False: no more pages. */
+    bool (*page)(void *ctx, const struct router_reply *reply);
+    void *ctx;
+};
+
+/* Unless they are stale or per range, all pages are of one moment. */
+void library_scan(struct library_client *client, const struct library_scan *scan);
+
+/* 128 random bits as text. */
+struct library_request_id {
+    char text[33];
+};
+struct library_request_id library_request_id_new(void);
+
+struct library_write {
+    const struct txn_command *command; /* it has a request id, and passes txn_command_check */
+    enum txn_priority priority;
+    uint64_t timeout_us; /* of all attempts */
+    /* Called once. OK: decided. UNKNOWN: an attempt may have been done. Any other code: none of
+     * these attempts has changed anything. */
+    router_done_fn *done;
+    void (*asks_again)(void *ctx); /* after an attempt whose outcome is unknown; may be NULL */
+    void *ctx;
+};
+
+void library_write(struct library_client *client, const struct library_write *write);
+/* The key of the guard or operation that has refused the command; empty: none has. */
+struct slice library_refused_key(const struct txn_command *command,
+                                 const struct txn_outcome *outcome);
+
+#endif

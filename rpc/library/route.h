@@ -1,0 +1,37 @@
+/* Where a client's requests go: to routers, or through a router of its own straight to the nodes.
+ * Requests and replies are those of range/router/router.h either way.
+ *
+ * Threads: the loop thread. */
+#ifndef FLOTILLA_RPC_LIBRARY_ROUTE_H
+#define FLOTILLA_RPC_LIBRARY_ROUTE_H
+
+#include "range/router/interactive.h"
+#include "rpc/loop.h"
+
+struct library_route;
+
+struct library_route_config {
+    const char *addresses; /* comma-separated; they outlive the route */
+    bool own_router;       /* they are placement's; else those of routers or nodes */
+    bool fail_fast;        /* while nobody takes the connection, requests fail instead of waiting */
+};
+
+/* INVALID with a sentence: an address is unreadable. */
+enum status library_route_new(struct rpc_loop *loop, const struct library_route_config *config,
+                              struct buf *error, struct library_route **ret_route) MUST_CHECK;
+/* Answers what is under way first: UNKNOWN or UNAVAILABLE. Not within a callback. NULL is fine. */
+void library_route_free(struct library_route *route);
+
+/* What is submitted there leaves with the next turn of the loop. */
+struct router_port library_route_port(struct library_route *route);
+struct router *library_route_router(struct library_route *route); /* NULL: it has none of its own */
+
+/* A router has taken the connection, or placement has told the range map. */
+bool library_route_ready(const struct library_route *route);
+/* Why it is not ready, as far as it knows: UNAVAILABLE or DENIED, and a sentence is appended to
+ * `why`. Otherwise OK. */
+enum router_code library_route_failure(const struct library_route *route, struct buf *why);
+/* Hurries what goes on behind the answers. True: nothing is under way. */
+bool library_route_drain(struct library_route *route);
+
+#endif

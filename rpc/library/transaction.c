@@ -1,0 +1,331 @@
+/* Transactions: range/router/interactive.h, whose steps are waited for. */
+#include "base/memory.h"
+#include "rpc/library/internal.h"
+#include "rpc/library/renewer.h"
+#include "rpc/library/retry.h"
+
+#define PAUSE_US_MIN 2000u
+#define PAUSE_DOUBLINGS_MAX 7u
+#define SETTLE_STEPS 4u
+
+struct flotilla_txn {
+    struct flotilla *db;
+    struct router_txn *txn;
+    const char *problem; /* of its options; NULL: none */
+    struct library_renewal renewal;
+    uint64_t step_timeout_us;
+    struct arena values; /* of the last get */
+};
+
+static uint64_t now_us(const struct flotilla *db) {
+    return library_client_now_us(db->client);
+}
+
+/* Before a call returns and the loop stands still: locks are renewed, or their release has left. */
+static void tend_locks(struct flotilla_txn *txn) {
+    library_renewer_set(txn->db->renewer, &txn->renewal, txn->txn);
+    library_client_drain(txn->db->client);
+}
+
+/* The callback has made a report. */
+static enum flotilla_code await(struct flotilla *db, bool *answered) {
+    library_client_await(db->client, answered);
+    *answered = false;
+    return db->reports.code;
+}
+
+/* False: there is no time for another attempt. */
+static bool back_off(struct flotilla *db, uint32_t attempts, uint64_t deadline_us) {
+    uint64_t most_us = PAUSE_US_MIN
+                       << (attempts < PAUSE_DOUBLINGS_MAX ? attempts : PAUSE_DOUBLINGS_MAX);
+    uint64_t pause_us = prng_below(&db->prng, most_us);
+    return now_us(db) + pause_us < deadline_us && library_client_pause(db->client, pause_us);
+}
+
+/* `read` NULL: the step was none. */
+static enum flotilla_code report_step(struct flotilla_txn *txn, const struct router_reply *read) {
+    struct router_txn_view view = router_txn_view(txn->txn);
+    if (txn->problem) return library_report_invalid(txn->db, txn->problem);
+    if (view.outcome.state == ROUTER_TXN_COMMITTED)
+        return library_report_invalid(txn->db, "the transaction is committed; begin another one");
+    if (view.outcome.state == ROUTER_TXN_OPEN && read && read->code != ROUTER_OK) {
+        view.outcome.state = router_txn_state_of_failure(read->code);
+        view.outcome.text = read->text;
+    }
+    return library_report(txn->db, &view);
+}
+
+/* ---- beginning and ending ---- */
+
+/* `fresh` is the request id unless one is given. Without either it is invalid from the start. */
+static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_txn_options *options,
+                                  const char *fresh, uint64_t age) {
+    struct flotilla_txn *txn = MEMORY_NEW(struct flotilla_txn);
+    txn->db = db;
+    txn->step_timeout_us = options->step_timeout_ms > 0 ? options->step_timeout_ms * UINT64_C(1000)
+                                                        : ROUTER_TXN_CALL_TIMEOUT_US_DEFAULT;
+    bool fresh_id = options->request_id.len == 0;
+    const struct router_txn_options own = {
+        .request_id = fresh_id ? slice_from_text(fresh) : library_slice(options->request_id),
+        .age = age,
+        .fresh_id = fresh_id,
+        .timeout_us = options->timeout_ms * UINT64_C(1000),
+        .call_timeout_us = txn->step_timeout_us,
+        .snapshot_isolation = options->snapshot_isolation,
+        .priority = (enum txn_priority)options->priority,
+        .read_only = options->read_only,
+        .at = options->at};
+    const struct router_port port = library_client_port(db->client);
+    txn->txn = router_txn_new(&port, &own);
+    return txn;
+}
+
+struct flotilla_txn *flotilla_begin(struct flotilla *db,
+                                    const struct flotilla_txn_options *options) {
+    struct flotilla_txn_options own = {0};
+    const struct library_request_id fresh = library_request_id_new();
+    const char *problem = library_copy_sized(&own, sizeof(own), options);
+    struct flotilla_txn *txn = begin(db, &own, problem ? "" : fresh.text, 0);
+    txn->problem = problem;
+    (void)report_step(txn, NULL); /* the first use tells it again */
+    return txn;
+}
+
+void flotilla_txn_free(struct flotilla_txn *txn) {
+    if (!txn) return;
+    library_renewer_set(txn->db->renewer, &txn->renewal, NULL);
+    router_txn_free(txn->txn);
+    txn->txn = NULL;
+    tend_locks(txn);
+    arena_done(&txn->values);
+    memory_free(txn);
+}
+
+/* Who waits for the outcome of a request. */
+struct ending {
+    struct flotilla *db;
+    struct router_txn_view view;
+    bool answered;
+};
+
+static void on_outcome(void *ctx, const struct router_txn_outcome *outcome) {
+    struct ending *ending = ctx;
+    ending->view.outcome = *outcome;
+    (void)library_report(ending->db, &ending->view); /* await returns it */
+    ending->answered = true;
+}
+
+static enum flotilla_code settle(struct ending *ending, uint64_t deadline_us) {
+    struct flotilla *db = ending->db;
+    const struct router_port port = library_client_port(db->client);
+    uint32_t attempts = 0;
+    do {
+        router_txn_status(&port, ending->view.request_id, ending->view.anchor, deadline_us,
+                          on_outcome, ending);
+    } while (await(db, &ending->answered) == FLOTILLA_UNKNOWN &&
+             back_off(db, attempts++, deadline_us));
+    library_client_drain(db->client);
+    return db->reports.code;
+}
+
+enum flotilla_code flotilla_commit(struct flotilla_txn *txn) {
+    struct ending ending = {.db = txn->db, .view = router_txn_view(txn->txn)};
+    struct flotilla *db = txn->db;
+    uint64_t until_us = 0;
+    if (txn->problem) return report_step(txn, NULL);
+    for (uint32_t attempts = 0;; attempts++) {
+        router_txn_commit(txn->txn, on_outcome, &ending);
+        enum flotilla_code code = await(db, &ending.answered);
+        tend_locks(txn);
+        if (attempts == 0) until_us = now_us(db) + SETTLE_STEPS * txn->step_timeout_us;
+        if (code != FLOTILLA_UNKNOWN || !back_off(db, attempts, until_us)) return db->reports.code;
+        /* Not before: the question for the status uses the request id up. */
+        if (now_us(db) >= ending.view.deadline_us) return settle(&ending, until_us);
+    }
+}
+
+enum flotilla_code flotilla_status(struct flotilla *db, struct flotilla_bytes request_id,
+                                   struct flotilla_bytes anchor, uint32_t timeout_ms) {
+    struct arena arena = {0}; /* the arguments may be those of the last report */
+    struct ending ending = {.db = db,
+                            .view = {.request_id = arena_copy(&arena, library_slice(request_id)),
+                                     .anchor = arena_copy(&arena, library_slice(anchor))}};
+    enum flotilla_code code = settle(&ending, now_us(db) + timeout_ms * UINT64_C(1000));
+    arena_done(&arena);
+    return code;
+}
+
+static bool may_succeed_later(enum flotilla_code code) {
+    return code == FLOTILLA_CONFLICT || code == FLOTILLA_UNAVAILABLE;
+}
+
+enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_options *options,
+                                enum flotilla_code (*body)(struct flotilla_txn *txn, void *ctx),
+                                void *ctx) {
+    struct flotilla_txn_options own = {0};
+    const char *problem = library_copy_sized(&own, sizeof(own), options);
+    if (problem) return library_report_invalid(db, problem);
+    const struct library_request_id fresh = library_request_id_new();
+    char given[TXN_REQUEST_ID_BYTES_MAX];
+    if (own.request_id.len > 0 && own.request_id.len <= sizeof(given)) /* it may be a report's */
+        own.request_id.data = memcpy(given, own.request_id.data, own.request_id.len);
+    if (own.timeout_ms == 0) own.timeout_ms = ROUTER_TXN_TIMEOUT_US_MAX / 1000;
+    uint64_t begun_us = now_us(db); /* all attempts are about as old, so none starves */
+    uint64_t deadline_us = begun_us + own.timeout_ms * UINT64_C(1000);
+    for (uint32_t attempts = 1;; attempts++) {
+        struct flotilla_txn *txn = begin(db, &own, fresh.text, begun_us + attempts);
+        (void)report_step(txn, NULL); /* the first use tells it again */
+        enum flotilla_code code = body(txn, ctx);
+        if (code == FLOTILLA_OK) code = flotilla_commit(txn);
+        flotilla_txn_free(txn);
+        db->reports.last.attempts = attempts;
+        if (!may_succeed_later(code) || !back_off(db, attempts, deadline_us)) return code;
+        uint64_t at_us = now_us(db);
+        if (at_us + 1000 > deadline_us) return code;
+        own.timeout_ms = (uint32_t)((deadline_us - at_us) / 1000);
+    }
+}
+
+/* ---- reads ---- */
+
+struct reading {
+    struct flotilla_txn *txn;
+    struct router_request request; /* what remains */
+    struct arena arena;
+    uint64_t rows_left;
+    struct flotilla_row *rows; /* GET: the next one */
+    flotilla_row_fn *each;     /* SCAN */
+    void *ctx;
+    bool answered;
+};
+
+static void take_values(struct reading *reading, const struct router_reply *reply) {
+    for (uint32_t i = 0; i < reply->row_count; i++, reading->rows++) {
+        reading->rows->version = reply->rows[i].version;
+        reading->rows->found = reply->rows[i].version > 0;
+        reading->rows->value = library_copy_terminated(&reading->arena, reply->rows[i].value);
+    }
+    reading->request.keys += reply->row_count;
+    reading->request.key_count -= reply->row_count;
+    reading->rows_left = reading->request.key_count;
+}
+
+static void take_page(struct reading *reading, const struct router_reply *reply) {
+    struct router_request *request = &reading->request;
+    bool more = library_deliver_rows(reply, reading->each, reading->ctx) && reply->more;
+    reading->rows_left = more ? reading->rows_left - reply->row_count : 0;
+    arena_reset(&reading->arena);
+    if (more)
+        *(request->reverse ? &request->end : &request->start) =
+            arena_copy(&reading->arena, reply->resume);
+}
+
+static void on_read(void *ctx, const struct router_reply *reply) {
+    struct reading *reading = ctx;
+    reading->answered = true;
+    if (report_step(reading->txn, reply) != FLOTILLA_OK) return;
+    if (reading->request.op == ROUTER_GET)
+        take_values(reading, reply);
+    else
+        take_page(reading, reply);
+}
+
+static enum flotilla_code read_all(struct reading *reading, bool for_update) {
+    struct flotilla *db = reading->txn->db;
+    do {
+        reading->request.row_limit =
+            reading->rows_left < RANGE_SCAN_ROWS_MAX ? (uint32_t)reading->rows_left : 0;
+        if (for_update)
+            router_txn_lock(reading->txn->txn, &reading->request, on_read, reading);
+        else
+            router_txn_read(reading->txn->txn, &reading->request, false, on_read, reading);
+    } while (await(db, &reading->answered) == FLOTILLA_OK && reading->rows_left > 0);
+    tend_locks(reading->txn);
+    return db->reports.code;
+}
+
+static enum flotilla_code get(struct flotilla_txn *txn, struct flotilla_row *rows, size_t count,
+                              bool for_update) {
+    if (count == 0 || count > RANGE_GET_KEYS_MAX)
+        return library_report_invalid(txn->db, "a get has 1 to 10000 keys");
+    struct reading reading = {.txn = txn, .rows = rows};
+    struct slice *keys = ARENA_NEW_ARRAY(&reading.arena, struct slice, count);
+    for (size_t i = 0; i < count; i++)
+        keys[i] = library_slice(rows[i].key);
+    reading.request =
+        (struct router_request){.op = ROUTER_GET, .keys = keys, .key_count = (uint32_t)count};
+    enum flotilla_code code = read_all(&reading, for_update);
+    arena_done(&txn->values); /* only now: a key may be a value of the last get */
+    txn->values = reading.arena;
+    return code;
+}
+
+enum flotilla_code flotilla_txn_get(struct flotilla_txn *txn, struct flotilla_row *rows,
+                                    size_t count) {
+    return get(txn, rows, count, false);
+}
+
+enum flotilla_code flotilla_txn_get_for_update(struct flotilla_txn *txn, struct flotilla_row *rows,
+                                               size_t count) {
+    return get(txn, rows, count, true);
+}
+
+enum flotilla_code flotilla_txn_scan(struct flotilla_txn *txn,
+                                     const struct flotilla_interval *interval,
+                                     flotilla_row_fn *each, void *ctx) {
+    struct buf end = {0};
+    const struct router_interval keys = library_interval(interval, &end);
+    struct reading reading = {.txn = txn,
+                              .request = {.op = ROUTER_SCAN,
+                                          .start = keys.start,
+                                          .end = keys.end,
+                                          .reverse = interval->reverse},
+                              .rows_left = interval->row_limit ? interval->row_limit : UINT64_MAX,
+                              .each = each,
+                              .ctx = ctx};
+    enum flotilla_code code = read_all(&reading, false);
+    arena_done(&reading.arena);
+    buf_done(&end);
+    return code;
+}
+
+/* ---- writes ---- */
+
+static enum flotilla_code write_op(struct flotilla_txn *txn, struct txn_op op) {
+    router_txn_write(txn->txn, &op);
+    tend_locks(txn);
+    return report_step(txn, NULL);
+}
+
+enum flotilla_code flotilla_txn_put(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                    struct flotilla_bytes value) {
+    return write_op(txn, (struct txn_op){.kind = TXN_OP_PUT,
+                                         .key = library_slice(key),
+                                         .value = library_slice(value)});
+}
+
+enum flotilla_code flotilla_txn_insert(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                       struct flotilla_bytes value) {
+    return write_op(txn, (struct txn_op){.kind = TXN_OP_INSERT,
+                                         .key = library_slice(key),
+                                         .value = library_slice(value)});
+}
+
+enum flotilla_code flotilla_txn_delete(struct flotilla_txn *txn, struct flotilla_bytes key) {
+    return write_op(txn, (struct txn_op){.kind = TXN_OP_DELETE, .key = library_slice(key)});
+}
+
+enum flotilla_code flotilla_txn_add(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                    int64_t delta, const struct flotilla_bounds *bounds) {
+    return write_op(txn, library_add_op(key, delta, bounds));
+}
+
+uint64_t flotilla_txn_savepoint(const struct flotilla_txn *txn) {
+    return router_txn_view(txn->txn).savepoint;
+}
+
+enum flotilla_code flotilla_txn_roll_back_to(struct flotilla_txn *txn, uint64_t savepoint) {
+    router_txn_roll_back_to(txn->txn, savepoint);
+    tend_locks(txn);
+    return report_step(txn, NULL);
+}

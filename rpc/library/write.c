@@ -1,0 +1,100 @@
+/* Writes without a transaction. */
+#include "rpc/library/internal.h"
+#include "rpc/library/retry.h"
+
+#define SAME_PRIORITY(name)                                                                       \
+    _Static_assert((int)FLOTILLA_PRIORITY_##name == TXN_PRIORITY_##name, "it is passed on as it " \
+                                                                         "is")
+SAME_PRIORITY(NORMAL);
+SAME_PRIORITY(LOW);
+SAME_PRIORITY(HIGH);
+
+struct write {
+    struct flotilla *db;
+    struct txn_command command;
+};
+
+static struct router_txn_outcome outcome_of(const struct write *write,
+                                            const struct router_reply *reply) {
+    if (reply->code == ROUTER_UNKNOWN)
+        return (struct router_txn_outcome){.state = ROUTER_TXN_UNKNOWN, .text = reply->text};
+    if (reply->code != ROUTER_OK)
+        return (struct router_txn_outcome){.state = router_txn_state_of_failure(reply->code),
+                                           .text = reply->text};
+    const struct txn_outcome *decided = reply->outcome;
+    if (decided->result == TXN_DONE)
+        return (struct router_txn_outcome){.state = ROUTER_TXN_COMMITTED,
+                                           .commit_ts = decided->commit_ts,
+                                           .replayed = decided->replayed};
+    return (struct router_txn_outcome){.state = ROUTER_TXN_REFUSED,
+                                       .replayed = decided->replayed,
+                                       .refusal = decided->result,
+                                       .key = library_refused_key(&write->command, decided),
+                                       .text = slice_from_text(txn_result_text(decided->result))};
+}
+
+static void report_numbers(struct flotilla *db, const int64_t *numbers, size_t count) {
+    const struct slice bytes = slice_make(numbers, count * sizeof(*numbers));
+    db->reports.last.numbers = library_copy_terminated(library_report_arena(db), bytes).data;
+    db->reports.last.number_count = count;
+}
+
+static void on_written(void *ctx, const struct router_reply *reply) {
+    const struct write *write = ctx;
+    const struct router_txn_view view = {.outcome = outcome_of(write, reply),
+                                         .request_id = write->command.request_id,
+                                         .anchor = txn_command_anchor(&write->command)};
+    if (library_report(write->db, &view) == FLOTILLA_OK)
+        report_numbers(write->db, reply->outcome->numbers, reply->outcome->number_count);
+    else if (view.outcome.refusal == TXN_REFUSED_BOUND)
+        report_numbers(write->db, &reply->outcome->number, 1);
+}
+
+/* False: it is reported. */
+static bool check_command(struct flotilla *db, const struct txn_command *command) {
+    struct buf problem = {0};
+    enum status status = txn_command_check(command, &problem);
+    enum flotilla_code code = status == STATUS_TOO_LARGE ? FLOTILLA_TOO_LARGE : FLOTILLA_INVALID;
+    if (status != STATUS_OK) library_report_text(db, code, slice_from_buf(&problem));
+    buf_done(&problem);
+    return status == STATUS_OK;
+}
+
+static enum flotilla_code decide(struct flotilla *db, struct txn_command command,
+                                 const struct flotilla_write_options *options) {
+    struct flotilla_write_options own = {0};
+    const char *problem = library_copy_sized(&own, sizeof(own), options);
+    if (!problem && (unsigned)own.priority > FLOTILLA_PRIORITY_HIGH)
+        problem = "the priority is low, normal or high";
+    if (problem) return library_report_invalid(db, problem);
+    const struct library_request_id fresh = library_request_id_new();
+    command.request_id =
+        own.request_id.len > 0 ? library_slice(own.request_id) : slice_from_text(fresh.text);
+    struct write write = {.db = db, .command = command};
+    const struct library_write attempts = {.command = &write.command,
+                                           .priority = (enum txn_priority)own.priority,
+                                           .timeout_us = library_timeout_us(own.timeout_ms),
+                                           .done = on_written,
+                                           .ctx = &write};
+    if (check_command(db, &command)) library_write(db->client, &attempts);
+    return db->reports.code;
+}
+
+enum flotilla_code flotilla_write(struct flotilla *db, const struct flotilla_command *command,
+                                  const struct flotilla_write_options *options) {
+    return decide(db, library_command_view(command), options);
+}
+
+enum flotilla_code flotilla_put(struct flotilla *db, struct flotilla_bytes key,
+                                struct flotilla_bytes value,
+                                const struct flotilla_write_options *options) {
+    struct txn_op op = {
+        .kind = TXN_OP_PUT, .key = library_slice(key), .value = library_slice(value)};
+    return decide(db, (struct txn_command){.op_count = 1, .ops = &op}, options);
+}
+
+enum flotilla_code flotilla_delete(struct flotilla *db, struct flotilla_bytes key,
+                                   const struct flotilla_write_options *options) {
+    struct txn_op op = {.kind = TXN_OP_DELETE, .key = library_slice(key)};
+    return decide(db, (struct txn_command){.op_count = 1, .ops = &op}, options);
+}

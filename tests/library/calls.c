@@ -1,0 +1,323 @@
+/* flotilla.h against a real cluster, which LIBRARY_ROUTER or LIBRARY_PLACEMENT names. Its ranges
+ * are split at "m". Each test has keys of its own. */
+#include <criterion/criterion.h>
+#include <dirent.h>
+#include <flotilla.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define T flotilla_text
+#define EXPECT(call, code) cr_assert_eq(call, code, "%s", flotilla_last(db)->text)
+#define OK(call) EXPECT(call, FLOTILLA_OK)
+
+static struct flotilla *db;
+
+static struct flotilla_config config_of_cluster(void) {
+    return (struct flotilla_config){.size = sizeof(struct flotilla_config),
+                                    .addresses = getenv("LIBRARY_ROUTER"),
+                                    .placement = getenv("LIBRARY_PLACEMENT"),
+                                    .certs_dir = getenv("FLOTILLA_CERTS_DIR")};
+}
+
+static struct flotilla *connect_to_cluster(void) {
+    const struct flotilla_config config = config_of_cluster();
+    char error[FLOTILLA_ERROR_BYTES];
+    struct flotilla *connection = flotilla_connect(&config, error);
+    cr_assert(connection, "%s", error);
+    return connection;
+}
+
+static void set_up(void) {
+    db = connect_to_cluster();
+}
+
+static void tear_down(void) {
+    flotilla_close(db);
+}
+
+TestSuite(calls, .init = set_up, .fini = tear_down);
+
+static uint64_t put(const char *key, const char *value) {
+    OK(flotilla_put(db, T(key), T(value), NULL));
+    return flotilla_last(db)->version;
+}
+
+static const char *get(const char *key, const struct flotilla_read_options *options) {
+    struct flotilla_row row;
+    OK(flotilla_get(db, T(key), options, &row));
+    return row.found ? row.value.data : "(none)";
+}
+
+static enum flotilla_code write_take(struct flotilla_command *command, const char *request_id) {
+    const struct flotilla_write_options options = {.size = sizeof(options),
+                                                   .request_id = T(request_id)};
+    enum flotilla_code code = flotilla_write(db, command, &options);
+    flotilla_command_free(command);
+    return code;
+}
+
+/* ---- reads and writes ---- */
+
+Test(calls, a_key_is_read_now_stale_and_as_of_a_version) {
+    struct flotilla_read_options options = {.size = sizeof(options), .at = put("key", "old")};
+    put("key", "new");
+    cr_assert_str_eq(get("key", NULL), "new");
+    cr_assert_str_eq(get("key", &options), "old");
+    options.stale = true;
+    EXPECT(flotilla_get(db, T("key"), &options, &(struct flotilla_row){0}), FLOTILLA_INVALID);
+    options.at = 0;
+    cr_assert_str_eq(get("key", &options), "new", "the only replica has it");
+    OK(flotilla_delete(db, T("key"), NULL));
+    cr_assert_str_eq(get("key", NULL), "(none)");
+}
+
+Test(calls, what_a_call_hands_out_may_be_passed_to_the_next) {
+    struct flotilla_row row;
+    put("pointer", "pointed at");
+    put("pointed at", "found");
+    OK(flotilla_get(db, T("pointer"), NULL, &row));
+    OK(flotilla_get(db, row.value, NULL, &row));
+    cr_assert_str_eq(row.key.data, "pointed at");
+    cr_assert_str_eq(row.value.data, "found");
+    uint64_t version = put("pointer", "gone");
+    OK(flotilla_status(db, flotilla_last(db)->request_id, flotilla_last(db)->anchor, 30000));
+    cr_assert_eq(flotilla_last(db)->version, version);
+}
+
+static struct flotilla_command *guarded_by(uint64_t version, const char *value) {
+    struct flotilla_command *command = flotilla_command_new();
+    flotilla_command_if_exists(command, T("guard/a"));
+    flotilla_command_if_absent(command, T("guard/b"));
+    flotilla_command_if_version(command, T("guard/a"), version);
+    flotilla_command_if_unchanged(command, T("guard/"), T("guard0"), version);
+    flotilla_command_if_equals(command, T("guard/a"), T(value));
+    flotilla_command_delete(command, T("guard/a"));
+    flotilla_command_add(command, T("guard/sum"), 7, NULL);
+    flotilla_command_add_escrow(command, T("z/guard"), 2, NULL);
+    return command;
+}
+
+Test(calls, a_command_is_guarded_and_done_once) {
+    const struct flotilla_report *report = flotilla_last(db);
+    uint64_t version = put("guard/a", "1");
+    EXPECT(write_take(guarded_by(version, "2"), ""), FLOTILLA_REFUSED);
+    cr_assert_eq(report->refusal, FLOTILLA_REFUSAL_GUARD);
+    cr_assert_str_eq(report->key.data, "guard/a");
+    for (int attempt = 0; attempt < 2; attempt++) {
+        OK(write_take(guarded_by(version, "1"), "guarded"));
+        cr_assert_eq(report->replayed, attempt > 0);
+        cr_assert(report->number_count == 1 && report->numbers[0] == 7);
+    }
+    cr_assert_str_eq(get("guard/a", NULL), "(none)");
+    cr_assert_str_eq(get("z/guard", NULL), "2");
+    EXPECT(write_take(flotilla_command_new(), ""), FLOTILLA_INVALID);
+}
+
+/* A stale read shows nothing that lies behind a lock. One round may miss on a busy machine. */
+Test(calls, a_connection_that_falls_idle_leaves_no_locks) {
+    const struct flotilla_read_options stale = {.size = sizeof(stale), .stale = true};
+    if (!config_of_cluster().placement) cr_skip("a router cleans up by itself");
+    struct flotilla *writer = connect_to_cluster();
+    bool seen = false;
+    for (char value[] = "0"; !seen && value[0] <= '9'; value[0]++) {
+        struct flotilla_command *command = flotilla_command_new();
+        flotilla_command_put(command, T("idle"), T(value));
+        flotilla_command_put(command, T("z/idle"), T(value));
+        cr_assert_eq(flotilla_write(writer, command, NULL), FLOTILLA_OK);
+        flotilla_command_free(command);
+        seen = strcmp(get("z/idle", &stale), value) == 0;
+    }
+    flotilla_close(writer);
+    cr_assert(seen);
+}
+
+/* ---- scans ---- */
+
+#define SCAN_ROWS 1200 /* more than a page */
+
+struct rows {
+    int count, wanted;
+    struct flotilla *meddler; /* changes the last row while the first is handed over */
+    char last[32];
+};
+
+static bool on_row(void *ctx, const struct flotilla_row *row) {
+    struct rows *rows = ctx;
+    if (rows->meddler && rows->count == 0)
+        cr_assert_eq(flotilla_put(rows->meddler, T("scan/1199"), T("new"), NULL), FLOTILLA_OK);
+    snprintf(rows->last, sizeof(rows->last), "%.*s=%.*s", (int)row->key.len,
+             (const char *)row->key.data, (int)row->value.len,
+             row->value.len ? (const char *)row->value.data : "");
+    return ++rows->count != rows->wanted;
+}
+
+Test(calls, a_scan_is_of_one_moment_and_ends_where_it_is_told) {
+    struct flotilla_command *command = flotilla_command_new();
+    for (int i = 0; i < SCAN_ROWS; i++) {
+        char key[32];
+        snprintf(key, sizeof(key), "scan/%04d", i);
+        flotilla_command_insert(command, T(key), T("old"));
+    }
+    flotilla_command_put(command, T("scan0"), T("behind the prefix"));
+    OK(write_take(command, ""));
+    struct flotilla_interval interval = {.start = T("scan/"), .prefix = true};
+    struct rows rows = {.meddler = connect_to_cluster()};
+    OK(flotilla_scan(db, &interval, NULL, on_row, &rows));
+    flotilla_close(rows.meddler);
+    cr_assert_eq(rows.count, SCAN_ROWS);
+    cr_assert_str_eq(rows.last, "scan/1199=old");
+
+    rows = (struct rows){.wanted = 3};
+    OK(flotilla_scan(db, &interval, NULL, on_row, &rows));
+    cr_assert_str_eq(rows.last, "scan/0002=old");
+
+    const struct flotilla_read_options keys = {.size = sizeof(keys), .keys_only = true};
+    interval.reverse = true;
+    interval.row_limit = 1100;
+    rows = (struct rows){0};
+    OK(flotilla_scan(db, &interval, &keys, on_row, &rows));
+    cr_assert_str_eq(rows.last, "scan/0100=");
+}
+
+/* ---- watches ---- */
+
+static bool until_deleted(void *ctx, const struct flotilla_event *event) {
+    const struct flotilla_bytes value = event->deleted ? event->previous_value : event->value;
+    strncat(ctx, value.data, value.len);
+    return !event->deleted;
+}
+
+Test(calls, a_watch_tells_each_version_and_goes_on_behind_its_report) {
+    const struct flotilla_interval interval = {.start = T("watch/"), .prefix = true};
+    struct flotilla_watch_options options = {
+        .size = sizeof(options), .previous_values = true, .after = put("watch/k", "a")};
+    char told[16] = "";
+    put("watch/k", "b");
+    put("watch0", "x");
+    options.timeout_ms = 300;
+    EXPECT(flotilla_watch(db, &interval, &options, until_deleted, told), FLOTILLA_DEADLINE);
+    cr_assert_geq(flotilla_last(db)->version, options.after);
+    options.after = flotilla_last(db)->version;
+    options.timeout_ms = 30000;
+    put("watch/k", "c");
+    OK(flotilla_delete(db, T("watch/k"), NULL));
+    OK(flotilla_watch(db, &interval, &options, until_deleted, told));
+    cr_assert(strcmp(told, "bcc") == 0 || strcmp(told, "bbcc") == 0, "%s", told);
+}
+
+static void *interrupt(void *ctx) {
+    flotilla_interrupt(db);
+    return NULL;
+}
+
+static bool start_interrupter(void *thread, const struct flotilla_event *event) {
+    cr_assert_eq(pthread_create(thread, NULL, interrupt, NULL), 0);
+    return true;
+}
+
+Test(calls, another_thread_interrupts_a_watch_and_all_later_calls) {
+    const struct flotilla_interval interval = {.start = T("interrupt"), .prefix = true};
+    const struct flotilla_watch_options options = {.size = sizeof(options),
+                                                   .after = put("interrupt", "1")};
+    pthread_t thread;
+    put("interrupt", "2");
+    EXPECT(flotilla_watch(db, &interval, &options, start_interrupter, &thread),
+           FLOTILLA_INTERRUPTED);
+    cr_assert_eq(pthread_join(thread, NULL), 0);
+    EXPECT(flotilla_put(db, T("interrupt"), T("3"), NULL), FLOTILLA_INTERRUPTED);
+    EXPECT(flotilla_get(db, T("interrupt"), NULL, &(struct flotilla_row){0}), FLOTILLA_INTERRUPTED);
+}
+
+/* ---- transactions ---- */
+
+static enum flotilla_code copy_locked(struct flotilla_txn *txn, void *ctx) {
+    struct flotilla_row row = {.key = T("locked")};
+    enum flotilla_code code = flotilla_txn_get_for_update(txn, &row, 1);
+    if (code == FLOTILLA_OK) code = flotilla_txn_put(txn, T("z/locked"), row.value);
+    return code == FLOTILLA_OK ? flotilla_txn_delete(txn, row.key) : code;
+}
+
+static void *run_elsewhere(void *code) {
+    *(enum flotilla_code *)code = flotilla_run(db, NULL, copy_locked, NULL);
+    return NULL;
+}
+
+Test(calls, a_connection_goes_to_another_thread_and_runs_a_transaction_there) {
+    enum flotilla_code code;
+    pthread_t thread;
+    put("locked", "moved");
+    cr_assert_eq(pthread_create(&thread, NULL, run_elsewhere, &code), 0);
+    cr_assert_eq(pthread_join(thread, NULL), 0);
+    OK(code);
+    cr_assert_str_eq(get("z/locked", NULL), "moved");
+}
+
+/* ---- programs of other versions ---- */
+
+Test(calls, options_of_older_and_newer_programs_are_understood) {
+    struct {
+        struct flotilla_read_options known;
+        uint64_t later;
+    } newer = {.known = {.size = sizeof(newer), .at = put("size", "old")}};
+    struct flotilla_row row;
+    put("size", "new");
+    cr_assert_str_eq(get("size", &newer.known), "old");
+    newer.later = 1;
+    EXPECT(flotilla_get(db, T("size"), &newer.known, &row), FLOTILLA_INVALID);
+    newer.known.size = offsetof(struct flotilla_read_options, at);
+    cr_assert_str_eq(get("size", &newer.known), "new", "an older program has no `at`");
+
+    struct flotilla_txn *txn = flotilla_begin(db, &(struct flotilla_txn_options){0});
+    EXPECT(flotilla_txn_put(txn, T("size"), T("never")), FLOTILLA_INVALID);
+    EXPECT(flotilla_commit(txn), FLOTILLA_INVALID);
+    cr_assert(strstr(flotilla_last(db)->text, "`size`"));
+    flotilla_txn_free(txn);
+}
+
+/* ---- the host ---- */
+
+/* A line of /proc/self/task/TID/status that is a set of signals. */
+static uint64_t signal_set(long thread, const char *name) {
+    char path[64], line[256];
+    uint64_t set = UINT64_MAX; /* a thread that has ended takes none */
+    snprintf(path, sizeof(path), "/proc/self/task/%ld/status", thread);
+    FILE *file = fopen(path, "r");
+    while (file && fgets(line, sizeof(line), file))
+        if (strncmp(line, name, strlen(name)) == 0) set = strtoull(line + strlen(name), NULL, 16);
+    if (file) fclose(file);
+    return set;
+}
+
+static int threads_that_take(int number) {
+    DIR *threads = opendir("/proc/self/task");
+    int count = 0;
+    cr_assert(threads);
+    for (const struct dirent *entry; (entry = readdir(threads));)
+        count += !(signal_set(strtol(entry->d_name, NULL, 10), "SigBlk:") >> (number - 1) & 1);
+    closedir(threads);
+    return count;
+}
+
+Test(host, keeps_its_signals_and_its_umask) {
+    /* The C library has signals of its own, beyond these, once there are threads. */
+    const uint64_t standard = (UINT64_C(1) << 31) - 1;
+    uint64_t caught = signal_set(gettid(), "SigCgt:") & standard;
+    uint64_t ignored = signal_set(gettid(), "SigIgn:") & standard;
+    int takers = threads_that_take(SIGTERM);
+    umask(0002);
+    set_up();
+    put("host", "1");
+    struct flotilla_txn *txn = flotilla_begin(db, NULL);
+    OK(flotilla_txn_get_for_update(txn, &(struct flotilla_row){.key = T("host")}, 1));
+    cr_assert_eq(signal_set(gettid(), "SigCgt:") & standard, caught);
+    cr_assert_eq(signal_set(gettid(), "SigIgn:") & standard, ignored);
+    cr_assert_eq(threads_that_take(SIGTERM), takers);
+    cr_assert_eq(umask(0), 0002);
+    flotilla_txn_free(txn);
+    tear_down();
+}
