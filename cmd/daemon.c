@@ -6,22 +6,32 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/audit.h"
+#include "base/trace_file.h"
 #include "cmd/common.h"
 #include "rpc/http/metrics.h"
 #include "rpc/security/loopback.h"
+
+static struct trace_file *trace_file;
+
+static enum status make_directory_of(const char *file, struct buf *error) {
+    struct buf path = {0};
+    buf_printf(&path, "%s", file);
+    enum status status = common_make_directory(dirname((char *)path.data), error);
+    buf_done(&path);
+    return status;
+}
 
 static enum status open_audit_log(const struct daemon_options *options, struct buf *error) {
     const struct audit_config config = {.path = options->audit_log,
                                         .keys = options->audit_keys,
                                         .file_bytes_max = options->audit_file_bytes,
                                         .files_kept = (uint32_t)options->audit_files_kept};
-    struct buf path = {0};
-    buf_printf(&path, "%s", config.path);
-    enum status status = common_make_directory(dirname((char *)path.data), error);
-    buf_done(&path);
+    enum status status = make_directory_of(config.path, error);
     if (status == STATUS_OK) status = audit_open(&config, error);
     if (status != STATUS_OK) buf_printf(error, " (--audit-log)");
     return status;
@@ -32,6 +42,25 @@ enum status daemon_start(const struct daemon_options *options, struct buf *error
     audit_metrics_register();
     http_metrics_register();
     return options->audit_log[0] ? open_audit_log(options, error) : STATUS_OK;
+}
+
+enum status daemon_export_traces(const struct daemon_options *options, const char *service,
+                                 struct buf *error) {
+    static struct utsname machine;
+    trace_file_metrics_register();
+    if (!options->trace_file[0]) return STATUS_OK;
+    ASSERT(uname(&machine) == 0);
+    const struct trace_file_config config = {.path = options->trace_file,
+                                             .bytes_max = options->trace_file_bytes,
+                                             .resource = {.service = service,
+                                                          .version = common_version(),
+                                                          .host = machine.nodename,
+                                                          .pid = (uint64_t)getpid()},
+                                             .seed = prng_seed_from_system()};
+    enum status status = make_directory_of(config.path, error);
+    if (status == STATUS_OK) status = trace_file_open(&config, error, &trace_file);
+    if (status != STATUS_OK) buf_printf(error, " (--trace-file)");
+    return status;
 }
 
 enum status daemon_serve_http(const struct daemon_options *options,
@@ -81,5 +110,7 @@ enum status daemon_ready(const char *ready_file, const char *address, struct buf
 }
 
 void daemon_stop(void) {
+    trace_file_close(trace_file);
+    trace_file = NULL;
     audit_close();
 }

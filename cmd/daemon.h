@@ -1,5 +1,5 @@
-/* What the three servers do alike: private files, the audit log, the HTTP port, and saying that
- * they are ready.
+/* What the three servers do alike: private files, the audit log, traces, the HTTP port, and saying
+ * that they are ready.
  *
  * Threads: the main thread. */
 #ifndef FLOTILLA_CMD_DAEMON_H
@@ -15,6 +15,8 @@ struct daemon_options {
     char *audit_log;
     bool audit_keys;
     uint64_t audit_file_bytes, audit_files_kept;
+    char *trace_file; /* of those who have DAEMON_TRACE_OPTIONS */
+    uint64_t trace_file_bytes;
 };
 
 #define DAEMON_OPTION(type, name, kind, field, ...) \
@@ -35,9 +37,21 @@ struct daemon_options {
         DAEMON_OPTION(type, "audit-files-kept", CONFIG_U64, audit_files_kept, "7", "files", 1,     \
                       1000, "rotated files that are kept of each")
 
+/* And for a server that traces slow requests. */
+#define DAEMON_TRACE_OPTIONS(type)                                                                 \
+    DAEMON_OPTION(type, "trace-file", CONFIG_TEXT, trace_file, "", "", 0, 0,                       \
+                  "file for the traces of requests beyond --slow-ms, as OTLP JSON lines"),         \
+        DAEMON_OPTION(type, "trace-file-bytes", CONFIG_U64, trace_file_bytes, "16777216", "bytes", \
+                      4096, UINT64_C(1) << 40,                                                     \
+                      "size at which it is rotated; three older files are kept")
+
 /* Before files are made and threads start. From now on files get mode 0600 and directories 0700.
  * IO, INVALID, NO_SPACE with a sentence. */
 enum status daemon_start(const struct daemon_options *options, struct buf *error) MUST_CHECK;
+/* Opens --trace-file, if that is given. After daemon_start, before anything is traced. `service` is
+ * static: "flotilla-node". Errors as of daemon_start. */
+enum status daemon_export_traces(const struct daemon_options *options, const char *service,
+                                 struct buf *error) MUST_CHECK;
 /* Adds /metrics, /healthz and /readyz to the routes that `http` has, and serves at --http-listen,
  * if that is given. The address is logged (`http_listening`). `monitoring` is borrowed for the
  * server's life; its version is set here. INVALID, LOCKED, IO with a sentence. */

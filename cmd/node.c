@@ -131,6 +131,7 @@ static const struct config_option node_option_table[] = {
              "refuse writes and hand leaders over with less free space on the disk; at most a "
              "quarter of the disk counts; 0: never"),
     DAEMON_OPTIONS(struct node_options),
+    DAEMON_TRACE_OPTIONS(struct node_options),
     SECURITY_SERVER_OPTIONS(struct node_options),
     COMMON_OPTIONS(struct node_options),
 };
@@ -594,6 +595,8 @@ static int cmd_node(int argument_count, char **arguments) {
     enum status status = check_options(&process.options, &error);
     if (status == STATUS_OK) status = obtain_certificate(&process.options, &error);
     if (status == STATUS_OK) status = daemon_start(&process.options.daemon, &error);
+    if (status == STATUS_OK)
+        status = daemon_export_traces(&process.options.daemon, "flotilla-node", &error);
     if (status == STATUS_OK)
         status = security_apply_server(&process.options.common.security, PRINCIPAL_NODE,
                                        process.options.listen, &error);

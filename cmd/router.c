@@ -56,6 +56,7 @@ static const struct config_option router_option_table[] = {
     ROUTER_U64("outstanding-bytes-max", outstanding_bytes_max, "268435456", "bytes", 16777216,
                UINT64_C(1) << 40, "the same in bytes"),
     DAEMON_OPTIONS(struct router_options),
+    DAEMON_TRACE_OPTIONS(struct router_options),
     SECURITY_SERVER_OPTIONS(struct router_options),
     COMMON_OPTIONS(struct router_options),
 };
@@ -179,6 +180,8 @@ static int cmd_router(int argument_count, char **arguments) {
     router_metrics_register();
     rpc_metrics_register();
     enum status status = daemon_start(&process.options.daemon, &error);
+    if (status == STATUS_OK)
+        status = daemon_export_traces(&process.options.daemon, "flotilla-router", &error);
     if (status == STATUS_OK)
         status = security_apply_server(&process.options.common.security, PRINCIPAL_ROUTER,
                                        process.options.listen, &error);

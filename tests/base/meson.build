@@ -3,6 +3,7 @@ test_sources = files(
   'address.c', 'arena.c', 'codec.c', 'config.c', 'containers.c', 'json.c', 'log_and_metrics.c', 'log_capture.c', 'mailbox.c', 'pace.c',
   'slice.c', 'status.c', 'time_and_chance.c')
 test_sources += files('audit.c', 'secret.c')
+test_sources += files('prometheus.c', 'trace_file.c')
 if test_sources.length() > 0
   test('base', executable('test_base', test_sources,
     dependencies: [criterion_dep, base_dep, meson.get_compiler('c').find_library('m')]), timeout: 300)
