@@ -7,6 +7,7 @@ cmd_sources = files(
   'placement.c', 'placement_join.c', 'put.c', 'router.c', 'scan.c', 'security_options.c', 'signals.c', 'watch.c',
   'write.c', 'write_parts.c')
 cmd_sources += files('admin_check.c', 'admin_unsafe_recover.c', 'maintenance.c', 'placement_backup.c', 'admin_join_token.c')
+cmd_sources += files('cluster_metrics.c')
 cmd_sources += files('admin_users.c', 'password.c')
 cmd_sources += files('bench_append.c', 'bench_increment.c', 'txn.c')
 cmd_sources += files('complete.c', 'completion.c', 'help.c', 'manual.c', 'terminal.c')

@@ -11,6 +11,7 @@
 
 #include "base/prng.h"
 #include "cmd/advertise.h"
+#include "cmd/cluster_metrics.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/daemon.h"
@@ -330,10 +331,17 @@ static void explain_unready(void *ctx, struct buf *reason) {
                            "(`flotilla admin members list`), or check the network");
 }
 
+static void render_state(void *ctx, struct buf *out) {
+    const struct placement_process *process = ctx;
+    cluster_metrics_render(process->driver, rpc_loop_now_us(process->loop), out);
+}
+
 static enum status open_http(struct placement_process *process, struct buf *error) {
     process->http = http_server_new(process->loop, process->server);
-    process->monitoring = (struct http_monitoring){
-        .role = "placement", .explain_unready = explain_unready, .ctx = process};
+    process->monitoring = (struct http_monitoring){.role = "placement",
+                                                   .explain_unready = explain_unready,
+                                                   .render_state = render_state,
+                                                   .ctx = process};
     return daemon_serve_http(&process->options.daemon, &process->options.common.security,
                              process->http, &process->monitoring, error);
 }

@@ -1,22 +1,12 @@
 #include "rpc/http/admission.h"
 
-#include "base/address.h"
 #include "rpc/security/loopback.h"
-
-static bool names_loopback(const char *host) {
-    struct buf address = {0};
-    bool has_port = !address_parse(slice_from_text(host), ADDRESS_TO_DIAL, NULL);
-    buf_printf(&address, "%s%s", host, has_port ? "" : ":80");
-    bool loopback = rpc_all_loopback((const char *)address.data);
-    buf_done(&address);
-    return loopback;
-}
 
 /* Only programs send no Host, and those are not led here by a web page. */
 static enum rpc_code check_host(const struct http_admission *admission,
                                 const struct http_request *request, struct buf *error) {
     if (!admission->loopback_hosts_only || request->host.len == 0 ||
-        names_loopback((const char *)request->host.data))
+        rpc_host_is_loopback((const char *)request->host.data))
         return RPC_OK;
     buf_printf(error, "the Host header names another machine; use localhost or 127.0.0.1");
     return RPC_PERMISSION_DENIED;

@@ -68,7 +68,7 @@ static void cut(struct http_connection *connection) {
         MHD_get_connection_info(connection->mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     (void)shutdown(fd, SHUT_RDWR); /* Or it has just ended. */
     connection->state = HTTP_CUT;
-    if (!connection->admitted) metric_add(&metric_http_connections_cut_total, 1);
+    metric_add(&metric_http_connections_cut_total, 1);
 }
 
 /* `host` NULL: of any. */

@@ -12,7 +12,12 @@ static void render_metrics(const void *ctx, struct buf *out) {
 }
 
 static void answer_metrics(void *ctx, struct http_request *request) {
-    http_answer_rendered(request, PROMETHEUS_CONTENT_TYPE, render_metrics, ctx);
+    const struct http_monitoring *monitoring = ctx;
+    struct buf state = {0};
+    if (monitoring->render_state) monitoring->render_state(monitoring->ctx, &state);
+    http_answer_rendered(request, PROMETHEUS_CONTENT_TYPE, slice_from_buf(&state), render_metrics,
+                         monitoring);
+    buf_done(&state);
 }
 
 static void answer_healthz(void *ctx, struct http_request *request) {

@@ -14,6 +14,8 @@ struct http_monitoring {
     const char *role, *version; /* static; for flotilla_build_info */
     /* Appends why the process cannot serve; nothing when it can. */
     void (*explain_unready)(void *ctx, struct buf *reason);
+    /* Appends metrics that only the loop can read, in the Prometheus format. NULL: none. */
+    void (*render_state)(void *ctx, struct buf *out);
     void *ctx;
 };
 

@@ -64,9 +64,9 @@ void http_answer_json_take(struct http_request *request, unsigned code, cJSON *b
     finish(request, code, "application/json");
 }
 
-void http_answer_rendered(struct http_request *request, const char *content_type,
+void http_answer_rendered(struct http_request *request, const char *content_type, struct slice head,
                           http_render_fn *render, const void *ctx) {
     request->render = render;
     request->render_ctx = ctx;
-    finish(request, 200, content_type);
+    http_answer(request, 200, content_type, head);
 }

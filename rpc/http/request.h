@@ -23,7 +23,7 @@ struct http_request {
     unsigned code;
     const char *content_type;
     struct buf body;
-    http_render_fn *render; /* NULL, or it is still to make the body */
+    http_render_fn *render; /* NULL, or it is still to make the rest of the body */
     const void *render_ctx;
 };
 

@@ -48,10 +48,10 @@ void http_answer_json_take(struct http_request *request, unsigned code, cJSON *b
 void http_answer_text(struct http_request *request, unsigned code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* 200, with a body that the HTTP thread makes: for one that takes long and needs nothing of the
- * loop. `ctx` must outlive the server. */
+/* 200, with `head` (copied) and then what the HTTP thread renders: for a body that takes long and
+ * needs nothing of the loop. `ctx` must outlive the server. */
 typedef void http_render_fn(const void *ctx, struct buf *out);
-void http_answer_rendered(struct http_request *request, const char *content_type,
+void http_answer_rendered(struct http_request *request, const char *content_type, struct slice head,
                           http_render_fn *render, const void *ctx);
 
 #endif

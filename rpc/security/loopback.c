@@ -24,3 +24,11 @@ bool rpc_all_loopback(const char *addresses) {
     }
     return true;
 }
+
+bool rpc_host_is_loopback(const char *host) {
+    struct buf with_port = {0};
+    buf_printf(&with_port, "%s:80", host);
+    bool loopback = is_loopback(slice_from_text(host)) || is_loopback(slice_from_buf(&with_port));
+    buf_done(&with_port);
+    return loopback;
+}

@@ -9,6 +9,7 @@ fuzz_targets = [
   ['config', [base_dep]],
   ['decoder', [base_dep]],
   ['header_limit', [rpc_dep]],
+  ['http_host', [rpc_dep]],
   ['maintenance', [range_dep, placement_dep]],
   ['mvcc_key', [txn_dep]],
   ['placement_command', [placement_dep]],

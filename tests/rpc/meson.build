@@ -42,6 +42,8 @@ test('rpc_kv_secure', test_rpc_kv, kwargs: with_tls)
 # TLS itself: handshakes and reloads.
 test('rpc_tls', executable('test_rpc_tls', files('echo.c', 'tls_test.c'),
                            dependencies: [criterion_dep, rpc_dep]), timeout: 300)
+# The HTTP server and its handlers.
+test('rpc_http', executable('test_rpc_http', 'http_test.c', dependencies: [criterion_dep, http_dep]), timeout: 300)
 # A method compiles with a role, and in no way without one.
 foreach row, good : {'RPC_METHOD("/a/b", RPC_ROLE_NODE)': true, 'RPC_METHOD("/a/b")': false,
                      '.path_by_rpc_method = "/a/b"': false}

@@ -1,0 +1,82 @@
+# Prometheus alert rules for Flotilla. One job whose name begins with "flotilla" is one cluster.
+# README.md says how each is tested.
+groups:
+  - name: flotilla
+    rules:
+      - alert: FlotillaPlacementHasNoLeader
+        # The second half is for when no member can be scraped at all.
+        expr: |
+          max by (job) (flotilla_placement_leading) == 0
+          or (group by (job) (up{job=~"flotilla.*"}) unless on (job) flotilla_placement_leading)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: no member of placement leads, so no write gets a timestamp."
+          description: "Start a majority of its members: `flotilla admin members list`."
+
+      - alert: FlotillaRangesWithoutLeader
+        expr: max by (job) (flotilla_cluster_ranges_without_leader) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value }} ranges have no leader and take no writes."
+          description: "Start the nodes of their replicas: `flotilla admin ranges --problems`."
+
+      - alert: FlotillaDiskAlmostFull
+        expr: flotilla_storage_disk_free_bytes / flotilla_storage_disk_bytes < 0.1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $value | humanizePercentage }} of the disk is free."
+          description: "Free space or add a node. A node refuses writes below its reserve."
+
+      - alert: FlotillaProcessDown
+        expr: up{job=~"flotilla.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped: it is gone, hangs or refuses us."
+          description: "Read the target's error in Prometheus, then the end of the process's log."
+
+      - alert: FlotillaNodeDown
+        expr: min by (job, node) (flotilla_cluster_node_up) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: placement does not hear node {{ $labels.node }}."
+          description: "Start it. If it is gone for good: `flotilla admin node decommission`."
+
+      - alert: FlotillaRangesUnderReplicated
+        # Placement begins to replace a silent node after ten minutes (--replace-after).
+        expr: max by (job) (flotilla_cluster_ranges_under_replicated) > 0
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value }} ranges lack replicas and are not repaired yet."
+          description: "`flotilla admin status` says what holds the repair up. Start or add nodes."
+
+      - alert: FlotillaWritesSlow
+        expr: |
+          histogram_quantile(0.99,
+            sum by (job, le) (rate(flotilla_router_stage_total_seconds_bucket[5m]))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: one write in 100 takes over {{ $value | humanizeDuration }}."
+          description: "`flotilla bench stages` says where the time goes."
+
+      - alert: FlotillaCertificateExpiresSoon
+        expr: (flotilla_rpc_tls_certificate_expiry_seconds != 0) - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: a certificate ends in {{ $value | humanizeDuration }}."
+          description: "Renew it, or its authority. No restart is needed."
+
+      - alert: FlotillaAuditRecordsLost
+        expr: |
+          increase(flotilla_audit_write_failures_total[10m])
+          + increase(flotilla_audit_records_dropped_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has lost records of its audit log."
+          description: "Check the disk of --audit-log, and look for a flood of refusals."

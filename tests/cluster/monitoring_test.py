@@ -1,0 +1,216 @@
+#!/usr/bin/python3
+"""docs/monitoring/ against a real cluster: each alert is made to happen, and promtool judges.
+
+Nobody waits twenty minutes for an alert. So all processes are scraped before and during a fault,
+and promtool is told that it goes on like that for half an hour: gauges stay as they are, and
+counters grow each minute by what they grew between the two scrapes.
+"""
+
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+
+import cluster
+from cluster import Cluster, Process, run, wait_until
+from http_port import EVERYWHERE, get, scrape
+
+DOCS = pathlib.Path(cluster.ROOT, "docs", "monitoring")
+RULES = (DOCS / "alerts.yml").read_text()
+BOARD = json.loads((DOCS / "grafana.json").read_text())
+MINUTES = 30
+FIRING = 'group by (alertname) (ALERTS{alertstate="firing", alertname=~"%s"})'
+
+
+def metrics_in(text):
+    return set(re.findall(r"\b(?:flotilla|process)_\w+", text))
+
+
+def name_of(series):
+    return series.partition("{")[0]
+
+
+def promtool(*arguments, text=None):
+    done = subprocess.run(["promtool", *map(str, arguments)], input=text, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def scrape_all():
+    """What Prometheus would store of the rules' metrics. Its clock begins at 0 in a test."""
+    stored, wanted = {}, metrics_in(RULES)
+    for process in c.processes():
+        labels = f'job="flotilla",instance="{process.name}"'
+        try:
+            samples = {s: v for s, v in scrape(process, c.certs("monitor")).items() if name_of(s) in wanted}
+        except ConnectionRefusedError:
+            samples = {}
+        stored[f"up{{{labels}}}"] = int(bool(samples))
+        for series, value in samples.items():
+            name, _, own = series.partition("{")
+            if name.endswith("_expiry_seconds"):
+                value -= time.time()
+            stored[f"{name}{{{labels}{',' + own if own else '}'}"] = value
+    return stored
+
+
+def lasting(before, during):
+    def values(series, value):
+        growth = value - before.get(series, 0) if name_of(series).endswith(("_total", "_bucket")) else 0
+        return f"{value:f}+{growth:f}x{MINUTES}"
+    return [{"series": series, "values": values(series, value)} for series, value in during.items()]
+
+
+def expect_firing(before, during, alerts, among):
+    """Of the alerts that match `among`, exactly these fire."""
+    samples = [{"labels": f'{{alertname="{alert}"}}', "value": 1} for alert in alerts]
+    test = {"interval": "1m", "input_series": lasting(before, during), "promql_expr_test": [
+        {"expr": FIRING % among, "eval_time": f"{MINUTES}m", "exp_samples": samples}]}
+    with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
+        json.dump({"rule_files": [str(DOCS / "alerts.yml")], "tests": [test]}, file)
+        file.flush()
+        promtool("test", "rules", file.name)
+
+
+def sample(process, series):
+    return scrape(process, c.certs("monitor")).get(series, 0)
+
+
+def put():
+    return ["put", "key", "value", "--router", c.router_address, "--timeout-ms", 30000]
+
+
+def resize_disk(size_bytes):
+    subprocess.run(["mount", "-o", f"remount,size={size_bytes}", c.directory], check=True)
+
+
+class Formats(unittest.TestCase):
+    def test_promtool_has_no_complaint(self):
+        promtool("check", "config", "--lint=all", "--lint-fatal", DOCS / "prometheus.yml")
+        for process in (c.placement, c.nodes[0], c.router):
+            promtool("check", "metrics", text=get(process, "/metrics", c.certs("monitor")).text)
+
+    def test_every_metric_that_is_named_exists(self):
+        served = {name_of(s) for process in c.processes() for s in scrape(process, c.certs("monitor"))}
+        self.assertEqual(metrics_in(json.dumps(BOARD)) - served, set())
+        self.assertEqual(metrics_in(RULES) - served, set())
+
+    def test_the_queries_of_the_board_parse(self):
+        rules = [{"record": f"panel{panel['id']}:{target['refId']}", "expr": target["expr"].replace("$__rate_interval", "1m")}
+                 for panel in BOARD["panels"] for target in panel.get("targets", [])]
+        self.assertTrue(rules)
+        pathlib.Path(c.path("board.yml")).write_text(json.dumps({"groups": [{"name": "board", "rules": rules}]}))
+        promtool("check", "rules", c.path("board.yml"))
+
+
+class Incidents(unittest.TestCase):
+    """In the order of their names: the faults add up."""
+    provoked = set()
+
+    def setUp(self):
+        self.before = scrape_all()
+
+    def expect(self, *alerts, silent=()):
+        names = [f"Flotilla{alert}" for alert in alerts]
+        self.provoked.update(names)
+        expect_firing(self.before, scrape_all(), names, "|".join(f"Flotilla{a}" for a in (*alerts, *silent)))
+
+    def test_0_a_healthy_cluster_is_silent(self):
+        def calm():
+            """A busy machine may well be unhealthy for a moment."""
+            self.before, began_s = scrape_all(), time.monotonic()
+            quick = run(put())[0] == 0 and time.monotonic() - began_s < 0.5
+            status, during = c.status(), scrape_all()
+            return quick and all(s and s["healthy"] for s in (status, c.status())) and during
+        during = wait_until("the cluster is calm", calm)
+        if not own_disk:
+            during = {series: value for series, value in during.items() if "_disk_" not in series}
+        expect_firing(self.before, during, [], ".*")
+
+    def test_1_placement_stalls_a_write(self):
+        def arrivals():
+            return sum(sample(c.router, f"flotilla_rpc_server_{kind}_total") for kind in ("calls", "streams"))
+        earlier = arrivals()
+        c.placement.pause()
+        writer = Process("put", c.directory, put()).launch()
+        wait_until("the write is at the router", lambda: arrivals() > earlier, poll_s=0.1)
+        time.sleep(1.2)  # the fault itself
+        c.placement.resume()
+        self.assertEqual(writer.wait(40), 0)
+        self.expect("WritesSlow")
+
+    def test_2_a_certificate_for_a_week(self):
+        c.issue("router", "router", "--lifetime-s", 7 * 86400)
+        wait_until("it is in use", lambda: sample(c.router, "flotilla_rpc_tls_certificate_expiry_seconds")
+                   < time.time() + 8 * 86400, poll_s=0.1)
+        self.expect("CertificateExpiresSoon")
+
+    def test_3_the_audit_log_cannot_be_written(self):
+        os.unlink(c.path("audit.log"))
+        os.mkdir(c.path("audit.log"))
+        self.assertEqual(get(c.router, "/metrics", c.certs("node1")).status, 403)
+        wait_until("the record is lost", lambda: sample(c.router, "flotilla_audit_write_failures_total"), poll_s=0.1)
+        self.expect("AuditRecordsLost")
+
+    def test_4_the_disk_fills(self):
+        self.provoked.add("FlotillaDiskAlmostFull")
+        if not own_disk:
+            self.skipTest("no file system can be mounted here")
+        with open(c.path("ballast"), "wb") as ballast:
+            os.posix_fallocate(ballast.fileno(), 0, 64 << 20)
+        resize_disk(shutil.disk_usage(c.directory).used * 108 // 100)
+        self.addCleanup(resize_disk, 1 << 30)
+        wait_until("it is noticed", lambda: sample(c.placement, "flotilla_storage_disk_bytes") < 1 << 30, poll_s=0.1)
+        self.expect("DiskAlmostFull")
+
+    def test_5_two_of_three_nodes_die(self):
+        for node in c.nodes[1:]:
+            node.kill()
+        wait_until("it is noticed", lambda: sample(c.placement, "flotilla_cluster_ranges_without_leader") and not sample(
+            c.placement, f'flotilla_cluster_node_up{{node="{c.node_id(1)}"}}'), poll_s=0.2)
+        self.expect("ProcessDown", "NodeDown", "RangesUnderReplicated", "RangesWithoutLeader",
+                    silent=["PlacementHasNoLeader"])
+
+    def test_6_placement_loses_its_majority(self):
+        c.members += [c.make_member(number).start() for number in (2, 3)]
+        c.leading_member()
+        for member in c.members[1:]:
+            member.kill()
+        wait_until("it steps down", lambda: not sample(c.placement, "flotilla_placement_leading"), poll_s=0.1)
+        self.expect("PlacementHasNoLeader")
+        c.placement.kill()
+        self.expect("PlacementHasNoLeader")
+
+    def test_7_no_alert_is_left_out(self):
+        self.assertEqual(self.provoked, set(re.findall(r"alert: (\w+)", RULES)))
+
+
+def rerun_on_own_disk():
+    """In a mount namespace, so that the file system ends with the test. Returns if it cannot."""
+    with tempfile.TemporaryDirectory(prefix="flotilla-test-") as directory:
+        mounted = ["unshare", "--map-root-user", "--mount", "sh", "-c",
+                   'mount -t tmpfs -o size=1g,mode=700 tmpfs "$0" && exec "$@"', directory]
+        if subprocess.run([*mounted, "true"], capture_output=True, check=False).returncode == 0:
+            command = [*mounted, "setpriv", "--pdeathsig", "KILL", sys.executable, *sys.argv]
+            sys.exit(subprocess.run(command, env={**os.environ, "OWN_DISK": directory}, check=False).returncode)
+
+
+if __name__ == "__main__":
+    if not shutil.which("promtool"):
+        cluster.skip("promtool (the package prometheus) is not installed")
+    own_disk = os.environ.get("OWN_DISK")
+    if not own_disk:
+        rerun_on_own_disk()
+    c = Cluster(nodes=3, ranges=1, secure=True, directory=own_disk, **EVERYWHERE)
+    c.placement.arguments += ["--node-heartbeat-ms", "400", "--node-silence-ms", "1600"]
+    c.router.arguments += ["--audit-log", c.path("audit.log")]
+    c.issue("monitor", "user:monitor")
+    with c:
+        for server in c.processes():
+            wait_until(f"{server.name} is ready", lambda: get(server, "/readyz", c.certs("monitor")).status == 200)
+        assert unittest.main(exit=False).result.wasSuccessful()

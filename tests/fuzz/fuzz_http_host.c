@@ -1,0 +1,20 @@
+/* Any bytes as a Host header: one that passes for loopback is no name that somebody could own. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "rpc/security/loopback.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    char *host = strndup(size ? (const char *)data : "", size);
+    ASSERT(host);
+    if (rpc_host_is_loopback(host) && host[0] != '[') {
+        const char *rest =
+            strncmp(host, "localhost", 9) == 0 ? host + 9 : host + strspn(host, "0123456789.");
+        ASSERT(rest > host && (*rest == '\0' || *rest == ':'));
+    }
+    free(host);
+    return 0;
+}
