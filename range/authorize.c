@@ -87,8 +87,9 @@ static bool permits(struct range_permission_check *check, struct range_worker *w
     case RANGE_MERGE:
         return range_permits_key(check, ACCESS_ADMIN, request->split_key);
     case RANGE_TRANSFER:
-    case RANGE_CHANGE_REPLICAS:
         return permits_range_admin(check, range_worker_find(worker, request->range_id));
+    case RANGE_CHANGE_REPLICAS: /* it goes past placement's rules, and uses other nodes' disks */
+        return permits_everywhere(check, ACCESS_ADMIN);
     case RANGE_DESCRIBE:
         return permits_direct(check, request);
     }

@@ -144,8 +144,7 @@ Test(range_authorize, a_direct_user_is_checked_as_itself) {
 }
 
 Test(range_authorize, range_commands_need_admin) {
-    const enum range_request_kind kinds[] = {RANGE_SPLIT, RANGE_MERGE, RANGE_TRANSFER,
-                                             RANGE_CHANGE_REPLICAS};
+    const enum range_request_kind kinds[] = {RANGE_SPLIT, RANGE_MERGE, RANGE_TRANSFER};
     grant("g", ACCESS_ADMIN); /* the beginning of the range only */
     for (int granted = 0; granted < 2; granted++) {
         for (size_t i = 0; i < SOLO_COUNT(kinds); i++) {
@@ -156,6 +155,15 @@ Test(range_authorize, range_commands_need_admin) {
         for (char prefix[] = "h"; !granted && prefix[0] < 'p'; prefix[0]++)
             grant(prefix, ACCESS_ADMIN);
     }
+}
+
+Test(range_authorize, changing_replicas_needs_admin_on_the_cluster) {
+    const struct range_request request = {.kind = RANGE_CHANGE_REPLICAS, .range_id = SOLO_MIDDLE};
+    for (char prefix[] = "g"; prefix[0] < 'p'; prefix[0]++)
+        grant(prefix, ACCESS_ADMIN);
+    DENIED(request);
+    grant("", ACCESS_ADMIN);
+    cr_assert_neq(as("ada", request)->code, RANGE_REPLY_DENIED);
 }
 
 Test(range_authorize, without_a_policy_only_root_is_served) {
