@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/err.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/memory.h"
@@ -37,9 +38,23 @@ static bool refuse(struct buf *error, const char *name, const char *why) {
 
 /* ---- reading ---- */
 
+/* Whoever may change ca.crt can add an authority of its own. */
+static const char open_to_all[] = "every user may write to it; take that away with chmod o-w";
+
+/* In a sticky directory nobody can replace another's file. */
+static bool check_directory(const char *directory, struct buf *error) {
+    struct stat found;
+    if (stat(directory, &found) != 0) return true; /* reading says what is missing */
+    return (found.st_mode & (S_IWOTH | S_ISVTX)) != S_IWOTH ||
+           refuse(error, "the directory", open_to_all);
+}
+
 /* Returns what is wrong, or NULL. */
 static const char *read_text(int fd, struct buf *text) {
+    struct stat found;
     ssize_t got;
+    if (fstat(fd, &found) != 0) return strerror(errno);
+    if (found.st_mode & S_IWOTH) return open_to_all;
     do {
         buf_reserve(text, READ_BYTES);
         got = read(fd, text->data + text->len, READ_BYTES);
@@ -154,6 +169,7 @@ static struct tls_files *load(const char *directory, struct tls_files *present,
                               enum pair_source source, struct buf *error) {
     struct tls_files *files = MEMORY_NEW(struct tls_files), *result = NULL;
     atomic_init(&files->refs, 1);
+    if (!check_directory(directory, error)) goto out;
     if (!read_file(directory, CERTIFICATE_FILE_CA, &files->ca, error)) goto out;
     if (!read_file(directory, CERTIFICATE_FILE_CRL, &files->crl, error)) goto out;
     if (source == PAIR_OF_PRESENT)

@@ -16,6 +16,7 @@
 #include "rpc/security/tls_internal.h"
 #include "tests/rpc/echo.h"
 
+#define HOUR_S 3600
 #define YEAR_S (365 * 86400)
 #define PATIENCE_US 15000000
 #define OF_PLACEMENT "/flotilla.v1.Placement/Test"
@@ -206,6 +207,37 @@ Test(rpc_tls, router_cannot_pose_as_placement) {
     ECHO_WAIT(loop, answers(OF_PLACEMENT, RPC_UNAVAILABLE, "another kind"));
 }
 
+/* The server has none of these methods. Only a client that takes it for the right kind hears so. */
+static void expect_services(const char *name, const char *offered) {
+    static const struct {
+        const char *service, *method;
+    } all[] = {{"KeyValue", "/flotilla.v1.KeyValue/None"},
+               {"Node", "/flotilla.v1.Node/None"},
+               {"Placement", "/flotilla.v1.Placement/None"},
+               {"Member", "/flotilla.v1.Member/None"}};
+    issue("ca", name, "server");
+    serve("server");
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+        dial("client");
+        if (strstr(offered, all[i].service))
+            ECHO_WAIT(loop, answers(all[i].method, RPC_UNIMPLEMENTED, ""));
+        else
+            ECHO_WAIT(loop, answers(all[i].method, RPC_UNAVAILABLE, "another kind"));
+    }
+}
+
+Test(rpc_tls, router_is_asked_for_keys_only) {
+    expect_services("router:", "KeyValue");
+}
+
+Test(rpc_tls, node_is_asked_for_no_service_of_placement) {
+    expect_services("node:1", "KeyValue Node");
+}
+
+Test(rpc_tls, placement_is_asked_for_its_own_services_only) {
+    expect_services("placement:", "Placement Member");
+}
+
 Test(rpc_tls, client_leaves_a_revoked_server) {
     serve("server");
     dial("client");
@@ -333,7 +365,7 @@ Test(rpc_tls, removed_authority_ends_its_servers) {
 }
 
 /* Makes "ca" the issuer of the authority in `directory`, without a limit on the path's length. */
-static void sign_authority(const char *directory) {
+static void sign_authority(const char *directory, long lifetime_s) {
     struct buf own = {0}, above = {0};
     EVP_PKEY *key;
     cr_assert_eq(pem_file_read(directory, "ca.crt", &own, &error), STATUS_OK);
@@ -346,6 +378,7 @@ static void sign_authority(const char *directory) {
     BIO *writer = pem_writer_new();
     cr_assert(
         X509_add1_ext_i2d(x509, NID_basic_constraints, &constraints, true, X509V3_ADD_REPLACE));
+    cr_assert(X509_gmtime_adj(X509_getm_notAfter(x509), lifetime_s));
     cr_assert(X509_set_issuer_name(x509, X509_get_subject_name(issuer)));
     cr_assert(X509_sign(x509, key, NULL) && PEM_write_bio_X509(writer, x509));
     buf_clear(&own);
@@ -357,15 +390,38 @@ static void sign_authority(const char *directory) {
     buf_done(&above);
 }
 
-/* "other-ca" becomes an intermediate that only "stranger" knows, and that ca/ca.crl lists. */
-static void make_revoked_intermediate(void) {
-    struct authority *authority;
-    sign_authority("ca");
-    sign_authority("other-ca");
+/* "other-ca" becomes an intermediate that only "stranger" knows. */
+static void make_intermediate(long root_lifetime_s, long lifetime_s) {
+    sign_authority("ca", root_lifetime_s);
+    sign_authority("other-ca", lifetime_s);
     copy("other-ca/ca.crt", "stranger/tls.crt", O_APPEND);
     copy("ca/ca.crt", "stranger/ca.crt", O_TRUNC);
     copy("ca/ca.crt", "client/ca.crt", O_TRUNC);
     copy("ca/ca.crt", "server/ca.crt", O_TRUNC);
+}
+
+/* The holder's own certificate is for a year. */
+static void expect_to_last_an_hour(void) {
+    struct tls_files *files = tls_files_read("stranger", NULL, &error);
+    cr_assert(files, "%s", error.data);
+    cr_assert(files->expiry_s > time(NULL) && files->expiry_s <= time(NULL) + HOUR_S);
+    tls_files_unref(files);
+}
+
+Test(rpc_tls, certificate_ends_with_its_intermediate) {
+    make_intermediate(YEAR_S, HOUR_S);
+    expect_to_last_an_hour();
+}
+
+Test(rpc_tls, certificate_ends_with_its_root) {
+    make_intermediate(HOUR_S, YEAR_S);
+    expect_to_last_an_hour();
+}
+
+/* ca/ca.crl lists it. */
+static void make_revoked_intermediate(void) {
+    struct authority *authority;
+    make_intermediate(YEAR_S, YEAR_S);
     struct tls_files *files = tls_files_read("stranger", NULL, &error);
     cr_assert(files, "%s", error.data);
     cr_assert_eq(authority_load("ca", &error, &authority), STATUS_OK);
@@ -442,6 +498,25 @@ Test(rpc_tls, bad_files_are_not_taken) {
     copy("other-ca/ca.crt", "client/ca.crt", O_APPEND);
     cr_assert_eq(truncate("client/ca.crt", (off_t)present->ca.len + 200), 0);
     expect_kept(present, "not certificates");
+    tls_files_unref(present);
+}
+
+/* Another user of the machine could add an authority, and so become root. */
+Test(rpc_tls, files_that_anybody_may_replace_are_refused) {
+    const char *paths[] = {"client", "client/ca.crt", "client/ca.crl", "client/tls.crt"};
+    revoke_holder("server");
+    copy("ca/ca.crl", "client/ca.crl", O_TRUNC);
+    struct tls_files *present = tls_files_read("client", NULL, &error);
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        cr_assert_eq(chmod(paths[i], 0702), 0);
+        cr_assert_null(tls_files_read("client", NULL, &error), "%s", paths[i]);
+        expect_kept(present, "chmod o-w");
+        cr_assert_eq(chmod(paths[i], 0775), 0);
+    }
+    tls_files_unref(present);
+    cr_assert_eq(chmod("client", 01777), 0); /* as Kubernetes mounts a secret */
+    present = tls_files_read("client", NULL, &error);
+    cr_assert(present);
     tls_files_unref(present);
 }
 
