@@ -70,6 +70,19 @@ Test(access, a_name_that_returns_inherits_nothing) {
     cr_assert_eq(access_rows_of(policy, ACCESS_ROW_GRANT, S("ada")).count, 0);
 }
 
+/* Users and roles have names of their own: ada is in the role bob, and bob in the role ada. */
+Test(access, a_removal_takes_its_own_rows_and_no_others) {
+    policy_allow(&policy, "bob", ACCESS_READ, "c");
+    cr_assert(!CHANGE(ACCESS_USER_GRANT, .user = S("ada"), .role = S("bob")));
+    cr_assert(!CHANGE(ACCESS_USER_GRANT, .user = S("bob"), .role = S("ada")));
+    cr_assert(!CHANGE(ACCESS_ROLE_REMOVE, .role = S("bob")));
+    policy_allow(&policy, "bob", ACCESS_READ, "d");
+    cr_assert(!may("ada", ACCESS_READ, "d") && !may("bob", ACCESS_READ, "c"));
+    cr_assert(may("ada", ACCESS_READ, "b") && may("bob", ACCESS_READ, "b"));
+    cr_assert(!CHANGE(ACCESS_USER_REMOVE, .user = S("ada")));
+    cr_assert(!may("ada", ACCESS_READ, "b") && may("bob", ACCESS_READ, "b"));
+}
+
 static enum status revoke_on(const char *prefix, uint32_t permissions) {
     return CHANGE(ACCESS_ROLE_REVOKE, .role = S("ada"), .prefix = S(prefix),
                   .permissions = permissions);

@@ -137,6 +137,15 @@ class Tls(unittest.TestCase):
                        ["placement", "--backup", "b", "--placement"]):
             self.refuses([*client, "127.0.0.1:1,0.0.0.0:1", "--no-insecure"], "beyond loopback")
 
+    def test_plaintext_beside_tls_must_be_asked_for(self):
+        c = Cluster(nodes=1, ranges=1, secure=True)  # never started
+        self.addCleanup(c.close)
+        for mode in "allow", "prefer":
+            both = ["--certs-dir", c.certs("router"), "--tls-mode", mode]
+            self.refuses(["router", "--insecure", "--listen", "192.0.2.1:7000", *both],
+                         "--insecure-listen-anywhere")
+            self.refuses(["router", "--no-insecure", *both], "--certs-dir and --insecure")
+
     def test_versions_and_expiry(self):
         with Cluster(nodes=1, ranges=1, secure=True) as c:
             self.refuses(["router", "--certs-dir", c.certs("node1")], "certificate of node:node1")

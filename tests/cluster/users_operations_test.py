@@ -117,6 +117,21 @@ class Operations(unittest.TestCase):
             for action in "members remove", "unsafe-recover fence", "unsafe-recover recover":
                 wait_until(f"{action} is audited", lambda: audited(action), 10, poll_s=0.1)
 
+    def test_a_password_is_not_forwarded_in_plaintext(self):
+        c = Cluster(nodes=1, ranges=1, secure=True)
+        auth, stubs = cluster.generated_client(c.directory, "auth")
+        for process in c.processes():
+            process.arguments += ["--insecure", "--tls-mode", "allow"]
+
+        def login_at(process):
+            address = f"127.0.0.1:{process.port}"
+            with cluster.grpc_channel(address, certs=c.certs("root")) as channel:
+                request = auth.LoginRequest(user="root", password=b"a guess")
+                return stubs.AuthStub(channel).Login.future(request, timeout=30).code().name
+        with c:
+            self.assertEqual([login_at(process) for process in (c.placement, c.nodes[0], c.router)],
+                             ["UNAUTHENTICATED", "UNAVAILABLE", "UNAVAILABLE"])
+
     def test_a_login_without_a_server_is_unavailable(self):
         c = Cluster(nodes=1, ranges=1, secure=True)  # never started
         self.addCleanup(c.close)

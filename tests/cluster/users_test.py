@@ -103,9 +103,15 @@ class Users(unittest.TestCase):
         return channel.unary_unary(f"/flotilla.v1.Placement/{method}")
 
     def test_only_the_leader_tells_the_policy(self):
+        def told():
+            answers = [placement.GetPolicyResponse.FromString(ask(b"", 20)) for ask in calls]
+            policies = [answer.policy for answer in answers if answer.policy]
+            return len(policies) == 1 and policies[0]
+        wait_monitors(add_user("una", "monitor"))
         calls = [self.as_router(member, "GetPolicy") for member in c.members]
-        wait_until("exactly one member tells it", lambda: 1 == sum(
-            bool(placement.GetPolicyResponse.FromString(ask(b"", 20)).policy) for ask in calls), 10)
+        policy = wait_until("exactly one member tells it", told, 10)
+        user_row = b"\x01\x03una\x00"  # base/access_rows.h; the length of its value follows
+        self.assertEqual(policy.partition(user_row)[2][0], 32, "a public key, without its salt")
 
     def test_logins_from_many_hosts_are_bounded(self):
         member = c.members[2]
@@ -149,6 +155,16 @@ class Users(unittest.TestCase):
         c.admin("check")
         wait_audit(f"member={other['id']}", action="members transfer-leader", succeeded=True)
         wait_audit("range=1", action="check", principal="user:root")
+
+    def test_no_command_shows_its_keys_in_the_audit_log(self):
+        rule = ["rules", "set", "--start", "hidden/a", "--end", "hidden/b", "--replicas"]
+        c.admin(*rule, 1, "--force")
+        c.admin(*rule, 0)
+        wait_audit("replicas=1", action="rules set", key_bytes=8)
+        run(["admin", "operators", "add", "split", "--range", 99, "--key", "hidden/split",
+             "--placement", c.placement_address])  # of no range: a failure is audited too
+        wait_audit("range=99", action="operators add")
+        self.assertNotIn("hidden/", audit_text())
 
     def test_changes_reach_every_server_also_from_a_new_leader(self):
         who = add_user("eve", "monitor")
@@ -244,6 +260,10 @@ class Users(unittest.TestCase):
         self.assertEqual(answers, {("UNAUTHENTICATED", "the name or the password is wrong")})
         wait_until("guesses are throttled",
                    lambda: try_login(c.router, "sam", "a guess")[0] == "RESOURCE_EXHAUSTED", 15)
+        began = time.monotonic()
+        codes = [try_login(c.router, "sam", "a guess")[0] for _ in range(40)]
+        self.assertLessEqual(codes.count("UNAUTHENTICATED"), 2 + time.monotonic() - began,
+                             "a guess that was throttled earns no other")
         self.assertEqual(login(c.router, "sam")[0], "OK")
 
 

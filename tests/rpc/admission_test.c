@@ -16,6 +16,7 @@
 #define STREAMS_MAX 8
 #define REQUEST_BYTES_MAX (1u << 20)
 #define MONITORED "/test.Echo/Monitored"
+#define MONITORED_CALL "/test.Echo/MonitoredCall"
 
 static struct rpc_loop *loop, *caller_loop;
 static struct rpc_server *server;
@@ -41,6 +42,7 @@ static void start(const char *own, const char *caller) {
         {RPC_METHOD(ECHO_HANG, RPC_ROLE_AUTHENTICATED), .unary = hang},
         {RPC_METHOD(ECHO_STREAM, RPC_ROLE_AUTHENTICATED), .open = take},
         {RPC_METHOD(MONITORED, RPC_ROLE_MONITOR), .open = take},
+        {RPC_METHOD(MONITORED_CALL, RPC_ROLE_MONITOR), .unary = hang},
         {RPC_METHOD(ECHO_INTERNAL, RPC_ROLE_NODE), .open = take, .handshake = true},
     };
     const struct rpc_server_config config = {.listen = "127.0.0.1:0",
@@ -105,6 +107,20 @@ Test(rpc_admission, a_name_counts_for_the_node_that_placement_says) {
     cr_assert(open_stream(client, ECHO_INTERNAL, 3)->opened);
 }
 
+Test(rpc_admission, a_part_of_an_id_or_a_name_is_not_enough) {
+    start("node:2", "node:3");
+    rpc_bind_node_name(loop, 12, SLICE_LITERAL("oak"));
+    const char *names[] = {"12", "oak", "1", "2", "112", "121", "oa", "oaks", "Oak", "12a"};
+    struct buf error = {0};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        struct principal node = {.kind = PRINCIPAL_NODE};
+        memcpy(node.name, names[i], strlen(names[i]));
+        cr_assert_eq(rpc_check_claim(loop, &node, &(struct rpc_handshake){.node_id = 12}, &error),
+                     i < 2 ? RPC_OK : RPC_PERMISSION_DENIED, "node:%s", names[i]);
+    }
+    buf_done(&error);
+}
+
 Test(rpc_admission, a_node_cannot_answer_as_another) {
     start("node:3", "node:1");
     const struct echo_answer *answer = open_stream(client, ECHO_INTERNAL, 1);
@@ -145,6 +161,27 @@ Test(rpc_admission, a_stream_ends_with_its_permission) {
     rpc_server_set_policy(server, NULL);
     ECHO_WAIT(loop, stream->closed);
     cr_assert(!other->closed);
+}
+
+/* Else a user could begin calls today, and send their requests after it is locked out. */
+Test(rpc_admission, a_request_that_comes_late_is_checked_again) {
+    struct access_policy *policy = NULL;
+    start("node:2", "user:ada");
+    policy_allow(&policy, "ada", ACCESS_MONITOR, "");
+    rpc_server_set_policy(server, policy);
+    const size_t accepts_idle = server->accepts_open;
+    struct echo_answer *answer = &answers[answer_count++];
+    struct rpc_stream *call =
+        rpc_client_open(client, MONITORED_CALL, &(struct rpc_open_options){.wait_for_ready = true},
+                        &echo_client_events, answer);
+    ECHO_WAIT(loop, server->accepts_open > accepts_idle);
+    cr_assert(!policy_change(
+        &policy, (struct access_change){.kind = ACCESS_USER_REMOVE, .user = SLICE_LITERAL("ada")}));
+    rpc_server_set_policy(server, policy);
+    access_policy_unref(policy);
+    cr_assert_eq(rpc_stream_send(call, SLICE_LITERAL("late")), STATUS_OK);
+    ECHO_WAIT(loop, answer->closed || hanging);
+    cr_assert(!hanging && answer->code == RPC_PERMISSION_DENIED);
 }
 
 static bool is_first_password(void *ctx, const struct rpc_token_claims *claims) {

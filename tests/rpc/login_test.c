@@ -1,6 +1,7 @@
 /* Passwords, tokens and the throttle. tests/cluster/users_test.py has them on real servers. */
 #include <criterion/criterion.h>
 
+#include "base/codec.h"
 #include "rpc/security/login_throttle.h"
 #include "rpc/security/password.h"
 #include "rpc/security/token.h"
@@ -60,6 +61,25 @@ Test(login, no_digit_of_a_token_can_change) {
     while (token.len > 0) {
         token.len--;
         cr_assert(!verifies());
+    }
+}
+
+/* The cache is indexed by a checksum, so only such a forgery is compared with the real token. */
+Test(login, a_forgery_with_the_checksum_of_a_cached_token_is_refused) {
+    const size_t digits = 6;
+    const uint16_t checksum = (uint16_t)checksum64(slice_from_secret(&token));
+    for (size_t at = 0; at < token.len; at += digits) {
+        struct buf forged = buf_from_slice(slice_from_secret(&token));
+        uint8_t *window = forged.data + (at + digits < token.len ? at : token.len - digits);
+        uint32_t attempt = 0;
+        do {
+            for (size_t i = 0; i < digits; i++)
+                window[i] = (uint8_t) "0123456789ABCDEF"[attempt >> (4 * i) & 15];
+            attempt++;
+        } while ((uint16_t)checksum64(slice_from_buf(&forged)) != checksum ||
+                 slice_equal(slice_from_buf(&forged), slice_from_secret(&token)));
+        cr_assert(!token_verify(&cache, policy, slice_from_buf(&forged), &claims), "at %zu", at);
+        buf_done(&forged);
     }
 }
 
