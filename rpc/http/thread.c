@@ -79,6 +79,7 @@ static void submit(struct http_thread *thread, struct http_connection *connectio
  * the connection is resumed. MHD_NO ends the connection. */
 static enum MHD_Result request_advanced(void *ctx, struct MHD_Connection *mhd, const char *path,
                                         const char *method, const char *version, const char *body,
+                                        /* NOLINTNEXTLINE(readability-non-const-parameter) */
                                         size_t *body_len, void **has_headers) {
     struct http_thread *thread = ctx;
     struct http_connection *connection =
