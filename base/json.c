@@ -89,8 +89,11 @@ void json_add_escaped(cJSON *parent, const char *name, struct slice bytes) {
 
 void json_add_hex(cJSON *parent, const char *name, struct slice bytes) {
     struct buf text = {0};
-    for (size_t i = 0; i < bytes.len; i++)
-        buf_printf(&text, "%02x", bytes.data[i]);
+    static const char digits[] = "0123456789abcdef";
+    for (size_t i = 0; i < bytes.len; i++) {
+        buf_append_byte(&text, (uint8_t)digits[bytes.data[i] >> 4]);
+        buf_append_byte(&text, (uint8_t)digits[bytes.data[i] & 0xf]);
+    }
     add_buf_take(parent, name, &text);
 }
 

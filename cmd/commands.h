@@ -34,7 +34,8 @@ extern const struct command command_dev_cluster, command_get, command_put, comma
     command_scan, command_watch, command_write, command_admin, command_bench, command_demo,
     command_placement, command_node, command_router;
 extern const struct command command_txn, command_cert;
-extern const struct command command_completion, command_manual;
+extern const struct command command_completion, command_manual, command_shell, command_export,
+    command_import;
 
 /* admin's */
 extern const struct command command_admin_status, command_admin_contention, command_admin_ranges,

@@ -2,7 +2,9 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +15,8 @@
 #include "rpc/library/retry.h"
 
 #define PROBE_US 1000000u
+#define SIGNAL_LOOK_US 1000u
+#define INPUT_WAIT_MS 100
 
 struct kv_session {
     const struct config_table *table;
@@ -42,7 +46,7 @@ static void signal_caught(void *ctx, uint32_t number) {
     if (session->client) library_client_interrupt(session->client);
 }
 
-static int exit_code_of_failure(enum router_code code) {
+int kv_exit_code(enum router_code code) {
     if (code == ROUTER_INVALID || code == ROUTER_CROSS_RANGE) return CMD_USAGE;
     return code == ROUTER_DENIED ? CMD_DENIED : CMD_UNAVAILABLE;
 }
@@ -86,7 +90,15 @@ int kv_probe_router(const char *command, const char *addresses) {
     buf_done(&why);
     library_client_free(probe);
     rpc_loop_free(loop);
-    return code == ROUTER_OK ? CMD_OK : exit_code_of_failure(code);
+    return code == ROUTER_OK ? CMD_OK : kv_exit_code(code);
+}
+
+struct library_client *kv_library(struct kv_session *session) {
+    return session->client;
+}
+
+bool kv_interrupted(struct kv_session *session) {
+    return !library_client_pause(session->client, SIGNAL_LOOK_US);
 }
 
 struct rpc_loop *kv_loop(struct kv_session *session) {
@@ -109,19 +121,18 @@ const struct kv_options *kv_session_options(const struct kv_session *session) {
 
 /* ---- bytes ---- */
 
+static uint8_t value_of_digit(uint8_t digit) {
+    return (uint8_t)(isdigit(digit) ? digit - '0' : tolower(digit) - 'a' + 10);
+}
+
 bool kv_parse_hex(struct slice text, struct buf *ret_bytes) {
-    struct buf bytes = {0};
-    bool right = text.len % 2 == 0;
-    for (size_t i = 0; i < text.len && right; i += 2) {
-        unsigned byte;
-        char pair[3] = {(char)text.data[i], (char)text.data[i + 1], 0};
-        right = isxdigit((unsigned char)pair[0]) && isxdigit((unsigned char)pair[1]) &&
-                sscanf(pair, "%2x", &byte) == 1;
-        if (right) buf_append_byte(&bytes, (uint8_t)byte);
-    }
-    if (right) buf_append(ret_bytes, slice_from_buf(&bytes));
-    buf_done(&bytes);
-    return right;
+    if (text.len % 2 != 0) return false;
+    for (size_t i = 0; i < text.len; i++)
+        if (!isxdigit(text.data[i])) return false;
+    for (size_t i = 0; i < text.len; i += 2)
+        buf_append_byte(ret_bytes, (uint8_t)(value_of_digit(text.data[i]) << 4 |
+                                             value_of_digit(text.data[i + 1])));
+    return true;
 }
 
 bool kv_bytes(const struct kv_session *session, const char *what, const char *text,
@@ -137,33 +148,52 @@ bool kv_bytes(const struct kv_session *session, const char *what, const char *te
     return false;
 }
 
-bool kv_read_input(const struct kv_session *session, struct buf *ret_bytes) {
-    const size_t max = TXN_VALUE_BYTES_MAX;
-    struct buf bytes = {0};
-    ssize_t got;
-    buf_reserve(&bytes, max + 1);
-    do {
-        got = read(STDIN_FILENO, bytes.data + bytes.len, max + 1 - bytes.len);
-        if (got > 0) bytes.len += (size_t)got;
-    } while ((got > 0 && bytes.len <= max) || (got < 0 && errno == EINTR));
-    bool right = got == 0 && bytes.len <= max;
-    if (got < 0)
-        common_complain_text(session->table->command, "cannot read standard input: %m");
-    else if (bytes.len > max)
-        common_complain_text(session->table->command,
-                             "standard input has more than %zu bytes, the most a value may have",
-                             max);
-    if (right && session->options->hex) {
-        while (bytes.len > 0 && isspace(bytes.data[bytes.len - 1]))
-            bytes.len--;
-        right = kv_parse_hex(slice_from_buf(&bytes), ret_bytes);
-        if (!right)
-            common_complain_text(session->table->command,
-                                 "standard input is not hexadecimal, as --hex says");
-    } else if (right) {
-        buf_append(ret_bytes, slice_from_buf(&bytes));
+/* To the end, or until there are more than `max` bytes. False with errno; EINTR: a signal. */
+static bool read_up_to(struct kv_session *session, int fd, size_t max, struct buf *bytes) {
+    struct pollfd input = {.fd = fd, .events = POLLIN};
+    buf_reserve(bytes, max + 1);
+    while (bytes->len <= max) {
+        if (poll(&input, 1, INPUT_WAIT_MS) == 0) {
+            if (!kv_interrupted(session)) continue;
+            errno = EINTR;
+            return false;
+        }
+        ssize_t got = read(fd, bytes->data + bytes->len, max + 1 - bytes->len);
+        if (got <= 0) return got == 0;
+        bytes->len += (size_t)got;
     }
-    buf_done(&bytes);
+    return true;
+}
+
+static bool take_value(const struct kv_session *session, const char *name, struct slice text,
+                       struct buf *ret_bytes) {
+    const char *command = session->table->command;
+    if (text.len > TXN_VALUE_BYTES_MAX) {
+        common_complain_text(command, "%s has more than %u bytes, the most a value may have", name,
+                             TXN_VALUE_BYTES_MAX);
+        return false;
+    }
+    if (!session->options->hex) {
+        buf_append(ret_bytes, text);
+        return true;
+    }
+    while (text.len > 0 && isspace(text.data[text.len - 1]))
+        text.len--;
+    if (kv_parse_hex(text, ret_bytes)) return true;
+    common_complain_text(command, "%s is not hexadecimal, as --hex says", name);
+    return false;
+}
+
+bool kv_read_value(struct kv_session *session, const char *path, struct buf *ret_bytes) {
+    bool is_file = strcmp(path, "-") != 0;
+    const char *name = is_file ? path : "standard input";
+    int fd = is_file ? open(path, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
+    struct buf text = {0};
+    bool right = fd >= 0 && read_up_to(session, fd, TXN_VALUE_BYTES_MAX, &text);
+    if (!right) common_complain_text(session->table->command, "cannot read %s: %m", name);
+    if (is_file && fd >= 0) (void)close(fd); /* only read from */
+    right = right && take_value(session, name, slice_from_buf(&text), ret_bytes);
+    buf_done(&text);
     return right;
 }
 
@@ -231,7 +261,7 @@ static bool is_answer(struct read_ctx *read, const struct router_reply *reply) {
     if (reply->code == ROUTER_OK) return true;
     bool interrupted = library_client_interrupted(read->session->client);
     complain(read->session, interrupted ? SLICE_LITERAL("interrupted") : reply->text);
-    read->exit_code = exit_code_of_failure(reply->code);
+    read->exit_code = kv_exit_code(reply->code);
     return false;
 }
 
@@ -435,7 +465,7 @@ static int say_undecided(const struct write_ctx *write, enum router_code code, c
         return CMD_UNKNOWN;
     }
     common_complain_text(session->table->command, "not done: %s", why);
-    return exit_code_of_failure(code);
+    return kv_exit_code(code);
 }
 
 static void write_done(void *ctx, const struct router_reply *reply) {

@@ -22,18 +22,20 @@ struct kv_options {
 /* Entries for the option table of a struct with a member `kv`. */
 #define KV_ENTRY(type, name, kind, field, fallback, unit, minimum, maximum, help) \
     { name, kind, offsetof(type, kv.field), fallback, unit, minimum, maximum, help }
-#define KV_OPTIONS(type)                                                                        \
-    KV_ENTRY(type, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,                                  \
-             "keys and values are hexadecimal, given and printed"),                             \
-        KV_ENTRY(type, "json", CONFIG_BOOL, json, "false", "", 0, 0,                            \
-                 "print JSON, a line each; bytes that are no text are <name>_hex"),             \
-        KV_ENTRY(type, "router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,          \
-                 "addresses of routers, or of nodes, comma-separated; the first that answers"), \
-        KV_ENTRY(type, "timeout-ms", CONFIG_U64, timeout_ms, "10000", "ms", 1, 3600000,         \
-                 "give up after so long"),                                                      \
-        SECURITY_OPTIONS(offsetof(type, kv.common.security)), {                                 \
-        "log-level", CONFIG_TEXT, offsetof(type, kv.common.log_level), "error", "", 0, 0,       \
-            "what to log: debug, info, warn, error or none"                                     \
+#define KV_OPTIONS(type)                                                            \
+    KV_ENTRY(type, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,                      \
+             "keys and values are hexadecimal, given and printed"),                 \
+        KV_ENTRY(type, "json", CONFIG_BOOL, json, "false", "", 0, 0,                \
+                 "print JSON, a line each; bytes that are no text are <name>_hex"), \
+        KV_CONNECTION(type)
+#define KV_CONNECTION(type)                                                                 \
+    KV_ENTRY(type, "router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,          \
+             "addresses of routers, or of nodes, comma-separated; the first that answers"), \
+        KV_ENTRY(type, "timeout-ms", CONFIG_U64, timeout_ms, "10000", "ms", 1, 3600000,     \
+                 "give up after so long"),                                                  \
+        SECURITY_OPTIONS(offsetof(type, kv.common.security)), {                             \
+        "log-level", CONFIG_TEXT, offsetof(type, kv.common.log_level), "error", "", 0, 0,   \
+            "what to log: debug, info, warn, error or none"                                 \
     }
 #define KV_STALE(type)                                                             \
     KV_ENTRY(type, "stale", CONFIG_BOOL, stale, "false", "", 0, 0,                 \
@@ -70,8 +72,9 @@ int kv_probe_router(const char *command, const char *addresses);
 bool kv_bytes(const struct kv_session *session, const char *what, const char *text,
               struct buf *ret_bytes);
 bool kv_parse_hex(struct slice text, struct buf *ret_bytes); /* false: it is none */
-/* Standard input to its end, as a value: at most TXN_VALUE_BYTES_MAX. False: said what is wrong. */
-bool kv_read_input(const struct kv_session *session, struct buf *ret_bytes);
+/* A file to its end, as a value: at most TXN_VALUE_BYTES_MAX. The path "-" is standard input.
+ * False: said what is wrong. */
+bool kv_read_value(struct kv_session *session, const char *path, struct buf *ret_bytes);
 /* As one word of a line: control characters, the backslash and what is no UTF-8 become \xHH. */
 void kv_append_word(struct buf *out, struct slice bytes, bool hex);
 /* To standard output; frees it. False: nobody takes it; the exit code will say so. */
@@ -90,6 +93,11 @@ int kv_read(struct kv_session *session, struct router_request *request, router_d
 /* The same for a scan of up to `row_limit` rows (0: all), page by page. `page` false: no more. */
 int kv_scan(struct kv_session *session, struct router_request *request, uint64_t row_limit,
             bool (*page)(void *ctx, const struct router_reply *reply), void *ctx);
+/* For commands that tell outcomes in their own words. */
+struct library_client *kv_library(struct kv_session *session);
+int kv_exit_code(enum router_code code); /* of a failure that has changed nothing */
+/* For commands that wait for input: turns the loop, and tells whether a signal has come. */
+bool kv_interrupted(struct kv_session *session);
 /* For commands that hear of more than one answer. */
 struct rpc_loop *kv_loop(struct kv_session *session);
 /* Runs until kv_answered was called, or the command interrupted. */

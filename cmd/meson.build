@@ -11,6 +11,8 @@ cmd_sources += files('cluster_metrics.c')
 cmd_sources += files('admin_users.c', 'password.c')
 cmd_sources += files('bench_append.c', 'bench_increment.c', 'txn.c')
 cmd_sources += files('complete.c', 'completion.c', 'help.c', 'manual.c', 'terminal.c')
+cmd_sources += files('shell.c', 'shell_child.c', 'shell_complete.c', 'shell_editor.c', 'shell_words.c')
+cmd_sources += files('export.c', 'import.c', 'json_row.c', 'line_reader.c', 'progress.c', 'span.c')
 
 # jemalloc replaces the allocator of the whole process, RocksDB and gRPC included; the sanitizers
 # and valgrind bring allocators of their own.
@@ -26,6 +28,7 @@ foreach name, library : {'ROCKSDB': rocksdb_dep, 'GRPC': grpc_core_dep}
     library.get_variable('flotilla_build', default_value: 'of the system'))
 endforeach
 cmd_deps = [base_dep, storage_dep, storage_rocksdb_dep, range_dep, placement_dep, rpc_dep, http_dep, bench_dep, library_dep]
+cmd_deps += dependency('libedit').partial_dependency(link_args: true, links: true)
 cmd_lib = static_library('cmd', cmd_sources,
   implicit_include_directories: false,
   c_args: ['-DFLOTILLA_VERSION="@0@"'.format(meson.project_version())] + library_args,

@@ -4,9 +4,12 @@
 
 struct put_options {
     struct kv_options kv;
+    char *value_file;
 };
 
 static const struct config_option put_option_table[] = {
+    {"value-file", CONFIG_TEXT, offsetof(struct put_options, value_file), "", "", 0, 0,
+     "the value is what this file holds, instead of VALUE"},
     KV_REQUEST_ID(struct put_options),
     KV_OPTIONS(struct put_options),
 };
@@ -19,26 +22,39 @@ static const struct config_table put_table = {
                 "3: not done in time, nothing was changed, 4: unknown (the text says how to go "
                 "on), 5: permission denied.",
     .examples = "  flotilla put greeting 'hello, world'\n"
-                "  flotilla put picture - <picture.jpg\n"
+                "  flotilla put picture --value-file picture.jpg\n"
+                "  gzip <report.txt | flotilla put report -\n"
                 "  flotilla put --hex 6772656574 68656c6c6f\n"
                 "  flotilla put offset -- -17x            # what begins with a dash\n",
     .options = put_option_table,
     .option_count = OPTION_COUNT(put_option_table),
-    .operands = "KEY VALUE",
+    .operands = "KEY [VALUE]",
     .operands_offset = offsetof(struct put_options, kv.operands),
-    .operands_min = 2,
+    .operands_min = 1,
     .operands_max = 2,
 };
 
+/* False: said what is wrong. */
+static bool choose_value(struct kv_session *session, const struct put_options *options,
+                         struct buf *ret_value) {
+    const struct config_list *operands = &options->kv.operands;
+    bool has_file = options->value_file[0] != 0;
+    if (operands->count != (has_file ? 1 : 2)) {
+        common_complain_text("put", "give either KEY VALUE, or KEY --value-file FILE");
+        return false;
+    }
+    if (has_file) return kv_read_value(session, options->value_file, ret_value);
+    const char *text = operands->items[1].text;
+    return strcmp(text, "-") == 0 ? kv_read_value(session, text, ret_value)
+                                  : kv_bytes(session, "the value", text, ret_value);
+}
+
 static int run(struct kv_session *session, void *target) {
     struct put_options *options = target;
-    const struct config_list_item *items = options->kv.operands.items;
     struct buf key = {0}, value = {0};
     int exit_code = CMD_USAGE;
-    bool from_input = strcmp(items[1].text, "-") == 0;
-    if (kv_bytes(session, "the key", items[0].text, &key) &&
-        (from_input ? kv_read_input(session, &value)
-                    : kv_bytes(session, "the value", items[1].text, &value))) {
+    if (kv_bytes(session, "the key", options->kv.operands.items[0].text, &key) &&
+        choose_value(session, options, &value)) {
         struct txn_op op = {
             .kind = TXN_OP_PUT, .key = slice_from_buf(&key), .value = slice_from_buf(&value)};
         struct txn_command command = {.op_count = 1, .ops = &op};

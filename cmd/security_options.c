@@ -94,6 +94,10 @@ static enum status log_in(const struct security_options *options, const struct c
     return status;
 }
 
+struct slice security_password(void) {
+    return slice_from_secret(&applied.password);
+}
+
 void security_log_out(void) {
     rpc_login_free(applied.login);
     secret_done(&applied.password);

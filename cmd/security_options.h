@@ -60,6 +60,9 @@ enum status security_use_directory(const char *certs_dir, struct buf *error) MUS
 struct rpc_loop *security_loop_new(void);
 struct flotilla *security_connect(const char *addresses, struct buf *error);
 
+/* What --user has logged in with, until security_log_out; else empty. */
+struct slice security_password(void);
+
 /* At the end of the process, after its loops. */
 void security_log_out(void);
 

@@ -54,7 +54,7 @@ static int run(struct kv_session *session, void *target) {
     if (!kv_parse_priority("write", options->priority, &options->kv.priority)) return CMD_USAGE;
     if (write_parts_parse(&options->parts, options->kv.hex, &parts, &error) != STATUS_OK) {
         common_complain("write", &error);
-    } else if (!parts.input || kv_read_input(session, &input)) {
+    } else if (!parts.input || kv_read_value(session, "-", &input)) {
         if (parts.input) *parts.input = slice_from_buf(&input);
         exit_code = kv_write(session, &parts.command);
     }

@@ -89,6 +89,15 @@ class Shell(unittest.TestCase):
         self.assertEqual(code, USAGE)
         self.assertIn("1048576", err)
 
+    def test_a_value_from_a_file(self):
+        path = os.path.join(self.cluster.directory, "value")
+        with open(path, "wb") as file:
+            file.write(b"a\0b\r\n")
+        self.good("put", "file/key", "--value-file", path)
+        self.assertEqual(self.good("get", "file/key"), "a\0b\r\n\n")
+        self.assertIn("either", self.fails(USAGE, "put", "file/key", "v", "--value-file", path))
+        self.assertIn(path + "s: No such file", self.fails(USAGE, "put", "file/key", "--value-file", path + "s"))
+
     def test_scan(self):
         for i in range(1200):  # more than a page
             if i % 400 == 0:
@@ -104,6 +113,8 @@ class Shell(unittest.TestCase):
         self.assertIsInstance(row["version"], str, "above 2^53")
         self.assertGreater(int(row["version"]), 1 << 53)
         self.assertEqual(self.good("scan", "--prefix", "scan/00", "--stale", "--limit", "1"), "scan/0000\t0\n")
+        self.assertEqual(self.good("scan", "--prefix", "scan/", "--count-only"), "1200\n")
+        self.assertEqual(self.good("scan", "scan/1", "scan0", "--count-only", "--json"), '{"count":200}\n')
         self.assertIn("either", self.fails(USAGE, "scan", "a", "--prefix", "b"))
 
     def test_an_answer_that_cannot_be_written_is_a_failure(self):
@@ -162,7 +173,7 @@ class Shell(unittest.TestCase):
         self.assertIn("64", self.fails(USAGE, "put", "k", "v", "--request-id", "i" * 65))
 
     def test_a_refused_connection_fails_at_once_with_the_address(self):
-        for command in (["get", "k"], ["put", "k", "v"], ["scan"], ["txn"], ["bench", "put"],
+        for command in (["get", "k"], ["put", "k", "v"], ["scan"], ["export"], ["txn"], ["bench", "put"],
                         ["bench", "append"], ["bench", "increment"], ["bench", "overload"]):
             begin = cluster.time.monotonic()
             code, _, err = run([*command, "--router", "127.0.0.1:1"])
@@ -231,6 +242,13 @@ class DevClusterItself(unittest.TestCase):
             code, _, err = run(["dev-cluster", "--data-dir", foreign, "--port", cluster.free_port()])
             self.assertEqual(code, FAILED)
             self.assertIn("not empty", err)
+
+    def test_keep_leaves_the_temporary_directory(self):
+        with DevCluster("--keep") as dev:
+            self.assertEqual(dev.process.stop(number=signal.SIGINT), OK)
+            kept = dev.process.log().split("data and logs are in ")[1].strip()
+        self.addCleanup(cluster.shutil.rmtree, kept)
+        self.assertIn("node1", os.listdir(kept))
 
     def test_a_taken_port_is_named(self):
         with DevCluster() as dev:

@@ -11,6 +11,8 @@ import subprocess
 import termios
 import time
 
+from cluster import wait_until
+
 ESCAPES = re.compile(r"\x1b(\[[0-9;?]*[ -/]*[@-~]|[=>])")
 
 
@@ -36,6 +38,14 @@ class Terminal:
 
     def type(self, text):
         os.write(self.fd, text.encode())
+
+    def wait_listening(self):
+        """Programs print their prompt first, and then turn the terminal's echo off and read."""
+        def listening():
+            with open(f"/proc/{self.child.pid}/stat", encoding="ascii") as status:
+                sleeps = status.read().rsplit(")", 1)[1].split()[0] == "S"
+            return sleeps and not termios.tcgetattr(self.fd)[3] & termios.ECHO
+        wait_until("the program reads keys", listening, poll_s=0.002)
 
     def _receive(self, deadline, what):
         """False: the program has closed the terminal."""

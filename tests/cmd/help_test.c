@@ -1,6 +1,7 @@
 #include "cmd/help.h"
 
 #include <criterion/criterion.h>
+#include <fcntl.h>
 #include <stdlib.h>
 
 #include "cmd/terminal.h"
@@ -24,4 +25,18 @@ static void check_width(void *ctx, const char *path, const struct command *comma
 Test(help, no_line_of_any_command_is_too_wide) {
     check_width(NULL, "help", NULL);
     commands_walk(commands, "", check_width, NULL);
+}
+
+Test(terminal, colour_is_for_capable_terminals_unless_declined) {
+    int terminal = posix_openpt(O_RDWR | O_NOCTTY), file = open("/dev/null", O_WRONLY);
+    cr_assert(terminal >= 0 && file >= 0);
+    setenv("TERM", "xterm", 1);
+    setenv("NO_COLOR", "", 1);
+    cr_expect(terminal_takes_colour(terminal));
+    cr_expect_not(terminal_takes_colour(file));
+    setenv("NO_COLOR", "1", 1);
+    cr_expect_not(terminal_takes_colour(terminal));
+    unsetenv("NO_COLOR");
+    setenv("TERM", "dumb", 1);
+    cr_expect_not(terminal_takes_colour(terminal));
 }

@@ -5,7 +5,7 @@
 
 packages_build="gcc libc6-dev libstdc++-12-dev meson ninja-build pkg-config libgrpc-dev librocksdb-dev libprotobuf-c-dev
     protobuf-c-compiler protobuf-compiler libcriterion-dev libjemalloc-dev libyaml-dev libxxhash-dev
-    libcjson-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev"
+    libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev"
 packages_test="clang libclang-rt-14-dev llvm-14 valgrind python3 python3-grpcio python3-protobuf
     protobuf-compiler-grpc iproute2 spin prometheus zsh fish mandoc man-db"
 packages_model="spin gcc libc6-dev python3"

@@ -1,0 +1,114 @@
+/* `flotilla export`: a span as of one version, as JSON lines (json_row.h), a page at a time. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cmd/commands.h"
+#include "cmd/json_row.h"
+#include "cmd/progress.h"
+#include "cmd/span.h"
+
+struct export_options {
+    struct kv_options kv;
+    char *prefix;
+};
+
+static const struct config_option export_option_table[] = {
+    SPAN_PREFIX(struct export_options),
+    KV_ENTRY(struct export_options, "at", CONFIG_TEXT, at, "now", "", 0, 0,
+             "the version of the cut: one that was printed before, or 'now'"),
+    KV_ENTRY(struct export_options, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,
+             "keys and values are hexadecimal, given and printed"),
+    KV_CONNECTION(struct export_options),
+};
+
+static const struct config_table export_table = {
+    .command = "export",
+    .synopsis = "Prints the keys and values from START on and before END, or all, for `flotilla "
+                "import`: a JSON object per line, with key and value, or key_hex and value_hex for "
+                "bytes that are no text. All of it is one consistent cut, while writes go on. "
+                "Progress goes to standard error; --timeout-ms is for each page. Exit code 0: it "
+                "is complete, 1: it could not be written, 2: called wrongly, 3: nobody answered in "
+                "time (the text says how to go on), 5: permission denied.",
+    .examples = "  flotilla export >all.jsonl\n"
+                "  flotilla export --prefix issuer/ | gzip >issuers.jsonl.gz\n"
+                "  flotilla export a m --at 467139245670400000 >a-to-m.jsonl\n",
+    .options = export_option_table,
+    .option_count = OPTION_COUNT(export_option_table),
+    SPAN_OPERANDS(struct export_options),
+};
+
+struct export_run {
+    struct kv_session *session;
+    struct span span;
+    struct progress progress;
+    uint64_t as_of;    /* the version of the cut; 0: no page has come */
+    struct buf resume; /* the first key that is not printed */
+    bool cut_off;      /* nobody takes the rows */
+};
+
+static bool print_page(void *ctx, const struct router_reply *reply) {
+    struct export_run *run = ctx;
+    bool hex = kv_session_options(run->session)->hex;
+    struct buf out = {0};
+    for (uint32_t i = 0; i < reply->row_count; i++)
+        json_row_append(&out, reply->rows[i].key, reply->rows[i].value, hex);
+    run->progress.rows += reply->row_count;
+    run->progress.bytes += out.len;
+    run->as_of = reply->as_of;
+    if (reply->more) buf_assign(&run->resume, reply->resume);
+    run->cut_off = out.len > 0 && !kv_print_take(run->session, &out);
+    progress_show(&run->progress);
+    return !run->cut_off;
+}
+
+/* In hexadecimal, since the bounds may be any bytes. Import takes a file that has both forms. */
+static void say_how_to_go_on(const struct export_run *run) {
+    struct buf text = {0};
+    buf_printf(&text,
+               "incomplete after %" PRIu64 " rows; append the rest with: flotilla export --at "
+               "%" PRIu64 " --hex ",
+               run->progress.rows, run->as_of);
+    kv_append_word(&text, slice_from_buf(&run->resume), true);
+    if (run->span.end.len > 0) buf_append_byte(&text, ' ');
+    kv_append_word(&text, slice_from_buf(&run->span.end), true);
+    common_complain("export", &text);
+    buf_done(&text);
+}
+
+static int export_span(struct export_run *run, uint64_t at) {
+    struct router_request request = {.op = ROUTER_SCAN,
+                                     .at = at > 0 ? at : RANGE_AT_NOW,
+                                     .start = slice_from_buf(&run->span.start),
+                                     .end = slice_from_buf(&run->span.end)};
+    progress_init(&run->progress, "exported");
+    int exit_code = kv_scan(run->session, &request, 0, print_page, run);
+    if (exit_code == CMD_UNAVAILABLE && run->as_of > 0) say_how_to_go_on(run);
+    if (exit_code != CMD_OK || run->cut_off) return exit_code; /* kv_main tells of the output */
+    progress_finish(&run->progress);
+    fprintf(stderr, "as of version %" PRIu64 "\n", run->as_of);
+    return CMD_OK;
+}
+
+static int run_export(struct kv_session *session, void *target) {
+    const struct export_options *options = target;
+    struct export_run run = {.session = session};
+    uint64_t at;
+    bool sound =
+        span_choose(session, "export", options->prefix, &run.span) && kv_parse_at(session, &at);
+    int exit_code = sound ? export_span(&run, at) : CMD_USAGE;
+    span_done(&run.span);
+    buf_done(&run.resume);
+    return exit_code;
+}
+
+static int cmd_export(int argument_count, char **arguments) {
+    struct export_options options = {0};
+    return kv_main(&export_table, argument_count, arguments, &options, &options.kv, run_export);
+}
+
+const struct command command_export = {
+    .name = "export",
+    .help = "one consistent cut of a span, as JSON lines",
+    .run = cmd_export,
+    .table = &export_table,
+};

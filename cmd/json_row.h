@@ -1,0 +1,29 @@
+/* A key and its value as one line of JSON, which `flotilla export` writes and `import` reads:
+ *
+ *   {"key":"greeting","value":"hello, world"}
+ *   {"key":"picture","value_hex":"ffd8ffe0"}
+ *
+ * Bytes that are no UTF-8, or have a zero, stand in hexadecimal under <name>_hex. */
+#ifndef FLOTILLA_CMD_JSON_ROW_H
+#define FLOTILLA_CMD_JSON_ROW_H
+
+#include "base/slice.h"
+#include "base/status.h"
+#include "txn/limits.h"
+
+/* A byte takes up to six characters: \u0001. */
+#define JSON_ROW_LINE_BYTES_MAX (6u * (TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX) + 1024u)
+
+struct json_row {
+    struct buf key, value;
+};
+
+/* With the line's end. `hex`: text is written in hexadecimal, too. */
+void json_row_append(struct buf *out, struct slice key, struct slice value, bool hex);
+/* Replaces what `row` holds. It takes nothing that it would have to guess at, and nothing beyond
+ * the limits of a key and a value; a "version", as `scan --json` prints it, is ignored. NOT_FOUND:
+ * the line is blank. INVALID with a sentence. */
+enum status json_row_parse(struct slice line, struct json_row *row, struct buf *error) MUST_CHECK;
+void json_row_done(struct json_row *row);
+
+#endif

@@ -1,0 +1,30 @@
+/* The lines of a text file or a pipe, as editors save them: a line ends with LF or CRLF, the last
+ * one perhaps with neither, and a byte order mark of UTF-8 at the start is skipped. It holds the
+ * longest line and one chunk, however long the input is. */
+#ifndef FLOTILLA_CMD_LINE_READER_H
+#define FLOTILLA_CMD_LINE_READER_H
+
+#include "base/slice.h"
+#include "base/status.h"
+
+struct line_reader {
+    /* Set by the owner; the rest begins as zeros. */
+    int fd; /* borrowed */
+    size_t line_bytes_max;
+
+    uint64_t number;      /* of the line that was returned last, from 1 */
+    uint64_t taken_bytes; /* of the input, up to the end of that line */
+    struct buf pending;   /* read from fd */
+    size_t start;         /* in `pending`: of the next line */
+    size_t searched;      /* in `pending`: no line ends between `start` and this */
+    bool ended;
+};
+
+/* The next line without its end, valid until the next call. It waits for input only briefly, so
+ * that the caller can look after signals. BUSY: call again. NOT_FOUND: there are no more. With a
+ * sentence about line `number` + 1: TOO_LARGE, IO, INVALID (it is UTF-16). */
+enum status line_reader_next(struct line_reader *reader, struct buf *error,
+                             struct slice *ret_line) MUST_CHECK;
+void line_reader_done(struct line_reader *reader);
+
+#endif
