@@ -12,6 +12,7 @@
 #include "cmd/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/refused.h"
 #include "range/replica_goal.h"
 
 /* One request to the range; then the range is looked at again. */
@@ -533,6 +534,10 @@ static int run_session(struct session *session, int (*command)(struct session *s
     if ((options->to && !options->to[0]) || (options->from && !options->from[0])) {
         common_complain_text(asker->command, "a node is empty: give its name, address or id");
         return CMD_USAGE;
+    }
+    if (refused_by_placement(options->placement, &session->text)) {
+        common_complain(asker->command, &session->text);
+        return CMD_FAILED;
     }
     if (admin_router_new(asker->loop, options->placement, asker->client, REQUEST_US, &session->text,
                          &session->runtime) != STATUS_OK) {

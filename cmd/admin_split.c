@@ -5,6 +5,7 @@
 #include "cmd/admin.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/refused.h"
 
 #define REQUEST_US 2000000u
 #define PAUSE_US 50000u
@@ -146,11 +147,12 @@ static int run(const struct config_table *table, enum router_op op, int argument
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
     split.loop = security_loop_new();
     split.deadline_us = rpc_loop_now_us(split.loop) + split.options.timeout_s * 1000000;
-    if (admin_router_new(split.loop, split.options.placement, NULL, REQUEST_US, &error,
-                         &split.runtime) != STATUS_OK)
-        common_complain(table->command, &error);
-    else
+    if (refused_by_placement(split.options.placement, &error))
+        exit_code = CMD_FAILED;
+    else if (admin_router_new(split.loop, split.options.placement, NULL, REQUEST_US, &error,
+                              &split.runtime) == STATUS_OK)
         exit_code = ask_until_done(&split);
+    if (error.len > 0) common_complain(table->command, &error);
     router_runtime_free(split.runtime);
     rpc_loop_free(split.loop);
     buf_done(&error);

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "cmd/admin_ask.h"
+#include "cmd/refused.h"
 #include "cmd/security_options.h"
 
 #define TIMEOUT_US 5000000u
@@ -24,6 +25,7 @@ bool maintenance_open(struct maintenance *session, const char *placement) {
     /* The answer speaks for itself; connections coming and going do not matter here. */
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
     session->loop = security_loop_new();
+    if (refused_by_placement(placement, &session->error)) return false;
     const struct placement_client_config config = {.loop = session->loop, .addresses = placement};
     return placement_client_new(&config, &session->error, &session->placement) == STATUS_OK;
 }

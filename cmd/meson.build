@@ -12,7 +12,7 @@ cmd_sources += files('admin_users.c', 'password.c')
 cmd_sources += files('bench_append.c', 'bench_increment.c', 'txn.c')
 cmd_sources += files('complete.c', 'completion.c', 'help.c', 'manual.c', 'terminal.c')
 cmd_sources += files('shell.c', 'shell_child.c', 'shell_complete.c', 'shell_editor.c', 'shell_words.c')
-cmd_sources += files('export.c', 'import.c', 'json_row.c', 'line_reader.c', 'progress.c', 'span.c')
+cmd_sources += files('export.c', 'import.c', 'json_row.c', 'line_reader.c', 'progress.c', 'refused.c', 'span.c')
 
 # jemalloc replaces the allocator of the whole process, RocksDB and gRPC included; the sanitizers
 # and valgrind bring allocators of their own.

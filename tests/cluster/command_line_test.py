@@ -165,6 +165,12 @@ class CommandLine(unittest.TestCase):
             self.assertIn("127.0.0.1:1", err)
             self.assertIn("refused", err)
 
+    def test_admin_does_not_wait_for_an_election_at_a_wrong_address(self):
+        for command in (["split", "--key", "a", "--timeout-s", 600], ["check"],
+                        ["range", "show", "--range", 1]):
+            self.complains(["admin", *command, "--placement", "127.0.0.1:1,localhost:2"],
+                           "no connection to placement at 127.0.0.1:1,localhost:2", "refused", code=1)
+
     def test_nothing_runs_after_stopped(self):
         """So a process that says it ends at once. The dynamic loader writes into the same log when
         it runs a library's constructors or destructors."""
