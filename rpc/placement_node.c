@@ -92,6 +92,7 @@ static enum placement_verdict on_registered(void *ctx, enum status status, struc
         if (answer && answer->outcome) retry_after_ms = answer->outcome->retry_after_ms;
     }
     if (!status) {
+        ASSERT(answer);
         client->identity.cluster_id = answer->cluster_id;
         client->identity.node_id = answer->node_id;
         placement_oracle_start(client);
