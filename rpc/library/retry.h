@@ -12,8 +12,8 @@
 
 #include "rpc/library/client.h"
 
-/* A GET or SCAN, whose deadline_us is ignored. It is sent again if its connection is lost, which
- * may have happened long before, while the loop stood still. `done` is called once. */
+/* A GET or SCAN, whose deadline_us is ignored. If its connection is lost it is sent again, twice
+ * at most. `done` is called once. */
 void library_read(struct library_client *client, const struct router_request *request,
                   uint64_t timeout_us, router_done_fn *done, void *ctx);
 

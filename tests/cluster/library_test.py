@@ -2,6 +2,7 @@
 """libflotilla as a stranger gets it: installed, found by pkg-config, and used against a cluster, by
 way of a router and with a router of its own, in plaintext and with TLS."""
 
+import concurrent.futures
 import ctypes
 import os
 import pathlib
@@ -54,6 +55,13 @@ def reserve(c, way, issuer, request_id, amount, **variables):
     return done.returncode, done.stdout, done.stderr
 
 
+def has_unread_bytes(port):
+    """A connection that was accepted at this port has."""
+    rows = (line.split() for table in pathlib.Path("/proc/net").glob("tcp*")
+            for line in table.read_text().splitlines()[1:])
+    return any(row[1].endswith(f":{port:04X}") and int(row[4].split(":")[1], 16) > 0 for row in rows)
+
+
 class Library(unittest.TestCase):
     def check_reservations(self, c):
         """Standard error stays empty: the library logs nothing."""
@@ -102,7 +110,7 @@ class Library(unittest.TestCase):
             wait_until("ada reserves by herself", lambda: as_ada("placement", "2")[0] == 0)
             self.assertRegex(as_ada("placement", "2")[1], "became 2\n")
 
-    def test_an_idle_connection_outlives_its_router(self):
+    def test_a_connection_outlives_its_router(self):
         """In this process, with SIGPIPE as a C program has it."""
         class Bytes(ctypes.Structure):
             _fields_ = [("data", ctypes.c_char_p), ("len", ctypes.c_size_t)]
@@ -115,11 +123,16 @@ class Library(unittest.TestCase):
             db = ctypes.c_void_p(library.flotilla_open(c.router_address.encode()))
             self.addCleanup(library.flotilla_close, db)
             self.assertEqual(library.flotilla_put(db, key, key, None), 0)
-            for use in (lambda: library.flotilla_get(db, key, None, row),
-                        lambda: library.flotilla_delete(db, key, None)):
+            c.router.kill()  # while the connection is idle
+            c.router.start()
+            self.assertEqual(library.flotilla_delete(db, key, None), 0)
+            c.router.pause()
+            with concurrent.futures.ThreadPoolExecutor() as threads:
+                read = threads.submit(library.flotilla_get, db, key, None, row)
+                wait_until("the read is under way", lambda: has_unread_bytes(c.router.port))
                 c.router.kill()
                 c.router.start()
-                self.assertEqual(use(), 0)
+                self.assertEqual(read.result(), 0)
 
 
 if __name__ == "__main__":
