@@ -70,7 +70,7 @@ struct overload {
     { name, kind, offsetof(struct overload_options, field), fallback, unit, minimum, maximum, help }
 
 static const struct config_option overload_option_table[] = {
-    OVERLOAD_OPTION("router", CONFIG_TEXT, router, "127.0.0.1:7000", "", 0, 0,
+    OVERLOAD_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
                     "addresses of routers, or of nodes, comma-separated"),
     OVERLOAD_OPTION("connections", CONFIG_U64, connections, "8", "", 1, 256,
                     "connections that the requests are spread over"),

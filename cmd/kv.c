@@ -190,7 +190,9 @@ bool kv_read_value(struct kv_session *session, const char *path, struct buf *ret
     int fd = is_file ? open(path, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
     struct buf text = {0};
     bool right = fd >= 0 && read_up_to(session, fd, TXN_VALUE_BYTES_MAX, &text);
-    if (!right) common_complain_text(session->table->command, "cannot read %s: %m", name);
+    if (!right)
+        common_complain_text(session->table->command, "cannot read %s: %m%s", name,
+                             errno == EBADF ? "; give the value with `put --value-file`" : "");
     if (is_file && fd >= 0) (void)close(fd); /* only read from */
     right = right && take_value(session, name, slice_from_buf(&text), ret_bytes);
     buf_done(&text);

@@ -99,6 +99,7 @@ static int run_command(const struct shell *shell, char *const *words, size_t wor
                                              {"insecure", truth(security->insecure)}};
     const struct shell_child child = {.words = words,
                                       .word_count = word_count,
+                                      .shell_table = &shell_table,
                                       .settings = settings,
                                       .setting_count = OPTION_COUNT(settings),
                                       .password = security_password(),

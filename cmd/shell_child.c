@@ -38,8 +38,12 @@ static void add_option(struct launch *launch, const char *name, const char *valu
     buf_done(&flag);
 }
 
-static bool has_option(const struct command *command, const char *name) {
-    return command && command->table && config_find_option(command->table, slice_from_text(name));
+static bool shares_option(const struct shell_child *child, const struct command *command,
+                          const char *name) {
+    if (!command || !command->table) return false;
+    const struct config_option *own = config_find_option(child->shell_table, slice_from_text(name));
+    const struct config_option *other = config_find_option(command->table, slice_from_text(name));
+    return other && other->default_text && strcmp(other->default_text, own->default_text) == 0;
 }
 
 /* Then the shell's password is not the one that is wanted. */
@@ -74,10 +78,10 @@ static bool build_arguments(struct launch *launch) {
     for (size_t i = 0; i < named; i++)
         add_argument(launch, child->words[i]);
     for (size_t i = 0; i < child->setting_count; i++)
-        if (has_option(command, child->settings[i].name))
+        if (shares_option(child, command, child->settings[i].name))
             add_option(launch, child->settings[i].name, child->settings[i].value);
-    if (child->password.len > 0 && has_option(command, "password-file") && !names_a_user(child) &&
-        !add_password(launch))
+    if (child->password.len > 0 && shares_option(child, command, "password-file") &&
+        !names_a_user(child) && !add_password(launch))
         return false;
     for (size_t i = named; i < child->word_count; i++)
         add_argument(launch, child->words[i]);

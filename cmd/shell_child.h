@@ -5,7 +5,8 @@
 
 #include "base/config.h"
 
-/* An option of the shell, which it hands to each command that has one of that name. */
+/* An option of the shell. It goes to each command that has one of that name and default: with
+ * another default the name means something else, like a file to write for `bench put --json`. */
 struct shell_setting {
     const char *name, *value;
 };
@@ -13,6 +14,7 @@ struct shell_setting {
 struct shell_child {
     char *const *words; /* what was typed; its options win over the settings */
     size_t word_count;
+    const struct config_table *shell_table; /* has the options of the settings */
     const struct shell_setting *settings;
     size_t setting_count;
     struct slice password; /* empty: none. It travels through a pipe. */

@@ -124,6 +124,7 @@ class CommandLine(unittest.TestCase):
             self.complains(["placement", "--data-dir", directory, "--listen", "127.0.0.1:65536"], "65536", "65535")
             self.complains(["node", "--data-dir", directory, "--advertise", "h:0"], "h:0", "65535")
             self.complains(["router", "--placement", "h:1,h:70000"], "h:70000", "65535")
+            self.complains(["bench", "overload", "--router", "h:70000"], "h:70000", "65535")
             self.complains(["admin", "metrics", "--address", "h:70000"], "h:70000", "65535")
 
     def test_a_wildcard_cannot_be_advertised(self):

@@ -60,6 +60,12 @@ class Shell(unittest.TestCase):
         prompt.type("\x04")
         self.assertEqual(prompt.finish()[0], OK)
 
+    def test_an_option_that_means_something_else_is_not_handed_on(self):
+        prompt = self.prompt("--json", "--history-file", "")
+        self.assertIn('"found":false', prompt.enter("get nothing"))
+        self.assertIn('"p50', prompt.enter("bench put --count 5 --clients 1"))
+        self.assertEqual(os.listdir(self.home), [], "the bench's --json is a file to write")
+
     def test_tab_completes_commands_options_files_and_keys(self):
         self.dev.run("write", "--put", r'"tab/it\x27s \xff" odd', "--put", "tab/über umlaut",
                      "--put", "tab/plain-1 one", "--put", "tab/plain-2 two")
