@@ -41,6 +41,12 @@ static bool is_as_it_was(const struct sim *sim, const struct stranding *strandin
     return host->up && host->incarnation == stranding->incarnation && host->sync_us <= SYNC_US_MAX;
 }
 
+/* A quiet leader has no ticks and serves nothing; it misses its quorum once it is woken. */
+static bool rests(const struct stranding *stranding) {
+    const struct range_replica *replica = sim_replica_on(stranding->leader, stranding->range_id);
+    return replica && replica->raft && raft_quiet(replica->raft);
+}
+
 static void check_step_down(struct sim *sim, const struct stranding *stranding) {
     const struct range_replica *replica = sim_replica_on(stranding->leader, stranding->range_id);
     if (sim->now_us < stranding->since_us + STEP_DOWN_US) return;
@@ -58,7 +64,7 @@ static void look(struct sim *sim, struct sim_timer *timer) {
         if (stranding->leader->host.incarnation == stranding->incarnation)
             sim_host_pause(&stranding->leader->host, false);
     }
-    if (stranding->leader->host.paused) stranding->since_us = sim->now_us;
+    if (stranding->leader->host.paused || rests(stranding)) stranding->since_us = sim->now_us;
     if (held) check_step_down(sim, stranding);
     if ((held && sim->now_us < stranding->until_us) || stranding->paused_until_us > 0) {
         sim_timer_start(sim, timer, sim->now_us + LOOK_US);
