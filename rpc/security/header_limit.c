@@ -1,6 +1,7 @@
 #include "rpc/security/header_limit.h"
 
 #include "base/memory.h"
+#include "rpc/limits.h"
 
 #define PREFACE_BYTES 24u
 #define FRAME_HEADER_BYTES 9u
@@ -12,8 +13,8 @@
 #define CONTINUATIONS_MAX 8u   /* the core decodes an unfinished field anew with each */
 #define GOAWAY_BYTES_MAX 1024u /* it copies this text for each open call */
 
-enum { FRAME_HEADERS = 1, FRAME_GOAWAY = 7, FRAME_CONTINUATION = 9 };
-enum { FLAG_END_HEADERS = 0x04, FLAG_PADDED = 0x08, FLAG_PRIORITY = 0x20 };
+enum { FRAME_HEADERS = 1, FRAME_SETTINGS = 4, FRAME_GOAWAY = 7, FRAME_CONTINUATION = 9 };
+enum { FLAG_ACK = 0x01, FLAG_END_HEADERS = 0x04, FLAG_PADDED = 0x08, FLAG_PRIORITY = 0x20 };
 
 /* What the integer at hand means. */
 enum step { NEXT_FIELD, FIELD_INDEX, TABLE_SIZE, NAME_INDEX, NAME_LENGTH, VALUE_LENGTH };
@@ -41,6 +42,8 @@ struct header_limit {
     uint32_t payload_left_bytes;
     bool has_fields, ends_block; /* the frame at hand */
     uint32_t continuations;      /* of the block at hand */
+    bool acknowledged;           /* the server's settings: the core enforces them from then on */
+    uint32_t early_blocks;       /* begun before that */
     bool failed;
     struct block_scanner block;
 };
@@ -147,11 +150,15 @@ static bool begin_frame(struct header_limit *limit) {
                     (type == FRAME_GOAWAY && limit->payload_left_bytes > GOAWAY_BYTES_MAX);
     limit->has_fields = type == FRAME_HEADERS || type == FRAME_CONTINUATION;
     limit->ends_block = limit->has_fields && (flags & FLAG_END_HEADERS);
+    if (type == FRAME_SETTINGS && (flags & FLAG_ACK)) limit->acknowledged = true;
     if (type != FRAME_HEADERS) return false;
     limit->block.block_bytes = 0;
     limit->block.skip_bytes = flags & FLAG_PRIORITY ? PRIORITY_BYTES : 0;
     /* The core would read padding, or a priority that is cut off, as fields. */
     limit->failed = (flags & FLAG_PADDED) || limit->payload_left_bytes < limit->block.skip_bytes;
+    /* When a connection ends, the core cancels all its open calls in one go. */
+    if (!limit->acknowledged && ++limit->early_blocks > RPC_SERVER_CALLS_PER_CONNECTION)
+        limit->failed = true;
     return true;
 }
 

@@ -23,8 +23,8 @@ struct header_limit *header_limit_new(void);
 void header_limit_free(struct header_limit *limit); /* NULL is fine */
 
 /* Takes the client's next bytes, cut anywhere. Returns how many header blocks begin in them.
- * -1, from then on: a block is too large, has too many frames or ends within a field; or a GOAWAY
- * is too long. */
+ * -1, from then on: a block is too large, has too many frames or ends within a field; a GOAWAY is
+ * too long; or more calls begin than the server's settings allow, before they are acknowledged. */
 int header_limit_scan(struct header_limit *limit, struct slice bytes);
 
 #endif

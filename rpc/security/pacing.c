@@ -37,6 +37,7 @@ static struct {
 static _Thread_local struct burst {
     int fd;
     size_t bytes;
+    bool extended; /* the socket's peer is a server */
     unsigned deferrals;
 } burst;
 
@@ -90,26 +91,39 @@ bool rpc_pacing_defers_read(int fd) {
     return atomic_load(&enabled) && has_unread(fd) && must_wait(fd) && renew_edge(fd);
 }
 
-/* The core offers up to 4 MiB, in buffers of at most 64 KiB. */
-static size_t buffers_for_burst(const struct msghdr *message) {
-    size_t count = 0;
-    for (size_t bytes = 0; count < message->msg_iovlen && bytes < RPC_PACING_BURST_BYTES; count++)
-        bytes += message->msg_iov[count].iov_len;
-    return count;
+/* The core offers up to 4 MiB, in buffers of 8 or 64 KiB. */
+static ssize_t receive_at_most(int fd, struct msghdr *message, int flags, size_t bytes_max) {
+    const size_t offered = message->msg_iovlen;
+    struct iovec *last = message->msg_iov;
+    for (; last < message->msg_iov + offered - 1 && last->iov_len < bytes_max; last++)
+        bytes_max -= last->iov_len;
+    const size_t last_len = last->iov_len;
+    if (last_len > bytes_max) last->iov_len = bytes_max;
+    message->msg_iovlen = (size_t)(last - message->msg_iov) + 1;
+    ssize_t len = syscall(SYS_recvmsg, fd, message, flags);
+    message->msg_iovlen = offered;
+    last->iov_len = last_len;
+    return len;
 }
 
-ssize_t rpc_pacing_receive(int fd, struct msghdr *message, int flags) {
-    if (!atomic_load(&enabled)) return syscall(SYS_recvmsg, fd, message, flags);
+ssize_t rpc_pacing_receive(int fd, struct msghdr *message, int flags, size_t burst_bytes) {
+    if (!atomic_load(&enabled) || message->msg_iovlen == 0)
+        return syscall(SYS_recvmsg, fd, message, flags);
     if (fd != burst.fd || burst.deferrals == DEFERRALS_PER_BURST) burst = (struct burst){.fd = fd};
-    if (burst.bytes >= RPC_PACING_BURST_BYTES && has_unread(fd) && renew_edge(fd)) {
+    if (burst.extended) burst_bytes = RPC_PACING_SERVER_BYTES;
+    if (burst.bytes < burst_bytes) {
+        burst_bytes -= burst.bytes;
+    } else if (has_unread(fd) && renew_edge(fd)) {
         burst.deferrals++;
         errno = EAGAIN;
         return -1;
     }
-    size_t offered = message->msg_iovlen;
-    message->msg_iovlen = buffers_for_burst(message);
-    ssize_t len = syscall(SYS_recvmsg, fd, message, flags);
-    message->msg_iovlen = offered;
+    ssize_t len = receive_at_most(fd, message, flags, burst_bytes);
     if (len > 0) burst.bytes += (size_t)len;
     return len;
+}
+
+void rpc_pacing_extend_burst(void) {
+    if (!burst.extended) burst.deferrals = 0;
+    burst.extended = true;
 }

@@ -11,7 +11,6 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -286,10 +285,6 @@ void rpc_unauthenticated_sweep(struct rpc_unauthenticated *set) {
 
 /* ---- reading ---- */
 
-static ssize_t receive(int fd, struct msghdr *message, int flags) {
-    return syscall(SYS_recvmsg, fd, message, flags);
-}
-
 static ssize_t receive_within_budget(struct connection *connection, struct msghdr *message,
                                      int flags) {
     if (connection->budget_bytes == 0 || rpc_pacing_defers_read(connection->fd)) {
@@ -301,7 +296,8 @@ static ssize_t receive_within_budget(struct connection *connection, struct msghd
     if (first.iov_len > connection->budget_bytes) first.iov_len = connection->budget_bytes;
     message->msg_iov = &first;
     message->msg_iovlen = 1;
-    ssize_t len = receive(connection->fd, message, flags | MSG_DONTWAIT);
+    ssize_t len = rpc_pacing_receive(connection->fd, message, flags | MSG_DONTWAIT,
+                                     RPC_PACING_STRANGER_BYTES);
     message->msg_iov = whole.msg_iov;
     message->msg_iovlen = whole.msg_iovlen;
     if (len > 0) connection->budget_bytes -= (size_t)len;
@@ -311,7 +307,7 @@ static ssize_t receive_within_budget(struct connection *connection, struct msghd
 __attribute__((used)) ssize_t recvmsg(int fd, struct msghdr *message, int flags) {
     last_read = 0;
     if (!atomic_load(&any_connections) || message->msg_iovlen == 0)
-        return rpc_pacing_receive(fd, message, flags);
+        return rpc_pacing_receive(fd, message, flags, RPC_PACING_USER_BYTES);
     ino_t inode = inode_of(fd);
     lock();
     struct idmap_node *found = idmap_get(&connections, inode);
@@ -321,5 +317,5 @@ __attribute__((used)) ssize_t recvmsg(int fd, struct msghdr *message, int flags)
         len =
             receive_within_budget(CONTAINER_OF(found, struct connection, by_inode), message, flags);
     unlock();
-    return found ? len : rpc_pacing_receive(fd, message, flags);
+    return found ? len : rpc_pacing_receive(fd, message, flags, RPC_PACING_USER_BYTES);
 }

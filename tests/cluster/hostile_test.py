@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Strangers, and users without permissions, who write their HTTP/2 frames by hand."""
 
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -12,13 +13,17 @@ import subprocess
 import sys
 import unittest
 
-from cluster import Cluster, wait_until
+from cluster import Cluster, run, wait_until
 
-DATA, HEADERS, SETTINGS, PING, GOAWAY, CONTINUATION = 0, 1, 4, 6, 7, 9
+DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, CONTINUATION = 0, 1, 3, 4, 6, 7, 9
+UNKNOWN = 0xee  # a type of frame that is ignored
 END_STREAM, ACK, END_HEADERS, PADDED, PRIORITY = 1, 1, 4, 8, 32
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 POST_HTTPS = b"\x83\x87"
 NEWEST_FIELD = b"\xbe"
+SAME_HEADERS = POST_HTTPS + b"\xc0\xbf\xbe"  # as headers() has made them
+ANONYMOUS_CALLS = 100
+HEALTH = "/grpc.health.v1.Health/"
 
 
 def frame(kind, flags=0, stream=0, payload=b""):
@@ -41,9 +46,15 @@ def headers(path="/flotilla.v1.Auth/Login"):
 
 def calls(path, count):
     """The first ones of a connection, each with an empty request."""
-    again = POST_HTTPS + b"\xc0\xbf\xbe"
-    return b"".join(frame(HEADERS, END_HEADERS, stream, again if stream > 1 else headers(path)) +
+    return b"".join(frame(HEADERS, END_HEADERS, stream, SAME_HEADERS if stream > 1 else headers(path)) +
                     frame(DATA, END_STREAM, stream, bytes(5)) for stream in range(1, 2 * count, 2))
+
+
+def cancelled_calls(count):
+    """They follow calls(path, 1)."""
+    return b"".join(frame(HEADERS, END_HEADERS, stream, SAME_HEADERS) +
+                    frame(RST_STREAM, 0, stream, b"\0\0\0\x08")
+                    for stream in range(3, 2 * count + 3, 2))
 
 
 def answers(connection, sent, expected, times=1):
@@ -61,14 +72,23 @@ def survives(connection, sent=b""):
     return answers(connection, sent + frame(PING, payload=payload), payload)
 
 
-class Hostile(unittest.TestCase):
-    def setUp(self):
-        self.c = self.enterContext(Cluster(nodes=1, ranges=1, secure=True))
+def lengthen_chain(certs, count, key, *options):
+    """Appends copies of a certificate that is nobody's issuer."""
+    extra = subprocess.run(["openssl", "req", "-x509", "-subj", "/CN=x", "-config", "/dev/null",
+                            "-noenc", "-keyout", f"{certs}/extra.key", "-newkey", key, *options],
+                           capture_output=True, text=True, check=True).stdout
+    with open(f"{certs}/tls.crt", "a") as chain:
+        chain.write(count * extra)
+    return certs
 
-    def connect(self, process, certs=None, host="127.0.0.1", small_buffers=False):
+
+class Connecting(unittest.TestCase):
+    def connect(self, process, certs=None, host="127.0.0.1", small_buffers=False,
+                version=ssl.TLSVersion.TLSv1_3):
         """It does not acknowledge the server's settings."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.maximum_version = version
         context.set_alpn_protocols(["h2"])
         if certs:
             context.load_cert_chain(f"{certs}/tls.crt", f"{certs}/tls.key")
@@ -83,6 +103,16 @@ class Hostile(unittest.TestCase):
         connection = self.enterContext(context.wrap_socket(plain))
         connection.sendall(PREFACE + frame(SETTINGS))
         return connection
+
+    def admits(self, process, certs, **options):
+        with contextlib.suppress(ConnectionError, ssl.SSLError):
+            return survives(self.connect(process, certs, **options))
+        return False
+
+
+class Hostile(Connecting):
+    def setUp(self):
+        self.c = self.enterContext(Cluster(nodes=1, ranges=1, secure=True))
 
     def test_headers_are_bounded_as_decoded(self):
         router = self.c.router
@@ -120,13 +150,59 @@ class Hostile(unittest.TestCase):
 
     def test_a_curve_of_the_peers_choice_is_not_decoded(self):
         router, certs = self.c.router, self.c.issue("curve", "user:root")
-        with open(f"{certs}/tls.crt", "a") as chain:
-            subprocess.run(["openssl", "req", "-x509", "-subj", "/CN=x", "-noenc", "-keyout", self.c.path("key"),
-                            "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-                            "-pkeyopt", "ec_param_enc:explicit"], stdout=chain, check=True)
-        with contextlib.suppress(ConnectionError, ssl.SSLError):
-            self.assertFalse(survives(self.connect(router, certs)))
+        lengthen_chain(certs, 1, "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+                       "-pkeyopt", "ec_param_enc:explicit")
+        self.assertFalse(self.admits(router, certs))
         wait_until("it is logged", lambda: "unsupported elliptic curve" in router.log())
+
+    def test_a_long_chain_is_not_decoded(self):
+        router = self.c.router
+        six, seven = (lengthen_chain(self.c.issue(f"chain{n}", "user:root"), n, "ed25519")
+                      for n in (5, 6))
+        for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+            self.assertFalse(self.admits(router, seven, version=version), version)
+            self.assertTrue(self.admits(router, six, version=version), version)
+        wait_until("it is logged", lambda: "excessive message size" in router.log())
+
+    def test_relative_distribution_points_are_not_decoded(self):
+        for name, point, admitted in (
+                ("full", "URI:http://example.org/ca.crl", True),
+                ("relative", "DER:3010300EA00CA10A300806035504030C0178", False)):
+            certs = lengthen_chain(self.c.issue(name, "user:root"), 1, "ed25519",
+                                   "-addext", f"crlDistributionPoints={point}")
+            self.assertEqual(self.admits(self.c.router, certs), admitted, name)
+
+    def served_in_a_row(self, certs, call_bytes):
+        """Of 60 calls that wait on one connection, before one that waits on another. All are
+        refused, so the audit log has their order."""
+        router, audit = self.c.router, pathlib.Path(self.c.path("audit.log"))
+        router.stop()
+        router.launch(["--audit-log", audit]).wait_ready()
+        metrics = ["admin", "metrics", "--address", self.c.router_address,
+                   "--certs-dir", self.c.issue("probe", "user:probe")]
+        wait_until("it has the policy", lambda: "may not call" in run(metrics)[2])
+        many, one = self.connect(router, certs), self.connect(router, certs)
+        for connection in (many, one):
+            self.assertTrue(answers(connection, calls("/none", 1), b"grpc-status"))
+        router.pause()
+        os.waitpid(router.child.pid, os.WUNTRACED)
+        for stream in range(3, 123, 2):
+            call = frame(HEADERS, END_HEADERS, stream, headers(HEALTH + "Check"))
+            many.sendall(call + frame(UNKNOWN, payload=bytes(call_bytes - len(call))))
+        one.sendall(frame(HEADERS, END_HEADERS, 3, headers(HEALTH + "Watch")))
+        router.resume()
+        wait_until("the one is refused", lambda: "Health/Watch" in audit.read_text())
+        return audit.read_text().partition("Health/Watch")[0].count("Health/Check")
+
+    def test_a_stranger_is_read_in_small_bursts(self):
+        self.assertLessEqual(self.served_in_a_row(None, 200), 2048 // 200)
+
+    def test_a_user_is_read_in_bursts(self):
+        user = self.c.issue("nobody", "user:nobody")
+        self.assertLessEqual(self.served_in_a_row(user, 800), 16384 // 800)
+
+    def test_a_server_is_read_in_longer_bursts(self):
+        self.assertGreater(self.served_in_a_row(self.c.certs("node1"), 800), 2 * 16384 // 800)
 
     def test_strangers_cannot_pile_up_unread_answers(self):
         placement = self.c.placement
@@ -134,14 +210,23 @@ class Hostile(unittest.TestCase):
         no_window = frame(SETTINGS, payload=b"\0\4" + bytes(4))
         modest, user = self.connect(placement), self.connect(placement, self.c.certs("root"))
         self.assertTrue(survives(modest, calls(path, 2)) and survives(user, calls(path, 900)))
-        for _ in range(9):
-            self.connect(placement).sendall(no_window + calls(path, 500))
+        for _ in range(45):
+            self.connect(placement).sendall(no_window + calls(path, ANONYMOUS_CALLS))
         wait_until("they are closed", lambda: "has sent too much" in placement.log(), 15)
         self.assertTrue(survives(modest) and survives(user))
 
     def test_a_stranger_begins_few_calls(self):
-        self.assertTrue(survives(self.connect(self.c.router), calls("/none", 512)))
-        self.assertFalse(survives(self.connect(self.c.router), calls("/none", 513)))
+        self.assertTrue(survives(self.connect(self.c.router), calls("/none", ANONYMOUS_CALLS)))
+        self.assertFalse(survives(self.connect(self.c.router), calls("/none", ANONYMOUS_CALLS + 1)))
+
+    def test_a_user_cannot_ignore_the_bound_on_calls(self):
+        for count, allowed in ((4096, True), (4097, False)):
+            user = self.connect(self.c.router, self.c.certs("root"))
+            self.assertTrue(answers(user, calls("/none", 1), b"no method"))
+            self.assertEqual(survives(user, cancelled_calls(count - 1)), allowed)
+        user = self.connect(self.c.router, self.c.certs("root"))
+        self.assertTrue(answers(user, calls("/none", 1), b"no method"))
+        self.assertTrue(survives(user, frame(SETTINGS, ACK) + cancelled_calls(4096)))
 
     def test_a_host_displaces_only_its_own_connections(self):
         router = self.c.router
@@ -161,7 +246,7 @@ class Hostile(unittest.TestCase):
     def test_a_user_is_read_on_after_each_burst(self):
         user = self.connect(self.c.router, self.c.certs("root"))
         self.assertTrue(answers(user, calls("/none", 1), b"no method"))
-        self.assertTrue(survives(user, 500 * frame(0xee, payload=bytes(16000))))  # of no known type
+        self.assertTrue(survives(user, 500 * frame(UNKNOWN, payload=bytes(16000))))
 
     def test_a_client_that_does_not_read_cannot_spoil_a_stop(self):
         router = self.c.router
@@ -176,6 +261,40 @@ class Hostile(unittest.TestCase):
             return sum(json.loads(line).get("records", 1) for line in lines)
         wait_until("all are refused", lambda: refused() >= 1000, poll_s=0.2)
         self.assertEqual(router.stop(), 0)
+
+
+class Series(Connecting):
+    def test_a_series_of_strangers_takes_no_leader(self):
+        def term():
+            [node] = c.admin("status", "--node", f"127.0.0.1:{leader.port}")["nodes"]
+            return node["replicas"][0]["term"]
+
+        def attack():
+            for certs in chains:
+                self.assertFalse(self.admits(leader, certs))
+            for count in (ANONYMOUS_CALLS, 512):
+                with self.connect(leader) as stranger:
+                    answers(stranger, calls(HEALTH + "Check", count), b"grpc-status")
+
+        # With this timeout a busy machine alone elects nobody.
+        options = ["--quiesce-ms", 0, "--election-timeout-ms", 500]
+        c = self.enterContext(Cluster(nodes=3, ranges=1, secure=True, node_options=options))
+        c.cert("create-ca", ca="foreign")
+        chains = [lengthen_chain(c.issue(f"chain{n}", "user:root", ca="foreign"), n, "ed25519")
+                  for n in (5, 120)]
+        chains.append(c.path("costly"))
+        os.mkdir(chains[-1])
+        points = "DER:30823A98" + 1000 * "300DA00BA109300706035504030C00"
+        subprocess.run(["openssl", "req", "-x509", "-subj", 600 * "/CN=x", "-newkey", "ed25519",
+                        "-addext", f"crlDistributionPoints={points}", "-noenc", "-keyout", "tls.key",
+                        "-out", "tls.crt"], cwd=chains[-1], capture_output=True, check=True)
+        leader = c.nodes[c.leader_of("k")[1]]
+        before = term()
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            for done in [pool.submit(attack) for _ in range(16)]:
+                done.result()
+        self.assertEqual(run(["put", "k", "v", "--router", c.router_address])[0], 0)
+        self.assertEqual(term(), before)
 
 
 if __name__ == "__main__":

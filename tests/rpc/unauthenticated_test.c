@@ -69,7 +69,7 @@ Test(rpc_unauthenticated, other_connections_yield_after_a_burst) {
     struct iovec all = {bytes, sizeof(bytes)};
     struct msghdr message = {.msg_iov = &all, .msg_iovlen = 1};
     rpc_pacing_enable();
-    for (size_t sent = 0; sent < RPC_PACING_BURST_BYTES; sent += sizeof(bytes)) {
+    for (size_t sent = 0; sent < RPC_PACING_USER_BYTES; sent += sizeof(bytes)) {
         cr_assert_eq(write(caller, bytes, sizeof(bytes)), (ssize_t)sizeof(bytes));
         cr_assert_eq(recvmsg(fd, &message, MSG_WAITALL), (ssize_t)sizeof(bytes));
     }
