@@ -3,6 +3,7 @@
 
 import concurrent.futures
 import contextlib
+import functools
 import json
 import os
 import pathlib
@@ -82,16 +83,23 @@ def lengthen_chain(certs, count, key, *options):
     return certs
 
 
+@functools.cache
+def tls_context(certs, version):
+    """Made once: a costly certificate costs its holder as much as a server."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.maximum_version = version
+    context.set_alpn_protocols(["h2"])
+    if certs:
+        context.load_cert_chain(f"{certs}/tls.crt", f"{certs}/tls.key")
+    return context
+
+
 class Connecting(unittest.TestCase):
     def connect(self, process, certs=None, host="127.0.0.1", small_buffers=False,
                 version=ssl.TLSVersion.TLSv1_3):
         """It does not acknowledge the server's settings."""
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-        context.maximum_version = version
-        context.set_alpn_protocols(["h2"])
-        if certs:
-            context.load_cert_chain(f"{certs}/tls.crt", f"{certs}/tls.key")
+        context = tls_context(certs, version)
         plain = socket.socket()
         if small_buffers:
             plain.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
@@ -288,13 +296,15 @@ class Series(Connecting):
         subprocess.run(["openssl", "req", "-x509", "-subj", 600 * "/CN=x", "-newkey", "ed25519",
                         "-addext", f"crlDistributionPoints={points}", "-noenc", "-keyout", "tls.key",
                         "-out", "tls.crt"], cwd=chains[-1], capture_output=True, check=True)
+        tls_context(chains[-1], ssl.TLSVersion.TLSv1_3)
         leader = c.nodes[c.leader_of("k")[1]]
         before = term()
-        with concurrent.futures.ThreadPoolExecutor(8) as pool:
-            for done in [pool.submit(attack) for _ in range(16)]:
-                done.result()
+        for _ in range(5):
+            with concurrent.futures.ThreadPoolExecutor(4) as pool:
+                for done in [pool.submit(attack) for _ in range(4)]:
+                    done.result()
+            self.assertEqual(term(), before)
         self.assertEqual(run(["put", "k", "v", "--router", c.router_address])[0], 0)
-        self.assertEqual(term(), before)
 
 
 if __name__ == "__main__":
