@@ -102,6 +102,15 @@ static struct txn_span span_of(const struct range_replica *replica) {
     return span;
 }
 
+static void note_write(struct range_replica *replica, const struct txn_command *command) {
+    struct range_worker_activity *activity = &replica->worker->activity;
+    replica->worker->stages.key = command->op_count > 0 ? command->ops[0].key : SLICE_EMPTY;
+    if (!replica->leads || command->op_count == 0) return;
+    if (range_activity_count(activity, RANGE_WRITES))
+        range_activity_sample(activity, RANGE_WRITES,
+                              command->ops[range_activity_pick(activity, command->op_count)].key);
+}
+
 /* `span` NULL: it has changed since the entry was proposed. */
 static void apply_command(struct range_replica *replica, const struct raft_entry *entry,
                           struct slice encoded, struct txn_span *span, struct txn_outcome *ret) {
@@ -109,6 +118,7 @@ static void apply_command(struct range_replica *replica, const struct raft_entry
     struct txn_command command;
     enum status status = txn_command_decode(encoded, &worker->arena, &command);
     if (status != STATUS_OK) fail_to_decode(replica, entry, "a command", status);
+    note_write(replica, &command);
     /* propose.c says why. A repetition here would give one key two versions of one timestamp. */
     if (command.commit_ts <= replica->apply.state.last_commit_ts)
         range_apply_fail(replica, entry,

@@ -1,6 +1,7 @@
 range_sources = files(
   'absorb.c',
   'absorb_entry.c',
+  'activity.c',
   'admin.c',
   'admit.c',
   'apply.c',

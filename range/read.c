@@ -64,6 +64,13 @@ static void answer(struct range_replica *replica, struct range_client *client,
     range_client_reply(replica->worker, client, reply);
 }
 
+static void count_read(struct range_replica *replica, struct slice key) {
+    struct range_worker_activity *activity = &replica->worker->activity;
+    if (range_activity_count(activity, RANGE_READS))
+        range_activity_sample(activity, RANGE_READS, key);
+    range_split_load_read(replica, key);
+}
+
 /* Up to which commit timestamp the read sees versions. A stale one leaves out what lies above an
  * open transaction: so it never shows what comes behind something that it does not show. */
 static uint64_t read_ts(const struct range_replica *replica, const struct range_request *request) {
@@ -93,7 +100,7 @@ static void serve_get(struct range_replica *replica, struct range_client *client
             range_worker_fatal(worker, "read", range_replica_id(replica), status);
         bytes += RANGE_ROW_BYTES;
         steps += RANGE_GET_STEPS;
-        range_split_load_read(replica, key);
+        count_read(replica, key);
         if (status == STATUS_NOT_FOUND || version.kind == MVCC_DELETE) continue;
         row->version = version.commit_ts;
         /* The scratch holds one value; a single one needs no copy. */
@@ -238,7 +245,7 @@ static void serve_scan(struct range_replica *replica, struct range_client *clien
     uint64_t steps_max = scan_steps_max(worker, request);
     struct mvcc_pace pace = {.steps_left = steps_max};
     struct slice behind = SLICE_EMPTY; /* where a lock has ended it */
-    range_split_load_read(replica, start);
+    count_read(replica, start);
     if (clamp_span(&replica->descriptor, &start, &end)) {
         struct txn_lock lock;
         if (clip_at_lock(replica, request, &start, &end, &lock))

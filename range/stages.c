@@ -23,6 +23,8 @@ void range_stages_init(struct range_stages *stages) {
 }
 
 void range_stages_done(struct range_stages *stages) {
+    for (uint32_t i = 0; i < stages->run_count; i++)
+        memory_free(stages->runs[i].key);
     memory_free(stages->runs);
 }
 
@@ -43,6 +45,24 @@ void range_stages_synced(struct range_worker *worker) {
 }
 
 /* ---- runs ---- */
+
+static uint64_t between(uint64_t from_us, uint64_t to_us) {
+    return to_us > from_us ? to_us - from_us : 0;
+}
+
+static bool is_slow(const struct range_worker *worker, uint64_t total_us) {
+    uint64_t slow_us = worker->store->config.slow_us;
+    return slow_us > 0 && total_us >= slow_us;
+}
+
+/* The command is gone when its run is traced. Nearly all are fast, and cost no copy. */
+static char *key_if_slow(const struct range_pending *pending) {
+    const struct range_worker *worker = pending->replica->worker;
+    bool slow = is_slow(worker, between(pending->arrived_us, worker->now_us));
+    if (!slow || worker->stages.key.len == 0) return NULL;
+    const char *key = log_key(worker->stages.key);
+    return memcpy(memory_alloc(strlen(key) + 1), key, strlen(key) + 1);
+}
 
 static bool continues(const struct range_stage_run *run, const struct range_pending *pending) {
     return run->range_id == range_replica_id(pending->replica) && run->index == pending->id.index &&
@@ -71,6 +91,7 @@ void range_stages_answered(const struct range_pending *pending) {
                                  .proposed_us = pending->since_us,
                                  .turn = pending->turn,
                                  .by_range = pending->replica->stages.write_latency,
+                                 .key = key_if_slow(pending),
                                  .count = 1};
 }
 
@@ -80,10 +101,6 @@ void range_stages_applied(struct range_worker *worker, uint64_t begin_us, uint64
         stages->runs[stages->applied_count].committed_us = begin_us;
         stages->runs[stages->applied_count].applied_us = end_us;
     }
-}
-
-static uint64_t between(uint64_t from_us, uint64_t to_us) {
-    return to_us > from_us ? to_us - from_us : 0;
 }
 
 /* A stamp that a very long quorum has outlived counts its time to the quorum. */
@@ -140,9 +157,18 @@ static bool may_trace(struct range_stages *stages, uint64_t now_us) {
     return false;
 }
 
-static bool is_slow(const struct range_worker *worker, uint64_t total_us) {
-    uint64_t slow_us = worker->store->config.slow_us;
-    return slow_us > 0 && total_us >= slow_us;
+/* For the console. */
+static void note_slow(struct range_worker *worker, struct range_slow_write write,
+                      const struct stage_times *times, const char *key) {
+    const uint64_t stage_us[RANGE_SLOW_STAGES] = {
+        times->mailbox_us, times->gather_us, times->timestamp_us, times->propose_us,
+        times->quorum_us,  times->apply_us,  times->reply_us};
+    memcpy(write.stage_us, stage_us, sizeof(stage_us));
+    write.at_us = worker->now_us;
+    write.total_us = times->total_us;
+    write.fsync_us = times->fsync_us;
+    if (key) memcpy(write.key, key, strnlen(key, sizeof(write.key) - 1));
+    range_activity_note_slow(&worker->activity, &write);
 }
 
 static void emit_slow(uint64_t node_id, const struct range_stage_run *run,
@@ -178,6 +204,9 @@ static void trace(struct range_worker *worker, const struct range_stage_run *run
              times->propose_us, times->quorum_us, times->fsync_us, times->apply_us,
              times->reply_us);
     emit_slow(worker->store->config.node_id, run, times);
+    const struct range_slow_write write = {
+        .range_id = run->range_id, .index = run->index, .commands = run->count};
+    note_slow(worker, write, times, run->key);
 }
 
 static const char *waits_for(const struct range_pending *pending) {
@@ -225,6 +254,11 @@ void range_stages_expired(const struct range_pending *pending) {
              pending->call_id, waits_for(pending), total_us, times.mailbox_us, times.gather_us,
              times.timestamp_us);
     emit_expired(pending, &times);
+    const struct range_slow_write write = {.range_id = range_replica_id(pending->replica),
+                                           .index = pending->id.index,
+                                           .commands = 1,
+                                           .expired = true};
+    note_slow(worker, write, &times, NULL);
 }
 
 void range_stages_flush(struct range_worker *worker) {
@@ -236,6 +270,7 @@ void range_stages_flush(struct range_worker *worker) {
         struct stage_times times = times_of(stages, &stages->runs[i], now_us);
         observe(&stages->runs[i], &times);
         trace(worker, &stages->runs[i], &times, now_us);
+        memory_free(stages->runs[i].key);
     }
     stages->run_count = stages->applied_count = 0;
 }

@@ -19,7 +19,7 @@
  *
  * Cost. The clock is read a few times per turn, never per command. Commands of one frame that share
  * a log entry went the same way and are counted together, as a run. Appends are timed one at a
- * time per range and follower. Nothing is allocated per request, and nothing is locked. */
+ * time per range and follower. Nothing is allocated or locked for a request that is not slow. */
 #ifndef FLOTILLA_RANGE_STAGES_H
 #define FLOTILLA_RANGE_STAGES_H
 
@@ -27,6 +27,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/slice.h"
 #include "base/status.h"
 
 struct metric;
@@ -48,6 +49,7 @@ struct range_stage_run {
     uint64_t arrived_us, admitted_us, asked_us, proposed_us, turn;
     uint64_t committed_us, applied_us; /* of the apply round; set when it is over */
     struct metric *by_range;           /* NULL: too many ranges for figures of their own */
+    char *key; /* of the first command, as log_key shows it; owned. NULL: it was not slow by then */
     uint32_t count;
 };
 
@@ -57,6 +59,7 @@ struct range_stages {
     struct range_stage_run *runs;         /* of this turn */
     uint32_t run_count, run_cap;
     uint32_t applied_count; /* runs whose round is over */
+    struct slice key;       /* first of the command that is being applied; apply.c writes it */
     /* Traces of slow requests: at most RANGE_TRACES_PER_S in each second. */
     uint64_t second_us;
     uint32_t traced, untraced;

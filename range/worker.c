@@ -60,6 +60,7 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
     worker->report.sampled = &worker->all;
     range_positions_init(&worker->apply.positions);
     range_stages_init(&worker->stages);
+    range_worker_activity_init(&worker->activity);
     worker->log_batch = storage_batch_new(store->engine);
     worker->apply.batch = storage_batch_new(store->engine);
     worker->apply.txn = txn_apply_new(store->engine, store->locks);
@@ -106,6 +107,7 @@ void range_worker_free(struct range_worker *worker) {
     buf_done(&worker->lock_waits.published);
     range_positions_done(&worker->apply.positions);
     range_stages_done(&worker->stages);
+    range_worker_activity_done(&worker->activity);
     buf_done(&worker->room.text);
     buf_done(&worker->scratch);
     arena_done(&worker->arena);

@@ -21,6 +21,7 @@
 #include <stdatomic.h>
 
 #include "base/arena.h"
+#include "range/activity.h"
 #include "range/apply.h"
 #include "range/authorize.h"
 #include "range/background.h"
@@ -120,6 +121,7 @@ struct range_worker {
     struct range_worker_balance balance;
     struct range_stages stages;
     struct range_worker_report report;
+    struct range_worker_activity activity;
 };
 
 struct range_store {

@@ -1,0 +1,17 @@
+/* What this process uses of the machine. Threads: any. */
+#ifndef FLOTILLA_BASE_PROCESS_H
+#define FLOTILLA_BASE_PROCESS_H
+
+#include <stdint.h>
+
+struct process_usage {
+    uint64_t resident_bytes; /* 0: /proc does not tell */
+    uint64_t processor_us;   /* since the start, user and system, of all threads */
+};
+
+struct process_usage process_usage(void);
+/* Processor time of the calling thread: unlike a clock's, it leaves out what others did meanwhile.
+ */
+uint64_t process_thread_us(void);
+
+#endif

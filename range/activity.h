@@ -1,0 +1,94 @@
+/* What a node has done of late, for the console: how many reads and writes, on which keys, and
+ * which writes were slow. Workers note it; whoever takes it gets what came since the last taking.
+ *
+ * Keys are sampled. Each operation draws a number and is kept when that is below a threshold, which
+ * is halved whenever the samples are too many. So all operations have the same chance, and nearly
+ * all cost one multiplication. A sample is the key's group (split_point.h): no more than the bounds
+ * of ranges give away. */
+#ifndef FLOTILLA_RANGE_ACTIVITY_H
+#define FLOTILLA_RANGE_ACTIVITY_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "base/key_counts.h"
+
+struct range_store;
+
+#define RANGE_SAMPLES_MAX 512u       /* of a worker, for each kind */
+#define RANGE_ACTIVITY_KEYS_MAX 256u /* of a node, for each kind */
+#define RANGE_SLOW_WRITES_MAX 16u    /* of a worker and of a node; more are only in the log */
+#define RANGE_SLOW_KEY_BYTES_MAX 192u
+
+/* A write is a command at its leader, refused or not. A read is one key, or one scan. */
+enum range_operation { RANGE_WRITES, RANGE_READS, RANGE_OPERATIONS };
+
+/* As stages.h explains them, in their order. */
+#define RANGE_SLOW_STAGES 7u
+extern const char *const range_slow_stage_names[RANGE_SLOW_STAGES];
+
+struct range_slow_write {
+    uint64_t at_us; /* of its answer, on the store's clock */
+    uint64_t range_id, index;
+    uint32_t commands; /* that went this way together */
+    bool expired;      /* its deadline passed, in the last stage that has any time */
+    uint64_t total_us, stage_us[RANGE_SLOW_STAGES];
+    uint64_t fsync_us;                  /* a part of the quorum */
+    char key[RANGE_SLOW_KEY_BYTES_MAX]; /* as log_key shows it; empty: not known */
+};
+
+struct range_activity {
+    uint64_t operations[RANGE_OPERATIONS];    /* exact */
+    struct key_counts keys[RANGE_OPERATIONS]; /* estimates; owned */
+    uint32_t slow_count;
+    struct range_slow_write slow[RANGE_SLOW_WRITES_MAX];
+};
+
+/* Any thread. The result needs range_activity_done. */
+void range_store_take_activity(struct range_store *store, struct range_activity *ret_activity);
+void range_activity_done(struct range_activity *activity);
+
+/* ---- inside range/ ---- */
+
+struct range_sampler {
+    uint64_t draw;              /* the last one; the worker's */
+    _Atomic uint64_t total;     /* operations ever; the worker writes it */
+    _Atomic uint64_t threshold; /* written under the lock, as all below */
+    uint64_t total_taken;
+    uint32_t count, cap;
+    struct range_sample *samples;
+};
+
+/* Of a worker. */
+struct range_worker_activity {
+    pthread_mutex_t lock;
+    struct range_sampler samplers[RANGE_OPERATIONS];
+    uint32_t slow_count;
+    struct range_slow_write slow[RANGE_SLOW_WRITES_MAX];
+};
+
+void range_worker_activity_init(struct range_worker_activity *activity);
+void range_worker_activity_done(struct range_worker_activity *activity);
+void range_activity_sample(struct range_worker_activity *activity, enum range_operation kind,
+                           struct slice key);
+void range_activity_note_slow(struct range_worker_activity *activity,
+                              const struct range_slow_write *write);
+
+/* Counts an operation. True: range_activity_sample is to be told its key. The generator is a linear
+ * congruential one of its own: looking at the load must not change what else the worker draws. */
+static inline bool range_activity_count(struct range_worker_activity *activity,
+                                        enum range_operation kind) {
+    struct range_sampler *sampler = &activity->samplers[kind];
+    uint64_t total = atomic_load_explicit(&sampler->total, memory_order_relaxed);
+    atomic_store_explicit(&sampler->total, total + 1, memory_order_relaxed);
+    sampler->draw = sampler->draw * UINT64_C(6364136223846793005) + 1;
+    return sampler->draw <= atomic_load_explicit(&sampler->threshold, memory_order_relaxed);
+}
+
+/* Which of its `count` keys the write that was just counted is told by. */
+static inline uint32_t range_activity_pick(const struct range_worker_activity *activity,
+                                           uint32_t count) {
+    return (uint16_t)(activity->samplers[RANGE_WRITES].draw >> 16) % count;
+}
+
+#endif
