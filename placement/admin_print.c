@@ -17,6 +17,7 @@
 
 #include "placement/admin_ranges.h"
 #include "placement/driver.h"
+#include "placement/inspect.h"
 
 /* Of those that ended, when all are asked for. */
 #define ENDED_SHOWN 20u
@@ -161,6 +162,24 @@ void placement_answer_operators(struct placement_driver *driver, uint64_t operat
     while ((ended = planner_ended(planner, &cursor)))
         if (operator_id ? ended->operator_.operator_id == operator_id : cursor <= ENDED_SHOWN)
             answer_operator(driver, &ended->operator_, ended, list, answer->lines);
+}
+
+void placement_inspect_operators(const struct placement_driver *driver, struct placement_page page,
+                                 cJSON *object) {
+    const struct planner *planner = driver->planning.planner;
+    const struct plan_operator *operator_;
+    const struct plan_ended *ended;
+    struct buf lines = {0};
+    uint64_t count = 0;
+    cJSON *list = json_add_array(object, "operators");
+    for (uint64_t cursor = 0; (operator_ = planner_next(planner, &cursor)); count++)
+        if (placement_page_has(page, count)) answer_operator(driver, operator_, NULL, list, &lines);
+    json_add_u64(object, "under_way", count);
+    for (uint64_t cursor = 0; (ended = planner_ended(planner, &cursor)); count++)
+        if (placement_page_has(page, count))
+            answer_operator(driver, &ended->operator_, ended, list, &lines);
+    json_add_u64(object, "total", count);
+    buf_done(&lines);
 }
 
 /* ---- schedulers and settings ---- */

@@ -157,15 +157,45 @@ static void add_figures(cJSON *object, const struct plan_view *view, const struc
     json_add_u64(object, "severity", problem);
 }
 
-void placement_answer_ranges(struct placement_driver *driver, struct slice start,
-                             struct placement_answer *answer) {
-    const struct placement_spans *spans = &driver->view.spans;
+struct placement_survey placement_ranges_survey(struct placement_driver *driver) {
     struct placement_settings settings;
-    /* Not the planner's: a rule that was set since its last round counts. */
     struct placement_survey survey = {0};
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
     placement_survey_nodes(&survey, &driver->state, &driver->view, &settings, driver->now_us,
                            driver->config.silence_ms * 1000);
+    return survey;
+}
+
+struct plan_range placement_range_row(const struct placement_driver *driver,
+                                      const struct placement_survey *survey,
+                                      const struct placement_descriptor *descriptor) {
+    struct plan_range row;
+    /* What is not known is shown as such. */
+    (void)placement_survey_range(survey, &driver->state,
+                                 placement_view_range(&driver->view, descriptor->range_id),
+                                 descriptor, &row);
+    return row;
+}
+
+uint32_t placement_range_severity(const struct plan_view *view, const struct plan_range *row) {
+    return problem_of(view, row);
+}
+
+void placement_add_range(const struct placement_driver *driver,
+                         const struct placement_survey *survey,
+                         const struct placement_descriptor *descriptor, cJSON *list) {
+    struct plan_range row = placement_range_row(driver, survey, descriptor);
+    cJSON *object = json_add_object(list, NULL);
+    add_descriptor(object, descriptor);
+    json_add_u64(object, "leader_term",
+                 placement_view_range(&driver->view, descriptor->range_id)->leader_term);
+    add_figures(object, &survey->view, &row);
+}
+
+void placement_answer_ranges(struct placement_driver *driver, struct slice start,
+                             struct placement_answer *answer) {
+    const struct placement_spans *spans = &driver->view.spans;
+    struct placement_survey survey = placement_ranges_survey(driver);
     cJSON *list = json_add_array(answer->json, "ranges");
     uint32_t count = 0;
     size_t key_bytes = 0;
@@ -175,15 +205,7 @@ void placement_answer_ranges(struct placement_driver *driver, struct slice start
             json_add_hex(answer->json, "next", slice_from_buf(&descriptor->start));
             break;
         }
-        const struct placement_view_range *range =
-            placement_view_range(&driver->view, descriptor->range_id);
-        struct plan_range row;
-        /* What is not known is shown as such. */
-        (void)placement_survey_range(&survey, &driver->state, range, descriptor, &row);
-        cJSON *object = json_add_object(list, NULL);
-        add_descriptor(object, descriptor);
-        json_add_u64(object, "leader_term", range->leader_term);
-        add_figures(object, &survey.view, &row);
+        placement_add_range(driver, &survey, descriptor, list);
         key_bytes += descriptor->start.len + descriptor->end.len;
     }
     buf_printf(answer->lines, "%u ranges\n", count);

@@ -4,7 +4,19 @@
 #define FLOTILLA_PLACEMENT_ADMIN_RANGES_H
 
 #include "placement/admin_print.h"
-#include "placement/plan/plan.h"
+#include "placement/survey.h"
+
+/* Nodes and rules as of now, not of the planner's last round. Needs placement_survey_done. */
+struct placement_survey placement_ranges_survey(struct placement_driver *driver);
+/* `descriptor` is one of the view's. */
+struct plan_range placement_range_row(const struct placement_driver *driver,
+                                      const struct placement_survey *survey,
+                                      const struct placement_descriptor *descriptor);
+void placement_add_range(const struct placement_driver *driver,
+                         const struct placement_survey *survey,
+                         const struct placement_descriptor *descriptor, cJSON *list);
+/* 0: the range has no problem. The worse, the higher. */
+uint32_t placement_range_severity(const struct plan_view *view, const struct plan_range *row);
 
 /* One page, from the range that has the key `start` on. */
 void placement_answer_ranges(struct placement_driver *driver, struct slice start,

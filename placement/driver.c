@@ -218,6 +218,7 @@ void placement_driver_free(struct placement_driver *driver) {
     placement_state_done(&driver->state);
     placement_view_done(&driver->view);
     placement_driver_end_planning(driver);
+    placement_events_done(&driver->events);
     buf_done(&driver->split_keys);
     buf_done(&driver->scratch);
     buf_done(&driver->text);

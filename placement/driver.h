@@ -14,6 +14,7 @@
 #include "base/list.h"
 #include "base/prng.h"
 #include "placement/admin.h"
+#include "placement/events.h"
 #include "placement/placement.h"
 #include "placement/state.h"
 #include "placement/survey.h"
@@ -154,6 +155,7 @@ struct placement_driver {
     struct placement_membership membership;
     struct placement_view view;
     struct placement_planning planning;
+    struct placement_events events;
     struct placement_admin_waits admin_waits;
     struct placement_range_ids range_ids;
     struct list_node waiters;

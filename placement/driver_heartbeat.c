@@ -224,6 +224,7 @@ void placement_driver_heartbeat(struct placement_driver *driver,
     reply.status = check_sender(driver, request);
     reply.wrong_certificate = has_wrong_certificate(&driver->state, request);
     if (!reply.status) {
+        placement_events_of_heartbeat(driver, request);
         placement_view_merge(&driver->view, request, now_us);
         placement_driver_take_refusals(driver, request);
         if (request->leaving) placement_driver_note_synced_soon(driver);

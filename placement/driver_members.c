@@ -105,6 +105,7 @@ void placement_driver_note_leader(struct placement_driver *driver) {
     driver->membership.leader = leader;
     driver->membership.leader_us = driver->now_us;
     driver->membership.version++;
+    placement_event_leader(driver, leader);
 }
 
 uint64_t placement_driver_members_version(const struct placement_driver *driver) {

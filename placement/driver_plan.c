@@ -32,10 +32,12 @@ void placement_driver_end_planning(struct placement_driver *driver) {
 
 /* ---- rounds ---- */
 
-static void log_begun(struct placement_planning *planning) {
+static void log_begun(struct placement_driver *driver) {
+    struct placement_planning *planning = &driver->planning;
     const struct plan_operator *operator_;
     while ((operator_ = planner_next(planning->planner, &planning->logged_begun))) {
         metric_add(&metric_placement_operators_begun_total, 1);
+        placement_event_operator(driver, operator_, NULL);
         log_info("placement_operator",
                  "operator=%" PRIu64 " range=%" PRIu64 " by=%s to_node=%" PRIu64
                  " from_node=%" PRIu64 " reason=\"%s\"",
@@ -45,7 +47,8 @@ static void log_begun(struct placement_planning *planning) {
     }
 }
 
-static void log_ended(struct placement_planning *planning) {
+static void log_ended(struct placement_driver *driver) {
+    struct placement_planning *planning = &driver->planning;
     uint64_t cursor = 0, newest = planning->logged_ended;
     const struct plan_ended *ended;
     while ((ended = planner_ended(planning->planner, &cursor)) &&
@@ -54,6 +57,7 @@ static void log_ended(struct placement_planning *planning) {
         metric_add(ended->end == PLAN_FINISHED ? &metric_placement_operators_finished_total
                                                : &metric_placement_operators_given_up_total,
                    1);
+        placement_event_operator(driver, &ended->operator_, ended);
         log_info("placement_operator_ended",
                  "operator=%" PRIu64 " range=%" PRIu64 " outcome=%s reason=\"%s\"",
                  ended->operator_.operator_id, ended->operator_.range_id, plan_end_name(ended->end),
@@ -70,9 +74,10 @@ void placement_driver_plan(struct placement_driver *driver) {
     placement_survey_take(&planning->survey, &driver->state, &driver->view, &settings,
                           driver->now_us, driver->config.silence_ms * 1000);
     planner_round(planning->planner, &planning->survey.view);
-    log_ended(planning);
-    log_begun(planning);
+    log_ended(driver);
+    log_begun(driver);
     placement_alarms_follow(driver);
+    placement_events_of_round(driver);
     metric_set(&metric_placement_operators, planner_operator_count(planning->planner));
     uint64_t pause_us = ROUND_US + (uint64_t)planning->survey.view.range_count * ROUND_US_PER_RANGE;
     planning->next_us = driver->now_us + (pause_us < ROUND_US_MAX ? pause_us : ROUND_US_MAX);

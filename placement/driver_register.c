@@ -299,8 +299,10 @@ void placement_driver_answer_waiter(struct placement_driver *driver, struct raft
     struct placement_waiter *waiter =
         CONTAINER_OF(driver->waiters.next, struct placement_waiter, in_waiters);
     if (waiter->id.index != applied.index || waiter->id.term != applied.term) return;
-    if (!outcome->status)
+    if (!outcome->status) {
         placement_view_registered(&driver->view, outcome->node_id, driver->now_us);
+        placement_event_node_started(driver, outcome->node_id);
+    }
     struct placement_register_reply reply = {
         .status = outcome->status,
         .text = slice_from_buf(outcome->text),

@@ -48,6 +48,8 @@
 #define PLACEMENT_WAITERS_MAX 1024u
 #define PLACEMENT_ADMIN_WAITS_MAX 64u /* people, and their programs */
 
+#define PLACEMENT_EVENTS_MAX 1024u /* that a member remembers (events.h) */
+
 /* How often what nodes have synced goes through the log, if a node does not stop meanwhile. */
 #define PLACEMENT_NOTE_SYNCED_MS 10000u
 

@@ -20,6 +20,8 @@ placement_sources = files(
   'driver_range_ids.c', 'driver_register.c',
   'driver_status.c',
   'driver_timestamps.c',
+  'events.c',
+  'inspect.c',
   'join_tokens.c',
   'member_plan.c',
   'members.c',

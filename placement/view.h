@@ -59,6 +59,8 @@ struct placement_view_node {
     bool slow; /* slow.c writes both */
     uint32_t slow_score_ms;
     uint64_t set_back_us, disk_full_us; /* since when (alarms.c); 0: it is not */
+    bool told_down;                     /* as the last event of the node said (events.c) */
+    uint8_t told_state;                 /* likewise: enum plan_node_state */
 };
 
 struct placement_view {

@@ -1,0 +1,54 @@
+/* What the console shows of placement, added to a JSON object; docs/console.md has the fields.
+ * Nothing here changes the cluster. The driver's thread. */
+#ifndef FLOTILLA_PLACEMENT_INSPECT_H
+#define FLOTILLA_PLACEMENT_INSPECT_H
+
+#include "base/json.h"
+
+struct placement_driver;
+
+struct placement_page {
+    uint64_t offset, limit; /* items that are passed over; that are told, at most */
+};
+
+/* Any member. The newest first. `wall_offset_ms` makes Unix time of the driver's time. */
+void placement_inspect_events(const struct placement_driver *driver, struct placement_page page,
+                              uint64_t wall_offset_ms, cJSON *object);
+
+static inline bool placement_page_has(struct placement_page page, uint64_t position) {
+    return position >= page.offset && position - page.offset < page.limit;
+}
+
+enum placement_range_order {
+    PLACEMENT_BY_KEY,
+    PLACEMENT_BY_ID,
+    PLACEMENT_BY_LEADER,
+    PLACEMENT_BY_SIZE,
+    PLACEMENT_BY_WRITES,
+    PLACEMENT_BY_READS,
+    PLACEMENT_BY_LOAD,
+    PLACEMENT_BY_PROBLEM,
+    PLACEMENT_RANGE_ORDERS,
+};
+
+struct placement_range_search {
+    /* Ranges that have this key, that have it within their start key, or whose id it is in decimal.
+     * Empty: all. */
+    struct slice text;
+    uint64_t node_id; /* that has a replica; 0: any */
+    enum placement_range_order order;
+    bool descending;
+    struct placement_page page; /* it ends early when its keys are long */
+};
+
+/* These two walk all ranges, and sort them at worst. Only while placement_driver_is_current. */
+void placement_inspect_ranges(struct placement_driver *driver,
+                              const struct placement_range_search *search, cJSON *object);
+/* The key space in at most `segments_max` runs of neighbouring ranges. */
+void placement_inspect_keyspace(struct placement_driver *driver, uint32_t segments_max,
+                                cJSON *object);
+/* Those under way, then the last that ended. Likewise only while it is current. */
+void placement_inspect_operators(const struct placement_driver *driver, struct placement_page page,
+                                 cJSON *object);
+
+#endif
