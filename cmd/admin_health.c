@@ -108,6 +108,13 @@ static void judge_counts(struct verdict *verdict, const cJSON *status) {
     }
 }
 
+void admin_count_silent_members(cJSON *status, const struct placement_member_list *list) {
+    uint32_t silent = list && list->serves ? 0 : 1; /* else the leading one is */
+    for (uint32_t i = 0; list && list->serves && i < list->count; i++)
+        silent += !list->members[i].alive;
+    json_add_u64(status, "members_silent", silent);
+}
+
 void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *last,
                         struct buf *lines) {
     struct verdict verdict = {json_add_array(status, "findings"), lines, status, last, now_ms};

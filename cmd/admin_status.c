@@ -178,11 +178,8 @@ static void add_range(cJSON *ranges, const struct router_range *range) {
 static void members_came(void *ctx, enum status status, struct slice text,
                          const struct placement_member_list *list) {
     struct status_command *command = ctx;
-    uint32_t silent = list && list->serves ? 0 : 1; /* else the leading one is */
     command->answered = true;
-    for (uint32_t i = 0; list && list->serves && i < list->count; i++)
-        silent += !list->members[i].alive;
-    json_add_u64(command->json, "members_silent", silent);
+    admin_count_silent_members(command->json, list);
     for (uint32_t i = 0; list && i < list->count; i++) {
         const struct placement_member_status *member = &list->members[i];
         if (member->alive || member->member_id == list->self)

@@ -19,29 +19,13 @@ static const struct command command_help = {
     .help = "this text; `flotilla help COMMAND` for a command's options",
     .run = run_help};
 
-const struct command *const commands[] = {&command_dev_cluster,
-                                          &command_get,
-                                          &command_put,
-                                          &command_delete,
-                                          &command_scan,
-                                          &command_watch,
-                                          &command_write,
-                                          &command_txn,
-                                          &command_export,
-                                          &command_import,
-                                          &command_shell,
-                                          &command_admin,
-                                          &command_cert,
-                                          &command_bench,
-                                          &command_demo,
-                                          &command_placement,
-                                          &command_node,
-                                          &command_router,
-                                          &command_completion,
-                                          &command_manual,
-                                          &command_version,
-                                          &command_help,
-                                          NULL};
+const struct command *const commands[] = {
+    &command_dev_cluster, &command_get,     &command_put,    &command_delete,
+    &command_scan,        &command_watch,   &command_write,  &command_txn,
+    &command_export,      &command_import,  &command_shell,  &command_admin,
+    &command_top,         &command_cert,    &command_bench,  &command_demo,
+    &command_placement,   &command_node,    &command_router, &command_completion,
+    &command_manual,      &command_version, &command_help,   NULL};
 
 static const struct command *find(const struct command *const *list, const char *name) {
     for (; *list; list++)

@@ -35,6 +35,7 @@
 #include "rpc/kv_service.h"
 #include "rpc/metrics.h"
 #include "rpc/metrics_service.h"
+#include "rpc/node_activity.h"
 #include "rpc/node_maintenance.h"
 #include "rpc/node_service.h"
 #include "rpc/placement_client.h"
@@ -477,6 +478,7 @@ static enum status open_network(struct node_process *process, struct buf *error)
                                                  .node_id = process->identity.node_id}});
     process->node = rpc_node_new(process->loop, process->server);
     rpc_node_serve_maintenance(process->node);
+    rpc_node_serve_activity(process->node);
     rpc_node_set_facts(process->node, tell_facts, process);
     process->health = rpc_health_new(process->server);
     process->reflection = rpc_reflection_new(process->server);

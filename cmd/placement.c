@@ -14,6 +14,7 @@
 #include "cmd/cluster_metrics.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/console/console.h"
 #include "cmd/daemon.h"
 #include "cmd/disk_watch.h"
 #include "cmd/placement_backup.h"
@@ -157,6 +158,7 @@ struct placement_process {
     struct rpc_reflection *reflection;
     struct http_server *http;
     struct http_monitoring monitoring;
+    struct console *console;
     struct member_service *members;
     struct placement_driver *driver;
     struct placement_service *service;
@@ -311,6 +313,7 @@ static enum status open_network(struct placement_process *process, struct buf *e
     process->policy =
         policy_source_new(process->loop, process->server, process->driver, clock_system(),
                           (uint32_t)process->options.token_lifetime_s);
+    process->console = console_new(process->loop, process->server, process->driver);
     enum status status = join_service_add(&process->join, process->server, error);
     if (!status) status = rpc_server_start(process->server, error);
     if (status) return status;
@@ -338,6 +341,7 @@ static void render_state(void *ctx, struct buf *out) {
 
 static enum status open_http(struct placement_process *process, struct buf *error) {
     process->http = http_server_new(process->loop, process->server);
+    console_serve_http(process->console, process->http);
     process->monitoring = (struct http_monitoring){.role = "placement",
                                                    .explain_unready = explain_unready,
                                                    .render_state = render_state,
@@ -383,10 +387,12 @@ static enum status open_all(struct placement_process *process, struct buf *error
 static void close_all(struct placement_process *process) {
     disk_watch_stop(&process->disk);
     signals_free(process->signals);
+    console_stop(process->console);
     http_server_free(process->http);
     policy_source_free(process->policy);
     member_service_stop(process->members);
     if (process->server) rpc_server_free(process->server);
+    console_free(process->console);
     placement_driver_free(process->driver);
     placement_service_free(process->service);
     member_service_free(process->members);

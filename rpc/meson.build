@@ -34,6 +34,7 @@ rpc_sources = files(
   'member_requests.c', 'member_service.c',
   'node_maintenance.c',
   'node_client_store.c', 'placement_node.c', 'router_runtime.c', 'router_runtime_store.c',
+  'console_service.c', 'node_activity.c',
   'channel.c',
   'security/dual_port.c',
   'security/listener.c',

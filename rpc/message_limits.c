@@ -1,6 +1,7 @@
 #include "rpc/message_limits.h"
 
 #include "base/assert.h"
+#include "base/metrics.h"
 #include "flotilla/v1/auth.pb-c.h"
 #include "flotilla/v1/kv.pb-c.h"
 #include "flotilla/v1/member.pb-c.h"
@@ -8,8 +9,10 @@
 #include "flotilla/v1/node.pb-c.h"
 #include "flotilla/v1/placement.pb-c.h"
 #include "placement/limits.h"
+#include "range/activity.h"
 #include "range/limits.h"
 #include "range/router/watch.h"
+#include "rpc/console_service.h"
 #include "rpc/limits.h"
 #include "rpc/wire.h"
 #include "txn/limits.h"
@@ -43,6 +46,9 @@
 #define ANSWER_FIELDS                                                                \
     (PLACEMENT_NODES_MAX * 3 + PLACEMENT_CREATES_MAX * (3 + DESCRIPTOR_FIELDS_MAX) + \
      PLACEMENT_WANTED_MAX + PLACEMENT_ORDERS_MAX * ORDER_FIELDS + SLACK)
+#define ACTIVITY_ELEMENTS                                                    \
+    (RANGE_OPERATIONS * RANGE_ACTIVITY_KEYS_MAX + METRIC_HISTOGRAM_BUCKETS + \
+     RANGE_SLOW_WRITES_MAX * (1 + RANGE_SLOW_STAGES) + SLACK)
 /* The map is bounded by its bytes: no range takes less than forty, with three replicas. */
 #define MAP_ELEMENTS (RPC_MESSAGE_BYTES_MAX / 10u)
 #define MAP_FIELDS (RPC_MESSAGE_BYTES_MAX / 2u)
@@ -102,6 +108,10 @@
     X(change_members_response, SMALL_BYTES, 0, SLACK)                                              \
     X(admin_request, SMALL_BYTES, 0, SLACK)                                                        \
     X(admin_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                             \
+    X(console_request, SMALL_BYTES, RPC_CONSOLE_PARAMETERS_MAX, SLACK)                             \
+    X(console_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                           \
+    X(take_activity_request, SMALL_BYTES, 0, SLACK)                                                \
+    X(take_activity_response, 4 * SMALL_BYTES, ACTIVITY_ELEMENTS, 8 * ACTIVITY_ELEMENTS)           \
     X(maintain_request, SMALL_BYTES, 0, SLACK)                                                     \
     X(maintain_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                          \
     X(status_request, SMALL_BYTES, 0, SLACK)                                                       \

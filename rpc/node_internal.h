@@ -5,8 +5,15 @@
 #define FLOTILLA_RPC_NODE_INTERNAL_H
 
 #include "base/list.h"
+#include "base/metrics.h"
 #include "rpc/node_service.h"
 #include "rpc/peers.h"
+
+/* Totals as of the last TakeActivity (node_activity.c). */
+struct rpc_node_told {
+    uint64_t at_us, processor_us;
+    uint64_t write_latency[METRIC_HISTOGRAM_BUCKETS];
+};
 
 struct rpc_node {
     struct rpc_loop *loop;
@@ -26,6 +33,7 @@ struct rpc_node {
     struct list_node sessions; /* struct node_session, open; loop thread */
     struct list_node relays;   /* struct node_relay; loop thread */
     uint32_t relay_count;
+    struct rpc_node_told told;
 };
 
 void rpc_node_peers_init(struct rpc_node *node);

@@ -7,7 +7,7 @@ packages_build="gcc libc6-dev libstdc++-12-dev meson ninja-build pkg-config libg
     protobuf-c-compiler protobuf-compiler libcriterion-dev libjemalloc-dev libyaml-dev libxxhash-dev
     libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev"
 packages_test="clang libclang-rt-14-dev llvm-14 valgrind python3 python3-grpcio python3-protobuf
-    protobuf-compiler-grpc iproute2 spin prometheus zsh fish mandoc man-db"
+    protobuf-compiler-grpc iproute2 spin prometheus zsh fish mandoc man-db chromium chromium-driver"
 packages_model="spin gcc libc6-dev python3"
 packages_libraries="g++ cmake dpkg-dev liblz4-dev libprotobuf-dev libprotoc-dev"
 packages_compare="etcd-server etcd-client gnuplot-nox python3"

@@ -7,6 +7,7 @@ fuzz_targets = [
   ['certificate', [rpc_dep]],
   ['access', [rpc_dep]],
   ['config', [base_dep]],
+  ['console_parameters', [cmd_dep]],
   ['decoder', [base_dep]],
   ['header_limit', [rpc_dep]],
   ['http_host', [rpc_dep]],

@@ -1,0 +1,220 @@
+#include "cmd/console/console.h"
+
+#include "base/memory.h"
+#include "base/process.h"
+#include "cmd/console/budget.h"
+#include "cmd/console/http.h"
+#include "cmd/console/views.h"
+#include "placement/members.h"
+
+#define FORWARD_TIMEOUT_US 2000000u
+#define FORWARDS_MAX 64u
+
+struct console {
+    struct rpc_loop *loop;
+    struct placement_driver *driver;
+    struct rpc_console_service service;
+    struct console_http http;
+    struct console_collector collector;
+    struct console_status status;
+    struct console_budget budget;
+    struct rpc_client *leader; /* NULL: nothing was forwarded yet */
+    uint32_t forward_count;    /* under way */
+    bool stopped;
+};
+
+/* A query, and who waits for its answer. */
+struct question {
+    struct console *console;
+    const struct console_view *view;
+    struct rpc_console_query query;
+    struct arena texts; /* of the query, while it is forwarded */
+    rpc_console_answer_fn *done;
+    void *ctx;
+};
+
+static void refuse(const struct question *question, enum rpc_code code, struct slice text) {
+    question->done(question->ctx, &(struct rpc_status){code, text}, SLICE_EMPTY);
+}
+
+/* ---- answering here ---- */
+
+static void refuse_without_leader(const struct question *question) {
+    struct buf text = {0};
+    buf_append(&text, placement_driver_not_leader_text(question->console->driver));
+    buf_printf(&text, "; no leader answers: start a majority of the members, or ask another one");
+    refuse(question, RPC_UNAVAILABLE, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+static void add_origin(struct console_call *call, bool leads) {
+    struct placement_member_list members;
+    placement_driver_members(call->collector->driver, call->now_us, &members);
+    json_add_u64(call->json, "member", members.self);
+    json_add_bool(call->json, "member_leads", leads);
+    json_add_u64(call->json, "now_ms", call->wall_offset_ms + call->now_us / 1000);
+}
+
+static void answer(const struct question *question, bool leads, uint64_t now_us) {
+    struct console *console = question->console;
+    struct buf json = {0};
+    struct console_call call = {.collector = &console->collector,
+                                .status = &console->status,
+                                .parameters = {.query = &question->query},
+                                .now_us = now_us,
+                                .wall_offset_ms = clock_wall_ms(clock_system()) - now_us / 1000,
+                                .json = json_object()};
+    add_origin(&call, leads);
+    question->view->answer(&call);
+    json_print_take(&json, call.json);
+    if (call.parameters.error.len > 0)
+        refuse(question, RPC_INVALID_ARGUMENT, slice_from_buf(&call.parameters.error));
+    else
+        question->done(question->ctx, &(struct rpc_status){RPC_OK}, slice_from_buf(&json));
+    buf_done(&call.parameters.error);
+    buf_done(&json);
+}
+
+static void answer_here(const struct question *question, uint64_t now_us) {
+    struct console *console = question->console;
+    bool leads = placement_driver_is_current(console->driver, now_us);
+    if (!leads && (question->query.forwarded || !question->view->without_leader)) {
+        refuse_without_leader(question);
+    } else if (!console_budget_allows(&console->budget, now_us)) {
+        refuse(question, RPC_RESOURCE_EXHAUSTED,
+               SLICE_LITERAL("the console has had its share of placement's time; ask less often"));
+    } else {
+        uint64_t before_us = process_thread_us();
+        answer(question, leads, now_us);
+        console_budget_spend(&console->budget, now_us, process_thread_us() - before_us);
+    }
+}
+
+/* ---- forwarding ---- */
+
+static void leader_answered(void *ctx, const struct rpc_status *status, struct slice json) {
+    struct question *question = ctx;
+    question->console->forward_count--;
+    if (status->code == RPC_OK || status->code == RPC_INVALID_ARGUMENT ||
+        status->code == RPC_RESOURCE_EXHAUSTED)
+        question->done(question->ctx, status, json);
+    else if (status->code == RPC_UNIMPLEMENTED)
+        refuse(question, RPC_UNAVAILABLE,
+               SLICE_LITERAL("the member that leads placement has no console yet; upgrade it"));
+    else
+        answer_here(question, clock_monotonic_us(clock_system()));
+    arena_done(&question->texts);
+    memory_free(question);
+}
+
+static const char *copy_text(struct arena *arena, const char *text) {
+    return (const char *)arena_copy(arena, slice_make(text, strlen(text) + 1)).data;
+}
+
+/* Freeing the client of a former leader answers its questions, which calls the driver. */
+static void dial_leader(struct console *console) {
+    struct buf address = buf_from_slice(placement_driver_leader_address(console->driver));
+    buf_append_byte(&address, 0);
+    const char *text = (const char *)address.data;
+    if (!console->leader || strcmp(rpc_client_address(console->leader), text) != 0) {
+        if (console->leader) rpc_client_free(console->leader);
+        console->leader = rpc_client_new(console->loop, text);
+    }
+    buf_done(&address);
+}
+
+static void forward(const struct question *asked) {
+    struct console *console = asked->console;
+    if (console->forward_count == FORWARDS_MAX) {
+        refuse(asked, RPC_UNAVAILABLE,
+               SLICE_LITERAL("too many questions wait for placement's leader; ask again later"));
+        return;
+    }
+    struct question *question = MEMORY_NEW(struct question);
+    *question = *asked;
+    arena_init(&question->texts, 1024);
+    question->query.view = console_view_name(asked->view);
+    for (uint32_t i = 0; i < question->query.count; i++) {
+        struct rpc_console_parameter *parameter = &question->query.parameters[i];
+        parameter->name = copy_text(&question->texts, parameter->name);
+        parameter->value = copy_text(&question->texts, parameter->value);
+    }
+    struct rpc_console_query onward = question->query;
+    onward.forwarded = true;
+    dial_leader(console);
+    console->forward_count++;
+    rpc_console_ask(console->leader, &onward, FORWARD_TIMEOUT_US, leader_answered, question);
+}
+
+static bool another_leads(struct console *console, uint64_t now_us) {
+    struct placement_member_list members;
+    placement_driver_members(console->driver, now_us, &members);
+    return members.leader != members.self &&
+           placement_driver_leader_address(console->driver).len > 0;
+}
+
+/* ---- asking ---- */
+
+static bool takes(const struct console_view *view, const char *name) {
+    for (const char *const *known = view->parameters; *known; known++)
+        if (strcmp(*known, name) == 0) return true;
+    return false;
+}
+
+/* NULL: there is none that takes all of the query's parameters. */
+static const struct console_view *view_of(const struct rpc_console_query *query) {
+    const struct console_view *view = NULL;
+    for (size_t i = 0; i < console_view_count; i++)
+        if (strcmp(console_view_name(&console_views[i]), query->view) == 0)
+            view = &console_views[i];
+    for (uint32_t i = 0; view && i < query->count; i++)
+        if (!takes(view, query->parameters[i].name)) return NULL;
+    return view;
+}
+
+static void ask(void *ctx, const struct rpc_console_query *query, rpc_console_answer_fn *done,
+                void *done_ctx) {
+    struct console *console = ctx;
+    uint64_t now_us = clock_monotonic_us(clock_system());
+    const struct question question = {
+        .console = console, .view = view_of(query), .query = *query, .done = done, .ctx = done_ctx};
+    if (!question.view)
+        refuse(&question, RPC_INVALID_ARGUMENT,
+               SLICE_LITERAL("no such view or parameter here; compare the versions"));
+    else if (!query->forwarded && !console->stopped && another_leads(console, now_us))
+        forward(&question);
+    else
+        answer_here(&question, now_us);
+}
+
+/* ---- life ---- */
+
+struct console *console_new(struct rpc_loop *loop, struct rpc_server *server,
+                            struct placement_driver *driver) {
+    struct console *console = MEMORY_NEW(struct console);
+    console->loop = loop;
+    console->driver = driver;
+    console->service = (struct rpc_console_service){.ask = ask, .ctx = console};
+    rpc_console_serve(server, &console->service);
+    console_collector_start(&console->collector, loop, driver);
+    return console;
+}
+
+void console_serve_http(struct console *console, struct http_server *server) {
+    console_http_init(&console->http, server, &console->service);
+}
+
+void console_stop(struct console *console) {
+    if (!console) return;
+    console->stopped = true;
+    if (console->leader) rpc_client_free(console->leader);
+    console->leader = NULL;
+}
+
+void console_free(struct console *console) {
+    if (!console) return;
+    console_collector_done(&console->collector);
+    console_status_done(&console->status);
+    console_http_done(&console->http);
+    memory_free(console);
+}

@@ -1,0 +1,187 @@
+#!/usr/bin/python3
+"""The console in a real browser, on a cluster under light load.
+
+With --screenshots DIRECTORY the load runs for longer, and a picture of each view is written there:
+those of docs/console.md."""
+
+import argparse
+import json
+import pathlib
+import sys
+import unittest
+
+from browser import ENTER, ESCAPE, TAB, UP, Browser, need_browser
+from cluster import Cluster, wait_until
+from http_port import LISTEN, get, port_of
+
+HOT_KEY = "issuer/MUNI-77/"
+MARKUP = "<img src=x onerror=alert(1)>"
+# So that there are slow writes, sizes, and moves that take their time.
+NODE_OPTIONS = ["--slow-ms", 1, "--write-buffer-bytes", 1 << 20, "--snapshot-bytes-per-s", 1024]
+DESKTOP, PHONE = (1280, 800), (390, 844)
+# Each view, with an element that it must draw, and what that must say.
+VIEWS = {
+    "overview": (".verdicts", r"(?s)is healthy.*INSECURE"),
+    "nodes": ("tbody", r"(?s)(node \d.*Up.* MB.*free.*){3}"),
+    "ranges": ("tbody", r"issuer/\S+\s+node \d"),
+    "heat-map": (".heat-keys .hottest", HOT_KEY),
+    "operators": ("tbody", r"(?s)Lead on node.*Finished"),
+    "slow-writes": ("tbody", r"(?s)redacted:\d+B.* ms"),
+    "events": ("tbody", r"was split off range"),
+}
+
+
+def show(view, query=""):
+    browser.open(f"http://127.0.0.1:{port_of(c.placement)}/#/{view}{query}")
+    selector, pattern = VIEWS[view]
+    browser.wait_text(f"[data-view={view}] {selector}", pattern)
+
+
+def loaded_columns():
+    return [one for one in json.loads(get(c.placement, "/api/v1/load").text)["columns"] if one["writes_per_s"] > 0]
+
+
+def photograph(name):
+    if screenshots:
+        (screenshots / f"{name}.png").write_bytes(browser.screenshot())
+
+
+def focused():
+    return browser.run("const e = document.activeElement; return e.ariaLabel ?? e.innerText")
+
+
+def tab_to(label):
+    for _ in range(60):
+        browser.press(TAB)
+        if focused().startswith(label):
+            return
+    raise AssertionError(f"the keyboard does not reach '{label}'")
+
+
+def click(label):
+    browser.run("document.querySelector(`[aria-label='${arguments[0]}']`).click()", label)
+
+
+class Console(unittest.TestCase):
+    """In the order of their names: the last two take the cluster apart."""
+
+    def setUp(self):
+        browser.emulate(*DESKTOP, "light")
+
+    def tearDown(self):
+        self.assertEqual(browser.complaints(), [])
+
+    def test_1_each_view_is_drawn_and_fits_a_phone(self):
+        for view, (selector, _) in VIEWS.items():
+            with self.subTest(view):
+                browser.emulate(*DESKTOP, "light")
+                show(view)
+                lines = browser.brightness(browser.box(selector))
+                self.assertGreater(max(lines) - min(lines), 10, "nothing is to be seen of it")
+                self.assertNotRegex(browser.texts("body")[0], r"undefined|NaN|null|\[object")
+                photograph(view)
+                browser.emulate(*PHONE, "light")
+                self.assertLessEqual(browser.run("return document.documentElement.scrollWidth"), PHONE[0])
+                if view == "heat-map":
+                    photograph("phone")
+                    browser.emulate(*DESKTOP, "dark")
+                    photograph("heat-map-dark")
+
+    def test_2_the_brightest_band_is_beside_the_hot_issuer(self):
+        columns = loaded_columns()[-60:]
+        seconds = (columns[-1]["end_ms"] - columns[0]["begin_ms"]) // 1000
+        browser.open("about:blank")
+        show("heat-map", f"?to_ms={columns[-1]['end_ms']}&seconds={seconds}")
+        plot, label = browser.box(".heat-plot canvas"), browser.box(".heat-keys .hottest")
+        lines = browser.brightness({**plot, "x": plot["x"] + 10, "width": plot["width"] - 20})
+        band = [plot["y"] + y for y, line in enumerate(lines) if line == max(lines)]
+        self.assertAlmostEqual((band[0] + band[-1]) / 2, label["y"] + label["height"] / 2, delta=3)
+        self.assertGreater(max(lines), 2 * sorted(lines)[len(lines) // 2])
+        keys = browser.texts(".heat-keys code")
+        self.assertEqual(keys, sorted(keys))
+        self.assertIn(HOT_KEY, keys[2:-2])
+
+    def test_3_the_keyboard_finds_the_hot_key_and_zooms(self):
+        show("overview")
+        tab_to("Heat map")
+        browser.press(ENTER)
+        browser.wait_text(".heat-keys", "issuer/AGCY")
+        tab_to("Heat map of writes")
+        browser.press(UP)
+        browser.wait_text(".readout", f"writes/s at .* on {HOT_KEY}")
+        browser.press(ENTER)
+        browser.wait_text(".heat-keys", rf"(?s)^(?!.*issuer/AGCY).*{HOT_KEY}")
+        self.assertIn("Heat map of writes", focused(), "an update took the focus away")
+        browser.press(ESCAPE)
+        browser.wait_text(".heat-keys", "issuer/AGCY")
+
+    def test_4_a_drag_zooms(self):
+        show("heat-map")
+        plot = browser.box(".heat-plot")
+        x, y = plot["x"] + plot["width"] // 2, plot["y"]
+        browser.drag((x, y + 2), (x, y + plot["height"] // 5))
+        browser.wait_text(".heat-keys", rf"(?s)^(?!.*{HOT_KEY}).*issuer/AGCY")
+
+    def test_5_a_key_is_searched_and_never_markup(self):
+        c.admin("range", "split", "--key", MARKUP)
+        show("ranges")
+        tab_to("Search ranges")
+        browser.press("onerror")
+        browser.wait_text("h2", "2 ranges")  # one begins with the text, and one holds it as a key
+        self.assertIn(MARKUP, browser.texts("td .key"))
+        show("events")
+        browser.wait_text("tbody", "onerror")
+        self.assertEqual(browser.texts("main img"), [])
+
+    def test_6_it_is_dark_when_the_system_or_the_reader_says_so(self):
+        def is_dark():
+            return max(browser.brightness({"x": DESKTOP[0] - 10, "y": 100, "width": 5, "height": 5})) < 60
+        show("heat-map")
+        self.assertFalse(is_dark())
+        browser.emulate(*DESKTOP, "dark")
+        self.assertTrue(is_dark())
+        click("Switch between light and dark")
+        self.assertFalse(is_dark())
+
+    def test_6_operators_in_progress_have_their_reasons(self):
+        c.nodes.append(c.make_node(4, NODE_OPTIONS).start())
+        c.admin("node", "decommission", c.node_id(0), "--yes", "--no-wait")
+        c.admin("schedulers", "resume", "drain")
+        show("operators")
+        browser.wait_text("[aria-label='Operators in progress']", r"(?s)is removed.*Move from node \d to 4.*Step 1")
+        photograph("operators")
+
+    def test_7_a_dead_node_is_named_with_the_way_out(self):
+        show("overview")
+        c.nodes[2].kill()
+        browser.wait_text(".verdicts", rf"(?s)not healthy.*Node {c.node_id(2)} is silent.*Start it.*under-replicated")
+        photograph("not-healthy")
+
+    def test_8_what_is_stale_says_so(self):
+        show("ranges")
+        c.placement.kill()
+        browser.wait_text("#notice", "Stale: this is as of .* does not answer")
+        browser.wait_text("#state", "Health unknown")
+        browser.open("about:blank")
+        self.assertEqual([line for line in browser.complaints() if "net::ERR_" not in line], [])
+
+
+def give_the_views_something():
+    c.steady_load(300 if screenshots else 200)
+    c.admin("range", "split", "--key", HOT_KEY)
+    first = c.wait_led()["ranges"][0]
+    c.admin("operators", "add", "lead", "--range", first["id"], "--to", first["leader_node"] % 3 + 1)
+    seconds = 60 if screenshots else 4
+    wait_until("the load has a history", lambda: len(loaded_columns()) >= seconds, 2 * seconds + 60, poll_s=0.5)
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--screenshots", type=pathlib.Path, metavar="DIRECTORY")
+    options, rest = parser.parse_known_args()
+    screenshots = options.screenshots
+    need_browser()
+    with Cluster(secure=False, placement_options=LISTEN, node_options=NODE_OPTIONS) as c, \
+            Browser(c.directory) as browser:
+        give_the_views_something()
+        assert unittest.main(argv=[sys.argv[0], *rest], exit=False).result.wasSuccessful()

@@ -1,0 +1,232 @@
+#!/usr/bin/python3
+"""The console's API against docs/console.md, and `flotilla top`, on real processes."""
+
+import collections
+import contextlib
+import json
+import os
+import pathlib
+import pty
+import re
+import select
+import subprocess
+import termios
+import time
+import unittest
+import urllib.parse
+
+import cluster
+from cluster import Cluster, run, wait_until
+from http_port import LISTEN, get
+
+HOT_KEY = "issuer/MUNI-77/"
+TYPES = {
+    "u64": lambda v: type(v) is int and 0 <= v <= 2**53 or type(v) is str and v.isdigit() and int(v) > 2**53,
+    "number": lambda v: type(v) in (int, float),
+    "bool": lambda v: type(v) is bool,
+    "text": lambda v: type(v) is str,
+    "key": lambda v: type(v) is str and re.fullmatch(r"([ !#-\[\]-~]|\\x[0-9a-f]{2})*", v),
+    "object": lambda v: type(v) is dict,
+}
+
+
+def documented():
+    """{view: {field: type}}"""
+    text = pathlib.Path(cluster.ROOT, "docs", "console.md").read_text().split("\n## The API\n")[1]
+    views = {}
+    for section in text.split("\n### ")[1:]:
+        rows = re.findall(r"^\| (`.*?) \| (\S+) \|", section, re.M)
+        views[section.split("\n")[0].strip("`")] = {
+            field: kind for fields, kind in rows for field in re.findall("`(.*?)`", fields)}
+    common = views.pop("Every answer")
+    return {view: {**common, **fields} for view, fields in views.items()}
+
+
+DOCUMENTED = documented()
+seen = collections.defaultdict(set)  # fields that have had a value, by view
+
+
+def hold(view, value, path=""):
+    """Everything is documented, is of its type, and has all that is documented of it."""
+    fields = DOCUMENTED[view]
+    if isinstance(value, list):
+        for item in value:
+            hold(view, item, f"{path}[]")
+        return
+    if isinstance(value, dict):
+        prefix = f"{path}." if path else ""
+        wanted = {re.match(r"\w+", field[len(prefix):]).group() for field in fields if field.startswith(prefix)}
+        assert set(value) == wanted, f"{view}: {path} differs by {set(value) ^ wanted}"
+        for name, member in value.items():
+            hold(view, member, prefix + name)
+        if path not in fields:
+            return
+    kind = fields[path]
+    assert kind.endswith("?") if value is None else TYPES[kind.rstrip("?")](value), f"{view}: {path} is {value!r}"
+    if value is not None:
+        seen[view].add(path)
+
+
+def ask(view, member=None, **parameters):
+    return get(member or c.placement, f"/api/v1/{view}?{urllib.parse.urlencode(parameters)}", certs)
+
+
+def api(view, member=None, **parameters):
+    answer = ask(view, member, **parameters)
+    assert answer.status == 200, answer
+    value = json.loads(answer.text)
+    hold(view, value)
+    return value
+
+
+def wait_api(view, condition, **parameters):
+    def holds():
+        answer = ask(view, **parameters)  # 503 during an election
+        return answer.status == 200 and condition(value := json.loads(answer.text)) and value
+    value = wait_until(f"{view} shows it", holds, 60, poll_s=0.2)
+    hold(view, value)
+    return value
+
+
+def top(*options, placement=None):
+    return run(["top", "--placement", placement or c.placement_address, *options])
+
+
+@contextlib.contextmanager
+def top_on_a_terminal():
+    """Yields the process, the terminal's two sides, and a function that waits for a text."""
+    ours, its = pty.openpty()
+    output = bytearray()
+
+    def wait_shown(text):
+        def shown():
+            if select.select([ours], [], [], 0.1)[0]:
+                output.extend(os.read(ours, 65536))
+            return text in output
+        wait_until(f"top shows {text}", shown, poll_s=0)
+    environment = {**cluster.environment(), "TERM": "xterm", "NO_COLOR": ""}
+    with subprocess.Popen([cluster.BIN, "top", "--placement", c.placement_address], stdin=its, stdout=its,
+                          env=environment) as child:
+        try:
+            yield child, ours, its, wait_shown
+        finally:
+            child.kill()
+            os.close(ours)
+            os.close(its)
+
+
+class Console(unittest.TestCase):
+    """In the order of their names: the last ones take the cluster apart."""
+
+    def test_1_the_hot_issuer_is_named_and_a_split_keeps_its_past(self):
+        before = wait_api("heat-map", lambda m: m["operations"] > 400)
+        self.assertEqual(before["hottest"][0]["key"], HOT_KEY)
+        c.admin("range", "split", "--key", HOT_KEY)
+        wait_api("events", lambda e: any(x["kind"] == "split" and HOT_KEY in x["text"] for x in e["events"]))
+        after = api("heat-map", first=HOT_KEY, last=HOT_KEY)
+        self.assertEqual([row["first"] for row in after["rows"]], [HOT_KEY])
+        row = before["hottest"][0]["row"]
+        self.assertEqual([column["operations"][0] for column in after["columns"]][:len(before["columns"])],
+                         [column["operations"][row] for column in before["columns"]])
+
+    def test_2_reads_are_counted_exactly_and_any_key_survives(self):
+        for _ in range(3):
+            self.assertEqual(run(["get", "--hex", "00ff5c22", "--router", c.router_address])[0], 1)
+        key = r"\x00\xff\x5c\x22"
+        wait_api("heat-map", lambda m: m["hottest"] == [{"key": key, "operations": 3, "row": 0}],
+                 kind="reads", first=key, last=key)
+
+    def test_3_ranges_are_sorted_and_paged(self):
+        every = wait_api("ranges", lambda r: r["total"] == 3)["ranges"]
+        page = api("ranges", sort="id", order="descending", offset=1, limit=1)
+        self.assertEqual([r["id"] for r in page["ranges"]], [sorted(r["id"] for r in every)[1]])
+        self.assertEqual([r["start"] for r in api("ranges", search=HOT_KEY + "x")["ranges"]], [HOT_KEY])
+        self.assertEqual([s["start"] for s in api("keyspace")["segments"]], [r["start"] for r in every])
+        for wrong in ({"limit": 501}, {"offset": -1}, {"sort": "colour"}, {"search": "\\"}):
+            answer = ask("ranges", **wrong)
+            self.assertEqual(answer.status, 400)
+            self.assertTrue(json.loads(answer.text)["error"].startswith(*wrong))
+
+    def test_4_slow_writes_have_stages_and_no_keys(self):
+        c.placement.pause()  # writes wait for their timestamps
+        time.sleep(0.05)
+        c.placement.resume()
+        writes = wait_api("slow-writes", lambda s: any(w["key"] for w in s["slow_writes"]))["slow_writes"]
+        for write in writes:
+            self.assertRegex(write["key"] or "redacted:", "^redacted:")
+            self.assertGreaterEqual(write["total_us"], 1000)
+
+    def test_5_it_is_for_monitors(self):
+        self.assertFalse(api("overview")["insecure"])
+        c.admin("user", "add", "tenant")
+        tenant = c.issue("tenant", "user:tenant")
+        for path in ("/", *(f"/api/v1/{view}" for view in DOCUMENTED)):
+            self.assertEqual(get(c.placement, path, tenant).status, 403, path)
+        self.assertEqual(top("--certs-dir", tenant)[0], 5)
+
+    def test_6_top_prints_one_plain_frame_into_a_pipe(self):
+        wait_api("nodes", lambda n: all(node["activity"] for node in n["nodes"]))
+        code, out, err = top()
+        self.assertEqual(code, 0, err)
+        self.assertRegex(out, rf"(?s)writes/s \d.*p99.*NODE.*\dMB.*% {HOT_KEY}.*RANGE.*\[{HOT_KEY}")
+        self.assertNotIn("\033", out)
+        for name, answer in json.loads(top("--json")[1]).items():
+            hold(name.replace("_", "-"), answer)
+
+    def test_6_top_restores_the_terminal(self):
+        for end in (lambda child, ours: os.write(ours, b"q"), lambda child, ours: child.terminate()):
+            with top_on_a_terminal() as (child, ours, its, wait_shown):
+                wait_shown(b"\033[7mNODE")
+                self.assertFalse(termios.tcgetattr(its)[3] & termios.ECHO)
+                end(child, ours)
+                wait_shown(b"\033[?25h\033[?1049l")
+                self.assertEqual(child.wait(30), 0)
+                self.assertTrue(termios.tcgetattr(its)[3] & termios.ECHO)
+
+    def test_7_health_is_that_of_admin_status(self):
+        def reasons(status):
+            return [(f["node"], f["what"], f["advice"]) for f in status["findings"]]
+        wait_api("load", lambda load: any(column["write_p99_us"] for column in load["columns"]))
+        wait_api("overview", lambda o: o["healthy"] and o["load"]["write_p99_us"])
+        wait_api("nodes", lambda n: any(node["activity"] and node["activity"]["write_p99_us"] for node in n["nodes"]))
+        c.admin("operators", "add", "split", "--range", api("ranges")["ranges"][0]["id"], "--key", "b")
+        wait_api("operators", lambda o: any(one["outcome"] for one in o["operators"]))
+        c.admin("node", "drain", 1, "--no-wait")
+        c.admin("rules", "set", "--replicas", 3)
+        c.admin("schedulers", "resume", "repair")
+        wait_api("nodes", lambda n: n["nodes"][0]["problems"])
+        wait_api("overview", lambda o: o["problems"])
+        load.kill()
+        c.nodes[0].kill()
+        wait_api("nodes", lambda n: n["nodes"][0]["down"] and n["nodes"][0]["activity"] is None)
+        wait_api("overview", lambda o: len(o["findings"]) >= 3 and reasons(o) == reasons(c.status()))
+        self.assertIn("no majority", api("ranges", sort="problem")["ranges"][0]["problem"])
+        wait_api("events", lambda e: any(event["kind"] == "node_down" for event in e["events"]))
+        self.assertEqual(api("heat-map")["columns"][-1]["nodes_missing"], 1)
+
+    def test_8_every_documented_field_was_seen(self):
+        for view, fields in DOCUMENTED.items():
+            self.assertEqual(set(fields) - seen[view], set(), view)
+
+    def test_9_a_follower_forwards_and_without_a_leader_tells_what_it_knows(self):
+        for number in (2, 3):
+            c.members.append(c.make_member(number).start())
+        leader = c.leading_member()
+        follower, other = (member for member in c.members if member is not leader)
+        wait_api("ranges", lambda r: r["member"] != c.members.index(follower) + 1 and len(r["ranges"]) == 1,
+                 member=follower, limit=1)
+        other.kill()
+        leader.kill()
+        overview = wait_api("overview", lambda o: not o["member_leads"] and not o["healthy"], member=follower)
+        self.assertEqual(overview["findings"][0]["what"], "no leader of placement answers")
+        self.assertEqual(ask("ranges", follower).status, 503)
+        self.assertEqual(api("events", follower)["events"][0]["kind"], "placement_leader")
+        self.assertIn("NOT HEALTHY", top(placement=f"127.0.0.1:{leader.port},127.0.0.1:{follower.port}")[1])
+        self.assertEqual(follower.stop(), 0)
+
+
+if __name__ == "__main__":
+    with Cluster(nodes=1, ranges=2, secure=True, placement_options=LISTEN, node_options=["--slow-ms", 1]) as c:
+        certs = c.issue("monitor", "user:monitor")
+        load = c.steady_load(200)
+        assert unittest.main(exit=False).result.wasSuccessful()

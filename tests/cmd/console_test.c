@@ -1,0 +1,129 @@
+/* The console's history of load, and the heat map that is made of it. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "cmd/admin_ask.h"
+#include "cmd/console/budget.h"
+#include "cmd/console/heat_map.h"
+
+static struct console_history *history;
+static struct console_selection selection;
+
+static void setup(void) {
+    history = MEMORY_NEW(struct console_history);
+}
+
+static void teardown(void) {
+    console_history_done(history);
+    memory_free(history);
+}
+
+TestSuite(console, .init = setup, .fini = teardown);
+
+static void add_writes(struct console_column *column, const char *key, float count) {
+    struct key_count item = key_count_make(slice_from_text(key), count);
+    key_counts_add(&column->keys[RANGE_WRITES], &item);
+    column->operations[RANGE_WRITES] += count;
+}
+
+/* Each has 100 writes of the key "m", and one of each of `cold` keys that no other second has. */
+static void add_seconds(uint64_t first, uint64_t end, uint32_t cold) {
+    for (uint64_t second = first; second < end; second++) {
+        struct console_column column = {.begin_ms = 1000 * second, .end_ms = 1000 * (second + 1)};
+        add_writes(&column, "m", 100);
+        for (uint32_t i = 0; i < cold; i++) {
+            char key[40];
+            snprintf(key, sizeof(key), "%c%u-%u", 'a' + i % 26, i, (unsigned)second);
+            add_writes(&column, key, 1);
+        }
+        console_history_add_take(history, &column);
+    }
+}
+
+/* Returns the seconds that the columns cover. */
+static uint64_t select_since(uint64_t second) {
+    uint64_t covered_ms = 0;
+    console_history_select(history, (struct console_period){1000 * second, UINT64_MAX}, &selection);
+    for (uint32_t i = 0; i < selection.count; i++) {
+        const struct console_column *column = selection.columns[i];
+        if (i > 0) cr_assert_leq(selection.columns[i - 1]->end_ms, column->begin_ms);
+        cr_assert_eq(column->operations[RANGE_WRITES], (column->end_ms - column->begin_ms) / 10);
+        covered_ms += column->end_ms - column->begin_ms;
+    }
+    return covered_ms / 1000;
+}
+
+Test(console, every_period_is_covered_once_up_to_the_newest_second) {
+    const uint64_t now = 30 * 3600 + 719, periods[] = {120, 1200, 7200, 86400};
+    add_seconds(0, now, 0);
+    for (size_t i = 0; i < sizeof(periods) / sizeof(periods[0]); i++) {
+        uint64_t covered = select_since(now - periods[i]);
+        cr_assert(covered >= periods[i] && covered < periods[i] + periods[i] / 120);
+        cr_assert_geq(selection.count, 120);
+        cr_assert_eq(selection.columns[selection.count - 1]->end_ms, 1000 * now);
+    }
+}
+
+Test(console, time_in_which_nobody_looked_stays_a_gap) {
+    add_seconds(0, 4003, 0);
+    add_seconds(5000, 9000, 0);
+    cr_assert_eq(select_since(0), 8003);
+}
+
+static cJSON *heat_map(const char *first, const char *last) {
+    const struct console_heat_query query = {
+        .first = slice_from_text(first), .last = slice_from_text(last), .rows_max = 32};
+    cJSON *map = json_object();
+    console_history_select(history, (struct console_period){0, UINT64_MAX}, &selection);
+    console_heat_map(&selection, &query, map);
+    return map;
+}
+
+static uint64_t cell(const cJSON *column, uint64_t row) {
+    const cJSON *digits = cJSON_GetArrayItem(admin_item(column, "operations"), (int)row);
+    return strtoull(digits->valuestring, NULL, 10);
+}
+
+Test(console, a_hot_key_among_countless_cold_ones_has_its_own_row) {
+    add_seconds(0, 135, 600); /* more than the first tier keeps */
+    cJSON *map = heat_map("", ""), *column;
+    const cJSON *hottest = admin_first(map, "hottest"), *rows = admin_item(map, "rows");
+    uint64_t hot_row = admin_number(hottest, "row"), sum = 0;
+    cr_assert_str_eq(admin_text(hottest, "key"), "m");
+    cr_assert_eq(admin_number(hottest, "operations"), 13500);
+    cr_assert_eq(admin_number(cJSON_GetArrayItem(rows, (int)hot_row), "keys"), 1);
+    cr_assert_leq(cJSON_GetArraySize(rows), 32);
+    cJSON_ArrayForEach(column, admin_item(map, "columns")) {
+        uint64_t ms = admin_number(column, "end_ms") - admin_number(column, "begin_ms");
+        cr_assert_eq(cell(column, hot_row), ms / 10);
+        for (int row = 0; row < cJSON_GetArraySize(rows); row++)
+            sum += cell(column, (uint64_t)row);
+    }
+    cr_assert_eq(sum, 135 * 700);
+    for (uint32_t i = 0; i < selection.count; i++)
+        cr_assert_leq(selection.columns[i]->keys[RANGE_WRITES].cap, CONSOLE_COLUMN_KEYS_MAX);
+    cJSON_Delete(map);
+}
+
+Test(console, a_zoom_has_the_keys_between_its_bounds_only) {
+    add_seconds(0, 1, 26);
+    cJSON *map = heat_map("l", "m");
+    cr_assert_eq(admin_number(map, "operations"), 101);
+    cr_assert_eq(cell(admin_first(map, "columns"), 0), 1);
+    cr_assert_eq(cell(admin_first(map, "columns"), 1), 100);
+    cJSON_Delete(map);
+}
+
+Test(console, who_asks_without_end_gets_a_fifth_of_the_time) {
+    const uint64_t answer_us = 80000, begin_us = 3600000000, end_us = begin_us + 100000000;
+    struct console_budget budget = {0};
+    uint64_t worked_us = 0;
+    for (uint64_t now_us = begin_us; now_us < end_us; now_us += 1000) {
+        if (!console_budget_allows(&budget, now_us)) continue;
+        console_budget_spend(&budget, now_us, answer_us);
+        now_us += answer_us;
+        worked_us += answer_us;
+    }
+    cr_assert(worked_us >= 20000000 && worked_us <= 20000000 + CONSOLE_BUDGET_BURST_US + answer_us);
+}

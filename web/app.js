@@ -1,0 +1,122 @@
+// The frame around the views: navigation, asking again and again, and saying when that fails.
+//
+// A view is {path, title, icon, load(parameters), render(data, context)}. `load` asks the API;
+// `render` makes elements of the answer and changes nothing.
+
+import { get } from "./api.js";
+import { h, patch } from "./dom.js";
+import events from "./events.js";
+import * as format from "./format.js";
+import heatMap from "./heat_map.js";
+import nodes from "./nodes.js";
+import operators from "./operators.js";
+import overview from "./overview.js";
+import ranges from "./ranges.js";
+import { current, linkTo } from "./route.js";
+import slowWrites from "./slow_writes.js";
+import { badge, empty, icon, prose } from "./widgets.js";
+
+const VIEWS = [overview, nodes, ranges, heatMap, operators, slowWrites, events];
+const REFRESH_MS = 2000;
+const ICONS = {
+  pause: "M9 5v14M15 5v14",
+  resume: "M7 5l12 7-12 7z",
+  theme: "M20 14.5A8.5 8.5 0 0 1 9.5 4 8.5 8.5 0 1 0 20 14.5z",
+};
+
+const element = (id) => document.getElementById(id);
+const viewNow = () => VIEWS.find((view) => view.path === current().path) ?? overview;
+
+let cluster = null; // The last overview; null when the last attempt had none.
+let shown = null; // {view, parameters, data, atMs}: the last that came.
+let failure = null; // Why the last attempt brought nothing.
+let paused = false;
+let attempts = 0;
+let timer;
+
+function toggleTheme() {
+  const root = document.documentElement;
+  root.dataset.theme = getComputedStyle(root).colorScheme === "dark" ? "light" : "dark";
+  localStorage.setItem("theme", root.dataset.theme);
+}
+
+function togglePause() {
+  paused = !paused;
+  if (paused) render();
+  else refresh();
+}
+
+const tool = (path, label, onclick) =>
+  h("button.tool", { "aria-label": label, title: label, onclick }, icon(path));
+
+function healthBadge() {
+  if (!cluster) return badge("plain", "Health unknown");
+  return cluster.healthy ? badge("good", "Healthy") : badge("bad", "Not healthy");
+}
+
+function renderFrame(view) {
+  document.title = `${view.title} · Flotilla`;
+  patch(element("title"), view.title);
+  patch(element("nav"), VIEWS.map((one) =>
+    h("a", { href: linkTo(one.path), "aria-current": one === view && "page" },
+      icon(one.icon), one.title)));
+  patch(element("state"),
+    h("span.faint.updated", shown && `${paused ? "Paused" : "Updated"} ${format.clock(shown.atMs)}`),
+    h("a.badges", { href: linkTo("overview") },
+      healthBadge(), cluster?.insecure && badge("warn", "INSECURE")),
+    h("div.tools",
+      tool(paused ? ICONS.resume : ICONS.pause, paused ? "Resume updates" : "Pause updates",
+        togglePause),
+      tool(ICONS.theme, "Switch between light and dark", toggleTheme)));
+  if (!cluster) return;
+  patch(element("about"), h("dt", "Cluster"), h("dd", cluster.cluster_id),
+    h("dt", "Answered by"), h("dd", `member ${cluster.member}, version ${cluster.version}`));
+}
+
+function render() {
+  const view = viewNow();
+  const has = shown?.view === view;
+  renderFrame(view);
+  patch(element("notice"), failure && h("p.notice",
+    h("strong", has ? `Stale: this is as of ${format.clock(shown.atMs)}. ` : "No data. "),
+    prose(format.sentence(failure))));
+  element("view").classList.toggle("stale", has && failure !== null);
+  element("view").dataset.view = has ? view.path : "";
+  patch(element("view"), has
+    ? view.render(shown.data, { parameters: shown.parameters, redraw: render })
+    : !failure && empty("Loading…"));
+}
+
+async function refresh() {
+  const attempt = ++attempts;
+  const view = viewNow();
+  const { parameters } = current();
+  clearTimeout(timer);
+  const asked = get("overview");
+  const [summary, data] = await Promise.allSettled([asked, view.load(parameters, asked)]);
+  if (attempt !== attempts) return; // The reader has gone elsewhere meanwhile.
+  cluster = summary.value ?? null;
+  failure = data.reason?.message ?? null;
+  if (!failure) shown = { view, parameters, data: data.value, atMs: Date.now() };
+  timer = setTimeout(refreshIfWatched, REFRESH_MS);
+  render();
+}
+
+function refreshIfWatched() {
+  if (!paused && !document.hidden) refresh();
+}
+
+document.documentElement.dataset.theme = localStorage.getItem("theme") ?? "";
+element("skip").onclick = () => element("view").focus();
+document.addEventListener("visibilitychange", refreshIfWatched);
+addEventListener("resize", render);
+addEventListener("hashchange", () => {
+  if (shown?.view !== viewNow()) {
+    failure = null;
+    scrollTo(0, 0);
+  }
+  render();
+  refresh();
+});
+render();
+refresh();

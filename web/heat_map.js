@@ -1,0 +1,199 @@
+// The key heat map: time runs to the right, keys downwards. A pointer or the arrow keys move a
+// cursor over it; dragging or Enter zooms.
+
+import { get } from "./api.js";
+import { timeAxis } from "./chart.js";
+import { h, percentOf } from "./dom.js";
+import * as format from "./format.js";
+import { gradient, keyLabels, layOut, paint, rateOf } from "./heat_plot.js";
+import { linkTo, linkWith } from "./route.js";
+import { card, choices, empty, meter, periods } from "./widgets.js";
+
+const DRAG_MIN = 0.015;
+const LIVE_EDGE = 0.97; // A zoom that reaches so far to the right goes on following the present.
+const ZOOM_REACH = 0.125; // Of Enter, above and below the cursor.
+const ZOOM_SECONDS_MIN = 5;
+const UNZOOMED = { first: null, last: null, to_ms: null, seconds: null };
+
+// Places in the plot, {x, y}; null: there is none.
+let cursor = null;
+let dragStart = null;
+
+const clamp = (place) => Math.min(Math.max(place, 0), 1);
+const ordered = (a, b) => [Math.min(a, b), Math.max(a, b)];
+
+function columnAt({ map, layout }, x) {
+  const ms = layout.time.time(x);
+  return map.columns.find((column) => column.begin_ms <= ms && ms <= column.end_ms);
+}
+
+// ---- zooming ----
+
+function keysBetween({ map, layout }, top, bottom) {
+  return { first: map.rows[layout.rowAt(top)].first, last: map.rows[layout.rowAt(bottom)].last };
+}
+
+// A drag that is only wide, or only tall, leaves the other axis as it is.
+function zoomToDrag(plot, from, to) {
+  const [left, right] = ordered(from.x, to.x);
+  const [top, bottom] = ordered(from.y, to.y);
+  const { time } = plot.layout;
+  const changes = bottom - top >= DRAG_MIN ? keysBetween(plot, top, bottom) : {};
+  if (right - left >= DRAG_MIN) {
+    const seconds = Math.ceil((time.time(right) - time.time(left)) / 1000);
+    changes.seconds = Math.max(seconds, ZOOM_SECONDS_MIN);
+    if (right < LIVE_EDGE) changes.to_ms = Math.round(time.time(right));
+  }
+  if (Object.keys(changes).length > 0) location.hash = linkWith(changes);
+}
+
+function zoomAroundCursor(plot) {
+  const y = cursor?.y ?? plot.layout.middleOf(plot.map.hottest[0].row);
+  location.hash = linkWith(keysBetween(plot, y - ZOOM_REACH, y + ZOOM_REACH));
+}
+
+// ---- input ----
+
+function placeOf({ currentTarget, clientX, clientY }) {
+  const box = currentTarget.getBoundingClientRect();
+  return { x: clamp((clientX - box.left) / box.width), y: clamp((clientY - box.top) / box.height) };
+}
+
+// The first key puts the cursor on the hottest key's newest cell.
+function step({ map, layout }, rows, columns) {
+  const middle = (column) => layout.time.place((column.begin_ms + column.end_ms) / 2);
+  const within = (index, list) => Math.min(Math.max(index, 0), list.length - 1);
+  if (!cursor) return { x: middle(map.columns.at(-1)), y: layout.middleOf(map.hottest[0].row) };
+  const column = map.columns.findLastIndex((c) => c.begin_ms <= layout.time.time(cursor.x));
+  return {
+    x: middle(map.columns[within(column + columns, map.columns)]),
+    y: layout.middleOf(within(layout.rowAt(cursor.y) + rows, map.rows)),
+  };
+}
+
+function onKey(plot, event) {
+  const steps = { ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRight: [0, 1] };
+  if (event.altKey || event.ctrlKey || event.metaKey) return;
+  if (event.key in steps) cursor = step(plot, ...steps[event.key]);
+  else if (event.key === "Enter") zoomAroundCursor(plot);
+  else if (event.key === "Escape") location.hash = linkWith(UNZOOMED);
+  else return;
+  event.preventDefault();
+}
+
+function handlers(plot, redraw) {
+  const then = (handle) => (event) => {
+    handle(event);
+    redraw();
+  };
+  return {
+    onkeydown: then((event) => onKey(plot, event)),
+    onpointermove: then((event) => (cursor = placeOf(event))),
+    onpointerdown: then((event) => {
+      cursor = dragStart = placeOf(event);
+      event.currentTarget.setPointerCapture(event.pointerId);
+    }),
+    onpointerup: then((event) => {
+      if (dragStart) zoomToDrag(plot, dragStart, placeOf(event));
+      dragStart = null;
+    }),
+    onpointercancel: then(() => (dragStart = null)),
+    onpointerleave: then((event) => event.pointerType === "mouse" && (cursor = null)),
+  };
+}
+
+// ---- showing ----
+
+function frame(name, [left, right], [top, bottom]) {
+  const style = { left, top, width: right - left, height: bottom - top };
+  for (const side in style) style[side] = percentOf(style[side]);
+  return h("div", { class: name, style });
+}
+
+function marks(plot) {
+  if (!cursor) return null;
+  const { edges, rowAt, time } = plot.layout;
+  const [row, column] = [rowAt(cursor.y), columnAt(plot, cursor.x)];
+  if (dragStart) {
+    return frame("selection", ordered(dragStart.x, cursor.x), ordered(dragStart.y, cursor.y));
+  }
+  return column && frame("cursor", [time.place(column.begin_ms), time.place(column.end_ms)],
+    [edges[row], edges[row + 1]]);
+}
+
+function readout(plot, kind) {
+  if (!cursor) return "Drag to zoom. With the keyboard: arrows move, Enter zooms, Escape resets.";
+  const row = plot.layout.rowAt(cursor.y);
+  const column = columnAt(plot, cursor.x);
+  const { first, last, keys } = plot.map.rows[row];
+  if (!column) return "Nothing is known of this time: this member did not lead placement then.";
+  return [
+    h("strong", `${format.rate(rateOf(column, row))} ${kind}/s`),
+    ` at ${format.clock(column.end_ms)} on `, h("code", first),
+    keys > 1 && [" to ", h("code", last)],
+    column.nodes_missing > 0 && `, without ${format.counted(column.nodes_missing, "node")}`,
+  ];
+}
+
+function picture(plot, kind, redraw) {
+  const { map, layout } = plot;
+  const label = `Heat map of ${kind}. The hottest key is ${map.hottest[0].key}.`;
+  return [
+    h("div.heat",
+      keyLabels(map, layout),
+      h("div.heat-plot",
+        { tabindex: 0, role: "application", "aria-label": label, ...handlers(plot, redraw) },
+        h("canvas", { paint: (canvas) => paint(canvas, map, layout) }), marks(plot)),
+      timeAxis(layout.time)),
+    h("p.readout", { "aria-live": cursor && document.activeElement.matches(".heat-plot") && "polite" },
+      readout(plot, kind)),
+  ];
+}
+
+const scale = ({ most }) => h("div.ramp", "0", h("span", { style: { background: gradient } }),
+  `${format.rate(most)}/s`);
+
+const hottest = (map) => h("ol.hottest", map.hottest.map(({ key, operations }) =>
+  h("li",
+    h("a", { href: linkTo("ranges", { search: key }), title: "Find its range" },
+      h("code.key", key || "first key")),
+    h("span", format.percent(operations / map.operations)),
+    meter(operations / map.hottest[0].operations))));
+
+function toolbar(plot, kind, parameters) {
+  const zoomed = parameters.first || parameters.last || parameters.to_ms;
+  return h("div.toolbar",
+    h("div.group",
+      choices("Operations", ["writes", "reads"].map((one) =>
+        [{ kind: one }, format.sentence(one), one === kind])),
+      h("button.button",
+        { disabled: plot.map.rows.length < 2 && "", onclick: () => zoomAroundCursor(plot) },
+        "Zoom in"),
+      zoomed && h("a.button", { href: linkWith(UNZOOMED) }, "Reset zoom")),
+    periods());
+}
+
+export default {
+  path: "heat-map",
+  title: "Heat map",
+  icon: "M12 3c1 4 6 6 6 11a6 6 0 0 1-12 0c0-2 1-3.5 2.5-5 .3 1.5 1 2.2 1.8 2.5C10 8 10.5 5 12 3z",
+  load: (parameters) => get("heat-map", parameters),
+  render(map, { parameters, redraw }) {
+    const kind = parameters.kind ?? "writes";
+    const plot = { map, layout: layOut(map) };
+    const workload = kind === "writes" ? "hot-issuer" : "get";
+    if (map.rows.length === 0) {
+      return [toolbar(plot, kind, parameters), h("section.card",
+        empty(`No ${kind} were seen in this period`,
+          `They show here within seconds. Try \`flotilla bench ${workload}\`.`))];
+    }
+    return [
+      toolbar(plot, kind, parameters),
+      h("div.heat-page",
+        card(`${format.sentence(kind)} by key`, scale(plot.layout), picture(plot, kind, redraw)),
+        card("Hottest keys", `of ${format.rate(map.operations)} ${kind}`, hottest(map))),
+      h("p.footnote", "Keys are sampled, and count up to their second slash. ",
+        "Hatched: nothing is known. Blue at the top: a node told nothing."),
+    ];
+  },
+};

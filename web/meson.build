@@ -1,0 +1,9 @@
+# The console's pages, as a C file for cmd/ (cmd/console/files.h).
+web_source = custom_target('web_files',
+  input: files(
+    'index.html', 'style.css', 'icon.svg',
+    'app.js', 'api.js', 'dom.js', 'format.js', 'route.js', 'widgets.js', 'chart.js',
+    'overview.js', 'nodes.js', 'ranges.js', 'heat_map.js', 'heat_plot.js', 'operators.js',
+    'slow_writes.js', 'events.js'),
+  output: 'web_files.c',
+  command: [find_program('embed.sh'), '@OUTPUT@', '@INPUT@'])

@@ -1,0 +1,107 @@
+// Health with its reasons, the cluster in figures, and its load over time.
+
+import { get } from "./api.js";
+import { legend, lineChart } from "./chart.js";
+import { h } from "./dom.js";
+import * as format from "./format.js";
+import { linkTo } from "./route.js";
+import { badge, card, icon, periods, prose, table } from "./widgets.js";
+
+const ICONS = {
+  good: "M5 12.5l4.5 4.5L19 7.5",
+  bad: "M12 6v7.5M12 17.5v.5",
+  warn: "M6 11h12v9H6zM9 11V7a3 3 0 0 1 5.8-1",
+};
+const RATES = [
+  { field: "writes_per_s", label: "Writes", colour: "var(--series-1)" },
+  { field: "reads_per_s", label: "Reads", colour: "var(--series-2)" },
+];
+const LATENCIES = [
+  { field: "write_p99_us", label: "p99", colour: "var(--series-3)" },
+  { field: "write_p50_us", label: "p50", colour: "var(--series-4)" },
+];
+
+const verdict = (tone, title, ...content) =>
+  h("section.verdict", { class: tone }, h("span.sign", icon(ICONS[tone])),
+    h("div", h("h2", title), content));
+
+function finding({ node, what, advice, since_ms_ago: sinceMs, since_at_least: atLeast }) {
+  return h("li",
+    h("strong", node ? `Node ${node} ${what}` : format.sentence(what)),
+    sinceMs > 0 && h("span.faint", ` for ${atLeast ? "at least " : ""}${format.duration(sinceMs)}`),
+    h("p", prose(format.sentence(advice))));
+}
+
+function health({ healthy, findings, problems }) {
+  if (healthy) {
+    return verdict("good", "The cluster is healthy",
+      h("p", "Every node is heard and serves. Every range has a leader and all its replicas."));
+  }
+  return verdict("bad", "The cluster is not healthy", h("ul.findings", findings.map(finding),
+    problems.map(({ range, text }) => h("li", h("p", range ? `Range ${range}: ` : "", prose(text))))));
+}
+
+const insecure = () => verdict("warn", "INSECURE: plaintext is accepted",
+  h("p", prose("Whoever reaches a port may do everything. Give each process a `--certs-dir`.")));
+
+const tile = (path, label, value, note, tone) =>
+  h("a.tile", { href: path }, h("span.label", label), h("strong", value),
+    h("span.note", { class: tone }, note));
+
+function rangesNote({ ranges_without_leader: unled, ranges_under_replicated: under, ...cluster }) {
+  if (unled > 0) return [`${format.count(unled)} without a leader`, "bad"];
+  if (under > 0) return [`${format.count(under)} under-replicated`, "bad"];
+  return [`replication factor ${cluster.replication_factor}`];
+}
+
+function tiles(cluster) {
+  const { load, node_count: nodes, nodes_alive: alive } = cluster;
+  const loadNote = load?.nodes_missing
+    ? [`without ${format.counted(load.nodes_missing, "node")}`, "warn"] : ["per second"];
+  return h("div.tiles",
+    tile(linkTo("nodes"), "Nodes", `${alive} / ${nodes}`,
+      ...(alive < nodes ? [`${nodes - alive} not heard`, "bad"] : ["alive"])),
+    tile(linkTo("ranges"), "Ranges", format.count(cluster.range_count), ...rangesNote(cluster)),
+    tile(linkTo("ranges", { sort: "size", order: "descending" }), "Data",
+      format.bytes(cluster.data_bytes), "in table files"),
+    tile(linkTo("heat-map"), "Writes", format.rate(load?.writes_per_s), ...loadNote),
+    tile(linkTo("heat-map", { kind: "reads" }), "Reads", format.rate(load?.reads_per_s),
+      ...loadNote),
+    tile(linkTo("slow-writes"), "Write p99", format.micros(load?.write_p99_us),
+      `p50 ${format.micros(load?.write_p50_us)}`));
+}
+
+const charts = (load) => [
+  h("div.toolbar", h("h2", "Load"), periods()),
+  h("div.halves",
+    card("Operations per second", legend(RATES), lineChart(load, RATES, format.rate)),
+    card("Time of a write at its leader", legend(LATENCIES),
+      lineChart(load, LATENCIES, format.micros))),
+];
+
+function memberState({ alive }) {
+  if (alive === null) return badge("plain", "Unknown");
+  return alive ? badge("good", "Alive") : badge("bad", "Silent");
+}
+
+const members = (cluster) => card("Members of placement", null, table("Members of placement", [
+  { title: "Member", cell: (m) => `member ${m.id}` },
+  { title: "Address", cell: (m) => h("code", m.address || format.UNKNOWN) },
+  { title: "Role", cell: (m) => (m.leads ? "Leader" : m.voter ? "Voter" : "Not voting") },
+  { title: "State", cell: memberState },
+], cluster.members));
+
+export default {
+  path: "overview",
+  title: "Overview",
+  icon: "M4 4h7v9H4zM13 4h7v5h-7zM13 11h7v9h-7zM4 15h7v5H4z",
+  async load({ seconds }, overview) {
+    const cluster = await overview;
+    return { cluster, load: cluster.member_leads ? await get("load", { seconds }) : null };
+  },
+  render: ({ cluster, load }) => [
+    h("div.verdicts", health(cluster), cluster.insecure && insecure()),
+    load && [tiles(cluster), charts(load)],
+    members(cluster),
+  ],
+};
