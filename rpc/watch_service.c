@@ -140,12 +140,10 @@ static const char *check(const Flotilla__V1__WatchRequest *request) {
     if (request->n_intervals > ROUTER_WATCH_INTERVALS_MAX)
         return "a watch has 1000 intervals at most";
     for (size_t i = 0; i < request->n_intervals; i++) {
-        struct slice start = rpc_slice_from_bytes(request->intervals[i]->start);
-        struct slice end = rpc_slice_from_bytes(request->intervals[i]->end);
-        if (start.len > TXN_BOUND_BYTES_MAX || end.len > TXN_BOUND_BYTES_MAX)
-            return "a bound of an interval has 4097 bytes at most";
-        if (end.len > 0 && slice_compare(start, end) >= 0)
-            return "an interval's end is not behind its start";
+        const struct router_interval interval = {rpc_slice_from_bytes(request->intervals[i]->start),
+                                                 rpc_slice_from_bytes(request->intervals[i]->end)};
+        const char *problem = router_interval_problem(&interval);
+        if (problem) return problem;
     }
     return NULL;
 }

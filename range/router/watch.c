@@ -74,6 +74,14 @@ enum status router_watch_reply(struct router_part *part, const struct range_repl
 
 /* ---- the watch ---- */
 
+const char *router_interval_problem(const struct router_interval *interval) {
+    if (interval->start.len > TXN_BOUND_BYTES_MAX || interval->end.len > TXN_BOUND_BYTES_MAX)
+        return "a bound of an interval has 4097 bytes at most";
+    if (interval->end.len > 0 && slice_compare(interval->start, interval->end) >= 0)
+        return "an interval's end is not behind its start";
+    return NULL;
+}
+
 /* An interval of which one position holds. Each has at most one question under way. */
 struct piece {
     struct list_node link;      /* watch->pieces */

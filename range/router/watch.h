@@ -20,6 +20,9 @@ struct router_interval {
     struct slice start, end;
 };
 
+/* Why it cannot be watched; NULL: it can. */
+const char *router_interval_problem(const struct router_interval *interval);
+
 struct router_watch_events {
     /* Of some range, in order; valid during the call. False: there is no room; the same comes once
      * more, when the watch is not held. */

@@ -1,5 +1,7 @@
 #include "rpc/library/client.h"
 
+#include <pthread.h>
+
 #include "base/assert.h"
 #include "base/memory.h"
 
@@ -11,6 +13,9 @@ struct library_client {
     struct rpc_turn_hook hook;
     bool turned; /* a turn has ended */
     atomic_bool interrupted;
+    /* Held by who interrupts. The owner may see the flag, and free the client, before that thread
+     * is done with the loop. */
+    pthread_mutex_t interrupting;
 };
 
 static void on_end_of_turn(struct rpc_turn_hook *hook) {
@@ -26,6 +31,7 @@ enum status library_client_new(struct rpc_loop *loop, const struct library_route
     client->loop = loop;
     client->route = route;
     client->hook.end_of_turn = on_end_of_turn;
+    ASSERT(pthread_mutex_init(&client->interrupting, NULL) == 0);
     rpc_loop_add_last_hook(loop, &client->hook);
     *ret_client = client;
     return STATUS_OK;
@@ -40,6 +46,9 @@ static void close_route(struct library_client *client) {
 
 void library_client_free(struct library_client *client) {
     if (!client) return;
+    ASSERT(pthread_mutex_lock(&client->interrupting) == 0);
+    ASSERT(pthread_mutex_unlock(&client->interrupting) == 0);
+    ASSERT(pthread_mutex_destroy(&client->interrupting) == 0);
     close_route(client);
     rpc_loop_remove_hook(client->loop, &client->hook);
     memory_free(client);
@@ -123,7 +132,9 @@ static void wake(void *ctx) {
 }
 
 void library_client_interrupt(struct library_client *client) {
+    ASSERT(pthread_mutex_lock(&client->interrupting) == 0);
     if (!atomic_exchange(&client->interrupted, true)) rpc_loop_call(client->loop, wake, NULL);
+    ASSERT(pthread_mutex_unlock(&client->interrupting) == 0);
 }
 
 bool library_client_interrupted(const struct library_client *client) {

@@ -102,7 +102,8 @@ struct flotilla *flotilla_connect(const struct flotilla_config *config,
 struct flotilla *flotilla_open(const char *addresses);
 void flotilla_close(struct flotilla *db); /* after its transactions are freed; NULL is fine */
 /* Ends the call that is under way, and all later ones: they return INTERRUPTED, or UNKNOWN where a
- * write may be done. Any thread, until flotilla_close is called; not a signal handler. */
+ * write may be done. Any thread, until flotilla_close is called; not a signal handler. A call that
+ * it has ended may be followed by flotilla_close at once, which waits for it to return. */
 void flotilla_interrupt(struct flotilla *db);
 
 /* The library logs to standard error from this level on: "debug", "info", "warn", "error", or

@@ -190,8 +190,11 @@ enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_o
 
 struct reading {
     struct flotilla_txn *txn;
-    struct router_request request; /* what remains */
-    struct arena arena;
+    /* What remains. Its keys are copies: the program's may be those of the last report, and each
+     * reply makes a new one. */
+    struct router_request request;
+    struct arena arena; /* of these keys, and of the values of a GET */
+    struct buf resume;  /* SCAN */
     uint64_t rows_left;
     struct flotilla_row *rows; /* GET: the next one */
     flotilla_row_fn *each;     /* SCAN */
@@ -214,10 +217,9 @@ static void take_page(struct reading *reading, const struct router_reply *reply)
     struct router_request *request = &reading->request;
     bool more = library_deliver_rows(reply, reading->each, reading->ctx) && reply->more;
     reading->rows_left = more ? reading->rows_left - reply->row_count : 0;
-    arena_reset(&reading->arena);
-    if (more)
-        *(request->reverse ? &request->end : &request->start) =
-            arena_copy(&reading->arena, reply->resume);
+    if (!more) return;
+    buf_assign(&reading->resume, reply->resume);
+    *(request->reverse ? &request->end : &request->start) = slice_from_buf(&reading->resume);
 }
 
 static void on_read(void *ctx, const struct router_reply *reply) {
@@ -251,7 +253,7 @@ static enum flotilla_code get(struct flotilla_txn *txn, struct flotilla_row *row
     struct reading reading = {.txn = txn, .rows = rows};
     struct slice *keys = ARENA_NEW_ARRAY(&reading.arena, struct slice, count);
     for (size_t i = 0; i < count; i++)
-        keys[i] = library_slice(rows[i].key);
+        keys[i] = arena_copy(&reading.arena, library_slice(rows[i].key));
     reading.request =
         (struct router_request){.op = ROUTER_GET, .keys = keys, .key_count = (uint32_t)count};
     enum flotilla_code code = read_all(&reading, for_update);
@@ -276,14 +278,14 @@ enum flotilla_code flotilla_txn_scan(struct flotilla_txn *txn,
     struct buf end = {0};
     const struct router_interval keys = library_interval(interval, &end);
     struct reading reading = {.txn = txn,
-                              .request = {.op = ROUTER_SCAN,
-                                          .start = keys.start,
-                                          .end = keys.end,
-                                          .reverse = interval->reverse},
+                              .request = {.op = ROUTER_SCAN, .reverse = interval->reverse},
                               .rows_left = interval->row_limit ? interval->row_limit : UINT64_MAX,
                               .each = each,
                               .ctx = ctx};
+    reading.request.start = arena_copy(&reading.arena, keys.start);
+    reading.request.end = arena_copy(&reading.arena, keys.end);
     enum flotilla_code code = read_all(&reading, false);
+    buf_done(&reading.resume);
     arena_done(&reading.arena);
     buf_done(&end);
     return code;

@@ -123,11 +123,11 @@ static void watch_by_itself(struct watch *watch, struct router *router) {
 
 static void run(struct watch *watch) {
     struct library_client *client = watch->db->client;
-    const struct router_interval *keys = &watch->interval;
+    const char *problem = router_interval_problem(&watch->interval);
     if (library_client_interrupted(client))
         end(watch, FLOTILLA_UNAVAILABLE, SLICE_EMPTY);
-    else if (keys->end.len > 0 && slice_compare(keys->start, keys->end) >= 0)
-        end(watch, FLOTILLA_INVALID, SLICE_LITERAL("the interval's end is not behind its start"));
+    else if (problem)
+        end(watch, FLOTILLA_INVALID, slice_from_text(problem));
     else if (watch->db->route.own_router)
         watch_by_itself(watch, library_route_router(library_client_route(client)));
     else

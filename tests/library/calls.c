@@ -5,6 +5,7 @@
 #include <flotilla.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -210,6 +211,13 @@ Test(calls, a_watch_tells_each_version_and_goes_on_behind_its_report) {
     cr_assert(strcmp(told, "bcc") == 0 || strcmp(told, "bbcc") == 0, "%s", told);
 }
 
+Test(calls, a_watch_with_too_long_a_bound_is_invalid) {
+    static const char bound[5000];
+    const struct flotilla_interval interval = {.start = {bound, sizeof(bound)}};
+    const struct flotilla_watch_options options = {.size = sizeof(options), .timeout_ms = 10000};
+    EXPECT(flotilla_watch(db, &interval, &options, until_deleted, NULL), FLOTILLA_INVALID);
+}
+
 static void *interrupt(void *ctx) {
     flotilla_interrupt(db);
     return NULL;
@@ -233,7 +241,69 @@ Test(calls, another_thread_interrupts_a_watch_and_all_later_calls) {
     EXPECT(flotilla_get(db, T("interrupt"), NULL, &(struct flotilla_row){0}), FLOTILLA_INTERRUPTED);
 }
 
+static _Thread_local bool stalls;
+static atomic_bool stalled, closed;
+
+/* Holds a thread inside of the library, as the scheduler might, until `closed` or for a while. */
+__attribute__((visibility("default"))) void *calloc(size_t count, size_t bytes) {
+    if (stalls) {
+        stalled = true;
+        for (int waited_ms = 0; waited_ms < 500 && !closed; waited_ms++)
+            usleep(1000);
+        if (closed) abort(); /* it would go on in a connection that is freed */
+    }
+    void *block = reallocarray(NULL, count, bytes);
+    if (block) explicit_bzero(block, count * bytes);
+    return block;
+}
+
+static void *interrupt_slowly(void *connection) {
+    stalls = true;
+    flotilla_interrupt(connection);
+    stalls = false;
+    return NULL;
+}
+
+Test(calls, a_connection_is_closed_while_its_interrupter_has_not_returned) {
+    struct flotilla *other = connect_to_cluster();
+    pthread_t thread;
+    cr_assert_eq(pthread_create(&thread, NULL, interrupt_slowly, other), 0);
+    while (flotilla_get(other, T("any"), NULL, &(struct flotilla_row){0}) != FLOTILLA_INTERRUPTED) {
+    }
+    flotilla_close(other);
+    closed = true;
+    cr_assert_eq(pthread_join(thread, NULL), 0);
+    cr_assert(stalled);
+}
+
 /* ---- transactions ---- */
+
+#define LARGE_ROWS 7 /* of 1 MiB: more than two replies */
+
+Test(calls, a_read_of_several_replies_takes_its_keys_from_the_last_report) {
+    static const char large[1 << 20];
+    struct flotilla_row pointer, rows[LARGE_ROWS + 1];
+    char keys[LARGE_ROWS][16];
+    for (int i = 0; i < LARGE_ROWS; i++) {
+        snprintf(keys[i], sizeof(keys[i]), "large/%d", i);
+        rows[i].key = T(keys[i]);
+        OK(flotilla_put(db, rows[i].key, (struct flotilla_bytes){large, sizeof(large)}, NULL));
+    }
+    put("large0", "large0");
+    struct flotilla_txn *txn = flotilla_begin(db, NULL);
+
+    OK(flotilla_get(db, T("large0"), NULL, &pointer));
+    const struct flotilla_interval interval = {.start = T("large/"), .end = pointer.value};
+    struct rows scanned = {0};
+    OK(flotilla_txn_scan(txn, &interval, on_row, &scanned));
+    cr_assert_eq(scanned.count, LARGE_ROWS);
+
+    OK(flotilla_get(db, T("large0"), NULL, &pointer));
+    rows[LARGE_ROWS].key = pointer.value;
+    OK(flotilla_txn_get(txn, rows, LARGE_ROWS + 1));
+    cr_assert_str_eq(rows[LARGE_ROWS].value.data, "large0");
+    flotilla_txn_free(txn);
+}
 
 static enum flotilla_code copy_locked(struct flotilla_txn *txn, void *ctx) {
     struct flotilla_row row = {.key = T("locked")};
