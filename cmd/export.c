@@ -65,9 +65,9 @@ static bool print_page(void *ctx, const struct router_reply *reply) {
 static void say_how_to_go_on(const struct export_run *run) {
     struct buf text = {0};
     buf_printf(&text,
-               "incomplete after %" PRIu64 " rows; append the rest with: flotilla export --at "
-               "%" PRIu64 " --hex ",
-               run->progress.rows, run->as_of);
+               "incomplete after %" PRIu64 " rows; append the rest with: flotilla export "
+               "--router %s --at %" PRIu64 " --hex ",
+               run->progress.rows, kv_session_options(run->session)->router, run->as_of);
     kv_append_word(&text, slice_from_buf(&run->resume), true);
     if (run->span.end.len > 0) buf_append_byte(&text, ' ');
     kv_append_word(&text, slice_from_buf(&run->span.end), true);

@@ -81,7 +81,13 @@ struct import {
     struct progress progress;
     uint64_t next_line; /* all before it are imported, or in the batch */
     int batch_exit_code;
+    bool refused; /* the last batch was, so its request id is used up */
 };
+
+/* An id that was given is that of an earlier attempt, as far as anybody here knows. */
+static bool follows_an_attempt(const struct import *import) {
+    return import->options->kv.request_id[0] != 0;
+}
 
 /* ---- writing ---- */
 
@@ -99,8 +105,8 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
     struct import *import = ctx;
     bool decided = reply->code == ROUTER_OK;
     if (decided && reply->outcome->result == TXN_DONE) return;
-    /* An id that was given is that of an earlier attempt, as far as anybody here knows. */
-    bool unknown = reply->code == ROUTER_UNKNOWN || import->options->kv.request_id[0];
+    bool unknown = reply->code == ROUTER_UNKNOWN || follows_an_attempt(import);
+    import->refused = decided;
     import->batch_exit_code = decided   ? CMD_FAILED
                               : unknown ? CMD_UNKNOWN
                                         : kv_exit_code(reply->code);
@@ -158,10 +164,10 @@ static enum status take_line(struct import *import, struct buf *error) {
 
 /* The exit code of an input that has ended as take_line says. */
 static int finish(struct import *import, enum status status, const struct buf *error) {
-    if (status == STATUS_SHUTDOWN) {
+    if (status == STATUS_SHUTDOWN || kv_input_is_cut_off(import->session)) {
         if (import->batch.count > 0) import->next_line = import->batch.first_line;
         common_complain_text("import", "interrupted");
-        return CMD_UNAVAILABLE;
+        return follows_an_attempt(import) ? CMD_UNKNOWN : CMD_UNAVAILABLE;
     }
     int exit_code = batch_write(import);
     if (exit_code != CMD_OK || status == STATUS_NOT_FOUND) return exit_code;
@@ -190,8 +196,8 @@ static int import_lines(struct import *import) {
 static void say_how_to_go_on(const struct import *import, int exit_code) {
     uint64_t from = import->options->from_line;
     uint64_t line = import->next_line > from ? import->next_line : from;
-    bool unknown = exit_code == CMD_UNKNOWN;
-    if (line <= 1 && !unknown)
+    bool unknown = exit_code == CMD_UNKNOWN || (follows_an_attempt(import) && !import->refused);
+    if (line <= 1 && !unknown && !follows_an_attempt(import))
         common_complain_text("import", "nothing is imported");
     else
         common_complain_text("import",

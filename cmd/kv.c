@@ -23,6 +23,7 @@ struct kv_session {
     const struct kv_options *options;
     struct rpc_loop *loop;
     struct library_client *client;
+    struct signals *signals;
     int output_errno; /* of the first write to standard output that failed; 0: none */
     bool answered;    /* ends kv_wait */
 };
@@ -43,7 +44,7 @@ static struct library_client *client_new(const char *command, struct rpc_loop *l
 
 static void signal_caught(void *ctx, uint32_t number) {
     const struct kv_session *session = ctx;
-    if (session->client) library_client_interrupt(session->client);
+    library_client_interrupt(session->client);
 }
 
 int kv_exit_code(enum router_code code) {
@@ -70,12 +71,11 @@ int kv_main(const struct config_table *table, int argument_count, char **argumen
     session.client = client_new(table->command, session.loop, options->router);
     int exit_code = CMD_USAGE;
     if (session.client) {
-        struct signals *signals = signals_watch(session.loop, signal_caught, &session);
+        session.signals = signals_watch(session.loop, signal_caught, &session);
         exit_code = check_output(&session, run(&session, target));
-        signals_free(signals);
+        signals_free(session.signals);
     }
     library_client_free(session.client);
-    session.client = NULL; /* the loop's last turns may still tell of a signal */
     rpc_loop_free(session.loop);
     config_free_values(table, target);
     return exit_code;
@@ -99,6 +99,10 @@ struct library_client *kv_library(struct kv_session *session) {
 
 bool kv_interrupted(struct kv_session *session) {
     return !library_client_pause(session->client, SIGNAL_LOOK_US);
+}
+
+bool kv_input_is_cut_off(struct kv_session *session) {
+    return signals_came(session->signals);
 }
 
 struct rpc_loop *kv_loop(struct kv_session *session) {
@@ -159,6 +163,10 @@ static bool read_up_to(struct kv_session *session, int fd, size_t max, struct bu
             return false;
         }
         ssize_t got = read(fd, bytes->data + bytes->len, max + 1 - bytes->len);
+        if (got == 0 && kv_input_is_cut_off(session)) {
+            errno = EINTR;
+            return false;
+        }
         if (got <= 0) return got == 0;
         bytes->len += (size_t)got;
     }
@@ -445,7 +453,13 @@ static int say_decided(const struct write_ctx *write, const struct txn_outcome *
         print_outcome_json(write, outcome);
     else
         print_outcome(write, outcome);
-    return outcome->result == TXN_DONE ? CMD_OK : CMD_FAILED;
+    if (outcome->result != TXN_DONE) return CMD_FAILED;
+    if (write->session->output_errno == 0) return CMD_OK;
+    common_complain_text(write->session->table->command,
+                         "done, but nobody takes the answer. Run the same command again with "
+                         "--request-id %s to get it; it is never done twice",
+                         write->request_id);
+    return CMD_UNKNOWN; /* CMD_FAILED would say "refused" */
 }
 
 static int say_undecided(const struct write_ctx *write, enum router_code code, const char *why) {

@@ -98,6 +98,8 @@ struct library_client *kv_library(struct kv_session *session);
 int kv_exit_code(enum router_code code); /* of a failure that has changed nothing */
 /* For commands that wait for input: turns the loop, and tells whether a signal has come. */
 bool kv_interrupted(struct kv_session *session);
+/* At the end of the input: Ctrl-C ends the program that writes it too, so it may be incomplete. */
+bool kv_input_is_cut_off(struct kv_session *session);
 /* For commands that hear of more than one answer. */
 struct rpc_loop *kv_loop(struct kv_session *session);
 /* Runs until kv_answered was called, or the command interrupted. */

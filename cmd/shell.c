@@ -164,6 +164,7 @@ static int run_script(struct shell *shell) {
         struct slice line;
         number = reader.number + 1;
         enum status status = line_reader_next(&reader, &shell->error, &line);
+        if (interrupted) break; /* so was its writer, perhaps in the middle of this line */
         if (status == STATUS_OK)
             exit_code = run_line(shell, line);
         else if (status == STATUS_NOT_FOUND)

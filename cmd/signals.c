@@ -15,7 +15,7 @@
 
 struct signals {
     struct rpc_loop *loop;
-    signals_fn *caught;
+    signals_fn *caught; /* NULL: nobody watches any more */
     void *ctx;
     pthread_t thread;
     atomic_bool ending;
@@ -59,7 +59,7 @@ void signals_restore_in_child(void) {
 
 static void run_on_loop(struct rpc_task *task) {
     struct signals *signals = CONTAINER_OF(task, struct signals, task);
-    signals->caught(signals->ctx, atomic_load(&signals->count));
+    if (signals->caught) signals->caught(signals->ctx, atomic_load(&signals->count));
 }
 
 static void *wait_for_signals(void *ctx) {
@@ -77,20 +77,39 @@ static void *wait_for_signals(void *ctx) {
     }
 }
 
+static void start_thread(struct signals *signals) {
+    atomic_store(&signals->ending, false);
+    ASSERT(pthread_create(&signals->thread, NULL, wait_for_signals, signals) == 0);
+}
+
+static void stop_thread(struct signals *signals) {
+    atomic_store(&signals->ending, true);
+    ASSERT(pthread_kill(signals->thread, SIGNAL_END) == 0);
+    ASSERT(pthread_join(signals->thread, NULL) == 0);
+}
+
 struct signals *signals_watch(struct rpc_loop *loop, signals_fn *caught, void *ctx) {
     struct signals *signals = MEMORY_NEW(struct signals);
     signals->loop = loop;
     signals->caught = caught;
     signals->ctx = ctx;
     signals->task.run = run_on_loop;
-    ASSERT(pthread_create(&signals->thread, NULL, wait_for_signals, signals) == 0);
+    start_thread(signals);
     return signals;
+}
+
+/* While the thread runs, it may have taken a signal that it has not counted yet. */
+bool signals_came(struct signals *signals) {
+    stop_thread(signals);
+    bool came = atomic_load(&signals->count) > 0 || signals_pending();
+    start_thread(signals);
+    return came;
 }
 
 void signals_free(struct signals *signals) {
     if (!signals) return;
-    atomic_store(&signals->ending, true);
-    ASSERT(pthread_kill(signals->thread, SIGNAL_END) == 0);
-    ASSERT(pthread_join(signals->thread, NULL) == 0);
-    memory_free(signals);
+    stop_thread(signals);
+    signals->caught = NULL;
+    /* The task may be queued, and tasks run in order. */
+    rpc_loop_call(signals->loop, memory_free, signals);
 }

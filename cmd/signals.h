@@ -26,6 +26,9 @@ void signals_restore_in_child(void);
  * third ends the process at once: the operator insists. */
 typedef void signals_fn(void *ctx, uint32_t number);
 struct signals *signals_watch(struct rpc_loop *loop, signals_fn *caught, void *ctx);
-void signals_free(struct signals *signals); /* before the loop; NULL is fine */
+/* One has come by now, whether or not the loop has told of it. */
+bool signals_came(struct signals *signals);
+/* Before the loop. `caught` is called no more. NULL is fine. */
+void signals_free(struct signals *signals);
 
 #endif

@@ -263,6 +263,16 @@ static int run_status(struct shell *shell) {
     return say_outcome(shell, code);
 }
 
+/* An id that was given is that of an earlier run, as far as anybody here knows. */
+static int allow_for_earlier_runs(const struct txn_options *options, int code) {
+    if (!options->request_id[0] || (code != CMD_UNAVAILABLE && code != CMD_DENIED)) return code;
+    common_complain_text("txn",
+                         "unknown whether an earlier run is committed. Run it again with "
+                         "--request-id '%s' to learn it; it is never committed twice",
+                         options->request_id);
+    return CMD_UNKNOWN;
+}
+
 static int cmd_txn(int argument_count, char **arguments) {
     struct txn_options options = {0};
     int load = common_load(&txn_table, argument_count, arguments, &options, &options.common);
@@ -274,6 +284,7 @@ static int cmd_txn(int argument_count, char **arguments) {
                : options.status[0] ? run_status(&shell)
                                    : run_transaction(&shell);
     if (shell.error.len > 0) common_complain("txn", &shell.error);
+    code = allow_for_earlier_runs(&options, code);
     buf_done(&shell.error);
     flotilla_close(shell.db);
     config_free_values(&txn_table, &options);

@@ -5,11 +5,10 @@ import json
 import os
 import re
 import signal
-import subprocess
 import unittest
 
 import cluster
-from shell_test import FAILED, OK, UNAVAILABLE, UNKNOWN, USAGE, DevCluster
+from shell_test import FAILED, OK, UNAVAILABLE, UNKNOWN, USAGE, DevCluster, has_read_all, interrupt_pipeline
 
 
 def lines(prefix, count, value="v"):
@@ -36,11 +35,7 @@ class ExportAndImport(unittest.TestCase):
         return int(self.good("scan", "--prefix", prefix, "--count-only"))
 
     def launch(self, *arguments):
-        process = self.enterContext(subprocess.Popen(
-            [cluster.BIN, *arguments, "--router", self.dev.router], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE, bufsize=0, env=cluster.environment(), preexec_fn=cluster._die_with_parent))
-        self.addCleanup(process.kill)
-        return process
+        return self.dev.launch(self, *arguments)
 
     def freeze_node(self):
         """Returns what thaws it."""
@@ -82,8 +77,9 @@ class ExportAndImport(unittest.TestCase):
         thaw()
         self.assertEqual(export.returncode, UNAVAILABLE, err)
         self.good("put", "rest/01499", "new")
-        rest = self.good(*err.decode().split("with: flotilla ")[1].split())
-        self.assertTrue(rows(first + out + rest) == rows(lines("rest/", 1500, "old" * 50)))
+        code, rest, err = cluster.run(err.decode().split("with: flotilla ")[1].split())
+        self.assertEqual(code, OK, err)
+        self.assertTrue(rows(first + out + rest.encode()) == rows(lines("rest/", 1500, "old" * 50)))
 
     def test_files_as_people_save_them(self):
         self.good("import", stdin=b'\xef\xbb\xbf{"key":"saved/a","value":"0"}\r\n\r\n \t\n'
@@ -131,6 +127,23 @@ class ExportAndImport(unittest.TestCase):
         importer.send_signal(signal.SIGINT)
         self.assertEqual(importer.wait(30), UNAVAILABLE)
         self.assertRegex(importer.stderr.read(), rb"interrupted\n.*--from-line 1001\n$")
+
+    def test_input_that_ctrl_c_has_cut_off_is_not_complete(self):
+        importer = self.launch("import")
+        importer.stdin.write(b"\n")
+        cluster.wait_until("it waits for more", lambda: has_read_all(importer))
+        code, err = interrupt_pipeline(importer)
+        self.assertEqual(code, UNAVAILABLE, err)
+
+    def test_an_import_that_goes_on_keeps_its_request_id_until_the_batch_is_settled(self):
+        importer = self.launch("import", "--request-id", "earlier")
+        importer.stdin.write(lines("unsettled/", 3))
+        cluster.wait_until("it waits for more", lambda: has_read_all(importer))
+        importer.send_signal(signal.SIGINT)
+        self.assertEqual(importer.wait(30), UNKNOWN)
+        self.assertRegex(importer.stderr.read(), rb"--from-line 1 --request-id earlier\n$")
+        self.assertRegex(self.dev.run("import", "--request-id", "earlier", stdin=b"wrong")[2],
+                         r"--from-line 1 --request-id earlier\n$")
 
 
 if __name__ == "__main__":

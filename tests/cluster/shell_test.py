@@ -2,17 +2,34 @@
 """Keys from the shell (get, put, delete, scan, write) and dev-cluster: what is printed, what the exit
 codes say, and that a write counts once whatever becomes of its answers."""
 
+import fcntl
 import json
 import os
+import re
 import signal
 import subprocess
 import tempfile
+import termios
 import unittest
 
 import cluster
 from cluster import Process, run, wait_until
 
 OK, FAILED, USAGE, UNAVAILABLE, UNKNOWN = range(5)
+
+
+def interrupt_pipeline(process):
+    """Ctrl-C ends the program that feeds it, too: the signal and the end of the input come together."""
+    process.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, process.pid, os.WSTOPPED)
+    process.send_signal(signal.SIGINT)
+    process.stdin.close()
+    process.send_signal(signal.SIGCONT)
+    return process.wait(30), process.stderr.read().decode()
+
+
+def has_read_all(process):
+    return not any(fcntl.ioctl(process.stdin, termios.FIONREAD, bytes(4)))
 
 
 class DevCluster:
@@ -53,6 +70,14 @@ class DevCluster:
                               preexec_fn=cluster._die_with_parent)
         return done.returncode, done.stdout, done.stderr.decode()
 
+    def launch(self, test, *arguments):
+        """A command with pipes, which ends with the test."""
+        process = test.enterContext(subprocess.Popen(
+            [cluster.BIN, *arguments, "--router", self.router], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE, bufsize=0, env=cluster.environment(), preexec_fn=cluster._die_with_parent))
+        test.addCleanup(process.kill)
+        return process
+
 
 class Shell(unittest.TestCase):
     @classmethod
@@ -89,6 +114,17 @@ class Shell(unittest.TestCase):
         self.assertEqual(code, USAGE)
         self.assertIn("1048576", err)
 
+    def test_input_that_ctrl_c_has_cut_off_is_not_written(self):
+        for command, text in (["put", "cut/key", "-"], b"half a val"), (["shell"], b"put cut/key half"):
+            with self.subTest(command):
+                process = self.cluster.launch(self, *command)
+                process.stdin.write(text)
+                wait_until("it waits for more", lambda: has_read_all(process))
+                code, err = interrupt_pipeline(process)
+                self.assertIn(code, (FAILED, USAGE), err)
+                self.assertRegex(err, "[Ii]nterrupted")
+                self.fails(FAILED, "get", "cut/key")
+
     def test_a_value_from_a_file(self):
         path = os.path.join(self.cluster.directory, "value")
         with open(path, "wb") as file:
@@ -121,7 +157,7 @@ class Shell(unittest.TestCase):
         """A full disk behind the redirection must not look like success; a reader that leaves ends a scan."""
         for i in range(3):
             self.good("write", *[x for j in range(400) for x in ("--put", f"full/{i}/{j:04} {'v' * 100}")])
-        for command in (["get", "full/0/0000"], ["scan", "--prefix", "full/"], ["put", "full/x", "1"]):
+        for command in (["get", "full/0/0000"], ["scan", "--prefix", "full/"]):
             with open("/dev/full", "wb") as full:
                 done = subprocess.run([cluster.BIN, *command, "--router", self.cluster.router], stdout=full,
                                       stderr=subprocess.PIPE, env=cluster.environment(), timeout=60, check=False)
@@ -132,6 +168,22 @@ class Shell(unittest.TestCase):
             scan.stdout.close()
             self.assertEqual(scan.wait(30), FAILED)
             self.assertEqual(scan.stderr.read(), b"", "who left knows it")
+
+    def test_a_write_whose_answer_cannot_be_written_does_not_pass_for_refused(self):
+        with open("/dev/full", "wb") as full:
+            done = subprocess.run([cluster.BIN, "write", "--add", "mute/n +1", "--router", self.cluster.router],
+                                  stdout=full, stderr=subprocess.PIPE, env=cluster.environment(), text=True,
+                                  timeout=60, check=False)
+        self.assertEqual(done.returncode, UNKNOWN, done.stderr)
+        self.assertIn("No space left", done.stderr)
+        advice = re.search(r"--request-id \w+", done.stderr)[0].split()
+        self.assertRegex(self.good("write", "--add", "mute/n +1", *advice), "^mute/n\t1\ndone by an earlier")
+
+    def test_a_failure_under_a_given_request_id_says_nothing_of_earlier_runs(self):
+        nobody = f"127.0.0.1:{cluster.free_port()}"
+        for command in ["put", "k", "v"], ["txn"]:
+            self.assertEqual(run([*command, "--router", nobody])[0], UNAVAILABLE)
+            self.assertEqual(run([*command, "--router", nobody, "--request-id", "mine"])[0], UNKNOWN, command)
 
     def test_reservations_within_a_limit(self):
         def reserve(number, *options):
