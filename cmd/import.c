@@ -112,12 +112,12 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
                                         : kv_exit_code(reply->code);
     struct slice why =
         decided ? slice_from_text(txn_result_text(reply->outcome->result)) : reply->text;
+    const char *outcome =
+        unknown ? "unknown whether an earlier run did them; this one did not" : "not done";
+    if (reply->code == ROUTER_UNKNOWN) outcome = "unknown whether done";
     common_complain_text("import", "%s, lines %" PRIu64 " to %" PRIu64 ": %s: %.*s", import->name,
                          import->batch.first_line, import->next_line - 1,
-                         decided   ? "refused"
-                         : unknown ? "unknown whether done"
-                                   : "not done",
-                         (int)why.len, (const char *)why.data);
+                         decided ? "refused" : outcome, (int)why.len, (const char *)why.data);
 }
 
 /* The exit code. After a failure `next_line` is the batch's first. */

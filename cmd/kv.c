@@ -475,8 +475,10 @@ static int say_undecided(const struct write_ctx *write, enum router_code code, c
     }
     if (unknown) {
         common_complain_text(session->table->command,
-                             "unknown whether it was done: %s. Run the same command again with "
+                             "unknown whether %s: %s. Run the same command again with "
                              "--request-id %s to learn it; it is never done twice",
+                             code == ROUTER_UNKNOWN ? "it was done"
+                                                    : "an earlier run did it; this one did not",
                              why, write->request_id);
         return CMD_UNKNOWN;
     }

@@ -117,10 +117,10 @@ struct attempts {
     uint64_t deadline_us;
     uint64_t pause_us;
     bool answered;
-    bool unknown; /* one of them may have been done */
+    bool unknown;    /* one of them may have been done */
+    struct buf text; /* of the last that may, if any: the others say that nothing was changed */
     /* ---- of the last one ---- */
     enum router_code code;
-    struct buf text;
     uint32_t retry_after_us;
 };
 
@@ -134,7 +134,8 @@ static void on_written(void *ctx, const struct router_reply *reply) {
     }
     if (reply->code == ROUTER_UNKNOWN) attempts->unknown = true;
     attempts->retry_after_us = reply->retry_after_us;
-    buf_assign(&attempts->text, reply->text);
+    if (reply->code == ROUTER_UNKNOWN || !attempts->unknown)
+        buf_assign(&attempts->text, reply->text);
 }
 
 static void attempt(struct attempts *attempts) {

@@ -253,6 +253,18 @@ class Undecided(unittest.TestCase):
             self.assertIn("n\t1\n", out)
             self.assertEqual(dev.run("get", "n")[1], b"1\n")
 
+    def test_a_later_attempt_does_not_speak_for_one_that_is_unknown(self):
+        with cluster.Cluster(nodes=1) as c:
+            self.assertEqual(run(["put", "n", "0", "--router", c.router_address])[0], OK)
+            c.nodes[0].pause()
+            with subprocess.Popen([cluster.BIN, "put", "n", "1", "--router", c.router_address, "--timeout-ms", "4000"],
+                                  stderr=subprocess.PIPE, text=True, env=cluster.environment()) as write:
+                self.assertIn("asking again", write.stderr.readline())
+                c.router.kill()
+                c.nodes[0].kill()
+                self.assertEqual(write.wait(30), UNKNOWN)
+                self.assertNotIn("othing was changed", write.stderr.read())
+
     def test_what_stays_unknown_can_be_settled(self):
         with DevCluster() as dev:
             node = dev.child("node")
