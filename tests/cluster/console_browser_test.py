@@ -11,7 +11,7 @@ import sys
 import unittest
 
 from browser import ENTER, ESCAPE, TAB, UP, Browser, need_browser
-from cluster import Cluster, wait_until
+from cluster import Cluster, Process, wait_until
 from http_port import LISTEN, get, port_of
 
 HOT_KEY = "issuer/MUNI-77/"
@@ -145,8 +145,10 @@ class Console(unittest.TestCase):
 
     def test_6_operators_in_progress_have_their_reasons(self):
         c.nodes.append(c.make_node(4, NODE_OPTIONS).start())
-        c.admin("node", "decommission", c.node_id(0), "--yes", "--no-wait")
         c.admin("schedulers", "resume", "drain")
+        removal = Process("decommission", c.directory, [
+            "admin", "node", "decommission", c.node_id(0), "--yes", "--placement", c.placement_address])
+        self.addCleanup(removal.launch().kill)
         show("operators")
         browser.wait_text("[aria-label='Operators in progress']", r"(?s)is removed.*Move from node \d to 4.*Step 1")
         photograph("operators")
