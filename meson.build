@@ -50,4 +50,6 @@ subdir('bench')
 subdir('web')
 subdir('cmd')
 subdir('examples')
-subdir('tests')
+if get_option('tests').allowed() or get_option('fuzz')
+  subdir('tests')
+endif

@@ -16,10 +16,6 @@
 
 #define NESTING_LOOKED_AT 2u
 
-const char *common_version(void) {
-    return FLOTILLA_VERSION;
-}
-
 const char *common_libraries(void) {
     return "RocksDB " FLOTILLA_ROCKSDB "\ngRPC core " FLOTILLA_GRPC;
 }

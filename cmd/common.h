@@ -71,7 +71,7 @@ enum status common_make_data_directory(const char *path, struct buf *error) MUST
 /* One line on standard output; frees the object. */
 void common_print_json_take(cJSON *object);
 
-const char *common_version(void);
+const char *common_version(void); /* from the tag: cmd/version.sh */
 /* A line for each library that matters: its version, and whether it is the system's or what
  * `./dev libraries` has built. */
 const char *common_libraries(void);

@@ -17,6 +17,9 @@ cmd_sources += files('complete.c', 'completion.c', 'help.c', 'manual.c', 'termin
 cmd_sources += files('shell.c', 'shell_child.c', 'shell_complete.c', 'shell_editor.c', 'shell_words.c')
 cmd_sources += files('export.c', 'import.c', 'json_row.c', 'line_reader.c', 'progress.c', 'refused.c', 'span.c')
 
+cmd_sources += vcs_tag(input: 'version.c.in', output: 'version.c',
+  command: [find_program('version.sh').full_path(), meson.project_source_root()])
+
 # jemalloc replaces the allocator of the whole process, RocksDB and gRPC included; the sanitizers
 # and valgrind bring allocators of their own.
 malloc_dep = []
@@ -34,11 +37,11 @@ cmd_deps = [base_dep, storage_dep, storage_rocksdb_dep, range_dep, placement_dep
 cmd_deps += dependency('libedit').partial_dependency(link_args: true, links: true)
 cmd_lib = static_library('cmd', cmd_sources,
   implicit_include_directories: false,
-  c_args: ['-DFLOTILLA_VERSION="@0@"'.format(meson.project_version())] + library_args,
+  c_args: library_args,
   include_directories: root_inc, dependencies: cmd_deps)
 cmd_dep = declare_dependency(link_with: cmd_lib, include_directories: root_inc, dependencies: cmd_deps)
 
 flotilla_exe = executable('flotilla', 'main.c', implicit_include_directories: false, include_directories: root_inc,
-  dependencies: [cmd_dep, malloc_dep], pie: true)
+  dependencies: [cmd_dep, malloc_dep], pie: true, install: true)
 
 subdir('generated')

@@ -204,7 +204,7 @@ def machine():
         "kernel": platform.release(),
         "etcd": etcd[0].rpartition(" ")[2] if etcd else "?",
         **({"PostgreSQL": postgresql.version()} if postgresql.available() else {}),
-        "Flotilla": output_of(["git", "describe", "--always", "--dirty"]) or "?",
+        "Flotilla": output_of([os.environ["FLOTILLA_BIN"], "version"]).split()[1],
         **libraries(),
         "day": time.strftime("%Y-%m-%d"),
     }

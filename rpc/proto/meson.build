@@ -22,3 +22,6 @@ descriptor_set = custom_target('descriptors',
 descriptor_source = custom_target('descriptors_c',
   input: descriptor_set, output: 'descriptors.c',
   command: [find_program('embed.sh'), '@INPUT@', '@OUTPUT@', 'rpc_descriptor_set'])
+
+# For clients in other languages.
+install_headers('flotilla/v1/kv.proto', 'flotilla/v1/auth.proto', subdir: 'flotilla/v1')
