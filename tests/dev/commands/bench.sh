@@ -113,6 +113,7 @@ run_experiment() { # the name of one in bench/experiments/, options...
     local program=bench/experiments/${1/-/_}.py packages=$packages_scale
     [[ $1 != slow-follower ]] || packages=$packages_slow
     [[ $1 != transactions ]] || packages=$packages_compare
+    [[ $1 != split && $1 != merge && $1 != grow && $1 != queue ]] || packages=$packages_split
     [[ $1 != placement ]] || packages=$packages_placement
     shift
     [[ ${1:-} != --help ]] || exec "$program" --help
