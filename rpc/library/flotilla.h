@@ -239,7 +239,8 @@ typedef bool flotilla_event_fn(void *ctx, const struct flotilla_event *event);
 
 /* Of each key every version comes once and in order, also over lost connections. Between keys there
  * is no order. A watch after the report's version misses nothing, but may repeat events. COMPACTED:
- * read the keys at FLOTILLA_AT_NOW, and watch after that version. */
+ * read the keys at FLOTILLA_AT_NOW, and watch after that version. Do the same when the report's
+ * version is 0: a watch from now on has ended before all its ranges had said when that was. */
 enum flotilla_code flotilla_watch(struct flotilla *db, const struct flotilla_interval *interval,
                                   const struct flotilla_watch_options *options,
                                   flotilla_event_fn *each, void *ctx);
