@@ -5,7 +5,7 @@
  *           no joint configuration                    to give; a repair whose lost node is back
  *   LEAD    `to` leads                                `to` has no voter, or should not lead now
  *   SPLIT   the range's span has changed              never
- *   MERGE   another range is to the right             never
+ *   MERGE   another range is to the right             the span has changed: leaders ignore it
  *
  * What a person wants is not judged by whether a node should, only by whether it can. */
 #include "placement/plan/step.h"
@@ -92,6 +92,17 @@ static enum plan_verdict judge_lead(const struct plan_view *view,
     return PLAN_STEP_UNDER_WAY;
 }
 
+static enum plan_verdict judge_merge(const struct plan_view *view,
+                                     const struct plan_operator *operator_, uint32_t range,
+                                     char why[PLAN_REASON_BYTES_MAX]) {
+    if (range + 1 == view->range_count ||
+        view->ranges[range + 1].range_id != operator_->neighbour_range_id)
+        return PLAN_STEP_REACHED;
+    if (view->ranges[range].span_version > operator_->span_version)
+        return pointless(why, "the range was split or frozen meanwhile");
+    return PLAN_STEP_UNDER_WAY;
+}
+
 enum plan_verdict plan_step_judge(const struct plan_view *view,
                                   const struct plan_operator *operator_, uint32_t range,
                                   char why[PLAN_REASON_BYTES_MAX]) {
@@ -104,10 +115,7 @@ enum plan_verdict plan_step_judge(const struct plan_view *view,
         return view->ranges[range].span_version > operator_->span_version ? PLAN_STEP_REACHED
                                                                           : PLAN_STEP_UNDER_WAY;
     case PLAN_STEP_MERGE:
-        return range + 1 < view->range_count &&
-                       view->ranges[range + 1].range_id == operator_->neighbour_range_id
-                   ? PLAN_STEP_UNDER_WAY
-                   : PLAN_STEP_REACHED;
+        return judge_merge(view, operator_, range, why);
     }
     return PLAN_STEP_UNDER_WAY;
 }

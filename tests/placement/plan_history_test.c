@@ -126,6 +126,15 @@ Test(plan_history, a_merge_ends_when_the_neighbour_is_gone) {
     cr_assert_eq(last_end(), PLAN_POINTLESS);
 }
 
+/* It was split and merged again between two looks, so its leader takes the order for an old one. */
+Test(plan_history, a_merge_that_was_overtaken_is_not_waited_for) {
+    cr_assert_eq(add(2, &(struct plan_step){PLAN_STEP_MERGE}, 1), STATUS_OK);
+    cr_assert_str_eq(planned(), "2:M");
+    given.ranges[1].span_version += 2;
+    cr_assert_str_eq(planned(), "");
+    cr_assert_eq(last_end(), PLAN_POINTLESS);
+}
+
 enum fault { SILENT, SLOW, RESTART };
 
 /* For how many minutes node 1 may not lead after it. */
