@@ -61,7 +61,8 @@ function renderFrame(view) {
     h("a", { href: linkTo(one.path), "aria-current": one === view && "page" },
       icon(one.icon), one.title)));
   patch(element("state"),
-    h("span.faint.updated", shown && `${paused ? "Paused" : "Updated"} ${format.clock(shown.atMs)}`),
+    h("span.faint.updated",
+      shown && `${paused ? "Paused" : "Updated"} ${format.clock(shown.atMs)}`),
     h("a.badges", { href: linkTo("overview") },
       healthBadge(), cluster?.insecure && badge("warn", "INSECURE")),
     h("div.tools",

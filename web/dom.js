@@ -7,6 +7,10 @@ const HANDLERS = ["onclick", "oninput", "onchange", "onkeydown", "onblur", "onpo
 
 const present = (children) => children.flat(Infinity).filter((c) => c || c === 0);
 
+function setStyle(element, properties) {
+  for (const [name, value] of Object.entries(properties)) element.style.setProperty(name, value);
+}
+
 // h("a.badge", { href }, "text", child, [more]). Attributes and children that are false, null or
 // undefined are left out. `style` is an object. `paint` is called with the element on the page.
 export function h(selector, ...children) {
@@ -19,7 +23,7 @@ export function h(selector, ...children) {
     if (value === false || value == null) continue;
     if (name === "class") classes.push(value);
     else if (name === "paint" || HANDLERS.includes(name)) element[name] = value;
-    else if (name === "style") Object.entries(value).forEach((p) => element.style.setProperty(...p));
+    else if (name === "style") setStyle(element, value);
     else element.setAttribute(name, value);
   }
   if (classes.length > 0) element.setAttribute("class", classes.join(" "));

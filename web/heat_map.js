@@ -138,6 +138,7 @@ function readout(plot, kind) {
 function picture(plot, kind, redraw) {
   const { map, layout } = plot;
   const label = `Heat map of ${kind}. The hottest key is ${map.hottest[0].key}.`;
+  const isRead = cursor && document.activeElement.matches(".heat-plot");
   return [
     h("div.heat",
       keyLabels(map, layout),
@@ -145,8 +146,7 @@ function picture(plot, kind, redraw) {
         { tabindex: 0, role: "application", "aria-label": label, ...handlers(plot, redraw) },
         h("canvas", { paint: (canvas) => paint(canvas, map, layout) }), marks(plot)),
       timeAxis(layout.time)),
-    h("p.readout", { "aria-live": cursor && document.activeElement.matches(".heat-plot") && "polite" },
-      readout(plot, kind)),
+    h("p.readout", { "aria-live": isRead && "polite" }, readout(plot, kind)),
   ];
 }
 

@@ -38,7 +38,8 @@ function health({ healthy, findings, problems }) {
       h("p", "Every node is heard and serves. Every range has a leader and all its replicas."));
   }
   return verdict("bad", "The cluster is not healthy", h("ul.findings", findings.map(finding),
-    problems.map(({ range, text }) => h("li", h("p", range ? `Range ${range}: ` : "", prose(text))))));
+    problems.map(({ range, text }) =>
+      h("li", h("p", range ? `Range ${range}: ` : "", prose(text))))));
 }
 
 const insecure = () => verdict("warn", "INSECURE: plaintext is accepted",

@@ -39,7 +39,8 @@ const columns = (nowMs) => [
   { title: "Where", cell: (w) => [nodeLink(w.node), h("small", rangeLink(w.range))] },
   {
     title: "Key",
-    cell: (w) => [key(w.key, "not known"), w.commands > 1 && h("small", `and ${w.commands - 1} more`)],
+    cell: (w) => [key(w.key, "not known"),
+      w.commands > 1 && h("small", `and ${w.commands - 1} more`)],
   },
   {
     title: "Time",

@@ -17,7 +17,8 @@ export const badge = (tone, text) => h("span.badge", { class: tone }, text);
 export const card = (title, aside, ...content) =>
   h("section.card", h("header", h("h2", title), aside && h("div.aside", aside)), content);
 
-export const empty = (title, ...advice) => h("div.empty", h("strong", title), h("p", prose(advice)));
+export const empty = (title, ...advice) =>
+  h("div.empty", h("strong", title), h("p", prose(advice)));
 
 // Text in which `this` is code, as the server writes it.
 export const prose = (text) =>

@@ -48,7 +48,7 @@ static uint64_t select_since(uint64_t second) {
     for (uint32_t i = 0; i < selection.count; i++) {
         const struct console_column *column = selection.columns[i];
         if (i > 0) cr_assert_leq(selection.columns[i - 1]->end_ms, column->begin_ms);
-        cr_assert_eq(column->operations[RANGE_WRITES], (column->end_ms - column->begin_ms) / 10);
+        cr_assert_eq(10 * column->operations[RANGE_WRITES], column->end_ms - column->begin_ms);
         covered_ms += column->end_ms - column->begin_ms;
     }
     return covered_ms / 1000;
