@@ -187,6 +187,7 @@ static const struct access_row *find_grant(const struct access_policy *policy, s
         for (size_t j = 0; j < grants.count; j++) {
             const struct access_row *grant = &grants.items[j];
             if ((grant->value.data[0] & permission) && slice_has_prefix(key, grant->item))
+                /* cppcheck-suppress returnDanglingLifetime ; the rows are the policy's */
                 return grant;
         }
     }

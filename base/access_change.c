@@ -153,6 +153,7 @@ static const struct access_row *find(const struct access_policy *policy,
                                      const struct access_row *row) {
     struct access_rows rows = access_rows_of(policy, row->kind, row->name);
     for (size_t i = 0; i < rows.count; i++)
+        /* cppcheck-suppress returnDanglingLifetime ; the rows are the policy's */
         if (slice_equal(rows.items[i].item, row->item)) return &rows.items[i];
     return NULL;
 }

@@ -8,6 +8,7 @@ struct group {
 
 static const struct placement_member_look *find_look(struct group group, uint64_t member_id) {
     for (uint32_t i = 0; i < group.count; i++)
+        /* cppcheck-suppress returnDanglingLifetime ; the looks are the caller's */
         if (group.looks[i].member_id == member_id) return &group.looks[i];
     return NULL;
 }
@@ -18,6 +19,7 @@ static bool stands_by(const struct placement_member_look *look) {
 
 static const struct placement_member_look *find_standby(struct group group) {
     for (uint32_t i = 0; i < group.count; i++)
+        /* cppcheck-suppress returnDanglingLifetime ; the looks are the caller's */
         if (stands_by(&group.looks[i])) return &group.looks[i];
     return NULL;
 }
