@@ -111,7 +111,14 @@ void range_status_unpublish(struct range_replica *replica) {
 struct status_copies {
     struct range_published items[COPIES_MAX]; /* their keys' memory is used again */
     uint32_t count;
+    uint32_t initialised; /* most stores have few replicas: the other items are never touched */
 };
+
+static struct range_published *next_copy(struct status_copies *copies) {
+    if (copies->count == copies->initialised)
+        copies->items[copies->initialised++] = (struct range_published){0};
+    return &copies->items[copies->count++];
+}
 
 static void copy_rates(const struct range_published *published, uint64_t now_us,
                        struct range_status *status) {
@@ -131,7 +138,7 @@ static void copy_more(struct range_worker *worker, struct range_published *curso
     for (; at != &worker->report.published && copies->count < COPIES_MAX; at = at->next) {
         const struct range_published *published = CONTAINER_OF(at, struct range_published, link);
         if (published->cursor) continue;
-        struct range_published *copy = &copies->items[copies->count++];
+        struct range_published *copy = next_copy(copies);
         range_descriptor_copy(&copy->descriptor, &published->descriptor);
         copy->status = published->status;
         copy->status.descriptor = &copy->descriptor;
@@ -152,21 +159,21 @@ static void release_replicas(struct range_store *store) {
 }
 
 void range_store_status(struct range_store *store, range_status_fn *each, void *ctx) {
-    struct status_copies *copies = MEMORY_NEW(struct status_copies);
+    struct status_copies copies;
+    copies.initialised = 0;
     hold_replicas(store);
     for (uint32_t i = 0; i < store->worker_count; i++) {
         struct range_published cursor = {.cursor = true};
         list_init(&cursor.link);
         do {
-            copy_more(store->workers[i], &cursor, copies);
-            for (uint32_t j = 0; j < copies->count; j++)
-                each(ctx, &copies->items[j].status);
-        } while (copies->count == COPIES_MAX);
+            copy_more(store->workers[i], &cursor, &copies);
+            for (uint32_t j = 0; j < copies.count; j++)
+                each(ctx, &copies.items[j].status);
+        } while (copies.count == COPIES_MAX);
     }
     release_replicas(store);
-    for (uint32_t i = 0; i < COPIES_MAX; i++)
-        range_descriptor_done(&copies->items[i].descriptor);
-    memory_free(copies);
+    for (uint32_t i = 0; i < copies.initialised; i++)
+        range_descriptor_done(&copies.items[i].descriptor);
 }
 
 uint64_t range_store_synced_sequence(const struct range_store *store) {
