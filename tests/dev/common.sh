@@ -6,7 +6,7 @@
 packages_build="gcc libc6-dev libstdc++-12-dev meson ninja-build pkg-config libgrpc-dev librocksdb-dev libprotobuf-c-dev
     protobuf-c-compiler protobuf-compiler libcriterion-dev libjemalloc-dev libyaml-dev libxxhash-dev
     libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev"
-packages_test="git clang libclang-rt-14-dev llvm-14 valgrind python3 python3-grpcio python3-protobuf
+packages_test="git clang lld libclang-rt-14-dev llvm-14 valgrind python3 python3-grpcio python3-protobuf
     protobuf-compiler-grpc iproute2 spin prometheus zsh fish mandoc man-db chromium chromium-driver"
 packages_model="spin gcc libc6-dev python3"
 packages_libraries="g++ cmake dpkg-dev liblz4-dev libprotobuf-dev libprotoc-dev"
@@ -18,7 +18,7 @@ packages_split="python3 python3-grpcio python3-protobuf protobuf-compiler-grpc"
 packages_slow="strace python3"
 packages_package="build-essential debhelper fakeroot git lintian"
 packages_package_test="debootstrap iproute2 systemd-container"
-packages_lint="clang clang-format clang-tidy cppcheck shellcheck binutils systemd"
+packages_lint="clang lld clang-format clang-tidy cppcheck shellcheck binutils systemd"
 
 # ---- talking -----------------------------------------------------------------------------------
 
@@ -120,6 +120,9 @@ configure() { # name, compiler, meson options...
     CC=$compiler meson setup "build/$name" "$@" || return
     echo "$wanted" >"build/$name/.options"
 }
+
+# Nobody debugs clang's builds: tables of lines are enough for a sanitizer's report.
+clang_options=(-Dc_args=-g1 -Dc_link_args=-fuse-ld=lld)
 
 # With what `./dev libraries` has made, once it is there.
 build_release() { # targets...

@@ -27,20 +27,6 @@ lint_step() { # name, pattern of a finding, command...
     say "    $name: $findings findings  ($(seconds_since "$start") s)"
 }
 
-tidy_all() {
-    local files
-    # Only what the build knows: a file without its flags cannot be judged.
-    mapfile -t files < <(sed -n 's/^ *"file": "\(.*\)".*/\1/p' build/clang/compile_commands.json |
-        sed 's,^\(\.\./\)*,,' | grep -v '^build/\|pb-c\.c$' | sort -u)
-    local existing=() file
-    for file in "${files[@]}"; do
-        [[ ! -f $file ]] || existing+=("$file")
-    done
-    [[ ${#existing[@]} -gt 0 ]] || return 1
-    # One file a run: the analyzer mixes up the va_lists of those that it reads one after the other.
-    printf '%s\0' "${existing[@]}" | xargs -0 -n 1 -P "$(nproc)" clang-tidy --quiet -p build/clang
-}
-
 # The suppressed kinds are wrong here: cppcheck 2.10 neither knows that a failed ASSERT does not return (the two
 # "redundant condition" kinds) nor that an initialiser of one member of a struct zeroes the others.
 cppcheck_all() {
@@ -84,9 +70,9 @@ run_lint() {
     lint_step hardening '^hardening: ' hardening_all
     hardening=$findings
     # Generated sources must exist before a file that includes them can be read.
-    { configure clang clang && ninja -C build/clang; } >build/logs/lint_build.log 2>&1 </dev/null ||
+    { configure clang clang "${clang_options[@]}" && ninja -C build/clang; } >build/logs/lint_build.log 2>&1 </dev/null ||
         lint_build_failed=1
-    lint_step clang-tidy ': (error|warning): ' tidy_all
+    lint_step clang-tidy ': (error|warning): ' tests/dev/tidy.py build/clang
     tidy=$findings
     if [[ $lint_build_failed -ne 0 ]]; then
         say "    the clang build failed, so some files could not be judged: see build/logs/lint_build.log"
@@ -104,6 +90,7 @@ Runs clang-tidy, cppcheck, shellcheck, the check of the folders' layering, the c
 tests/mutations still applies, and the check that the tests which docs/testing-raft.md names exist. Prose in Markdown
 must keep to 100 columns, and its relative links and anchors must lead somewhere.
 Builds the release binary and checks its hardening, and that of the systemd units. Fails on any finding.
+clang-tidy reads only files that have changed since it found them clean; remove build/tidy to read all.
 TEXT
 }
 
