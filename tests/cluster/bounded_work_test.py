@@ -3,6 +3,8 @@
 write that is guarded by an interval. Nobody else on the node is held up by them, no leader is lost,
 and who scans gets to the end, whatever its deadlines."""
 
+# Runs alone: no leader may be lost while scans take all processors.
+
 import sys
 import threading
 import time

@@ -28,6 +28,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 
 _libc = ctypes.CDLL("libc.so.6", use_errno=True)
 _PR_SET_PDEATHSIG = 1
+# The first and the last: tests/dev/side_by_side.py gives each test that runs a range of its own.
+_PORTS = [int(port) for port in os.environ.get("TEST_PORTS", "12000-29999").split("-")]
 _used_ports = set()
 _client_certs = []  # the directory of root, of each secure cluster that is open
 # As _die_with_parent, for tests that use gRPC. A preexec_fn makes Python fork instead of vfork, and
@@ -48,7 +50,7 @@ def need_binary():
 
 def free_port():
     for _ in range(1000):
-        port = random.randint(12000, 29999)
+        port = random.randint(*_PORTS)
         if port in _used_ports:
             continue
         with contextlib.closing(socket.socket()) as probe:

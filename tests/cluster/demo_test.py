@@ -2,6 +2,8 @@
 """The demo as its users run it: it succeeds and ends with one line of JSON; it leaves nothing behind,
 whether it ends by itself, by Ctrl-C, or by SIGKILL."""
 
+# Runs alone: the demo must recover from a kill within the seconds that it lasts.
+
 import json
 import os
 import re

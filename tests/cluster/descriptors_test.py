@@ -1,6 +1,9 @@
 #!/usr/bin/python3
 """A burst of idle connections takes nobody's descriptors: writes go on, who knocks is refused, and served again later."""
 
+# Takes about 15 s.
+# Loads the machine: its load has no rate.
+
 import contextlib
 import os
 import resource

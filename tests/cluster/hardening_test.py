@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """What a server leaves on its machine, and what strangers and crowds at its port achieve."""
 
+# Runs alone: hundreds of handshakes must end within their deadline.
+
 import contextlib
 import json
 import os

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """History on real processes and disks: it can be read for its retention, as one cut over all ranges, and then it is gone."""
 
+# Takes about 40 s.
+
 import json
 import sys
 import time

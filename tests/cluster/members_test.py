@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Three members of placement: one is killed, frozen, lost, removed, and the cluster goes on."""
 
+# Runs alone: it measures the longest gap between writes.
+
 import json
 import shutil
 import sys

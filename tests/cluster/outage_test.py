@@ -2,6 +2,9 @@
 """No quorum, no placement, a frozen node, a full disk: each gets a clear answer in time, nothing is
 lost, and the cluster serves again when the cause is gone."""
 
+# Takes about 60 s.
+# Loads the machine: it fills disks.
+
 import os
 import shutil
 import subprocess

@@ -3,6 +3,9 @@
 comes is given its share. What people want of nodes is done, too: one is drained, another removed.
 Meanwhile clients write, and nothing that was acknowledged is lost."""
 
+# Takes about 25 s.
+# Loads the machine: its load has no rate.
+
 import json
 import sys
 

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """After a disaster: placement from a backup, ranges without their majority, a replica that differs."""
 
+# Takes about 50 s.
+
 import ctypes
 import ctypes.util
 import json

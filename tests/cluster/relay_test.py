@@ -2,6 +2,8 @@
 """A router that alone has lost its way to a leader serves its clients through another node: at once where
 connections break, after the keepalive where packets vanish; nothing is lost or doubled, and nobody else notices."""
 
+# Runs alone: writes have deadlines, and the leader must stay.
+
 import re
 import sys
 import time

@@ -2,6 +2,9 @@
 """Replicas move from node to node under load, with kills in the middle; nothing that was acknowledged
 is lost, and what was moved away is gone where it was."""
 
+# Takes about 40 s.
+# Loads the machine: its load has no rate.
+
 import json
 import re
 import sys

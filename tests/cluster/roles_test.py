@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Every method of real processes is called by every kind of caller; then strangers press on."""
 
+# Takes about 25 s.
+
 import contextlib
 import os
 import pathlib

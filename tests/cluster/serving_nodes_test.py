@@ -2,6 +2,9 @@
 """Nodes serve clients without a router between: for ranges that they lead and for all others, while
 leaders move and nodes die. Told not to, they say so."""
 
+# Takes about 20 s.
+# Loads the machine: its load has no rate.
+
 import os
 import re
 import signal

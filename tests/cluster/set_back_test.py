@@ -3,6 +3,9 @@
 tail. They have forgotten what they promised, so they are refused, with the way out, and nothing
 that was acknowledged is lost. And birth: ranges are born on nodes that live."""
 
+# Takes about 30 s.
+# Loads the machine: its load has no rate.
+
 import glob
 import os
 import re

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """The story of the README plays to its end, and its last line has the three zeros."""
 
+# Takes about 60 s.
+
 import json
 import os
 import subprocess

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """TLS on real processes: who may start how, the way from plaintext, and rotation under load."""
 
+# Takes about 30 s.
+
 import os
 import pathlib
 import re

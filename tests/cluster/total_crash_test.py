@@ -2,6 +2,9 @@
 """Everything is killed at once, under load, several times. The load generator lives on and settles
 what it does not know; nothing that was acknowledged is lost, doubled or overbooked."""
 
+# Takes about 15 s.
+# Loads the machine: its load has no rate.
+
 import sys
 import time
 
@@ -15,6 +18,7 @@ def main():
     with Cluster(nodes=3, ranges=8) as c:
         bench = c.bench("hot-issuer", "--duration-s", "600", "--clients", "4", "--in-flight", "32",
                         "--timeout-ms", "1000", "--settle-s", "60", "--ledger", c.path("ledger"))
+        cluster.wait_served(bench)
         for _ in range(ROUNDS):
             time.sleep(1.5)  # load, not a wait for something: how much is written hardly matters
             for process in c.processes():

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Users, roles and logins on a cluster with TLS."""
 
+# Takes about 30 s.
+
 import itertools
 import json
 import os

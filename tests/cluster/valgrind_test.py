@@ -2,6 +2,9 @@
 """A node under valgrind recovers its ranges, leads some, takes part in a small run, hands its leaders
 over and stops: no error, and nothing lost of what it allocated."""
 
+# Takes about 40 s.
+# Loads the machine: valgrind takes a processor.
+
 import shutil
 import sys
 

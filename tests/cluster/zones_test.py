@@ -3,6 +3,8 @@
 also leads every range, is cut off: the other two serve, it acknowledges nothing, every range keeps
 one replica per zone, and nothing is lost when it is back."""
 
+# Takes about 25 s.
+
 import cluster
 import zones
 from cluster import Cluster, Process, wait_served

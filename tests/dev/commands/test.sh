@@ -54,19 +54,60 @@ show_progress() {
     fi
 }
 
-# Builds build/NAME: everything, or only what its tests run. Counts as one failure if that does not work.
-build_stage() { # all or tests, name, compiler, meson options...
-    local name=$2 target=$1
-    [[ $target == all ]] || target=meson-test-prereq
-    shift
-    if ! configure "$@" >>"$stage_log" 2>&1; then
-        fail_stage "configuring build/$name failed"
+# ---- building ------------------------------------------------------------------------------------
+
+# Counts as one failure if it does not work. Without jemalloc: valgrind must see every allocation.
+build_with_gcc() {
+    if ! configure debug gcc -Djemalloc=false >>"$stage_log" 2>&1; then
+        fail_stage "configuring build/debug failed"
         return 1
     fi
-    if ! ninja -C "build/$name" "$target" 2>&1 | show_progress; then
-        fail_stage "building build/$name failed"
+    if ! ninja -C build/debug 2>&1 | show_progress; then
+        fail_stage "building build/debug failed"
         return 1
     fi
+}
+
+declare -A builds # the process of each build in the background, by name
+
+# At the lowest priority: it gets the time that tests leave while they wait.
+begin_build() { # name, ninja's target, meson options...
+    local name=$1 target=$2
+    shift 2
+    (
+        renice -n 19 -p "$BASHPID" &&
+            configure "$name" clang "${clang_options[@]}" "$@" &&
+            exec ninja -C "build/$name" -j "$(nproc)" "$target"
+    ) >"build/logs/build_$name.log" 2>&1 </dev/null &
+    builds[$name]=$!
+}
+
+begin_clang_builds() {
+    local sanitized=(-Doptimization=1 -Db_lundef=false -Djemalloc=false)
+    trap end_builds EXIT
+    begin_build clang all # as shipped, with jemalloc
+    begin_build asan meson-test-prereq "${sanitized[@]}" -Db_sanitize=address,undefined
+    begin_build tsan meson-test-prereq "${sanitized[@]}" -Db_sanitize=thread
+}
+
+# For a run that is interrupted.
+end_builds() {
+    local pid
+    for pid in $(jobs -pr); do
+        kill "$pid" 2>/dev/null || true # it has just ended by itself
+    done
+}
+
+# Counts as one failure if the build has not worked.
+await_build() { # name
+    local code=0
+    wait "${builds[$1]}" || code=$?
+    cat "build/logs/build_$1.log" >>"$stage_log"
+    if [[ $code -ne 0 ]]; then
+        fail_stage "building build/$1 failed"
+        return 1
+    fi
+    say "    built  ($(seconds_since "$stage_start") s)"
 }
 
 # ---- counting ------------------------------------------------------------------------------------
@@ -153,16 +194,13 @@ meson_test() { # build name, name of the record, meson arguments...
 # of which it selects by their names.
 run_unit_tests() { # build name
     stage_passed=0 stage_failed=0 stage_skipped=0
-    local criterion=() other
-    if [[ -n $filter ]]; then
-        criterion=(--test-args="--filter=*$filter*")
-        mapfile -t other < <(meson test -C "build/$1" --list --suite program 2>/dev/null | sed 's/.* //' | grep -F -- "$filter")
-    fi
-    meson_test "$1" unit --no-suite program "${criterion[@]}"
     if [[ -z $filter ]]; then
-        meson_test "$1" programs --suite program
-    elif [[ ${#other[@]} -gt 0 ]]; then
-        meson_test "$1" programs "${other[@]}"
+        meson_test "$1" unit
+    else
+        local other
+        mapfile -t other < <(meson test -C "build/$1" --list --suite program 2>/dev/null | sed 's/.* //' | grep -F -- "$filter")
+        meson_test "$1" unit --no-suite program --test-args="--filter=*$filter*"
+        [[ ${#other[@]} -eq 0 ]] || meson_test "$1" programs "${other[@]}"
     fi
     finish_tests
 }
@@ -175,7 +213,8 @@ finish_tests() {
 
 # ---- clusters of real processes ------------------------------------------------------------------
 
-cluster_timeout_s=300
+# Cluster tests mostly wait: two for each processor keep it busy.
+cluster_jobs=$(($(nproc) < 8 ? 2 * $(nproc) : 16))
 
 cluster_tests() {
     local file
@@ -187,37 +226,30 @@ cluster_tests() {
 
 run_cluster_tests() {
     stage_passed=0 stage_failed=0 stage_skipped=0
-    local file code start files
+    local files code seconds file log
     mapfile -t files < <(cluster_tests)
     export FLOTILLA_BIN=$PWD/build/debug/cmd/flotilla
     if [[ ! -x $FLOTILLA_BIN && ${#files[@]} -gt 0 ]]; then
         fail_stage "there is no $FLOTILLA_BIN to test"
         return
     fi
-    for file in "${files[@]}"; do
-        start=$EPOCHREALTIME code=0
-        echo "==== $file" >>"$stage_log"
-        timeout --kill-after=10 "$cluster_timeout_s" "$file" >>"$stage_log" 2>&1 </dev/null || code=$?
+    if ! tests/dev/side_by_side.py --jobs "$cluster_jobs" --logs build/logs/cluster "${files[@]}" \
+        >build/logs/cluster_results.tsv; then
+        fail_stage "tests/dev/side_by_side.py has not run all tests"
+        return
+    fi
+    while IFS=$'\t' read -r code seconds file log; do
         case $code in
         0) stage_passed=$((stage_passed + 1)) ;;
         77) stage_skipped=$((stage_skipped + 1)) ;;
         *)
             stage_failed=$((stage_failed + 1))
-            failures+=("$file: exit code $code after $(seconds_since "$start") s (see $stage_log)")
+            failures+=("$file: exit code $code after $seconds s (see $log)")
+            tail -v -n 60 "$log" >&2
             ;;
         esac
-        say "    $(basename "$file"): $(cluster_verdict "$code")  ($(seconds_since "$start") s)"
-    done
+    done <build/logs/cluster_results.tsv
     finish_tests
-}
-
-cluster_verdict() { # exit code
-    case $1 in
-    0) echo passed ;;
-    77) echo skipped ;;
-    124 | 137) echo "FAILED: no end after $cluster_timeout_s s" ;;
-    *) echo "FAILED: exit code $1" ;;
-    esac
 }
 
 # ---- the whole -----------------------------------------------------------------------------------
@@ -255,27 +287,14 @@ run_tests() {
     stage_count=5
     [[ $quick == false ]] || stage_count=1
 
-    # Clusters are tested without jemalloc, because valgrind must see every allocation.
     begin_stage "gcc"
     local have_debug=true
-    if build_stage all debug gcc -Djemalloc=false; then run_unit_tests debug; else have_debug=false; fi
+    build_with_gcc || have_debug=false
+    [[ $quick == true ]] || begin_clang_builds
+    [[ $have_debug == false ]] || run_unit_tests debug
     if [[ $quick == true ]]; then
         report "$start"
         return
-    fi
-
-    # As shipped, with jemalloc; the other compiler's warnings and its unit tests.
-    begin_stage "clang"
-    if build_stage all clang clang; then run_unit_tests clang; fi
-
-    begin_stage "address and undefined-behaviour sanitizers"
-    if build_stage tests asan clang -Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false -Djemalloc=false; then
-        run_unit_tests asan
-    fi
-
-    begin_stage "thread sanitizer"
-    if build_stage tests tsan clang -Doptimization=1 -Db_sanitize=thread -Db_lundef=false -Djemalloc=false; then
-        run_unit_tests tsan
     fi
 
     begin_stage "clusters of real processes"
@@ -284,6 +303,15 @@ run_tests() {
     else
         fail_stage "there is nothing to test: the gcc build failed"
     fi
+
+    begin_stage "clang"
+    if await_build clang; then run_unit_tests clang; fi
+
+    begin_stage "address and undefined-behaviour sanitizers"
+    if await_build asan; then run_unit_tests asan; fi
+
+    begin_stage "thread sanitizer"
+    if await_build tsan; then run_unit_tests tsan; fi
     report "$start"
 }
 
@@ -291,8 +319,9 @@ command_help() {
     cat <<'TEXT'
 ./dev test [--quick] [--filter TEXT]
 
-Builds with gcc and clang, runs the unit tests, again under the address, undefined-behaviour and
-thread sanitizers, then the tests of real clusters. Ends with a line of JSON and a line of text.
+Builds with gcc, runs the unit tests, then the tests of real clusters, side by side. Meanwhile clang
+builds three times: the unit tests run again with it, under the address and undefined-behaviour
+sanitizers, and under the thread sanitizer. Ends with a line of JSON and a line of text.
 
     --quick          the gcc build and its unit tests only
     --filter TEXT    only tests whose name (suite/test, or file) contains TEXT
