@@ -31,11 +31,7 @@ threads_dep = dependency('threads')
 xxhash_dep = dependency('libxxhash')
 yaml_dep = dependency('yaml-0.1')
 json_dep = dependency('libcjson')
-criterion_dep = dependency('criterion', required: get_option('tests'))
 sanitized = get_option('b_sanitize') != 'none'
-if criterion_dep.found() and sanitized
-  criterion_dep = declare_dependency(dependencies: criterion_dep, sources: files('tests/sanitizers.c'))
-endif
 
 # One static library per folder; each declares exactly what it may depend on (docs/architecture.md).
 subdir('base')

@@ -1,13 +1,43 @@
+criterion_dep = dependency('criterion', required: get_option('tests'))
+if criterion_dep.found()
+  # Criterion's assertions are large macros, and most run once: optimising them takes longer than it
+  # saves. What tests spend their time in stands in the libraries below.
+  criterion_dep = declare_dependency(dependencies: criterion_dep,
+    compile_args: ['-O0', '-DTESTS_SANITIZED=@0@'.format(sanitized.to_int())],
+    sources: files('criterion_start.c') + (sanitized ? files('sanitizers.c') : []))
+endif
+
+# Simulations that several programs share, compiled once.
+raft_simulation_dep = declare_dependency(dependencies: raft_dep,
+  link_with: static_library('raft_simulation', 'raft/disk.c', 'raft/simulation.c',
+    'raft/simulation_faults.c', 'raft/simulation_node.c', 'raft/simulation_quiet.c',
+    'raft/simulation_rules.c', 'raft/simulation_steps.c', dependencies: [base_dep, raft_dep],
+    build_by_default: false))
+range_cluster_dep = declare_dependency(dependencies: range_dep,
+  link_with: static_library('range_cluster', 'range/cluster.c', 'range/cluster_accounts.c',
+    'range/cluster_clients.c', 'range/cluster_converge.c', 'range/cluster_durable.c',
+    dependencies: range_dep, build_by_default: false))
+
+# These start no thread, so the thread sanitizer has nothing to see; dev/dev_test.py checks that.
+without_threads = ['raft', 'txn', 'placement', 'placement_sim']
+left_out = get_option('b_sanitize') == 'thread' ? without_threads : []
+
 # One test program per folder: tests/<folder>/*.c, run by `meson test`. Programs that are not
 # Criterion's are in the suite 'program': --filter selects them by name, not their tests.
 if criterion_dep.found()
   foreach folder : ['base', 'storage', 'raft', 'txn', 'range', 'placement', 'rpc', 'cmd']
-    subdir(folder)
+    if folder not in left_out
+      subdir(folder)
+    endif
   endforeach
 endif
 
-subdir('bench')
-subdir('dev')
+# Scripts, which no sanitizer looks into.
+if not sanitized
+  subdir('bench')
+  subdir('dev')
+endif
+
 subdir('library')
 
 # A program that drives the Raft core with public data files; ./dev conformance is its front end.
@@ -23,7 +53,9 @@ subdir('sim')
 subdir('tour')
 
 # The planner against large virtual clusters; ./dev placement-sim is the front end.
-subdir('placement_sim')
+if 'placement_sim' not in left_out
+  subdir('placement_sim')
+endif
 
 # Hot paths whose instructions are counted; ./dev bench instructions is the front end.
 subdir('instructions')

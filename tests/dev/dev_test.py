@@ -3,6 +3,8 @@
 
 import json
 import os
+import re
+import signal
 import pathlib
 import subprocess
 import sys
@@ -14,6 +16,10 @@ BUILD = sys.argv.pop(1) if len(sys.argv) > 1 else None
 
 LOCKED = ("E: Could not get lock /var/lib/dpkg/lock-frontend. It is held by process 4711 (apt-get)\n"
           "E: Unable to acquire the dpkg frontend lock, is another process using it?")
+
+
+def meson_tests():
+    return json.loads(subprocess.check_output(["meson", "introspect", "--tests", BUILD]))
 
 
 class PackageManager(unittest.TestCase):
@@ -104,13 +110,68 @@ class Links(unittest.TestCase):
                          ["gone.md", "gone.svg", "other.md#comment", "#twice", "lost.md"])
 
 
+class SideBySide(unittest.TestCase):
+    """The scheduler of cluster tests, with scripts that note when they begin and end."""
+
+    def schedule(self, scripts, *options):
+        """Returns the exit code of each script, and what they have noted, in order."""
+        self.directory = directory = self.enterContext(tempfile.TemporaryDirectory())
+        for name, text in scripts.items():
+            with open(f"{directory}/{name}", "w", encoding="utf-8") as file:
+                file.write(f"#!/bin/bash\necho +{name} >>notes\n{text}\necho -{name} >>notes\n")
+            os.chmod(f"{directory}/{name}", 0o755)
+        done = subprocess.run([f"{ROOT}/tests/dev/side_by_side.py", "--logs", "logs", *options, *scripts],
+                              cwd=directory, capture_output=True, text=True, check=True)
+        rows = [line.split("\t") for line in done.stdout.splitlines()]
+        return {row[2]: int(row[0]) for row in rows}, self.read("notes").split()
+
+    def read(self, name):
+        with open(f"{self.directory}/{name}", encoding="utf-8") as file:
+            return file.read()
+
+    def test_two_run_at_once_with_logs_and_ports_of_their_own(self):
+        meet = "echo $TEST_PORTS; until grep -q +{} notes; do sleep 0.01; done"
+        codes, _ = self.schedule({"a": meet.format("b"), "b": meet.format("a")}, "--jobs=2", "--timeout-s=30")
+        self.assertEqual(codes, {"a": 0, "b": 0})
+        self.assertEqual([self.read("logs/a.log"), self.read("logs/b.log")], ["12000-20999\n", "21000-29999\n"])
+
+    def test_the_longest_begins_first(self):
+        _, notes = self.schedule({"a": "# Takes about 2 s.", "b": "", "c": "# Takes about 50 s."}, "--jobs=1")
+        self.assertEqual(notes, ["+c", "-c", "+b", "-b", "+a", "-a"])
+
+    def test_nothing_runs_beside_who_must_be_alone_and_no_load_beside_a_load(self):
+        alone, loads = "# Runs alone: it must.\nsleep 0.2", "# Loads the machine: it does.\nsleep 0.2"
+        _, notes = self.schedule({"a": alone, "b": alone, "c": loads, "d": loads}, "--jobs=4")
+        self.assertEqual(notes, ["+c", "-c", "+d", "-d", "+a", "-a", "+b", "-b"])
+
+    def test_every_end_is_reported_as_it_was(self):
+        codes, _ = self.schedule({"a": "exit 3", "b": "exit 77", "c": "kill -USR1 $$"}, "--jobs=2")
+        self.assertEqual(codes, {"a": 3, "b": 77, "c": -signal.SIGUSR1})
+        codes, _ = self.schedule({"a": "exec sleep 60"}, "--jobs=1", "--timeout-s=1")
+        self.assertEqual(codes, {"a": 124})
+
+
+class ThreadSanitizer(unittest.TestCase):
+    def test_what_it_leaves_out_starts_no_thread(self):
+        if not BUILD:
+            self.skipTest("the build directory is not given")
+        with open(f"{ROOT}/tests/meson.build", encoding="utf-8") as file:
+            folders = re.findall(r"\w+", re.search(r"^without_threads = (.*)", file.read(), re.M).group(1))
+        programs = [test["cmd"][0] for test in meson_tests()
+                    if os.path.basename(os.path.dirname(test["cmd"][0])) in folders]
+        self.assertGreater(len(programs), 0)
+        for program in programs:
+            imported = subprocess.check_output(["nm", "--dynamic", "--undefined-only", program], text=True)
+            self.assertNotRegex(imported, r" (pthread_create|thrd_create|rocksdb_|grpc_)",
+                                f"{program}: take its folder out of without_threads in tests/meson.build")
+
+
 class Filter(unittest.TestCase):
     def test_only_criterions_programs_get_a_filter(self):
         """`--filter` is an argument that any other program refuses: those are in the suite `program`."""
         if not BUILD:
             self.skipTest("the build directory is not given")
-        listed = json.loads(subprocess.run(["meson", "introspect", "--tests", BUILD], check=True,
-                                           capture_output=True, text=True).stdout)
+        listed = meson_tests()
         self.assertGreater(len(listed), 10)
         for test in listed:
             with open(test["cmd"][0], "rb") as file:

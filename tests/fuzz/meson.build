@@ -21,7 +21,7 @@ fuzz_targets = [
   ['range_descriptor', [range_dep]],
   ['range_entry', [range_dep]],
   ['range_membership', [range_dep]],
-  ['range_peer', [range_dep], files('../range/cluster.c', '../range/cluster_accounts.c', '../range/cluster_clients.c', '../range/cluster_converge.c', '../range/cluster_durable.c')],
+  ['range_peer', [range_cluster_dep]],
   ['range_record', [range_dep]],
   ['range_reply', [range_dep]],
   ['range_request', [range_dep]],

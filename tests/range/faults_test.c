@@ -9,6 +9,7 @@
 #include "range/raft_frame.h"
 #include "range/worker.h"
 #include "tests/range/cluster.h"
+#include "tests/seeds.h"
 
 #define SECOND 1000000u
 
@@ -527,25 +528,25 @@ static void run_chaos(uint64_t seed) {
     cluster_free(chaos.cluster);
 }
 
-static void run_seeds(uint64_t first, uint64_t last) {
-    for (uint64_t seed = first; seed <= last; seed++)
+static void run_seeds(uint64_t first, uint64_t count) {
+    for (uint64_t seed = first; seed < first + seeds_of(count); seed++)
         run_chaos(seed);
 }
 
 /* Random faults of every kind; at the end every add counts once and all replicas are equal. In
- * parts that run side by side: the thread sanitizer takes ten times as long. */
+ * parts that run side by side. */
 Test(range_faults, every_seed_ends_with_equal_replicas_and_exact_sums) {
     run_seeds(1, 50);
 }
 
 Test(range_faults, every_seed_ends_with_equal_replicas_and_exact_sums_2) {
-    run_seeds(51, 100);
+    run_seeds(51, 50);
 }
 
 Test(range_faults, every_seed_ends_with_equal_replicas_and_exact_sums_3) {
-    run_seeds(101, 150);
+    run_seeds(101, 50);
 }
 
 Test(range_faults, every_seed_ends_with_equal_replicas_and_exact_sums_4) {
-    run_seeds(151, 200);
+    run_seeds(151, 50);
 }

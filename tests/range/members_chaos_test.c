@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "range/limits.h"
 #include "tests/range/cluster.h"
+#include "tests/seeds.h"
 
 #define SECOND 1000000u
 #define NODES 5u
@@ -172,7 +173,7 @@ static void run(uint64_t seed) {
 Test(range_members_chaos, replicas_come_and_go_under_faults) {
     const char *from = getenv("FLOTILLA_CHAOS_SEED"), *count = getenv("FLOTILLA_CHAOS_SEEDS");
     uint64_t first = from ? strtoull(from, NULL, 10) : 1;
-    uint64_t seeds = count ? strtoull(count, NULL, 10) : 30;
+    uint64_t seeds = count ? strtoull(count, NULL, 10) : seeds_of(30);
     for (uint64_t seed = first; seed < first + seeds; seed++)
         run(seed);
 }

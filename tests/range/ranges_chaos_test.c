@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "range/limits.h"
 #include "tests/range/cluster.h"
+#include "tests/seeds.h"
 
 #define SECOND 1000000u
 #define KEYS 12u
@@ -214,7 +215,7 @@ static void run(uint64_t seed) {
 Test(range_ranges_chaos, ranges_are_cut_and_joined_under_faults) {
     const char *from = getenv("FLOTILLA_CHAOS_SEED"), *count = getenv("FLOTILLA_CHAOS_SEEDS");
     uint64_t first = from ? strtoull(from, NULL, 10) : 1;
-    uint64_t seeds = count ? strtoull(count, NULL, 10) : 20;
+    uint64_t seeds = count ? strtoull(count, NULL, 10) : seeds_of(20);
     for (uint64_t seed = first; seed < first + seeds; seed++)
         run(seed);
 }

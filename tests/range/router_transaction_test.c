@@ -4,6 +4,7 @@
 
 #include "range/router/metrics.h"
 #include "tests/range/router_fake.h"
+#include "tests/seeds.h"
 
 /* Moves `amount` from one account to another one; accounts hold 0 to 100. */
 struct transfer {
@@ -437,7 +438,7 @@ static int64_t sum_of(const char *rows) {
 /* Money is neither made nor lost, whatever happens to messages, ranges and routers. */
 Test(router_transaction, chaos_keeps_the_sum) {
     uint32_t done = 0;
-    for (uint64_t seed = 1; seed <= 60; seed++) {
+    for (uint64_t seed = 1; seed <= seeds_of(60); seed++) {
         struct bank *bank = calloc(1, sizeof(*bank));
         struct fake *fake = &bank->fake;
         fake_start_warm(fake, 1);
@@ -473,7 +474,7 @@ Test(router_transaction, chaos_keeps_the_sum) {
         fake_done(fake);
         free(bank);
     }
-    cr_assert_gt(done, 300, "only %u", done);
+    cr_assert_gt(done, 5 * seeds_of(60), "only %u", done);
 }
 
 /* Who has lost a race hears of the conflict, which is worth a retry, whichever range is quicker. */

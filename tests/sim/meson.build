@@ -13,16 +13,17 @@ sim_sources += files('transactions.c', '../../bench/append.c', '../../bench/hist
 sim_sources += files('crash_points.c', 'orphans.c', 'programs.c', 'rules_locks.c', 'serial.c', 'workloads.c')
 # Neither gRPC nor RocksDB: if this does not link, the layering is broken.
 sim_deps = [base_dep, storage_dep, raft_dep, txn_dep, range_dep, placement_dep]
+sim_lib = static_library('sim', sim_sources, dependencies: sim_deps, implicit_include_directories: false)
 
-flotilla_sim = executable('flotilla_sim', sim_sources + files('main.c'), dependencies: sim_deps,
+flotilla_sim = executable('flotilla_sim', 'main.c', link_whole: sim_lib, dependencies: sim_deps,
   implicit_include_directories: false, include_directories: root_inc)
 
 # A quick look in every test run; many more seeds by hand: ./dev sim.
-test('simulated_clusters', flotilla_sim, timeout: 300, suite: 'program',
+test('simulated_clusters', flotilla_sim, timeout: 300, suite: 'program', priority: 3,
   args: ['--scenario', 'all', '--seconds', '6', '--jobs', '1', '--seeds', sanitized ? '24' : '200'])
 
 if criterion_dep.found()
-  test('sim', executable('test_sim', sim_sources + files('history_test.c', 'linearizability_test.c', 'serial_test.c', 'sim_test.c'),
-    dependencies: [criterion_dep] + sim_deps, implicit_include_directories: false,
+  test('sim', executable('test_sim', files('history_test.c', 'linearizability_test.c', 'serial_test.c', 'sim_test.c'),
+    link_whole: sim_lib, dependencies: [criterion_dep] + sim_deps, implicit_include_directories: false,
     include_directories: root_inc), timeout: 300)
 endif
