@@ -59,8 +59,8 @@ Test(trace_file, stages_are_spans_at_their_times) {
     otlp_append_trace(&line, &resource, &trace, &ids);
     buf_append_byte(&line, 0);
     const char *const wanted[] = {
-        "\"slow_write\",\"kind\":2,\"startTimeUnixNano\":\"1000000\",\"endTimeUnixNano\":"
-        "\"1030000\"",
+        ("\"slow_write\",\"kind\":2,\"startTimeUnixNano\":\"1000000\",\"endTimeUnixNano\":"
+         "\"1030000\""),
         "\"quorum\",\"kind\":1,\"startTimeUnixNano\":\"1010000\",\"endTimeUnixNano\":\"1030000\"",
         "\"fsync\",\"kind\":1,\"startTimeUnixNano\":\"1010000\",\"endTimeUnixNano\":\"1015000\"",
         "{\"key\":\"range\",\"value\":{\"intValue\":\"17\"}}],\"status\":{\"code\":2}",
