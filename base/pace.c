@@ -37,11 +37,22 @@ static void end_sample(struct pace *pace, uint64_t now_us) {
     begin_sample(pace, now_us);
 }
 
+/* The server does at least the last request in a while. Without that, a rate so low that it admits
+ * one request at a time would never be measured again. (Not all that was done: a worker's time
+ * stands still while it applies a batch.) */
+static void end_short_sample(struct pace *pace, uint64_t work) {
+    uint64_t rate = (uint64_t)((double)work * 1e6 / PACE_SAMPLE_US);
+    if (pace->rate_per_s > 0 && rate > pace->rate_per_s) pace->rate_per_s = rate;
+}
+
 void pace_serve(struct pace *pace, uint64_t work, uint64_t now_us) {
     pace_withdraw(pace, work);
     pace->done += work;
     pace->served++;
-    if (now_us >= pace->since_us + PACE_SAMPLE_US) end_sample(pace, now_us);
+    if (now_us >= pace->since_us + PACE_SAMPLE_US)
+        end_sample(pace, now_us);
+    else if (pace->queued == 0)
+        end_short_sample(pace, work);
 }
 
 uint64_t pace_wait_us(const struct pace *pace, uint64_t now_us) {

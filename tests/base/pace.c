@@ -42,7 +42,21 @@ Test(base_pace, an_idle_server_is_not_slow) {
     cr_assert_eq(pace_wait_us(&pace, now_us), 0);
 }
 
-/* ... nor does a known rate fall for it. */
+/* Protects the recovery from a stall, after which requests are admitted one at a time. */
+Test(base_pace, one_quick_request_lifts_a_rate_from_a_stall) {
+    struct pace pace = {0};
+    for (int i = 0; i < 2; i++)
+        pace_enter(&pace, 100, SECOND);
+    pace_serve(&pace, 100, 2 * SECOND);
+    pace_serve(&pace, 100, 6 * SECOND);
+    pace_enter(&pace, 100, 7 * SECOND);
+    cr_assert_eq(pace_wait_us(&pace, 7 * SECOND), 4 * SECOND);
+    pace_serve(&pace, 100, 7 * SECOND + 1000);
+    pace_enter(&pace, 100, 8 * SECOND);
+    cr_assert_eq(pace_wait_us(&pace, 8 * SECOND), PACE_SAMPLE_US);
+}
+
+/* A known rate does not fall while the server is idle. */
 Test(base_pace, a_rate_does_not_fall_for_want_of_work) {
     struct pace pace = {0};
     uint64_t now_us = serve_steadily(&pace, SECOND, 100000, 1000, SECOND);
