@@ -175,7 +175,19 @@ bool sim_rules_placed_at_rest(struct sim *sim) {
 
 struct share {
     uint32_t replicas, leaders;
+    bool can_hand_over; /* it leads a range that another node may lead */
 };
+
+static bool may_lead(const struct sim *sim, uint32_t node) {
+    return sim->rules->placed.faults[node] <= FAULTS_MAX;
+}
+
+static bool has_successor(struct sim *sim, uint64_t range_id, uint32_t leader) {
+    for (uint32_t i = 0; i < sim->config.nodes; i++)
+        if (i != leader && may_lead(sim, i) && sim_replica_on(&sim->nodes[i], range_id))
+            return true;
+    return false;
+}
 
 static void check_even(struct sim *sim, const char *what, const struct sim_node *a, uint32_t has_a,
                        const struct sim_node *b, uint32_t has_b) {
@@ -193,17 +205,17 @@ void sim_rules_spread(struct sim *sim) {
             if (!replica) continue;
             shares[i].replicas++;
             shares[i].leaders += replica->leads;
+            shares[i].can_hand_over |= replica->leads && has_successor(sim, range_id, i);
         }
     }
     for (uint32_t i = 0; i < sim->config.nodes; i++) {
         for (uint32_t j = 0; j < sim->config.nodes; j++) {
             const struct sim_node *a = &sim->nodes[i], *b = &sim->nodes[j];
             if (a->fate != SIM_LIVES || b->fate != SIM_LIVES) continue;
-            bool both_lead = sim->rules->placed.faults[i] <= FAULTS_MAX &&
-                             sim->rules->placed.faults[j] <= FAULTS_MAX;
             if (!sim->config.zones || sim_zone(a) == sim_zone(b))
                 check_even(sim, "replicas", a, shares[i].replicas, b, shares[j].replicas);
-            if (both_lead) check_even(sim, "leaders", a, shares[i].leaders, b, shares[j].leaders);
+            if (may_lead(sim, i) && may_lead(sim, j) && shares[i].can_hand_over)
+                check_even(sim, "leaders", a, shares[i].leaders, b, shares[j].leaders);
         }
     }
 }
