@@ -7,7 +7,7 @@ packages_build="gcc libc6-dev libstdc++-12-dev meson ninja-build pkg-config libg
     protobuf-c-compiler protobuf-compiler libcriterion-dev libjemalloc-dev libyaml-dev libxxhash-dev
     libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev"
 packages_test="git clang lld libclang-rt-14-dev llvm-14 valgrind python3 python3-grpcio python3-protobuf
-    protobuf-compiler-grpc iproute2 spin prometheus zsh fish mandoc man-db chromium chromium-driver"
+    protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver"
 packages_model="spin gcc libc6-dev python3"
 packages_libraries="g++ cmake dpkg-dev liblz4-dev libprotobuf-dev libprotoc-dev"
 packages_compare="etcd-server etcd-client gnuplot-nox python3"
@@ -103,6 +103,18 @@ need() { # a list of package names
     package_manager update -q || die "apt-get update failed; is the network there?"
     package_manager install -y -q --no-install-recommends "${missing[@]}" ||
         die "apt-get install failed; see above"
+}
+
+# Puts one program of a package on the PATH without installing that, which would start its server.
+need_program_of() { # package, program
+    local directory=$root/build/tools/$1
+    PATH=$PATH:$directory/usr/bin
+    if command -v "$2" >/dev/null || ! command -v apt-get >/dev/null; then return; fi
+    say "Unpacking $2 of the package $1 into build/tools/"
+    mkdir -p "$directory"
+    package_manager update -q || die "apt-get update failed; is the network there?"
+    (cd "$directory" && apt-get download -q "$1" >&2 && dpkg-deb --extract "$1"_*.deb . && rm "$1"_*.deb) ||
+        die "the package $1 cannot be had; see above"
 }
 
 # ---- building ----------------------------------------------------------------------------------

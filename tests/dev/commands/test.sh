@@ -332,5 +332,6 @@ TEXT
 
 command_run() {
     need "$packages_build $packages_test"
+    need_program_of prometheus promtool
     run_tests "$@"
 }
