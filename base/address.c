@@ -30,6 +30,8 @@ const char *address_parse(struct slice text, enum address_use use, struct addres
     const uint8_t *colon = text.len ? memrchr(text.data, ':', text.len) : NULL;
     if (!colon) return no_address;
     if (text.len > ADDRESS_BYTES_MAX) return "is longer than an address can be (256 bytes)";
+    if (memmem(text.data, text.len, "://", 3))
+        return "is a URL; write only HOST:PORT, such as 127.0.0.1:7001";
     struct slice host = slice_make(text.data, (size_t)(colon - text.data));
     struct slice digits = slice_make(colon + 1, text.len - host.len - 1);
     bool bracketed = host.len >= 2 && host.data[0] == '[' && host.data[host.len - 1] == ']';

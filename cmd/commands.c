@@ -143,6 +143,13 @@ static bool asks_for_help(int argument_count, char **arguments) {
     return false;
 }
 
+static int refuse_command(const char *name) {
+    fprintf(stderr, "flotilla: there is no command '%s'; %s\n", name,
+            name[0] == '-' ? "options come after the command: flotilla COMMAND --option VALUE"
+                           : "`flotilla help` lists them");
+    return CMD_USAGE;
+}
+
 static int refuse_part(const struct command *group, const char *name) {
     struct buf path = {0};
     commands_append_path(&path, group);
@@ -183,9 +190,6 @@ int commands_run(int argument_count, char **arguments) {
     if (is_help(name)) name = "help";
     if (strcmp(name, "--version") == 0 || strcmp(name, "-v") == 0) name = "version";
     const struct command *command = find(commands, name);
-    if (!command) {
-        fprintf(stderr, "flotilla: there is no command '%s'; `flotilla help` lists them\n", name);
-        return CMD_USAGE;
-    }
+    if (!command) return refuse_command(name);
     return run(command, argument_count - 1, arguments + 1);
 }

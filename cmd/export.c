@@ -75,6 +75,13 @@ static void say_how_to_go_on(const struct export_run *run) {
     buf_done(&text);
 }
 
+/* `flotilla export FILE` is an easy mistake, and would pass for the export of an empty span. */
+static void explain_empty_span(const struct export_run *run) {
+    const struct span *span = &run->span;
+    if (run->progress.rows == 0 && span->start.len > 0 && span->end.len == 0)
+        common_complain_text("export", "no keys from START on; for a file: flotilla export >FILE");
+}
+
 static int export_span(struct export_run *run, uint64_t at) {
     struct router_request request = {.op = ROUTER_SCAN,
                                      .at = at > 0 ? at : RANGE_AT_NOW,
@@ -86,6 +93,7 @@ static int export_span(struct export_run *run, uint64_t at) {
     if (exit_code != CMD_OK || run->cut_off) return exit_code; /* kv_main tells of the output */
     progress_finish(&run->progress);
     fprintf(stderr, "as of version %" PRIu64 "\n", run->as_of);
+    explain_empty_span(run);
     return CMD_OK;
 }
 

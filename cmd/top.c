@@ -101,12 +101,11 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice js
     }
     if (status->code == RPC_OK || status->code == RPC_UNIMPLEMENTED)
         why = SLICE_LITERAL("it has no console that this program can read; compare the versions");
-    const char *hint = rpc_client_tls_hint(why);
+    bool hinted = rpc_client_tls_hint(why) != NULL; /* the client has put that into the text */
     bool away = status->code == RPC_UNAVAILABLE || status->code == RPC_DEADLINE_EXCEEDED;
-    if (!hint && away) hint = "does it run? check --placement";
-    buf_printf(&top->error, "placement at %s: %.*s%s%s",
+    buf_printf(&top->error, "placement at %s: %.*s%s",
                rpc_client_address(top->members[top->member]), (int)why.len, (const char *)why.data,
-               hint ? "; " : "", hint ? hint : "");
+               away && !hinted ? "; does it run? check --placement" : "");
 }
 
 static void draw(const struct top *top);

@@ -114,6 +114,10 @@ class CommandLine(unittest.TestCase):
                 self.complains([role, "--data-dir", directory], directory + "/node1", "of its own")
                 self.complains([role, "--data-dir", directory + "/node1/x"], directory + "/node1", "of its own")
 
+    def test_habits_from_etcdctl(self):
+        self.complains(["--router", "h:1", "get", "k"], "options come after the command")
+        self.complains(["get", "k", "--router", "http://h:1"], "is a URL", "HOST:PORT")
+
     def test_unreadable_addresses(self):
         with tempfile.TemporaryDirectory() as directory:
             self.complains(["node", "--data-dir", directory, "--listen", "nonsense"], "nonsense")

@@ -60,6 +60,12 @@ class ExportAndImport(unittest.TestCase):
             self.assertRegex(other.run("import", path)[2], r"imported 269 rows")
             self.assertTrue(other.run("export")[1] == exported)
 
+    def test_a_file_name_in_the_place_of_start_is_explained(self):
+        code, exported, err = self.dev.run("export", "~rows.jsonl")
+        self.assertEqual((code, exported), (OK, b""))
+        self.assertIn("flotilla export >FILE", err)
+        self.assertNotIn(">FILE", self.dev.run("export", "--prefix", "nothing/")[2])
+
     def test_an_export_is_one_cut(self):
         """Its first page fills the pipe, so the write comes between the pages."""
         self.good("import", stdin=lines("cut/", 1500, "old" * 50))
