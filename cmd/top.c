@@ -66,6 +66,7 @@ struct top {
     bool ending;
 
     /* The call under way. */
+    const struct rpc_client *asked; /* it ends the call before it is freed; others may be gone */
     bool answered;
     cJSON *answer;
     struct buf error; /* why the last one failed; empty: it did not */
@@ -103,9 +104,8 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice js
         why = SLICE_LITERAL("it has no console that this program can read; compare the versions");
     bool hinted = rpc_client_tls_hint(why) != NULL; /* the client has put that into the text */
     bool away = status->code == RPC_UNAVAILABLE || status->code == RPC_DEADLINE_EXCEEDED;
-    buf_printf(&top->error, "placement at %s: %.*s%s",
-               rpc_client_address(top->members[top->member]), (int)why.len, (const char *)why.data,
-               away && !hinted ? "; does it run? check --placement" : "");
+    buf_printf(&top->error, "placement at %s: %.*s%s", rpc_client_address(top->asked), (int)why.len,
+               (const char *)why.data, away && !hinted ? "; does it run? check --placement" : "");
 }
 
 static void draw(const struct top *top);
@@ -124,6 +124,7 @@ static bool ask(struct top *top, const struct rpc_console_query *query, const ch
                 cJSON *figures) {
     if (top->ending) return false;
     top->answered = false;
+    top->asked = top->members[top->member];
     rpc_console_ask(top->members[top->member], query, top->options.timeout_ms * 1000, answered,
                     top);
     while (!top->answered && !top->ending)
