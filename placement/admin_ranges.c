@@ -12,6 +12,8 @@
 
 #define PAGE_RANGES_MAX 500u
 #define PAGE_KEY_BYTES_MAX (64u << 10)
+/* Of a range and a node: whether replicas need share a place is found by trying every node. */
+#define ISOLATION_PAIRS_MAX 1000000u
 
 /* The worst comes last. */
 enum problem {
@@ -94,7 +96,8 @@ uint32_t placement_count_isolated_by(const struct placement_driver *driver, uint
     return count;
 }
 
-static enum problem problem_of(const struct plan_view *view, const struct plan_range *range) {
+static enum problem problem_of(const struct plan_view *view, const struct plan_range *range,
+                               bool minds_isolation) {
     const struct plan_rule *rule = &view->rules[range->rule];
     uint32_t voters = 0, live = 0;
     bool misplaced = false, crowded = false;
@@ -105,7 +108,7 @@ static enum problem problem_of(const struct plan_view *view, const struct plan_r
         const struct plan_node *node = &view->nodes[replica->node];
         live += node->alive && !node->unfit;
         misplaced = misplaced || !plan_rule_allows(view, range, replica->node, replica->node);
-        crowded = crowded || has_better_place(view, range, replica);
+        crowded = crowded || (minds_isolation && has_better_place(view, range, replica));
     }
     if (2 * live <= voters) return PROBLEM_NO_QUORUM;
     if (range->leader == PLAN_NOWHERE) return PROBLEM_NO_LEADER;
@@ -143,7 +146,7 @@ static void add_descriptor(cJSON *object, const struct placement_descriptor *des
 
 static void add_figures(cJSON *object, const struct plan_view *view, const struct plan_range *row) {
     bool led = row->leader != PLAN_NOWHERE;
-    enum problem problem = problem_of(view, row);
+    enum problem problem = problem_of(view, row, true);
     json_add_u64(object, "leader_node", led ? view->nodes[row->leader].node_id : 0);
     placement_add_known(object, "bytes", led ? row->bytes : UINT64_MAX);
     placement_add_known(object, "log_bytes", led ? row->log_bytes : UINT64_MAX);
@@ -177,8 +180,9 @@ struct plan_range placement_range_row(const struct placement_driver *driver,
     return row;
 }
 
-uint32_t placement_range_severity(const struct plan_view *view, const struct plan_range *row) {
-    return problem_of(view, row);
+uint32_t placement_range_severity(const struct plan_view *view, const struct plan_range *row,
+                                  uint32_t row_count) {
+    return problem_of(view, row, (uint64_t)row_count * view->node_count <= ISOLATION_PAIRS_MAX);
 }
 
 void placement_add_range(const struct placement_driver *driver,

@@ -15,8 +15,10 @@ struct plan_range placement_range_row(const struct placement_driver *driver,
 void placement_add_range(const struct placement_driver *driver,
                          const struct placement_survey *survey,
                          const struct placement_descriptor *descriptor, cJSON *list);
-/* 0: the range has no problem. The worse, the higher. */
-uint32_t placement_range_severity(const struct plan_view *view, const struct plan_range *row);
+/* 0: the range has no problem. The worse, the higher. `row_count`: how many the caller judges in
+ * one go. With very many on many nodes, replicas that share a place count as no problem. */
+uint32_t placement_range_severity(const struct plan_view *view, const struct plan_range *row,
+                                  uint32_t row_count);
 
 /* One page, from the range that has the key `start` on. */
 void placement_answer_ranges(struct placement_driver *driver, struct slice start,

@@ -1,5 +1,6 @@
 /* Reports: the range map for routers, the status for the operator. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "placement/alarms.h"
 #include "placement/driver.h"
@@ -104,18 +105,33 @@ static void count_replica(struct placement_node_status *node,
     if (behind > node->behind_entries) node->behind_entries = behind;
 }
 
+static int compare_node_id(const void *id, const void *node) {
+    uint64_t wanted = *(const uint64_t *)id;
+    uint64_t found = ((const struct placement_node_status *)node)->node_id;
+    return (wanted > found) - (wanted < found);
+}
+
+/* `nodes` ascend by id. NULL: it is gone, or none. */
+static struct placement_node_status *find_node(struct placement_node_status *nodes,
+                                               uint32_t node_count, uint64_t node_id) {
+    if (node_count == 0) return NULL;
+    return bsearch(&node_id, nodes, node_count, sizeof(nodes[0]), compare_node_id);
+}
+
 static void count_replicas(struct placement_node_status *nodes, uint32_t node_count,
                            const struct placement_view *view,
                            const struct placement_range_entry *entry) {
     const struct placement_view_range *range =
         placement_view_range(view, entry->descriptor->range_id);
-    for (uint32_t i = 0; i < node_count; i++) {
-        if (entry->leader_node == nodes[i].node_id) {
-            nodes[i].writes_per_s += range->writes_per_s;
-            nodes[i].reads_per_s += range->reads_per_s;
-        }
-        if (placement_descriptor_on_node(entry->descriptor, nodes[i].node_id))
-            count_replica(&nodes[i], entry);
+    struct placement_node_status *leader = find_node(nodes, node_count, entry->leader_node);
+    if (leader) {
+        leader->writes_per_s += range->writes_per_s;
+        leader->reads_per_s += range->reads_per_s;
+    }
+    for (uint32_t i = 0; i < entry->descriptor->replica_count; i++) {
+        struct placement_node_status *node =
+            find_node(nodes, node_count, entry->descriptor->replicas[i].node_id);
+        if (node) count_replica(node, entry);
     }
 }
 

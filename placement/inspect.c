@@ -8,8 +8,8 @@
 #include "placement/admin_ranges.h"
 #include "placement/driver.h"
 
-/* Of the keys that bound a segment: the map is no place to read long ones. */
-#define SEGMENT_KEY_BYTES_MAX 128u
+/* What the map shows of a key, and what a search reads of it: users choose how long keys are. */
+#define KEY_HEAD_BYTES 128u
 
 struct match {
     uint64_t rank; /* the lowest comes first */
@@ -21,10 +21,14 @@ static const struct placement_descriptor *descriptor_at(const struct placement_d
     return &driver->view.spans.pieces[at]->descriptor;
 }
 
+static struct slice shortened(const struct buf *key) {
+    return slice_make(key->data, key->len < KEY_HEAD_BYTES ? key->len : KEY_HEAD_BYTES);
+}
+
 /* ---- searching ---- */
 
-static bool contains(const struct buf *key, struct slice text) {
-    return key->len >= text.len && memmem(key->data, key->len, text.data, text.len);
+static bool contains(struct slice key, struct slice text) {
+    return key.len >= text.len && memmem(key.data, key.len, text.data, text.len);
 }
 
 /* 0: the text is no id. */
@@ -42,7 +46,6 @@ static uint64_t id_in(struct slice text) {
 static uint64_t weight_of(const struct plan_view *view, const struct plan_range *row,
                           enum placement_range_order order) {
     if (order == PLACEMENT_BY_ID) return row->range_id;
-    if (order == PLACEMENT_BY_PROBLEM) return placement_range_severity(view, row);
     if (row->leader == PLAN_NOWHERE) return 0;
     if (order == PLACEMENT_BY_LEADER) return view->nodes[row->leader].node_id;
     if (order == PLACEMENT_BY_SIZE) return row->bytes;
@@ -55,7 +58,9 @@ static uint64_t rank_of(struct placement_driver *driver, const struct placement_
     uint64_t weight = at;
     if (search->order != PLACEMENT_BY_KEY) {
         struct plan_range row = placement_range_row(driver, survey, descriptor_at(driver, at));
-        weight = weight_of(&survey->view, &row, search->order);
+        weight = search->order == PLACEMENT_BY_PROBLEM
+                     ? placement_range_severity(&survey->view, &row, driver->view.spans.count)
+                     : weight_of(&survey->view, &row, search->order);
     }
     return search->descending ? UINT64_MAX - weight : weight;
 }
@@ -75,7 +80,7 @@ static uint32_t find(struct placement_driver *driver, const struct placement_sur
         const struct placement_descriptor *descriptor = descriptor_at(driver, at);
         if (search->node_id && !placement_descriptor_on_node(descriptor, search->node_id)) continue;
         if (search->text.len == 0 || at == holder || descriptor->range_id == id ||
-            contains(&descriptor->start, search->text))
+            contains(shortened(&descriptor->start), search->text))
             ret_matches[count++] = (struct match){rank_of(driver, survey, search, at), at};
     }
     qsort(ret_matches, count, sizeof(ret_matches[0]), compare_matches);
@@ -124,11 +129,6 @@ static void measure(struct placement_driver *driver, struct segment *segment) {
             segment->largest_bytes = range->data_bytes;
         }
     }
-}
-
-static struct slice shortened(const struct buf *key) {
-    return slice_make(key->data,
-                      key->len < SEGMENT_KEY_BYTES_MAX ? key->len : SEGMENT_KEY_BYTES_MAX);
 }
 
 static void add_segment(const struct placement_driver *driver, const struct segment *segment,

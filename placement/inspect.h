@@ -32,8 +32,8 @@ enum placement_range_order {
 };
 
 struct placement_range_search {
-    /* Ranges that have this key, that have it within their start key, or whose id it is in decimal.
-     * Empty: all. */
+    /* Ranges that have this key, that have it within the first 128 bytes of their start key, or
+     * whose id it is in decimal. Empty: all. */
     struct slice text;
     uint64_t node_id; /* that has a replica; 0: any */
     enum placement_range_order order;

@@ -1,4 +1,7 @@
 /* What the console reads of placement: events, and ranges by search. */
+#include <stdio.h>
+
+#include "placement/admin_ranges.h"
 #include "placement/inspect.h"
 #include "tests/placement/calls.h"
 
@@ -54,6 +57,12 @@ Test(placement_inspect, splits_and_merges_are_told_once_and_not_while_the_map_is
                          "range 8 was merged into range 1;range 8 was split off range 1 at f;");
 }
 
+Test(placement_inspect, the_key_of_a_split_is_escaped) {
+    driver->planning.survey.settled = true;
+    tell(7, "x\033[2J\xff", "", 2);
+    expect_newest_events(1, "text", "range 7 was split off range 2 at x\\x1b[2J\\xff;");
+}
+
 Test(placement_inspect, the_ring_keeps_the_newest_events) {
     for (uint64_t i = 1; i <= 3 * PLACEMENT_EVENTS_MAX; i++)
         placement_event_leader(driver, i);
@@ -85,4 +94,32 @@ Test(placement_inspect, ranges_are_searched_sorted_and_paged) {
     cJSON *object = json_object();
     placement_inspect_keyspace(driver, 3, object);
     expect_listed(object, "segments", "end", "m;;");
+}
+
+/* Else one search reads 4 KiB of each of 100,000 ranges, on the thread that gives out timestamps.
+ */
+Test(placement_inspect, a_search_reads_only_the_head_of_a_long_key) {
+    char start[200];
+    (void)snprintf(start, sizeof(start), "x%0124dheadtail", 0);
+    tell(9, start, "", 2);
+    expect_found((struct placement_range_search){.text = TEXT("hea")}, "1;9;");
+    expect_found((struct placement_range_search){.text = TEXT("head")}, "1;");
+    expect_found((struct placement_range_search){.text = slice_from_text(start)}, "9;");
+}
+
+/* The replicas are all in one zone, and a fourth node is in another. */
+Test(placement_inspect, sorting_very_many_ranges_does_not_try_every_node_for_each) {
+    struct plan_node nodes[4];
+    for (uint32_t i = 0; i < 4; i++)
+        nodes[i] = (struct plan_node){.node_id = i + 1, .alive = true, .places = {1 + i / 3}};
+    struct plan_rule rule = {.replicas = 3, .spread_over = 1};
+    const struct plan_view view = {.nodes = nodes, .node_count = 4, .rules = &rule};
+    struct placement_survey survey = placement_ranges_survey(driver);
+    tell(9, "x", "", 2);
+    const struct placement_spans *spans = &driver->view.spans;
+    struct plan_range row =
+        placement_range_row(driver, &survey, &spans->pieces[spans->count - 1]->descriptor);
+    cr_assert_gt(placement_range_severity(&view, &row, 1000), 0);
+    cr_assert_eq(placement_range_severity(&view, &row, 1000000), 0);
+    placement_survey_done(&survey);
 }
