@@ -183,9 +183,11 @@ export default {
     const plot = { map, layout: layOut(map) };
     const workload = kind === "writes" ? "hot-issuer" : "get";
     if (map.rows.length === 0) {
+      const untold = map.columns.length === 0 || map.columns.some((c) => c.nodes_missing > 0);
       return [toolbar(plot, kind, parameters), h("section.card",
         empty(`No ${kind} were seen in this period`,
-          `They show here within seconds. Try \`flotilla bench ${workload}\`.`))];
+          untold ? "There may have been some: not every node has told of this time."
+            : `They show here within seconds. Try \`flotilla bench ${workload}\`.`))];
     }
     return [
       toolbar(plot, kind, parameters),

@@ -78,6 +78,8 @@ const charts = (load) => [
     card("Operations per second", legend(RATES), lineChart(load, RATES, format.rate)),
     card("Time of a write at its leader", legend(LATENCIES),
       lineChart(load, LATENCIES, format.micros))),
+  load.columns.some((column) => column.nodes_missing > 0) &&
+    h("p.footnote", "At times some nodes told nothing. Their load is not in these lines."),
 ];
 
 function memberState({ alive }) {

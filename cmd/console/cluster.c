@@ -22,10 +22,18 @@ void console_status_done(struct console_status *status) {
     *status = (struct console_status){0};
 }
 
+static void add_rate(cJSON *object, const char *name, const struct console_column *column,
+                     enum range_operation kind) {
+    if (column->told_ms == 0)
+        json_add_null(object, name);
+    else
+        json_add_decimal(object, name, 1000 * column->operations[kind] / (double)column->told_ms,
+                         1);
+}
+
 void console_add_load(const struct console_column *column, cJSON *object) {
-    double seconds = (double)(column->end_ms - column->begin_ms) / 1000;
-    json_add_decimal(object, "writes_per_s", column->operations[RANGE_WRITES] / seconds, 1);
-    json_add_decimal(object, "reads_per_s", column->operations[RANGE_READS] / seconds, 1);
+    add_rate(object, "writes_per_s", column, RANGE_WRITES);
+    add_rate(object, "reads_per_s", column, RANGE_READS);
     placement_add_known(object, "write_p50_us",
                         console_latency_quantile(column->write_latency, 0.5));
     placement_add_known(object, "write_p99_us",
@@ -72,6 +80,7 @@ static void complete_node(const struct console_node *node, uint64_t now_us, cJSO
 static void complete_nodes(const struct console_collector *collector, uint64_t now_us,
                            cJSON *status) {
     bool insecure = atomic_load(&metric_rpc_insecure.value) != 0;
+    bool any_size = false;
     uint64_t count = 0, alive = 0, data_bytes = 0;
     cJSON *node;
     cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
@@ -79,12 +88,13 @@ static void complete_nodes(const struct console_collector *collector, uint64_t n
         insecure = insecure || cJSON_IsTrue(admin_item(admin_item(node, "activity"), "insecure"));
         count++;
         alive += cJSON_IsTrue(admin_item(node, "alive")) != 0;
+        any_size = any_size || admin_item(node, "data_bytes");
         data_bytes += admin_number(node, "data_bytes");
     }
     json_add_bool(status, "insecure", insecure);
     json_add_u64(status, "node_count", count);
     json_add_u64(status, "nodes_alive", alive);
-    json_add_u64(status, "data_bytes", data_bytes);
+    placement_add_known(status, "data_bytes", any_size ? data_bytes : UINT64_MAX);
 }
 
 static void add_members(struct placement_driver *driver, uint64_t now_us, cJSON *status) {
@@ -130,7 +140,8 @@ static cJSON *placement_status_json(struct placement_driver *driver, uint64_t no
 void console_status_renew(struct console_status *status, const struct console_collector *collector,
                           uint64_t now_us) {
     struct buf lines = {0};
-    if (now_us < status->until_us) return;
+    bool leads = placement_driver_is_current(collector->driver, now_us);
+    if (now_us < status->until_us && leads == status->made_leading) return;
     uint64_t before_us = process_thread_us();
     if (now_us > status->until_us + WATCH_PAUSE_US_MAX) console_status_done(status);
     cJSON_Delete(status->json);
@@ -140,6 +151,7 @@ void console_status_renew(struct console_status *status, const struct console_co
     add_newest_load(&collector->history, now_us, status->json);
     admin_judge_health(status->json, now_us / 1000, &status->last, &lines);
     uint64_t serves_us = SERVES_TIMES * (process_thread_us() - before_us);
+    status->made_leading = leads;
     status->made_us = now_us;
     status->until_us = now_us + (serves_us > SERVES_US_MIN ? serves_us : SERVES_US_MIN);
     buf_done(&lines);

@@ -11,11 +11,12 @@
 struct console_status {
     cJSON *json; /* owned */
     uint64_t made_us, until_us;
+    bool made_leading;
     struct admin_last_look last;
 };
 
 void console_status_done(struct console_status *status);
-/* Makes a new one unless the last still serves. */
+/* Makes a new one unless the last still serves. None serves beyond a gain or loss of the lead. */
 void console_status_renew(struct console_status *status, const struct console_collector *collector,
                           uint64_t now_us);
 

@@ -36,8 +36,8 @@ static struct console_node_figures figures_of(const struct rpc_node_activity *ac
 /* A node that was not heard for a while tells of more time than the column has: its average counts.
  */
 static void add_to_column(struct console_column *column, const struct rpc_node_activity *activity) {
-    double share =
-        (double)(column->end_ms - column->begin_ms) * 1000 / (double)activity->interval_us;
+    column->told_ms = column->end_ms - column->begin_ms;
+    double share = (double)column->told_ms * 1000 / (double)activity->interval_us;
     if (share > 0.5) share = 1;
     for (int kind = 0; kind < RANGE_OPERATIONS; kind++) {
         column->operations[kind] += share * (double)activity->store.operations[kind];

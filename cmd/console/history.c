@@ -30,6 +30,7 @@ const struct console_column *console_history_newest(const struct console_history
 
 static void absorb(struct console_column *wide, const struct console_column *column) {
     wide->end_ms = column->end_ms;
+    wide->told_ms += column->told_ms;
     if (column->nodes_missing > wide->nodes_missing) wide->nodes_missing = column->nodes_missing;
     for (int kind = 0; kind < RANGE_OPERATIONS; kind++) {
         wide->operations[kind] += column->operations[kind];

@@ -26,6 +26,7 @@
 struct console_column {
     uint64_t begin_ms, end_ms;
     uint32_t nodes_missing; /* that told nothing; of a wide column, the most at one time */
+    uint64_t told_ms;       /* of its time, that of which any node has told */
     double operations[RANGE_OPERATIONS];
     struct key_counts keys[RANGE_OPERATIONS]; /* owned; sorted once the column is in a history */
     uint64_t write_latency[METRIC_HISTOGRAM_BUCKETS];

@@ -2,6 +2,7 @@
 """The console's API against docs/console.md, and `flotilla top`, on real processes."""
 
 import collections
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -9,6 +10,8 @@ import pathlib
 import pty
 import re
 import select
+import socket
+import struct
 import subprocess
 import termios
 import time
@@ -18,6 +21,11 @@ import urllib.parse
 import cluster
 from cluster import Cluster, run, wait_until
 from http_port import LISTEN, get
+
+try:
+    import grpc
+except ImportError:
+    cluster.skip("python3-grpcio is not installed")
 
 HOT_KEY = "issuer/MUNI-77/"
 TYPES = {
@@ -88,6 +96,25 @@ def wait_api(view, condition, **parameters):
     return value
 
 
+def slow_down_writes():
+    c.placement.pause()  # they wait for their timestamps
+    time.sleep(0.05)
+    c.placement.resume()
+
+
+@contextlib.contextmanager
+def older_node():
+    """At the address of the first node, with its certificate. It knows no method."""
+    ca, key, certificate = (pathlib.Path(c.certs("node1"), name).read_bytes() for name in ("ca.crt", "tls.key", "tls.crt"))
+    server = grpc.server(concurrent.futures.ThreadPoolExecutor(1))
+    server.add_secure_port(f"127.0.0.1:{c.nodes[0].port}", grpc.ssl_server_credentials([(key, certificate)], ca, True))
+    server.start()
+    try:
+        yield
+    finally:
+        server.stop(None).wait()
+
+
 def top(*options, placement=None):
     return run(["top", "--placement", placement or c.placement_address, *options])
 
@@ -148,13 +175,27 @@ class Console(unittest.TestCase):
             self.assertTrue(json.loads(answer.text)["error"].startswith(*wrong))
 
     def test_4_slow_writes_have_stages_and_no_keys(self):
-        c.placement.pause()  # writes wait for their timestamps
-        time.sleep(0.05)
-        c.placement.resume()
+        slow_down_writes()
         writes = wait_api("slow-writes", lambda s: any(w["key"] for w in s["slow_writes"]))["slow_writes"]
         for write in writes:
             self.assertRegex(write["key"] or "redacted:", "^redacted:")
             self.assertGreaterEqual(write["total_us"], 1000)
+
+    def test_4_the_newest_slow_write_comes_first(self):
+        def entries(answer):
+            return [(write["range"], write["index"], write["total_us"]) for write in answer["slow_writes"]]
+        known = set(entries(api("slow-writes", limit=500)))
+        slow_down_writes()
+        self.assertNotIn(entries(wait_api("slow-writes", lambda s: set(entries(s)) - known, limit=500))[0], known)
+
+    def test_5_a_node_does_not_tell_in_the_name_of_another(self):
+        cluster_id = int(api("overview")["cluster_id"], 16)
+        with cluster.grpc_channel(f"127.0.0.1:{c.nodes[0].port}", certs=c.certs("placement")) as channel:
+            for whom in (cluster_id, 2), (cluster_id ^ 1, 1):
+                with self.assertRaises(grpc.RpcError) as refusal:
+                    channel.unary_unary("/flotilla.v1.Node/TakeActivity")(
+                        struct.pack("<BQBB", 0x09, whom[0], 0x10, whom[1]), timeout=30)
+                self.assertEqual(refusal.exception.code(), grpc.StatusCode.FAILED_PRECONDITION)
 
     def test_5_it_is_for_monitors(self):
         self.assertFalse(api("overview")["insecure"])
@@ -183,6 +224,17 @@ class Console(unittest.TestCase):
                 self.assertEqual(child.wait(30), 0)
                 self.assertTrue(termios.tcgetattr(its)[3] & termios.ECHO)
 
+    def test_6_top_ends_while_a_later_member_keeps_it_waiting(self):
+        """The call that is cancelled must not look at the first member's client, which is freed.
+        Only a build with the address sanitizer is sure to see that."""
+        with socket.create_server(("127.0.0.1", 0)) as mute:
+            mute.settimeout(30)
+            members = f"127.0.0.1:{cluster.free_port()},127.0.0.1:{mute.getsockname()[1]}"
+            with subprocess.Popen([cluster.BIN, "top", "--placement", members],
+                                  env=cluster.environment()) as child, mute.accept()[0]:
+                child.terminate()
+                self.assertEqual(child.wait(30), 1)
+
     def test_7_health_is_that_of_admin_status(self):
         def reasons(status):
             return [(f["node"], f["what"], f["advice"]) for f in status["findings"]]
@@ -204,6 +256,20 @@ class Console(unittest.TestCase):
         wait_api("events", lambda e: any(event["kind"] == "node_down" for event in e["events"]))
         self.assertEqual(api("heat-map")["columns"][-1]["nodes_missing"], 1)
 
+    def test_7_what_no_node_tells_is_not_zero(self):
+        overview = wait_api("overview", lambda o: o["nodes_alive"] == 0 and o["load"]["nodes_missing"])
+        for load in overview["load"], api("load")["columns"][-1]:
+            self.assertEqual((load["writes_per_s"], load["reads_per_s"]), (None, None))
+        self.assertIsNone(overview["data_bytes"])
+        self.assertIn("writes/s -   reads/s -", top()[1])
+        self.assertEqual({segment["leader_node"] for segment in api("keyspace")["segments"]}, {0})
+
+    def test_8_an_older_node_answers_without_figures(self):
+        with older_node():
+            node = wait_api("nodes", lambda n: n["nodes"][0]["answers"]
+                            or "UNIMPLEMENTED" in (n["nodes"][0]["problem"] or "").upper())["nodes"][0]
+        self.assertEqual((node["answers"], node["problem"], node["activity"]), (True, None, None))
+
     def test_8_every_documented_field_was_seen(self):
         for view, fields in DOCUMENTED.items():
             self.assertEqual(set(fields) - seen[view], set(), view)
@@ -216,7 +282,11 @@ class Console(unittest.TestCase):
         wait_api("ranges", lambda r: r["member"] != c.members.index(follower) + 1 and len(r["ranges"]) == 1,
                  member=follower, limit=1)
         other.kill()
+        follower.pause()
+        overview = wait_until("the lead is lost", lambda: not (o := api("overview", leader))["member_leads"] and o)
+        self.assertEqual([m["alive"] for m in overview["members"]], [None] * 3, "it was judged with the lead")
         leader.kill()
+        follower.resume()
         overview = wait_api("overview", lambda o: not o["member_leads"] and not o["healthy"], member=follower)
         self.assertEqual(overview["findings"][0]["what"], "no leader of placement answers")
         self.assertEqual(ask("ranges", follower).status, 503)

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "cmd/admin_ask.h"
 #include "cmd/console/budget.h"
+#include "cmd/console/cluster.h"
 #include "cmd/console/heat_map.h"
 
 static struct console_history *history;
@@ -69,6 +70,22 @@ Test(console, time_in_which_nobody_looked_stays_a_gap) {
     add_seconds(0, 4003, 0);
     add_seconds(5000, 9000, 0);
     cr_assert_eq(select_since(0), 8003);
+}
+
+/* Nine seconds of which no node told, and one with 100 writes. */
+Test(console, seconds_of_which_nobody_told_do_not_lower_a_rate) {
+    for (uint64_t second = 0; second < 10; second++) {
+        struct console_column column = {.begin_ms = 1000 * second, .end_ms = 1000 * (second + 1)};
+        if (second == 4) {
+            column.told_ms = 1000;
+            add_writes(&column, "m", 100);
+        }
+        console_history_add_take(history, &column);
+    }
+    cJSON *load = json_object();
+    console_add_load(&history->tiers[1].ring[0], load);
+    cr_assert_str_eq(admin_item(load, "writes_per_s")->valuestring, "100.0");
+    cJSON_Delete(load);
 }
 
 static cJSON *heat_map(const char *first, const char *last) {
