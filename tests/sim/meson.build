@@ -19,7 +19,7 @@ flotilla_sim = executable('flotilla_sim', 'main.c', link_whole: sim_lib, depende
   implicit_include_directories: false, include_directories: root_inc)
 
 # A quick look in every test run; many more seeds by hand: ./dev sim.
-test('simulated_clusters', flotilla_sim, timeout: 300, suite: 'program', priority: 3,
+test('simulated_clusters', flotilla_sim, timeout: 900, suite: 'program', priority: 3,
   args: ['--scenario', 'all', '--seconds', '6', '--jobs', '1', '--seeds', sanitized ? '24' : '200'])
 
 if criterion_dep.found()

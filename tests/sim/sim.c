@@ -3,6 +3,7 @@
  * Phases, after TigerBeetle's: first the cluster is hurt, and only safety is asked of it; then a
  * majority is healed, and everything that was asked must come to an end within bounded virtual
  * time; then all is healed, everything is read again, and the replicas must agree. */
+#include "placement/driver.h"
 #include "tests/sim/sim.h"
 
 #include <inttypes.h>
@@ -299,6 +300,14 @@ static void hurt(struct sim *sim) {
     sim_run_us(sim, sim->options.hurt_us * sim->config.long_life);
 }
 
+/* A lost node with an older program holds the cluster version back, and with it transactions, until
+ * its replicas are replaced and it is forgotten. A repair that has failed rests for a minute. */
+static bool version_is_free(struct sim *sim) {
+    if (sim->nodes[0].fate != SIM_GONE) return true;
+    const struct sim_member *leader = sim_rules_placement_leader(sim);
+    return leader && leader->driver->state.range_version == RANGE_VERSION_NEWEST;
+}
+
 void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     struct sim *sim = MEMORY_NEW(struct sim);
     sim->options = *options;
@@ -320,6 +329,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     sim_clients_finish(sim);
     sim_transactions_finish(sim);
     sim_bank_finish(sim);
+    if (sim->config.plans)
+        run_for(sim, MOVES_END_US, version_is_free, "an old node that is lost gets forgotten");
     sim_run_until(sim, clients_idle, "with a healthy majority every request comes to an end");
     sim_nemesis_heal(sim, 0);
     sim_run_until(sim, sim_operator_tidied, "every range gets the replicas that it should have");
