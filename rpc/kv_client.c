@@ -145,6 +145,16 @@ static void arm_deadlines(struct kv_client *client) {
     }
 }
 
+static void finish_unconnected(struct kv_client *client, struct pending *pending) {
+    struct buf text = {0};
+    buf_printf(&text,
+               "no connection to the router within the deadline; is `flotilla router` running at "
+               "%s? Nothing was changed",
+               rpc_client_address(client->channel));
+    finish_code(pending, ROUTER_UNAVAILABLE, (const char *)text.data);
+    buf_done(&text);
+}
+
 static void on_deadline(struct rpc_timer *timer) {
     struct kv_client *client = CONTAINER_OF(timer, struct kv_client, deadline_timer);
     uint64_t now_us = rpc_loop_now_us(client->loop);
@@ -158,9 +168,7 @@ static void on_deadline(struct rpc_timer *timer) {
                         "the connection to the router did not take the request in time; nothing "
                         "was changed");
         } else {
-            finish_code(pending, ROUTER_UNAVAILABLE,
-                        "no connection to the router within the deadline; is `flotilla router` "
-                        "running at the address that the client was given? Nothing was changed");
+            finish_unconnected(client, pending);
         }
     }
     arm_deadlines(client);
@@ -304,6 +312,13 @@ static void note_failure(struct kv_client *client, struct slice text) {
                hint ? hint : "is a router or a node running at that address?");
 }
 
+/* The core's words for an attempt that RPC_CONNECT_TIMEOUT_MS has ended. That is no refusal: one of
+ * the two machines may just be busy. */
+static bool was_too_slow(struct slice text) {
+    static const char words[] = "handshaker shutdown";
+    return text.len > 0 && memmem(text.data, text.len, words, sizeof(words) - 1);
+}
+
 /* What waits for the connection is told why there is none. */
 static void fail_unsent(struct kv_client *client, enum router_code code) {
     struct list_node failed; /* callbacks may submit, but not to this list */
@@ -343,7 +358,7 @@ static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc
         fail_unsent(client, ROUTER_DENIED);
     } else if (client->fail_fast && !was_open) {
         note_failure(client, status->text);
-        fail_unsent(client, ROUTER_UNAVAILABLE);
+        if (!was_too_slow(status->text)) fail_unsent(client, ROUTER_UNAVAILABLE);
     }
     client->reopen_us = client->reopen_us == 0 ? REOPEN_US_MIN : client->reopen_us * 2;
     if (client->reopen_us > REOPEN_US_MAX) client->reopen_us = REOPEN_US_MAX;

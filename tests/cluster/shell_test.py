@@ -7,6 +7,7 @@ import json
 import os
 import re
 import signal
+import socket
 import subprocess
 import tempfile
 import termios
@@ -223,6 +224,14 @@ class Shell(unittest.TestCase):
         self.assertIn("1 to 10000", self.fails(USAGE, "write"))
         self.assertIn("4096", self.fails(USAGE, "put", "k" * 4097, "v"))
         self.assertIn("64", self.fails(USAGE, "put", "k", "v", "--request-id", "i" * 65))
+
+    def test_a_connection_that_takes_long_is_not_a_refused_one(self):
+        with socket.create_server(("127.0.0.1", 0), backlog=0) as deaf, \
+                socket.create_connection(deaf.getsockname()):  # fills the backlog
+            address = f"127.0.0.1:{deaf.getsockname()[1]}"
+            code, _, err = run(["get", "k", "--router", address, "--timeout-ms", 2000])
+        self.assertEqual(code, UNAVAILABLE)
+        self.assertRegex(err, f"within the deadline.*{address}")
 
     def test_a_refused_connection_fails_at_once_with_the_address(self):
         for command in (["get", "k"], ["put", "k", "v"], ["scan"], ["export"], ["txn"], ["bench", "put"],
