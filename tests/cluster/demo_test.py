@@ -75,7 +75,8 @@ class Demo(unittest.TestCase):
 
     def test_secure(self):
         demo = self.launch("--secure", "--seconds", "4", "--ranges", "2", "--kill-leader", "--in-flight", "2")
-        wait_until("its nodes have certificates", lambda: descendants_with(f"node --certs-dir={self.tmp}"))
+        wait_until("its nodes have certificates",
+                   lambda: any(" node " in line for _, line in descendants_with(f"--certs-dir={self.tmp}")))
         out, err = demo.communicate(timeout=90)
         self.assertEqual(demo.returncode, 0, out + err)
         cluster.expect_clean(json.loads(out.splitlines()[-1]))

@@ -3,6 +3,7 @@
 version of every key once, in order, each with the one before."""
 
 import json
+import re
 import signal
 import sys
 import threading
@@ -19,7 +20,7 @@ class Watch(unittest.TestCase):
         """Returns the version."""
         code, out, err = run(["put", key, value, "--router", c.router_address, "--timeout-ms", 20000])
         self.assertEqual(code, 0, err)
-        return int(out.split()[2].rstrip(","))
+        return int(re.search(r"version (\d+)", out)[1])  # also when an earlier attempt has done it
 
     def events(self, watcher):
         lines = [line for line in watcher.log().splitlines() if line.startswith("{")]

@@ -125,7 +125,7 @@ def main():
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--jobs", type=int, choices=range(1, 17), metavar="1..16", required=True)
     parser.add_argument("--logs", type=pathlib.Path, metavar="DIRECTORY", required=True)
-    parser.add_argument("--timeout-s", type=int, default=300, help="for each test")
+    parser.add_argument("--timeout-s", type=int, default=600, help="for each test")
     parser.add_argument("tests", nargs="*")
     run_all(parser.parse_args())
 

@@ -268,10 +268,11 @@ report() { # start of all
 }
 
 run_tests() {
-    local quick=false start=$EPOCHREALTIME
+    local quick=false serial=false start=$EPOCHREALTIME
     while [[ $# -gt 0 ]]; do
         case $1 in
         --quick) quick=true ;;
+        --serial) serial=true cluster_jobs=1 ;;
         --filter)
             [[ $# -ge 2 ]] || die "test: --filter needs a text"
             filter=$2
@@ -290,7 +291,7 @@ run_tests() {
     begin_stage "gcc"
     local have_debug=true
     build_with_gcc || have_debug=false
-    [[ $quick == true ]] || begin_clang_builds
+    [[ $quick == true || $serial == true ]] || begin_clang_builds
     [[ $have_debug == false ]] || run_unit_tests debug
     if [[ $quick == true ]]; then
         report "$start"
@@ -305,6 +306,7 @@ run_tests() {
     fi
 
     begin_stage "clang"
+    [[ $serial == false ]] || begin_clang_builds
     if await_build clang; then run_unit_tests clang; fi
 
     begin_stage "address and undefined-behaviour sanitizers"
@@ -317,13 +319,14 @@ run_tests() {
 
 command_help() {
     cat <<'TEXT'
-./dev test [--quick] [--filter TEXT]
+./dev test [--quick] [--serial] [--filter TEXT]
 
 Builds with gcc, runs the unit tests, then the tests of real clusters, side by side. Meanwhile clang
 builds three times: the unit tests run again with it, under the address and undefined-behaviour
 sanitizers, and under the thread sanitizer. Ends with a line of JSON and a line of text.
 
     --quick          the gcc build and its unit tests only
+    --serial         one cluster test at a time, and no build beside them: for a busy machine
     --filter TEXT    only tests whose name (suite/test, or file) contains TEXT
 
 Logs of every stage are in build/logs/. Exit code 0 only if at least one test ran and none failed.
