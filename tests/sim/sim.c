@@ -3,8 +3,8 @@
  * Phases, after TigerBeetle's: first the cluster is hurt, and only safety is asked of it; then a
  * majority is healed, and everything that was asked must come to an end within bounded virtual
  * time; then all is healed, everything is read again, and the replicas must agree. */
-#include "placement/driver.h"
 #include "tests/sim/sim.h"
+#include "placement/driver.h"
 
 #include <inttypes.h>
 #include <malloc.h>
