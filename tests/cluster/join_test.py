@@ -97,6 +97,16 @@ class Join(unittest.TestCase):
         wait_until("its second is over", lambda: time.time() > end)
         self.expect_refused(self.newcomer("expired", token), "unknown, used or expired")
 
+    def test_placement_itself_bounds_the_lifetime(self):
+        cluster.generated_client(self.c.directory, "auth")  # which placement.proto imports
+        placement, stubs = cluster.generated_client(self.c.directory, "placement")
+        day_s = 86400
+        with cluster.grpc_channel(f"127.0.0.1:{self.c.leading_member().port}") as channel:
+            for lifetime_s in 0, day_s, day_s + 1, 2**32 - 1:
+                answer = stubs.PlacementStub(channel).CreateJoinToken(
+                    placement.CreateJoinTokenRequest(lifetime_s=lifetime_s), timeout=30)
+                self.assertEqual(bool(answer.token), lifetime_s == day_s, answer.outcome)
+
     def test_only_administrators_invite(self):
         c = self.c
         for certs in c.issue("ada", "user:ada"), c.certs("node1"):

@@ -44,8 +44,9 @@ def status(store, request_id, anchor=b""):
     return kv.Outcome.State.Name(example.settle(store, request_id, anchor, timeout_s=5).state)
 
 
-def watch(store, start, end):
-    return store.Watch(kv.WatchRequest(intervals=[{"start": start, "end": end}]), timeout=30)
+def watch(store, *intervals):
+    request = kv.WatchRequest(intervals=[{"start": start, "end": end} for start, end in intervals])
+    return store.Watch(request, timeout=30)
 
 
 def add_user(name, *prefixes):
@@ -95,7 +96,7 @@ class Keys(unittest.TestCase):
                 getattr(store, name)(request, timeout=30)
             for name, request in requests(b"s/1").items():
                 self.assertEqual(failure(lambda: getattr(store, name)(request))[0], DENIED, name)
-            self.assertEqual(failure(lambda: next(watch(store, b"a/", b"")))[0], DENIED)
+            self.assertEqual(failure(lambda: next(watch(store, (b"a/", b""))))[0], DENIED)
             for name in *requests(b""), "Watch":
                 record = wait_audited(server, kind="refusal", principal="user:ada",
                                       action="/flotilla.v1.KeyValue/" + name)
@@ -120,7 +121,7 @@ class Keys(unittest.TestCase):
         self.assertEqual(answers(b"s/1"), answers(b"s/2"))
 
     def test_open_streams_follow_a_lost_permission(self):
-        eve = add_user("eve", "e/", "y/")
+        eve = add_user("eve", "e/", "y/", "z/")
         calls = queue.SimpleQueue()
         replies = eve.Pipe(iter(calls.get, None), timeout=60)
         self.addCleanup(calls.put, None)
@@ -129,7 +130,7 @@ class Keys(unittest.TestCase):
             calls.put(kv.PipeRequest(calls=[{"get": {"key": b"y/1"}}]))
             return next(replies).replies[0].code
         put(eve, b"y/1", request_id=b"before")
-        events = watch(eve, b"y/", b"y0")
+        events = watch(eve, (b"e/", b"e0"), (b"y/", b"y0"), (b"z/", b"z0"))
         next(events)
         self.assertEqual(piped(), 0)
         with example.Transaction(eve) as txn:
@@ -164,7 +165,7 @@ class Keys(unittest.TestCase):
         c.admin("role", "revoke", "old", "read,write", "x/")
         wait_until("the node refuses", lambda: failure(lambda: get(old, b"x/")), timeout_s=10)
         self.assertEqual(failure(lambda: old.Write(both, timeout=30))[0], DENIED)
-        self.assertEqual(failure(lambda: next(watch(old, b"x/", b"x0")))[0], DENIED)
+        self.assertEqual(failure(lambda: next(watch(old, (b"x/", b"x0"))))[0], DENIED)
         self.assertEqual(get(old, b"d/"), b"1")
         for action in "range get", "range write", "range watch":
             wait_audited("node", kind="refusal", principal="user:old", action=action)

@@ -117,11 +117,12 @@ class Operations(unittest.TestCase):
             for action in "members remove", "unsafe-recover fence", "unsafe-recover recover":
                 wait_until(f"{action} is audited", lambda: audited(action), 10, poll_s=0.1)
 
-    def test_a_password_is_not_forwarded_in_plaintext(self):
+    def test_no_password_or_join_token_travels_in_plaintext(self):
         c = Cluster(nodes=1, ranges=1, secure=True)
         auth, stubs = cluster.generated_client(c.directory, "auth")
         for process in c.processes():
             process.arguments += ["--insecure", "--tls-mode", "allow"]
+        c.placement.arguments += ["--ca-dir", c.path("ca")]
 
         def login_at(process):
             address = f"127.0.0.1:{process.port}"
@@ -131,6 +132,10 @@ class Operations(unittest.TestCase):
         with c:
             self.assertEqual([login_at(process) for process in (c.placement, c.nodes[0], c.router)],
                              ["UNAUTHENTICATED", "UNAVAILABLE", "UNAVAILABLE"])
+            with example.grpc.insecure_channel(c.placement_address) as channel:
+                for method in "CreateJoinToken", "IssueCertificate":
+                    with self.assertRaisesRegex(example.grpc.RpcError, "not travel in plaintext"):
+                        channel.unary_unary(f"/flotilla.v1.Placement/{method}")(b"", timeout=30)
 
     def test_a_login_without_a_server_is_unavailable(self):
         c = Cluster(nodes=1, ranges=1, secure=True)  # never started

@@ -21,6 +21,13 @@ from cluster import Cluster, run, wait_until
 PASSWORD = "correct horse"
 TOKEN_LIFETIME_S = 5
 
+# Requests of Placement/Admin. One that the proto has and these lack fails the test.
+LOOKING = {"NODES", "OPERATORS", "RANGES", "RULES", "SCHEDULERS", "SETTINGS"}
+AUDITED_AS = {"ACCESS_CHANGE": "unknown", "BACKUP": "placement backup", "NODE_SET": "node set",
+              "NONE": "unknown", "OPERATOR_ADD": "operators add",
+              "OPERATOR_CANCEL": "operators cancel", "ROLES": "role list", "RULE_SET": "rules set",
+              "SCHEDULER_SET": "schedulers set", "SETTING_SET": "settings set", "USERS": "user list"}
+
 c = None
 
 
@@ -150,6 +157,27 @@ class Users(unittest.TestCase):
         wait_audit("role=tenant permissions=admin,backup", action="role grant", key_bytes=7)
         wait_audit("permission admin", kind="refusal", principal="user:tenant", action="user grant")
         self.assertNotIn("hidden/", audit_text())
+        self.check_every_admin_request()
+
+    def check_every_admin_request(self):
+        """Without arguments: what would change something is admitted, and then fails."""
+        allowed = {"has-monitor": LOOKING, "has-backup": {"BACKUP"}, "tenant": set(),
+                   "has-admin": {*LOOKING, *AUDITED_AS} - {"BACKUP"}}
+        leader, succeeded = address(c.leading_member()), {}
+        for user, expected in allowed.items():
+            with cluster.grpc_channel(leader, certs=c.certs(user)) as channel:
+                ask = channel.unary_unary("/flotilla.v1.Placement/Admin")
+                for what in placement.AdminRequest.What.keys():
+                    answer = ask.future(placement.AdminRequest(what=what).SerializeToString(), 20)
+                    self.assertEqual(answer.code().name,
+                                     "OK" if what in expected else "PERMISSION_DENIED", (user, what))
+                    if what in expected - LOOKING:
+                        outcome = placement.AdminResponse.FromString(answer.result()).outcome
+                        succeeded[user, AUDITED_AS[what]] = not outcome.code
+        self.assertIn(False, succeeded.values())
+        for (user, action), done in succeeded.items():
+            wait_audit("outcome=", kind="admin", principal=f"user:{user}", action=action,
+                       succeeded=done)
 
     def test_other_admin_commands_are_audited(self):
         other = next(m for m in c.admin("members", "list")["members"] if not m["leads"])
@@ -204,6 +232,8 @@ class Users(unittest.TestCase):
         self.assertEqual((code, "password is wrong" in err), (5, True), err)
         wait_audit("user=ada", kind="login", succeeded=True)
         wait_audit("user=ada", kind="login", succeeded=False)
+        for forwarder in "router", "node:node1":  # placement throttles by the host that they name
+            wait_audit("user=ada client=ipv4:127.0.0.1:", kind="login", principal=forwarder)
         written = audit_text() + "".join(process.log() for process in c.processes())
         self.assertFalse([secret for secret in (PASSWORD, "a guess", token) if secret in written])
 
@@ -258,7 +288,9 @@ class Users(unittest.TestCase):
 
     def test_wrong_guesses_tell_nothing_and_are_throttled(self):
         add_user("sam", "read")
-        answers = {login(c.router, name, "a guess") for name in ("sam", "root", "nobody", "")}
+        forgery = "root outcome=OK"
+        names = "sam", "root", "nobody", "", forgery
+        answers = {login(c.router, name, "a guess") for name in names}
         self.assertEqual(answers, {("UNAUTHENTICATED", "the name or the password is wrong")})
         wait_until("guesses are throttled",
                    lambda: try_login(c.router, "sam", "a guess")[0] == "RESOURCE_EXHAUSTED", 15)
@@ -267,6 +299,8 @@ class Users(unittest.TestCase):
         self.assertLessEqual(codes.count("UNAUTHENTICATED"), 2 + time.monotonic() - began,
                              "a guess that was throttled earns no other")
         self.assertEqual(login(c.router, "sam")[0], "OK")
+        wait_audit("user=sam", principal="anonymous", succeeded=True)
+        self.assertNotIn(forgery, audit_text())
 
 
 if __name__ == "__main__":

@@ -349,6 +349,28 @@ Test(calls, options_of_older_and_newer_programs_are_understood) {
     flotilla_txn_free(txn);
 }
 
+/* ---- plaintext ---- */
+
+Test(plaintext, carries_no_password_and_leaves_loopback_only_when_asked_to) {
+    const char *beyond = "127.0.0.1:1,0.0.0.0:1";
+    const size_t size = sizeof(struct flotilla_config);
+    const struct {
+        struct flotilla_config config;
+        const char *words;
+    } cases[] = {
+        {{size, .addresses = beyond}, "beyond loopback"},
+        {{size, .addresses = beyond, .certs_dir = ""}, "beyond loopback"},
+        {{size, .placement = beyond}, "beyond loopback"},
+        {{size, .addresses = "127.0.0.1:1", .insecure = true, .user = "ada", .password = "secret"},
+         "needs a password and TLS"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        char error[FLOTILLA_ERROR_BYTES];
+        cr_assert_null(flotilla_connect(&cases[i].config, error), "case %zu", i);
+        cr_assert(strstr(error, cases[i].words), "case %zu: %s", i, error);
+    }
+}
+
 /* ---- the host ---- */
 
 /* A line of /proc/self/task/TID/status that is a set of signals. */

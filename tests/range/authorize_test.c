@@ -137,8 +137,12 @@ Test(range_authorize, a_direct_user_is_checked_as_itself) {
     SOLO_EXPECT(solo_ask(get("c")), RANGE_REPLY_DENIED);
     DENIED(solo_put("a", "1"));
     DENIED(claim("a", RANGE_CLAIM_RELEASE));
+    DENIED(solo_watch("a", "b", RANGE_WATCH_FROM_NOW));
     grant("", ACCESS_ADMIN);
     PERMITTED(solo_put("a", "1"));
+    PERMITTED(claim("a", RANGE_CLAIM_RELEASE));
+    PERMITTED(solo_watch("a", "b", RANGE_WATCH_FROM_NOW));
+    DENIED(solo_watch("c", "d", RANGE_WATCH_FROM_NOW));
     DENIED(solo_put("b", "1"));
     DENIED(solo_scan("c", "d"));
 }

@@ -124,14 +124,18 @@ Test(authority, revokes_only_its_own_and_forgets_none) {
     cr_assert(!authority_revoke(ours, second.serial, &error));
     cr_assert(!authority_revoke(theirs, kept.serial, &error));
     cr_assert(!authority_revoke(theirs, foreign.serial, &error));
-    buf_clear(&text);
-    cr_assert(!pem_file_read("ours", CERTIFICATE_FILE_CRL, &text, &error));
-    cr_assert(!pem_file_read("theirs", CERTIFICATE_FILE_CRL, &text, &error));
-    struct revocation_list *list = parse_lists();
-    cr_expect(revocation_list_has(list, &first) && revocation_list_has(list, &second));
-    cr_expect(revocation_list_has(list, &foreign));
-    cr_expect(!revocation_list_has(list, &kept));
-    revocation_list_free(list);
+    /* The authorities' names are random, so one order alone may be sorted by chance. */
+    const char *directories[] = {"ours", "theirs"};
+    for (size_t order = 0; order < 2; order++) {
+        buf_clear(&text);
+        cr_assert(!pem_file_read(directories[order], CERTIFICATE_FILE_CRL, &text, &error));
+        cr_assert(!pem_file_read(directories[1 - order], CERTIFICATE_FILE_CRL, &text, &error));
+        struct revocation_list *list = parse_lists();
+        cr_expect(revocation_list_has(list, &first) && revocation_list_has(list, &second));
+        cr_expect(revocation_list_has(list, &foreign));
+        cr_expect(!revocation_list_has(list, &kept));
+        revocation_list_free(list);
+    }
     text.len -= 40;
     cr_expect_null(parse_lists(), "the second list is half written");
 }
