@@ -15,6 +15,11 @@ static enum rpc_code check_host(const struct http_admission *admission,
 static enum rpc_code authenticate(const struct http_admission *admission,
                                   const struct http_request *request,
                                   struct rpc_credentials *credentials, struct buf *error) {
+    if (request->embedded_elsewhere) { /* The browser shows its user's certificate for any page. */
+        buf_printf(error,
+                   "a page of another origin has sent the request; link to this one instead");
+        return RPC_PERMISSION_DENIED;
+    }
     if (credentials->certificate.principal.kind == PRINCIPAL_INSECURE)
         return check_host(admission, request, error);
     if (request->peer.problem) {

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/descriptors.h"
 #include "base/memory.h"
-#include "rpc/http/limits.h"
 #include "rpc/http/metrics.h"
 
 static struct http_connection *connection_of(struct list_node *node) {
@@ -14,6 +14,10 @@ static struct http_connection *connection_of(struct list_node *node) {
 
 static gnutls_session_t session_of(struct MHD_Connection *mhd) {
     return MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
+}
+
+static int fd_of(struct MHD_Connection *mhd) {
+    return MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
 }
 
 static void read_address(struct MHD_Connection *mhd, struct http_peer *peer) {
@@ -30,14 +34,38 @@ static void read_address(struct MHD_Connection *mhd, struct http_peer *peer) {
     peer->port = ntohs(is_v4 ? v4->sin_port : v6->sin6_port);
 }
 
+static bool knows_host(const struct http_connections *connections, const char *host) {
+    for (uint32_t i = 0; i < HTTP_KNOWN_HOSTS_MAX; i++)
+        if (strcmp(connections->known_hosts[i], host) == 0) return true;
+    return false;
+}
+
+static void attach_tls(struct http_connections *connections, struct http_connection *connection) {
+    gnutls_session_t session = session_of(connection->mhd);
+    connection->credentials = http_tls_attach(connections->tls, session);
+    connection->transport =
+        (struct http_transport){.fd = fd_of(connection->mhd),
+                                .readable_bytes = HTTP_TLS_BYTES_PER_REQUEST_MAX,
+                                .moved_bytes = &connections->tls_bytes};
+    http_transport_attach(&connection->transport, session);
+}
+
+void http_connections_init(struct http_connections *connections, struct http_tls *tls) {
+    uint32_t share = descriptors_connection_end() / HTTP_DESCRIPTORS_DIVISOR;
+    *connections = (struct http_connections){
+        .tls = tls, .count_max = share < HTTP_CONNECTIONS_MAX ? share : HTTP_CONNECTIONS_MAX};
+    list_init(&connections->all);
+}
+
 struct http_connection *http_connections_add(struct http_connections *connections,
                                              struct MHD_Connection *mhd, uint64_t now_us) {
     struct http_connection *connection = MEMORY_NEW(struct http_connection);
     connection->mhd = mhd;
     connection->deadline_us = now_us + HTTP_FIRST_REQUEST_US;
     read_address(mhd, &connection->peer);
+    connection->known_host = knows_host(connections, connection->peer.host);
     if (connections->tls->source)
-        connection->credentials = http_tls_attach(connections->tls, session_of(mhd));
+        attach_tls(connections, connection);
     else
         connection->peer.certificate.principal.kind = PRINCIPAL_INSECURE;
     list_push_back(&connections->all, &connection->node);
@@ -61,46 +89,67 @@ const struct http_peer *http_connection_peer(struct http_connection *connection)
     return &connection->peer;
 }
 
+void http_connections_admit(struct http_connections *connections,
+                            struct http_connection *connection, uint64_t now_us) {
+    connection->admitted = true;
+    connection->deadline_us = now_us + HTTP_NEXT_REQUEST_US;
+    connection->transport.readable_bytes = HTTP_TLS_BYTES_PER_REQUEST_MAX;
+    if (knows_host(connections, connection->peer.host)) return;
+    memcpy(connections->known_hosts[connections->known_hosts_next], connection->peer.host,
+           HTTP_HOST_BYTES);
+    connections->known_hosts_next = (connections->known_hosts_next + 1) % HTTP_KNOWN_HOSTS_MAX;
+}
+
 /* ---- bounds ---- */
 
 static void cut(struct http_connection *connection) {
-    int fd =
-        MHD_get_connection_info(connection->mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
-    (void)shutdown(fd, SHUT_RDWR); /* Or it has just ended. */
+    ASSERT(connection->state != HTTP_WAITING);
+    (void)shutdown(fd_of(connection->mhd), SHUT_RDWR); /* Or it has just ended. */
     connection->state = HTTP_CUT;
     metric_add(&metric_http_connections_cut_total, 1);
 }
 
-/* `host` NULL: of any. */
-static uint32_t count_open(struct http_connections *connections, const char *host) {
+static bool is_full(struct http_connections *connections) {
     uint32_t count = 0;
-    LIST_FOR_EACH (at, &connections->all) {
-        const struct http_connection *each = connection_of(at);
-        count += each->state != HTTP_CUT && (!host || strcmp(each->peer.host, host) == 0);
-    }
-    return count;
+    LIST_FOR_EACH (at, &connections->all)
+        count += connection_of(at)->state != HTTP_CUT;
+    return count >= connections->count_max;
 }
 
-/* The highest ends first; 0: it does not end. */
+/* The highest ends first. */
 static uint32_t expendability(struct http_connections *connections,
                               const struct http_connection *connection) {
-    if (connection->state != HTTP_READING) return 0;
-    uint32_t of_its_host = count_open(connections, connection->peer.host);
-    return connection->admitted ? of_its_host : HTTP_CONNECTIONS_MAX + of_its_host;
+    uint32_t alike = 0;
+    LIST_FOR_EACH (at, &connections->all) {
+        const struct http_connection *each = connection_of(at);
+        alike += each->state != HTTP_CUT && each->admitted == connection->admitted &&
+                 strcmp(each->peer.host, connection->peer.host) == 0;
+    }
+    if (connection->admitted) return alike;
+    return HTTP_CONNECTIONS_MAX + alike * (connection->known_host ? 1 : HTTP_UNKNOWN_HOST_WEIGHT);
 }
 
-bool http_connections_make_room(struct http_connections *connections) {
-    if (count_open(connections, NULL) < HTTP_CONNECTIONS_MAX) return true;
+/* Of a full port. */
+static struct http_connection *next_to_end(struct http_connections *connections) {
     struct http_connection *victim = NULL;
     uint32_t highest = 0;
     LIST_FOR_EACH (at, &connections->all) {
-        uint32_t each = expendability(connections, connection_of(at));
+        struct http_connection *connection = connection_of(at);
+        uint32_t each = connection->state == HTTP_CUT ? 0 : expendability(connections, connection);
         if (each <= highest) continue;
         highest = each;
-        victim = connection_of(at);
+        victim = connection;
     }
-    if (victim) cut(victim);
-    return victim != NULL;
+    ASSERT(victim);
+    return victim;
+}
+
+bool http_connections_can_make_room(struct http_connections *connections) {
+    return !is_full(connections) || next_to_end(connections)->state != HTTP_WAITING;
+}
+
+void http_connections_make_room(struct http_connections *connections) {
+    if (is_full(connections)) cut(next_to_end(connections));
 }
 
 void http_connections_cut_overdue(struct http_connections *connections, uint64_t now_us) {

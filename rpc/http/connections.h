@@ -2,7 +2,9 @@
  *
  * When the port is full, one connection ends for each that arrives: a stranger's before one that
  * was admitted, and of those the oldest of the host that has most. So strangers can neither fill
- * the port nor push a scraper out. A connection that waits for the loop is never ended.
+ * the port nor push a scraper out. A host that was admitted before may have several times as many,
+ * so its handshakes also outlast strangers with many addresses. A connection that waits for the
+ * loop cannot be ended. While it is the next to end, those who arrive wait in the listen queue.
  *
  * Threads: the HTTP thread. */
 #ifndef FLOTILLA_RPC_HTTP_CONNECTIONS_H
@@ -11,7 +13,9 @@
 #include <microhttpd.h>
 
 #include "base/list.h"
+#include "rpc/http/limits.h"
 #include "rpc/http/tls.h"
+#include "rpc/http/transport.h"
 
 enum http_connection_state {
     HTTP_READING,  /* or writing the last answer */
@@ -24,8 +28,10 @@ struct http_connection {
     struct list_node node; /* in order of arrival */
     struct MHD_Connection *mhd;
     struct http_tls_credentials *credentials; /* NULL: plaintext */
+    struct http_transport transport;          /* with `credentials` */
     struct http_peer peer;                    /* its certificate: once it is `used` */
     enum http_connection_state state;
+    bool known_host;      /* when it arrived, its host was among `known_hosts` */
     bool used;            /* a request has come */
     bool admitted;        /* and was let in */
     uint64_t deadline_us; /* for its next request; monotonic */
@@ -36,16 +42,25 @@ struct http_connection {
 struct http_connections {
     struct list_node all;
     struct http_tls *tls;
+    uint32_t count_max;
+    uint64_t tls_bytes;                                      /* read and written, ever */
+    char known_hosts[HTTP_KNOWN_HOSTS_MAX][HTTP_HOST_BYTES]; /* a ring */
+    uint32_t known_hosts_next;                               /* the entry to be replaced */
 };
 
+void http_connections_init(struct http_connections *connections, struct http_tls *tls);
 struct http_connection *http_connections_add(struct http_connections *connections,
                                              struct MHD_Connection *mhd, uint64_t now_us);
 void http_connection_free(struct http_connection *connection);
 /* When a request has come. The first time, this verifies the certificate. */
 const struct http_peer *http_connection_peer(struct http_connection *connection);
+/* Its request was let in: it is no stranger's, and has time and bytes for the next one. */
+void http_connections_admit(struct http_connections *connections,
+                            struct http_connection *connection, uint64_t now_us);
 
-/* Ends one if the port is full. False: it stays full. */
-bool http_connections_make_room(struct http_connections *connections);
+bool http_connections_can_make_room(struct http_connections *connections);
+/* Ends one if the port is full. Only if it can. */
+void http_connections_make_room(struct http_connections *connections);
 void http_connections_cut_overdue(struct http_connections *connections, uint64_t now_us);
 
 #endif

@@ -3,14 +3,34 @@
 #ifndef FLOTILLA_RPC_HTTP_LIMITS_H
 #define FLOTILLA_RPC_HTTP_LIMITS_H
 
+#include "rpc/security/certificate.h"
+
 /* Beyond, a connection ends to make room (connections.h). A browser opens six. */
 #define HTTP_CONNECTIONS_MAX 64u
+/* Of the descriptors for connections (base/descriptors.h), the port takes one in so many at most.
+ */
+#define HTTP_DESCRIPTORS_DIVISOR 4u
+/* The hosts from which a request was admitted last. So many of their connections that have yet to
+ * be admitted weigh as one of another host. */
+#define HTTP_KNOWN_HOSTS_MAX 256u
+#define HTTP_UNKNOWN_HOST_WEIGHT 8u
 /* Between two rounds of serving those that are there. */
 #define HTTP_ACCEPTS_PER_TURN 8u
 /* For the request line and the headers. */
 #define HTTP_CONNECTION_BYTES (32u * 1024u)
 /* For all that a client sends in the handshake, with its certificate chain. */
 #define HTTP_HANDSHAKE_BYTES_MAX (32u * 1024u)
+/* For all that a client sends over TLS, records' frames included, until a request is admitted. */
+#define HTTP_TLS_BYTES_PER_REQUEST_MAX (HTTP_HANDSHAKE_BYTES_MAX + HTTP_CONNECTION_BYTES)
+/* A shorter read counts as this much, since each record takes time, however small. */
+#define HTTP_TLS_READ_BYTES_MIN 64u
+
+/* A client's chain: its own certificate, the intermediates and the root. Decoding one takes time
+ * that grows with the square of its size. The bounds on RSA are those of OpenSSL. */
+#define HTTP_CERTIFICATES_MAX (CERTIFICATE_INTERMEDIATES_MAX + 2u)
+#define HTTP_CERTIFICATE_BYTES_MAX (4u * 1024u)
+#define HTTP_RSA_BITS_MAX 16384u
+#define HTTP_RSA_EXPONENT_BYTES_MAX 8u
 
 /* For the handshake and the first request, however often a byte comes. */
 #define HTTP_FIRST_REQUEST_US 10000000u
@@ -20,5 +40,7 @@
 #define HTTP_LOOP_DEADLINE_US 2000000u
 /* How often these deadlines are looked at, while there are connections. */
 #define HTTP_SWEEP_MS 100
+/* After each so many turns in a row in which nothing happened, the thread waits 1 ms longer. */
+#define HTTP_IDLE_TURNS_PER_MS 4u
 
 #endif

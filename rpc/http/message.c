@@ -3,13 +3,15 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* A page loads only what this port serves, and no other site may frame or embed an answer. */
+/* A page loads only what this port serves, and no other site may frame or embed an answer,
+ * or keep hold of a window that shows one. */
 static const struct {
     const char *name, *value;
 } security_headers[] = {
     {"Content-Security-Policy", "default-src 'self'; img-src 'self' data:; object-src 'none'; "
                                 "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"},
     {"Cross-Origin-Resource-Policy", "same-origin"},
+    {"Cross-Origin-Opener-Policy", "same-origin"},
     {"X-Content-Type-Options", "nosniff"},
     {"Referrer-Policy", "no-referrer"},
     {"Cache-Control", "no-store"},
@@ -28,9 +30,32 @@ static enum MHD_Result add_parameter(void *ctx, enum MHD_ValueKind kind, const c
     return MHD_YES;
 }
 
+/* NULL: there is none. */
+static const char *header_of(struct MHD_Connection *mhd, const char *name) {
+    return MHD_lookup_connection_value(mhd, MHD_HEADER_KIND, name);
+}
+
+static bool header_is(struct MHD_Connection *mhd, const char *name, const char *wanted) {
+    const char *value = header_of(mhd, name);
+    return value && strcmp(value, wanted) == 0;
+}
+
 static void read_header(struct MHD_Connection *mhd, const char *name, struct buf *out) {
-    const char *value = MHD_lookup_connection_value(mhd, MHD_HEADER_KIND, name);
+    const char *value = header_of(mhd, name);
     if (value) buf_printf(out, "%s", value);
+}
+
+/* By the browser's Fetch Metadata, which no page can forge. Following a link is not embedding. */
+static bool is_embedded_elsewhere(struct MHD_Connection *mhd) {
+    bool other_origin = header_is(mhd, "Sec-Fetch-Site", "cross-site") ||
+                        header_is(mhd, "Sec-Fetch-Site", "same-site");
+    return other_origin && !header_is(mhd, "Sec-Fetch-Dest", "document");
+}
+
+bool http_message_has_body(struct MHD_Connection *mhd) {
+    const char *length = header_of(mhd, MHD_HTTP_HEADER_CONTENT_LENGTH);
+    return header_of(mhd, MHD_HTTP_HEADER_TRANSFER_ENCODING) ||
+           (length && strcmp(length, "0") != 0);
 }
 
 struct http_request *http_message_read(struct MHD_Connection *mhd, const char *path) {
@@ -40,6 +65,7 @@ struct http_request *http_message_read(struct MHD_Connection *mhd, const char *p
                                     &request->parameters); /* It tells their number. */
     read_header(mhd, MHD_HTTP_HEADER_HOST, &request->host);
     read_header(mhd, MHD_HTTP_HEADER_AUTHORIZATION, &request->authorization);
+    request->embedded_elsewhere = is_embedded_elsewhere(mhd);
     return request;
 }
 

@@ -6,6 +6,8 @@
 
 #include "rpc/http/request.h"
 
+/* Whether the headers announce one. */
+bool http_message_has_body(struct MHD_Connection *mhd);
 /* A new request with the path, the parameters and the headers that we look at. */
 struct http_request *http_message_read(struct MHD_Connection *mhd, const char *path);
 

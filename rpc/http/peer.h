@@ -6,8 +6,10 @@
 
 #include "rpc/security/certificate.h"
 
+#define HTTP_HOST_BYTES (sizeof("ipv6:[]") + INET6_ADDRSTRLEN)
+
 struct http_peer {
-    char host[sizeof("ipv6:[]") + INET6_ADDRSTRLEN]; /* "ipv4:127.0.0.1", as gRPC writes it */
+    char host[HTTP_HOST_BYTES]; /* "ipv4:127.0.0.1", as gRPC writes it */
     uint16_t port;
     /* Verified; anonymous without one. Of plaintext: only its principal, PRINCIPAL_INSECURE. */
     struct certificate certificate;

@@ -18,6 +18,7 @@ struct http_request {
     struct buf path;
     struct buf parameters;          /* name, NUL, value, NUL, and so on */
     struct buf host, authorization; /* headers; empty: not sent */
+    bool embedded_elsewhere;        /* a browser sends it for a page of another origin */
     /* ---- the answer ---- */
     bool admitted; /* else the connection ends with the answer */
     unsigned code;

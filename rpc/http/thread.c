@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <poll.h>
 #include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
@@ -23,6 +22,7 @@ struct http_thread {
     struct http_tls tls;
     struct http_listener listener;
     bool accepts_paused; /* for one wait: there was no descriptor */
+    uint32_t idle_turns; /* in a row, without an event and without a byte through TLS */
     struct http_connections connections;
     struct MHD_Daemon *daemon;
     pthread_t id;
@@ -58,9 +58,8 @@ static enum MHD_Result queue_answer(struct http_connection *connection) {
     return queue_take(connection->mhd, connection->code, response);
 }
 
-static enum MHD_Result refuse_method(struct MHD_Connection *mhd) {
-    const unsigned code = MHD_HTTP_METHOD_NOT_ALLOWED;
-    return queue_take(mhd, code, http_message_from_failure(code, "use GET or HEAD\n"));
+static enum MHD_Result refuse(struct MHD_Connection *mhd, unsigned code, const char *text) {
+    return queue_take(mhd, code, http_message_from_failure(code, text));
 }
 
 static void submit(struct http_thread *thread, struct http_connection *connection,
@@ -75,8 +74,8 @@ static void submit(struct http_thread *thread, struct http_connection *connectio
     http_exchange_submit(thread->exchange, request);
 }
 
-/* Called when the headers have come, for each piece of a body, at the request's end, and again when
- * the connection is resumed. MHD_NO ends the connection. */
+/* Called when the headers have come, at the request's end, and again when the connection is
+ * resumed. MHD_NO ends the connection. */
 static enum MHD_Result request_advanced(void *ctx, struct MHD_Connection *mhd, const char *path,
                                         const char *method, const char *version, const char *body,
                                         /* NOLINTNEXTLINE(readability-non-const-parameter) */
@@ -86,9 +85,10 @@ static enum MHD_Result request_advanced(void *ctx, struct MHD_Connection *mhd, c
         MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
     if (connection->state == HTTP_ANSWERED) return queue_answer(connection);
     if (connection->state == HTTP_WAITING) return MHD_YES;
-    if (connection->state == HTTP_CUT || *body_len > 0 || thread->stopping) return MHD_NO;
+    if (connection->state == HTTP_CUT || thread->stopping) return MHD_NO;
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0)
-        return refuse_method(mhd);
+        return refuse(mhd, MHD_HTTP_METHOD_NOT_ALLOWED, "use GET or HEAD\n");
+    if (http_message_has_body(mhd)) return refuse(mhd, MHD_HTTP_BAD_REQUEST, "send no body\n");
     if (*has_headers) submit(thread, connection, path);
     *has_headers = connection;
     return MHD_YES;
@@ -114,8 +114,10 @@ static void collect_answers(struct http_thread *thread) {
     for (struct http_request *request;
          (request = http_exchange_collect(thread->exchange, began_us));) {
         struct http_connection *connection = request->connection;
-        connection->admitted = request->admitted;
-        if (request->admitted) connection->deadline_us = began_us + HTTP_NEXT_REQUEST_US;
+        if (request->admitted)
+            http_connections_admit(&thread->connections, connection, began_us);
+        else
+            connection->admitted = false;
         if (request->code) {
             resume_take(connection, request->code, http_message_from_answer(request));
         } else {
@@ -131,43 +133,50 @@ static void collect_answers(struct http_thread *thread) {
 
 static void accept_some(struct http_thread *thread) {
     for (uint32_t i = 0; i < HTTP_ACCEPTS_PER_TURN; i++) {
+        if (!http_connections_can_make_room(&thread->connections)) return;
         struct http_arrival arrival;
         enum status status = http_listener_accept(&thread->listener, &arrival);
         thread->accepts_paused = status == STATUS_BUSY;
         if (status != STATUS_OK) return;
-        bool taken = false;
-        if (http_connections_make_room(&thread->connections)) /* It closes what it does not take. */
-            taken = MHD_add_connection(thread->daemon, arrival.fd,
-                                       (const struct sockaddr *)&arrival.address,
-                                       arrival.address_len) == MHD_YES;
-        else
-            (void)close(arrival.fd); /* Nothing was written to it. */
-        if (!taken) metric_add(&metric_http_connections_cut_total, 1);
+        http_connections_make_room(&thread->connections);
+        /* It closes what it does not take. */
+        if (MHD_add_connection(thread->daemon, arrival.fd,
+                               (const struct sockaddr *)&arrival.address,
+                               arrival.address_len) != MHD_YES)
+            metric_add(&metric_http_connections_cut_total, 1);
     }
 }
 
+/* libmicrohttpd has no time-outs here, so it either waits for events or wants its next turn at
+ * once. It also wants that all the while that a handshake waits for its client. So turns that
+ * achieve nothing are followed by ever longer waits, which any event ends. */
 static int timeout_ms(const struct http_thread *thread) {
     MHD_UNSIGNED_LONG_LONG wanted_ms;
-    if (MHD_get_timeout(thread->daemon, &wanted_ms) == MHD_YES && wanted_ms < HTTP_SWEEP_MS)
-        return (int)wanted_ms;
+    uint32_t backoff_ms = thread->idle_turns / HTTP_IDLE_TURNS_PER_MS;
+    if (MHD_get_timeout(thread->daemon, &wanted_ms) == MHD_YES && backoff_ms < HTTP_SWEEP_MS)
+        return (int)backoff_ms;
     return thread->accepts_paused || !list_empty(&thread->connections.all) ? HTTP_SWEEP_MS : -1;
 }
 
-static void wait_for_work(const struct http_thread *thread) {
+static void wait_for_work(struct http_thread *thread) {
+    bool accepts = !thread->accepts_paused && http_connections_can_make_room(&thread->connections);
     struct pollfd sources[] = {
         {thread->exchange->wake_fd, POLLIN},
         {MHD_get_daemon_info(thread->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, POLLIN},
-        {thread->accepts_paused ? -1 : thread->listener.fd, POLLIN},
+        {accepts ? thread->listener.fd : -1, POLLIN},
     };
     eventfd_t wakes;
-    if (poll(sources, sizeof(sources) / sizeof(sources[0]), timeout_ms(thread)) < 0)
-        ASSERT(errno == EINTR);
+    int ready = poll(sources, sizeof(sources) / sizeof(sources[0]), timeout_ms(thread));
+    ASSERT(ready >= 0 || errno == EINTR);
+    thread->idle_turns = ready > 0 ? 0 : thread->idle_turns + 1;
     if (sources[0].revents) ASSERT(eventfd_read(sources[0].fd, &wakes) == 0);
 }
 
 static void serve(struct http_thread *thread) {
+    uint64_t tls_bytes = thread->connections.tls_bytes;
     collect_answers(thread);
     ASSERT(MHD_run(thread->daemon) == MHD_YES);
+    if (thread->connections.tls_bytes != tls_bytes) thread->idle_turns = 0;
 }
 
 /* libmicrohttpd cannot stop while a connection is suspended. */
@@ -228,8 +237,7 @@ enum status http_thread_start(struct http_exchange *exchange, const char *listen
                               struct http_thread **ret_thread) {
     struct http_thread *thread = MEMORY_NEW(struct http_thread);
     thread->exchange = exchange;
-    thread->connections.tls = &thread->tls;
-    list_init(&thread->connections.all);
+    http_connections_init(&thread->connections, &thread->tls);
     enum status status = http_tls_init(&thread->tls, rpc_loop_tls(exchange->loop), error);
     if (status == STATUS_OK) status = open_port(thread, listen, error);
     if (status != STATUS_OK) {

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "rpc/http/chain_limit.h"
 #include "rpc/http/limits.h"
 #include "rpc/security/tls_internal.h"
 
@@ -67,6 +68,7 @@ struct http_tls_credentials *http_tls_attach(struct http_tls *tls, gnutls_sessio
     ASSERT(gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, tls->credentials->gnutls) == 0);
     gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUEST);
     gnutls_handshake_set_max_packet_length(session, HTTP_HANDSHAKE_BYTES_MAX);
+    http_chain_limit_attach(session);
     tls->credentials->refs++;
     return tls->credentials;
 }

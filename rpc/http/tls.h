@@ -10,7 +10,8 @@
 #include "rpc/http/peer.h"
 #include "rpc/security/tls_files.h"
 
-#define HTTP_TLS_PRIORITIES "NORMAL:-VERS-ALL:+VERS-TLS1.3"
+/* No finite-field groups: a replayed hello with the largest costs as much as many handshakes. */
+#define HTTP_TLS_PRIORITIES "NORMAL:-VERS-ALL:+VERS-TLS1.3:-GROUP-DH-ALL"
 
 struct rpc_tls;
 struct http_tls_credentials; /* counted */

@@ -2,13 +2,18 @@
 
 import collections
 import contextlib
+import ctypes
 import http.client
 import os
 import re
+import shutil
+import socket
 import ssl
+import unittest
 
 from cluster import wait_until
 
+CONNECTIONS_MAX = 64
 LISTEN = ["--http-listen", "127.0.0.1:0"]
 EVERYWHERE = {f"{kind}_options": LISTEN for kind in ("placement", "node", "router")}  # for Cluster
 
@@ -19,6 +24,32 @@ def port_of(process):
     """As the process has logged it last."""
     return int(wait_until(f"{process.name} serves HTTP", lambda: re.findall(
         r"http_listening url=\S+:(\d+)", process.log()))[-1])
+
+
+@contextlib.contextmanager
+def stopped_loop(process):
+    """Holds the main thread alone, as a hung disk would."""
+    seize, interrupt, detach, pid = 0x4206, 0x4207, 17, process.child.pid
+    ptrace = ctypes.CDLL("libc.so.6").ptrace
+    if ptrace(seize, pid, None, None) != 0:
+        raise unittest.SkipTest("ptrace is not allowed here")
+    assert ptrace(interrupt, pid, None, None) == 0
+    os.waitpid(pid, 0)
+    try:
+        yield
+    finally:
+        assert ptrace(detach, pid, None, None) == 0
+
+
+def dial(process, source="127.0.0.1"):
+    return socket.create_connection(("127.0.0.1", port_of(process)), 30, (source, 0))
+
+
+def trusting(cluster, name):
+    """The certificate directory of that name, with the cluster's authority as the one that it trusts."""
+    os.makedirs(cluster.certs(name), 0o700, exist_ok=True)
+    shutil.copy(os.path.join(cluster.certs("root"), "ca.crt"), cluster.certs(name))
+    return cluster.certs(name)
 
 
 def tls_context(certs):

@@ -4,7 +4,6 @@
 import contextlib
 import http.client
 import json
-import os
 import pathlib
 import shutil
 import ssl
@@ -13,7 +12,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, wait_until
-from http_port import EVERYWHERE, ask, connect, get, scrape
+from http_port import EVERYWHERE, ask, connect, get, scrape, trusting
 
 PATHS = ("/", "/metrics", "/healthz", "/readyz", "/nothing")
 
@@ -29,13 +28,6 @@ def wait_audited(process, **fields):
     return wait_until(f"the audit log has {fields}", found, poll_s=0.1)[0]
 
 
-def trusting(name):
-    """The directory of that name, with this cluster's authority as the one that it trusts."""
-    os.makedirs(c.certs(name), 0o700, exist_ok=True)
-    shutil.copy(os.path.join(c.certs("root"), "ca.crt"), c.certs(name))
-    return c.certs(name)
-
-
 def add_monitor(name):
     c.admin("user", "add", name)
     c.admin("user", "grant", name, "monitor")
@@ -45,7 +37,7 @@ class Strangers(unittest.TestCase):
     def test_nothing_without_credentials(self):
         for process in c.processes():
             before = scrape(process, c.certs("root"))["flotilla_rpc_access_denied_total"]
-            answers = {get(process, path, trusting("anonymous"))[:2] for path in PATHS}
+            answers = {get(process, path, trusting(c, "anonymous"))[:2] for path in PATHS}
             self.assertEqual([status for status, _ in answers], [401], "all paths look the same")
             after = scrape(process, c.certs("root"))["flotilla_rpc_access_denied_total"]
             self.assertEqual(after - before, len(PATHS))
@@ -59,12 +51,12 @@ class Strangers(unittest.TestCase):
     def test_root_of_another_authority_is_refused(self):
         c.cert("create-ca", ca="other-ca")
         c.issue("impostor", "user:root", ca="other-ca")
-        answer = get(c.router, "/metrics", trusting("impostor"))
+        answer = get(c.router, "/metrics", trusting(c, "impostor"))
         self.assertEqual(answer.status, 401)
         self.assertIn("not from a trusted authority", answer.text)
 
     def test_a_certificate_for_servers_only_is_refused(self):
-        certs = trusting("server-only")
+        certs = trusting(c, "server-only")
         subprocess.run(
             ["openssl", "req", "-x509", "-CA", c.path("ca/ca.crt"), "-CAkey", c.path("ca/ca.key"), "-subj", "/CN=x",
              "-noenc", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-keyout", "tls.key", "-out", "tls.crt",
@@ -84,6 +76,13 @@ class Users(unittest.TestCase):
                 self.assertIn("permission monitor", wait_status(403, lambda: get(process, path, ada)).text)
         self.assertEqual(get(c.router, "/metrics", c.certs("node1")).status, 403)
 
+    def test_another_site_cannot_use_the_certificate_of_a_browser(self):
+        for site, destination, status in (("cross-site", "image", 403), ("same-site", "empty", 403),
+                                          ("cross-site", "iframe", 403), ("cross-site", "document", 200),
+                                          ("same-origin", "empty", 200)):
+            headers = {"Sec-Fetch-Site": site, "Sec-Fetch-Dest": destination}
+            self.assertEqual(get(c.router, "/healthz", c.certs("root"), **headers).status, status, headers)
+
     def test_a_token_counts_while_its_user_may(self):
         password = pathlib.Path(c.path("password"))
         password.touch(0o600)
@@ -91,7 +90,7 @@ class Users(unittest.TestCase):
         add_monitor("bob")
         c.admin("user", "password", "bob", "--new-password-file", password)
         auth, services = cluster.generated_client(c.directory, "auth")
-        anonymous = trusting("anonymous")
+        anonymous = trusting(c, "anonymous")
         with cluster.grpc_channel(c.placement_address, certs=anonymous) as channel:
             token = services.AuthStub(channel).Login(auth.LoginRequest(user="bob", password=b"correct horse"), 30).token
 

@@ -2,37 +2,14 @@
 """The HTTP port in plaintext: metrics, health and readiness, and what a hostile client achieves."""
 
 import contextlib
-import ctypes
 import os
 import re
 import signal
-import socket
 import time
 import unittest
 
-from cluster import Cluster, run, wait_until
-from http_port import EVERYWHERE, ask, connect, get, port_of, scrape
-
-CONNECTIONS_MAX = 64
-
-
-@contextlib.contextmanager
-def stopped_loop(process):
-    """Holds the main thread alone, as a hung disk would."""
-    seize, interrupt, detach, pid = 0x4206, 0x4207, 17, process.child.pid
-    ptrace = ctypes.CDLL("libc.so.6").ptrace
-    if ptrace(seize, pid, None, None) != 0:
-        raise unittest.SkipTest("ptrace is not allowed here")
-    assert ptrace(interrupt, pid, None, None) == 0
-    os.waitpid(pid, 0)
-    try:
-        yield
-    finally:
-        assert ptrace(detach, pid, None, None) == 0
-
-
-def dial(process):
-    return socket.create_connection(("127.0.0.1", port_of(process)), timeout=30)
+from cluster import Cluster, Process, free_port, run, wait_until
+from http_port import CONNECTIONS_MAX, EVERYWHERE, LISTEN, ask, connect, dial, get, port_of, scrape, stopped_loop
 
 
 def send_raw(process, request):
@@ -108,7 +85,9 @@ class Surface(unittest.TestCase):
         self.assertEqual(get(c.router, "/healthz", method="HEAD")[:2], (200, ""))
         self.assertEqual(get(c.router, "/healthz", method="POST").status, 405)
         self.assertIn("/metrics", get(c.router, "/nothing").text)
-        self.assertEqual(send_raw(c.router, b"GET /healthz HTTP/1.0\r\nContent-Length: 2\r\n\r\nab"), b"")
+        for header in (b"Content-Length: 2", b"Transfer-Encoding: chunked"):
+            self.assertIn(b"send no body", send_raw(c.router, b"GET /healthz HTTP/1.1\r\n%s\r\n\r\n" % header))
+        self.assertEqual(get(c.router, "/healthz", **{"Content-Length": "0"}).status, 200)
         huge = b"GET /healthz HTTP/1.0\r\nCookie: " + b"x" * 40000 + b"\r\n\r\n"
         self.assertNotIn(b" 200 ", send_raw(c.router, huge))
 
@@ -121,6 +100,7 @@ class Surface(unittest.TestCase):
         headers = get(c.router, "/nothing").headers
         self.assertIn("frame-ancestors 'none'", headers["Content-Security-Policy"])
         self.assertEqual(headers["X-Content-Type-Options"], "nosniff")
+        self.assertEqual(headers["Cross-Origin-Opener-Policy"], "same-origin")
 
     def test_dns_rebinding_is_refused(self):
         for host in ("localhost", "localhost:8000", "[::1]:1", "[::1]", "127.0.0.1"):
@@ -144,6 +124,17 @@ class Surface(unittest.TestCase):
         self.assertEqual(get(c.router, "/healthz").status, 200)
         self.assertLessEqual(scrape(c.router)["flotilla_http_connections_open"], CONNECTIONS_MAX + 8)
         self.assertEqual(ask(scraper, "/healthz").status, 200)
+
+    def test_strangers_leave_descriptors_to_the_other_port(self):
+        port = free_port()
+        router = Process("few-files", c.directory, [
+            "router", "--listen", f"127.0.0.1:{port}", "--placement", c.placement_address, *LISTEN],
+            port, wrapper=["prlimit", "--nofile=128"]).start()
+        self.addCleanup(router.kill)
+        for _ in range(CONNECTIONS_MAX):
+            self.enterContext(dial(router))
+        self.assertEqual(get(router, "/healthz").status, 200)
+        self.assertEqual(run(["put", "k", "v", "--router", f"127.0.0.1:{port}"])[0], 0)
 
     def test_zz_a_request_that_drips_is_cut(self):
         """The last test, so that the others have used the time."""
