@@ -27,6 +27,9 @@ static const char *load(struct http_tls *tls) {
     struct http_tls_credentials *fresh = MEMORY_NEW(struct http_tls_credentials);
     *fresh = (struct http_tls_credentials){.refs = 1, .files = tls_files_ref(tls->files)};
     ASSERT(gnutls_certificate_allocate_credentials(&fresh->gnutls) == 0);
+    /* Revocation is checked at admission. GnuTLS would verify an OCSP response that the client has
+     * stapled, with a key from that response, which chain_limit.c never sees. */
+    gnutls_certificate_set_verify_flags(fresh->gnutls, GNUTLS_VERIFY_DISABLE_CRL_CHECKS);
     int code = gnutls_certificate_set_x509_trust_mem(fresh->gnutls, &ca, GNUTLS_X509_FMT_PEM);
     if (code >= 0)
         code =

@@ -10,8 +10,7 @@
 #include "rpc/http/peer.h"
 #include "rpc/security/tls_files.h"
 
-/* No finite-field groups: a replayed hello with the largest costs as much as many handshakes. */
-#define HTTP_TLS_PRIORITIES "NORMAL:-VERS-ALL:+VERS-TLS1.3:-GROUP-DH-ALL"
+#define HTTP_TLS_PRIORITIES "NORMAL:-VERS-ALL:+VERS-TLS1.3"
 
 struct rpc_tls;
 struct http_tls_credentials; /* counted */

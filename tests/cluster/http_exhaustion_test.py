@@ -2,6 +2,7 @@
 """The HTTP port with TLS: a stranger takes neither its processor, nor its memory, nor a scraper's place."""
 
 import contextlib
+import ctypes
 import http.client
 import pathlib
 import select
@@ -20,6 +21,27 @@ def self_signed(name, *options):
     return c.certs(name)
 
 
+def get_with_staple(process, certs, staple):
+    """The first bytes of the answer. OpenSSL's clients cannot staple an OCSP response; GnuTLS's can."""
+    client, pem, certificate_credentials = 2, 1, 1
+    gnutls, session, credentials = ctypes.CDLL("libgnutls.so.30"), ctypes.c_void_p(), ctypes.c_void_p()
+    assert gnutls.gnutls_certificate_allocate_credentials(ctypes.byref(credentials)) == 0
+    assert gnutls.gnutls_certificate_set_x509_key_file(
+        credentials, f"{certs}/tls.crt".encode(), f"{certs}/tls.key".encode(), pem) == 0
+    assert gnutls.gnutls_certificate_set_ocsp_status_request_file(credentials, staple.encode(), 0) == 0
+    assert gnutls.gnutls_init(ctypes.byref(session), client) == 0
+    assert gnutls.gnutls_set_default_priority(session) == 0
+    assert gnutls.gnutls_credentials_set(session, certificate_credentials, credentials) == 0
+    request, answer = b"GET /healthz HTTP/1.0\r\n\r\n", ctypes.create_string_buffer(12)
+    with dial(process) as peer:
+        peer.setblocking(True)
+        gnutls.gnutls_transport_set_int2(session, peer.fileno(), peer.fileno())
+        assert gnutls.gnutls_handshake(session) == 0
+        assert gnutls.gnutls_record_send(session, request, ctypes.c_size_t(len(request))) == len(request)
+        gnutls.gnutls_record_recv(session, answer, ctypes.c_size_t(len(answer)))
+    return answer.value
+
+
 class Exhaustion(unittest.TestCase):
     def expect_failed_handshake(self, certs):
         with self.assertRaises((OSError, http.client.HTTPException)):
@@ -29,6 +51,15 @@ class Exhaustion(unittest.TestCase):
         self.assertEqual(get(c.router, "/healthz", self_signed("rsa", "-newkey", "rsa:2048")).status, 401)
         self.expect_failed_handshake(
             self_signed("exponent", "-newkey", "rsa:2048", "-pkeyopt", f"rsa_keygen_pubexp:{2**64 + 1}"))
+
+    def test_a_stapled_ocsp_response_is_not_read(self):
+        """It can bring a costly key too. If it were read, its signer would fail the certificate."""
+        signer = self_signed("responder", "-newkey", "rsa:2048")
+        pathlib.Path(signer, "index").touch()
+        subprocess.run(["openssl", "ocsp", "-index", "index", "-CA", "ca.crt", "-issuer", "ca.crt", "-rsigner", "tls.crt",
+                        "-rkey", "tls.key", "-cert", f"{c.certs('root')}/tls.crt", "-respout", "staple", "-noverify"],
+                       cwd=signer, check=True, capture_output=True)
+        self.assertEqual(get_with_staple(c.router, c.certs("root"), f"{signer}/staple"), b"HTTP/1.1 200")
 
     def test_a_large_chain_is_not_decoded(self):
         self.expect_failed_handshake(
