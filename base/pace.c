@@ -37,8 +37,9 @@ static void end_sample(struct pace *pace, uint64_t now_us) {
     begin_sample(pace, now_us);
 }
 
-/* The server does at least the last request in a while. Without that, a rate so low that it admits
- * one request at a time would never be measured again. (Not all that was done: a worker's time
+/* All that was served has also come within this while, so the server does at least the last request
+ * in a while. Without that, a rate so low that it admits one request at a time would never be
+ * measured again. (Not all that was done: a worker's time
  * stands still while it applies a batch.) */
 static void end_short_sample(struct pace *pace, uint64_t work) {
     uint64_t rate = (uint64_t)((double)work * 1e6 / PACE_SAMPLE_US);
@@ -51,7 +52,7 @@ void pace_serve(struct pace *pace, uint64_t work, uint64_t now_us) {
     pace->served++;
     if (now_us >= pace->since_us + PACE_SAMPLE_US)
         end_sample(pace, now_us);
-    else if (pace->queued == 0)
+    else if (pace->queued == 0 && pace->queued_then == 0)
         end_short_sample(pace, work);
 }
 

@@ -56,6 +56,17 @@ Test(base_pace, one_quick_request_lifts_a_rate_from_a_stall) {
     cr_assert_eq(pace_wait_us(&pace, 8 * SECOND), PACE_SAMPLE_US);
 }
 
+/* The last of a batch leaves at the same moment as the first, but has waited as long. */
+Test(base_pace, the_end_of_a_slow_batch_is_not_taken_for_a_quick_request) {
+    struct pace pace = {0};
+    for (int i = 0; i < 3; i++)
+        pace_enter(&pace, 100, SECOND);
+    pace_serve(&pace, 100, 2 * SECOND);
+    pace_serve(&pace, 100, 6 * SECOND);
+    pace_serve(&pace, 100, 6 * SECOND);
+    cr_assert_leq(pace_work_in(&pace, 5 * SECOND), 300);
+}
+
 /* A known rate does not fall while the server is idle. */
 Test(base_pace, a_rate_does_not_fall_for_want_of_work) {
     struct pace pace = {0};
