@@ -123,7 +123,11 @@ struct rpc_loop *suite_loop_new(const char *principal) {
     return loop;
 }
 
-struct rpc_loop *suite_user_loop(struct rpc_loop *loop) {
+struct rpc_loop *suite_client_loop(struct rpc_loop *loop, const char *principal) {
     if (!suite_is_secure()) return loop;
-    return pair.guest ? pair.guest : guest_loop_take(loop, suite_loop_new("user:root"));
+    return pair.guest ? pair.guest : guest_loop_take(loop, suite_loop_new(principal));
+}
+
+struct rpc_loop *suite_user_loop(struct rpc_loop *loop) {
+    return suite_client_loop(loop, "user:root");
 }

@@ -11,7 +11,10 @@
 bool suite_is_secure(void);
 /* Plaintext, unless the suite is secure. */
 struct rpc_loop *suite_loop_new(const char *principal);
-/* For the user root's clients of servers on `loop`: that one, unless the suite is secure. */
+/* For clients of servers on `loop`: that one, unless the suite is secure. Then it is its guest,
+ * which keeps its first principal until it is freed. */
+struct rpc_loop *suite_client_loop(struct rpc_loop *loop, const char *principal);
+/* The same for the user root. */
 struct rpc_loop *suite_user_loop(struct rpc_loop *loop);
 
 struct rpc_loop *certified_loop_new(const char *principal, int64_t lifetime_s);

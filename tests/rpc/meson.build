@@ -16,9 +16,10 @@ test_rpc_relay = executable('test_rpc_relay', files('echo.c', 'certified.c', 'ec
   dependencies: [criterion_dep, rpc_dep])
 test('rpc_relay', test_rpc_relay, timeout: 300)
 # Placement's service and client, over a stand-in for the node's store.
-test('rpc_placement', executable('test_rpc_placement', ['fake_store.c', 'placement_test.c', 'scripted_placement_test.c', rpc_proto_headers],
-                                 include_directories: rpc_proto_inc, implicit_include_directories: false,
-                                 dependencies: [criterion_dep, rpc_dep]), timeout: 300)
+test_rpc_placement = executable('test_rpc_placement', ['certified.c', 'fake_store.c', 'placement_test.c', 'scripted_placement_test.c', rpc_proto_headers],
+  include_directories: rpc_proto_inc, implicit_include_directories: false,
+  dependencies: [criterion_dep, rpc_dep])
+test('rpc_placement', test_rpc_placement, timeout: 300)
 # The public service and its client, over a real router in a make-believe cluster.
 test_rpc_kv = executable('test_rpc_kv', ['certified.c', 'kv_test.c', 'message_test.c', '../range/router_fake.c', rpc_proto_headers],
   include_directories: rpc_proto_inc, implicit_include_directories: false,
@@ -38,6 +39,7 @@ test('rpc_secure', test_rpc, args: ['--filter', 'rpc_@(abuse|link*|standard|stre
      depends: rpc_echo_child, kwargs: with_tls)
 test('rpc_node_secure', test_rpc_node, kwargs: with_tls)
 test('rpc_relay_secure', test_rpc_relay, kwargs: with_tls)
+test('rpc_placement_secure', test_rpc_placement, kwargs: with_tls)
 test('rpc_kv_secure', test_rpc_kv, kwargs: with_tls)
 # TLS itself: handshakes and reloads.
 test('rpc_tls', executable('test_rpc_tls', files('echo.c', 'tls_test.c'),

@@ -1,4 +1,4 @@
-/* Placement's service and its client together, on one loop, over a real connection. */
+/* Placement's service and its client together, on one thread, over a real connection. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
@@ -9,6 +9,7 @@
 #include "rpc/placement_client.h"
 #include "rpc/placement_service.h"
 #include "storage/memory_engine.h"
+#include "tests/rpc/certified.h"
 #include "tests/rpc/fake_store.h"
 
 #define PATIENCE_US (10u * 1000u * 1000u)
@@ -53,7 +54,7 @@ static void stop_placement(void) {
 
 static void setup(void) {
     log_set_level(LOG_NONE);
-    loop = rpc_loop_new();
+    loop = suite_loop_new("placement");
     engine = memory_engine_new();
     address[0] = '\0';
     start_placement();
@@ -61,6 +62,7 @@ static void setup(void) {
 
 static void teardown(void) {
     stop_placement();
+    guest_loop_free();
     rpc_loop_free(loop);
     storage_close(engine);
 }
@@ -111,16 +113,20 @@ static void on_left(void *ctx) {
 /* Every node is a start of its directory after all those before. */
 static uint64_t starts;
 
-static void node_init(struct node *node, uint8_t uuid) {
+static struct placement_client *client_new(struct rpc_loop *on) {
+    const struct placement_client_config config = {.loop = on, .addresses = address};
+    struct placement_client *client = NULL;
     struct buf error = {0};
+    cr_assert_eq(placement_client_new(&config, &error, &client), STATUS_OK);
+    return client;
+}
+
+static void node_init(struct node *node, uint8_t uuid) {
     *node = (struct node){0};
     fake_store_init(&node->store);
     memset(node->identity.uuid.bytes, uuid, sizeof(node->identity.uuid.bytes));
     node->identity.starts = ++starts;
-    cr_assert_eq(
-        placement_client_new(&(struct placement_client_config){.loop = loop, .addresses = address},
-                             &error, &node->client),
-        STATUS_OK);
+    node->client = client_new(suite_client_loop(loop, CERTIFIED_NODE));
 }
 
 static void node_done(struct node *node) {
@@ -442,8 +448,11 @@ Test(rpc_placement, the_map_and_the_status_are_served) {
     node_join(&node, 1, "127.0.0.1:7101");
     run_for(500000);
     placement_client_all_ranges(node.client, on_map, &map);
-    placement_client_status(node.client, on_status, &status);
     cr_assert(rpc_loop_run_until(loop, &map.done, PATIENCE_US));
+    node_done(&node);
+    guest_loop_free(); /* a node may not ask for the status */
+    struct placement_client *tool = client_new(suite_user_loop(loop));
+    placement_client_status(tool, on_status, &status);
     cr_assert(rpc_loop_run_until(loop, &status.done, PATIENCE_US));
     cr_assert_eq(map.status, STATUS_OK);
     cr_assert_eq(map.ranges, 4);
@@ -451,7 +460,7 @@ Test(rpc_placement, the_map_and_the_status_are_served) {
     cr_assert_eq(map.leader, 1);
     cr_assert(status.text_names_cluster);
     cr_assert(status.json_has_nodes);
-    node_done(&node);
+    placement_client_free(tool);
 }
 
 /* A router that cannot reach placement is told so, once. */

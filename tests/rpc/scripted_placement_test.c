@@ -8,6 +8,7 @@
 #include "rpc/loop.h"
 #include "rpc/message.h"
 #include "rpc/placement_client_internal.h"
+#include "tests/rpc/certified.h"
 #include "tests/rpc/fake_store.h"
 
 #define PATIENCE_US (10u * 1000u * 1000u)
@@ -189,10 +190,9 @@ static void add_range(uint64_t range_id) {
 
 static void start_client(const char *members) {
     struct buf error = {0};
-    cr_assert_eq(
-        placement_client_new(&(struct placement_client_config){.loop = loop, .addresses = members},
-                             &error, &client),
-        STATUS_OK);
+    const struct placement_client_config config = {.loop = suite_client_loop(loop, CERTIFIED_NODE),
+                                                   .addresses = members};
+    cr_assert_eq(placement_client_new(&config, &error, &client), STATUS_OK);
     struct placement_identity identity = {.uuid.bytes = {1}, .starts = 1};
     placement_client_register(client,
                               &(struct placement_registration){.identity = identity,
@@ -205,7 +205,7 @@ static void start_client(const char *members) {
 static void set_up(void) {
     struct buf error = {0};
     log_set_level(LOG_NONE);
-    loop = rpc_loop_new();
+    loop = suite_loop_new("placement");
     server = rpc_server_new(
         loop, &(struct rpc_server_config){.listen = "127.0.0.1:0", .identity = {CLUSTER, 0}});
     rpc_server_add(server, methods, sizeof(methods) / sizeof(methods[0]), NULL);
@@ -220,6 +220,7 @@ static void set_up(void) {
 static void tear_down(void) {
     placement_client_free(client);
     rpc_server_free(server);
+    guest_loop_free();
     rpc_loop_free(loop);
     fake_store_free(&store);
 }
