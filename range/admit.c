@@ -429,8 +429,7 @@ static void admit_call(struct admission *call) {
                           RANGE_REPLY_UNAVAILABLE, SLICE_LITERAL("this node is shutting down"));
         return;
     }
-    bool has_user = call->request.user.len > 0 || call->client->session->user.len > 0;
-    if (has_user && !range_authorize(call->worker, call->client, &call->request)) return;
+    if (!range_authorize(call->worker, call->client, &call->request)) return;
     call->replica = range_worker_find(call->worker, call->request.range_id);
     if (!call->replica) {
         if (pass_on(call)) return;

@@ -148,6 +148,7 @@ static void deny(struct range_worker *worker, struct range_client *client,
 bool range_authorize(struct range_worker *worker, struct range_client *client,
                      const struct range_request *request) {
     bool direct = client->session->user.len > 0;
+    if (!direct && request->user.len == 0) return true; /* a server's own */
     struct access_policy *policy = ref_policy(&worker->store->authorizer);
     struct range_permission_check check = {.policy = policy,
                                            .user = direct ? client->session->user : request->user};

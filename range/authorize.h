@@ -16,7 +16,8 @@ struct range_authorizer {
 void range_authorizer_init(struct range_authorizer *authorizer);
 void range_authorizer_done(struct range_authorizer *authorizer);
 
-/* For a request that names a user, or whose session does. False: it is answered. */
+/* By the newest policy. A request passes if neither it nor its session names a user. False: it is
+ * answered. */
 bool range_authorize(struct range_worker *worker, struct range_client *client,
                      const struct range_request *request);
 

@@ -11,6 +11,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "range/authorize.h"
 #include "range/effects.h"
 #include "range/metrics.h"
 #include "range/read_at.h"
@@ -222,7 +223,8 @@ static bool look_in_order(struct look *look) {
 }
 
 /* False: there is nothing for it yet, up to pending->seen. That is below what is applied when the
- * effects were more than a turn has steps for. */
+ * effects were more than a turn has steps for. A watch may wait for minutes, so each look asks anew
+ * whether its user may read. */
 static bool look_at(struct look *look) {
     const struct range_replica *replica = look->replica;
     struct range_pending *pending = look->pending;
@@ -230,6 +232,10 @@ static bool look_at(struct look *look) {
     enum status status =
         range_request_decode(pending->bytes, &replica->worker->arena, &look->request);
     ASSERT(status == STATUS_OK); /* it was decoded when it was admitted */
+    if (!range_authorize(replica->worker, pending->client, &look->request)) {
+        range_pending_free(pending);
+        return true;
+    }
     const struct range_watch_position *position = &look->request.watch->position;
     look->at = *position;
     uint64_t last = range_closed_ts(replica);

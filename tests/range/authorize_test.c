@@ -147,6 +147,24 @@ Test(range_authorize, a_direct_user_is_checked_as_itself) {
     DENIED(solo_scan("c", "d"));
 }
 
+Test(range_authorize, a_waiting_watch_is_told_nothing_after_a_revocation) {
+    grant("", ACCESS_ADMIN);
+    uint64_t before = solo_write(solo_put("a", "1"));
+    solo.session.user = S("ada");
+    const struct range_reply *kept = solo_ask(solo_watch("a", "b", before));
+    const struct range_reply *lost = solo_ask(solo_watch("b", "c", before));
+    SOLO_EXPECT(lost, SOLO_WAITS);
+    change((struct access_change){.kind = ACCESS_ROLE_REVOKE,
+                                  .role = S("clerk"),
+                                  .prefix = S("b"),
+                                  .permissions = ACCESS_READ});
+    grant("b", ACCESS_WRITE);
+    solo_write(solo_put("b", "secret"));
+    SOLO_EXPECT(lost, RANGE_REPLY_DENIED);
+    solo_write(solo_put("a", "2"));
+    SOLO_EXPECT(kept, RANGE_REPLY_OK);
+}
+
 Test(range_authorize, range_commands_need_admin) {
     const enum range_request_kind kinds[] = {RANGE_SPLIT, RANGE_MERGE, RANGE_TRANSFER};
     grant("g", ACCESS_ADMIN); /* the beginning of the range only */
