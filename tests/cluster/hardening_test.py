@@ -104,6 +104,12 @@ class Hardening(unittest.TestCase):
             self.assertEqual(node.launch().wait(), 2)
             self.assertIn("every user may write", node.tail())
 
+    def test_a_key_that_others_may_read_is_refused(self):
+        with contextlib.closing(Cluster(nodes=1, ranges=1, secure=True)) as c:
+            pathlib.Path(c.certs("router"), "tls.key").chmod(0o644)
+            self.assertEqual(c.router.launch().wait(), 2)
+            self.assertIn("chmod 600", c.router.tail())
+
     def test_systemd_is_told(self):
         with contextlib.closing(Cluster(nodes=1, ranges=1)) as c:
             systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))

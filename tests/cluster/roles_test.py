@@ -163,6 +163,16 @@ class Roles(unittest.TestCase):
         self.assertRaisesRegex(grpc.RpcError, "has expired", next, watch)
         self.assertEqual(code_of(channel, METRICS), "UNAUTHENTICATED")
 
+    def test_a_stream_ends_with_the_revocation_of_its_certificate(self):
+        certs = self.c.issue("stolen", "user:root")
+        channel = self.channel(self.c.router, "stolen")
+        watch = channel.unary_stream("/grpc.health.v1.Health/Watch")(b"", timeout=30)
+        next(watch)
+        self.c.cert("revoke", certs)
+        shutil.copy(self.c.path("ca/ca.crl"), self.c.certs("router"))
+        self.assertRaisesRegex(grpc.RpcError, "is revoked", list, watch)
+        self.assertEqual(code_of(channel, METRICS), "UNAUTHENTICATED")
+
     def test_a_stranger_is_refused_before_its_request(self):
         channel = self.channel(self.c.router, "anonymous")
         self.assertEqual(code_of(channel, METRICS, self.silence()), "UNAUTHENTICATED")
