@@ -34,7 +34,8 @@ static const struct config_option option_list[] = {
 static const struct config_table contention_table = {
     .command = "admin contention",
     .synopsis = "Prints the requests that wait for a lock at this moment: the key, and the "
-                "transaction that holds it. Exit code 0 only if every node has answered.",
+                "transaction that holds it. Keys that you may not read are redacted. Exit code 0 "
+                "only if every node has answered.",
     .examples = "  flotilla admin contention\n"
                 "  flotilla admin contention --json\n",
     .options = option_list,

@@ -49,7 +49,8 @@ static const struct config_table top_table = {
     .command = "top",
     .synopsis = "Shows the cluster's health, its rates and write latency, each node, the most "
                 "written keys and the hottest ranges, and keeps them up to date. q or Ctrl-C ends "
-                "it. It needs the permission monitor.",
+                "it. It needs the permission monitor, and names the most written keys only among "
+                "those that you may read.",
     .examples = "  flotilla top\n"
                 "  flotilla top --placement 127.0.0.1:7001 --once\n"
                 "  flotilla top --json\n",

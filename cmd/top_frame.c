@@ -145,9 +145,14 @@ static void print_nodes(const struct frame *frame, const cJSON *answer) {
 
 static void print_keys(const struct frame *frame, const cJSON *heat_map) {
     double total = (double)admin_number(heat_map, "operations");
+    bool restricted = cJSON_IsTrue(admin_item(heat_map, "restricted"));
     if (total == 0) return;
-    print_heading(frame, "SHARE MOST WRITTEN KEYS, LAST 30 S                                    "
-                         "          ");
+    struct buf heading = {0};
+    buf_printf(&heading, "%-80s",
+               restricted ? "SHARE MOST WRITTEN KEYS THAT YOU MAY READ, LAST 30 S"
+                          : "SHARE MOST WRITTEN KEYS, LAST 30 S");
+    print_heading(frame, (const char *)heading.data);
+    buf_done(&heading);
     for (int i = 0; i < KEYS_SHOWN; i++) {
         const cJSON *key = cJSON_GetArrayItem(admin_item(heat_map, "hottest"), i);
         if (key)

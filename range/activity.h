@@ -4,7 +4,7 @@
  * Keys are sampled. Each operation draws a number and is kept when that is below a threshold, which
  * is halved whenever the samples are too many. So all operations have the same chance, and nearly
  * all cost one multiplication. A sample is the key's group (split_point.h). That may be
- * the whole key, and the permission monitor shows it (docs/security.md). */
+ * the whole key, so only who may read it is shown it (docs/security.md). */
 #ifndef FLOTILLA_RANGE_ACTIVITY_H
 #define FLOTILLA_RANGE_ACTIVITY_H
 

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "rpc/limits.h"
 #include "rpc/placement_messages.h"
+#include "rpc/security/viewer.h"
 
 /* ---- answering ---- */
 
@@ -19,7 +20,7 @@ static void reply(void *ctx, const struct rpc_status *status, struct slice json)
 }
 
 static struct rpc_console_query query_from_proto(const Flotilla__V1__ConsoleRequest *request) {
-    struct rpc_console_query query = {.view = request->view};
+    struct rpc_console_query query = {.view = request->view, .user = request->user};
     ASSERT_CMP(request->n_parameters, <=, RPC_CONSOLE_PARAMETERS_MAX); /* message_limits.c */
     for (size_t i = 0; i < request->n_parameters; i++)
         query.parameters[query.count++] = (struct rpc_console_parameter){
@@ -39,6 +40,7 @@ static void serve(const struct rpc_console_service *service, struct rpc_call *ca
     } else {
         struct rpc_console_query query = query_from_proto((const void *)message);
         query.forwarded = forwarded;
+        if (!forwarded) query.user = rpc_viewer_user(rpc_call_principal(call));
         service->ask(service->ctx, &query, reply, call);
     }
     buf_done(&error);
@@ -101,6 +103,7 @@ void rpc_console_ask(struct rpc_client *client, const struct rpc_console_query *
         pointers[i]->value = (char *)query->parameters[i].value;
     }
     request.view = (char *)query->view;
+    if (query->forwarded) request.user = (char *)query->user;
     request.n_parameters = query->count;
     request.parameters = pointers;
     struct question *question = MEMORY_NEW(struct question);

@@ -16,7 +16,8 @@ struct rpc_console_query {
     struct rpc_console_parameter {
         const char *name, *value;
     } parameters[RPC_CONSOLE_PARAMETERS_MAX];
-    bool forwarded; /* by a member, which has checked the caller: it goes no further */
+    bool forwarded;   /* by a member, which has checked the caller: it goes no further */
+    const char *user; /* who asks (rpc/security/viewer.h); a client leaves it NULL */
 };
 
 /* `json` is empty unless the code is OK. Both are valid during the callback. */

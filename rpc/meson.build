@@ -67,6 +67,7 @@ rpc_sources += files(
 rpc_sources += files(
   'security/admin_guard.c',
   'security/kv_access.c',
+  'security/viewer.c',
   'security/login.c',
   'security/login_service.c',
   'security/login_throttle.c',

@@ -6,12 +6,14 @@
 #include "flotilla/v1/node.pb-c.h"
 #include "rpc/message.h"
 #include "rpc/node_internal.h"
+#include "rpc/security/viewer.h"
 
 #define STATUS_METHOD "/flotilla.v1.Node/Status"
 
 /* ---- answering ---- */
 
 struct answer {
+    struct rpc_viewer viewer;
     struct arena arena;
     Flotilla__V1__NodeReplica **replicas;
     size_t count, cap;
@@ -46,15 +48,17 @@ static void add_replica(void *ctx, const struct range_status *status) {
 static void add_wait(void *ctx, const struct range_contention *from) {
     struct answer *answer = ctx;
     struct arena *arena = &answer->arena;
+    struct slice key = rpc_viewer_redact(&answer->viewer, from->key);
+    struct slice anchor = rpc_viewer_redact(&answer->viewer, from->anchor);
     Flotilla__V1__LockWait *wait = arena_alloc(arena, sizeof(*wait));
     flotilla__v1__lock_wait__init(wait);
     wait->range_id = from->range_id;
     wait->waited_us = from->waited_us;
     wait->reads = from->reads;
     wait->waiter = rpc_bytes_from_slice(arena_copy(arena, from->waiter));
-    wait->key = rpc_bytes_from_slice(arena_copy(arena, from->key));
+    wait->key = rpc_bytes_from_slice(arena_copy(arena, key));
     wait->holder = rpc_bytes_from_slice(arena_copy(arena, from->holder));
-    wait->anchor = rpc_bytes_from_slice(arena_copy(arena, from->anchor));
+    wait->anchor = rpc_bytes_from_slice(arena_copy(arena, anchor));
     answer->waits =
         memory_realloc(answer->waits, (answer->wait_count + 1) * sizeof(*answer->waits));
     answer->waits[answer->wait_count++] = wait;
@@ -122,7 +126,8 @@ _Static_assert((int)RPC_NODE_STOPPING == (int)FLOTILLA__V1__NODE_STATE__NODE_STA
 
 void rpc_node_answer_status(void *ctx, struct rpc_call *call, struct slice request) {
     struct rpc_node *node = ctx;
-    struct answer answer = {0};
+    struct answer answer = {
+        .viewer = {rpc_server_policy(node->server), rpc_viewer_user(rpc_call_principal(call))}};
     struct buf text = {0};
     ProtobufCMessage *message = NULL;
     Flotilla__V1__StatusResponse response = FLOTILLA__V1__STATUS_RESPONSE__INIT;

@@ -13,6 +13,7 @@ const DRAG_MIN = 0.015;
 const LIVE_EDGE = 0.97; // A zoom that reaches so far to the right goes on following the present.
 const ZOOM_REACH = 0.125; // Of Enter, above and below the cursor.
 const ZOOM_SECONDS_MIN = 5;
+const RESTRICTED = "Only keys that you may read are shown and counted. ";
 const UNZOOMED = { first: null, last: null, to_ms: null, seconds: null };
 
 // Places in the plot, {x, y}; null: there is none.
@@ -182,6 +183,11 @@ export default {
     const kind = parameters.kind ?? "writes";
     const plot = { map, layout: layOut(map) };
     const workload = kind === "writes" ? "hot-issuer" : "get";
+    if (map.rows.length === 0 && map.restricted) {
+      return [toolbar(plot, kind, parameters), h("section.card",
+        empty(`No ${kind} were seen on keys that you may read`,
+          "To see others, ask an administrator for the permission `read` on them."))];
+    }
     if (map.rows.length === 0) {
       const untold = map.columns.length === 0 || map.columns.some((c) => c.nodes_missing > 0);
       return [toolbar(plot, kind, parameters), h("section.card",
@@ -194,7 +200,8 @@ export default {
       h("div.heat-page",
         card(`${format.sentence(kind)} by key`, scale(plot.layout), picture(plot, kind, redraw)),
         card("Hottest keys", `of ${format.rate(map.operations)} ${kind}`, hottest(map))),
-      h("p.footnote", "Keys are sampled, and count up to their second slash. ",
+      h("p.footnote", map.restricted && RESTRICTED,
+        "Keys are sampled, and count up to their second slash. ",
         "Hatched: nothing is known. Blue at the top: a node told nothing."),
     ];
   },

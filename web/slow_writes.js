@@ -62,6 +62,6 @@ export default {
         "A write is slow when it takes its node's `--slow-ms` or longer: a second by default."),
       pager(writes.length, total)),
     h("p.footnote", "A node redacts keys here as in its log, unless it runs with ",
-      h("code", "--log-user-keys"), "."),
+      h("code", "--log-user-keys"), ". Even then you see only keys that you may read."),
   ],
 };

@@ -12,6 +12,7 @@
 
 struct console {
     struct rpc_loop *loop;
+    const struct rpc_server *server; /* for its policy */
     struct placement_driver *driver;
     struct rpc_console_service service;
     struct console_http http;
@@ -58,12 +59,14 @@ static void add_origin(struct console_call *call, bool leads) {
 static void answer(const struct question *question, bool leads, uint64_t now_us) {
     struct console *console = question->console;
     struct buf json = {0};
-    struct console_call call = {.collector = &console->collector,
-                                .status = &console->status,
-                                .parameters = {.query = &question->query},
-                                .now_us = now_us,
-                                .wall_offset_ms = clock_wall_ms(clock_system()) - now_us / 1000,
-                                .json = json_object()};
+    struct console_call call = {
+        .collector = &console->collector,
+        .status = &console->status,
+        .parameters = {.query = &question->query},
+        .viewer = {rpc_server_policy(console->server), question->query.user},
+        .now_us = now_us,
+        .wall_offset_ms = clock_wall_ms(clock_system()) - now_us / 1000,
+        .json = json_object()};
     add_origin(&call, leads);
     question->view->answer(&call);
     json_print_take(&json, call.json);
@@ -134,6 +137,7 @@ static void forward(const struct question *asked) {
     *question = *asked;
     arena_init(&question->texts, 1024);
     question->query.view = console_view_name(asked->view);
+    question->query.user = copy_text(&question->texts, asked->query.user);
     for (uint32_t i = 0; i < question->query.count; i++) {
         struct rpc_console_parameter *parameter = &question->query.parameters[i];
         parameter->name = copy_text(&question->texts, parameter->name);
@@ -193,6 +197,7 @@ struct console *console_new(struct rpc_loop *loop, struct rpc_server *server,
                             struct placement_driver *driver) {
     struct console *console = MEMORY_NEW(struct console);
     console->loop = loop;
+    console->server = server;
     console->driver = driver;
     console->service = (struct rpc_console_service){.ask = ask, .ctx = console};
     rpc_console_serve(server, &console->service);

@@ -21,7 +21,8 @@ static uint64_t rounded(double count) {
 
 static bool is_shown(const struct console_heat_query *query, const struct key_count *item) {
     return slice_compare(key_count_key(item), query->first) >= 0 &&
-           (query->last.len == 0 || slice_compare(key_count_key(item), query->last) <= 0);
+           (query->last.len == 0 || slice_compare(key_count_key(item), query->last) <= 0) &&
+           rpc_viewer_sees(&query->viewer, key_count_key(item));
 }
 
 static void gather_keys(struct heat_map *map, const struct console_selection *selection) {
@@ -108,13 +109,11 @@ static void add_column(const struct heat_map *map, const struct console_column *
     json_add_u64(object, "nodes_missing", column->nodes_missing);
     cJSON *cells = json_add_array(object, "operations");
     uint32_t at = 0;
-    while (at < keys->count && !is_shown(map->query, &keys->items[at]))
-        at++;
     for (uint32_t row = 0; row < map->row_count; row++) {
         struct slice last = last_key_of(map, row);
         double sum = 0;
         for (; at < keys->count && slice_compare(key_count_key(&keys->items[at]), last) <= 0; at++)
-            sum += keys->items[at].count;
+            if (is_shown(map->query, &keys->items[at])) sum += keys->items[at].count;
         json_add_u64(cells, NULL, rounded(sum));
     }
 }
@@ -126,6 +125,7 @@ void console_heat_map(const struct console_selection *selection,
     gather_keys(&map, selection);
     find_hottest(&map);
     cut_rows(&map);
+    json_add_bool(object, "restricted", !rpc_viewer_sees_all(&query->viewer));
     json_add_u64(object, "operations", rounded(map.operations));
     add_rows(&map, json_add_array(object, "rows"));
     add_hottest(&map, json_add_array(object, "hottest"));

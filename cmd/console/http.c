@@ -30,7 +30,8 @@ static void view_answered(void *ctx, const struct rpc_status *status, struct sli
 static void serve_view(void *ctx, struct http_request *request) {
     const struct console_route *route = ctx;
     const struct rpc_console_service *service = route->http->service;
-    struct rpc_console_query query = {.view = console_view_name(route->view)};
+    struct rpc_console_query query = {.view = console_view_name(route->view),
+                                      .user = rpc_viewer_user(http_request_principal(request))};
     for (const char *const *name = route->view->parameters; *name; name++) {
         const char *value = http_request_parameter(request, *name);
         if (value) query.parameters[query.count++] = (struct rpc_console_parameter){*name, value};

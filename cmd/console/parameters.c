@@ -40,19 +40,23 @@ uint32_t console_choice(struct console_parameters *parameters, const char *name,
     return 0;
 }
 
-void console_key(struct console_parameters *parameters, const char *name, struct buf *out) {
-    for (const char *at = value_of(parameters, name); at && *at;) {
+bool console_unescape(const char *text, struct buf *out) {
+    for (const char *at = text; *at;) {
         if (*at != '\\') {
             buf_append_byte(out, (uint8_t)*at++);
         } else if (at[1] == 'x' && isxdigit((uint8_t)at[2]) && isxdigit((uint8_t)at[3])) {
             buf_append_byte(out, (uint8_t)strtoul((char[]){at[2], at[3], 0}, NULL, 16));
             at += 4;
         } else {
-            if (parameters->error.len == 0)
-                buf_printf(&parameters->error,
-                           "%s: a backslash begins a byte such as \\x00; write \\x5c for itself",
-                           name);
-            return;
+            return false;
         }
     }
+    return true;
+}
+
+void console_key(struct console_parameters *parameters, const char *name, struct buf *out) {
+    const char *value = value_of(parameters, name);
+    if (value && !console_unescape(value, out) && parameters->error.len == 0)
+        buf_printf(&parameters->error,
+                   "%s: a backslash begins a byte such as \\x00; write \\x5c for itself", name);
 }

@@ -23,4 +23,7 @@ uint32_t console_choice(struct console_parameters *parameters, const char *name,
 /* Appends its bytes: \xHH stands for one, as in the answers. Nothing when it is absent. */
 void console_key(struct console_parameters *parameters, const char *name, struct buf *out);
 
+/* Appends the bytes of a key in whose text \xHH stands for one. False: a backslash is astray. */
+bool console_unescape(const char *text, struct buf *out);
+
 #endif

@@ -102,7 +102,8 @@ static void answer_heat_map(struct console_call *call) {
     static const char *const kinds[RANGE_OPERATIONS + 1] = {
         [RANGE_WRITES] = "writes", [RANGE_READS] = "reads"};
     const struct console_bounds rows = {CONSOLE_HEAT_ROWS_MIN, CONSOLE_HEAT_ROWS_MAX, 96};
-    struct console_heat_query query = {.wall_offset_ms = call->wall_offset_ms};
+    struct console_heat_query query = {.viewer = call->viewer,
+                                       .wall_offset_ms = call->wall_offset_ms};
     struct console_selection selection;
     struct buf first = {0}, last = {0};
     console_key(&call->parameters, "first", &first);
@@ -124,6 +125,14 @@ static void answer_operators(struct console_call *call) {
     if (is_sound(call)) placement_inspect_operators(call->collector->driver, page, call->json);
 }
 
+/* `logged`: as in the log of its node, which may have redacted it already. */
+static const char *redact_logged(const struct rpc_viewer *viewer, const char *logged) {
+    struct buf key = {0};
+    bool seen = console_unescape(logged, &key) && rpc_viewer_sees(viewer, slice_from_buf(&key));
+    buf_done(&key);
+    return seen ? logged : RPC_REDACTED_KEY;
+}
+
 static void add_slow_write(const struct console_call *call, const struct console_slow_write *slow,
                            cJSON *object) {
     const struct range_slow_write *write = &slow->write;
@@ -134,7 +143,7 @@ static void add_slow_write(const struct console_call *call, const struct console
     json_add_u64(object, "commands", write->commands);
     json_add_bool(object, "expired", write->expired);
     if (write->key[0] && json_is_text(slice_from_text(write->key)))
-        json_add_text(object, "key", write->key);
+        json_add_text(object, "key", redact_logged(&call->viewer, write->key));
     else
         json_add_null(object, "key");
     json_add_u64(object, "total_us", write->total_us);

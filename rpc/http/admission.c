@@ -62,5 +62,6 @@ bool http_admit(const struct http_admission *admission, const struct http_route 
                          (const char *)error.data);
     }
     buf_done(&error);
+    if (code == RPC_OK) request->principal = *rpc_credentials_principal(&credentials);
     return code == RPC_OK;
 }

@@ -23,6 +23,10 @@ const char *http_request_path(const struct http_request *request) {
     return (const char *)request->path.data;
 }
 
+const struct principal *http_request_principal(const struct http_request *request) {
+    return &request->principal;
+}
+
 const char *http_request_parameter(const struct http_request *request, const char *name) {
     for (size_t at = 0; at < request->parameters.len;) {
         const char *key = (const char *)request->parameters.data + at;

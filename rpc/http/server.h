@@ -37,6 +37,7 @@ uint16_t http_server_port(const struct http_server *server); /* 0: not started *
 void http_server_free(struct http_server *server);
 
 const char *http_request_path(const struct http_request *request);
+const struct principal *http_request_principal(const struct http_request *request);
 /* A parameter of the query, decoded. NULL: there is none. */
 const char *http_request_parameter(const struct http_request *request, const char *name);
 

@@ -75,8 +75,8 @@ def hold(view, value, path=""):
         seen[view].add(path)
 
 
-def ask(view, member=None, **parameters):
-    return get(member or c.placement, f"/api/v1/{view}?{urllib.parse.urlencode(parameters)}", certs)
+def ask(view, member=None, user="root", **parameters):
+    return get(member or c.placement, f"/api/v1/{view}?{urllib.parse.urlencode(parameters)}", c.certs(user))
 
 
 def api(view, member=None, **parameters):
@@ -94,6 +94,11 @@ def wait_api(view, condition, **parameters):
     value = wait_until(f"{view} shows it", holds, 60, poll_s=0.2)
     hold(view, value)
     return value
+
+
+def keys_in(heat_map):
+    return {row[end] for row in heat_map["rows"] for end in ("first", "last")} | {
+        hot["key"] for hot in heat_map["hottest"]}
 
 
 def slow_down_writes():
@@ -205,6 +210,36 @@ class Console(unittest.TestCase):
             self.assertEqual(get(c.placement, path, tenant).status, 403, path)
         self.assertEqual(top("--certs-dir", tenant)[0], 5)
 
+    def test_5_a_monitor_sees_only_keys_that_it_may_read(self):
+        for view in DOCUMENTED:
+            api(view, user="monitor")
+        own = wait_api("heat-map", keys_in, user="clerk")
+        blind = api("heat-map", user="monitor")
+        self.assertEqual((blind["restricted"], blind["operations"], keys_in(blind)), (True, 0, set()))
+        self.assertFalse(api("heat-map")["restricted"])
+        self.assertEqual(keys_in(own), {HOT_KEY})
+        self.assertAlmostEqual(sum(column["operations"][0] for column in own["columns"]), own["operations"],
+                               delta=len(own["columns"]), msg="its neighbours do not count in its row")
+        for user, keys in ("monitor", set()), ("clerk", {HOT_KEY}):
+            self.assertEqual(keys_in(json.loads(top("--json", "--certs-dir", c.certs(user))[1])["heat_map"]), keys)
+        with cluster.grpc_channel(c.placement_address, certs=c.certs("monitor")) as channel:
+            posing = channel.unary_unary("/flotilla.v1.Placement/Console")(b"\x0a\x08heat-map\x1a\x04root", timeout=30)
+        self.assertIn(b'"rows":[]', posing)
+
+    def test_6_logged_keys_of_slow_writes_are_for_those_who_may_read_them(self):
+        def slow_keys(user):
+            return {write["key"] for write in api("slow-writes", user=user, limit=500)["slow_writes"]} - {None}
+
+        def clerk_sees_its_own():
+            slow_down_writes()
+            return any(key.startswith(HOT_KEY) for key in slow_keys("clerk"))
+        c.nodes[0].stop()
+        c.nodes[0].arguments += ["--log-user-keys"]
+        c.nodes[0].start()
+        wait_until("the clerk sees a key", clerk_sees_its_own, 60, poll_s=0.5)
+        self.assertEqual({key for key in slow_keys("clerk") if not key.startswith(HOT_KEY)}, {"redacted"})
+        self.assertEqual(slow_keys("monitor"), {"redacted"})
+
     def test_6_top_prints_one_plain_frame_into_a_pipe(self):
         wait_api("nodes", lambda n: all(node["activity"] for node in n["nodes"]))
         code, out, err = top()
@@ -281,6 +316,8 @@ class Console(unittest.TestCase):
         follower, other = (member for member in c.members if member is not leader)
         wait_api("ranges", lambda r: r["member"] != c.members.index(follower) + 1 and len(r["ranges"]) == 1,
                  member=follower, limit=1)
+        for user, restricted in ("root", False), ("monitor", True):
+            self.assertEqual(api("heat-map", follower, user=user)["restricted"], restricted, "the leader knows who asks")
         other.kill()
         follower.pause()
         overview = wait_until("the lead is lost", lambda: not (o := api("overview", leader))["member_leads"] and o)
@@ -297,6 +334,10 @@ class Console(unittest.TestCase):
 
 if __name__ == "__main__":
     with Cluster(nodes=1, ranges=2, secure=True, placement_options=LISTEN, node_options=["--slow-ms", 1]) as c:
-        certs = c.issue("monitor", "user:monitor")
+        for name in "monitor", "clerk":
+            c.issue(name, f"user:{name}")
+        for command in ("user add clerk", "user grant clerk monitor", "role add issuer",
+                        f"role grant issuer read {HOT_KEY}", "user grant clerk issuer"):
+            c.admin(*command.split())
         load = c.steady_load(200)
         assert unittest.main(exit=False).result.wasSuccessful()

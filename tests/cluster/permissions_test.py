@@ -9,6 +9,7 @@ import queue
 import subprocess
 import sys
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import cluster
 from cluster import Cluster, wait_until
@@ -89,6 +90,21 @@ def requests(key):
 
 
 class Keys(unittest.TestCase):
+    def start_router(self, name, placement, *options):
+        port = cluster.free_port()
+        router = cluster.Process(name, c.directory, [
+            "router", "--listen", f"127.0.0.1:{port}", "--placement", placement,
+            "--certs-dir", c.certs("router"), *options], port).start()
+        self.addCleanup(router.kill)
+        return router
+
+    def test_keys_are_audited_when_that_is_asked_for(self):
+        router = self.start_router("router3", c.placement_address,
+                                   "--audit-log", c.path("router3.audit"), "--audit-keys")
+        store = connect("ada", f"127.0.0.1:{router.port}")
+        wait_until("it refuses", lambda: failure(lambda: get(store, b"s/1"))[0] == DENIED)
+        wait_audited("router3", kind="refusal", principal="user:ada", key="s/1")
+
     def test_every_method_is_checked_and_audited(self):
         at_node = connect("ada", f"127.0.0.1:{c.nodes[0].port}")
         for server, store in ("router", ada), ("node", at_node):
@@ -150,25 +166,42 @@ class Keys(unittest.TestCase):
 
     def test_the_node_refuses_what_a_router_with_an_old_policy_allows(self):
         add_user("old", "d/", "x/")
-        port, proxy_port = cluster.free_port(), cluster.free_port()
+        proxy_port = cluster.free_port()
         proxy = Proxy(proxy_port, c.placement.port)
-        router = cluster.Process("router2", c.directory, [
-            "router", "--listen", f"127.0.0.1:{port}", "--placement", f"127.0.0.1:{proxy_port}",
-            "--certs-dir", c.certs("router")], port).start()
-        self.addCleanup(router.kill)
-        old = connect("old", f"127.0.0.1:{port}")
+        router = self.start_router("router2", f"127.0.0.1:{proxy_port}")
+        old = connect("old", f"127.0.0.1:{router.port}")
         both = kv.WriteRequest(operations=[{"key": key, "add": {"delta": 1}}
                                            for key in (b"d/", b"x/")])
         wait_until("it serves", lambda: not failure(lambda: get(old, b"x/")))
         old.Write(both, timeout=30)
+        events = watch(old, (b"x/", b"x0"))
+        next(events)
         proxy.cut(router.child.pid)
         c.admin("role", "revoke", "old", "read,write", "x/")
         wait_until("the node refuses", lambda: failure(lambda: get(old, b"x/")), timeout_s=10)
+        put(root, b"x/late", b"secret")
+        told = []
+        self.assertEqual(failure(lambda: told.extend(events))[0], DENIED)
+        self.assertNotIn("x/late", str(told), "the watch waited at the node when the permission went")
         self.assertEqual(failure(lambda: old.Write(both, timeout=30))[0], DENIED)
         self.assertEqual(failure(lambda: next(watch(old, (b"x/", b"x0"))))[0], DENIED)
         self.assertEqual(get(old, b"d/"), b"1")
         for action in "range get", "range write", "range watch":
             wait_audited("node", kind="refusal", principal="user:old", action=action)
+
+    def test_contention_names_only_keys_that_the_viewer_may_read(self):
+        def waits(user):
+            told = c.admin("contention", "--certs-dir", c.certs(user))["waits"]
+            return {(wait["key"], wait["anchor"] == "redacted") for wait in told}
+        add_user("warden", "z/")
+        c.admin("user", "grant", "warden", "monitor")
+        c.issue("monitor", "user:monitor")
+        with ThreadPoolExecutor(1) as pool, example.Transaction(ada) as txn:
+            txn.get(b"z/wanted", for_update=True)
+            pool.submit(example.run, bob, lambda other: other.get(b"z/wanted", for_update=True))
+            for user, key in ("root", "z/wanted"), ("monitor", "redacted"), ("warden", "z/wanted"):
+                shown = wait_until("the wait is shown", lambda: waits(user))  # it is renewed, with pauses
+                self.assertEqual(shown, {(key, user != "root")}, user)
 
 
 class RequestIds(unittest.TestCase):

@@ -89,8 +89,10 @@ Test(console, seconds_of_which_nobody_told_do_not_lower_a_rate) {
 }
 
 static cJSON *heat_map(const char *first, const char *last) {
-    const struct console_heat_query query = {
-        .first = slice_from_text(first), .last = slice_from_text(last), .rows_max = 32};
+    const struct console_heat_query query = {.viewer.user = ACCESS_ROOT,
+                                             .first = slice_from_text(first),
+                                             .last = slice_from_text(last),
+                                             .rows_max = 32};
     cJSON *map = json_object();
     console_history_select(history, (struct console_period){0, UINT64_MAX}, &selection);
     console_heat_map(&selection, &query, map);
