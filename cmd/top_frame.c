@@ -60,6 +60,13 @@ static struct cell bytes(const cJSON *object, const char *name) {
                   (const char *const[]){"B", "kB", "MB", "GB", "TB", "PB", NULL});
 }
 
+/* Sizes come from table files. Before the first flush of a memtable, "0B" would read as no data. */
+static struct cell flushed(const cJSON *object, const char *name) {
+    if (admin_item(object, name) && admin_number(object, name) == 0)
+        return (struct cell){"not yet"};
+    return bytes(object, name);
+}
+
 static struct cell time_us(const cJSON *object, const char *name) {
     return scaled(admin_item(object, name), (const char *const[]){"us", "ms", "s", NULL});
 }
@@ -96,9 +103,9 @@ static void print_overview(const struct frame *frame, const cJSON *overview) {
     buf_printf(frame->out, "\n");
     print_findings(frame, overview);
     if (!cJSON_IsTrue(admin_item(overview, "member_leads"))) return;
-    buf_printf(frame->out, "nodes %s of %s alive   ranges %s   data %s   operators %s\n",
+    buf_printf(frame->out, "nodes %s of %s alive   ranges %s   data flushed: %s   operators %s\n",
                count(overview, "nodes_alive").text, count(overview, "node_count").text,
-               count(overview, "range_count").text, bytes(overview, "data_bytes").text,
+               count(overview, "range_count").text, flushed(overview, "data_bytes").text,
                count(overview, "operators").text);
     buf_printf(frame->out, "writes/s %s   reads/s %s   write p50 %s   p99 %s%s\n",
                count(load, "writes_per_s").text, count(load, "reads_per_s").text,
@@ -164,7 +171,7 @@ static void print_keys(const struct frame *frame, const cJSON *heat_map) {
 
 static void print_ranges(const struct frame *frame, const cJSON *answer) {
     const cJSON *range;
-    print_heading(frame, " RANGE LEADER WRITES/S READS/S    SIZE KEYS (HOTTEST OF THE LAST MINUTE "
+    print_heading(frame, " RANGE LEADER WRITES/S READS/S FLUSHED KEYS (HOTTEST OF THE LAST MINUTE "
                          "FIRST)  ");
     cJSON_ArrayForEach(range, admin_item(answer, "ranges")) {
         buf_printf(frame->out, "%6" PRIu64 " ", admin_number(range, "id"));
@@ -173,7 +180,7 @@ static void print_ranges(const struct frame *frame, const cJSON *answer) {
         else
             print_in(frame, BAD, "  NONE");
         buf_printf(frame->out, " %8s %7s %7s [%s, %s)\n", count(range, "writes_per_s").text,
-                   count(range, "reads_per_s").text, bytes(range, "bytes").text,
+                   count(range, "reads_per_s").text, flushed(range, "bytes").text,
                    admin_text(range, "start"), admin_text(range, "end"));
     }
 }

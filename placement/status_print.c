@@ -44,14 +44,24 @@ static void print_bytes(uint64_t bytes, struct buf *out) {
                units[i]);
 }
 
+/* Sizes come from table files. Before the first flush of a memtable, "0 B" would read as no data.
+ */
+static void print_data(uint64_t bytes, struct buf *out) {
+    if (bytes == 0) {
+        buf_printf(out, ", no data flushed yet, ");
+        return;
+    }
+    buf_printf(out, ", about ");
+    print_bytes(bytes, out);
+    buf_printf(out, " of data, ");
+}
+
 static void print_sizes(const struct placement_node_status *node, struct buf *out) {
     if (!sizes_known(node)) {
         buf_printf(out, ", sizes not known");
         return;
     }
-    buf_printf(out, ", about ");
-    print_bytes(node->figures.data_bytes, out);
-    buf_printf(out, " of data, ");
+    print_data(node->figures.data_bytes, out);
     print_bytes(node->figures.available_bytes, out);
     buf_printf(out, " of ");
     print_bytes(node->figures.capacity_bytes, out);

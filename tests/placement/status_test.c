@@ -112,6 +112,9 @@ Test(placement_status, the_status_of_a_silent_node_is_not_what_it_said_last) {
 
     placement_driver_heartbeat(group_wait_leader(&group)->driver, &sized, group.now_us, &reply);
     expect_printed("about 3.1 MB of data", "\"data_bytes\":3140000");
+    sized.figures.data_bytes = 0;
+    placement_driver_heartbeat(group_wait_leader(&group)->driver, &sized, group.now_us, &reply);
+    expect_printed("no data flushed yet, 1.5 TB", "\"data_bytes\":0");
     sized.leaving = true; /* heard from just now, and down all the same */
     placement_driver_heartbeat(group_wait_leader(&group)->driver, &sized, group.now_us, &reply);
     expect_no_figures();
