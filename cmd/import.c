@@ -5,7 +5,6 @@
  * 2. Where a batch ends depends on its lines alone, and its request id is the import's with the
  *    number of its first line. So an import that goes on there with the same id sends the same
  *    write again, which is done once. */
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -149,6 +148,7 @@ static int batch_write(struct import *import) {
 static enum status take_line(struct import *import, struct buf *error) {
     struct slice line;
     enum status status;
+    if (kv_signalled(import->session)) return STATUS_SHUTDOWN; /* skipping never waits */
     while ((status = line_reader_next(&import->reader, error, &line)) == STATUS_BUSY)
         if (kv_interrupted(import->session)) return STATUS_SHUTDOWN;
     if (status != STATUS_OK) return status;
@@ -240,7 +240,7 @@ static int run_import(struct kv_session *session, void *target) {
         return CMD_USAGE;
     }
     bool is_file = strcmp(path, "-") != 0;
-    int fd = is_file ? open(path, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
+    int fd = is_file ? kv_open_input(path) : STDIN_FILENO;
     if (fd < 0) {
         common_complain_text("import", "cannot open %s: %m", path);
         return CMD_USAGE;

@@ -101,6 +101,10 @@ bool kv_interrupted(struct kv_session *session) {
     return !library_client_pause(session->client, SIGNAL_LOOK_US);
 }
 
+bool kv_signalled(const struct kv_session *session) {
+    return signals_counted(session->signals);
+}
+
 bool kv_input_is_cut_off(struct kv_session *session) {
     return signals_came(session->signals);
 }
@@ -152,6 +156,10 @@ bool kv_bytes(const struct kv_session *session, const char *what, const char *te
     return false;
 }
 
+int kv_open_input(const char *path) {
+    return open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+}
+
 /* To the end, or until there are more than `max` bytes. False with errno; EINTR: a signal. */
 static bool read_up_to(struct kv_session *session, int fd, size_t max, struct buf *bytes) {
     struct pollfd input = {.fd = fd, .events = POLLIN};
@@ -195,7 +203,7 @@ static bool take_value(const struct kv_session *session, const char *name, struc
 bool kv_read_value(struct kv_session *session, const char *path, struct buf *ret_bytes) {
     bool is_file = strcmp(path, "-") != 0;
     const char *name = is_file ? path : "standard input";
-    int fd = is_file ? open(path, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
+    int fd = is_file ? kv_open_input(path) : STDIN_FILENO;
     struct buf text = {0};
     bool right = fd >= 0 && read_up_to(session, fd, TXN_VALUE_BYTES_MAX, &text);
     if (!right)

@@ -72,6 +72,8 @@ int kv_probe_router(const char *command, const char *addresses);
 bool kv_bytes(const struct kv_session *session, const char *what, const char *text,
               struct buf *ret_bytes);
 bool kv_parse_hex(struct slice text, struct buf *ret_bytes); /* false: it is none */
+/* As open(2), to be polled. It does not wait for the writer of a FIFO, deaf to signals. */
+int kv_open_input(const char *path);
 /* A file to its end, as a value: at most TXN_VALUE_BYTES_MAX. The path "-" is standard input.
  * False: said what is wrong. */
 bool kv_read_value(struct kv_session *session, const char *path, struct buf *ret_bytes);
@@ -98,6 +100,8 @@ struct library_client *kv_library(struct kv_session *session);
 int kv_exit_code(enum router_code code); /* of a failure that has changed nothing */
 /* For commands that wait for input: turns the loop, and tells whether a signal has come. */
 bool kv_interrupted(struct kv_session *session);
+/* For commands that compute for long: the same without a turn, cheap enough for each line. */
+bool kv_signalled(const struct kv_session *session);
 /* At the end of the input: Ctrl-C ends the program that writes it too, so it may be incomplete. */
 bool kv_input_is_cut_off(struct kv_session *session);
 /* For commands that hear of more than one answer. */

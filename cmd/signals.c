@@ -98,10 +98,14 @@ struct signals *signals_watch(struct rpc_loop *loop, signals_fn *caught, void *c
     return signals;
 }
 
+bool signals_counted(const struct signals *signals) {
+    return atomic_load(&signals->count) > 0;
+}
+
 /* While the thread runs, it may have taken a signal that it has not counted yet. */
 bool signals_came(struct signals *signals) {
     stop_thread(signals);
-    bool came = atomic_load(&signals->count) > 0 || signals_pending();
+    bool came = signals_counted(signals) || signals_pending();
     start_thread(signals);
     return came;
 }

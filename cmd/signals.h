@@ -26,6 +26,8 @@ void signals_restore_in_child(void);
  * third ends the process at once: the operator insists. */
 typedef void signals_fn(void *ctx, uint32_t number);
 struct signals *signals_watch(struct rpc_loop *loop, signals_fn *caught, void *ctx);
+/* One has been counted, whether or not the loop has told of it. Cheap; it may lag a moment. */
+bool signals_counted(const struct signals *signals);
 /* One has come by now, whether or not the loop has told of it. */
 bool signals_came(struct signals *signals);
 /* Before the loop. `caught` is called no more. NULL is fine. */

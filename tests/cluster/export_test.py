@@ -21,6 +21,11 @@ def rows(exported):
     return [(field(row, "key"), field(row, "value")) for row in map(json.loads, exported.splitlines())]
 
 
+def bytes_read(process):
+    with open(f"/proc/{process.pid}/io") as counters:
+        return int(re.search(r"rchar: (\d+)", counters.read()).group(1))
+
+
 class ExportAndImport(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -133,6 +138,14 @@ class ExportAndImport(unittest.TestCase):
         importer.send_signal(signal.SIGINT)
         self.assertEqual(importer.wait(30), UNAVAILABLE)
         self.assertRegex(importer.stderr.read(), rb"interrupted\n.*--from-line 1001\n$")
+
+    def test_ctrl_c_while_it_skips_lines(self):
+        """Of an input that never ends, and never makes it wait."""
+        importer = self.launch("import", "/dev/urandom", "--from-line", str(2**62))
+        cluster.wait_until("it skips", lambda: bytes_read(importer) > 10**7)
+        importer.send_signal(signal.SIGINT)
+        self.assertEqual(importer.wait(30), UNAVAILABLE)
+        self.assertRegex(importer.stderr.read(), rb"interrupted\n.*--from-line %d\n$" % 2**62)
 
     def test_input_that_ctrl_c_has_cut_off_is_not_complete(self):
         importer = self.launch("import")
