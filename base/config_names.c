@@ -25,30 +25,36 @@ const struct config_option *config_find_option(const struct config_table *table,
     return NULL;
 }
 
-/* Edits (insert, delete, replace a character) between two names; row by row of the usual table. */
-static size_t edit_distance(struct slice a, struct slice b) {
-    size_t row[CONFIG_NAME_BYTES_MAX + 1];
-    ASSERT_CMP(b.len, <=, CONFIG_NAME_BYTES_MAX);
-    for (size_t j = 0; j <= b.len; j++)
-        row[j] = j;
-    for (size_t i = 1; i <= a.len; i++) {
-        size_t diagonal = row[0];
+static size_t least(size_t a, size_t b) {
+    return a < b ? a : b;
+}
+
+/* The optimal string alignment distance, by the last three rows of the usual table. */
+size_t config_typing_errors(struct slice typed, struct slice name) {
+    size_t rows[3][CONFIG_NAME_BYTES_MAX + 1];
+    const uint8_t *a = typed.data, *b = name.data;
+    ASSERT_CMP(name.len, <=, CONFIG_NAME_BYTES_MAX);
+    for (size_t j = 0; j <= name.len; j++)
+        rows[0][j] = j;
+    for (size_t i = 1; i <= typed.len; i++) {
+        size_t *row = rows[i % 3];
+        const size_t *above = rows[(i - 1) % 3];
         row[0] = i;
-        for (size_t j = 1; j <= b.len; j++) {
-            size_t replaced = diagonal + (a.data[i - 1] != b.data[j - 1]);
-            size_t shorter = row[j] < row[j - 1] ? row[j] : row[j - 1];
-            diagonal = row[j];
-            row[j] = replaced < shorter + 1 ? replaced : shorter + 1;
+        for (size_t j = 1; j <= name.len; j++) {
+            size_t replaced = above[j - 1] + (a[i - 1] != b[j - 1]);
+            row[j] = least(replaced, least(above[j], row[j - 1]) + 1);
+            if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
+                row[j] = least(row[j], rows[(i - 2) % 3][j - 2] + 1);
         }
     }
-    return row[b.len];
+    return rows[typed.len % 3][name.len];
 }
 
 const struct config_option *config_nearest_option(const struct config_table *table,
                                                   struct slice name, size_t *distance_max) {
     const struct config_option *nearest = NULL;
     for (size_t i = 0; name.len <= CONFIG_NAME_BYTES_MAX && i < table->option_count; i++) {
-        size_t distance = edit_distance(name, slice_from_text(table->options[i].name));
+        size_t distance = config_typing_errors(name, slice_from_text(table->options[i].name));
         if (distance > *distance_max) continue;
         nearest = &table->options[i];
         *distance_max = distance - (distance > 0);

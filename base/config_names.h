@@ -1,4 +1,4 @@
-/* Names of options, for config.c. */
+/* Names of options, and what was meant by a mistyped name. */
 #ifndef FLOTILLA_BASE_CONFIG_NAMES_H
 #define FLOTILLA_BASE_CONFIG_NAMES_H
 
@@ -12,6 +12,9 @@
 /* "FLOTILLA_DATA_DIR" of "data-dir". */
 void config_environment_name(const char *name, char ret_text[CONFIG_VARIABLE_BYTES_MAX]);
 const struct config_option *config_find_option(const struct config_table *table, struct slice name);
+/* Edits between the two: a character is inserted, deleted, replaced, or swapped with the next.
+ * `name` has at most CONFIG_NAME_BYTES_MAX. */
+size_t config_typing_errors(struct slice typed, struct slice name);
 /* The nearest name, at most *distance_max edits away, which becomes what a nearer one would need;
  * NULL: none is so near. */
 const struct config_option *config_nearest_option(const struct config_table *table,

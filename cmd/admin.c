@@ -61,8 +61,8 @@ static void metrics_came(void *ctx, const struct rpc_status *status, struct slic
         return;
     }
     bool older = status->code == RPC_UNIMPLEMENTED;
-    common_complain_text(admin->table->command, "%s: %.*s%s", admin->options.address,
-                         (int)status->text.len, (const char *)status->text.data,
+    common_complain_text(admin->table->command, "%.*s%s", (int)status->text.len,
+                         (const char *)status->text.data,
                          older ? "; is it a process of flotilla, of this version?" : "");
     admin->exit_code = CMD_FAILED;
 }

@@ -151,9 +151,8 @@ static void status_came(void *ctx, enum status status, struct slice text, struct
                              command->options.placement, (int)text.len, (const char *)text.data);
     else
         common_complain_text(status_table.command,
-                             "placement at %s did not answer: %.*s; what single nodes know: "
-                             "--node HOST:PORT",
-                             command->options.placement, (int)text.len, (const char *)text.data);
+                             "%.*s (check --placement; --node HOST:PORT asks a single node)",
+                             (int)text.len, (const char *)text.data);
     command->exit_code = CMD_FAILED;
 }
 

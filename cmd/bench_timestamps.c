@@ -41,6 +41,7 @@ static void listed(void *ctx, enum status status, struct slice text,
                    const struct placement_member_list *list) {
     struct measurement *measurement = ctx;
     measurement->asker.answered = true;
+    if (status != STATUS_OK) buf_assign(&measurement->asker.text, text);
     for (uint32_t i = 0; list && i < list->count; i++) {
         struct slice address = list->members[i].address;
         if (list->members[i].leads)
@@ -56,7 +57,9 @@ static int measure(struct measurement *measurement) {
     while (!asker->answered) /* the client's own time-outs end it */
         (void)rpc_loop_run_until(asker->loop, &asker->answered, 1000000);
     if (measurement->leader.len == 0) {
-        common_complain_text(asker->command, "no leader of placement answers: check --placement");
+        if (asker->text.len == 0)
+            buf_printf(&asker->text, "no leader of placement answers: check --placement");
+        common_complain(asker->command, &asker->text);
         return CMD_FAILED;
     }
     probe->address = (const char *)measurement->leader.data;

@@ -6,6 +6,7 @@
 #include "cmd/common.h"
 #include "cmd/help.h"
 #include "cmd/signals.h"
+#include "cmd/suggest.h"
 
 #define TABLES_MAX 256u
 
@@ -86,6 +87,24 @@ const struct command *commands_find(char *const *words, size_t word_count, size_
     return found;
 }
 
+/* `group` NULL: the word was to name a top-level command. */
+static int refuse(const struct command *group, const char *word) {
+    struct buf path = {0}, meant = {0};
+    buf_printf(&path, "flotilla%s", group ? " " : "");
+    if (group) commands_append_path(&path, group);
+    const char *called = (const char *)path.data;
+    fprintf(stderr, "%s: there is no command '%s'; ", called, word);
+    if (word[0] == '-')
+        fprintf(stderr, "options come after the command: %s COMMAND --option VALUE\n", called);
+    else if (suggest_command(group ? group->parts : commands, word, &meant))
+        fprintf(stderr, "did you mean `%s %s`?\n", called, (const char *)meant.data);
+    else
+        fprintf(stderr, "`flotilla help%s` lists them\n", called + strlen("flotilla"));
+    buf_done(&path);
+    buf_done(&meant);
+    return CMD_USAGE;
+}
+
 /* ---- version and help ---- */
 
 static int run_version(int argument_count, char **arguments) {
@@ -96,11 +115,8 @@ static int run_version(int argument_count, char **arguments) {
 static int run_help(int argument_count, char **arguments) {
     size_t used;
     const struct command *command = commands_find(arguments, (size_t)argument_count, &used);
-    if (used < (size_t)argument_count && (!command || command->parts)) {
-        common_complain_text("help", "there is no command '%s'; `flotilla help` lists them",
-                             arguments[used]);
-        return CMD_USAGE;
-    }
+    if (used < (size_t)argument_count && (!command || command->parts))
+        return refuse(command, arguments[used]);
     if (!command || command == &command_help)
         help_print_overview(stdout);
     else
@@ -143,22 +159,6 @@ static bool asks_for_help(int argument_count, char **arguments) {
     return false;
 }
 
-static int refuse_command(const char *name) {
-    fprintf(stderr, "flotilla: there is no command '%s'; %s\n", name,
-            name[0] == '-' ? "options come after the command: flotilla COMMAND --option VALUE"
-                           : "`flotilla help` lists them");
-    return CMD_USAGE;
-}
-
-static int refuse_part(const struct command *group, const char *name) {
-    struct buf path = {0};
-    commands_append_path(&path, group);
-    common_complain_text((const char *)path.data, "there is no '%s'", name);
-    help_print_command(stderr, group);
-    buf_done(&path);
-    return CMD_USAGE;
-}
-
 static int run(const struct command *command, int argument_count, char **arguments) {
     while (command->parts) {
         const struct command *group = command;
@@ -167,7 +167,7 @@ static int run(const struct command *command, int argument_count, char **argumen
             return CMD_OK;
         }
         command = find(group->parts, arguments[0]);
-        if (!command) return refuse_part(group, arguments[0]);
+        if (!command) return refuse(group, arguments[0]);
         argument_count--;
         arguments++;
     }
@@ -190,6 +190,6 @@ int commands_run(int argument_count, char **arguments) {
     if (is_help(name)) name = "help";
     if (strcmp(name, "--version") == 0 || strcmp(name, "-v") == 0) name = "version";
     const struct command *command = find(commands, name);
-    if (!command) return refuse_command(name);
+    if (!command) return refuse(NULL, name);
     return run(command, argument_count - 1, arguments + 1);
 }

@@ -85,7 +85,8 @@ static void dial_members(struct top *top) {
         size_t len = strcspn(at, ",");
         buf_printf(&address, "%.*s", (int)len, at);
         top->members = memory_realloc(top->members, (top->member_count + 1) * sizeof(void *));
-        top->members[top->member_count++] = rpc_client_new(top->loop, (const char *)address.data);
+        top->members[top->member_count] = rpc_client_new(top->loop, (const char *)address.data);
+        rpc_client_expect(top->members[top->member_count++], "placement");
         buf_done(&address);
         at += len + (at[len] == ',');
     }
@@ -103,10 +104,10 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice js
     }
     if (status->code == RPC_OK || status->code == RPC_UNIMPLEMENTED)
         why = SLICE_LITERAL("it has no console that this program can read; compare the versions");
-    bool hinted = rpc_client_tls_hint(why) != NULL; /* the client has put that into the text */
     bool away = status->code == RPC_UNAVAILABLE || status->code == RPC_DEADLINE_EXCEEDED;
-    buf_printf(&top->error, "placement at %s: %.*s%s", rpc_client_address(top->asked), (int)why.len,
-               (const char *)why.data, away && !hinted ? "; does it run? check --placement" : "");
+    if (!away) buf_printf(&top->error, "placement at %s: ", rpc_client_address(top->asked));
+    buf_printf(&top->error, "%.*s%s", (int)why.len, (const char *)why.data,
+               away ? " (check --placement)" : "");
 }
 
 static void draw(const struct top *top);

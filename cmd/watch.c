@@ -128,7 +128,7 @@ static void on_denied(void *ctx, struct slice why) {
 }
 
 static void on_lost(void *ctx, struct slice why) {
-    common_complain_text("watch", "no watch at present: %.*s; it is tried again", (int)why.len,
+    common_complain_text("watch", "no watch at present, it is tried again: %.*s", (int)why.len,
                          (const char *)why.data);
 }
 

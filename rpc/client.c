@@ -9,6 +9,7 @@
 #include "base/prng.h"
 #include "rpc/metrics.h"
 #include "rpc/security/login.h"
+#include "rpc/unreachable.h"
 
 #define RETRY_BACKOFF_MIN_US 20000u
 #define RETRY_BACKOFF_MAX_US 200000u
@@ -86,6 +87,7 @@ static uint16_t port_of(const char *address) {
 struct rpc_client *rpc_client_new(struct rpc_loop *loop, const char *address) {
     struct rpc_client *client = MEMORY_NEW(struct rpc_client);
     client->loop = loop;
+    client->server = "a process of flotilla";
     client->address = strdup(address);
     if (!client->address) fatal("out of memory");
     client->stuck_timer.fire = close_stuck_streams;
@@ -99,28 +101,18 @@ const char *rpc_client_address(const struct rpc_client *client) {
     return client->address;
 }
 
+void rpc_client_expect(struct rpc_client *client, const char *server) {
+    client->server = server;
+}
+
+void rpc_client_explain(const struct rpc_client *client, struct slice status_text,
+                        struct buf *out) {
+    rpc_explain_unreachable(out, (struct rpc_dialled){client->address, client->server},
+                            status_text);
+}
+
 void rpc_client_hurry(struct rpc_client *client) {
     if (client->channel) grpc_channel_reset_connect_backoff(client->channel->core);
-}
-
-static bool mentions(struct slice text, const char *words) {
-    return text.len > 0 && memmem(text.data, text.len, words, strlen(words));
-}
-
-/* The core tells the cause in words only. A server that refuses a handshake just hangs up. */
-const char *rpc_client_tls_hint(struct slice status_text) {
-    if (!mentions(status_text, "failed to connect")) return NULL;
-    if (mentions(status_text, "certificate verify failed"))
-        return "has its certificate expired, or is its CA missing from ca.crt in --certs-dir?";
-    if (mentions(status_text, "certificate is revoked"))
-        return "does it need a new one, from `flotilla cert create-node`?";
-    if (mentions(status_text, "another kind of process"))
-        return "are the addresses of placement, nodes and routers mixed up?";
-    if (mentions(status_text, "wrong version number"))
-        return "does it run without TLS, so that --certs-dir must be left out?";
-    if (mentions(status_text, "Socket closed") || mentions(status_text, "reset by peer"))
-        return "does it want TLS, and --certs-dir with a certificate that it trusts?";
-    return NULL;
 }
 
 /* ---- unary calls ---- */
@@ -136,17 +128,16 @@ static void report(struct client_call *call, enum rpc_code code, struct slice te
                    struct slice response) {
     if (!call->client) return;
     struct rpc_status status = {.code = code, .text = text};
+    struct buf explained = {0};
+    if (rpc_is_unreachable(text)) {
+        rpc_client_explain(call->client, text, &explained);
+        status.text = slice_from_buf(&explained);
+    }
     call->client = NULL;
     list_remove(&call->node);
     rpc_timer_stop(call->loop, &call->retry_timer);
-    struct buf hinted = {0};
-    const char *hint = code == RPC_UNAVAILABLE ? rpc_client_tls_hint(text) : NULL;
-    if (hint) {
-        buf_printf(&hinted, "%.*s (%s)", (int)text.len, (const char *)text.data, hint);
-        status.text = slice_from_buf(&hinted);
-    }
     call->done(call->ctx, &status, response);
-    buf_done(&hinted);
+    buf_done(&explained);
 }
 
 static void attempt_done(struct rpc_tag *tag, bool ok);

@@ -20,8 +20,10 @@ struct rpc_client *rpc_client_new(struct rpc_loop *loop, const char *address);
 void rpc_client_free(struct rpc_client *client);
 const char *rpc_client_address(const struct rpc_client *client);
 
-/* What to look at, when the text of a failed call points to TLS: a question. Else NULL. */
-const char *rpc_client_tls_hint(struct slice status_text);
+/* Who should be at the address, for the texts of failures: "placement". A static string. */
+void rpc_client_expect(struct rpc_client *client, const char *server);
+/* As rpc_explain_unreachable (unreachable.h), for a stream. Unary calls are told so anyway. */
+void rpc_client_explain(const struct rpc_client *client, struct slice status_text, struct buf *out);
 
 struct rpc_call_options {
     uint64_t timeout_us; /* of the whole call, retries included; required */

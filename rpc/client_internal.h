@@ -12,6 +12,7 @@
 struct rpc_client {
     struct rpc_loop *loop;
     char *address;                  /* owned */
+    const char *server;             /* who is expected there; static */
     struct rpc_channel *channel;    /* of the last call; counted; NULL before the first */
     struct rpc_timer stuck_timer;   /* with TLS */
     uint64_t announced_certificate; /* the last that a server announced without having shown it */

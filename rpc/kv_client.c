@@ -22,12 +22,15 @@
 #include "rpc/kv_messages.h"
 #include "rpc/kv_service.h"
 #include "rpc/security/login.h"
+#include "rpc/unreachable.h"
 
 #define TIMEOUT_US_DEFAULT 5000000u
 /* How long after a deadline the router's own word for it is still awaited. */
 #define DEADLINE_GRACE_US 250000u
 #define REOPEN_US_MIN 20000u
 #define REOPEN_US_MAX 500000u
+/* While the channel backs off, an attempt fails without leaving the process. */
+#define REOPEN_UNREACHABLE_US_MAX 50000u
 #define SPARE_MAX 4096u
 #define SPARE_BYTES_MAX 4096u
 /* One message to the router; larger batches take several. */
@@ -147,10 +150,15 @@ static void arm_deadlines(struct kv_client *client) {
 
 static void finish_unconnected(struct kv_client *client, struct pending *pending) {
     struct buf text = {0};
-    buf_printf(&text,
-               "no connection to the router within the deadline; is `flotilla router` running at "
-               "%s? Nothing was changed",
-               rpc_client_address(client->channel));
+    struct slice failure = slice_from_buf(&client->failure);
+    if (failure.len > 0 && !rpc_connect_was_too_slow(failure))
+        buf_append(&text, failure);
+    else
+        buf_printf(&text,
+                   "no connection to the router within the deadline; is `flotilla router` running "
+                   "at %s?",
+                   rpc_client_address(client->channel));
+    buf_printf(&text, " Nothing was changed");
     finish_code(pending, ROUTER_UNAVAILABLE, (const char *)text.data);
     buf_done(&text);
 }
@@ -298,27 +306,6 @@ static void on_pipe_message(void *ctx, struct rpc_stream *stream, struct slice b
         on_reply(client, response->replies[i]);
 }
 
-/* gRPC's "failed to connect to all addresses; last error: ..." ends with what the system said. */
-static void note_failure(struct kv_client *client, struct slice text) {
-    const char *hint = rpc_client_tls_hint(text);
-    for (size_t i = text.len; i > 1; i--) {
-        if (text.data[i - 2] != ':' || text.data[i - 1] != ' ') continue;
-        text = slice_make(text.data + i, text.len - i);
-        break;
-    }
-    buf_clear(&client->failure);
-    buf_printf(&client->failure, "no connection to %s: %.*s; %s",
-               rpc_client_address(client->channel), (int)text.len, (const char *)text.data,
-               hint ? hint : "is a router or a node running at that address?");
-}
-
-/* The core's words for an attempt that RPC_CONNECT_TIMEOUT_MS has ended. That is no refusal: one of
- * the two machines may just be busy. */
-static bool was_too_slow(struct slice text) {
-    static const char words[] = "handshaker shutdown";
-    return text.len > 0 && memmem(text.data, text.len, words, sizeof(words) - 1);
-}
-
 /* What waits for the connection is told why there is none. */
 static void fail_unsent(struct kv_client *client, enum router_code code) {
     struct list_node failed; /* callbacks may submit, but not to this list */
@@ -356,12 +343,15 @@ static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc
         buf_assign(&client->failure, status->text);
         buf_printf(&client->failure, ".");
         fail_unsent(client, ROUTER_DENIED);
-    } else if (client->fail_fast && !was_open) {
-        note_failure(client, status->text);
-        if (!was_too_slow(status->text)) fail_unsent(client, ROUTER_UNAVAILABLE);
+    } else if (!was_open) {
+        buf_clear(&client->failure);
+        rpc_client_explain(client->channel, status->text, &client->failure);
+        if (client->fail_fast && !rpc_connect_was_too_slow(status->text))
+            fail_unsent(client, ROUTER_UNAVAILABLE);
     }
+    uint64_t most_us = rpc_is_unreachable(status->text) ? REOPEN_UNREACHABLE_US_MAX : REOPEN_US_MAX;
     client->reopen_us = client->reopen_us == 0 ? REOPEN_US_MIN : client->reopen_us * 2;
-    if (client->reopen_us > REOPEN_US_MAX) client->reopen_us = REOPEN_US_MAX;
+    if (client->reopen_us > most_us) client->reopen_us = most_us;
     rpc_timer_start(client->loop, &client->reopen_timer,
                     rpc_loop_now_us(client->loop) + client->reopen_us);
 }
@@ -375,8 +365,8 @@ static void pipe_dial(struct kv_client *client) {
                                                     .on_message = on_pipe_message,
                                                     .on_outdated = on_pipe_outdated,
                                                     .on_close = on_pipe_close};
-    struct rpc_open_options options = {.stream = {.merge = true},
-                                       .wait_for_ready = !client->fail_fast};
+    /* Not wait_for_ready: then the core would never say why there is no connection. */
+    struct rpc_open_options options = {.stream = {.merge = true}};
     client->pipe_login = rpc_login_generation(rpc_loop_login(client->loop));
     client->pipe = rpc_client_open(client->channel, KV_PIPE, &options, &events, client);
 }
@@ -428,6 +418,7 @@ struct kv_client *kv_client_new(struct rpc_loop *loop, const struct kv_client_co
     struct kv_client *client = MEMORY_NEW(struct kv_client);
     client->loop = loop;
     client->channel = rpc_client_new(loop, config->address);
+    rpc_client_expect(client->channel, "a router or a node");
     client->unary = config->unary;
     client->fail_fast = config->fail_fast;
     client->default_timeout_us =
@@ -558,7 +549,7 @@ bool kv_client_connected(const struct kv_client *client) {
 }
 
 struct slice kv_client_failure(const struct kv_client *client) {
-    return slice_from_buf(&client->failure);
+    return client->fail_fast || client->denied ? slice_from_buf(&client->failure) : SLICE_EMPTY;
 }
 
 bool kv_client_denied(const struct kv_client *client) {

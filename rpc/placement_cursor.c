@@ -29,7 +29,9 @@ void placement_client_add(struct placement_client *client, struct slice address)
     ASSERT(address.len < sizeof(text) && client->member_count < PLACEMENT_CLIENT_MEMBERS_MAX);
     memcpy(text, address.data, address.len);
     text[address.len] = '\0';
-    client->members[client->member_count++] = rpc_client_new(client->loop, text);
+    struct rpc_client *member = rpc_client_new(client->loop, text);
+    rpc_client_expect(member, "placement");
+    client->members[client->member_count++] = member;
 }
 
 void placement_client_learn(struct placement_client *client, struct slice address) {

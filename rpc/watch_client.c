@@ -4,6 +4,7 @@
 #include "base/hashmap.h"
 #include "base/memory.h"
 #include "rpc/kv_messages.h"
+#include "rpc/unreachable.h"
 
 #define REDIAL_US_MIN 100000u
 #define REDIAL_US_MAX 2000000u
@@ -93,6 +94,16 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
     }
 }
 
+static void tell_lost(struct watch_client *client, struct slice text) {
+    struct buf why = {0};
+    if (rpc_is_unreachable(text))
+        rpc_client_explain(client->channel, text, &why);
+    else
+        buf_append(&why, text);
+    client->events->lost(client->ctx, slice_from_buf(&why));
+    buf_done(&why);
+}
+
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct watch_client *client = ctx;
     if (client->closing || client->over) return;
@@ -106,7 +117,7 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
         client->events->denied(client->ctx, status->text);
         return;
     }
-    if (client->events->lost) client->events->lost(client->ctx, status->text);
+    if (client->events->lost) tell_lost(client, status->text);
     rpc_timer_start(client->loop, &client->redial,
                     rpc_loop_now_us(client->loop) + client->pause_us);
     client->pause_us *= 2;
@@ -159,6 +170,7 @@ struct watch_client *watch_client_new(struct rpc_loop *loop, const char *address
     struct watch_client *client = MEMORY_NEW(struct watch_client);
     client->loop = loop;
     client->channel = rpc_client_new(loop, address);
+    rpc_client_expect(client->channel, "a router or a node");
     client->redial.fire = on_redial;
     client->after = after;
     client->events = events;

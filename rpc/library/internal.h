@@ -51,6 +51,9 @@ enum flotilla_code library_report(struct flotilla *db, const struct router_txn_v
 enum flotilla_code library_report_text(struct flotilla *db, enum flotilla_code code,
                                        struct slice text);
 enum flotilla_code library_report_invalid(struct flotilla *db, const char *text);
+/* No further attempt follows one that has failed with `code` and has changed nothing. Where an
+ * interruption is the reason, the last report says so, and the code is INTERRUPTED. */
+enum flotilla_code library_report_given_up(struct flotilla *db, enum flotilla_code code);
 /* What the code of a plain request means. */
 enum flotilla_code library_code(enum router_code code);
 struct arena *library_report_arena(struct flotilla *db); /* of the last report */

@@ -26,6 +26,5 @@ flotilla_so = shared_library('flotilla', 'shared.c',
 flotilla_dep = declare_dependency(link_with: flotilla_so, include_directories: '.')
 
 install_headers('flotilla.h')
-# By flags, not by the target: that would name all that the library itself is built with.
-import('pkgconfig').generate(name: 'flotilla', libraries: ['-L${libdir}', '-lflotilla'],
+import('pkgconfig').generate(flotilla_so,
   description: 'Client of Flotilla, a replicated key-value store')

@@ -1,6 +1,8 @@
 /* What a call tells beyond its code. */
 #include "rpc/library/internal.h"
 
+#define INTERRUPTED_TEXT "interrupted; close the connection"
+
 static const enum flotilla_code codes[] = {
     [ROUTER_TXN_OPEN] = FLOTILLA_OK,
     [ROUTER_TXN_COMMITTED] = FLOTILLA_OK,
@@ -59,7 +61,7 @@ static enum flotilla_code report(struct flotilla *db, enum flotilla_code code,
     struct library_reports *reports = &db->reports;
     if (code == FLOTILLA_UNAVAILABLE && library_client_interrupted(db->client)) {
         code = FLOTILLA_INTERRUPTED;
-        view.outcome.text = SLICE_LITERAL("interrupted; close the connection");
+        view.outcome.text = SLICE_LITERAL(INTERRUPTED_TEXT);
     }
     reports->used ^= 1;
     struct arena *arena = library_report_arena(db);
@@ -88,4 +90,11 @@ enum flotilla_code library_report_text(struct flotilla *db, enum flotilla_code c
 
 enum flotilla_code library_report_invalid(struct flotilla *db, const char *text) {
     return library_report_text(db, FLOTILLA_INVALID, slice_from_text(text));
+}
+
+enum flotilla_code library_report_given_up(struct flotilla *db, enum flotilla_code code) {
+    if (!library_client_interrupted(db->client)) return code;
+    db->reports.last.text = INTERRUPTED_TEXT;
+    db->reports.code = FLOTILLA_INTERRUPTED;
+    return FLOTILLA_INTERRUPTED;
 }

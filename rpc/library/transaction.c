@@ -179,7 +179,8 @@ enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_o
         if (code == FLOTILLA_OK) code = flotilla_commit(txn);
         flotilla_txn_free(txn);
         db->reports.last.attempts = attempts;
-        if (!may_succeed_later(code) || !back_off(db, attempts, deadline_us)) return code;
+        if (!may_succeed_later(code)) return code;
+        if (!back_off(db, attempts, deadline_us)) return library_report_given_up(db, code);
         uint64_t at_us = now_us(db);
         if (at_us + 1000 > deadline_us) return code;
         own.timeout_ms = (uint32_t)((deadline_us - at_us) / 1000);

@@ -14,6 +14,7 @@ struct watch {
     bool over;
     enum flotilla_code code; /* why it is over */
     struct buf text;
+    struct buf lost; /* why no router has it at present; empty: one has, or it is not known */
     /* ---- with a router of its own ---- */
     struct router_watch *own;
     struct rpc_timer timer;
@@ -41,6 +42,7 @@ static void on_event(void *ctx, const struct range_event *event) {
 static void on_progress(void *ctx, uint64_t version) {
     struct watch *watch = ctx;
     watch->begun = true;
+    buf_clear(&watch->lost);
     if (!watch->over && version > watch->progress) watch->progress = version;
 }
 
@@ -63,13 +65,15 @@ static void await_end(struct watch *watch) {
                             timeout_ms > 0 ? timeout_ms * UINT64_C(1000) : LIBRARY_FOR_EVER_US))
         return;
     end(watch, library_client_interrupted(client) ? FLOTILLA_UNAVAILABLE : FLOTILLA_DEADLINE,
-        SLICE_LITERAL("the time of the watch is over"));
+        watch->lost.len > 0 ? slice_from_buf(&watch->lost)
+                            : SLICE_LITERAL("the time of the watch is over"));
 }
 
 /* ---- at a router ---- */
 
 static void on_lost(void *ctx, struct slice why) {
     struct watch *watch = ctx;
+    buf_assign(&watch->lost, why);
     if (watch->db->route.fail_fast && !watch->begun) end(watch, FLOTILLA_UNAVAILABLE, why);
 }
 
@@ -147,6 +151,7 @@ enum flotilla_code flotilla_watch(struct flotilla *db, const struct flotilla_int
     library_report_text(db, watch.code, slice_from_buf(&watch.text));
     db->reports.last.version = watch.progress;
     buf_done(&watch.text);
+    buf_done(&watch.lost);
     buf_done(&end_key);
     return db->reports.code;
 }

@@ -61,12 +61,13 @@ class CommandLine(unittest.TestCase):
                     process.stop()
 
     def test_unknown_command(self):
-        self.complains(["nod"], "nod", "flotilla help")
+        self.complains(["shred"], "shred", "`flotilla help` lists them")
         self.complains([], "flotilla")
         self.complains(["bench", "shred"], "shred")
-        self.complains(["admin", "shred"], "shred")
-        self.complains(["admin", "node", "shred"], "flotilla admin node: there is no 'shred'",
-                       "flotilla admin node drain")
+        self.complains(["help", "gte"], "did you mean `flotilla get`?")
+        self.complains(["admin", "node", "darin"], "flotilla admin node: there is no command 'darin'",
+                       "did you mean `flotilla admin node drain`?")
+        self.complains(["admin", "node", "shred"], "`flotilla help admin node` lists them")
 
     def test_unknown_variables_are_named(self):
         """Whoever sets one expects an effect; one of another command is no mistake."""
@@ -169,6 +170,11 @@ class CommandLine(unittest.TestCase):
             self.assertEqual(code, expected, err)
             self.assertIn("127.0.0.1:1", err)
             self.assertIn("refused", err)
+
+    def test_without_a_cluster_the_address_and_the_way_out_are_named(self):
+        for command in ("admin status", "admin nodes", "admin user list", "top", "bench timestamps"):
+            self.complains([*command.split(), "--placement", "127.0.0.1:1"], "no connection to 127.0.0.1:1: "
+                           "Connection refused; is placement running at that address?", code=1)
 
     def test_admin_does_not_wait_for_an_election_at_a_wrong_address(self):
         for command in (["split", "--key", "a", "--timeout-s", 600], ["check"],

@@ -78,6 +78,10 @@ class Library(unittest.TestCase):
     def check_calls(self, c, way):
         must(BUILD / "tests/library/calls", "--jobs", 1, **{f"LIBRARY_{way.upper()}": address(c, way)})
 
+    def test_pkg_config_finds_it_in_the_build_directory_too(self):
+        flags = must("pkg-config", "--cflags", "--libs", "flotilla", PKG_CONFIG_LIBDIR=BUILD / "meson-uninstalled")
+        must("cc", f"{cluster.ROOT}/examples/reserve.c", *shlex.split(flags), "-o", "/dev/null")
+
     def test_by_way_of_a_router(self):
         with small_cluster() as c:
             self.check_reservations(c)

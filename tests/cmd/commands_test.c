@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/suggest.h"
+
 static unsigned count;
 
 struct naming {
@@ -56,6 +58,19 @@ Test(commands, help_finds_every_part) {
     cr_expect_eq(run("bench", "--help", NULL), CMD_OK);
     cr_expect_eq(run("shred", NULL, NULL), CMD_USAGE);
     cr_expect_eq(run(NULL, NULL, NULL), CMD_USAGE);
+}
+
+Test(commands, a_mistyped_name_gets_a_suggestion_and_a_strange_one_none) {
+    static const char *const cases[][2] = {{"gte", "get"},       {"del", "delete"},
+                                           {"improt", "import"}, {"devcluster", "dev-cluster"},
+                                           {"nod", "node"},      {"status", "admin status"},
+                                           {"foo", ""},          {"", ""}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct buf meant = {0};
+        bool found = suggest_command(commands, cases[i][0], &meant);
+        cr_expect_str_eq(found ? (const char *)meant.data : "", cases[i][1]);
+        buf_done(&meant);
+    }
 }
 
 /* Whoever sets FLOTILLA_ROUTRE believes that it is in force; help is given all the same. */

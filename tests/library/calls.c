@@ -327,6 +327,39 @@ Test(calls, a_connection_goes_to_another_thread_and_runs_a_transaction_there) {
     cr_assert_str_eq(get("z/locked", NULL), "moved");
 }
 
+static enum flotilla_code conflict_and_interrupt(struct flotilla_txn *txn, void *ctx) {
+    flotilla_interrupt(db);
+    return FLOTILLA_CONFLICT;
+}
+
+/* CONFLICT would have the program run it again, on a connection that does nothing any more. */
+Test(calls, a_run_that_is_interrupted_between_attempts_says_so) {
+    EXPECT(flotilla_run(db, NULL, conflict_and_interrupt, NULL), FLOTILLA_INTERRUPTED);
+    cr_assert(strstr(flotilla_last(db)->text, "interrupted"));
+    cr_assert_eq(flotilla_last(db)->attempts, 1);
+}
+
+/* ---- connections ---- */
+
+static void expect_hint_at_tls(enum flotilla_code code, enum flotilla_code expected) {
+    EXPECT(code, expected);
+    const char *text = flotilla_last(db)->text;
+    cr_assert(strstr(text, "TLS") && strstr(text, "certs_dir"), "%s", text);
+}
+
+Test(calls, plaintext_to_a_cluster_that_wants_tls_is_told_so) {
+    const struct flotilla_config config = config_of_cluster();
+    if (!config.certs_dir) cr_skip_test("the cluster speaks plaintext");
+    const struct flotilla_read_options read = {.size = sizeof(read), .timeout_ms = 1000};
+    const struct flotilla_watch_options watch = {.size = sizeof(watch), .timeout_ms = 1000};
+    flotilla_close(db);
+    db = flotilla_open(config.addresses ? config.addresses : config.placement);
+    expect_hint_at_tls(flotilla_get(db, T("k"), &read, &(struct flotilla_row){0}),
+                       FLOTILLA_UNAVAILABLE);
+    expect_hint_at_tls(flotilla_watch(db, &(struct flotilla_interval){0}, &watch, NULL, NULL),
+                       FLOTILLA_DEADLINE);
+}
+
 /* ---- programs of other versions ---- */
 
 Test(calls, options_of_older_and_newer_programs_are_understood) {

@@ -491,7 +491,7 @@ Test(rpc_kv, no_router_is_unavailable_and_nothing_changed) {
         .op = ROUTER_WRITE, .command = &command, .deadline_us = rpc_loop_now_us(loop) + 200000};
     ask(&put, &write);
     cr_assert_eq(write.answer.code, ROUTER_UNAVAILABLE);
-    cr_assert(strstr(write.answer.text, "flotilla router"), "%s", write.answer.text);
+    cr_assert(strstr(write.answer.text, "running at"), "%s", write.answer.text);
 }
 
 /* A person at a terminal waits for no deadline when nobody listens: the address is the mistake. A

@@ -455,7 +455,7 @@ Test(rpc_tls, old_connection_takes_no_new_calls) {
     dial("stranger");
     ECHO_WAIT(loop, served());
     copy("ca/ca.crt", "server/ca.crt", O_TRUNC);
-    ECHO_WAIT(loop, answers(ECHO_UNARY, RPC_UNAVAILABLE, "failed to connect"));
+    ECHO_WAIT(loop, answers(ECHO_UNARY, RPC_UNAVAILABLE, "no connection to"));
 }
 
 Test(rpc_tls, stream_outlasts_the_age_of_its_connection) {

@@ -1,0 +1,20 @@
+/* Why a server cannot be reached, for people: the address, the cause, and what to look at. The core
+ * tells the cause in words only; this is who reads them. Any thread. */
+#ifndef FLOTILLA_RPC_UNREACHABLE_H
+#define FLOTILLA_RPC_UNREACHABLE_H
+
+#include "base/slice.h"
+
+struct rpc_dialled {
+    const char *address;
+    const char *server; /* who is expected there: "placement" */
+};
+
+/* The text of a status is the core's, and says that no connection came about, or no answer. */
+bool rpc_is_unreachable(struct slice status_text);
+/* That is no refusal: RPC_CONNECT_TIMEOUT_MS has ended the attempt, and a machine may be busy. */
+bool rpc_connect_was_too_slow(struct slice status_text);
+/* Appends "no connection to ADDRESS: CAUSE; QUESTION?", or "no answer from ...". */
+void rpc_explain_unreachable(struct buf *out, struct rpc_dialled dialled, struct slice status_text);
+
+#endif
