@@ -257,6 +257,7 @@ static void send_attempt(struct slot *slot, uint64_t now_us) {
 
 /* When operation number `sequence` of an open loop is due. */
 static uint64_t arrival_us(const struct bench_load *load, uint64_t sequence) {
+    if (load->config.burst > 0) sequence -= sequence % load->config.burst;
     return load->started_us + (uint64_t)((double)sequence * 1e6 / load->config.rate_per_s);
 }
 

@@ -69,6 +69,7 @@ struct bench_load_config {
     uint64_t count;              /* stop after so many operations; 0: no such bound */
     uint64_t duration_us;        /* stop issuing after so long; 0: no such bound */
     double rate_per_s;           /* open loop; 0: closed */
+    uint32_t burst;              /* open loop: so many operations are due together; 0: one */
     uint64_t attempt_timeout_us; /* deadline of each attempt */
     uint64_t settle_us;          /* how long undecided operations are repeated after the run */
     /* Open loop only: who is not served at once goes away. Arrivals that no client is free for are

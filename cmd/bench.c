@@ -115,6 +115,7 @@ struct bench_load_config load_run_config(const struct load_run *run) {
         .count = options->count,
         .duration_us = options->duration_s * 1000000,
         .rate_per_s = (double)options->rate,
+        .burst = (uint32_t)options->burst,
         .attempt_timeout_us = options->timeout_ms * 1000,
         .settle_us = options->settle_s * 1000000,
         .seed = options->seed,

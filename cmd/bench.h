@@ -9,7 +9,7 @@
 
 struct load_options {
     char *target, *router, *endpoints;
-    uint64_t clients, connections, in_flight, count, duration_s, warm_up_s, rate, timeout_ms,
+    uint64_t clients, connections, in_flight, count, duration_s, warm_up_s, rate, burst, timeout_ms,
         settle_s, seed;
     bool unary, etcd_remembers, spreads, progress, verify, stages;
     char *json, *placement;
@@ -45,6 +45,8 @@ struct load_options {
                    "how many operations to issue, if the duration allows; 0: no such bound"),      \
         LOAD_ENTRY(type, "rate", CONFIG_U64, rate, "0", "/s", 0, 10000000,                         \
                    "open loop: operations due per second, latency from when due; 0: closed loop"), \
+        LOAD_ENTRY(type, "burst", CONFIG_U64, burst, "1", "", 1, BENCH_IN_FLIGHT_MAX,              \
+                   "with --rate: so many operations are due together"),                            \
         LOAD_ENTRY(type, "timeout-ms", CONFIG_U64, timeout_ms, "2000", "ms", 1, 600000,            \
                    "deadline of each attempt; undecided operations are sent again"),               \
         LOAD_ENTRY(type, "settle-s", CONFIG_U64, settle_s, "30", "s", 0, 3600,                     \

@@ -48,7 +48,7 @@
 
 struct demo_options {
     struct common_options common;
-    uint64_t seconds, nodes, ranges, issuers, clients, in_flight, limit, seed;
+    uint64_t seconds, nodes, ranges, issuers, clients, in_flight, rate, burst, limit, seed;
     double zipf;
     bool kill_leader, grow, keep, secure;
     char *data_dir, *workload;
@@ -83,6 +83,8 @@ static const struct config_option demo_option_table[] = {
      "skew of the issuers' popularity"},
     DEMO_U64("clients", clients, "4", "", 1, BENCH_CLIENTS_MAX, "clients"),
     DEMO_U64("in-flight", in_flight, "32", "", 1, 4096, "requests in flight per client"),
+    DEMO_U64("rate", rate, "0", "/s", 0, 10000000, "of requests; 0: as many as are answered"),
+    DEMO_U64("burst", burst, "1", "", 1, 4096, "with --rate: so many requests are due together"),
     DEMO_U64("limit", limit, "0", "", 0, INT64_MAX,
              "exposure limit of each issuer but the hottest, which no run fills; 0: what the "
              "popular ones fill in the given seconds"),
@@ -401,6 +403,8 @@ static void run_load(struct demo *demo) {
     struct bench_load_config config = {.clients = (uint32_t)options->clients,
                                        .in_flight = (uint32_t)options->in_flight,
                                        .duration_us = options->seconds * 1000000,
+                                       .rate_per_s = (double)options->rate,
+                                       .burst = (uint32_t)options->burst,
                                        .attempt_timeout_us = ATTEMPT_TIMEOUT_US,
                                        .settle_us = SETTLE_US,
                                        .seed = options->seed};

@@ -258,6 +258,27 @@ Test(bench_load, open_loop_keeps_its_rate) {
     world_done(&world);
 }
 
+/* A burst is due with its first operation, and the rate stays. */
+Test(bench_load, open_loop_issues_bursts) {
+    struct world world;
+    struct bench_load_config config = one_at_a_time;
+    config.in_flight = 8;
+    config.rate_per_s = 100;
+    config.burst = 5;
+    config.count = 10;
+    world_init(&world, &config);
+    uint64_t began_us = world.now_us;
+    for (uint64_t burst = 0; burst < 2; burst++) {
+        cr_expect_eq(world.now_us - began_us, burst * 50000);
+        cr_expect_eq(world.pending_count, 5);
+        while (world.pending_count)
+            answer_result(&world, TXN_DONE);
+        if (!bench_load_finished(world.load)) pass_until_due(&world);
+    }
+    cr_expect_eq(bench_load_totals(world.load)->done, 10);
+    world_done(&world);
+}
+
 Test(bench_load, measures_the_longest_gap_between_answers) {
     struct world world;
     struct bench_load_config config = one_at_a_time;
