@@ -28,6 +28,8 @@ struct setting {
 static const struct setting table[] = {
     {"balance-interval", VALUE_DURATION, OF_PLAN(balance_interval_ms), 0, YEAR_MS, "4s",
      "balancing sends a node one replica in this time at most; 0s: as fast as it can"},
+    {"leaders-after", VALUE_DURATION, OF_PLAN(leaders_after_ms), 0, YEAR_MS, "30s",
+     "a node that has started is given no leaders for so long: it may stop again at once"},
     {"levels", VALUE_LEVELS, 0, 0, 0, LEVELS_DEFAULT,
      "labels that say where a node is, the widest place first; replicas are spread over them"},
     {"merge-after", VALUE_DURATION, OF_PLAN(merge_after_ms), 1000, YEAR_MS, "10m",

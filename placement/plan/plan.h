@@ -91,6 +91,8 @@ struct plan_settings {
     uint32_t transfers_max;       /* leaderships on their way at a time; 64 */
     uint64_t balance_interval_ms; /* between the beginnings of two moves to one node that only
                                      balance; 4,000 */
+    uint64_t leaders_after_ms;    /* a node that has started gets no leaders for so long: it may
+                                     stop again at once; 30,000 */
     uint64_t operator_ms;         /* an operator that takes longer is given up; 600,000 */
     uint64_t merge_bytes;         /* two neighbours below are merged when cold; 0: never */
     uint64_t merge_after_ms;      /* cold: known and with little load for so long; 600,000 */

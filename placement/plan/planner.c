@@ -17,6 +17,7 @@ void plan_settings_defaults(struct plan_settings *settings) {
         .node_moves_max = 2,
         .moves_max = 64,
         .transfers_max = 64,
+        .leaders_after_ms = 30000,
         .operator_ms = 600000,
         .merge_bytes = UINT64_C(20) << 20,
         .merge_after_ms = 600000,

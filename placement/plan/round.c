@@ -7,8 +7,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* A node that has just started is given no leaders for so long: it may stop again at once. */
-#define SETTLE_MS 30000u
 /* Of a hot key's load: what its transfer has to gain. */
 #define HOT_KEY_MARGIN 0.25
 
@@ -95,7 +93,8 @@ static void classify(struct plan_round *round, uint32_t node) {
                      "its disk is much slower than the others', so it gets no leaders and no new "
                      "replicas: check the disk, or remove the node");
     bool trusted = plan_memory_watch(&round->planner->memory, row, round->view->now_ms);
-    tally->leads = tally->takes && trusted && row->started_ms_ago >= SETTLE_MS;
+    bool settled = row->started_ms_ago >= round->view->settings.leaders_after_ms;
+    tally->leads = tally->takes && trusted && settled;
     throttle(round, node);
 }
 

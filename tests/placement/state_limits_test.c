@@ -184,10 +184,11 @@ Test(placement_state_limits, a_border_is_strictly_inside_the_range) {
 }
 
 Test(placement_state_limits, each_setting_reaches_its_own_field) {
-    static const char *const values[][2] = {
-        {"levels", "a,b"}, {"merge-after", "1s"},   {"merge-below", "1024GiB"},
-        {"moves", "4096"}, {"node-moves", "1"},     {"operator-timeout", "2h"},
-        {"paused", "hot"}, {"replace-after", "3m"}, {"transfers", "9"}};
+    static const char *const values[][2] = {{"levels", "a,b"},          {"merge-after", "1s"},
+                                            {"merge-below", "1024GiB"}, {"moves", "4096"},
+                                            {"node-moves", "1"},        {"operator-timeout", "2h"},
+                                            {"paused", "hot"},          {"replace-after", "3m"},
+                                            {"transfers", "9"},         {"leaders-after", "2s"}};
     const struct placement_setting_defaults defaults = {
         .replace_after_ms = 5, .merge_after_ms = 6, .paused = 2};
     struct placement_settings settings;
@@ -198,6 +199,7 @@ Test(placement_state_limits, each_setting_reaches_its_own_field) {
               plan->paused == 2);
     placement_settings_read(&state.options, &(struct placement_setting_defaults){0}, &settings);
     cr_assert_eq(plan->merge_after_ms, 600000);
+    cr_assert_eq(plan->leaders_after_ms, 30000);
     for (size_t i = 0; i < COUNT(values); i++)
         cr_assert_not(APPLY(SETTING_SET, .setting = {slice_from_text(values[i][0]),
                                                      slice_from_text(values[i][1])}));
@@ -206,6 +208,7 @@ Test(placement_state_limits, each_setting_reaches_its_own_field) {
     cr_assert(plan->moves_max == 4096 && plan->node_moves_max == 1 && plan->transfers_max == 9);
     cr_assert(plan->operator_ms == 7200000 && plan->replace_after_ms == 180000 &&
               plan->paused == 1u << PLAN_HOT);
+    cr_assert_eq(plan->leaders_after_ms, 2000);
 }
 
 Test(placement_state_limits, amounts_do_not_wrap_around) {
