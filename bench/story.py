@@ -64,7 +64,7 @@ class Story:
         """One range gets 8 MiB. It splits by itself, and placement spreads the parts."""
         self.c.finish_bench(self.c.bench(
             "put", "--keys", FILL_KEYS, "--count", FILL_KEYS, "--value-bytes", FILL_VALUE_BYTES,
-            "--random-values", "--distribution", "sequential", "--rate", 200, "--duration-s", 0,
+            "--random-values", "--distribution", "sequential", *cluster.paced(200), "--duration-s", 0,
             "--request-ids"))
         self.c.wait_status("ranges have split and spread", lambda status: len(
             status["ranges"]) >= RANGES_MIN and all(n["replicas"] for n in status["nodes"]))
@@ -155,13 +155,13 @@ class Story:
         return {**figures, "chapters": len(chapters), "ranges": len(status["ranges"])}
 
 
-def main():
+def main(words):
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     parser = argparse.ArgumentParser(prog="./dev demo --story", description=__doc__)
     parser.add_argument("--story", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--nodes", type=int, default=5, choices=range(3, 8), help="default 5")
     parser.add_argument("--rate", type=int, default=300, help="reservations a second; default 300")
-    arguments = parser.parse_args()
+    arguments = parser.parse_args(words)
     story = Story(arguments.nodes, arguments.rate)
     try:
         with story.c:
@@ -179,4 +179,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(sys.argv[1:]))

@@ -6,31 +6,25 @@ import json
 import signal
 import sys
 
-import cluster
 from cluster import Cluster
 
-
-def wait_for_progress(c):
-    def lists():
-        return cluster.run(["scan", "--keys-only", "--router", c.router_address])[1].count("\n")
-    before = cluster.wait_until("there are lists", lists, 60, 0.2)
-    cluster.wait_until("new lists are made", lambda: lists() > before + 16, 60, 0.2)
+LISTS = 16  # new ones between two faults
 
 
 def main():
     with Cluster(nodes=3, split_keys="append/1,append/3,append/4,append/7") as c:
         bench = c.bench("append", "--duration-s", 600, "--think-ms", 2, "--history", c.path("history"))
-        wait_for_progress(c)
+        c.wait_new_keys(LISTS, bench)
         for victim in (c.nodes[c.leader_of("append/1")[1]], c.router, c.placement, c.router):
             victim.kill()
             victim.start()
-            wait_for_progress(c)
+            c.wait_new_keys(LISTS, bench)
         c.wait_led()
         leader = c.leader_of("append/4")[1]
         c.nodes[leader].pause()
         c.wait_led(except_node=c.node_id(leader))
         c.nodes[leader].resume()
-        wait_for_progress(c)
+        c.wait_new_keys(LISTS, bench)
         bench.child.send_signal(signal.SIGINT)
         figures = c.finish_bench(bench)
         print(figures)

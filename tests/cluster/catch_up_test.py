@@ -9,8 +9,8 @@ import unittest
 import cluster
 from cluster import Cluster, run, wait_until
 
-# The snapshot of 16 MB takes some 16 s; writes make 0.6 MB/s of log, so 2 MB are full after four.
-NODE_OPTIONS = ("--snapshot-bytes-per-s", 1 << 20, "--log-bytes-kept", 2 << 20, "--log-entries-kept", 100)
+# The snapshot of 8 MB takes some 8 s; writes make 0.6 MB/s of log, so 1 MB is full after two.
+NODE_OPTIONS = ("--snapshot-bytes-per-s", 1 << 20, "--log-bytes-kept", 1 << 20, "--log-entries-kept", 100)
 
 
 def replica_on(c, node_id):
@@ -27,20 +27,21 @@ def metric(node, name):
 
 
 class CatchUp(unittest.TestCase):
-    def fill(self, c):
-        c.finish_bench(c.bench("put", "--value-bytes", 20000, "--keys", 400, "--distribution", "sequential",
-                               "--count", 400, "--clients", 1, "--in-flight", 1, "--no-verify"))
+    def fill(self, c, in_flight):
+        """Writes that are in flight together share an entry of the log."""
+        c.finish_bench(c.bench("put", "--value-bytes", 10000, "--keys", 400, "--distribution", "sequential",
+                               "--count", 400, "--clients", 1, "--in-flight", in_flight, "--no-verify"))
 
     def test_under_steady_writes_one_snapshot_is_enough(self):
         with Cluster(nodes=3, split_keys="", node_options=NODE_OPTIONS) as c:
             _, leader = c.leader_of("kv/")
             straggler = c.nodes[(leader + 1) % 3]
             node_id = c.node_id((leader + 1) % 3)
-            self.fill(c)
+            self.fill(c, in_flight=16)
             straggler.kill()
-            self.fill(c)
+            self.fill(c, in_flight=1)
             straggler.start()
-            load = c.bench("put", "--value-bytes", 20000, "--keys", 400, "--rate", 30, "--clients", 1, "--duration-s", 300,
+            load = c.bench("put", "--value-bytes", 10000, "--keys", 400, "--rate", 60, "--clients", 1, "--duration-s", 300,
                            "--no-verify", name="writes")
             try:
                 wait_until("the replica is shown as one that gets a snapshot",

@@ -3,16 +3,23 @@
 Every process is a child that the kernel kills when the test dies. Waits are for conditions, with a
 deadline; nothing sleeps and hopes. Ports lie below the range that the kernel gives to outgoing
 connections, so that a killed process finds its own free again.
+
+Tests share the processors, and their cost is mostly wake-ups and starts of programs. So their nodes
+have a coarse clock, their steady loads come in bursts, and a wait that starts programs looks less
+and less often. Benchmarks borrow this module too, and get none of that.
 """
 
 import atexit
 import contextlib
 import ctypes
+import functools
+import itertools
 import json
 import os
 import pathlib
 import random
 import re
+import resource
 import shutil
 import signal
 import socket
@@ -25,6 +32,11 @@ BIN = os.environ.get("FLOTILLA_BIN", "")
 SECURE = os.environ.get("FLOTILLA_TEST_SECURE") == "1"  # TLS for every cluster that does not choose
 SKIP = 77  # exit code of a test that cannot run here
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+TESTING = sys.argv[0].endswith("_test.py")
+COARSE_CLOCK = ("--tick-ms", 50, "--heartbeat-ms", 100, "--election-timeout-ms", 300)
+DEFAULT_CLOCK = ()
+BURSTS_PER_S = 5
+PAUSE_S_MAX = 0.7  # between two looks of a wait, unless it asks for more
 
 _libc = ctypes.CDLL("libc.so.6", use_errno=True)
 _PR_SET_PDEATHSIG = 1
@@ -63,16 +75,28 @@ def free_port():
     raise RuntimeError("no free port on 127.0.0.1")
 
 
+def _children_processor_s():
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
 def wait_until(what, condition, timeout_s=30.0, poll_s=0.02):
     """Returns the condition's first true value."""
     deadline = time.monotonic() + timeout_s
-    while True:
+    for looks in itertools.count(1):
+        before_s = _children_processor_s()
         value = condition()
         if value:
             return value
         if time.monotonic() > deadline:
             raise AssertionError(f"not within {timeout_s} s: {what}")
-        time.sleep(poll_s)
+        cost_s = _children_processor_s() - before_s if TESTING else 0
+        time.sleep(max(poll_s, min(3 * looks * cost_s, PAUSE_S_MAX)))
+
+
+def paced(rate):
+    """Options of a load that costs little: a burst is hardly dearer than one request."""
+    return ["--rate", rate, "--burst", max(rate // BURSTS_PER_S, 1) if TESTING else 1]
 
 
 def _die_with_parent():
@@ -168,6 +192,10 @@ class Process:
     def resume(self):
         self.child.send_signal(signal.SIGCONT)
 
+    def written_bytes(self):
+        """To files, since it was started."""
+        return int(re.search(r"wchar: (\d+)", pathlib.Path(f"/proc/{self.child.pid}/io").read_text())[1])
+
     def log(self):
         try:
             with open(self.log_path, errors="replace") as log:
@@ -182,22 +210,24 @@ class Process:
 class Cluster:
     """placement, nodes, router. As a context: started on entry, killed and removed on exit; on an
     exception the tails of all logs are printed first. Without `schedulers` nothing is moved but by the
-    test. With `secure` all speak TLS: the CA is in path("ca"), the certificates in certs(name)."""
+    test. With `secure` all speak TLS: the CA is in path("ca"), the certificates in certs(name).
+    `clock` has the options of every node's clock; its own options count more."""
 
     def __init__(self, nodes=3, ranges=8, replication=None, issuers=256, split_keys=None,
                  node_options=(), router_options=(), placement_options=(), directory=None,
-                 schedulers=False, members=1, secure=SECURE):
+                 schedulers=False, members=1, secure=SECURE, clock=COARSE_CLOCK if TESTING else DEFAULT_CLOCK):
         need_binary()
         self.directory = directory or tempfile.mkdtemp(prefix="flotilla-test-")
         atexit.register(shutil.rmtree, self.directory, ignore_errors=True)
         self.secure = secure
+        self.clock = clock
         if secure:
             self.cert("create-ca")
             _client_certs.append(self.issue("root", "user:root"))
         self.issuers = issuers
         self.ranges = ranges
         if split_keys is None:
-            split_keys = run(["bench", "split-keys", "--ranges", ranges, "--issuers", issuers])[1].strip()
+            split_keys = _split_keys(ranges, issuers)
         port = free_port()
         self.placement_address = f"127.0.0.1:{port}"
         replication = replication or (3 if nodes >= 3 else 1)
@@ -245,7 +275,7 @@ class Cluster:
         return Process(f"node{number}", self.directory, [
             "node", "--data-dir", data_dir or self.path(f"node{number}"),
             "--listen", f"127.0.0.1:{port}", "--placement", self.placement_address,
-            *self.tls_options(f"node{number}", f"node:node{number}"), *options], port, wrapper)
+            *self.tls_options(f"node{number}", f"node:node{number}"), *self.clock, *options], port, wrapper)
 
     def make_member(self, number):
         """One more member of placement, which joins those that are there."""
@@ -360,10 +390,36 @@ class Cluster:
         """Reservations at a rate, which no limit refuses, until end_load. They flow on return."""
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self.path("load.log"))
-        load = self.bench("hot-issuer", "--rate", rate, "--duration-s", 3600, "--limit", 10**15,
+        load = self.bench("hot-issuer", *paced(rate), "--duration-s", 3600, "--limit", 10**15,
                           "--clients", 2, "--in-flight", 256, *options, name="load")
         wait_served(load)
         return load
+
+    def wait_written(self, size_bytes):
+        """Until a node has written so much more: a load goes on. Looking costs next to nothing."""
+        before = {node: node.written_bytes() for node in self.nodes if node.running()}
+        wait_until("the nodes write", lambda: any(
+            node.written_bytes() >= count + size_bytes for node, count in before.items()), 60)
+
+    def wait_new_keys(self, count, load):
+        """Until the load has made more than so many. It starts no program, and so ends at once."""
+        import grpc
+        kv, services = generated_client(self.directory)
+
+        def keys():
+            assert load.running(), load.tail(40)
+            found, token = 0, b""
+            with contextlib.suppress(grpc.RpcError):
+                while True:
+                    page = store.Scan(kv.ScanRequest(keys_only=True, page_token=token), timeout=5)
+                    found, token = found + len(page.rows), page.next_page_token
+                    if not token:
+                        return found
+            return 0
+        with grpc_channel(self.router_address, [("grpc.use_local_subchannel_pool", 1)]) as channel:
+            store = services.KeyValueStub(channel)
+            before = wait_until("there are keys", keys, 60, 0.1)
+            wait_until("new keys are made", lambda: keys() > before + count, 60, 0.1)
 
     def end_load(self, load):
         """Stops it and verifies the data; returns the figures."""
@@ -389,6 +445,13 @@ def run(arguments, timeout_s=60.0):
     return done.returncode, done.stdout, done.stderr
 
 
+@functools.cache
+def _split_keys(ranges, issuers):
+    if ranges == 1:
+        return ""
+    return run(["bench", "split-keys", "--ranges", ranges, "--issuers", issuers])[1].strip()
+
+
 def wait_served(load):
     """Until a second that began after this call has had acknowledgements."""
     def rates():
@@ -403,6 +466,7 @@ def expect_clean(figures):
         assert figures[what] == 0, figures
 
 
+@functools.cache
 def generated_client(directory, proto="kv"):
     """(messages, services) generated from the public proto by stock tools, as anybody would."""
     plugin = shutil.which("grpc_python_plugin")

@@ -2,7 +2,7 @@
 """The demo as its users run it: it succeeds and ends with one line of JSON; it leaves nothing behind,
 whether it ends by itself, by Ctrl-C, or by SIGKILL."""
 
-# Runs alone: the demo must recover from a kill within the seconds that it lasts.
+# Takes about 30 s.
 
 import json
 import os
@@ -44,8 +44,9 @@ class Demo(unittest.TestCase):
         self.assertEqual(os.listdir(self.tmp), [], "files are left")
         os.rmdir(self.tmp)
 
-    def launch(self, *options):
-        return subprocess.Popen([cluster.BIN, "demo", *options], stdin=subprocess.DEVNULL,
+    def launch(self, *options, rate=20):
+        pace = map(str, cluster.paced(rate) if rate else [])
+        return subprocess.Popen([cluster.BIN, "demo", *pace, *options], stdin=subprocess.DEVNULL,
                                 stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                                 env=self.environment, preexec_fn=cluster._die_with_parent)
 
@@ -57,7 +58,7 @@ class Demo(unittest.TestCase):
         self.fail("no row of the table came")
 
     def test_kill_leader(self):
-        demo = self.launch("--seconds", "8", "--kill-leader")
+        demo = self.launch("--seconds", "8", "--kill-leader", rate=200)
         out, err = demo.communicate(timeout=90)
         self.assertEqual(demo.returncode, 0, out + err)
         figures = json.loads(out.splitlines()[-1])
@@ -74,7 +75,7 @@ class Demo(unittest.TestCase):
         print(out.strip())
 
     def test_secure(self):
-        demo = self.launch("--secure", "--seconds", "4", "--ranges", "2", "--kill-leader", "--in-flight", "2")
+        demo = self.launch("--secure", "--seconds", "4", "--ranges", "2", "--kill-leader", rate=100)
         wait_until("its nodes have certificates",
                    lambda: any(" node " in line for _, line in descendants_with(f"--certs-dir={self.tmp}")))
         out, err = demo.communicate(timeout=90)
@@ -91,7 +92,7 @@ class Demo(unittest.TestCase):
             self.assertGreater(figures["acked"], 0)
 
     def test_one_node(self):
-        demo = self.launch("--seconds", "2", "--nodes", "1", "--ranges", "2")
+        demo = self.launch("--seconds", "2", "--nodes", "1", "--ranges", "2", rate=None)
         out, err = demo.communicate(timeout=60)
         self.assertEqual(demo.returncode, 0, out + err)
 

@@ -1,9 +1,6 @@
 #!/usr/bin/python3
 """A burst of idle connections takes nobody's descriptors: writes go on, who knocks is refused, and served again later."""
 
-# Takes about 15 s.
-# Loads the machine: its load has no rate.
-
 import contextlib
 import os
 import resource
@@ -13,7 +10,7 @@ import time
 import unittest
 
 import cluster
-from cluster import Cluster, expect_clean, wait_until
+from cluster import Cluster, wait_until
 
 LIMIT = 1024
 CONNECTIONS = 1200
@@ -52,10 +49,11 @@ class Descriptors(unittest.TestCase):
             _, leader = c.leader_of("issuer/MUNI-77/exposure")
             node = c.nodes[leader]
             limited(node)
-            bench = c.bench("hot-issuer", "--duration-s", "8", "--clients", "4", "--in-flight", "8")
+            load = c.steady_load(200)
             self.expect_full_then_room(node, node.port)
-            expect_clean(c.finish_bench(bench))
-            code, out, error = cluster.run(["bench", "put", "--router", f"127.0.0.1:{node.port}", "--duration-s", "1"])
+            cluster.wait_served(load)
+            c.end_load(load)
+            code, out, error = cluster.run(["bench", "put", "--router", f"127.0.0.1:{node.port}", "--count", "100"])
             self.assertEqual(code, 0, out + error)  # a new client at that very node
 
     def test_placement(self):

@@ -27,14 +27,13 @@ def main():
 
         def goes_on():
             """Every snapshot adds up to nothing."""
-            before = len(rows())
-            wait_until("more transfers are done", lambda: len(rows()) > before + 100)
+            c.wait_new_keys(100, bench)
             balances = [int(row.split()[1]) for row in rows() if "/exposure" in row]
             assert sum(balances) == 0 and max(map(abs, balances)) <= 300, balances
 
         assert waits() == []
         bench = c.bench("bank", "--issuers", 4, "--limit", 300, "--duration-s", 600, "--clients", 4,
-                        "--in-flight", 4, "--ledger", c.path("ledger"))
+                        "--in-flight", 4, "--rate", 64, "--burst", 16, "--ledger", c.path("ledger"))
         wait = wait_until("somebody waits for a lock", waits)[0]
         assert wait["key"].startswith("issuer/") and wait["holder"] != wait["waiter"], wait
         for process in c.router, c.nodes[c.leader_of("issuer/MUNI-77/")[1]]:

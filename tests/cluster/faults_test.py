@@ -54,9 +54,10 @@ def stop_node_politely(c):
     restart(c, c.nodes[leader])
 
 
-def hurt(c, faults, *options, workload="hot-issuer"):
-    """Under a load that is ended and verified when all faults have passed."""
+def hurt(c, faults, *options, workload="hot-issuer", written_bytes=500_000):
+    """Under a load that writes so much before the first fault, and is ended and verified behind the last."""
     bench = c.bench(workload, "--duration-s", "600", "--clients", "4", "--timeout-ms", "1000", *options)
+    c.wait_written(written_bytes)
     for fault in faults:
         print("fault:", fault.__name__, flush=True)
         fault(c)
@@ -69,7 +70,7 @@ def hurt(c, faults, *options, workload="hot-issuer"):
 
 def main():
     faults = [kill_follower, kill_leader, kill_placement, kill_router, stop_node_politely, kill_leader]
-    with Cluster(nodes=3, ranges=8) as c:
+    with Cluster(nodes=3, ranges=8, clock=cluster.DEFAULT_CLOCK) as c:
         # An interrupted run still verifies what it did, from the ledger it saved.
         hurt(c, faults, "--in-flight", "16", "--ledger", c.path("ledger"))
         code, out, err = cluster.run(["bench", "verify", "--router", c.router_address,
@@ -81,7 +82,7 @@ def main():
         print(out)
         # Two issuers at once, in different ranges mostly: both reservations or neither.
         hurt(c, [kill_leader, kill_router, kill_placement], "--in-flight", "2", "--zipf", "0", "--no-escrow",
-             workload="counterparties")
+             workload="counterparties", written_bytes=20_000)
 
 
 if __name__ == "__main__":

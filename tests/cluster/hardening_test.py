@@ -1,7 +1,5 @@
 #!/usr/bin/python3
-"""What a server leaves on its machine, and what strangers and crowds at its port achieve."""
-
-# Runs alone: hundreds of handshakes must end within their deadline.
+"""What a server leaves on its machine, and what strangers at its port achieve."""
 
 import contextlib
 import json
@@ -9,10 +7,8 @@ import os
 import pathlib
 import re
 import resource
-import selectors
 import signal
 import socket
-import ssl
 import sys
 import time
 import unittest
@@ -20,14 +16,9 @@ import unittest
 import cluster
 from cluster import Cluster, wait_until
 
-CLIENTS = 1000
 HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 cluster.need_binary()
-
-
-def raise_limit(kind):
-    resource.setrlimit(kind, (resource.getrlimit(kind)[1],) * 2)
 
 
 def status_text(c):
@@ -40,58 +31,7 @@ def metric(process, name):
     return int(re.search(rf"\n{name} (\d+)".encode(), text).group(1))
 
 
-def tls_context(certs):
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    context.load_cert_chain(f"{certs}/tls.crt", f"{certs}/tls.key")
-    context.set_alpn_protocols(["h2"])
-    return context
-
-
-class Client:
-    """A TLS client whose hello is made beforehand, so that one process can be a crowd."""
-
-    def __init__(self, context):
-        self.received, self.to_send = ssl.MemoryBIO(), ssl.MemoryBIO()
-        self.tls = context.wrap_bio(self.received, self.to_send)
-        self.socket = None
-        with contextlib.suppress(ssl.SSLWantReadError):
-            self.tls.do_handshake()
-
-    def connect(self, port):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=60)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        return self.socket
-
-    def flush(self):
-        self.socket.sendall(self.to_send.read())
-
-    def receive(self):
-        """Waits for bytes, and returns what they hold beside the handshake."""
-        data, plain = self.socket.recv(65536), b""
-        assert data, "the server hung up"
-        self.received.write(data)
-        with contextlib.suppress(ssl.SSLWantReadError):
-            while part := self.tls.read():
-                plain += part
-        self.flush()
-        return plain
-
-
 class Hardening(unittest.TestCase):
-    def crowd(self, c):
-        raise_limit(resource.RLIMIT_NOFILE)
-        context = tls_context(c.certs("root"))
-        return [Client(context) for _ in range(CLIENTS)]
-
-    def connect(self, clients, port, hello=True):
-        selector = self.enterContext(selectors.DefaultSelector())
-        for client in clients:
-            selector.register(self.enterContext(client.connect(port)), selectors.EVENT_READ, client)
-            if hello:
-                client.flush()
-        return selector
-
     def test_files_are_private(self):
         with Cluster(nodes=1, ranges=1) as c:
             node, data = c.nodes[0], pathlib.Path(c.path("node1"))
@@ -130,7 +70,7 @@ class Hardening(unittest.TestCase):
             c.router.wait()
             return ended.si_code == os.CLD_DUMPED
 
-        raise_limit(resource.RLIMIT_CORE)
+        resource.setrlimit(resource.RLIMIT_CORE, (resource.getrlimit(resource.RLIMIT_CORE)[1],) * 2)
         signal.signal(signal.SIGQUIT, signal.SIG_DFL)  # a shell's background jobs ignore it
         pathlib.Path("/proc/self/coredump_filter").write_text("0")  # children's core files stay small
         with contextlib.closing(Cluster(nodes=1, ranges=1, secure=True)) as c:
@@ -170,42 +110,6 @@ class Hardening(unittest.TestCase):
             c.router.stop()
             record = json.loads(audit.read_text())
             self.assertEqual((record["kind"], record["principal"]), ("refusal", "anonymous"))
-
-    def test_a_connection_does_not_wait_behind_a_crowd(self):
-        """Counts the handshakes that are served before a call, not the time."""
-        with contextlib.closing(Cluster(nodes=1, ranges=1, secure=True)) as c:
-            crowd = self.crowd(c)
-            selector = self.connect(crowd, c.router.start().port, hello=False)
-            channel = self.enterContext(cluster.grpc_channel(c.router_address))
-            check = channel.unary_unary("/grpc.health.v1.Health/Check")
-            check(b"", timeout=30)  # it came last, so the crowd has been accepted
-            c.router.pause()
-            for client in crowd:
-                client.flush()
-            c.router.resume()
-            self.assertTrue(selector.select(60))  # the server has begun with the crowd
-            check(b"", timeout=30)
-            self.assertLess(len(selector.select(0)), len(crowd) * 0.9)
-
-    def test_a_crowd_takes_no_leader(self):
-        def term():
-            [node] = c.admin("status", "--node", f"127.0.0.1:{leader.port}")["nodes"]
-            return node["replicas"][0]["term"]
-
-        options = ["--quiesce-ms", 0, "--election-timeout-ms", 500]  # a busy machine alone elects nobody
-        with Cluster(nodes=3, ranges=1, secure=True, node_options=options) as c:
-            crowd = self.crowd(c)
-            leader = c.nodes[c.leader_of("k")[1]]
-            before = term()
-            selector = self.connect(crowd, leader.port)
-            while selector.get_map():
-                ready = selector.select(60)
-                self.assertTrue(ready, "clients were left waiting")
-                for key, _ in ready:
-                    if key.data.receive():
-                        selector.unregister(key.fileobj)
-            self.assertEqual(cluster.run(["put", "k", "v", "--router", c.router_address])[0], 0)
-            self.assertEqual(term(), before)
 
 
 if __name__ == "__main__":

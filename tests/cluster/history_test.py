@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """History on real processes and disks: it can be read for its retention, as one cut over all ranges, and then it is gone."""
 
-# Takes about 40 s.
+# Takes about 20 s.
 
 import json
 import sys
@@ -11,7 +11,7 @@ import unittest
 import cluster
 from cluster import Cluster
 
-RETENTION_S = 30  # on a busy machine a command takes seconds
+RETENTION_S = 15  # for eight commands, also on a busy machine
 c = None
 
 
@@ -39,7 +39,7 @@ class History(unittest.TestCase):
         self.assertEqual(flotilla("scan", "--at", "now")[1], "a\ttwo\nz\tone\n")
         deadline = time.monotonic() + 4 * RETENTION_S
         while flotilla("get", "a", "--at", first)[0] == 0 and time.monotonic() < deadline:
-            time.sleep(0.5)
+            time.sleep(2)
         code, _, err = flotilla("get", "a", "--at", first)
         self.assertEqual(code, 2)
         self.assertRegex(err, "too old.*longer --retention-s")

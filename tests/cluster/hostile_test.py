@@ -119,8 +119,18 @@ class Connecting(unittest.TestCase):
 
 
 class Hostile(Connecting):
+    @classmethod
+    def setUpClass(cls):
+        cls.c = cls.enterClassContext(Cluster(nodes=1, ranges=1, secure=True))
+
     def setUp(self):
-        self.c = self.enterContext(Cluster(nodes=1, ranges=1, secure=True))
+        """Each test has a new router, with empty logs. Node and placement have one attacker each."""
+        router = self.c.router
+        if router.child:
+            router.kill()
+        for path in (router.log_path, self.c.path("audit.log")):
+            pathlib.Path(path).unlink(missing_ok=True)
+        router.start()
 
     def test_headers_are_bounded_as_decoded(self):
         router = self.c.router

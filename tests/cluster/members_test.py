@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Three members of placement: one is killed, frozen, lost, removed, and the cluster goes on."""
 
-# Runs alone: it measures the longest gap between writes.
+# Takes about 25 s.
 
 import json
 import shutil
@@ -14,6 +14,8 @@ import cluster
 from cluster import Cluster, wait_until
 
 GAP_S = 1.0  # the longest time without a write while placement elects
+WRITE_PAUSE_S = 0.03
+WRITES = 120  # they outlast the window of timestamps
 
 kv = services = grpc = c = None
 
@@ -50,8 +52,9 @@ class Writer(threading.Thread):
     """Writes one key after the other, in two ranges by turns, and notes what it was told. A range
     keeps its own versions in order; what keeps them in order over two is placement's clock."""
 
-    def __init__(self):
+    def __init__(self, pause_s):
         super().__init__(daemon=True)
+        self.pause_s = pause_s
         self.stub = services.KeyValueStub(cluster.grpc_channel(c.router_address))
         self.written = []  # (key, version, when)
         self.ended = False
@@ -59,6 +62,7 @@ class Writer(threading.Thread):
     def run(self):
         number = 0
         while not self.ended:
+            time.sleep(self.pause_s)
             number += 1
             key = f"{'az'[number % 2]}{number:08}".encode()
             while not self.ended:
@@ -94,15 +98,16 @@ class Members(unittest.TestCase):
 
     def during_load(self, trouble):
         """Writes go on while `trouble` befalls the leading member; returns their longest gap."""
-        load = c.bench("hot-issuer", "--duration-s", 6, "--clients", 8, "--in-flight", 1)
-        writer = Writer()
+        load = c.bench("hot-issuer", *cluster.paced(100), "--duration-s", 600, "--clients", 2)
+        writer = Writer(WRITE_PAUSE_S)
         writer.start()
-        wait_until("it writes", lambda: len(writer.written) > 50)
+        wait_until("it writes", lambda: len(writer.written) > 10)
         before, process = leading()
         trouble(process)
         wait_until("another leads", lambda: leading()[0] != before)
-        cluster.expect_clean(c.finish_bench(load))
+        wait_until("it writes on", lambda: len(writer.written) > WRITES, poll_s=0.1)
         gap_s = writer.finish(self)
+        c.end_load(load)
         print(f"longest gap {1000 * gap_s:.0f} ms, {len(writer.written)} writes")
         return gap_s
 
@@ -118,7 +123,7 @@ class Members(unittest.TestCase):
             frozen.append(leader)
 
         gap_s = self.during_load(freeze)
-        writer = Writer()
+        writer = Writer(0)
         writer.start()
         frozen[0].resume()
         wait_voters(3)

@@ -4,13 +4,12 @@ comes is given its share. What people want of nodes is done, too: one is drained
 Meanwhile clients write, and nothing that was acknowledged is lost."""
 
 # Takes about 25 s.
-# Loads the machine: its load has no rate.
 
 import json
 import sys
 
 import cluster
-from cluster import Cluster, expect_clean, run, wait_until
+from cluster import Cluster, run, wait_until
 
 REPLACE_AFTER_S = 3
 c = None
@@ -115,13 +114,13 @@ def main():
     with Cluster(nodes=4, ranges=16, replication=3, schedulers=True,
                  placement_options=["--replace-after", f"{REPLACE_AFTER_S}s"]) as c:
         admin("settings", "set", "balance-interval", "500ms")
-        bench = c.bench("hot-issuer", "--duration-s", 20, "--clients", 16, "--in-flight", 1)
+        load = c.steady_load(100)
         a_lost_node_is_replaced()
         a_new_node_gets_its_share()
         a_drained_node_leads_nothing()
         a_removed_node_has_nothing()
         ranges_end_where_rules_do_and_are_merged_without_them()
-        expect_clean(c.finish_bench(bench))
+        c.end_load(load)
         a_node_that_a_quorum_needs_is_not_called_drained()
     print("ok")
 

@@ -13,7 +13,7 @@ import sys
 import cluster
 from cluster import Cluster, expect_clean, run, wait_until
 
-QUICK = ["--node-heartbeat-ms", 200]
+QUICK = ["--node-heartbeat-ms", 200, "--node-silence-ms", 1500]
 
 
 def flotilla(*arguments, code=0):
@@ -269,9 +269,12 @@ def test_check():
     with Cluster(ranges=4, placement_options=QUICK,
                  node_options=["--retention-s", 2, "--testing-short-retention"]) as c:
         wait_applied(c)
-        bench = c.bench("hot-issuer", "--duration-s", 4, "--clients", 2, "--in-flight", 1)
-        while bench.running():
+        bench = c.bench("hot-issuer", "--duration-s", 4, "--clients", 2, "--rate", 50)
+
+        def checked_to_the_end():
             assert admin(c, "check", "--json")["consistent"] == 4
+            return not bench.running()
+        wait_until("the load ends", checked_to_the_end, 120)
         expect_clean(c.finish_bench(bench))
         assert "no range 99" in admin(c, "check", "--range", 99, code=1)
         assert c.nodes[0].stop() == 0

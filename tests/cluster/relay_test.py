@@ -2,7 +2,7 @@
 """A router that alone has lost its way to a leader serves its clients through another node: at once where
 connections break, after the keepalive where packets vanish; nothing is lost or doubled, and nobody else notices."""
 
-# Runs alone: writes have deadlines, and the leader must stay.
+# Takes about 15 s.
 
 import re
 import sys
@@ -10,7 +10,7 @@ import time
 import unittest
 
 import cluster
-from cluster import Cluster, expect_clean, free_port, wait_until
+from cluster import Cluster, free_port, wait_until
 from proxy import Proxy
 
 KEY = "issuer/MUNI-77/exposure"
@@ -44,8 +44,7 @@ class Relay(unittest.TestCase):
 
     def test_a_router_cut_off_from_a_leader_is_served(self):
         relays = metric(c.router_address, "rpc_relay_up_total")
-        bench = c.bench("hot-issuer", "--duration-s", "8", "--clients", "4", "--in-flight", "8")
-        time.sleep(1)
+        load = c.steady_load(100)
         self.proxy.cut(c.router.child.pid)
         took, code, err = put(KEY + "/other", 3000)
         self.assertEqual(code, 0, err)
@@ -60,7 +59,8 @@ class Relay(unittest.TestCase):
         self.assertEqual(code, 0, err)
         c.nodes[between].start()
         self.proxy.heal()
-        expect_clean(c.finish_bench(bench))
+        cluster.wait_served(load)
+        c.end_load(load)
         wait_until("the direct way is used again", lambda: all(
             metric(f"127.0.0.1:{node.port}", "rpc_node_relays_open") == 0 for node in c.nodes), 20)
         self.assertEqual(put(KEY + "/last", 3000)[1], 0)

@@ -3,7 +3,6 @@
 is lost, and what was moved away is gone where it was."""
 
 # Takes about 40 s.
-# Loads the machine: its load has no rate.
 
 import json
 import re
@@ -14,6 +13,8 @@ import cluster
 from cluster import Cluster, Process, expect_clean, run, wait_until
 
 HOT = "issuer/MUNI-77/exposure"
+NODE_OPTIONS = ("--snapshot-bytes-per-s", 4 << 20)
+BALLAST_KEYS = 32  # of 64 KiB, behind all issuers: a snapshot takes half a second
 c = None
 hot = 0  # id of the range of HOT
 
@@ -189,12 +190,15 @@ def main():
     scenes = [an_empty_node_is_there_and_serves, what_cannot_be_is_refused, every_node_gives_its_replica_away,
               the_target_is_killed_while_it_gets_the_snapshot, the_leader_is_killed_in_the_middle_of_a_move,
               a_lost_node_is_replaced_and_learns_of_it, the_last_voter_stays]
-    with Cluster(nodes=3, ranges=2, node_options=("--snapshot-bytes-per-s", 8 << 20)) as c_:
+    with Cluster(nodes=3, ranges=2, node_options=NODE_OPTIONS) as c_:
         c = c_
         c.born_nodes = (1, 2, 3)
-        c.nodes.append(c.make_node(4, options=("--snapshot-bytes-per-s", 8 << 20)).start())
+        c.nodes.append(c.make_node(4, options=NODE_OPTIONS).start())
         hot, _ = c.leader_of(HOT)
-        bench = c.bench("hot-issuer", "--duration-s", "600", "--clients", "4", "--in-flight", "16",
+        assert c.leader_of("kv/")[0] == hot
+        c.finish_bench(c.bench("put", "--keys", BALLAST_KEYS, "--count", BALLAST_KEYS, "--value-bytes", 1 << 16,
+                               "--random-values", "--distribution", "sequential", "--no-verify"))
+        bench = c.bench("hot-issuer", *cluster.paced(200), "--duration-s", "600", "--clients", "2",
                         "--timeout-ms", "1000", "--ledger", c.path("ledger"))
         for scene in scenes:
             began = time.monotonic()

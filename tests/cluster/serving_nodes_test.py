@@ -3,7 +3,6 @@
 leaders move and nodes die. Told not to, they say so."""
 
 # Takes about 20 s.
-# Loads the machine: its load has no rate.
 
 import os
 import re
@@ -17,6 +16,7 @@ from cluster import Cluster, expect_clean, wait_until
 
 kv = services = grpc = c = None
 KEYS = [f"issuer/MUNI-{i}/key".encode() for i in range(0, 256, 8)]
+LOAD_BYTES = 500_000  # that a node writes between two faults
 
 
 def stub(node):
@@ -83,17 +83,20 @@ class ServingNodes(unittest.TestCase):
 
     def test_load_on_the_nodes_loses_nothing_when_one_is_killed_and_one_stops(self):
         c.router.kill()
-        bench = c.bench("hot-issuer", "--router", addresses(), "--clients", "32", "--in-flight", "4",
-                        "--duration-s", "6", "--timeout-ms", "1000", "--limit", "100000000")
-        time.sleep(1.5)
         _, hottest = c.leader_of("issuer/")
+        bench = c.bench("hot-issuer", "--router", addresses(), "--clients", "32", "--in-flight", "4",
+                        "--duration-s", "600", "--timeout-ms", "1000", "--limit", "100000000")
+        c.wait_written(LOAD_BYTES)
         c.nodes[hottest].kill()
-        time.sleep(1.5)
+        c.wait_led(except_node=c.node_id(hottest))
+        c.wait_written(LOAD_BYTES)
         c.nodes[hottest].start()
         c.wait_led()
         other = c.nodes[(hottest + 1) % 3]
         other.child.send_signal(signal.SIGTERM)
         self.assertEqual(other.wait(30), 0, other.tail())
+        c.wait_written(LOAD_BYTES)
+        bench.child.send_signal(signal.SIGINT)
         figures = c.finish_bench(bench)
         expect_clean(figures)
         self.assertEqual(figures["unknown"], 0)

@@ -4,7 +4,6 @@ tail. They have forgotten what they promised, so they are refused, with the way 
 that was acknowledged is lost. And birth: ranges are born on nodes that live."""
 
 # Takes about 30 s.
-# Loads the machine: its load has no rate.
 
 import glob
 import os
@@ -26,7 +25,7 @@ def refusal(node):
 
 def begin_load(c, name, seconds):
     """Acknowledged reservations, kept in a ledger; ended by itself."""
-    return c.bench("hot-issuer", "--duration-s", seconds, "--clients", 4, "--in-flight", 16,
+    return c.bench("hot-issuer", *cluster.paced(1000), "--duration-s", seconds, "--clients", 2, "--in-flight", 128,
                    "--settle-s", 20, "--ledger", c.path("ledger"), name=name)
 
 
@@ -75,7 +74,7 @@ class SetBack(unittest.TestCase):
             c.nodes[2].start()
             c.nodes[1].kill()
             c.wait_led(except_node=c.node_id(1))
-            expect_clean(load(c, "acknowledged", 2))
+            expect_clean(load(c, "acknowledged", 1))
             c.nodes[2].kill()
             shutil.rmtree(c.path("node3"))
             shutil.copytree(c.path("copy"), c.path("node3"))

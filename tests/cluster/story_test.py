@@ -3,22 +3,27 @@
 
 # Takes about 60 s.
 
+import contextlib
+import io
 import json
 import os
-import subprocess
+import sys
 
 import cluster
 
+sys.path.insert(0, os.path.join(cluster.ROOT, "bench"))
+
+import story  # noqa: E402
+
 
 def main():
-    story = os.path.join(cluster.ROOT, "bench", "story.py")
-    done = subprocess.run([story, "--nodes", "5", "--story", "--rate", "100"], text=True,
-                          stdout=subprocess.PIPE, check=False)
-    assert done.returncode == 0, done.stdout
-    figures = json.loads(done.stdout)
+    with contextlib.redirect_stdout(io.StringIO()) as out:
+        failure = story.main(["--nodes", "5", "--story", "--rate", "100"])
+    assert not failure, f"{failure}\n{out.getvalue()}"
+    figures = json.loads(out.getvalue())
     cluster.expect_clean(figures)
     assert figures["chapters"] == 7 and figures["acked"] > 1000, figures
-    print(done.stdout)
+    print(figures)
 
 
 if __name__ == "__main__":

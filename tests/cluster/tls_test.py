@@ -39,7 +39,7 @@ class Writer:
                 cluster.grpc_channel(address, [("grpc.use_local_subchannel_pool", 1)], certs))
 
     def write(self):
-        while not self.ended.wait(0.01):
+        while not self.ended.wait(0.04):
             with self.lock:
                 key = b"w/%d" % self.written
                 request_id = key if self.request_ids else b""

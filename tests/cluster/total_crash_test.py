@@ -6,28 +6,27 @@ what it does not know; nothing that was acknowledged is lost, doubled or overboo
 # Loads the machine: its load has no rate.
 
 import sys
-import time
 
 import cluster
 from cluster import Cluster, expect_clean
 
 ROUNDS = 3
+ROUND_BYTES = 500_000  # that a node writes
 
 
 def main():
     with Cluster(nodes=3, ranges=8) as c:
         bench = c.bench("hot-issuer", "--duration-s", "600", "--clients", "4", "--in-flight", "32",
                         "--timeout-ms", "1000", "--settle-s", "60", "--ledger", c.path("ledger"))
-        cluster.wait_served(bench)
         for _ in range(ROUNDS):
-            time.sleep(1.5)  # load, not a wait for something: how much is written hardly matters
+            c.wait_written(ROUND_BYTES)
             for process in c.processes():
                 process.child.kill()
             for process in c.processes():
                 process.kill()
             c.start()
             assert bench.running(), bench.tail(40)
-        time.sleep(1)
+        c.wait_written(ROUND_BYTES)
         bench.child.send_signal(cluster.signal.SIGINT)
         figures = c.finish_bench(bench)
         expect_clean(figures)

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The README's five minutes, as they stand there: each command is run and must succeed. Only the
-ports are others, by the environment, so that a cluster of the machine's owner is not in the way."""
+environment differs: other ports, so that a cluster of the machine's owner is not in the way, and a
+rate for the loads."""
 
 import contextlib
 import os
@@ -30,7 +31,8 @@ class Tour(unittest.TestCase):
         self.environment = {
             **cluster.environment(), "PATH": f"{directory}:{os.environ['PATH']}", "TMPDIR": directory,
             "HOME": directory, "FLOTILLA_INSECURE": "false", "FLOTILLA_PORT": str(port),
-            "FLOTILLA_ROUTER": f"127.0.0.1:{port}", "FLOTILLA_PLACEMENT": f"127.0.0.1:{port + 1}"}
+            "FLOTILLA_ROUTER": f"127.0.0.1:{port}", "FLOTILLA_PLACEMENT": f"127.0.0.1:{port + 1}",
+            "FLOTILLA_RATE": "300", "FLOTILLA_BURST": "60"}
 
     @contextlib.contextmanager
     def terminal(self, name, text, ready="Ctrl-C ends it"):

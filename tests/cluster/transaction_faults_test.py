@@ -8,10 +8,12 @@ import signal
 import sys
 
 import cluster
-from cluster import Cluster, free_port, wait_until
+from cluster import Cluster, free_port
 from proxy import EVERYBODY, Proxy
 
-RESERVATIONS = ["--rate", 300, "--clients", 2, "--in-flight", 4, "--timeout-ms", 1000]
+KEYS = 8  # between two faults; every load makes new keys when it commits
+# What falls due during a fault keeps all eight in flight until the next one.
+RESERVATIONS = ["--rate", 24, "--burst", 8, "--clients", 2, "--in-flight", 4, "--timeout-ms", 1000]
 LOADS = {  # options of the cluster, and of the load
     "bank": ({"ranges": 4, "issuers": 4}, [*RESERVATIONS, "--issuers", 4, "--limit", 1000]),
     "counterparties": ({"ranges": 4, "issuers": 8}, [*RESERVATIONS, "--issuers", 8]),
@@ -20,20 +22,10 @@ LOADS = {  # options of the cluster, and of the load
 }
 
 
-def wait_for_progress(c, bench):
-    """Every load makes new keys when it commits."""
-    def keys():
-        assert bench.running(), bench.tail(40)
-        return cluster.run(["scan", "--keys-only", "--router", c.router_address])[1].count("\n")
-    before = wait_until("there are keys", keys, 60, 0.1)
-    wait_until("transactions commit", lambda: keys() > before + 8, 60, 0.1)
-
-
 def faults(c, proxies):
     """Yields whenever the load must go on."""
     def leader():
-        c.wait_led()
-        return c.leader_of("")[1]
+        return c.index_of(c.wait_led()["ranges"][0]["leader_node"])
 
     for victim in c.router, c.nodes[leader()]:
         victim.kill()
@@ -68,10 +60,10 @@ def run(load):
         node.arguments += ["--advertise", f"127.0.0.1:{proxy.port}"]
     with c:
         bench = c.bench(load, "--duration-s", 600, *options)
-        wait_for_progress(c, bench)
+        c.wait_new_keys(KEYS, bench)
         for fault in faults(c, proxies):
             print(f"{load}: {fault}", flush=True)
-            wait_for_progress(c, bench)
+            c.wait_new_keys(KEYS, bench)
         bench.child.send_signal(signal.SIGINT)  # ends the run, settles, verifies
         figures = c.finish_bench(bench)
         print(figures)

@@ -63,9 +63,11 @@ def metrics(process, who):
 
 def wait_monitors(who, allowed=True):
     """Until every server that runs has the policy that allows it, or that does not."""
+    _, certs = who
+    expected = "OK" if allowed else "PERMISSION_DENIED"
     for process in filter(cluster.Process.running, c.processes()):
         wait_until(f"{process.name} has the new policy",
-                   lambda p=process: (metrics(p, who)[0] == 0) == allowed, poll_s=0.1)
+                   lambda p=process: call(p, "Metrics/Read", certs=certs)[0] == expected, poll_s=0.1)
 
 
 def audit_text():
@@ -80,9 +82,9 @@ def wait_audit(detail, **fields):
     wait_until(f"the audit log has {detail} with {fields}", found, 10, poll_s=0.1)
 
 
-def call(process, method, request=b"", token=None):
-    """As a stock client without a certificate: (the code's name, the response or the refusal)."""
-    with cluster.grpc_channel(address(process), certs=c.certs("anonymous")) as channel:
+def call(process, method, request=b"", token=None, certs=None):
+    """As a stock client, by default without a certificate: (the code's name, the response or the refusal)."""
+    with cluster.grpc_channel(address(process), certs=certs or c.certs("anonymous")) as channel:
         metadata = [("authorization", f"Bearer {token}")] if token else []
         try:
             return "OK", channel.unary_unary(f"/flotilla.v1.{method}")(request, 20, metadata)

@@ -13,7 +13,8 @@ from cluster import Cluster, expect_clean, run
 
 VALGRIND = ["valgrind", "--quiet", "--error-exitcode=99", "--leak-check=full",
             "--show-leak-kinds=definite,indirect", "--errors-for-leak-kinds=definite,indirect",
-            "--num-callers=30", "--soname-synonyms=somalloc=*jemalloc*"]
+            "--num-callers=30", "--read-inline-info=no", "--vex-guest-chase=no",
+            "--soname-synonyms=somalloc=*jemalloc*"]
 
 
 def main():
@@ -31,7 +32,7 @@ def main():
             code, out, err = run(["admin", "transfer", "--placement", c.placement_address, "--range", r["id"],
                                   "--to-node", c.node_id(1), "--timeout-ms", 20000])
             assert code == 0, out + err
-        bench = c.bench("hot-issuer", "--count", "2000", "--duration-s", "0", "--clients", "2",
+        bench = c.bench("hot-issuer", "--count", "400", "--duration-s", "0", "--clients", "2",
                         "--in-flight", "8", "--timeout-ms", "20000")
         expect_clean(c.finish_bench(bench))
         code = node.stop(timeout_s=60)

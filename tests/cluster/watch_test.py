@@ -3,7 +3,6 @@
 version of every key once, in order, each with the one before."""
 
 import json
-import re
 import signal
 import sys
 import threading
@@ -16,11 +15,14 @@ KEYS = 20
 
 
 class Watch(unittest.TestCase):
-    def write(self, c, key, value):
-        """Returns the version."""
-        code, out, err = run(["put", key, value, "--router", c.router_address, "--timeout-ms", 20000])
-        self.assertEqual(code, 0, err)
-        return int(re.search(r"version (\d+)", out)[1])  # also when an earlier attempt has done it
+    def write(self, key, value):
+        """Returns the version, also when an earlier attempt has done it."""
+        request = self.kv.PutRequest(key=key.encode(), value=b"%d" % value, request_id=b"%d" % value)
+
+        def attempt():
+            call = self.store.Put.future(request, timeout=5)
+            return not call.exception() and call.result().version
+        return wait_until(f"{key} is written", attempt)
 
     def events(self, watcher):
         lines = [line for line in watcher.log().splitlines() if line.startswith("{")]
@@ -37,17 +39,20 @@ class Watch(unittest.TestCase):
 
     def test_tells_every_version_once(self):
         with Cluster(nodes=3, ranges=2, split_keys="k10") as c:
+            self.kv, services = cluster.generated_client(c.directory)
+            self.store = services.KeyValueStub(self.enterContext(cluster.grpc_channel(
+                c.router_address, [("grpc.max_reconnect_backoff_ms", 200)])))
             watcher = Process("watch", c.directory, ["watch", "--prefix", "k", "--after", 1, "--previous",
                                                      "--json", "--router", c.router_address]).launch()
             versions, over, served = {}, threading.Event(), threading.Lock()
 
             def load():
                 for i in range(1 << 30):
-                    if over.is_set():
+                    if over.wait(0.02):
                         return
                     key = f"k{i % KEYS:02}"
                     with served:
-                        versions[key] = self.write(c, key, i)
+                        versions[key] = self.write(key, i)
 
             writer = threading.Thread(target=load)
             writer.start()

@@ -24,6 +24,7 @@ def one_per_zone(status):
 def cut_and_heal(c, zone_of):
     zone = zone_of[c.leading_member()]
     label = f"zone={zone.name}"
+    c.admin("settings", "set", "leaders-after", "1s")
     c.admin("rules", "set", "--spread-over", "zone", "--leader-in", label)
     c.wait_status("the rule holds", lambda s: one_per_zone(s) and not s["operators"] and all(
         labels(s).get(r["leader_node"]) == label for r in s["ranges"]))

@@ -80,8 +80,10 @@ def begin(test, slot, wrapper, options):
     log = options.logs / f"{pathlib.Path(test.path).name}.log"
     command = ["setpriv", "--pdeathsig", "TERM", "timeout", "--kill-after=10",
                str(options.timeout_s), *wrapper, os.path.abspath(test.path)]
+    # Linux can share processors by session (autogroup): a busy test then starves no other.
     with open(log, "wb") as output:
         child = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output,
+                                 start_new_session=True,
                                  env={**os.environ, "TEST_PORTS": f"{ports[0]}-{ports[-1]}"})
     return Run(test, slot, child, log, time.monotonic())
 

@@ -21,7 +21,7 @@ MEMORY_MB = 1900  # each; two side by side stay below 4 GB
 DEPTH_MAX = 1_000_000
 TIMEOUT_S = 600
 # One process, so there is no order of processes to reduce; every state in full, so none is missed.
-PAN_OPTIONS = ["-O1", "-DSAFETY", "-DNOREDUCE", "-DVECTORSZ=2048", f"-DMEMLIM={MEMORY_MB}"]
+PAN_OPTIONS = ["-DSAFETY", "-DNOREDUCE", "-DVECTORSZ=2048", f"-DMEMLIM={MEMORY_MB}"]
 
 
 class Case:
@@ -51,7 +51,7 @@ def run(command, directory, log, timeout_s=TIMEOUT_S):
                               stdin=subprocess.DEVNULL, timeout=timeout_s, check=False).returncode
 
 
-def search(case, broken, directory):
+def search(case, broken, directory, optimisation):
     """What the search says: "holds", "found" or why it is neither; and the states it has seen."""
     log = directory / "log"
     log.unlink(missing_ok=True)
@@ -61,7 +61,7 @@ def search(case, broken, directory):
     try:
         if run(["spin", "-a", *defines, case.model], directory, log) != 0:
             return "spin does not take the model", 0
-        if run(["gcc", *PAN_OPTIONS, "-o", "pan", "pan.c"], directory, log) != 0:
+        if run(["gcc", f"-O{optimisation}", *PAN_OPTIONS, "-o", "pan", "pan.c"], directory, log) != 0:
             return "gcc does not take what spin made", 0
         run(["./pan", "-E", f"-m{DEPTH_MAX}", "-w22"], directory, log)
     except subprocess.TimeoutExpired:
@@ -79,11 +79,11 @@ def search(case, broken, directory):
     return "holds", stored
 
 
-def judge(case, broken):
+def judge(case, broken, optimisation):
     directory = BUILD / case.name / (broken or "as-it-is")
     directory.mkdir(parents=True, exist_ok=True)
     started = time.monotonic()
-    result, states = search(case, broken, directory)
+    result, states = search(case, broken, directory, optimisation)
     good = result == ("found" if broken else "holds")
     print(f"    {case.name:16} {broken or 'as it is':32} {'' if good else 'FAILED: '}{result}, "
           f"{states:,} states, {time.monotonic() - started:.1f} s", file=sys.stderr, flush=True)
@@ -99,6 +99,7 @@ def main():
     parser = argparse.ArgumentParser(prog="./dev model", add_help=False)
     parser.add_argument("names", nargs="*")
     parser.add_argument("--jobs", type=int, default=2)
+    parser.add_argument("--optimisation", type=int, default=1)  # 0: for searches shorter than gcc
     parser.add_argument("--list", action="store_true")
     options = parser.parse_args()
     cases = read_cases()
@@ -115,8 +116,9 @@ def main():
     chosen = [case for case in cases if not options.names or case.name in options.names]
     started = time.monotonic()
     with ThreadPoolExecutor(max_workers=max(1, options.jobs)) as pool:
-        held = [(case, pool.submit(judge, case, None)) for case in chosen]
-        broken = [pool.submit(judge, case, name) for case in chosen for name in case.broken]
+        held = [(case, pool.submit(judge, case, None, options.optimisation)) for case in chosen]
+        broken = [pool.submit(judge, case, name, options.optimisation)
+                  for case in chosen for name in case.broken]
     good = sum(done.result()[0] for _, done in held)
     found = sum(done.result()[0] for done in broken)
     print(json.dumps({"cases": len(held), "held": good, "broken": len(broken), "found": found,

@@ -1,0 +1,170 @@
+#!/usr/bin/python3
+"""Disks that are nearly full, and full: a clear answer, nothing is lost, and the cluster serves
+again when there is room."""
+
+# Takes about 30 s.
+# Loads the machine: it fills disks.
+
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+import cluster
+from cluster import Cluster, wait_until
+
+DISK_BYTES = 96 << 20  # a quarter is the reserve
+BALLAST_BYTES = 48 << 20  # taken from the start
+VALUE = b"x" * 300000
+SMALL_BUFFERS = ["--write-buffer-bytes", 1 << 20]
+
+
+def tries(call):
+    try:
+        call()
+        return True
+    except grpc.RpcError:
+        return False
+
+
+def resize(mount, size_bytes):
+    subprocess.run(["mount", "-o", f"remount,size={size_bytes}", mount], check=True)
+
+
+class FullDisk(unittest.TestCase):
+    def start(self, small_disks, options):
+        """Three nodes, of which the first so many have a small disk and these options."""
+        c = self.c = Cluster(nodes=3, ranges=4)
+        self.addCleanup(c.close)
+        self.mounts = [c.path(node.name) for node in c.nodes[:small_disks]]
+        for node, mount in zip(c.nodes, self.mounts):
+            os.mkdir(mount)
+            if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES},mode=700", "tmpfs", mount],
+                              capture_output=True, check=False).returncode != 0:
+                self.skipTest("a small disk cannot be mounted here: that needs root")
+            self.addCleanup(subprocess.run, ["umount", "-l", mount], check=True)
+            with open(os.path.join(mount, "ballast"), "wb") as ballast:
+                os.posix_fallocate(ballast.fileno(), 0, BALLAST_BYTES)
+            node.arguments += map(str, ["--min-free-bytes", 0, *options])
+        self.addCleanup(c.print_tails)
+        c.start()
+        self.stub = services.KeyValueStub(self.enterContext(cluster.grpc_channel(c.router_address)))
+        return c
+
+    def grow(self):
+        for mount in self.mounts:
+            resize(mount, 4 << 30)
+
+    def put(self, key, value, timeout=5):
+        return self.stub.Put(kv.PutRequest(key=key, value=value), timeout=timeout)
+
+    def put_until_served(self, key, value):
+        wait_until("a write is served", lambda: tries(lambda: self.put(key, value)), 20)
+
+    def get(self, key):
+        """On a busy machine a connection may break; the value is there all the same."""
+        found = []
+        request = kv.GetRequest(key=key)
+        wait_until("a read", lambda: tries(lambda: found.append(self.stub.Get(request, timeout=5))), 20)
+        return found[-1].value
+
+    def metric(self, name):
+        code, out, err = cluster.run(["admin", "metrics", "--address", f"127.0.0.1:{self.c.nodes[0].port}"])
+        self.assertEqual(code, 0, err)
+        return float(next(line for line in out.splitlines() if line.startswith(name + " ")).split()[1])
+
+    def test_full_disk(self):
+        """Without a reserve: the node on the full disk stops with the reason on its last line; the
+        others serve on; with room again it comes back."""
+        c = self.start(1, ["--reserve-free-bytes", 0])
+        node = c.nodes[0]
+        for i in range(400):
+            if not node.running():
+                break
+            tries(lambda i=i: self.put(b"full/%d" % i, b"x" * 1000000))
+        self.assertFalse(node.running(), "400 MB do not fit on 96 MB")
+        node.wait()
+        self.assertIn("space", node.log().strip().splitlines()[-1])
+        self.put_until_served(b"full", b"served")
+        self.grow()
+        node.start()
+        c.wait_led()
+        self.assertEqual(self.get(b"full"), b"served")
+
+    def write_beyond_the_disk(self, node):
+        """Until the node refuses entries, and then more than it has room for. Returns the keys."""
+        keys = []
+
+        def write():
+            keys.append(b"near/%d" % len(keys))
+            self.put_until_served(keys[-1], VALUE)
+        while "entries of other leaders" not in node.log():
+            self.assertLess(len(keys), 500, "150 MB do not fit on 96 MB")
+            write()
+        for _ in range(shutil.disk_usage(self.mounts[0]).free // len(VALUE) + 10):
+            write()
+        return keys
+
+    def test_nearly_full_disk(self):
+        """With one: the node hands its leaders over and takes no more entries before its engine must
+        fail; the others serve all the time; with room again it catches up and may lead."""
+        c = self.start(1, SMALL_BUFFERS)
+        node, node_id, [mount] = c.nodes[0], c.node_id(0), self.mounts
+        keys = self.write_beyond_the_disk(node)
+        self.assertTrue(node.running(), node.tail())
+        self.assertIn("leaders go to other nodes", node.log())
+        self.assertLess(self.metric("storage_disk_free_bytes"), self.metric("storage_disk_bytes") / 4)
+        self.assertFalse([r for r in c.status()["ranges"] if r["leader_node"] == node_id])
+        self.grow()
+        wait_until("there is room", lambda: "writes are taken again" in node.log(), 20, poll_s=0.1)
+        one = c.status()["ranges"][0]["id"]
+
+        def leads_again():
+            cluster.run(["admin", "transfer", "--range", one, "--to-node", node_id,
+                         "--placement", c.placement_address])
+            return c.status()["ranges"][0]["leader_node"] == node_id
+        wait_until("it leads again", leads_again, 30)
+        for key in keys:
+            self.assertTrue(self.get(key) == VALUE, key)
+        for free, words in (0.07, "below_percent=10"), (0.03, "below_percent=5"):
+            def warned(free=free, words=words):  # a compaction may make room meanwhile
+                resize(mount, int(shutil.disk_usage(mount).used / (1 - free)))
+                return words in node.log()
+            wait_until("the log warns", warned, 10, poll_s=0.3)
+
+    def write_until_refused(self):
+        """(the keys that were written, the refusal)."""
+        keys = []
+        for i in range(1000):
+            try:
+                self.put(b"all/%d" % i, VALUE, timeout=3)
+                keys.append(b"all/%d" % i)
+            except grpc.RpcError as error:
+                if "NO_SPACE" in error.details():
+                    return keys, error
+        self.fail("300 MB do not fit on 96 MB")
+
+    def test_all_disks_are_nearly_full(self):
+        """Where nobody else could lead either, the answer names the disk, and no node ends; reads go
+        on; with room again writes do, too."""
+        c = self.start(3, SMALL_BUFFERS)
+        keys, error = self.write_until_refused()
+        self.assertGreater(len(keys), 10)
+        self.assertEqual(error.code(), grpc.StatusCode.UNAVAILABLE)
+        for word in ("disk of", c.directory, "nothing was changed"):
+            self.assertIn(word, error.details())
+        for key in keys:
+            self.assertTrue(self.get(key) == VALUE, key)
+        for node in c.nodes:
+            self.assertTrue(node.running(), node.tail())
+        self.grow()
+        self.put_until_served(b"all", b"2")
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    with tempfile.TemporaryDirectory() as generated:
+        kv, services = cluster.generated_client(generated)
+        import grpc
+        unittest.main(verbosity=2, buffer=True)
