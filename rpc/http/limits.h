@@ -7,12 +7,11 @@
 
 /* Beyond, a connection ends to make room (connections.h). A browser opens six. */
 #define HTTP_CONNECTIONS_MAX 64u
-/* Of the descriptors for connections (base/descriptors.h), the port takes one in so many at most.
- */
+/* It takes at most one in so many of the descriptors for connections (base/descriptors.h). */
 #define HTTP_DESCRIPTORS_DIVISOR 4u
-/* The hosts from which a request was admitted last. So many of their connections that have yet to
- * be admitted weigh as one of another host. */
+/* The hosts from which a request was admitted last. */
 #define HTTP_KNOWN_HOSTS_MAX 256u
+/* When room is made, a stranger's connection from any other host counts so many times. */
 #define HTTP_UNKNOWN_HOST_WEIGHT 8u
 /* Between two rounds of serving those that are there. */
 #define HTTP_ACCEPTS_PER_TURN 8u
@@ -26,7 +25,7 @@
 #define HTTP_TLS_READ_BYTES_MIN 64u
 
 /* A client's chain: its own certificate, the intermediates and the root. Decoding one takes time
- * that grows with the square of its size. The bounds on RSA are those of OpenSSL. */
+ * that grows with the square of its size. Usual RSA keys are far below these bounds. */
 #define HTTP_CERTIFICATES_MAX (CERTIFICATE_INTERMEDIATES_MAX + 2u)
 #define HTTP_CERTIFICATE_BYTES_MAX (4u * 1024u)
 #define HTTP_RSA_BITS_MAX 16384u

@@ -6,6 +6,12 @@
 #include "rpc/http/limits.h"
 #include "rpc/http/metrics.h"
 
+static void charge(struct http_transport *transport, size_t bytes) {
+    if (bytes < HTTP_TLS_READ_BYTES_MIN) bytes = HTTP_TLS_READ_BYTES_MIN;
+    if (bytes > transport->readable_bytes) bytes = transport->readable_bytes;
+    transport->readable_bytes -= bytes;
+}
+
 static ssize_t pull(gnutls_transport_ptr_t ctx, void *data, size_t len) {
     struct http_transport *transport = ctx;
     if (transport->readable_bytes == 0) {
@@ -16,10 +22,7 @@ static ssize_t pull(gnutls_transport_ptr_t ctx, void *data, size_t len) {
     if (len > transport->readable_bytes) len = transport->readable_bytes;
     ssize_t received = recv(transport->fd, data, len, 0);
     if (received <= 0) return received;
-    size_t charged =
-        received > HTTP_TLS_READ_BYTES_MIN ? (size_t)received : HTTP_TLS_READ_BYTES_MIN;
-    transport->readable_bytes -=
-        charged < transport->readable_bytes ? charged : transport->readable_bytes;
+    charge(transport, (size_t)received);
     *transport->moved_bytes += (uint64_t)received;
     return received;
 }
