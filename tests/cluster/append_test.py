@@ -2,6 +2,8 @@
 """Interactive transactions on lists in five ranges, while a leader, the router and placement are
 killed and a leader is paused: the history is strictly serializable."""
 
+# Takes about 35 s.
+
 import json
 import signal
 import sys

@@ -3,6 +3,7 @@
 write that is guarded by an interval. Nobody else on the node is held up by them, no leader is lost,
 and who scans gets to the end, whatever its deadlines."""
 
+# Takes about 15 s.
 # Runs alone: no leader may be lost while scans take all processors.
 
 import sys

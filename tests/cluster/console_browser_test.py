@@ -4,7 +4,7 @@
 With --screenshots DIRECTORY the load runs for longer, and a picture of each view is written there:
 those of docs/console.md."""
 
-# Takes about 30 s.
+# Takes about 105 s.
 # Loads the machine: a browser takes a processor.
 
 import argparse

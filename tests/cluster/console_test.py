@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """The console's API against docs/console.md, and `flotilla top`, on real processes."""
 
+# Takes about 30 s.
+
 import collections
 import concurrent.futures
 import contextlib

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A thousand TLS handshakes at once hold up no call, and take no leader."""
 
+# Takes about 50 s.
 # Loads the machine: two thousand handshakes.
 
 import contextlib

@@ -2,7 +2,7 @@
 """The demo as its users run it: it succeeds and ends with one line of JSON; it leaves nothing behind,
 whether it ends by itself, by Ctrl-C, or by SIGKILL."""
 
-# Takes about 30 s.
+# Takes about 45 s.
 
 import json
 import os

@@ -2,7 +2,7 @@
 """Followers, leaders, placement and the router are killed and restarted under load, one after the
 other; what the clients were told must hold afterwards."""
 
-# Takes about 15 s.
+# Takes about 30 s.
 # Loads the machine: its load has no rate.
 
 import sys

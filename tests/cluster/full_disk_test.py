@@ -2,7 +2,7 @@
 """Disks that are nearly full, and full: a clear answer, nothing is lost, and the cluster serves
 again when there is room."""
 
-# Takes about 30 s.
+# Takes about 45 s.
 # Loads the machine: it fills disks.
 
 import os

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Strangers, and users without permissions, who write their HTTP/2 frames by hand."""
 
+# Takes about 35 s.
+
 import concurrent.futures
 import contextlib
 import functools

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Three members of placement: one is killed, frozen, lost, removed, and the cluster goes on."""
 
-# Takes about 25 s.
+# Takes about 45 s.
 
 import json
 import shutil

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """An operator's commands on ranges, rules, members and nodes, by name. No scheduler interferes."""
 
+# Takes about 30 s.
+
 import os
 import pty
 import signal

@@ -2,6 +2,8 @@
 """Permissions on keys, by every way to them. Ada and Bob share a/ and z/, which lie in different
 ranges. The keys under s/ are root's alone."""
 
+# Takes about 35 s.
+
 import json
 import os
 import pathlib

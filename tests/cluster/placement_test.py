@@ -3,7 +3,7 @@
 comes is given its share. What people want of nodes is done, too: one is drained, another removed.
 Meanwhile clients write, and nothing that was acknowledged is lost."""
 
-# Takes about 25 s.
+# Takes about 50 s.
 
 import json
 import sys

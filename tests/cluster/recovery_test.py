@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """After a disaster: placement from a backup, ranges without their majority, a replica that differs."""
 
-# Takes about 50 s.
+# Takes about 80 s.
 
 import ctypes
 import ctypes.util

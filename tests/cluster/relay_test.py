@@ -2,7 +2,7 @@
 """A router that alone has lost its way to a leader serves its clients through another node: at once where
 connections break, after the keepalive where packets vanish; nothing is lost or doubled, and nobody else notices."""
 
-# Takes about 15 s.
+# Takes about 20 s.
 
 import re
 import sys

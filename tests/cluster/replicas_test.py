@@ -2,7 +2,7 @@
 """Replicas move from node to node under load, with kills in the middle; nothing that was acknowledged
 is lost, and what was moved away is gone where it was."""
 
-# Takes about 40 s.
+# Takes about 50 s.
 
 import json
 import re

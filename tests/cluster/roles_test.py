@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Every method of real processes is called by every kind of caller; then strangers press on."""
 
-# Takes about 25 s.
+# Takes about 35 s.
 
 import contextlib
 import os

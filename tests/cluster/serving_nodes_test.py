@@ -2,7 +2,7 @@
 """Nodes serve clients without a router between: for ranges that they lead and for all others, while
 leaders move and nodes die. Told not to, they say so."""
 
-# Takes about 20 s.
+# Takes about 30 s.
 
 import os
 import re

@@ -3,7 +3,7 @@
 tail. They have forgotten what they promised, so they are refused, with the way out, and nothing
 that was acknowledged is lost. And birth: ranges are born on nodes that live."""
 
-# Takes about 30 s.
+# Takes about 25 s.
 
 import glob
 import os

@@ -2,6 +2,8 @@
 """Keys from the shell (get, put, delete, scan, write) and dev-cluster: what is printed, what the exit
 codes say, and that a write counts once whatever becomes of its answers."""
 
+# Takes about 40 s.
+
 import fcntl
 import json
 import os

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The story of the README plays to its end, and its last line has the three zeros."""
 
-# Takes about 60 s.
+# Takes about 125 s.
 
 import contextlib
 import io

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """TLS on real processes: who may start how, the way from plaintext, and rotation under load."""
 
-# Takes about 30 s.
+# Takes about 70 s.
 
 import os
 import pathlib

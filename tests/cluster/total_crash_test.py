@@ -2,7 +2,7 @@
 """Everything is killed at once, under load, several times. The load generator lives on and settles
 what it does not know; nothing that was acknowledged is lost, doubled or overbooked."""
 
-# Takes about 15 s.
+# Takes about 20 s.
 # Loads the machine: its load has no rate.
 
 import sys

@@ -2,7 +2,7 @@
 """Each load of transactions runs while the coordinator and a leader are killed, paused and cut
 off. It goes on after every fault, and verifies the data in the end."""
 
-# Takes about 40 s.
+# Takes about 75 s.
 
 import signal
 import sys

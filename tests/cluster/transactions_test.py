@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Interactive transactions as users meet them: the stream, both examples, and `flotilla txn`."""
 
+# Takes about 35 s.
+
 import contextlib
 import os
 import re

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Users while a cluster is upgraded from plaintext, restored, repaired, or away."""
 
+# Takes about 35 s.
+
 import json
 import os
 import pathlib

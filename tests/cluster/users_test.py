@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Users, roles and logins on a cluster with TLS."""
 
-# Takes about 30 s.
+# Takes about 90 s.
 
 import itertools
 import json

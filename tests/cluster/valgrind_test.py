@@ -2,7 +2,7 @@
 """A node under valgrind recovers its ranges, leads some, takes part in a small run, hands its leaders
 over and stops: no error, and nothing lost of what it allocated."""
 
-# Takes about 40 s.
+# Takes about 55 s.
 # Loads the machine: valgrind takes a processor.
 
 import shutil

@@ -3,7 +3,7 @@
 also leads every range, is cut off: the other two serve, it acknowledges nothing, every range keeps
 one replica per zone, and nothing is lost when it is back."""
 
-# Takes about 25 s.
+# Takes about 30 s.
 
 import cluster
 import zones
