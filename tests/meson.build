@@ -1,11 +1,20 @@
 criterion_dep = dependency('criterion', required: get_option('tests'))
 if criterion_dep.found()
+  # Under the name that Criterion asks for, it is loaded in the place of the system's.
+  without_libgit2 = shared_library('git2', 'without_libgit2.c', soversion: '1.5',
+    override_options: ['b_sanitize=none'])
   # Criterion's assertions are large macros, and most run once: optimising them takes longer than it
   # saves. What tests spend their time in stands in the libraries below.
   criterion_dep = declare_dependency(dependencies: criterion_dep,
     compile_args: ['-O0', '-DTESTS_SANITIZED=@0@'.format(sanitized.to_int())],
-    sources: files('criterion_start.c') + (sanitized ? files('sanitizers.c') : []))
+    link_with: without_libgit2,
+    link_args: '-Wl,--push-state,--no-as-needed,@0@,--pop-state'.format(without_libgit2.full_path()),
+    sources: sanitized ? files('sanitizers.c') : [])
 endif
+
+# For programs that the thread sanitizer leaves out although they link code that can start threads.
+single_threaded_dep = declare_dependency(sources: 'single_threaded.c',
+  link_args: '-Wl,--wrap=pthread_create')
 
 # Simulations that several programs share, compiled once.
 raft_simulation_dep = declare_dependency(dependencies: raft_dep,
@@ -19,8 +28,9 @@ range_cluster_dep = declare_dependency(dependencies: range_dep,
     dependencies: range_dep, build_by_default: false))
 
 # These start no thread, so the thread sanitizer has nothing to see; dev/dev_test.py checks that.
-without_threads = ['raft', 'txn', 'placement', 'placement_sim']
-left_out = get_option('b_sanitize') == 'thread' ? without_threads : []
+without_threads = ['raft', 'txn', 'placement', 'placement_sim', 'sim']
+threads_only = get_option('b_sanitize') == 'thread'
+left_out = threads_only ? without_threads : []
 
 # One test program per folder: tests/<folder>/*.c, run by `meson test`. Programs that are not
 # Criterion's are in the suite 'program': --filter selects them by name, not their tests.
@@ -47,7 +57,9 @@ subdir('conformance')
 subdir('fuzz')
 
 # Whole clusters from a seed; ./dev sim is the front end.
-subdir('sim')
+if 'sim' not in left_out
+  subdir('sim')
+endif
 
 # Pictures from its trace; ./dev tour is the front end.
 subdir('tour')

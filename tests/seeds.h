@@ -1,6 +1,6 @@
 /* How many seeds of a long random test this build runs.
  *
- * The builds of gcc and clang run all. The sanitizers take five to ten times as long for a seed,
+ * The build of gcc runs all. The sanitizers take five to ten times as long for a seed,
  * and what they look for depends on the code that is reached, which a few seeds settle. */
 #ifndef FLOTILLA_TESTS_SEEDS_H
 #define FLOTILLA_TESTS_SEEDS_H

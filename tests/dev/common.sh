@@ -133,9 +133,6 @@ configure() { # name, compiler, meson options...
     echo "$wanted" >"build/$name/.options"
 }
 
-# Nobody debugs clang's builds: tables of lines are enough for a sanitizer's report.
-clang_options=(-Dc_args=-g1 -Dc_link_args=-fuse-ld=lld)
-
 # With what `./dev libraries` has made, once it is there.
 build_release() { # targets...
     local options=(--buildtype=release -Doptimization=3 -Ddebug=true -Db_lto=true)

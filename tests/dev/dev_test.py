@@ -158,12 +158,13 @@ class ThreadSanitizer(unittest.TestCase):
         with open(f"{ROOT}/tests/meson.build", encoding="utf-8") as file:
             folders = re.findall(r"\w+", re.search(r"^without_threads = (.*)", file.read(), re.M).group(1))
         programs = [test["cmd"][0] for test in meson_tests()
-                    if os.path.basename(os.path.dirname(test["cmd"][0])) in folders]
+                    if os.path.basename(os.path.dirname(test["cmd"][0])) in folders
+                    or test["name"] == "range"]
         self.assertGreater(len(programs), 0)
         for program in programs:
             imported = subprocess.check_output(["nm", "--dynamic", "--undefined-only", program], text=True)
             self.assertNotRegex(imported, r" (pthread_create|thrd_create|rocksdb_|grpc_)",
-                                f"{program}: take its folder out of without_threads in tests/meson.build")
+                                f"{program}: give it single_threaded_dep, or let the thread sanitizer run it")
 
 
 class Filter(unittest.TestCase):

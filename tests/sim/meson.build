@@ -14,6 +14,7 @@ sim_sources += files('crash_points.c', 'orphans.c', 'programs.c', 'rules_locks.c
 # Neither gRPC nor RocksDB: if this does not link, the layering is broken.
 sim_deps = [base_dep, storage_dep, raft_dep, txn_dep, range_dep, placement_dep]
 sim_lib = static_library('sim', sim_sources, dependencies: sim_deps, implicit_include_directories: false)
+sim_deps += single_threaded_dep
 
 flotilla_sim = executable('flotilla_sim', 'main.c', link_whole: sim_lib, dependencies: sim_deps,
   implicit_include_directories: false, include_directories: root_inc)

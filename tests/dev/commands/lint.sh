@@ -70,7 +70,7 @@ run_lint() {
     lint_step hardening '^hardening: ' hardening_all
     hardening=$findings
     # Generated sources must exist before a file that includes them can be read.
-    { configure clang clang "${clang_options[@]}" && ninja -C build/clang; } >build/logs/lint_build.log 2>&1 </dev/null ||
+    { configure clang clang -Dc_args=-g1 -Dc_link_args=-fuse-ld=lld && ninja -C build/clang; } >build/logs/lint_build.log 2>&1 </dev/null ||
         lint_build_failed=1
     lint_step clang-tidy ': (error|warning): ' tests/dev/tidy.py build/clang
     tidy=$findings

@@ -68,48 +68,6 @@ build_with_gcc() {
     fi
 }
 
-declare -A builds # the process of each build in the background, by name
-
-# At the lowest priority: it gets the time that tests leave while they wait.
-begin_build() { # name, ninja's target, meson options...
-    local name=$1 target=$2
-    shift 2
-    (
-        renice -n 19 -p "$BASHPID" &&
-            configure "$name" clang "${clang_options[@]}" "$@" &&
-            exec ninja -C "build/$name" -j "$(nproc)" "$target"
-    ) >"build/logs/build_$name.log" 2>&1 </dev/null &
-    builds[$name]=$!
-}
-
-begin_clang_builds() {
-    local sanitized=(-Doptimization=1 -Db_lundef=false -Djemalloc=false)
-    trap end_builds EXIT
-    begin_build clang all # as shipped, with jemalloc
-    begin_build asan meson-test-prereq "${sanitized[@]}" -Db_sanitize=address,undefined
-    begin_build tsan meson-test-prereq "${sanitized[@]}" -Db_sanitize=thread
-}
-
-# For a run that is interrupted.
-end_builds() {
-    local pid
-    for pid in $(jobs -pr); do
-        kill "$pid" 2>/dev/null || true # it has just ended by itself
-    done
-}
-
-# Counts as one failure if the build has not worked.
-await_build() { # name
-    local code=0
-    wait "${builds[$1]}" || code=$?
-    cat "build/logs/build_$1.log" >>"$stage_log"
-    if [[ $code -ne 0 ]]; then
-        fail_stage "building build/$1 failed"
-        return 1
-    fi
-    say "    built  ($(seconds_since "$stage_start") s)"
-}
-
 # ---- counting ------------------------------------------------------------------------------------
 
 # Reads what meson recorded and prints "passed failed skipped", then a line for each failed test.
@@ -179,29 +137,38 @@ add_results() { # the record without its suffix, exit code of meson
     done <<<"$notes"
 }
 
+# ---- unit tests ----------------------------------------------------------------------------------
+
+# Leaves meson's record, and its exit code beside it, for count_unit_tests.
 meson_test() { # build name, name of the record, meson arguments...
-    local name=$1 record=build/$1/meson-logs/$2 code=0
-    local logbase=$2
+    local name=$1 logbase=$2 code=0
     shift 2
-    rm -f "$record".*
-    meson test -C "build/$name" --no-rebuild --print-errorlogs --logbase "$logbase" "$@" \
-        >>"$stage_log" 2>&1 </dev/null || code=$?
-    [[ -f $record.json || $code -ne 0 ]] || return 0 # none were selected
-    add_results "$record" "$code"
+    meson test -C "build/$name" --no-rebuild --print-errorlogs --logbase "$logbase" "$@" || code=$?
+    echo "$code" >"build/$name/meson-logs/$logbase.code"
 }
 
 # The unit tests of build/NAME: Criterion programs, of which a filter selects tests, then all others,
 # of which it selects by their names.
 run_unit_tests() { # build name
-    stage_passed=0 stage_failed=0 stage_skipped=0
+    local other
+    rm -f "build/$1"/meson-logs/{unit,programs}.*
     if [[ -z $filter ]]; then
         meson_test "$1" unit
-    else
-        local other
-        mapfile -t other < <(meson test -C "build/$1" --list --suite program 2>/dev/null | sed 's/.* //' | grep -F -- "$filter")
-        meson_test "$1" unit --no-suite program --test-args="--filter=*$filter*"
-        [[ ${#other[@]} -eq 0 ]] || meson_test "$1" programs "${other[@]}"
+        return
     fi
+    mapfile -t other < <(meson test -C "build/$1" --list --suite program 2>/dev/null | sed 's/.* //' | grep -F -- "$filter")
+    meson_test "$1" unit --no-suite program --test-args="--filter=*$filter*"
+    [[ ${#other[@]} -eq 0 ]] || meson_test "$1" programs "${other[@]}"
+}
+
+count_unit_tests() { # build name
+    local file code
+    stage_passed=0 stage_failed=0 stage_skipped=0
+    for file in "build/$1"/meson-logs/*.code; do
+        code=$(cat "$file")
+        [[ -f ${file%.code}.json || $code -ne 0 ]] || continue # none were selected
+        add_results "${file%.code}" "$code"
+    done
     finish_tests
 }
 
@@ -209,6 +176,51 @@ finish_tests() {
     passed=$((passed + stage_passed)) failed=$((failed + stage_failed)) skipped=$((skipped + stage_skipped))
     [[ $stage_failed -eq 0 ]] || tail -n 60 "$stage_log" >&2
     end_stage "$stage_passed passed, $stage_failed failed, $stage_skipped skipped"
+}
+
+# ---- sanitizers ----------------------------------------------------------------------------------
+
+# Tables of lines are enough for a report. A finding ends the process anyway, and a compiler that
+# knows it makes less code.
+sanitizer_options=("-Dc_args=-g1 -fno-sanitize-recover=all" -Dc_link_args=-fuse-ld=lld -Doptimization=1
+    -Db_lundef=false -Djemalloc=false)
+declare -A sanitizer_jobs # the process group of each, by the name of its build
+
+# Builds with clang and tests, in the background: in the time that cluster tests leave as they wait.
+begin_sanitizer() { # build name, sanitizers, ninja's target
+    trap end_sanitizers EXIT
+    set -m # a process group of its own, which can be ended as one
+    (
+        renice -n 5 -p "$BASHPID" &&
+            configure "$1" clang "${sanitizer_options[@]}" "-Db_sanitize=$2" &&
+            ninja -C "build/$1" -j "$(nproc)" "$3" &&
+            run_unit_tests "$1"
+    ) >"build/logs/$1.log" 2>&1 </dev/null &
+    sanitizer_jobs[$1]=$!
+    set +m
+}
+
+# This one builds everything, so that clang's warnings are heard on every file.
+begin_asan() { begin_sanitizer asan address,undefined all; }
+begin_tsan() { begin_sanitizer tsan thread meson-test-prereq; }
+
+# For a run that is interrupted.
+end_sanitizers() {
+    local pid
+    for pid in $(jobs -pr); do
+        kill -- "-$pid" 2>/dev/null || true # it has just ended by itself
+    done
+}
+
+await_sanitizer() { # build name
+    local code=0
+    wait "${sanitizer_jobs[$1]}" || code=$?
+    cat "build/logs/$1.log" >>"$stage_log"
+    if [[ $code -eq 0 ]]; then
+        count_unit_tests "$1"
+    else
+        fail_stage "building build/$1 failed"
+    fi
 }
 
 # ---- clusters of real processes ------------------------------------------------------------------
@@ -285,35 +297,36 @@ run_tests() {
     done
     mkdir -p build/logs
     sanitizer_environment
-    stage_count=5
+    stage_count=4
     [[ $quick == false ]] || stage_count=1
 
     begin_stage "gcc"
     local have_debug=true
     build_with_gcc || have_debug=false
-    [[ $quick == true || $serial == true ]] || begin_clang_builds
-    [[ $have_debug == false ]] || run_unit_tests debug
+    if [[ $have_debug == true ]]; then
+        run_unit_tests debug >>"$stage_log" 2>&1 </dev/null
+        count_unit_tests debug
+    fi
     if [[ $quick == true ]]; then
         report "$start"
         return
     fi
 
     begin_stage "clusters of real processes"
+    [[ $serial == true ]] || { begin_asan && begin_tsan; }
     if [[ $have_debug == true ]]; then
         run_cluster_tests
     else
         fail_stage "there is nothing to test: the gcc build failed"
     fi
 
-    begin_stage "clang"
-    [[ $serial == false ]] || begin_clang_builds
-    if await_build clang; then run_unit_tests clang; fi
-
     begin_stage "address and undefined-behaviour sanitizers"
-    if await_build asan; then run_unit_tests asan; fi
+    [[ $serial == false ]] || begin_asan
+    await_sanitizer asan
 
     begin_stage "thread sanitizer"
-    if await_build tsan; then run_unit_tests tsan; fi
+    [[ $serial == false ]] || begin_tsan
+    await_sanitizer tsan
     report "$start"
 }
 
@@ -322,11 +335,11 @@ command_help() {
 ./dev test [--quick] [--serial] [--filter TEXT]
 
 Builds with gcc, runs the unit tests, then the tests of real clusters, side by side. Meanwhile clang
-builds three times: the unit tests run again with it, under the address and undefined-behaviour
-sanitizers, and under the thread sanitizer. Ends with a line of JSON and a line of text.
+builds twice, and the unit tests run again: all under the address and undefined-behaviour sanitizers,
+and those with threads under the thread sanitizer. Ends with a line of JSON and a line of text.
 
     --quick          the gcc build and its unit tests only
-    --serial         one cluster test at a time, and no build beside them: for a busy machine
+    --serial         one cluster test at a time, and nothing beside it: for a busy machine
     --filter TEXT    only tests whose name (suite/test, or file) contains TEXT
 
 Logs of every stage are in build/logs/. Exit code 0 only if at least one test ran and none failed.
