@@ -228,6 +228,8 @@ await_sanitizer() { # build name
 # Cluster tests mostly wait: two for each processor keep it busy.
 cluster_jobs=$(($(nproc) < 8 ? 2 * $(nproc) : 16))
 
+clusters_secure=${FLOTILLA_TEST_SECURE:-0}
+
 cluster_tests() {
     local file
     for file in tests/models/*_test* tests/cluster/*_test* build/debug/tests/cluster/*_test*; do
@@ -245,8 +247,8 @@ run_cluster_tests() {
         fail_stage "there is no $FLOTILLA_BIN to test"
         return
     fi
-    if ! tests/dev/side_by_side.py --jobs "$cluster_jobs" --logs build/logs/cluster "${files[@]}" \
-        >build/logs/cluster_results.tsv; then
+    if ! FLOTILLA_TEST_SECURE=$clusters_secure tests/dev/side_by_side.py --jobs "$cluster_jobs" \
+        --logs build/logs/cluster "${files[@]}" >build/logs/cluster_results.tsv; then
         fail_stage "tests/dev/side_by_side.py has not run all tests"
         return
     fi
@@ -285,6 +287,7 @@ run_tests() {
         case $1 in
         --quick) quick=true ;;
         --serial) serial=true cluster_jobs=1 ;;
+        --secure) clusters_secure=1 ;;
         --filter)
             [[ $# -ge 2 ]] || die "test: --filter needs a text"
             filter=$2
@@ -332,7 +335,7 @@ run_tests() {
 
 command_help() {
     cat <<'TEXT'
-./dev test [--quick] [--serial] [--filter TEXT]
+./dev test [--quick] [--serial] [--secure] [--filter TEXT]
 
 Builds with gcc, runs the unit tests, then the tests of real clusters, side by side. Meanwhile clang
 builds twice, and the unit tests run again: all under the address and undefined-behaviour sanitizers,
@@ -340,6 +343,7 @@ and those with threads under the thread sanitizer. Ends with a line of JSON and 
 
     --quick          the gcc build and its unit tests only
     --serial         one cluster test at a time, and nothing beside it: for a busy machine
+    --secure         clusters use TLS, unless their test is about plaintext
     --filter TEXT    only tests whose name (suite/test, or file) contains TEXT
 
 Logs of every stage are in build/logs/. Exit code 0 only if at least one test ran and none failed.
