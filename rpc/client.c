@@ -192,9 +192,16 @@ static bool unanswered(const struct client_call *call) {
     return call->status == GRPC_STATUS_UNAVAILABLE || call->status == GRPC_STATUS_CANCELLED;
 }
 
+static bool may_repeat(const struct client_call *call) {
+    struct slice text = rpc_slice_view(&call->status_text);
+    if (call->options.retry) return unanswered(call);
+    return call->options.retry_slow_connect && rpc_is_unreachable(text) &&
+           rpc_connect_was_too_slow(text);
+}
+
 /* True when another attempt is on its way. */
 static bool try_again(struct client_call *call) {
-    if (!call->client || !call->options.retry || !unanswered(call)) return false;
+    if (!call->client || !may_repeat(call)) return false;
     uint64_t at_us = rpc_loop_now_us(call->loop) + call->backoff_us;
     if (at_us >= call->deadline_us) return false;
     call->backoff_us =

@@ -34,6 +34,9 @@ struct rpc_call_options {
      * answered (CANCELLED), it is made again, with back-off, until the deadline. The first call
      * after a peer's restart can fail so although it waits. */
     bool retry;
+    /* For a caller that has nobody else to ask. A connection that takes too long is tried again
+     * until the deadline; a refused one still fails at once. The call has not been sent then. */
+    bool retry_slow_connect;
 };
 
 /* `response` and `status` are valid during the callback; response is empty unless the code is OK.

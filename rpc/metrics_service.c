@@ -73,6 +73,6 @@ void rpc_metrics_read(struct rpc_client *client, uint64_t timeout_us, rpc_metric
     struct reading *reading = MEMORY_NEW(struct reading);
     *reading = (struct reading){done, ctx};
     Flotilla__V1__ReadMetricsRequest request = FLOTILLA__V1__READ_METRICS_REQUEST__INIT;
-    const struct rpc_call_options options = {.timeout_us = timeout_us};
+    const struct rpc_call_options options = {.timeout_us = timeout_us, .retry_slow_connect = true};
     rpc_client_call_message(client, READ_METHOD, &request.base, &options, answered, reading);
 }

@@ -106,9 +106,8 @@ enum status rpc_node_maintain(struct rpc_loop *loop, struct rpc_client *client,
     message.node_id = whom->node_id;
     message.request = rpc_bytes_from_slice(slice_from_buf(&bytes));
     buf_clear(reply);
-    rpc_client_call_message(client, METHOD, &message.base,
-                            &(struct rpc_call_options){.timeout_us = timeout_us}, answered,
-                            &question);
+    struct rpc_call_options options = {.timeout_us = timeout_us, .retry_slow_connect = true};
+    rpc_client_call_message(client, METHOD, &message.base, &options, answered, &question);
     while (!question.answered) /* the call's deadline ends the wait */
         (void)rpc_loop_run_until(loop, &question.answered, timeout_us);
     buf_done(&bytes);

@@ -245,6 +245,6 @@ void rpc_node_status_ask(struct rpc_client *client, bool brief, uint64_t timeout
     *question = (struct question){done, ctx};
     Flotilla__V1__StatusRequest request = FLOTILLA__V1__STATUS_REQUEST__INIT;
     request.brief = brief;
-    const struct rpc_call_options options = {.timeout_us = timeout_us};
+    const struct rpc_call_options options = {.timeout_us = timeout_us, .retry_slow_connect = true};
     rpc_client_call_message(client, STATUS_METHOD, &request.base, &options, answered, question);
 }

@@ -13,6 +13,7 @@ import socket
 import subprocess
 import tempfile
 import termios
+import time
 import unittest
 
 import cluster
@@ -232,6 +233,10 @@ class Shell(unittest.TestCase):
                 socket.create_connection(deaf.getsockname()):  # fills the backlog
             address = f"127.0.0.1:{deaf.getsockname()[1]}"
             code, _, err = run(["get", "k", "--router", address, "--timeout-ms", 2000])
+            began = time.monotonic()
+            metrics_code, _, _ = run(["admin", "metrics", "--address", address, "--timeout-ms", 2500])
+        self.assertNotEqual(metrics_code, 0)
+        self.assertGreater(time.monotonic() - began, 2, "it gave up after its first attempt")
         self.assertEqual(code, UNAVAILABLE)
         self.assertRegex(err, f"within the deadline.*{address}")
 
