@@ -139,7 +139,7 @@ command_help() {
 Builds RocksDB and gRPC (with Abseil) for production from Debian's own source packages, into build/libraries/:
 without the assertions that Debian's binary packages are compiled with, which cost a put a third of its
 processor time and a get a fifth. Release builds (demo, bench) use them from then on; tests go on
-using Debian's binaries, where an assertion more is welcome. Takes ten minutes or so on two processors, once, until
+using Debian's binaries, where an assertion more is welcome. Takes 25 minutes or so on two processors, once, until
 ./dev clean. `flotilla version` says which are in use. Ends with one line of JSON.
 
     --remove    back to Debian's binaries
