@@ -213,7 +213,11 @@ end_sanitizers() {
 }
 
 await_sanitizer() { # build name
-    local code=0
+    local code=0 waited_s=0
+    while kill -0 "${sanitizer_jobs[$1]}" 2>/dev/null; do
+        sleep 1
+        ((++waited_s % 30 > 0)) || say "    $(tail -n 1 "build/logs/$1.log" | cut -c 1-90)"
+    done
     wait "${sanitizer_jobs[$1]}" || code=$?
     cat "build/logs/$1.log" >>"$stage_log"
     if [[ $code -eq 0 ]]; then
