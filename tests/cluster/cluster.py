@@ -271,11 +271,13 @@ class Cluster:
         return ["--certs-dir", self.issue(name, principal)] if self.secure else []
 
     def make_node(self, number, options=(), data_dir=None, wrapper=()):
+        """Its certificate has its --name, if it is given one, and else nodeNUMBER."""
         port = free_port()
+        name = options[options.index("--name") + 1] if "--name" in options else f"node{number}"
         return Process(f"node{number}", self.directory, [
             "node", "--data-dir", data_dir or self.path(f"node{number}"),
             "--listen", f"127.0.0.1:{port}", "--placement", self.placement_address,
-            *self.tls_options(f"node{number}", f"node:node{number}"), *self.clock, *options], port, wrapper)
+            *self.tls_options(f"node{number}", f"node:{name}"), *self.clock, *options], port, wrapper)
 
     def make_member(self, number):
         """One more member of placement, which joins those that are there."""

@@ -1,5 +1,8 @@
 #!/usr/bin/python3
-"""A burst of idle connections takes nobody's descriptors: writes go on, who knocks is refused, and served again later."""
+"""A burst of idle connections takes nobody's descriptors: writes go on, who knocks is refused, and served again later.
+
+In plaintext: with TLS those who have not authenticated get only half of the descriptors, and never
+fill them (rpc/security/unauthenticated.h)."""
 
 import contextlib
 import os
@@ -45,7 +48,7 @@ class Descriptors(unittest.TestCase):
         wait_until("they are gone", lambda: open_files(process) < LIMIT // 8)
 
     def test_a_node_under_load(self):
-        with Cluster(nodes=3, ranges=4) as c:
+        with Cluster(nodes=3, ranges=4, secure=False) as c:
             _, leader = c.leader_of("issuer/MUNI-77/exposure")
             node = c.nodes[leader]
             limited(node)
@@ -57,7 +60,7 @@ class Descriptors(unittest.TestCase):
             self.assertEqual(code, 0, out + error)  # a new client at that very node
 
     def test_placement(self):
-        with Cluster(nodes=3, ranges=4) as c:
+        with Cluster(nodes=3, ranges=4, secure=False) as c:
             limited(c.placement)
             self.expect_full_then_room(c.placement, c.placement.port)
             self.assertTrue(c.status())

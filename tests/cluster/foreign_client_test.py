@@ -4,12 +4,14 @@ reads, scans and pipes; and every abuse that a client is capable of gets a clear
 nothing and harms nobody."""
 
 import socket
+import ssl
 import sys
 import time
 import unittest
 
 import cluster
 from cluster import Cluster
+from http_port import tls_context
 
 kv = None  # generated messages
 c = None  # the cluster
@@ -42,6 +44,17 @@ def insert(key, value):
 def get(key):
     answer = stub.Get(kv.GetRequest(key=key), timeout=10)
     return answer.value if answer.found else None
+
+
+def dial_http2(port):
+    """A socket that has sent the preface of HTTP/2 and empty settings."""
+    connection = socket.create_connection(("127.0.0.1", port), timeout=5)
+    if c.secure:
+        context = tls_context(c.certs("root"))
+        context.set_alpn_protocols(["h2"])
+        connection = context.wrap_socket(connection, server_hostname="127.0.0.1")
+    connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"\0\0\0\4\0\0\0\0\0")
+    return connection
 
 
 class Works(unittest.TestCase):
@@ -161,14 +174,14 @@ class Works(unittest.TestCase):
     def test_who_calls_now_and_then_is_not_cut_off(self):
         """gRPC's own libraries read from a connection without calls every five seconds only. A server
         that takes this for a frozen client closes it under the next call: "Socket closed"."""
-        with socket.create_connection(("127.0.0.1", c.router.port), timeout=5) as connection:
-            connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"\0\0\0\4\0\0\0\0\0")
+        with dial_http2(c.router.port) as connection:
             time.sleep(7.5)  # a ping is sent after two
             connection.setblocking(False)
-            received = connection.recv(65536)
+            received = b""
+            with self.assertRaises((BlockingIOError, ssl.SSLWantReadError), msg="closed"):
+                while more := connection.recv(65536):
+                    received += more
             self.assertIn(b"\0\0\x08\x06\0", received, "no ping came: the server changed")
-            with self.assertRaises(BlockingIOError):
-                self.assertNotEqual(connection.recv(1), b"", "closed")
 
     def test_reservation_within_its_limit_then_refused(self):
         exposure, first, second = b"r/X/exposure", b"r/X/reservation/1", b"r/X/reservation/2"
@@ -343,6 +356,8 @@ class Abuse(unittest.TestCase):
 
     def test_garbage_on_internal_streams(self):
         """A stranger that speaks gRPC to a node, without the handshake and with a wrong cluster id."""
+        S = grpc.StatusCode
+        refusals = (S.PERMISSION_DENIED,) if c.secure else (S.FAILED_PRECONDITION, S.INVALID_ARGUMENT)
         for metadata in ((), (("flotilla-protocol", "1"), ("flotilla-cluster", "12345"),
                               ("flotilla-node", "1"), ("flotilla-to-node", "0")),
                          (("flotilla-protocol", "abc"), ("flotilla-cluster", "-1"))):
@@ -353,9 +368,7 @@ class Abuse(unittest.TestCase):
                     with self.assertRaises(grpc.RpcError) as caught:
                         for _ in raw(iter([b"\xff\xff\xff"]), timeout=10, metadata=metadata):
                             pass
-                    self.assertIn(caught.exception.code(), (grpc.StatusCode.FAILED_PRECONDITION,
-                                                            grpc.StatusCode.INVALID_ARGUMENT),
-                                  caught.exception.details())
+                    self.assertIn(caught.exception.code(), refusals, caught.exception.details())
                     self.assertTrue(caught.exception.details())
 
 

@@ -68,8 +68,16 @@ class Health(unittest.TestCase):
             wait_readiness(process, 200, "ready")
         other.placement.pause()
         wait_readiness(node, 503, "no placement leader")
-        node.child.send_signal(signal.SIGTERM)
-        wait_readiness(node, 503, "draining")
+
+    def test_a_node_that_drains_is_not_ready(self):
+        """Nobody takes its range, and it does not step down: so it drains for as long as we look."""
+        options = [*LISTEN, "--drain-ms", 60000, "--election-timeout-ms", 30000]
+        with Cluster(nodes=3, ranges=1, secure=False, node_options=options) as other:
+            leader = other.nodes[other.leader_of("")[1]]
+            for node in set(other.nodes) - {leader}:
+                node.pause()
+            leader.child.send_signal(signal.SIGTERM)
+            wait_readiness(leader, 503, "draining")
 
     def test_a_member_without_a_majority_is_not_ready(self):
         with Cluster(nodes=1, ranges=1, members=3, secure=False, **EVERYWHERE) as other:

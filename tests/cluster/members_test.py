@@ -173,7 +173,8 @@ class Members(unittest.TestCase):
         shutil.rmtree(c.path(process.name))
         # Whoever founded the cluster comes back as any other does.
         process.arguments = ["placement", "--data-dir", c.path(process.name), "--listen", address,
-                             "--join", c.placement_address, *c.placement_options]
+                             "--join", c.placement_address, *c.tls_options(process.name, "placement"),
+                             *c.placement_options]
         process.start()
         wait_voters(3)
 

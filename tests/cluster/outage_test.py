@@ -140,7 +140,7 @@ class Outage(unittest.TestCase):
         process = subprocess.Popen(
             cluster._DIE_WITH_PARENT +
             [cluster.BIN, "router", "--listen", "127.0.0.1:0", "--placement", c.placement_address,
-             "--log-level", "debug"], stdin=subprocess.DEVNULL, stdout=writer, stderr=writer,
+             *c.tls_options("unread", "router"), "--log-level", "debug"], stdin=subprocess.DEVNULL, stdout=writer, stderr=writer,
             env=cluster.environment(), process_group=0)
         os.close(writer)
         self.assertTrue(os.read(reader, 1))

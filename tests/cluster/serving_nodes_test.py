@@ -120,6 +120,7 @@ class ServingNodes(unittest.TestCase):
         its port is open meanwhile. Clients are refused without a change, and served as soon as it is ready."""
         c.nodes[2].kill()
         moved = c.make_node(5, data_dir=c.path("node3"))
+        moved.arguments += c.tls_options("node3", "node:node3")
         moved.launch()
         self.addCleanup(lambda: moved.running() and moved.kill())  # else it holds node 3's directory for ever
         refused, patience = 0, time.monotonic() + 60

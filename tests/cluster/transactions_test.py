@@ -169,9 +169,10 @@ class Programs(unittest.TestCase):
     def test_examples_spend_a_balance_once(self):
         put(b"alice", b"50")
         in_c = os.path.join(os.path.dirname(cluster.BIN), "..", "examples", "transfer")
-        processes = [launch(program, c.router_address, "alice", "zoe", "10",
-                            PYTHONPATH=c.path("generated"))
-                     for program in [example.__file__] * 2 + [in_c] * 6]
+        transfer = [c.router_address, "alice", "zoe", "10"]
+        in_python = [example.__file__, *transfer, *([c.certs("root")] if c.secure else [])]
+        processes = [launch(*command, PYTHONPATH=c.path("generated"))
+                     for command in [in_python] * 2 + [[in_c, *transfer]] * 6]
         said = sorted(finish(process)[1].split(",")[0] for process in processes)
         self.assertEqual(said, ["moved"] * 5 + ["not covered"] * 3)
         self.assertEqual((get(b"alice"), get(b"zoe")), (b"0", b"50"))
