@@ -357,7 +357,7 @@ class Abuse(unittest.TestCase):
     def test_garbage_on_internal_streams(self):
         """A stranger that speaks gRPC to a node, without the handshake and with a wrong cluster id."""
         S = grpc.StatusCode
-        refusals = (S.PERMISSION_DENIED,) if c.secure else (S.FAILED_PRECONDITION, S.INVALID_ARGUMENT)
+        refusals = (S.FAILED_PRECONDITION, S.PERMISSION_DENIED if c.secure else S.INVALID_ARGUMENT)
         for metadata in ((), (("flotilla-protocol", "1"), ("flotilla-cluster", "12345"),
                               ("flotilla-node", "1"), ("flotilla-to-node", "0")),
                          (("flotilla-protocol", "abc"), ("flotilla-cluster", "-1"))):

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Three members of placement: one is killed, frozen, lost, removed, and the cluster goes on."""
 
-# Takes about 45 s.
+# Runs alone: it measures the longest gap between writes.
 
 import json
 import shutil
