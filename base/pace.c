@@ -39,8 +39,8 @@ static void end_sample(struct pace *pace, uint64_t now_us) {
 
 /* All that was served has also come within this while, so the server does at least the last request
  * in a while. Without that, a rate so low that it admits one request at a time would never be
- * measured again. (Not all that was done: a worker's time
- * stands still while it applies a batch.) */
+ * measured again. (Not all that was done: a worker's time stands still while it applies a batch.)
+ */
 static void end_short_sample(struct pace *pace, uint64_t work) {
     uint64_t rate = (uint64_t)((double)work * 1e6 / PACE_SAMPLE_US);
     if (pace->rate_per_s > 0 && rate > pace->rate_per_s) pace->rate_per_s = rate;

@@ -151,7 +151,7 @@ static bool take_i64(struct reader *in, int64_t *ret_number) {
 }
 
 static bool take_version(struct reader *in, uint64_t *ret_version) {
-    int64_t number;
+    int64_t number = 0;
     if (!take_i64(in, &number)) return false;
     if (number < 0) return refuse(in, "a version is not negative");
     *ret_version = (uint64_t)number;

@@ -35,7 +35,7 @@ struct vessel {
 /* What is in it when every node is filled up to `level`, or to its own limit. */
 static double amount_at(const struct vessel *vessel, double level) {
     double sum = vessel->members ? 0 : level * vessel->weight;
-    for (uint32_t i = 0; i < vessel->count; i++)
+    for (uint32_t i = 0; vessel->members && i < vessel->count; i++)
         sum += fmin(level, vessel->members[i].high);
     return fmin(fmax(sum, vessel->low), vessel->high);
 }

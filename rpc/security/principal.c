@@ -15,7 +15,7 @@ static const char *const kind_names[] = {
 static bool is_misspelled_id(struct slice name) {
     for (size_t i = 0; i < name.len; i++)
         if (!isdigit(name.data[i])) return false;
-    return name.data[0] == '0' || name.len > NODE_ID_DIGITS_MAX;
+    return slice_has_prefix(name, SLICE_LITERAL("0")) || name.len > NODE_ID_DIGITS_MAX;
 }
 
 static bool name_fits(enum principal_kind kind, struct slice name) {

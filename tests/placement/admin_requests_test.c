@@ -123,7 +123,8 @@ Test(placement_admin_requests, a_running_node_is_forgotten_with_both_removal_and
 /* Most of the bad ones would stop every member when they are applied. */
 Test(placement_admin_requests, rules_are_checked_before_they_enter_the_log) {
     char label[PLACEMENT_LABELS_BYTES_MAX + 1];
-    memcpy(memset(label, 'a', sizeof(label)), "zone=", 5);
+    const struct slice level = SLICE_LITERAL("zone=");
+    memcpy(memset(label, 'a', sizeof(label)), level.data, level.len);
     const struct slice longest = slice_make(label, sizeof(label) - 1),
                        too_long = slice_make(label, sizeof(label));
     const struct placement_rule bad[] = {

@@ -129,7 +129,7 @@ Test(plan_balance, hot_ranges_are_spread) {
             if (cluster.ranges[i].leader == node) load += cluster.ranges[i].reads_per_s;
         if (load > most) most = load;
     }
-    cr_assert_lt(most, 30000 / 6 * 1.25, "%f", most);
+    cr_assert_lt(most, 30000.0 / 6 * 1.25, "%f", most);
     cr_assert_lt(cluster.moves, 20); /* all replicas of the hot ones were on three nodes */
     uint64_t transfers = cluster.transfers;
     for (uint32_t i = 0; i < 600; i++) {

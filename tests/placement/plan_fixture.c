@@ -4,6 +4,8 @@
 
 #include <criterion/criterion.h>
 
+#include "base/assert.h"
+
 void cluster_begin(struct cluster *cluster, uint32_t nodes, uint32_t ranges, uint32_t replicas) {
     memset(cluster, 0, sizeof(*cluster));
     for (uint32_t i = 0; i < nodes; i++)
@@ -14,6 +16,7 @@ void cluster_begin(struct cluster *cluster, uint32_t nodes, uint32_t ranges, uin
                                                .started_ms_ago = 86400000};
     for (uint32_t i = 0; i < ranges; i++) {
         struct plan_range *range = &cluster->ranges[i];
+        ASSERT(nodes > 0);
         *range = (struct plan_range){.range_id = i + 1,
                                      .conf_version = 1,
                                      .span_version = 1,

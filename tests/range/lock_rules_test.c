@@ -403,8 +403,8 @@ Test(range_lock_rules, who_holds_nothing_is_in_no_deadlock_and_renewal_unblocks_
     cr_assert_str_eq(answers(send_claim(claim, "b")), "");
     claim.holds_others = true;
     cr_assert_str_eq(answers(send_claim(claim, "abc")), "HDW");
-    for (char who = 'q'; who < 'z'; who++)
-        cr_assert_str_eq(answers(acquire(who, "b")), "D");
+    for (int who = 'q'; who < 'z'; who++)
+        cr_assert_str_eq(answers(acquire((char)who, "b")), "D");
 }
 
 Test(range_lock_rules, one_of_two_of_equal_rank_gives_way) {

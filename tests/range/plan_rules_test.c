@@ -1,4 +1,5 @@
 /* The pure planners, by tables: changes of replicas, the steps of a move, unsafe recovery. */
+#include "base/assert.h"
 #include "base/memory.h"
 #include "range/membership.h"
 #include "range/replica_goal.h"
@@ -161,6 +162,7 @@ static void expect_plan(const char *expected, const struct range_survivor *given
             buf_printf(&said, "%s%s ", step->request.thaw ? "t" : "", step->waits ? "w" : "");
             cr_assert_eq(step->request.floor, strchr("FG", verdict) ? 100 : 0);
         }
+        ASSERT(said.data);
         said.data[said.len - 1] = 0;
         cr_assert_str_eq((const char *)said.data, expected);
         buf_done(&said);

@@ -341,8 +341,8 @@ Test(router_transaction, clean_up_travels_with_the_next_request) {
     fake_start_warm(&fake, 1);
     fake.delay_min_us = fake.delay_max_us = 100;
     uint64_t frames = fake.nodes[1].frames;
-    for (char i = '0'; i <= '9'; i++) {
-        transfer(&fake, &next, (char[]){'a', i, 0}, (char[]){'h', i, 0}, 0, "");
+    for (const char *i = "0123456789"; *i; i++) {
+        transfer(&fake, &next, (char[]){'a', *i, 0}, (char[]){'h', *i, 0}, 0, "");
         await(&fake, &next.answer);
     }
     cr_assert_eq(fake.nodes[1].frames - frames, 10);

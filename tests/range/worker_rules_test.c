@@ -281,7 +281,7 @@ Test(range_worker_rules, spans_touch_and_never_overlap) {
                   range_spans_holds(spans, 3) == taken);
         range_spans_release(spans, 3);
     }
-    for (uint8_t key = 'a'; key <= 'z'; key++) {
+    for (int key = 'a'; key <= 'z'; key++) {
         cr_assert_eq(range_spans_begin_at(spans, BYTES(key)), key == 'c' ? 1 : key == 'm' ? 2 : 0);
         cr_assert_eq(range_spans_end_at(spans, BYTES(key)), key == 'f');
     }

@@ -178,6 +178,7 @@ static uint32_t draw_account(struct sim *sim) {
 static void draw_write(struct sim *sim, struct bank_event *write) {
     struct sim_bank *bank = sim->bank;
     int64_t amount = (int64_t)prng_between(&sim->prng, 0, 200) - 100;
+    ASSERT(bank->count > 0);
     write->leg_count = sim_chance(sim, 300) ? 1 : 2;
     write->reserves = sim_chance(sim, 300);
     for (uint32_t i = 0; i < write->leg_count; i++) {

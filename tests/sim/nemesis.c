@@ -538,6 +538,7 @@ void sim_nemesis_heal(struct sim *sim, uint32_t down) {
         host->wall_leap_ms = 0;
         if (sim->config.weights[SIM_FAULT_WILD_CLOCK] > 0) right_clock(host);
         bool stays_down = false;
+        ASSERT(sim->config.nodes > 0);
         if (host->kind == SIM_NODE)
             stays_down = (host->index + sim->config.nodes - first) % sim->config.nodes < down;
         if (stays_down && host->up) sim_host_stop(host, SIM_END_CRASH);
