@@ -19,8 +19,8 @@ static struct {
 } applied;
 
 /* No directory: plaintext. */
-static enum status use(const char *certs_dir, enum rpc_tls_mode mode, struct buf *error) {
-    const struct rpc_tls_config config = {.directory = certs_dir, .mode = mode};
+static enum status use(struct rpc_tls_config config, struct buf *error) {
+    const char *certs_dir = config.directory;
     struct rpc_tls *tls = NULL;
     enum status status = certs_dir[0] ? rpc_tls_new(&config, error, &tls) : STATUS_OK;
     if (status != STATUS_OK) return status;
@@ -31,7 +31,7 @@ static enum status use(const char *certs_dir, enum rpc_tls_mode mode, struct buf
 }
 
 enum status security_use_directory(const char *certs_dir, struct buf *error) {
-    return use(certs_dir, RPC_TLS_REQUIRE, error);
+    return use((struct rpc_tls_config){.directory = certs_dir, .mode = RPC_TLS_REQUIRE}, error);
 }
 
 /* ---- clients ---- */
@@ -177,7 +177,11 @@ enum status security_apply_server(const struct security_options *options, enum p
                                   const char *listen, struct buf *error) {
     enum rpc_tls_mode mode = RPC_TLS_REQUIRE;
     enum status status = parse_mode(options, error, &mode);
-    if (status == STATUS_OK) status = use(options->certs_dir, mode, error);
+    const struct rpc_tls_config config = {.directory = options->certs_dir,
+                                          .mode = mode,
+                                          .connection_age_ms_max =
+                                              (uint32_t)(options->connection_age_s * 1000)};
+    if (status == STATUS_OK) status = use(config, error);
     if (status == STATUS_OK && applied.tls) status = check_kind(options->certs_dir, kind, error);
     if (status == STATUS_OK && rpc_tls_accepts_plaintext(applied.tls))
         status = permit_plaintext(options, listen, error);

@@ -17,10 +17,16 @@ struct security_options {
     bool core_dumps;
     char *tls_mode;                /* of servers; else NULL */
     bool insecure_listen_anywhere; /* of servers */
+    uint64_t connection_age_s;     /* of servers */
 };
 
 #define SECURITY_OPTION(at, name, kind, field, fallback, help) \
     { name, kind, (at) + offsetof(struct security_options, field), fallback, "", 0, 0, help }
+#define SECURITY_SECONDS(at, name, field, fallback, help)                                    \
+    {                                                                                        \
+        name, CONFIG_U64, (at) + offsetof(struct security_options, field), fallback, "s", 1, \
+            86400, help                                                                      \
+    }
 
 /* `at`: the offset of the struct security_options in the command's values. */
 #define SECURITY_OPTIONS(at)                                                                       \
@@ -41,7 +47,10 @@ struct security_options {
                     "require; on the way from plaintext, with --insecure: allow, then prefer"),    \
         SECURITY_OPTION(offsetof(type, common.security), "insecure-listen-anywhere", CONFIG_BOOL,  \
                         insecure_listen_anywhere, "false",                                         \
-                        "with --insecure: accept plaintext beyond loopback too")
+                        "with --insecure: accept plaintext beyond loopback too"),                  \
+        SECURITY_SECONDS(                                                                          \
+            offsetof(type, common.security), "connection-age-s", connection_age_s, "3600",         \
+            "with TLS: an older connection takes no new calls, and ends with its last")
 
 /* For a client: reads the certificates. With neither those nor --insecure, every address among the
  * `values` of `table` must be a loopback one. With --user it logs in at those addresses. INVALID,

@@ -15,6 +15,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, wait_until
+from http_port import tls_context
 
 HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
@@ -29,6 +30,16 @@ def metric(process, name):
     with cluster.grpc_channel(f"127.0.0.1:{process.port}") as channel:
         text = channel.unary_unary("/flotilla.v1.Metrics/Read")(b"", timeout=30)
     return int(re.search(rf"\n{name} (\d+)".encode(), text).group(1))
+
+
+def undumped_memory(pid):
+    """The writable mappings that a core file leaves out (proc(5): the flag dd)."""
+    smaps = pathlib.Path(f"/proc/{pid}/smaps").read_text()
+    with open(f"/proc/{pid}/mem", "rb", buffering=0) as memory:
+        for start, end, flags in re.findall(r"(?ms)^(\w+)-(\w+) .*?^VmFlags:(.*?)$", smaps):
+            if {"wr", "dd"} <= set(flags.split()) and "io" not in flags.split():
+                memory.seek(int(start, 16))
+                yield memory.read(int(end, 16) - int(start, 16))
 
 
 class Hardening(unittest.TestCase):
@@ -77,6 +88,54 @@ class Hardening(unittest.TestCase):
             if not dumps(c, "--core-dumps"):
                 self.skipTest("this machine writes no core files")
             self.assertFalse(dumps(c))
+
+    def test_our_copy_of_the_key_is_left_out_of_core_files(self):
+        with contextlib.closing(Cluster(nodes=1, ranges=1, secure=True)) as c:
+            c.router.launch(["--core-dumps"]).wait_ready()
+            key = pathlib.Path(c.certs("router"), "tls.key").read_bytes()
+            self.assertIn(key, b"".join(undumped_memory(c.router.child.pid)))
+
+    def test_an_idle_connection_ends_by_its_age(self):
+        """It answers every ping, so nothing but its age can end it."""
+        ping, acknowledged = 6, 1
+        with contextlib.closing(Cluster(nodes=1, ranges=1, secure=True)) as c:
+            c.router.launch(["--connection-age-s", "2"]).wait_ready()
+            context = tls_context(c.certs("root"))
+            context.set_alpn_protocols(["h2"])
+            with context.wrap_socket(socket.create_connection(("127.0.0.1", c.router.port), timeout=30),
+                                     server_hostname="127.0.0.1") as peer, peer.makefile("rb") as frames:
+                peer.sendall(HTTP2_PREFACE + b"\0\0\0\4\0\0\0\0\0")  # empty settings
+                began, pings = time.monotonic(), 0
+                while header := frames.read(9):
+                    self.assertLess(time.monotonic() - began, 30, "it is still open")
+                    payload = frames.read(int.from_bytes(header[:3], "big"))
+                    if header[3] == ping:
+                        peer.sendall(header[:4] + bytes([acknowledged]) + header[5:] + payload)
+                        pings += 1
+            self.assertGreater(pings, 0, "it was refused, and never grew old")
+
+    def test_the_audit_log_is_rotated(self):
+        with contextlib.closing(Cluster(nodes=1, ranges=1, secure=True)) as c:
+            audit = pathlib.Path(c.path("audit/log"))
+            c.router.launch(["--audit-log", audit, "--audit-file-bytes", "4096",
+                             "--audit-files-kept", "2"]).wait_ready()
+            files = [audit, audit.with_name("log.1"), audit.with_name("log.2")]
+            with cluster.grpc_channel(c.router_address, certs=c.issue("nobody", "node:9")) as channel:
+                get = channel.unary_unary("/flotilla.v1.KeyValue/Get")
+
+                def oldest_after_refusals():
+                    for _ in range(20):
+                        self.assertRaisesRegex(Exception, "PERMISSION_DENIED", get, b"", timeout=30)
+                    with contextlib.suppress(FileNotFoundError):
+                        return files[-1].read_text()
+                first = wait_until("two files are rotated", oldest_after_refusals)
+                wait_until("the oldest goes", lambda: oldest_after_refusals() not in (None, first))
+            self.assertEqual(c.router.stop(), 0)
+            self.assertEqual(sorted(audit.parent.glob("log.[0-9]*")), files[1:])
+            for file in files:
+                self.assertEqual(file.stat().st_mode & 0o777, 0o600)
+                self.assertEqual({json.loads(line)["kind"] for line in file.read_text().splitlines()},
+                                 {"refusal"})
 
     def test_status_says_insecure_and_expiry(self):
         with Cluster(nodes=1, ranges=1, secure=False) as c:
