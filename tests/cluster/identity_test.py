@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Who is who: a second node with the same identity, a data directory in use or of another cluster,
-a router and a placement of different clusters. Each is refused with the reason, and changes nothing."""
+a router and a placement of different clusters. Each is refused with the reason, and changes nothing.
+
+In plaintext: with TLS the two clusters have two authorities, and never get as far as these checks."""
 
 import shutil
 import sys
@@ -101,7 +103,7 @@ class Identity(unittest.TestCase):
 
 def main():
     global c, other
-    with Cluster(nodes=3, ranges=4) as c_, Cluster(nodes=1, ranges=1) as other_:
+    with Cluster(nodes=3, ranges=4, secure=False) as c_, Cluster(nodes=1, ranges=1, secure=False) as other_:
         c, other = c_, other_
         result = unittest.main(verbosity=2, exit=False).result
         if not result.wasSuccessful():
