@@ -5,7 +5,7 @@
  *           no joint configuration                    to give; a repair whose lost node is back
  *   LEAD    `to` leads                                `to` has no voter, or should not lead now
  *   SPLIT   the range's span has changed              never
- *   MERGE   another range is to the right             the span has changed: leaders ignore it
+ *   MERGE   the neighbour is no more                  the span has changed: leaders ignore it
  *
  * What a person wants is not judged by whether a node should, only by whether it can. */
 #include "placement/plan/step.h"
@@ -92,12 +92,17 @@ static enum plan_verdict judge_lead(const struct plan_view *view,
     return PLAN_STEP_UNDER_WAY;
 }
 
+/* A split may have put another range between the two. */
+static bool lies_behind(const struct plan_view *view, uint32_t range, uint64_t range_id) {
+    for (uint32_t i = range + 1; i < view->range_count; i++)
+        if (view->ranges[i].range_id == range_id) return true;
+    return false;
+}
+
 static enum plan_verdict judge_merge(const struct plan_view *view,
                                      const struct plan_operator *operator_, uint32_t range,
                                      char why[PLAN_REASON_BYTES_MAX]) {
-    if (range + 1 == view->range_count ||
-        view->ranges[range + 1].range_id != operator_->neighbour_range_id)
-        return PLAN_STEP_REACHED;
+    if (!lies_behind(view, range, operator_->neighbour_range_id)) return PLAN_STEP_REACHED;
     if (view->ranges[range].span_version > operator_->span_version)
         return pointless(why, "the range was split or frozen meanwhile");
     return PLAN_STEP_UNDER_WAY;

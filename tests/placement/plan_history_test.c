@@ -135,6 +135,16 @@ Test(plan_history, a_merge_that_was_overtaken_is_not_waited_for) {
     cr_assert_eq(last_end(), PLAN_POINTLESS);
 }
 
+Test(plan_history, a_merge_is_not_finished_by_a_split_between_the_two) {
+    cr_assert_eq(add(1, &(struct plan_step){PLAN_STEP_MERGE}, 1), STATUS_OK);
+    cr_assert_str_eq(planned(), "1:M");
+    given.ranges[0].span_version++;
+    given.ranges[1].range_id = 4; /* its right half */
+    given.ranges[2].range_id = 2;
+    cr_assert_str_eq(planned(), "");
+    cr_assert_eq(last_end(), PLAN_POINTLESS);
+}
+
 enum fault { SILENT, SLOW, RESTART };
 
 /* For how many minutes node 1 may not lead after it. */
