@@ -2,6 +2,10 @@
 
 #include "base/assert.h"
 
+static uint64_t rate_of(uint64_t work, uint64_t us) {
+    return (uint64_t)((double)work * 1e6 / (double)us);
+}
+
 static void begin_sample(struct pace *pace, uint64_t now_us) {
     pace->since_us = now_us;
     pace->queued_then = pace->queued;
@@ -25,7 +29,7 @@ void pace_clear(struct pace *pace) {
 /* Halfway to what was measured: one slow write must not shut the door, and a server that has become
  * slow must be known as such within a few whiles. */
 static void end_sample(struct pace *pace, uint64_t now_us) {
-    uint64_t rate = (uint64_t)((double)pace->done * 1e6 / (double)(now_us - pace->since_us));
+    uint64_t rate = rate_of(pace->done, now_us - pace->since_us);
     bool kept_busy = pace->queued_then >= pace->done;
     if (rate == 0) rate = 1;
     if (rate > pace->rate_per_s && pace->rate_per_s > 0)
@@ -37,12 +41,14 @@ static void end_sample(struct pace *pace, uint64_t now_us) {
     begin_sample(pace, now_us);
 }
 
-/* All that was served has also come within this while, so the server does at least the last request
- * in a while. Without that, a rate so low that it admits one request at a time would never be
- * measured again. (Not all that was done: a worker's time stands still while it applies a batch.)
- */
-static void end_short_sample(struct pace *pace, uint64_t work) {
-    uint64_t rate = (uint64_t)((double)work * 1e6 / PACE_SAMPLE_US);
+/* All that was served has also come within this while, so the server does at least so much in a
+ * while. Without that, a rate from a stall would stay for as long as the little that it admits is
+ * done quickly. A worker's time stands still while it applies a batch, so only the last request is
+ * certain; for the others the rate doubles at most, as in TCP's slow start. */
+static void end_short_sample(struct pace *pace, uint64_t last_work) {
+    uint64_t rate = rate_of(pace->done, PACE_SAMPLE_US);
+    if (rate > 2 * pace->rate_per_s) rate = 2 * pace->rate_per_s;
+    if (rate < rate_of(last_work, PACE_SAMPLE_US)) rate = rate_of(last_work, PACE_SAMPLE_US);
     if (pace->rate_per_s > 0 && rate > pace->rate_per_s) pace->rate_per_s = rate;
 }
 

@@ -56,6 +56,28 @@ Test(base_pace, one_quick_request_lifts_a_rate_from_a_stall) {
     cr_assert_eq(pace_wait_us(&pace, 8 * SECOND), PACE_SAMPLE_US);
 }
 
+/* How many of a burst are admitted, if each may wait half a second. They are done in 5 ms. */
+static uint32_t serve_burst(struct pace *pace, uint64_t now_us, uint32_t count) {
+    uint32_t admitted = 0;
+    for (; admitted < count && pace_wait_us(pace, now_us) <= SECOND / 2; admitted++)
+        pace_enter(pace, 100, now_us);
+    for (uint32_t i = 0; i < admitted; i++)
+        pace_serve(pace, 100, now_us + 5000);
+    return admitted;
+}
+
+/* Protects the same for clients that come in bursts: what is admitted never fills a sample. */
+Test(base_pace, quick_bursts_lift_a_rate_from_a_stall) {
+    struct pace pace = {.rate_per_s = 25};
+    uint32_t admitted = 0;
+    for (uint64_t burst = 1; burst <= 10; burst++) {
+        uint32_t before = admitted;
+        admitted = serve_burst(&pace, burst * SECOND, 1000);
+        if (before > 1) cr_assert_leq(admitted, 2 * before, "one quick batch proves little");
+    }
+    cr_assert_eq(admitted, 1000);
+}
+
 /* The last of a batch leaves at the same moment as the first, but has waited as long. */
 Test(base_pace, the_end_of_a_slow_batch_is_not_taken_for_a_quick_request) {
     struct pace pace = {0};
