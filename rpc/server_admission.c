@@ -93,9 +93,8 @@ static enum rpc_code check_caller(struct rpc_server *server, struct rpc_accept *
 /* Not each one: any user could fill the disk. */
 static void log_refused_handshake(struct rpc_server *server, const struct rpc_accept *accept,
                                   const struct buf *error) {
-    uint64_t now_us = rpc_loop_now_us(server->loop);
-    if (now_us < server->handshake_log_next_us) return;
-    server->handshake_log_next_us = now_us + RPC_REFUSALS_LOG_INTERVAL_US;
+    if (!rpc_log_throttle_admits(&server->refused_handshakes, rpc_loop_now_us(server->loop)))
+        return;
     char *peer = grpc_call_get_peer(accept->call);
     log_warn("rpc_handshake_refused", "method=%s peer=%s reason=\"%.*s\"",
              rpc_method_path(method_of(accept)), peer, (int)error->len, (const char *)error->data);

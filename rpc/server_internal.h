@@ -6,6 +6,7 @@
 #include "rpc/core.h"
 #include "rpc/cork.h"
 #include "rpc/limits.h"
+#include "rpc/log_throttle.h"
 #include "rpc/security/authorize.h"
 #include "rpc/security/listener.h"
 #include "rpc/security/unauthenticated.h"
@@ -72,7 +73,7 @@ struct rpc_server {
     struct rpc_unauthenticated *unauthenticated; /* NULL: plaintext is accepted */
     struct list_node anonymous;                  /* such calls, while their request is awaited */
     uint32_t anonymous_count;
-    uint64_t handshake_log_next_us; /* when a refused one may be logged again */
+    struct rpc_log_throttle refused_handshakes;
 };
 
 /* All take the call out of `accept` (call, payload). */

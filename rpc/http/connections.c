@@ -1,10 +1,12 @@
 #include "rpc/http/connections.h"
 
 #include <arpa/inet.h>
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "base/descriptors.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "rpc/http/metrics.h"
 
@@ -73,9 +75,21 @@ struct http_connection *http_connections_add(struct http_connections *connection
     return connection;
 }
 
-void http_connection_free(struct http_connection *connection) {
+/* Without TLS there is no handshake to fail, and nobody is a stranger. */
+static void note_unused(struct http_connections *connections,
+                        const struct http_connection *connection, uint64_t now_us) {
+    metric_add(&metric_http_connections_unused_total, 1);
+    if (!connection->credentials || !rpc_log_throttle_admits(&connections->unused, now_us)) return;
+    log_warn("http_connection_unused",
+             "peer=%s total=%" PRId64
+             " way_out=\"if it is a client of yours, check that it uses https and trusts ca.crt\"",
+             connection->peer.host, atomic_load(&metric_http_connections_unused_total.value));
+}
+
+void http_connections_remove(struct http_connections *connections,
+                             struct http_connection *connection, uint64_t now_us) {
     metric_add(&metric_http_connections_open, -1);
-    if (!connection->used) metric_add(&metric_http_connections_unused_total, 1);
+    if (!connection->used) note_unused(connections, connection, now_us);
     if (connection->response) MHD_destroy_response(connection->response);
     http_tls_release(connection->credentials);
     list_remove(&connection->node);

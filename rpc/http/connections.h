@@ -16,6 +16,7 @@
 #include "rpc/http/limits.h"
 #include "rpc/http/tls.h"
 #include "rpc/http/transport.h"
+#include "rpc/log_throttle.h"
 
 enum http_connection_state {
     HTTP_READING,  /* or writing the last answer */
@@ -46,12 +47,15 @@ struct http_connections {
     uint64_t tls_bytes;                                      /* read and written, ever */
     char known_hosts[HTTP_KNOWN_HOSTS_MAX][HTTP_HOST_BYTES]; /* a ring */
     uint32_t known_hosts_next;                               /* the entry to be replaced */
+    struct rpc_log_throttle unused;
 };
 
 void http_connections_init(struct http_connections *connections, struct http_tls *tls);
 struct http_connection *http_connections_add(struct http_connections *connections,
                                              struct MHD_Connection *mhd, uint64_t now_us);
-void http_connection_free(struct http_connection *connection);
+/* It has ended, and is freed. */
+void http_connections_remove(struct http_connections *connections,
+                             struct http_connection *connection, uint64_t now_us);
 /* When a request has come. The first time, this verifies the certificate. */
 const struct http_peer *http_connection_peer(struct http_connection *connection);
 /* Its request was let in: it is no stranger's, and has time and bytes for the next one. */

@@ -41,7 +41,7 @@ static void connection_changed(void *ctx, struct MHD_Connection *mhd, void **slo
     if (change == MHD_CONNECTION_NOTIFY_STARTED)
         *slot = http_connections_add(&thread->connections, mhd, now_us(thread));
     else
-        http_connection_free(*slot);
+        http_connections_remove(&thread->connections, *slot, now_us(thread));
 }
 
 static enum MHD_Result queue_take(struct MHD_Connection *mhd, unsigned code,

@@ -113,8 +113,7 @@ enum rpc_code rpc_authorize(const struct rpc_authorizer *authorizer,
 /* ---- the record ---- */
 
 static void log_refusal(struct rpc_authorizer *authorizer, const struct audit_event *event) {
-    uint64_t now_us = rpc_loop_now_us(authorizer->loop);
-    if (now_us < authorizer->log_next_us) {
+    if (!rpc_log_throttle_admits(&authorizer->throttle, rpc_loop_now_us(authorizer->loop))) {
         authorizer->suppressed++;
         return;
     }
@@ -123,7 +122,6 @@ static void log_refusal(struct rpc_authorizer *authorizer, const struct audit_ev
              event->principal, event->address ? event->address : "unknown", event->action,
              (int)event->detail.len, event->detail.len ? (const char *)event->detail.data : "",
              authorizer->suppressed);
-    authorizer->log_next_us = now_us + RPC_REFUSALS_LOG_INTERVAL_US;
     authorizer->suppressed = 0;
 }
 

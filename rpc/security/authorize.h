@@ -4,6 +4,7 @@
 #ifndef FLOTILLA_RPC_SECURITY_AUTHORIZE_H
 #define FLOTILLA_RPC_SECURITY_AUTHORIZE_H
 
+#include "rpc/log_throttle.h"
 #include "rpc/security/authenticate.h"
 
 /* One per server. */
@@ -11,7 +12,7 @@ struct rpc_authorizer {
     struct rpc_loop *loop;
     struct access_policy *policy;     /* counted; NULL: none is known yet */
     struct rpc_token_verifier tokens; /* zeroed: none is accepted */
-    uint64_t log_next_us;             /* no refusal is logged before */
+    struct rpc_log_throttle throttle; /* of refusals */
     uint64_t suppressed;              /* refusals since the last one that was logged */
 };
 

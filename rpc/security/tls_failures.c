@@ -4,11 +4,11 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "rpc/limits.h"
+#include "rpc/log_throttle.h"
 #include "rpc/metrics.h"
 
 static _Atomic bool enabled;
-static _Atomic uint64_t log_next_us;
+static struct rpc_log_throttle throttle;
 
 void tls_failures_enable(void) {
     atomic_store(&enabled, true);
@@ -18,10 +18,7 @@ void tls_failures_note(const char *message) {
     const struct slice failure = SLICE_LITERAL("Handshake failed with fatal error ");
     if (!atomic_load(&enabled) || !slice_has_prefix(slice_from_text(message), failure)) return;
     metric_add(&metric_rpc_tls_handshakes_failed_total, 1);
-    uint64_t now_us = clock_monotonic_us(clock_system()), due_us = atomic_load(&log_next_us);
-    if (now_us < due_us || !atomic_compare_exchange_strong(&log_next_us, &due_us,
-                                                           now_us + RPC_REFUSALS_LOG_INTERVAL_US))
-        return;
+    if (!rpc_log_throttle_admits(&throttle, clock_monotonic_us(clock_system()))) return;
     log_warn("tls_handshake_failed",
              "total=%" PRId64
              " reason=\"%s\" way_out=\"if it is a peer of yours, check its --certs-dir\"",

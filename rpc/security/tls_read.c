@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "rpc/limits.h"
+#include "rpc/log_throttle.h"
 #include "rpc/metrics.h"
 #include "rpc/security/certificate.h"
 #include "rpc/security/header_limit.h"
@@ -31,7 +32,7 @@ struct caller {
 };
 
 static _Atomic int caller_idx = -1; /* of a connection's caller in its SSL; -1: no checks */
-static _Atomic uint64_t log_next_us;
+static struct rpc_log_throttle throttle;
 static _Thread_local bool chain_too_long; /* in the message that OpenSSL is about to decode */
 
 static void watch_message(int sent, int version, int type, const void *bytes, size_t len, SSL *ssl,
@@ -63,10 +64,7 @@ void tls_read_enable_checks(void) {
 
 static void report_refusal(void) {
     metric_add(&metric_rpc_headers_refused_total, 1);
-    uint64_t now_us = clock_monotonic_us(clock_system()), due_us = atomic_load(&log_next_us);
-    if (now_us < due_us || !atomic_compare_exchange_strong(&log_next_us, &due_us,
-                                                           now_us + RPC_REFUSALS_LOG_INTERVAL_US))
-        return;
+    if (!rpc_log_throttle_admits(&throttle, clock_monotonic_us(clock_system()))) return;
     log_warn("rpc_headers_refused",
              "bytes_max=%u calls_max=%u way_out=\"if it is a client of yours, send less metadata, "
              "or fewer calls before the first answer\"",

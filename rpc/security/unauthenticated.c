@@ -23,6 +23,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "rpc/limits.h"
+#include "rpc/log_throttle.h"
 #include "rpc/metrics.h"
 #include "rpc/security/pacing.h"
 
@@ -52,7 +53,7 @@ struct rpc_unauthenticated {
     uint32_t count;
     uint32_t count_by_host[HOST_BUCKETS]; /* hosts share buckets by a seeded hash */
     uint64_t seed;
-    uint64_t log_next_us;
+    struct rpc_log_throttle throttle;
 };
 
 /* Global, because accept4 and recvmsg have no context. The lock guards all that is in them. */
@@ -167,10 +168,8 @@ static void evict(struct rpc_unauthenticated *set, struct connection *connection
     uint64_t now_us = clock_monotonic_us(clock_system());
     bool ended = with_socket(connection, disconnect);
     if (ended) metric_add(&metric_rpc_unauthenticated_closed_total, 1);
-    if (ended && now_us >= set->log_next_us) {
-        set->log_next_us = now_us + RPC_REFUSALS_LOG_INTERVAL_US;
+    if (ended && rpc_log_throttle_admits(&set->throttle, now_us))
         log_warn("rpc_unauthenticated_closed", "peer=%s reason=\"%s\"", connection->peer.host, why);
-    }
     forget(set, connection);
 }
 

@@ -44,9 +44,17 @@ class Strangers(unittest.TestCase):
             record = wait_audited(process, kind="refusal", principal="anonymous", action="GET /metrics")
             self.assertRegex(record["address"], r"^ipv4:127\.0\.0\.1:\d+$")
 
-    def test_no_plaintext(self):
-        with self.assertRaises((OSError, http.client.HTTPException)):
-            get(c.router, "/metrics")
+    def test_plaintext_achieves_a_log_line_and_a_metric(self):
+        def unused():
+            return scrape(c.router, c.certs("root"))["flotilla_http_connections_unused_total"]
+        before, tries = unused(), 20
+        for _ in range(tries):
+            with self.assertRaises((OSError, http.client.HTTPException)):
+                get(c.router, "/metrics")
+        wait_until("each is counted", lambda: unused() >= before + tries)
+        line = "http_connection_unused peer=ipv4:127.0.0.1"
+        wait_until("it is logged", lambda: line in c.router.log())
+        self.assertLess(c.router.log().count(line), tries / 2, "a stranger cannot fill the log")
 
     def test_root_of_another_authority_is_refused(self):
         c.cert("create-ca", ca="other-ca")
