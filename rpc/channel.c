@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "rpc/limits.h"
 #include "rpc/security/tls_client.h"
+#include "rpc/unreachable.h"
 
 static void set_int(grpc_arg *args, size_t *count, const char *key, int value) {
     args[*count].type = GRPC_ARG_INTEGER;
@@ -17,7 +18,8 @@ static void set_int(grpc_arg *args, size_t *count, const char *key, int value) {
 /* Why each: the minimal stack saves a tenth of a call, and would switch deadlines off; retries are
  * made here, where it is known what may run twice; a pool of its own keeps each channel on its own
  * connection (snapshots must not share one with appends); pings notice a frozen or cut peer. */
-static grpc_channel *new_core(const char *target, grpc_channel_credentials *credentials) {
+static grpc_channel *new_core(const char *target, grpc_channel_credentials *credentials,
+                              uint32_t connect_timeout_ms) {
     grpc_arg args[CLIENT_ARGS_MAX];
     size_t count = 0;
     set_int(args, &count, GRPC_ARG_MINIMAL_STACK, 1);
@@ -30,7 +32,7 @@ static grpc_channel *new_core(const char *target, grpc_channel_credentials *cred
     set_int(args, &count, GRPC_ARG_ENABLE_HTTP_PROXY, 0);
     set_int(args, &count, GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
     set_int(args, &count, GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, RPC_CHANNEL_BACKOFF_MAX_MS);
-    set_int(args, &count, GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, RPC_CONNECT_TIMEOUT_MS);
+    set_int(args, &count, GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, (int)connect_timeout_ms);
     set_int(args, &count, GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, RPC_CHANNEL_BACKOFF_MIN_MS);
     set_int(args, &count, GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, RPC_CHANNEL_BACKOFF_MAX_MS);
     set_int(args, &count, GRPC_ARG_KEEPALIVE_TIME_MS, RPC_KEEPALIVE_TIME_MS);
@@ -42,18 +44,20 @@ static grpc_channel *new_core(const char *target, grpc_channel_credentials *cred
     return grpc_channel_create(target, credentials, &channel_args);
 }
 
-struct rpc_channel *rpc_channel_new(struct rpc_loop *loop, const char *address,
-                                    const char *method) {
+struct rpc_channel *rpc_channel_new(struct rpc_loop *loop, const char *address, const char *method,
+                                    uint32_t connect_timeout_ms) {
     struct rpc_channel *channel = MEMORY_NEW(struct rpc_channel);
+    channel->connect_timeout_ms = connect_timeout_ms;
     struct buf target = {0};
     rpc_target_from_address(&target, address);
     if (rpc_tls_dials_plaintext(rpc_loop_tls(loop))) {
         grpc_channel_credentials *insecure = grpc_insecure_credentials_create();
-        channel->core = new_core((const char *)target.data, insecure);
+        channel->core = new_core((const char *)target.data, insecure, connect_timeout_ms);
         grpc_channel_credentials_release(insecure);
     } else {
         channel->tls = tls_client_new(rpc_loop_tls(loop), method);
-        channel->core = new_core((const char *)target.data, tls_client_credentials(channel->tls));
+        channel->core = new_core((const char *)target.data, tls_client_credentials(channel->tls),
+                                 connect_timeout_ms);
     }
     buf_done(&target);
     return rpc_channel_ref(channel);
@@ -71,10 +75,22 @@ void rpc_channel_unref(struct rpc_channel *channel) {
     memory_free(channel);
 }
 
+void rpc_channel_note_end(struct rpc_channel *channel, struct slice status_text) {
+    if (channel->connect_timeout_ms < RPC_CONNECT_TIMEOUT_MS_MAX &&
+        rpc_connect_was_too_slow(status_text))
+        channel->too_slow = true;
+}
+
 bool rpc_channel_usable(const struct rpc_channel *channel, const char *method) {
+    if (channel->too_slow) return false;
     if (!channel->tls) return true;
     if (channel->server_renewed) return false;
     return tls_client_covers(channel->tls, method) && !tls_client_outdated(channel->tls);
+}
+
+bool rpc_channel_lost(const struct rpc_channel *channel) {
+    return channel->connected &&
+           grpc_channel_check_connectivity_state(channel->core, false) != GRPC_CHANNEL_READY;
 }
 
 bool rpc_channel_outdated(const struct rpc_channel *channel) {

@@ -68,10 +68,25 @@ static void close_stuck_streams(struct rpc_timer *timer) {
     start_stuck_timer(client);
 }
 
+/* A channel that was given more time has connected, and lost that connection. Were it kept, a
+ * frozen server would hold up the next address for so long. */
+static bool is_needlessly_patient(const struct rpc_client *client) {
+    return client->channel->connect_timeout_ms > client->connect_timeout_ms &&
+           rpc_channel_lost(client->channel);
+}
+
+bool rpc_client_was_too_slow(const struct rpc_client *client) {
+    return client->channel && client->channel->too_slow;
+}
+
 struct rpc_channel *rpc_client_channel(struct rpc_client *client, const char *method) {
-    if (!client->channel || !rpc_channel_usable(client->channel, method)) {
+    if (!client->channel || !rpc_channel_usable(client->channel, method) ||
+        is_needlessly_patient(client)) {
+        uint32_t timeout_ms = rpc_client_was_too_slow(client)
+                                  ? 2 * client->channel->connect_timeout_ms
+                                  : client->connect_timeout_ms;
         rpc_channel_unref(client->channel);
-        client->channel = rpc_channel_new(client->loop, client->address, method);
+        client->channel = rpc_channel_new(client->loop, client->address, method, timeout_ms);
         if (client->channel->tls) start_stuck_timer(client);
     }
     return rpc_channel_ref(client->channel);
@@ -90,10 +105,17 @@ struct rpc_client *rpc_client_new(struct rpc_loop *loop, const char *address) {
     client->server = "a process of flotilla";
     client->address = strdup(address);
     if (!client->address) fatal("out of memory");
+    client->connect_timeout_ms = RPC_CONNECT_TIMEOUT_MS_MIN;
     client->stuck_timer.fire = close_stuck_streams;
     rpc_cork_init(&client->cork, loop, RPC_CORK_DIALLED, port_of(address));
     list_init(&client->calls);
     list_init(&client->streams);
+    return client;
+}
+
+struct rpc_client *rpc_client_new_patient(struct rpc_loop *loop, const char *address) {
+    struct rpc_client *client = rpc_client_new(loop, address);
+    client->connect_timeout_ms = RPC_CONNECT_TIMEOUT_MS_MAX;
     return client;
 }
 
@@ -195,8 +217,7 @@ static bool unanswered(const struct client_call *call) {
 static bool may_repeat(const struct client_call *call) {
     struct slice text = rpc_slice_view(&call->status_text);
     if (call->options.retry) return unanswered(call);
-    return call->options.retry_slow_connect && rpc_is_unreachable(text) &&
-           rpc_connect_was_too_slow(text);
+    return call->options.retry_slow_connect && rpc_connect_was_too_slow(text);
 }
 
 /* True when another attempt is on its way. */
@@ -223,6 +244,8 @@ static void discard_if_uncertified(struct client_call *call) {
 static void attempt_done(struct rpc_tag *tag, bool ok) {
     struct client_call *call = CONTAINER_OF(tag, struct client_call, tag);
     discard_if_uncertified(call);
+    call->channel->connected |= call->status == GRPC_STATUS_OK;
+    rpc_channel_note_end(call->channel, rpc_slice_view(&call->status_text));
     bool again = try_again(call);
     if (!again) {
         struct rpc_bytes bytes;

@@ -16,6 +16,11 @@ struct rpc_client;
  * which the first that takes the connection is used, and when that breaks, the next. Connects on
  * first use. Never fails: an address that leads nowhere shows in the calls. */
 struct rpc_client *rpc_client_new(struct rpc_loop *loop, const char *address);
+/* The same, but each attempt to connect has RPC_CONNECT_TIMEOUT_MS_MAX at once. Others begin with
+ * less, and double it when a call that does not wait for a connection says that it was too little.
+ */
+struct rpc_client *rpc_client_new_patient(struct rpc_loop *loop, const char *address);
+bool rpc_client_was_too_slow(const struct rpc_client *client); /* its last call has said so */
 /* Cancels what is under way: every callback has come (CANCELLED) when this returns. */
 void rpc_client_free(struct rpc_client *client);
 const char *rpc_client_address(const struct rpc_client *client);

@@ -14,6 +14,7 @@ struct rpc_client {
     char *address;                  /* owned */
     const char *server;             /* who is expected there; static */
     struct rpc_channel *channel;    /* of the last call; counted; NULL before the first */
+    uint32_t connect_timeout_ms;    /* of a channel, unless the one before was too slow */
     struct rpc_timer stuck_timer;   /* with TLS */
     uint64_t announced_certificate; /* the last that a server announced without having shown it */
     struct rpc_cork cork;           /* of unary calls */

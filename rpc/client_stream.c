@@ -11,6 +11,8 @@ static void stream_over(struct rpc_stream *stream) {
 
 static void close_done(struct rpc_tag *tag, bool ok) {
     struct rpc_stream *stream = CONTAINER_OF(tag, struct rpc_stream, close_tag);
+    if (stream->channel)
+        rpc_channel_note_end(stream->channel, rpc_slice_view(&stream->status_text));
     rpc_channel_unref(stream->channel);
     stream->channel = NULL;
     rpc_stream_mark_finished(stream);
@@ -59,6 +61,7 @@ static void open_done(struct rpc_tag *tag, bool ok) {
         } else if (answered) {
             stream->opened = true;
             note_announced_certificate(stream);
+            if (stream->channel) stream->channel->connected = true;
             if (stream->events->on_open) stream->events->on_open(stream->ctx, stream);
         }
         buf_done(&error);

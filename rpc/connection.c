@@ -17,7 +17,7 @@ struct rpc_connection *rpc_connection_new(struct rpc_loop *loop,
     struct rpc_open_options options = {
         .stream = config->stream, .identity = &config->identity, .to_node = config->to_node};
     struct rpc_connection *connection = MEMORY_NEW(struct rpc_connection);
-    connection->client = rpc_client_new(loop, config->address);
+    connection->client = rpc_client_new_patient(loop, config->address);
     connection->stream =
         rpc_stream_ref(rpc_client_open(connection->client, config->method, &options, events, ctx));
     return connection;

@@ -151,7 +151,7 @@ static void arm_deadlines(struct kv_client *client) {
 static void finish_unconnected(struct kv_client *client, struct pending *pending) {
     struct buf text = {0};
     struct slice failure = slice_from_buf(&client->failure);
-    if (failure.len > 0 && !rpc_connect_was_too_slow(failure))
+    if (failure.len > 0)
         buf_append(&text, failure);
     else
         buf_printf(&text,
@@ -343,11 +343,12 @@ static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc
         buf_assign(&client->failure, status->text);
         buf_printf(&client->failure, ".");
         fail_unsent(client, ROUTER_DENIED);
+    } else if (rpc_connect_was_too_slow(status->text)) {
+        buf_clear(&client->failure); /* that is no failure before the deadline */
     } else if (!was_open) {
         buf_clear(&client->failure);
         rpc_client_explain(client->channel, status->text, &client->failure);
-        if (client->fail_fast && !rpc_connect_was_too_slow(status->text))
-            fail_unsent(client, ROUTER_UNAVAILABLE);
+        if (client->fail_fast) fail_unsent(client, ROUTER_UNAVAILABLE);
     }
     uint64_t most_us = rpc_is_unreachable(status->text) ? REOPEN_UNREACHABLE_US_MAX : REOPEN_US_MAX;
     client->reopen_us = client->reopen_us == 0 ? REOPEN_US_MIN : client->reopen_us * 2;

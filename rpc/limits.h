@@ -77,13 +77,15 @@
  * waits for the other. */
 #define RPC_RELAY_QUEUE_BYTES_MAX (24u * 1024u * 1024u)
 /* A relay that is not open by then, named or not, is closed by the node that was asked for it. */
-#define RPC_RELAY_OPEN_MS 2000u
+#define RPC_RELAY_OPEN_MS 5000u
 /* A router looks for a relay when its own link has been down for so long: after a restart or an
  * election it would only be in the way. */
 #define RPC_RELAY_AFTER_MS 300u
-/* How long it waits for each node that it asks, and the least time from one round of asking them
- * all to the next. */
-#define RPC_RELAY_DIAL_MS 1000u
+/* How long it waits for each node that it asks; it doubles after a round in which one was too slow.
+ */
+#define RPC_RELAY_DIAL_MS_MIN 1000u
+#define RPC_RELAY_DIAL_MS_MAX 4000u
+/* The least time from one round of asking them all to the next. */
 #define RPC_RELAY_ROUND_MS 1000u
 /* How long a relay is kept for what it was asked, once the node can be reached directly: as long as
  * requests wait that bring no deadline. */
@@ -104,8 +106,12 @@
  * silent between two calls is not frozen. Who is cut off from a *server* is for its own pings to
  * find out. */
 #define RPC_SERVER_KEEPALIVE_TIMEOUT_MS 20000
-/* How long one attempt to connect may take before the next address or attempt. */
-#define RPC_CONNECT_TIMEOUT_MS 1000
+/* How long one attempt to connect may take, with its handshakes, before the next address or
+ * attempt. It doubles when the last address was too slow: who began anew after the same time would
+ * never get through to a server with a crowd, and would add to it. A SYN that is not answered ends
+ * sooner, after RPC_KEEPALIVE_TIMEOUT_MS (the core sets TCP_USER_TIMEOUT). */
+#define RPC_CONNECT_TIMEOUT_MS_MIN 1000
+#define RPC_CONNECT_TIMEOUT_MS_MAX 8000
 /* Back-off of a channel between attempts to connect (the core allows no less than 100 ms; a link
  * resets it on its own, shorter schedule). */
 #define RPC_CHANNEL_BACKOFF_MIN_MS 100
@@ -125,7 +131,9 @@ _Static_assert(RPC_RELAY_QUEUE_BYTES_MAX / 4 + RPC_MESSAGE_BYTES_MAX +
                        RPC_STREAM_MESSAGE_OVERHEAD_BYTES <=
                    RPC_RELAY_QUEUE_BYTES_MAX,
                "what may still come while a quarter waits must fit into a relay's queue");
-_Static_assert(RPC_RELAY_DIAL_MS < RPC_RELAY_OPEN_MS,
+_Static_assert(RPC_CONNECT_TIMEOUT_MS_MAX < RPC_SERVER_HANDSHAKE_TIMEOUT_MS,
+               "a client gives up before its server");
+_Static_assert(RPC_RELAY_DIAL_MS_MAX < RPC_RELAY_OPEN_MS,
                "a router gives up before the node that it has asked");
 _Static_assert(RPC_STREAM_MERGE_COUNT_MAX <= RPC_FRAMES_PER_MESSAGE_MAX,
                "a merged message must be one that the peer accepts");

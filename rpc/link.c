@@ -209,7 +209,7 @@ static const struct rpc_stream_events link_stream_events = {.on_open = link_open
 static void dial(struct rpc_link *link) {
     if (link->redial) {
         rpc_client_free(link->client);
-        link->client = rpc_client_new(link->loop, link->address);
+        link->client = rpc_client_new_patient(link->loop, link->address);
         link->redial = false;
     }
     link->state = LINK_DIALLING;
@@ -249,7 +249,7 @@ struct rpc_link *rpc_link_new(struct rpc_loop *loop, const struct rpc_link_confi
     link->backoff_us = (uint64_t)RPC_LINK_BACKOFF_MIN_MS * 1000;
     prng_init(&link->prng, prng_seed_from_system());
     (void)pthread_mutex_init(&link->lock, NULL); /* Cannot fail with default attributes. */
-    link->client = rpc_client_new(loop, link->address);
+    link->client = rpc_client_new_patient(loop, link->address);
     dial(link);
     return link;
 }

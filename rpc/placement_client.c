@@ -138,8 +138,10 @@ static void on_response(void *ctx, const struct rpc_status *rpc_status, struct s
 
 static void call_member(struct placement_call *call) {
     struct placement_client *client = call->client;
-    const struct rpc_call_options options = {.timeout_us = (uint64_t)client->timeout_ms * 1000};
     call->tried++;
+    bool nobody_else = call->tried >= client->member_count && call->told.len == 0;
+    const struct rpc_call_options options = {.timeout_us = (uint64_t)client->timeout_ms * 1000,
+                                             .retry_slow_connect = nobody_else};
     call->asked = client->cursor.at;
     rpc_client_call(client->members[call->asked], call->method, slice_from_buf(&call->request),
                     &options, on_response, call);

@@ -22,6 +22,8 @@ struct rpc_relay {
     struct rpc_connection *connection; /* NULL: IDLE */
     uint64_t via_node;                 /* the last that was tried; 0: none */
     uint32_t tries;                    /* of this round */
+    uint32_t dial_ms;                  /* that each of them may take */
+    bool too_slow;                     /* one of them has taken longer */
     uint64_t next_round_us;            /* none begins before */
     struct rpc_timer timer;            /* DIALLING: patience; LINGERING: its end */
 };
@@ -77,7 +79,7 @@ static void dial_next(struct rpc_relay *relay) {
         rpc_frame_send(rpc_connection_stream(relay->connection), slice_from_buf(&name));
     ASSERT_CMP(status, ==, STATUS_OK); /* the first message of a new stream */
     buf_done(&name);
-    start_timer(relay, RPC_RELAY_DIAL_MS);
+    start_timer(relay, relay->dial_ms);
 }
 
 /* The present stream is of no use any more. */
@@ -100,6 +102,7 @@ static void fail(struct rpc_relay *relay, struct slice why) {
 
 static void up(struct rpc_relay *relay) {
     relay->state = RELAY_UP;
+    relay->too_slow = false;
     rpc_timer_stop(relay->loop, &relay->timer);
     metric_add(&metric_rpc_relay_up_total, 1);
     log_info("rpc_relay_up", "to_node=%" PRIu64 " via_node=%" PRIu64, relay->to_node,
@@ -134,6 +137,7 @@ static const struct rpc_stream_events stream_events = {.on_message = stream_mess
 static void timer_fired(struct rpc_timer *timer) {
     struct rpc_relay *relay = CONTAINER_OF(timer, struct rpc_relay, timer);
     if (relay->state == RELAY_DIALLING) {
+        relay->too_slow = true;
         fail(relay, SLICE_LITERAL("it does not reach the node in time"));
         return;
     }
@@ -167,6 +171,11 @@ void rpc_relay_want(struct rpc_relay *relay) {
     if (relay->state != RELAY_IDLE || now_us < relay->next_round_us) return;
     relay->next_round_us = now_us + (uint64_t)RPC_RELAY_ROUND_MS * 1000;
     relay->tries = 0;
+    if (!relay->too_slow)
+        relay->dial_ms = RPC_RELAY_DIAL_MS_MIN;
+    else if (relay->dial_ms < RPC_RELAY_DIAL_MS_MAX)
+        relay->dial_ms *= 2;
+    relay->too_slow = false;
     dial_next(relay);
 }
 
@@ -180,6 +189,7 @@ enum status rpc_relay_send(struct rpc_relay *relay, struct slice frame) {
 }
 
 void rpc_relay_retire(struct rpc_relay *relay) {
+    relay->too_slow = false;
     if (relay->state == RELAY_DIALLING) become_idle(relay);
     if (relay->state != RELAY_UP) return;
     relay->state = RELAY_LINGERING;

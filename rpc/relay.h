@@ -8,7 +8,8 @@
  *    │                │ in time: the next    ▼                   ▼
  *    └────────────────┴─ after the last ─────┴───────────────────┘
  *
- * A round of tries begins at most once in RPC_RELAY_ROUND_MS.
+ * A round of tries begins at most once in RPC_RELAY_ROUND_MS. After one that a node was too slow
+ * for, each try has twice the time.
  *
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_RELAY_H

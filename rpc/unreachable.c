@@ -31,7 +31,14 @@ bool rpc_is_unreachable(struct slice status_text) {
 }
 
 bool rpc_connect_was_too_slow(struct slice status_text) {
-    return find(status_text, "handshaker shutdown") != NULL;
+    /* The core names only what it was waiting for when the time was up. A peer that hangs up is
+     * "Socket closed" or "reset by peer" in each of these. */
+    static const char *const waits[] = {"Connection timed out", "FD Shutdown",
+                                        "handshaker shutdown", "Handshake read failed",
+                                        "before receiving SETTINGS"};
+    for (size_t i = 0; i < sizeof(waits) / sizeof(waits[0]); i++)
+        if (find(status_text, waits[i])) return rpc_is_unreachable(status_text);
+    return false;
 }
 
 /* "failed to connect to all addresses; last error: ..." ends with what the system said, or with
@@ -56,7 +63,7 @@ static void append_question(struct buf *out, const char *server, struct slice te
 void rpc_explain_unreachable(struct buf *out, struct rpc_dialled dialled,
                              struct slice status_text) {
     struct slice cause = cause_in(status_text);
-    if (slice_equal(status_text, SLICE_LITERAL(NO_ANSWER)))
+    if (slice_equal(status_text, SLICE_LITERAL(NO_ANSWER)) || rpc_connect_was_too_slow(status_text))
         buf_printf(out, "no answer from %s in time; ", dialled.address);
     else
         buf_printf(out, "no connection to %s: %.*s; ", dialled.address, (int)cause.len,

@@ -12,7 +12,7 @@ struct rpc_dialled {
 
 /* The text of a status is the core's, and says that no connection came about, or no answer. */
 bool rpc_is_unreachable(struct slice status_text);
-/* That is no refusal: RPC_CONNECT_TIMEOUT_MS has ended the attempt, and a machine may be busy. */
+/* That is no refusal: the attempt has run out of time, and a machine may be busy. */
 bool rpc_connect_was_too_slow(struct slice status_text);
 /* Appends "no connection to ADDRESS: CAUSE; QUESTION?", or "no answer from ...". */
 void rpc_explain_unreachable(struct buf *out, struct rpc_dialled dialled, struct slice status_text);

@@ -24,6 +24,7 @@ struct rpc_login {
     struct rpc_client *client; /* of the last attempt */
     size_t next_address;       /* offset in `addresses` */
     bool decided;              /* a server has checked the password */
+    bool patient;              /* since the last decision, a connection has taken too long */
     struct buf failure;        /* of the last attempt */
 
     pthread_mutex_t mutex; /* of the token */
@@ -68,6 +69,7 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
     uint64_t pause_us = wrong ? RETRY_WRONG_US : RETRY_US;
     if (response) pause_us = take_token(login, response);
     login->decided = response || wrong;
+    login->patient = !login->decided && (login->patient || rpc_client_was_too_slow(login->client));
     rpc_timer_start(login->loop, &login->timer, rpc_loop_now_us(login->loop) + pause_us);
     arena_done(&arena);
 }
@@ -79,7 +81,8 @@ static void dial_next(struct rpc_login *login) {
     buf_append_byte(&address, 0);
     login->next_address = rest[len] ? login->next_address + len + 1 : 0;
     rpc_client_free(login->client);
-    login->client = rpc_client_new(login->loop, (const char *)address.data);
+    login->client = login->patient ? rpc_client_new_patient(login->loop, (const char *)address.data)
+                                   : rpc_client_new(login->loop, (const char *)address.data);
     buf_done(&address);
 }
 

@@ -6,6 +6,7 @@ import os
 import select
 import socket
 import threading
+import time
 
 CHUNK = 1 << 16
 EVERYBODY = "everybody"  # instead of a process
@@ -40,9 +41,10 @@ def local_ports_of(pid):
 
 class Proxy:
     """Listens on a port of its own and passes bytes to the target port and back. Nobody is cut off
-    at first."""
+    at first. With a delay, each connection waits so long before its first byte passes."""
 
-    def __init__(self, port, target_port):
+    def __init__(self, port, target_port, delay_s=0):
+        self.delay_s = delay_s
         self.target_port = target_port
         self.cut_pid = None
         self.silent = False
@@ -96,6 +98,7 @@ class Proxy:
             threading.Thread(target=self._serve, args=(caller,), daemon=True).start()
 
     def _serve(self, caller):
+        time.sleep(self.delay_s)
         try:
             target = socket.create_connection(("127.0.0.1", self.target_port))
         except OSError:

@@ -17,6 +17,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, run, wait_until
+from proxy import Proxy
 
 PASSWORD = "correct horse"
 TOKEN_LIFETIME_S = 5
@@ -238,6 +239,14 @@ class Users(unittest.TestCase):
             wait_audit("user=ada client=ipv4:127.0.0.1:", kind="login", principal=forwarder)
         written = audit_text() + "".join(process.log() for process in c.processes())
         self.assertFalse([secret for secret in (PASSWORD, "a guess", token) if secret in written])
+
+    def test_login_and_admin_get_through_a_slow_handshake(self):
+        wait_monitors(add_user("sloan", "monitor"))
+        router, member = (Proxy(0, p.port, delay_s=1.2) for p in (c.router, c.leading_member()))
+        code, _, err = metrics(router, [*by_password("sloan"), "--timeout-ms", 15000])
+        self.assertEqual(code, 0, err)
+        code, _, err = run(["admin", "user", "list", "--placement", address(member), "--timeout-ms", 15000])
+        self.assertEqual(code, 0, err)
 
     def test_a_password_is_typed_without_echo(self):
         wait_monitors(add_user("tom", "monitor"))

@@ -4,13 +4,17 @@
 #include <criterion/parameterized.h>
 #include <stdio.h>
 
+#include "base/memory.h"
 #include "base/pace.h"
 #include "flotilla/v1/kv.pb-c.h"
 #include "rpc/kv_client.h"
 #include "rpc/kv_messages.h"
 #include "rpc/kv_service.h"
+#include "rpc/limits.h"
 #include "tests/range/router_fake.h"
 #include "tests/rpc/certified.h"
+#include "tests/rpc/slow_port.h"
+#include "tests/seeds.h"
 
 #define WAIT_US 10000000u
 
@@ -263,10 +267,24 @@ Test(rpc_kv, the_pipe_does_all_that_the_router_does) {
     check_errors();
 }
 
+/* A router that has a crowd to greet is given more time with each attempt. */
+Test(rpc_kv, the_pipe_opens_although_the_handshake_is_slow) {
+    struct slow_port *port = slow_port_new(address, RPC_CONNECT_TIMEOUT_MS_MIN * 5 / 4);
+    struct kv_client_config config = {.address = slow_port_address(port)};
+    const bool never = false;
+    client = kv_client_new(suite_user_loop(loop), &config);
+    for (uint32_t us = 0; us < 2 * WAIT_US && !kv_client_connected(client); us += 10000)
+        (void)rpc_loop_run_until(loop, &never, 10000);
+    cr_assert(kv_client_connected(client));
+    slow_port_free(port);
+}
+
 /* Batching: what is submitted together is answered, each once, whatever the number. */
 Test(rpc_kv, the_pipe_carries_thousands_at_once) {
-    enum { REQUESTS = 20000 };
-    static struct waiting waiting[REQUESTS];
+    /* The nodes that stand in do all in one turn of the loop. Were that to take seconds, the client
+     * would rightly take its router for frozen. */
+    enum { REQUESTS = 20000 / SWEEP_STRIDE };
+    struct waiting *waiting = memory_zalloc(REQUESTS * sizeof(*waiting));
     connect_client(false);
     struct txn_op op = add_op("n", 1, 0, REQUESTS / 2);
     struct txn_command command = {.op_count = 1, .ops = &op};
@@ -281,12 +299,14 @@ Test(rpc_kv, the_pipe_carries_thousands_at_once) {
     uint32_t done = 0, refused = 0;
     for (int i = 0; i < REQUESTS; i++) {
         await(&waiting[i]);
+        cr_assert_eq(waiting[i].answer.code, ROUTER_OK, "%d: %s", i, waiting[i].answer.text);
         done += waiting[i].answer.outcome.result == TXN_DONE;
         refused += waiting[i].answer.outcome.result == TXN_REFUSED_BOUND;
     }
     cr_assert_eq(done, REQUESTS / 2);
     cr_assert_eq(refused, REQUESTS / 2);
     cr_assert_eq(kv_client_outstanding(client), 0);
+    memory_free(waiting);
 }
 
 /* The router's process dies: what it had is unknown or unavailable, what it did not have waits for

@@ -3,8 +3,10 @@
 #include <signal.h>
 
 #include "base/log.h"
+#include "rpc/limits.h"
 #include "tests/rpc/certified.h"
 #include "tests/rpc/echo.h"
+#include "tests/rpc/slow_port.h"
 
 static const struct rpc_identity peer_identity = {.cluster_id = 77, .node_id = 2};
 static const struct rpc_identity self_identity = {.cluster_id = 77, .node_id = 1};
@@ -60,6 +62,16 @@ static struct rpc_link *open_link(const char *address, const struct rpc_identity
 static void turn(uint64_t us) {
     bool never = false;
     (void)rpc_loop_run_until(loop, &never, us);
+}
+
+/* A peer with a crowd to greet, or far away. To begin anew each time would never get through. */
+Test(rpc_link, comes_up_however_slow_the_handshake_is) {
+    struct link_state state = {0};
+    struct slow_port *port = slow_port_new(child.address, RPC_CONNECT_TIMEOUT_MS_MIN * 5 / 4);
+    struct rpc_link *link = open_link(slow_port_address(port), &self_identity, 2, &state);
+    ECHO_WAIT(loop, state.ups == 1);
+    rpc_link_free(link);
+    slow_port_free(port);
 }
 
 /* The plainest link. */

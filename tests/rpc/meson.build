@@ -1,30 +1,28 @@
+# Real connections have time-outs: ./dev test runs this suite ahead of tests that only compute.
+realtime = {'suite': 'realtime', 'timeout': 300}
 test_sources = files('abuse_test.c', 'accept_test.c', 'admission_test.c', 'cork_test.c', 'echo.c', 'certified.c', 'echo_server.c', 'handshake_test.c', 'link_test.c', 'local_session_test.c', 'loop_test.c',
-                     'standard_test.c', 'stream_test.c', 'unary_test.c', 'unauthenticated_test.c')
+                     'slow_port.c', 'standard_test.c', 'stream_test.c', 'unary_test.c', 'unauthenticated_test.c')
 # A peer that tests can kill; it lies next to the test program.
 rpc_echo_child = executable('rpc_echo_child', files('echo_child.c', 'certified.c', 'echo_server.c'),
                             dependencies: [rpc_dep])
 test_rpc = executable('test_rpc', test_sources, dependencies: [criterion_dep, rpc_dep],
   c_args: '-DFOREIGN_CLIENT="@0@"'.format(meson.current_source_dir() / 'foreign_client.py'))
-test('rpc', test_rpc, depends: rpc_echo_child, timeout: 300)
+test('rpc', test_rpc, depends: rpc_echo_child, kwargs: realtime)
 executable('rpc_speed', files('certified.c', 'echo_server.c', 'rpc_speed.c'), dependencies: [rpc_dep])
 # The transports of nodes and routers, over stand-ins that take the place of range/.
-test_rpc_node = executable('test_rpc_node', files('echo.c', 'certified.c', 'echo_server.c', 'fake_range.c', 'fake_router.c', 'node_test.c', 'nodes.c', 'relay_test.c'),
+test_rpc_node = executable('test_rpc_node', files('echo.c', 'certified.c', 'echo_server.c', 'fake_range.c', 'fake_router.c', 'node_test.c', 'nodes.c', 'relay_test.c', 'slow_port.c'),
   dependencies: [criterion_dep, rpc_dep])
-test('rpc_node', test_rpc_node, timeout: 300)
 # The router of production behind a relay, over the same stand-ins for stores.
 test_rpc_relay = executable('test_rpc_relay', files('echo.c', 'certified.c', 'echo_server.c', 'fake_range.c', 'nodes.c', 'relay_router_test.c'),
   dependencies: [criterion_dep, rpc_dep])
-test('rpc_relay', test_rpc_relay, timeout: 300)
 # Placement's service and client, over a stand-in for the node's store.
 test_rpc_placement = executable('test_rpc_placement', ['certified.c', 'fake_store.c', 'placement_test.c', 'scripted_placement_test.c', rpc_proto_headers],
   include_directories: rpc_proto_inc, implicit_include_directories: false,
   dependencies: [criterion_dep, rpc_dep])
-test('rpc_placement', test_rpc_placement, timeout: 300)
 # The public service and its client, over a real router in a make-believe cluster.
-test_rpc_kv = executable('test_rpc_kv', ['certified.c', 'kv_test.c', 'message_test.c', '../range/router_fake.c', rpc_proto_headers],
+test_rpc_kv = executable('test_rpc_kv', ['certified.c', 'kv_test.c', 'message_test.c', 'slow_port.c', '../range/router_fake.c', rpc_proto_headers],
   include_directories: rpc_proto_inc, implicit_include_directories: false,
   dependencies: [criterion_dep, rpc_dep])
-test('rpc_kv', test_rpc_kv, timeout: 300)
 # Certificates and their authority, without a network.
 test('rpc_pki', executable('test_rpc_pki', 'certificate_test.c', dependencies: [criterion_dep, rpc_dep]))
 # Passwords and tokens, without a network.
@@ -32,20 +30,24 @@ test('rpc_login', executable('test_rpc_login', 'login_test.c', dependencies: [cr
 # The client of etcd's API, over a stand-in for a member.
 test('rpc_etcd', executable('test_rpc_etcd', ['etcd_fake.c', 'etcd_test.c', etcd_generated[1]],
                             include_directories: rpc_proto_inc, implicit_include_directories: false,
-                            dependencies: [criterion_dep, rpc_etcd_dep]), timeout: 300)
-# The suites that exchange messages, again with TLS (certified.h).
-with_tls = {'env': ['FLOTILLA_TEST_SECURE=1'], 'timeout': 300}
+                            dependencies: [criterion_dep, rpc_etcd_dep]), kwargs: realtime)
+# The suites that exchange messages, with TLS (certified.h).
+with_tls = realtime + {'env': ['FLOTILLA_TEST_SECURE=1']}
 test('rpc_secure', test_rpc, args: ['--filter', 'rpc_@(abuse|link*|standard|stream|unary)/*'],
      depends: rpc_echo_child, kwargs: with_tls)
-test('rpc_node_secure', test_rpc_node, kwargs: with_tls)
-test('rpc_relay_secure', test_rpc_relay, kwargs: with_tls)
-test('rpc_placement_secure', test_rpc_placement, kwargs: with_tls)
-test('rpc_kv_secure', test_rpc_kv, kwargs: with_tls)
+foreach name, program : {'rpc_node': test_rpc_node, 'rpc_relay': test_rpc_relay,
+                         'rpc_placement': test_rpc_placement, 'rpc_kv': test_rpc_kv}
+  test(name + '_secure', program, kwargs: with_tls)
+  # Without TLS these reach no other code than `rpc` does, which the sanitizers run both ways.
+  if not sanitized
+    test(name, program, kwargs: realtime)
+  endif
+endforeach
 # TLS itself: handshakes and reloads.
 test('rpc_tls', executable('test_rpc_tls', files('echo.c', 'tls_test.c'),
-                           dependencies: [criterion_dep, rpc_dep]), timeout: 300)
+                           dependencies: [criterion_dep, rpc_dep]), kwargs: realtime)
 # The HTTP server and its handlers.
-test('rpc_http', executable('test_rpc_http', 'http_test.c', dependencies: [criterion_dep, http_dep]), timeout: 300)
+test('rpc_http', executable('test_rpc_http', 'http_test.c', dependencies: [criterion_dep, http_dep]), kwargs: realtime)
 # A method compiles with a role, and in no way without one.
 foreach row, good : {'RPC_METHOD("/a/b", RPC_ROLE_NODE)': true, 'RPC_METHOD("/a/b")': false,
                      '.path_by_rpc_method = "/a/b"': false}

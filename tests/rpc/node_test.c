@@ -630,10 +630,11 @@ Test(rpc_renewal, router_gets_the_answers_that_were_owed) {
 
 Test(rpc_renewal, router_is_told_when_owed_answers_are_lost) {
     static struct router router = {.next_us = UINT64_MAX};
-    static uint8_t too_large[RPC_MESSAGE_BYTES_MAX + 1];
+    uint8_t *too_large = memory_zalloc(RPC_MESSAGE_BYTES_MAX + 1);
     struct rpc_node_client *client = rpc_node_client_new(loop);
     struct range_session *former = renew_during_a_request(client, &router);
-    former->send(former, slice_make(too_large, sizeof(too_large)));
+    former->send(former, slice_make(too_large, RPC_MESSAGE_BYTES_MAX + 1));
+    memory_free(too_large);
     former->release(former);
     ECHO_WAIT(loop, router.downs == 1);
     rpc_node_client_free(client);

@@ -11,6 +11,7 @@
 #include "rpc/node_client.h"
 #include "tests/rpc/certified.h"
 #include "tests/rpc/nodes.h"
+#include "tests/rpc/slow_port.h"
 
 #define RELAY "/flotilla.v1.Node/Relay"
 #define REQUESTS "/flotilla.v1.Node/Requests"
@@ -135,6 +136,17 @@ Test(rpc_relay, who_does_not_reach_the_node_is_passed_over) {
     cr_assert_eq(router.node_ups[2], 1);
     ECHO_WAIT(loop, router.replies == 1);
     cr_assert_eq(router.node_downs[2], 0);
+}
+
+/* Two handshakes in a row may take longer than the first round gives them. */
+Test(rpc_relay, a_slow_way_is_better_than_none) {
+    struct slow_port *port = slow_port_new(two.address, RPC_RELAY_DIAL_MS_MIN * 5 / 4);
+    rpc_node_set_address(one.rpc, 2, slow_port_address(port), 0);
+    rpc_node_client_set_address(client, 1, one.address);
+    rpc_node_client_set_address(client, 2, NOBODY);
+    ECHO_WAIT(loop, sent_to_two(SLICE_LITERAL("ahoy")));
+    ECHO_WAIT(loop, router.replies == 1);
+    slow_port_free(port);
 }
 
 Test(rpc_relay, nothing_is_up_when_nobody_reaches_the_node) {

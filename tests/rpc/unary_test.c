@@ -3,8 +3,10 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "rpc/client_internal.h"
 #include "tests/rpc/certified.h"
 #include "tests/rpc/echo.h"
+#include "tests/rpc/slow_port.h"
 
 static struct echo_server *echo;
 static struct rpc_loop *loop;
@@ -31,6 +33,23 @@ Test(rpc_unary, echoes) {
     echo_call(loop, client, ECHO_UNARY, SLICE_LITERAL("ahoy"), 5000000, &answer);
     cr_assert_eq(answer.code, RPC_OK, "%s", answer.text.data);
     cr_assert(slice_equal(slice_from_buf(&answer.response), SLICE_LITERAL("ahoy")));
+}
+
+/* The attempt after one that took too long is given more time. Once that connection is lost there
+ * is as little again, so that a frozen server holds up nobody. */
+Test(rpc_unary, a_slow_handshake_is_given_more_time_once) {
+    struct slow_port *port = slow_port_new(echo->address, RPC_CONNECT_TIMEOUT_MS_MIN * 5 / 4);
+    struct rpc_client *far = rpc_client_new(loop, slow_port_address(port));
+    struct rpc_call_options options = {.timeout_us = 14000000, .retry_slow_connect = true};
+    rpc_client_call(far, ECHO_UNARY, SLICE_EMPTY, &options, echo_on_response, &answer);
+    ECHO_WAIT(loop, answer.done);
+    cr_assert_eq(answer.code, RPC_OK, "%s", answer.text.data);
+    slow_port_free(port);
+    ECHO_WAIT(loop, rpc_channel_lost(far->channel));
+    struct rpc_channel *next = rpc_client_channel(far, ECHO_UNARY);
+    cr_assert_eq(next->connect_timeout_ms, RPC_CONNECT_TIMEOUT_MS_MIN);
+    rpc_channel_unref(next);
+    rpc_client_free(far);
 }
 
 /* An empty message is a message. */
