@@ -1,5 +1,6 @@
 # Calls inside a static core are cheaper: about a tenth of a call's CPU (rpc/README.md).
-grpc_static = get_option('buildtype') == 'release' and not sanitized
+# A program also starts in half the time, which cluster tests ask for.
+grpc_static = (get_option('buildtype') == 'release' or get_option('static_grpc')) and not sanitized
 grpc_core_dep = dependency('grpc', include_type: 'system', static: grpc_static)
 grpc_dep = [grpc_core_dep]
 # OpenSSL stays a shared library, so that the system's updates reach it. Debian's description of the

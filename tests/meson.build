@@ -1,3 +1,4 @@
+seeds_dep = declare_dependency(compile_args: '-DTESTS_SANITIZED=@0@'.format(sanitized.to_int()))
 criterion_dep = dependency('criterion', required: get_option('tests'))
 if criterion_dep.found()
   # Under the name that Criterion asks for, it is loaded in the place of the system's.
@@ -5,11 +6,10 @@ if criterion_dep.found()
     override_options: ['b_sanitize=none'])
   # Criterion's assertions are large macros, and most run once: optimising them takes longer than it
   # saves. What tests spend their time in stands in the libraries below.
-  criterion_dep = declare_dependency(dependencies: criterion_dep,
-    compile_args: ['-O0', '-DTESTS_SANITIZED=@0@'.format(sanitized.to_int())],
+  criterion_dep = declare_dependency(dependencies: [criterion_dep, seeds_dep], compile_args: '-O0',
     link_with: without_libgit2,
     link_args: '-Wl,--push-state,--no-as-needed,@0@,--pop-state'.format(without_libgit2.full_path()),
-    sources: sanitized ? files('sanitizers.c') : [])
+    sources: files('same_session.c') + (sanitized ? files('sanitizers.c') : []))
 endif
 
 # For programs that the thread sanitizer leaves out although they link code that can start threads.
@@ -25,7 +25,7 @@ raft_simulation_dep = declare_dependency(dependencies: raft_dep,
 range_cluster_dep = declare_dependency(dependencies: range_dep,
   link_with: static_library('range_cluster', 'range/cluster.c', 'range/cluster_accounts.c',
     'range/cluster_clients.c', 'range/cluster_converge.c', 'range/cluster_durable.c',
-    dependencies: range_dep, build_by_default: false))
+    dependencies: [range_dep, seeds_dep], build_by_default: false))
 
 # These start no thread, so the thread sanitizer has nothing to see; dev/dev_test.py checks that.
 without_threads = ['raft', 'txn', 'placement', 'placement_sim', 'sim']

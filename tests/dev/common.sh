@@ -133,6 +133,13 @@ configure() { # name, compiler, meson options...
     echo "$wanted" >"build/$name/.options"
 }
 
+# Without jemalloc: valgrind must see every allocation. Cluster tests start the program thousands of
+# times, which takes half as long with a static gRPC.
+configure_debug() {
+    need lld
+    configure debug gcc -Djemalloc=false -Dstatic_grpc=true -Dc_link_args=-fuse-ld=lld
+}
+
 # With what `./dev libraries` has made, once it is there.
 build_release() { # targets...
     local options=(--buildtype=release -Doptimization=3 -Ddebug=true -Db_lto=true)

@@ -162,7 +162,7 @@ class ThreadSanitizer(unittest.TestCase):
                     or test["name"] == "range"]
         self.assertGreater(len(programs), 0)
         for program in programs:
-            imported = subprocess.check_output(["nm", "--dynamic", "--undefined-only", program], text=True)
+            imported = subprocess.check_output(["objdump", "--dynamic-reloc", program], text=True)
             self.assertNotRegex(imported, r" (pthread_create|thrd_create|rocksdb_|grpc_)",
                                 f"{program}: give it single_threaded_dep, or let the thread sanitizer run it")
 

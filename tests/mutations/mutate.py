@@ -32,7 +32,7 @@ PRODUCTION = ("raft/", "range/", "txn/", "placement/", "storage/", "base/", "rpc
 # The options, the place under the tree and the compiler's name are those of `./dev test`: where ccache
 # is installed, it has all but what a bug changes.
 BUILD = pathlib.Path("build") / "debug"
-MESON_OPTIONS = ["-Djemalloc=false"]
+MESON_OPTIONS = ["-Djemalloc=false", "-Dstatic_grpc=true", "-Dc_link_args=-fuse-ld=lld"]
 # What a bug leaves unused is no reason to refuse it.
 COMPILER = """#!/bin/sh
 gcc "$@" || exec gcc "$@" -Wno-error

@@ -5,6 +5,7 @@
 #include "placement/driver.h"
 #include "raft/internal.h"
 #include "tests/placement/group.h"
+#include "tests/seeds.h"
 
 static struct group group;
 
@@ -118,7 +119,7 @@ Test(placement_group, a_cut_off_leader_falls_silent_and_is_succeeded) {
 /* Crashes, cuts, loss and jumping clocks together: timestamps only grow, ids stay, the group comes
  * back. */
 Test(placement_group, keeps_its_promises_through_crashes_and_cuts) {
-    for (uint64_t seed = 1; seed <= 20; seed++) {
+    for (uint64_t seed = 1; seed <= 20; seed += SWEEP_STRIDE) {
         begin(3, seed);
         group.loss_percent = 3;
         group.repeat_percent = 3;

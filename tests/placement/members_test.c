@@ -6,6 +6,7 @@
 #include "placement/driver.h"
 #include "raft/id_set.h"
 #include "tests/placement/group.h"
+#include "tests/seeds.h"
 
 static struct group group;
 
@@ -219,7 +220,7 @@ static void change_members(uint64_t dice, uint32_t *places) {
 /* Joins, removals, lost disks, crashes, cuts and loss together: whoever answers, timestamps only
  * grow; and when all is well again the group serves and knows what it had promised. */
 Test(placement_members, keep_promises_while_they_come_and_go) {
-    for (uint64_t seed = 1; seed <= 60; seed++) {
+    for (uint64_t seed = 1; seed <= 60; seed += SWEEP_STRIDE) {
         uint32_t places[GROUP_MEMBERS_MAX + 1] = {0};
         begin(seed % 2 ? 3 : 1, seed);
         struct answers answers = {0};

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "tests/raft/simulation.h"
+#include "tests/seeds.h"
 
 static void run_seeds(uint64_t from, uint64_t count, struct simulation_result *ret_total) {
     log_set_level(LOG_NONE);
@@ -25,15 +26,15 @@ static void run_seeds(uint64_t from, uint64_t count, struct simulation_result *r
  * simulation in which nothing happens. */
 Test(raft_simulation, keeps_its_promises_on_a_few_hundred_seeds) {
     struct simulation_result total;
-    run_seeds(1, 300, &total);
-    cr_expect_gt(total.commits, 20000);
-    cr_expect_gt(total.elections, 1000);
-    cr_expect_gt(total.reads - total.lease_reads, 5000);
-    cr_expect_gt(total.lease_reads, 5000);
-    cr_expect_gt(total.crashes, 1000);
-    cr_expect_gt(total.snapshots, 100);
-    cr_expect_gt(total.conf_changes, 1000);
-    cr_expect_gt(total.quiet, 1000);
+    run_seeds(1, seeds_of(400), &total);
+    cr_expect_gt(total.commits, seeds_of(20000));
+    cr_expect_gt(total.elections, seeds_of(1000));
+    cr_expect_gt(total.reads - total.lease_reads, seeds_of(5000));
+    cr_expect_gt(total.lease_reads, seeds_of(5000));
+    cr_expect_gt(total.crashes, seeds_of(1000));
+    cr_expect_gt(total.snapshots, seeds_of(100));
+    cr_expect_gt(total.conf_changes, seeds_of(1000));
+    cr_expect_gt(total.quiet, seeds_of(1000));
 }
 
 /* The same seed gives the same history: what fails can be replayed. */

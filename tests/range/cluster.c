@@ -11,6 +11,7 @@
 #include "storage/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/cluster_accounts.h"
+#include "tests/seeds.h"
 
 /* A worker sleeps at least so long between turns, so that messages gather as they do in a process
  * that has other things to do. */
@@ -335,7 +336,7 @@ static void worker_turn(struct node *node, uint32_t index) {
         cluster_check_durable(worker);
     give_ids(node);
     driver->rest_until_us = cluster->now_us + TURN_US + cluster->config.work_us + node->slow_us;
-    if (!driver->syncing) range_worker_check(worker);
+    if (!driver->syncing && driver->turns % SWEEP_STRIDE == 0) range_worker_check(worker);
 }
 
 /* When the worker wants to run next, on the cluster's clock. */

@@ -13,6 +13,7 @@
 #include "range/snapshot.h"
 #include "range/worker.h"
 #include "tests/range/cluster.h"
+#include "tests/seeds.h"
 
 #define SECOND 1000000u
 #define LARGE_BYTES (128u << 10)
@@ -751,12 +752,12 @@ static void crash_after(uint64_t us, enum range_replica_change_kind kind, bool l
 
 /* Whatever the instant at which the removed replica's node, or the leader's, loses power. */
 Test(range_members, power_cut_while_a_replica_is_removed) {
-    for (uint64_t us = 50; us <= 4000; us += 50)
+    for (uint64_t us = 50; us <= 4000; us += 50 * SWEEP_STRIDE)
         crash_after(us, RANGE_REMOVE, us % 100 == 0);
 }
 
 /* The same while one joins. */
 Test(range_members, power_cut_while_a_replica_joins) {
-    for (uint64_t us = 50; us <= 4000; us += 50)
+    for (uint64_t us = 50; us <= 4000; us += 50 * SWEEP_STRIDE)
         crash_after(us, RANGE_ADD_LEARNER, us % 100 == 0);
 }

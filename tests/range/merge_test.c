@@ -8,6 +8,7 @@
 #include "range/safe_point.h"
 #include "range/worker.h"
 #include "tests/range/cluster.h"
+#include "tests/seeds.h"
 
 #define SECOND 1000000u
 
@@ -428,7 +429,7 @@ Test(range_merge, snapshot_takes_the_place_of_a_neighbour_that_was_not_frozen) {
 
 /* Leaders may die at any point: the merge goes on, or is rolled back, and nothing is lost. */
 Test(range_merge, leaders_die_at_any_point) {
-    for (uint64_t seed = 100; seed < 140; seed++) {
+    for (uint64_t seed = 100; seed < 140; seed += SWEEP_STRIDE) {
         struct cluster_config config = cluster_config_default(seed);
         config.workers = 1 + (uint32_t)(seed % 2);
         struct cluster *cluster = cluster_of(config);
@@ -454,7 +455,7 @@ Test(range_merge, leaders_die_at_any_point) {
 
 /* Whatever part of the merge was on the disks when the power went, both come back, or the one. */
 Test(range_merge, power_cuts_leave_both_or_the_one) {
-    for (uint64_t seed = 200; seed < 240; seed++) {
+    for (uint64_t seed = 200; seed < 240; seed += SWEEP_STRIDE) {
         struct cluster_config config = cluster_config_default(seed);
         config.workers = 1 + (uint32_t)(seed % 2);
         struct cluster *cluster = cluster_of(config);

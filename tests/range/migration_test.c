@@ -6,6 +6,7 @@
 #include "range/metrics.h"
 #include "range/worker.h"
 #include "tests/range/cluster.h"
+#include "tests/seeds.h"
 
 #define SECOND 1000000u
 #define WORKERS 3u
@@ -278,7 +279,7 @@ Test(range_migration, work_spreads_over_the_workers) {
     for (uint32_t i = 0; i < WORKERS; i++)
         cr_expect_eq(store->workers[i]->ranges.count, 2);
     int64_t moved = metric_range_migrations_total.value;
-    for (uint32_t second = 0; second < 200; second++) { /* and nothing goes to and fro */
+    for (uint32_t second = 0; second < seeds_of(200); second++) { /* and nothing goes to and fro */
         for (uint32_t i = 0; i < 6; i++)
             pretend_reads(cluster, leader, ids[i], 900 + prng_below(cluster_prng(cluster), 200));
         cluster_run_us(cluster, SECOND);

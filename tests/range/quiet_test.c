@@ -8,6 +8,7 @@
 #include "range/metrics.h"
 #include "range/raft_frame.h"
 #include "tests/range/cluster.h"
+#include "tests/seeds.h"
 
 #define SECOND 1000000u
 /* An election time-out is noticed, up to another passes, and an election takes its round trips. */
@@ -350,7 +351,7 @@ Test(range_quiet, a_cut_link_heals) {
 /* Many runs of all of it, with a network that loses and repeats. */
 Test(range_quiet, comes_to_rest_whatever_happened) {
     enum { RANGES = 9 };
-    for (uint64_t seed = 100; seed < 130; seed++) {
+    for (uint64_t seed = 100; seed < 130; seed += SWEEP_STRIDE) {
         struct cluster *cluster = new_quiet_cluster(seed, RANGES, 1 + seed % 2);
         struct prng *prng = cluster_prng(cluster);
         cluster_set_loss(cluster, 20, 20);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "tests/range/router_fake.h"
+#include "tests/seeds.h"
 
 #define CLIENT_CALLS 160
 #define CLIENT_KEYS 26
@@ -212,6 +213,6 @@ static void run_seed(struct chaos *chaos, uint64_t seed) {
  * as good as new when the faults end. */
 Test(router_chaos, tells_every_client_once_and_the_truth) {
     static struct chaos chaos;
-    for (uint64_t seed = 1; seed <= 150; seed++)
+    for (uint64_t seed = 1; seed <= 150; seed += SWEEP_STRIDE)
         run_seed(&chaos, seed);
 }

@@ -1,4 +1,5 @@
 /* The router when nodes refuse for want of room, and when it has none itself. */
+#include "base/memory.h"
 #include "tests/range/router_fake.h"
 
 /* BUSY is waited out a few times, then told; nothing was changed. */
@@ -27,7 +28,7 @@ Test(router, waits_out_short_overload_and_tells_of_long) {
 /* Overload is not made worse: attempts exceed requests by little, whatever the node refuses. */
 Test(router, does_not_multiply_what_is_refused) {
     enum { CALLS = 500 };
-    static struct answer answers[CALLS];
+    struct answer *answers = memory_zalloc(CALLS * sizeof(*answers));
     struct fake fake;
     fake_start_warm(&fake, 1);
     uint64_t before = fake.nodes[1].writes_seen;
@@ -42,6 +43,7 @@ Test(router, does_not_multiply_what_is_refused) {
     uint64_t attempts = fake.nodes[1].writes_seen - before;
     cr_assert_leq(attempts, CALLS + CALLS / 10, "%lu", attempts);
     fake_done(&fake);
+    memory_free(answers);
 }
 
 /* What waits too long at the node already is refused here, at once and for certain. */

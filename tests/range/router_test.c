@@ -1,4 +1,5 @@
 /* The router against scripted clusters: each test is one situation and what a client must see. */
+#include "base/memory.h"
 #include "tests/range/router_fake.h"
 
 #include <stdio.h>
@@ -94,7 +95,7 @@ Test(router, a_killed_leader_costs_little_more_than_the_election) {
 /* A thousand requests that wait for a leader ask as little as one does. */
 Test(router, waiting_requests_do_not_storm_the_replicas) {
     enum { WAITING = 1000 };
-    static struct answer answers[WAITING];
+    struct answer *answers = memory_zalloc(WAITING * sizeof(*answers));
     struct fake fake;
     fake_start_warm(&fake, 1);
     fake_kill(&fake, 1);
@@ -115,6 +116,7 @@ Test(router, waiting_requests_do_not_storm_the_replicas) {
         cr_assert_lt(answers[i].at_us - elected_us, 40000);
     }
     fake_done(&fake);
+    memory_free(answers);
 }
 
 /* The rule of exactly once: a write without an id that may have been proposed is not sent again. */

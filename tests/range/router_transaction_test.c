@@ -2,6 +2,7 @@
  * they are asked; messages get lost, ranges split, routers die. */
 #include <stdio.h>
 
+#include "base/memory.h"
 #include "range/router/metrics.h"
 #include "tests/range/router_fake.h"
 #include "tests/seeds.h"
@@ -288,7 +289,7 @@ Test(router_transaction, names_what_was_too_much_work) {
 
 /* One request meets one of 10,000 locks. */
 Test(router_transaction, settles_all_orphans_that_are_named) {
-    static struct transfer begun[5000];
+    struct transfer *begun = memory_zalloc(5000 * sizeof(*begun));
     struct fake fake;
     struct answer answer;
     fake_start_warm(&fake, 1);
@@ -310,6 +311,7 @@ Test(router_transaction, settles_all_orphans_that_are_named) {
     cr_assert(answer.times == 1 && answer.code == ROUTER_OK, "%s", answer.text);
     cr_assert_eq(txn_locks_count(fake.locks), 0);
     fake_done(&fake);
+    memory_free(begun);
 }
 
 Test(router_transaction, client_does_not_conflict_with_its_last_write) {

@@ -4,6 +4,7 @@
 
 #include "storage/mvcc.h"
 #include "tests/range/router_fake.h"
+#include "tests/seeds.h"
 
 #define KEYS 26u /* "a" to "z" */
 
@@ -85,7 +86,7 @@ static void put_random(struct fake *fake, struct answer *answer) {
 /* Where a part of the answer ended belongs to one key. A range that begins behind that key is asked
  * for all of its own first key, which was not begun. */
 Test(router_watch, tells_every_version_once_while_ranges_are_split) {
-    for (uint64_t seed = 1; seed <= 20; seed++) {
+    for (uint64_t seed = 1; seed <= 20; seed += SWEEP_STRIDE) {
         struct fake fake;
         struct answer answers[120];
         struct watcher watcher;

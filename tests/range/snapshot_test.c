@@ -9,6 +9,7 @@
 #include "range/snapshot.h"
 #include "range/worker.h"
 #include "tests/range/cluster.h"
+#include "tests/seeds.h"
 
 #define SECOND 1000000u
 #define ENTRIES 600 /* more than compaction leaves */
@@ -490,7 +491,7 @@ Test(range_snapshots, are_begun_anew_when_the_leader_dies_in_the_middle) {
 /* Whenever the receiver loses power, it is as before the snapshot or as after it. */
 Test(range_snapshots, survive_a_power_cut_of_the_receiver_at_any_instant) {
     uint64_t straggler = 0;
-    for (uint64_t us = 0; us < 40; us++) {
+    for (uint64_t us = 0; us < 40; us += SWEEP_STRIDE) {
         struct cluster_config config = small_logs(us);
         struct cluster *cluster = with_straggler(&config, 10, &straggler);
         int64_t installed = metric_range_snapshots_installed_total.value;

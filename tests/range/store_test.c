@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "base/memory.h"
 #include "range/limits.h"
 #include "range/metrics.h"
 #include "tests/range/cluster.h"
@@ -325,7 +326,7 @@ Test(range_refusals, at_a_deadline_say_whether_anything_was_proposed) {
 Test(range_refusals, begin_where_the_queue_ends) {
     enum { EXTRA = 10, COUNT = RANGE_PENDING_MAX + EXTRA };
     static struct cluster_call *calls[COUNT];
-    static struct range_request requests[COUNT];
+    struct range_request *requests = memory_zalloc(COUNT * sizeof(*requests));
     struct cluster *cluster = new_cluster(9, 1);
     struct buf command = cluster_add(cluster_key(1, "sum"), 1, SLICE_EMPTY);
     for (uint32_t i = 0; i < COUNT; i++)
@@ -340,6 +341,7 @@ Test(range_refusals, begin_where_the_queue_ends) {
     cluster_stop_oracle(cluster, false);
     cr_assert(cluster_await(cluster, calls[RANGE_PENDING_MAX - 1], SECOND));
     cr_assert_eq(cluster_read_number(cluster, 1, cluster_key(1, "sum")), RANGE_PENDING_MAX);
+    memory_free(requests);
     buf_done(&command);
     cluster_free(cluster);
 }

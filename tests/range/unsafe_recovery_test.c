@@ -6,6 +6,7 @@
 #include "range/unsafe_plan.h"
 #include "range/worker.h"
 #include "tests/range/cluster.h"
+#include "tests/seeds.h"
 
 #define SECOND 1000000u
 #define HOP_US 1000u
@@ -171,7 +172,7 @@ static void begin_move(uint64_t from, uint64_t run_us) {
 
 Test(range_unsafe, at_every_moment_of_a_merge) {
     uint32_t frozen = 0, merged = 0;
-    for (uint64_t moment = 0; moment < 60; moment++) {
+    for (uint64_t moment = 0; moment < 60; moment += SWEEP_STRIDE) {
         uint64_t survivor = moment % 3 + 1;
         start(moment);
         begin((struct range_request){.kind = RANGE_MERGE, .split_key = cluster_key(2, "")},
@@ -441,7 +442,7 @@ Test(range_unsafe, a_range_that_missed_splits_cedes_only_what_newer_ones_have) {
 /* Node 3 falls behind in the middle of a merge. The others finish it, and split elsewhere. */
 Test(range_unsafe, a_half_done_merge_meets_a_newer_range) {
     uint32_t frozen = 0;
-    for (uint64_t moment = 0; moment < 60; moment++) {
+    for (uint64_t moment = 0; moment < 60; moment += SWEEP_STRIDE) {
         start(moment);
         begin((struct range_request){.kind = RANGE_MERGE, .split_key = cluster_key(2, "")},
               moment * HOP_US / 2);

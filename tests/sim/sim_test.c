@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "tests/seeds.h"
 
 /* In a process of its own, because simulated processes that end by a failed disk leave their memory
  * behind. */
@@ -34,7 +35,7 @@ static struct sim_result run(uint64_t seed, const char *scenario) {
 /* A failure that does not come back cannot be understood: one seed is one run, to the byte. */
 Test(sim, repeats_a_seed_to_the_byte) {
     static const char *const scenarios[] = {"mixed", "disks", "snapshots"};
-    for (uint32_t i = 0; i < 3; i++) {
+    for (uint32_t i = 0; i < 3; i += SWEEP_STRIDE) {
         struct sim_result first = run(7 + i, scenarios[i]), second = run(7 + i, scenarios[i]);
         cr_assert_eq(first.trace_hash, second.trace_hash);
         cr_assert_eq(first.events, second.events);

@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/prng.h"
 #include "storage/rocksdb_engine.h"
+#include "tests/seeds.h"
 #include "tests/storage/children.h"
 #include "tests/storage/harness.h"
 
@@ -116,7 +117,7 @@ Test(rocksdb_crash, keeps_what_was_acknowledged_before_a_kill, .timeout = 60) {
     struct prng prng;
     prng_init(&prng, 42);
     struct writer writer = {.directory = directory, .padding_bytes = 700};
-    for (int round = 0; round < 8; round++) {
+    for (unsigned round = 0; round < seeds_of(8); round++) {
         int fds[2];
         cr_assert_eq(pipe(fds), 0);
         writer.acknowledged_fd = fds[1];
@@ -131,7 +132,7 @@ Test(rocksdb_crash, keeps_what_was_acknowledged_before_a_kill, .timeout = 60) {
         cr_assert_eq(child_wait(pid), 128 + SIGKILL);
         writer.acknowledged = drain_acknowledged(fds[0], first);
         close(fds[0]);
-        cr_assert_eq(child_run(verify_counters, &writer), 0, "round %d", round);
+        cr_assert_eq(child_run(verify_counters, &writer), 0, "round %u", round);
     }
     remove_tree(directory);
 }
@@ -344,7 +345,7 @@ static void write_some(const char *directory, uint64_t count, size_t padding_byt
 Test(rocksdb_damage, torn_tail_of_the_log_is_normal, .timeout = 60) {
     struct prng prng;
     prng_init(&prng, 5);
-    for (int round = 0; round < 6; round++) {
+    for (unsigned round = 0; round < seeds_of(6); round++) {
         char directory[64], path[512];
         struct writer writer;
         struct stat info;
@@ -355,7 +356,7 @@ Test(rocksdb_damage, torn_tail_of_the_log_is_normal, .timeout = 60) {
         off_t cut = info.st_size - 1 - (off_t)prng_below(&prng, 29000); /* in the last record */
         cr_assert_eq(truncate(path, cut), 0);
         if (round % 2) cr_assert_eq(truncate(path, info.st_size + 4096), 0);
-        cr_assert_eq(child_run(verify_counters, &writer), 0, "round %d", round);
+        cr_assert_eq(child_run(verify_counters, &writer), 0, "round %u", round);
         remove_tree(directory);
     }
 }

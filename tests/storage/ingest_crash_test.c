@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "storage/rocksdb_internal.h"
+#include "tests/seeds.h"
 #include "tests/storage/children.h"
 #include "tests/storage/harness.h"
 
@@ -153,7 +154,7 @@ Test(rocksdb_ingest, is_atomic_at_every_crash_instant) {
 
 /* The completion at open may be interrupted as well, and again, at each of its own instants. */
 Test(rocksdb_ingest, is_completed_although_completing_crashes_too) {
-    for (unsigned instant = DECIDED_FROM; instant < INSTANTS - 1; instant++) {
+    for (unsigned instant = DECIDED_FROM; instant < INSTANTS - 1; instant += SWEEP_STRIDE) {
         char directory[64];
         scratch_directory(directory);
         struct crash_plan plan = {.directory = directory, .decided = true};

@@ -15,5 +15,5 @@ if test_sources.length() > 0
   test('storage', executable('test_storage', test_sources, include_directories: root_inc,
     link_depends: [powercut_preload, powercut_cut, powercut_writer],
     link_args: '-Wl,--wrap=rocksdb_write', # synced_record_test.c writes between a sync and its note
-    dependencies: [criterion_dep, storage_rocksdb_dep]), timeout: 300)
+    dependencies: [criterion_dep, storage_rocksdb_dep]), timeout: 300, priority: 1)
 endif

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "storage/memory_engine.h"
+#include "tests/seeds.h"
 #include "tests/storage/harness.h"
 
 #define KEY_SPACE 48u
@@ -241,7 +242,7 @@ static void run_model(struct harness *harness, uint64_t seed, uint32_t steps, ui
  */
 ENGINE_TEST(agrees_with_a_simple_model) {
     bool memory = harness->kind == ENGINE_MEMORY;
-    for (uint64_t seed = 1; seed <= (memory ? 20 : 2); seed++) {
+    for (uint64_t seed = 1; seed <= seeds_of(memory ? 20 : 2); seed++) {
         storage_batch_clear(harness->batch);
         storage_batch_delete_range(harness->batch, (enum storage_family)0, SLICE_EMPTY,
                                    SLICE_EMPTY);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/prng.h"
+#include "tests/seeds.h"
 #include "tests/storage/children.h"
 #include "tests/storage/harness.h"
 
@@ -100,7 +101,7 @@ Test(rocksdb_power_cut, keeps_what_was_acknowledged, .timeout = 120) {
     prng_init(&prng, 7);
     make_directories(&cut);
     uint64_t acknowledged = 0;
-    for (unsigned round = 0; round < 12; round++) {
+    for (unsigned round = 0; round < seeds_of(12); round++) {
         uint64_t last = write_until_killed(&cut, (useconds_t)prng_below(&prng, 300000));
         cr_assert_gt(last, acknowledged);
         acknowledged = last;

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "storage/rocksdb_internal.h"
+#include "tests/seeds.h"
 #include "tests/storage/children.h"
 #include "tests/storage/harness.h"
 
@@ -252,13 +253,14 @@ Test(rocksdb_wal, hole_is_refused_with_the_way_out, .timeout = 240) {
         char directory[64];
         struct logs logs;
         enum damage damage = i / 2;
+        if (TESTS_SANITIZED && i % 2 != damage % 2) continue; /* each damage once */
         make_logs(directory, i % 2);
         list_logs(directory, &logs);
         const char *named = do_damage(&logs, damage);
         struct opening opening = {{.directory = directory, .read_only_check = true},
                                   {"move-replica", "write-ahead log", named}};
         enum status expected = damage == NOTHING ? STATUS_OK : STATUS_CORRUPTION;
-        for (unsigned times = 0; times < 4; times++) {
+        for (unsigned times = 0; times < 4; times += 1 + TESTS_SANITIZED) {
             opening.config.read_only_check = times < 2;
             cr_assert_eq(child_run(try_open, &opening), -expected, "damage %d, flushed %u", damage,
                          i % 2);
@@ -314,7 +316,7 @@ Test(rocksdb_wal, missing_file_is_damage, .timeout = 60) {
  * other.
  */
 Test(rocksdb_wal, cut_manifest_is_damage, .timeout = 120) {
-    for (off_t kept = 30; kept < 250; kept += 10) {
+    for (off_t kept = 30; kept < 250; kept += 10 * SWEEP_STRIDE) {
         char directory[64];
         scratch_directory(directory);
         cr_assert_eq(child_run(write_and_die, directory), 128 + SIGKILL);
@@ -358,7 +360,7 @@ _Noreturn static int open_and_die(void *ctx) {
 Test(rocksdb_wal, interrupted_open_is_no_hole, .timeout = 120) {
     char directory[64];
     make_logs(directory, false);
-    for (unsigned round = 0; round < 40; round++) {
+    for (unsigned round = 0; round < 40; round += SWEEP_STRIDE) {
         struct interrupted interrupted = {directory, 500 + round * 1500};
         cr_assert_eq(child_run(open_and_die, &interrupted), 128 + SIGALRM, "round %u", round);
     }

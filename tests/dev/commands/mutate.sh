@@ -31,6 +31,6 @@ command_run() {
     for argument in "$@"; do # reading what there is needs no compiler
         [[ $argument != --list ]] || exec tests/mutations/mutate.py "$@"
     done
-    need "$packages_build python3 git"
+    need "$packages_build python3 git lld"
     exec tests/mutations/mutate.py "$@"
 }

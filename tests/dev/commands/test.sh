@@ -9,6 +9,8 @@ filter=""
 # Errors a sanitizer finds end the process at once, with an exit code that no test expects.
 sanitizer_environment() {
     export ASAN_OPTIONS="detect_leaks=1:detect_stack_use_after_return=1:exitcode=99"
+    # Memory that a process touches for the first time is most of what a short test costs.
+    ASAN_OPTIONS+=":max_uar_stack_size_log=16:quarantine_size_mb=32"
     export UBSAN_OPTIONS="halt_on_error=1:print_stacktrace=1:exitcode=99"
     # Some tests fork although the engine has threads; the children only open it again.
     export TSAN_OPTIONS="halt_on_error=1:second_deadlock_stack=1:die_after_fork=0:exitcode=99"
@@ -56,9 +58,9 @@ show_progress() {
 
 # ---- building ------------------------------------------------------------------------------------
 
-# Counts as one failure if it does not work. Without jemalloc: valgrind must see every allocation.
+# Counts as one failure if it does not work.
 build_with_gcc() {
-    if ! configure debug gcc -Djemalloc=false >>"$stage_log" 2>&1; then
+    if ! configure_debug >>"$stage_log" 2>&1; then
         fail_stage "configuring build/debug failed"
         return 1
     fi
@@ -66,6 +68,8 @@ build_with_gcc() {
         fail_stage "building build/debug failed"
         return 1
     fi
+    touch build/logs/debug.built
+    end_stage "built"
 }
 
 # ---- counting ------------------------------------------------------------------------------------
@@ -147,23 +151,49 @@ meson_test() { # build name, name of the record, meson arguments...
     echo "$code" >"build/$name/meson-logs/$logbase.code"
 }
 
-# The unit tests of build/NAME: Criterion programs, of which a filter selects tests, then all others,
-# of which it selects by their names.
-run_unit_tests() { # build name
-    local other
-    rm -f "build/$1"/meson-logs/{unit,programs}.*
+# Tests of real connections. They mostly wait, and fail if they get no processor for seconds.
+run_realtime_tests() { # build name
+    meson_test "$1" realtime --suite realtime ${filter:+"--test-args=--filter=*$filter*"}
+}
+
+# All others, with the processor time that is left. A filter selects the tests of Criterion's
+# programs, and other programs by their names.
+run_computing_tests() { # build name
+    local -x CRITERION_JOBS=1
+    local other options=(--num-processes $(($(nproc) + 1)) --timeout-multiplier 3
+        --wrapper "'$root/tests/dev/with_low_priority.sh'")
     if [[ -z $filter ]]; then
-        meson_test "$1" unit
+        meson_test "$1" unit "${options[@]}" --no-suite realtime
         return
     fi
     mapfile -t other < <(meson test -C "build/$1" --list --suite program 2>/dev/null | sed 's/.* //' | grep -F -- "$filter")
-    meson_test "$1" unit --no-suite program --test-args="--filter=*$filter*"
-    [[ ${#other[@]} -eq 0 ]] || meson_test "$1" programs "${other[@]}"
+    meson_test "$1" unit "${options[@]}" --no-suite realtime --no-suite program --test-args="--filter=*$filter*"
+    [[ ${#other[@]} -eq 0 ]] || meson_test "$1" programs "${options[@]}" "${other[@]}"
+}
+
+is_built() { # build name
+    [[ -f build/logs/$1.built ]]
+}
+
+# For each of the builds that exists, one after the other.
+run_unit_tests() { # realtime or computing, build names...
+    local name
+    for name in "${@:2}"; do
+        ! is_built "$name" || "run_$1_tests" "$name" >>"build/logs/$name.log" 2>&1 </dev/null
+    done
 }
 
 count_unit_tests() { # build name
     local file code
     stage_passed=0 stage_failed=0 stage_skipped=0
+    cat "build/logs/$1.log" >>"$stage_log"
+    if ! is_built "$1"; then
+        fail_stage "building build/$1 failed"
+        return
+    fi
+    for file in "build/$1"/meson-logs/{realtime,unit}.code; do
+        [[ -f $file ]] || { fail_stage "there is no $file: its tests have not ended" && return; }
+    done
     for file in "build/$1"/meson-logs/*.code; do
         code=$(cat "$file")
         [[ -f ${file%.code}.json || $code -ne 0 ]] || continue # none were selected
@@ -184,47 +214,72 @@ finish_tests() {
 # knows it makes less code.
 sanitizer_options=("-Dc_args=-g1 -fno-sanitize-recover=all" -Dc_link_args=-fuse-ld=lld -Doptimization=1
     -Db_lundef=false -Djemalloc=false)
-declare -A sanitizer_jobs # the process group of each, by the name of its build
 
-# Builds with clang and tests, in the background: in the time that cluster tests leave as they wait.
-begin_sanitizer() { # build name, sanitizers, ninja's target
-    trap end_sanitizers EXIT
+build_with_sanitizer() { # build name, sanitizers, ninja's target
+    configure "$1" clang "${sanitizer_options[@]}" "-Db_sanitize=$2" &&
+        nice -n 5 ninja -C "build/$1" -j "$(nproc)" "$3" &&
+        touch "build/logs/$1.built"
+} >>"build/logs/$1.log" 2>&1 </dev/null
+
+# One that fails is counted with its tests. The first builds everything, so that clang's warnings
+# are heard on every file.
+build_with_sanitizers() {
+    build_with_sanitizer asan address,undefined all || true
+    build_with_sanitizer tsan thread meson-test-prereq || true
+}
+
+# ---- in the background ---------------------------------------------------------------------------
+
+# Tests that wait run beside those that compute, so that no processor stands idle.
+unit_tests_side_by_side() {
+    run_unit_tests realtime debug &
+    build_with_sanitizers
+    run_unit_tests realtime asan tsan &
+    run_unit_tests computing asan tsan debug
+    wait
+}
+
+unit_tests_in_turn() {
+    local name
+    build_with_sanitizers
+    for name in debug asan tsan; do
+        run_unit_tests computing "$name"
+        run_unit_tests realtime "$name"
+    done
+}
+
+unit_tests_of_gcc() {
+    run_unit_tests realtime debug &
+    run_unit_tests computing debug
+    wait
+}
+
+begin_in_background() { # function
+    trap end_background EXIT
     set -m # a process group of its own, which can be ended as one
-    (
-        renice -n 5 -p "$BASHPID" &&
-            configure "$1" clang "${sanitizer_options[@]}" "-Db_sanitize=$2" &&
-            ninja -C "build/$1" -j "$(nproc)" "$3" &&
-            run_unit_tests "$1"
-    ) >"build/logs/$1.log" 2>&1 </dev/null &
-    sanitizer_jobs[$1]=$!
+    "$1" &
+    background_job=$!
     set +m
 }
 
-# This one builds everything, so that clang's warnings are heard on every file.
-begin_asan() { begin_sanitizer asan address,undefined all; }
-begin_tsan() { begin_sanitizer tsan thread meson-test-prereq; }
-
 # For a run that is interrupted.
-end_sanitizers() {
+end_background() {
     local pid
     for pid in $(jobs -pr); do
         kill -- "-$pid" 2>/dev/null || true # it has just ended by itself
     done
 }
 
-await_sanitizer() { # build name
-    local code=0 waited_s=0
-    while kill -0 "${sanitizer_jobs[$1]}" 2>/dev/null; do
+await_background() {
+    local waited_s=0 newest
+    while kill -0 "$background_job" 2>/dev/null; do
         sleep 1
-        ((++waited_s % 30 > 0)) || say "    $(tail -n 1 "build/logs/$1.log" | cut -c 1-90)"
+        ((++waited_s % 30 == 0)) || continue
+        # shellcheck disable=SC2012 # the names are ours
+        newest=$(ls -t build/logs/{debug,asan,tsan}.log | head -n 1)
+        say "    $(basename "$newest" .log): $(tail -n 1 "$newest" | cut -c 1-80)"
     done
-    wait "${sanitizer_jobs[$1]}" || code=$?
-    cat "build/logs/$1.log" >>"$stage_log"
-    if [[ $code -eq 0 ]]; then
-        count_unit_tests "$1"
-    else
-        fail_stage "building build/$1 failed"
-    fi
+    wait "$background_job" || true # what it has not recorded is counted as a failure
 }
 
 # ---- clusters of real processes ------------------------------------------------------------------
@@ -285,6 +340,37 @@ report() { # start of all
     [[ $failed -eq 0 && $passed -gt 0 ]]
 }
 
+run_quick_stages() {
+    stage_count=2
+    begin_stage "build with gcc"
+    build_with_gcc || return 0
+    begin_stage "unit tests with gcc"
+    begin_in_background unit_tests_of_gcc
+    await_background
+    count_unit_tests debug
+}
+
+run_all_stages() { # whether nothing runs beside anything else
+    stage_count=5
+    begin_stage "build with gcc"
+    build_with_gcc || return 0
+
+    begin_stage "clusters of real processes"
+    [[ $1 == true ]] || begin_in_background unit_tests_side_by_side
+    run_cluster_tests
+
+    begin_stage "unit tests with gcc"
+    [[ $1 == false ]] || begin_in_background unit_tests_in_turn
+    await_background
+    count_unit_tests debug
+
+    begin_stage "address and undefined-behaviour sanitizers"
+    count_unit_tests asan
+
+    begin_stage "thread sanitizer"
+    count_unit_tests tsan
+}
+
 run_tests() {
     local quick=false serial=false start=$EPOCHREALTIME
     while [[ $# -gt 0 ]]; do
@@ -303,37 +389,14 @@ run_tests() {
         shift
     done
     mkdir -p build/logs
+    rm -f build/logs/*.built build/{debug,asan,tsan}/meson-logs/{realtime,unit,programs}.*
+    truncate --size 0 build/logs/{debug,asan,tsan}.log
     sanitizer_environment
-    stage_count=4
-    [[ $quick == false ]] || stage_count=1
-
-    begin_stage "gcc"
-    local have_debug=true
-    build_with_gcc || have_debug=false
-    if [[ $have_debug == true ]]; then
-        run_unit_tests debug >>"$stage_log" 2>&1 </dev/null
-        count_unit_tests debug
-    fi
     if [[ $quick == true ]]; then
-        report "$start"
-        return
-    fi
-
-    begin_stage "clusters of real processes"
-    [[ $serial == true ]] || { begin_asan && begin_tsan; }
-    if [[ $have_debug == true ]]; then
-        run_cluster_tests
+        run_quick_stages
     else
-        fail_stage "there is nothing to test: the gcc build failed"
+        run_all_stages "$serial"
     fi
-
-    begin_stage "address and undefined-behaviour sanitizers"
-    [[ $serial == false ]] || begin_asan
-    await_sanitizer asan
-
-    begin_stage "thread sanitizer"
-    [[ $serial == false ]] || begin_tsan
-    await_sanitizer tsan
     report "$start"
 }
 
@@ -341,9 +404,10 @@ command_help() {
     cat <<'TEXT'
 ./dev test [--quick] [--serial] [--secure] [--filter TEXT]
 
-Builds with gcc, runs the unit tests, then the tests of real clusters, side by side. Meanwhile clang
-builds twice, and the unit tests run again: all under the address and undefined-behaviour sanitizers,
-and those with threads under the thread sanitizer. Ends with a line of JSON and a line of text.
+Builds with gcc and runs the tests of real clusters, side by side. Meanwhile clang builds twice, and
+the unit tests run three times: as gcc has built them, under the address and undefined-behaviour
+sanitizers, and those with threads under the thread sanitizer. Ends with a line of JSON and a line of
+text.
 
     --quick          the gcc build and its unit tests only
     --serial         one cluster test at a time, and nothing beside it: for a busy machine

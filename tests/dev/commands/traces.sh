@@ -17,7 +17,7 @@ command_run() {
     local code=0 log=build/logs/traces.log
     [[ $# -eq 0 || ($# -eq 1 && $1 == --rewrite) ]] || die "traces: unexpected argument '$1'; see ./dev traces --help"
     need "$packages_build"
-    configure debug gcc -Djemalloc=false >&2 || die "configuring failed; see above"
+    configure_debug >&2 || die "configuring failed; see above"
     ninja -C build/debug tests/raft/test_raft >&2 || die "the build failed; see above"
     mkdir -p build/logs
     [[ $# -eq 0 ]] || export FLOTILLA_REWRITE_TRACES=1
