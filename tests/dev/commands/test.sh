@@ -145,9 +145,12 @@ add_results() { # the record without its suffix, exit code of meson
 
 # Leaves meson's record, and its exit code beside it, for count_unit_tests.
 meson_test() { # build name, name of the record, meson arguments...
-    local name=$1 logbase=$2 code=0
+    local name=$1 logbase=$2 code=0 record
     shift 2
     meson test -C "build/$name" --no-rebuild --print-errorlogs --logbase "$logbase" "$@" || code=$?
+    for record in "build/$name/meson-logs/$logbase"-*; do # meson adds the name of a wrapper
+        [[ ! -f $record ]] || mv "$record" "${record%-*}.${record##*.}"
+    done
     echo "$code" >"build/$name/meson-logs/$logbase.code"
 }
 
@@ -196,7 +199,6 @@ count_unit_tests() { # build name
     done
     for file in "build/$1"/meson-logs/*.code; do
         code=$(cat "$file")
-        [[ -f ${file%.code}.json || $code -ne 0 ]] || continue # none were selected
         add_results "${file%.code}" "$code"
     done
     finish_tests
