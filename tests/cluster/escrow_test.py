@@ -31,19 +31,28 @@ def main():
             balances = [int(row.split()[1]) for row in rows() if "/exposure" in row]
             assert sum(balances) == 0 and max(map(abs, balances)) <= 300, balances
 
+        def bank(name, *options):
+            return c.bench("bank", "--issuers", 4, "--limit", 300, "--duration-s", 600, "--clients", 4,
+                           "--in-flight", 4, *options, name=name)
+
+        def end(load):
+            load.child.send_signal(signal.SIGINT)  # ends the run, settles, verifies
+            assert load.wait(60) == 0, load.tail(40)
+            print(load.tail(6))
+
         assert waits() == []
-        bench = c.bench("bank", "--issuers", 4, "--limit", 300, "--duration-s", 600, "--clients", 4,
-                        "--in-flight", 4, "--rate", 64, "--burst", 16, "--ledger", c.path("ledger"))
+        crowd = bank("crowd")  # without a rate: between two bursts nobody would wait
         wait = wait_until("somebody waits for a lock", waits)[0]
         assert wait["key"].startswith("issuer/") and wait["holder"] != wait["waiter"], wait
+        end(crowd)
+
+        bench = bank("bursts", "--rate", 64, "--burst", 16, "--ledger", c.path("ledger"))
         for process in c.router, c.nodes[c.leader_of("issuer/MUNI-77/")[1]]:
             goes_on()
             process.kill()
             process.start()
         goes_on()
-        bench.child.send_signal(signal.SIGINT)  # ends the run, settles, verifies
-        assert bench.wait(60) == 0, bench.tail(40)
-        print(bench.tail(6))
+        end(bench)
         flotilla("bench", "verify", "--router", c.router_address, "--ledger", c.path("ledger"))
         out = flotilla("write", "--router", c.router_address, "--json",
                        "--add", "a 5 max 9 escrow", "--add", "z 7")
