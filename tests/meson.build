@@ -4,11 +4,13 @@ if criterion_dep.found()
   # Under the name that Criterion asks for, it is loaded in the place of the system's.
   without_libgit2 = shared_library('git2', 'without_libgit2.c', soversion: '1.5',
     override_options: ['b_sanitize=none'])
+  # Each test is a process, and spares relocating megabytes of data.
+  no_pie = get_option('b_sanitize') == 'thread' ? [] : '-no-pie'
   # Criterion's assertions are large macros, and most run once: optimising them takes longer than it
   # saves. What tests spend their time in stands in the libraries below.
   criterion_dep = declare_dependency(dependencies: [criterion_dep, seeds_dep], compile_args: '-O0',
     link_with: without_libgit2,
-    link_args: '-Wl,--push-state,--no-as-needed,@0@,--pop-state'.format(without_libgit2.full_path()),
+    link_args: [no_pie, '-Wl,--push-state,--no-as-needed,@0@,--pop-state'.format(without_libgit2.full_path())],
     sources: files('same_session.c') + (sanitized ? files('sanitizers.c') : []))
 endif
 

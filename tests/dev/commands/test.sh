@@ -163,7 +163,7 @@ run_realtime_tests() { # build name
 # programs, and other programs by their names.
 run_computing_tests() { # build name
     local -x CRITERION_JOBS=1
-    local other options=(--num-processes $(($(nproc) + 1)) --timeout-multiplier 3
+    local other options=(--num-processes "$(nproc)" --timeout-multiplier 3
         --wrapper "'$root/tests/dev/with_low_priority.sh'")
     if [[ -z $filter ]]; then
         meson_test "$1" unit "${options[@]}" --no-suite realtime
@@ -237,7 +237,8 @@ unit_tests_side_by_side() {
     run_unit_tests realtime debug &
     build_with_sanitizers
     run_unit_tests realtime asan tsan &
-    run_unit_tests computing asan tsan debug
+    run_unit_tests computing debug tsan &
+    run_unit_tests computing asan
     wait
 }
 
@@ -353,7 +354,7 @@ run_quick_stages() {
 }
 
 run_all_stages() { # whether nothing runs beside anything else
-    stage_count=5
+    stage_count=6
     begin_stage "build with gcc"
     build_with_gcc || return 0
 
@@ -361,15 +362,18 @@ run_all_stages() { # whether nothing runs beside anything else
     [[ $1 == true ]] || begin_in_background unit_tests_side_by_side
     run_cluster_tests
 
-    begin_stage "unit tests with gcc"
+    begin_stage "unit tests of all three builds"
     [[ $1 == false ]] || begin_in_background unit_tests_in_turn
     await_background
+    end_stage "ended"
+
+    begin_stage "results with gcc"
     count_unit_tests debug
 
-    begin_stage "address and undefined-behaviour sanitizers"
+    begin_stage "results under the address and undefined-behaviour sanitizers"
     count_unit_tests asan
 
-    begin_stage "thread sanitizer"
+    begin_stage "results under the thread sanitizer"
     count_unit_tests tsan
 }
 
