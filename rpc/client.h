@@ -20,7 +20,8 @@ struct rpc_client *rpc_client_new(struct rpc_loop *loop, const char *address);
  * less, and double it when a call that does not wait for a connection says that it was too little.
  */
 struct rpc_client *rpc_client_new_patient(struct rpc_loop *loop, const char *address);
-bool rpc_client_was_too_slow(const struct rpc_client *client); /* its last call has said so */
+/* Its last call has said so, and the next one will have more: never beyond the maximum. */
+bool rpc_client_was_too_slow(const struct rpc_client *client);
 /* Cancels what is under way: every callback has come (CANCELLED) when this returns. */
 void rpc_client_free(struct rpc_client *client);
 const char *rpc_client_address(const struct rpc_client *client);

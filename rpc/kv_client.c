@@ -343,8 +343,8 @@ static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc
         buf_assign(&client->failure, status->text);
         buf_printf(&client->failure, ".");
         fail_unsent(client, ROUTER_DENIED);
-    } else if (rpc_connect_was_too_slow(status->text)) {
-        buf_clear(&client->failure); /* that is no failure before the deadline */
+    } else if (rpc_client_was_too_slow(client->channel)) {
+        buf_clear(&client->failure); /* not yet: the next attempt has more time */
     } else if (!was_open) {
         buf_clear(&client->failure);
         rpc_client_explain(client->channel, status->text, &client->failure);

@@ -10,6 +10,8 @@
  * UNKNOWN if they may have left: settle them by submitting them again with the same request id. The
  * connection comes back by itself; meanwhile requests wait for it, within their deadlines, or, with
  * `fail_fast`, are answered UNAVAILABLE when an attempt to connect fails: a wrong address shows.
+ * One that has only run out of time counts once it has had the longest
+ * (RPC_CONNECT_TIMEOUT_MS_MAX).
  *
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_KV_CLIENT_H

@@ -100,7 +100,8 @@ static void tell_lost(struct watch_client *client, struct slice text) {
         rpc_client_explain(client->channel, text, &why);
     else
         buf_append(&why, text);
-    client->events->lost(client->ctx, slice_from_buf(&why));
+    client->events->lost(client->ctx, slice_from_buf(&why),
+                         rpc_client_was_too_slow(client->channel));
     buf_done(&why);
 }
 

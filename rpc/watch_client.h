@@ -16,7 +16,9 @@ struct watch_client_events {
     /* Nothing more comes. As router_watch_events.over; or the server refused, and why. */
     void (*over)(void *ctx, uint64_t compacted, struct slice why);
     void (*denied)(void *ctx, struct slice why); /* nothing more comes either */
-    void (*lost)(void *ctx, struct slice why);   /* and dials again; may be NULL */
+    /* And dials again; may be NULL. `too_slow`: an attempt to connect has only run out of time, and
+     * the next one has more. */
+    void (*lost)(void *ctx, struct slice why, bool too_slow);
 };
 
 /* `after`: RANGE_WATCH_FROM_NOW, or a version. The address as kv_client_config's. */

@@ -82,8 +82,10 @@ struct flotilla_config {
     /* Of placement's members. The connection has a router of its own then, and talks to the nodes.
      * With TLS that needs the permission monitor to read, and admin to write, lock or watch. */
     const char *placement;
-    bool insecure;  /* permits plaintext to other addresses than loopback */
-    bool fail_fast; /* while nobody takes the connection, calls fail instead of waiting for it */
+    bool insecure; /* permits plaintext to other addresses than loopback */
+    /* While nobody takes the connection, calls fail instead of waiting for it. A server that is
+     * silent is still waited for, 15 s at most: it may be slow. */
+    bool fail_fast;
     /* TLS, with ca.crt, tls.crt and tls.key of this directory, which are reloaded when they change
      * (docs/security.md). NULL or "": plaintext. */
     const char *certs_dir;

@@ -71,10 +71,11 @@ static void await_end(struct watch *watch) {
 
 /* ---- at a router ---- */
 
-static void on_lost(void *ctx, struct slice why) {
+static void on_lost(void *ctx, struct slice why, bool too_slow) {
     struct watch *watch = ctx;
     buf_assign(&watch->lost, why);
-    if (watch->db->route.fail_fast && !watch->begun) end(watch, FLOTILLA_UNAVAILABLE, why);
+    if (watch->db->route.fail_fast && !watch->begun && !too_slow)
+        end(watch, FLOTILLA_UNAVAILABLE, why);
 }
 
 static void watch_at_router(struct watch *watch) {

@@ -24,7 +24,8 @@ struct rpc_login {
     struct rpc_client *client; /* of the last attempt */
     size_t next_address;       /* offset in `addresses` */
     bool decided;              /* a server has checked the password */
-    bool patient;              /* since the last decision, a connection has taken too long */
+    bool too_slow;             /* since the last decision, a connection has taken too long */
+    bool patient;              /* and every address has had its short attempt */
     struct buf failure;        /* of the last attempt */
 
     pthread_mutex_t mutex; /* of the token */
@@ -69,7 +70,9 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
     uint64_t pause_us = wrong ? RETRY_WRONG_US : RETRY_US;
     if (response) pause_us = take_token(login, response);
     login->decided = response || wrong;
-    login->patient = !login->decided && (login->patient || rpc_client_was_too_slow(login->client));
+    login->too_slow =
+        !login->decided && (login->too_slow || rpc_client_was_too_slow(login->client));
+    login->patient = login->too_slow && (login->patient || login->next_address == 0);
     rpc_timer_start(login->loop, &login->timer, rpc_loop_now_us(login->loop) + pause_us);
     arena_done(&arena);
 }
