@@ -105,7 +105,7 @@ def keys_in(heat_map):
 
 def slow_down_writes():
     c.placement.pause()  # they wait for their timestamps
-    time.sleep(0.05)
+    time.sleep(1.5 / cluster.BURSTS_PER_S)  # so that a burst comes meanwhile
     c.placement.resume()
 
 

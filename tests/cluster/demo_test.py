@@ -58,7 +58,7 @@ class Demo(unittest.TestCase):
         self.fail("no row of the table came")
 
     def test_kill_leader(self):
-        demo = self.launch("--seconds", "8", "--kill-leader", rate=200)
+        demo = self.launch("--seconds", "8", "--kill-leader", "--rate", "200", rate=None)  # no bursts: no gaps
         out, err = demo.communicate(timeout=90)
         self.assertEqual(demo.returncode, 0, out + err)
         figures = json.loads(out.splitlines()[-1])

@@ -292,7 +292,7 @@ class Users(unittest.TestCase):
             counts = dict(re.findall(r"^(\w+) (\d+)$", metrics(c.router, [])[1], re.M))
             return int(counts["rpc_server_streams_total"]) - int(counts["rpc_access_denied_total"])
         wait_monitors(add_user("pia", "read,write,monitor"))
-        load = c.steady_load(50, *by_password("pia"))
+        load = c.steady_load(200, "--burst", 1, *by_password("pia"))  # between bursts it would be idle
         before = pipes_never_cut()
         wait_until("a pipe is replaced", lambda: pipes_never_cut() > before, poll_s=0.5)
         c.end_load(load)

@@ -14,7 +14,7 @@ sanitizer_environment() {
     export UBSAN_OPTIONS="halt_on_error=1:print_stacktrace=1:exitcode=99"
     # Some tests fork although the engine has threads; the children only open it again.
     export TSAN_OPTIONS="halt_on_error=1:second_deadlock_stack=1:die_after_fork=0:exitcode=99"
-    TSAN_OPTIONS+=":suppressions=$PWD/tests/tsan.supp"
+    TSAN_OPTIONS+=":suppressions='$PWD/tests/tsan.supp'"
     # What an uninstrumented library copies or allocates is no evidence: gRPC hands memory over
     # with atomics that the sanitizer does not see.
     TSAN_OPTIONS+=":ignore_noninstrumented_modules=1"
