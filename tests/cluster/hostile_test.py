@@ -238,6 +238,9 @@ class Hostile(Connecting):
     def test_a_stranger_begins_few_calls(self):
         self.assertTrue(survives(self.connect(self.c.router), calls("/none", ANONYMOUS_CALLS)))
         self.assertFalse(survives(self.connect(self.c.router), calls("/none", ANONYMOUS_CALLS + 1)))
+        stranger = self.connect(self.c.router)  # nor in two portions
+        self.assertTrue(survives(stranger, calls("/none", 1)))
+        self.assertFalse(survives(stranger, cancelled_calls(ANONYMOUS_CALLS)))
 
     def test_a_user_cannot_ignore_the_bound_on_calls(self):
         for count, allowed in ((4096, True), (4097, False)):

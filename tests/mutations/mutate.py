@@ -220,7 +220,8 @@ def command_of(check, copy, first, count):
 
 
 def limit_child():
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    hard = resource.getrlimit(resource.RLIMIT_CORE)[1]  # a test of core files raises its own
+    resource.setrlimit(resource.RLIMIT_CORE, (0, hard))
     if os.nice(0) == 0:  # who started this at a priority of her own has chosen it
         os.nice(10)
 
@@ -309,7 +310,7 @@ def run_checks(patch, checks, copy, judge, seeds):
         if check.startswith(("test_", "cluster:")):
             good, output = passes(check, copy, 1, 1)
             seed, ran, reason = (0, 1, "" if good else reason_in(output))
-            to_confirm = failed_test(check, output)
+            to_confirm = failed_test(check, output) if check.startswith("test_") else check
         else:
             budget = seeds * RAFT_PER_SIM_SEED if check == "raft" else seeds
             seed, ran, reason = first_failure(check, copy, budget)
