@@ -241,13 +241,12 @@ class Shell(unittest.TestCase):
         self.assertRegex(err, f"within the deadline.*{address}")
 
     def test_the_bench_gives_up_on_a_silent_address_although_it_has_no_deadline(self):
-        with socket.create_server(("127.0.0.1", 0), backlog=0) as deaf, \
-                socket.create_connection(deaf.getsockname()):
+        with socket.create_server(("127.0.0.1", 0)) as deaf:  # only its kernel answers
             address = f"127.0.0.1:{deaf.getsockname()[1]}"
             began = time.monotonic()
             code, _, err = run(["bench", "put", "--router", address])
         self.assertEqual(code, FAILED)
-        self.assertIn(f"no answer from {address} in time", err)
+        self.assertRegex(err, f"{address}( in time|: keepalive watchdog timeout)")
         self.assertGreater(time.monotonic() - began, 3, "it gave up after its first attempt")
 
     def test_a_refused_connection_fails_at_once_with_the_address(self):

@@ -2,6 +2,7 @@
 """The story of the README plays to its end, and its last line has the three zeros."""
 
 # Takes about 125 s.
+# Loads the machine: eleven servers, which lose their leaders if they wait for a processor.
 
 import contextlib
 import io
