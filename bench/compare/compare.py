@@ -43,7 +43,7 @@ def parse_arguments():
                         "exit code 1 when a row falls below half of its quiet ratio")
     parser.add_argument("--tls", action="store_true",
                         help="measure both systems with mutual TLS too; exit code 1 when a row falls below "
-                        f"{report.TLS_SHARE_MIN} of its plaintext ratio")
+                        f"{report.TLS_SHARE_MIN} of its plaintext ratio, alone or with --neighbours")
     parser.add_argument("--with", dest="others", choices=["postgresql"], action="append", default=[],
                         help="a third system, for the loads that it has")
     parser.add_argument("--ranges", type=int, help="that Flotilla begins with; default 1, its own")
@@ -151,7 +151,7 @@ def plan(groups, settings, chosen_systems, neighbours):
         for group in groups:
             for beside in (False, True) if neighbours else (False,):
                 for system_class in chosen_systems:
-                    if system_class.name in group.systems and not (beside and system_class.tls):
+                    if system_class.name in group.systems:
                         yield number, group, system_class, beside
 
 
@@ -159,7 +159,8 @@ def run_all(steps, settings, pieces, data, keep_going):
     failures = 0
     began = time.monotonic()
     for number, group, system_class, beside in steps:
-        name = system_class.name + (systems.TLS_SUFFIX if system_class.tls else background.SUFFIX if beside else "")
+        name = system_class.name + (systems.TLS_SUFFIX if system_class.tls else "")
+        name += background.SUFFIX if beside else ""
         if pieces.has(group.name, number, name):
             continue
         passed_s = time.monotonic() - began

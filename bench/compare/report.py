@@ -227,22 +227,33 @@ def tls_pairs(rounds, settings):
 
 
 def fallen_with_tls(rounds, settings):
-    return [pair.workload for pair in tls_pairs(rounds, settings) if not pair.kept]
+    """Like is compared with like: TLS beside the load with plaintext beside the load."""
+    return [pair.workload + where
+            for where, chosen in (("", rounds), (" (beside the load)", variant(rounds, background.SUFFIX)))
+            for pair in tls_pairs(chosen, settings) if not pair.kept]
 
 
-def tls_parts(rounds, settings):
-    """Nothing unless it was measured."""
+def tls_tables(rounds, settings):
+    """None unless it was measured."""
     def cpu_us(system):
         return with_range(spread([figure(r, system, ["put-256"], "server_cpu_us") for r in rounds]))
 
     found = tls_pairs(rounds, settings)
     return found and [
+        pair_table(found, "ratio in plaintext", "ratio with TLS"),
+        table(["server CPU µs per put, 256 clients", "plaintext", "TLS"],
+              [[system, cpu_us(system), cpu_us(system + TLS_SUFFIX)] for system in ("etcd", "flotilla")])]
+
+
+def tls_parts(rounds, settings):
+    """Nothing unless it was measured."""
+    quiet, beside = tls_tables(rounds, settings), tls_tables(variant(rounds, background.SUFFIX), settings)
+    return quiet and [
         "## With TLS",
         "Mutual TLS on every connection of both systems, in turns with the plaintext runs. A row must keep "
         f"{TLS_SHARE_MIN:g} of its plaintext ratio.",
-        pair_table(found, "ratio in plaintext", "ratio with TLS"),
-        table(["server CPU µs per put, 256 clients", "plaintext", "TLS"],
-              [[system, cpu_us(system), cpu_us(system + TLS_SUFFIX)] for system in ("etcd", "flotilla")]),
+        *quiet,
+        *(beside and ["### Both beside other load", *beside]),
         "### Every load, with TLS", detail_table(variant(rounds, TLS_SUFFIX))]
 
 

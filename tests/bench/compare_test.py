@@ -215,6 +215,18 @@ class WithTls(unittest.TestCase):
         self.assertEqual(len(report.fallen_with_tls(rounds(19.9), SETTINGS)), 1)
         self.assertIn("**fallen**", report.text(rounds(19.9), {}, SETTINGS))
 
+    def test_beside_the_load_it_is_held_against_plaintext_beside_the_load(self):
+        def rounds(per_s):
+            rates = {"etcd": 10, "flotilla": 50, "etcd+tls": 5, "flotilla+tls": 25,
+                     "etcd+neighbours": 10, "flotilla+neighbours": 30,
+                     "etcd+tls+neighbours": 5, "flotilla+tls+neighbours": per_s}
+            return [{name: {"put-256": load_figures(rate)} for name, rate in rates.items()}]
+        self.assertEqual(report.fallen_with_tls(rounds(12.1), SETTINGS), [])
+        self.assertNotIn("**fallen**", report.text(rounds(12.1), {}, SETTINGS))
+        [fallen] = report.fallen_with_tls(rounds(11.9), SETTINGS)
+        self.assertIn("beside the load", fallen)
+        self.assertIn("**fallen**", report.text(rounds(11.9), {}, SETTINGS))
+
 
 class Postgresql(unittest.TestCase):
     def load(self, name):

@@ -31,6 +31,7 @@ docs/benchmarks/. Ends with one line of JSON. --quick is one short round, under 
 over an hour and can be interrupted and continued with --resume. --neighbours measures everything a second time
 beside one nice-15 compute loop per processor; exit code 1 when a row falls below half of its quiet ratio.
 --tls measures both systems with mutual TLS too; exit code 1 when a row falls below 0.8 of its plaintext ratio.
+With --neighbours that must hold beside the loops too.
 --with postgresql puts a primary with two standbys beside them (pgbench). Every option:
 
     ./dev bench compare --options
