@@ -179,14 +179,21 @@ static bool is_root(struct slice user) {
     return slice_equal(user, SLICE_LITERAL(ACCESS_ROOT));
 }
 
+bool access_has_user(const struct access_policy *policy, struct slice user) {
+    return is_root(user) || access_rows_of(policy, ACCESS_ROW_USER, user).count > 0;
+}
+
+/* `key` NULL: on whatever prefix. */
 static const struct access_row *find_grant(const struct access_policy *policy, struct slice user,
-                                           enum access_permission permission, struct slice key) {
+                                           enum access_permission permission,
+                                           const struct slice *key) {
     struct access_rows roles = access_rows_of(policy, ACCESS_ROW_MEMBER, user);
     for (size_t i = 0; i < roles.count; i++) {
         struct access_rows grants = access_rows_of(policy, ACCESS_ROW_GRANT, roles.items[i].item);
         for (size_t j = 0; j < grants.count; j++) {
             const struct access_row *grant = &grants.items[j];
-            if ((grant->value.data[0] & permission) && slice_has_prefix(key, grant->item))
+            if ((grant->value.data[0] & permission) &&
+                (!key || slice_has_prefix(*key, grant->item)))
                 /* cppcheck-suppress returnDanglingLifetime ; the rows are the policy's */
                 return grant;
         }
@@ -196,7 +203,12 @@ static const struct access_row *find_grant(const struct access_policy *policy, s
 
 bool access_allows_key(const struct access_policy *policy, struct slice user,
                        enum access_permission permission, struct slice key) {
-    return is_root(user) || find_grant(policy, user, permission, key);
+    return is_root(user) || find_grant(policy, user, permission, &key);
+}
+
+bool access_allows_some_key(const struct access_policy *policy, struct slice user,
+                            enum access_permission permission) {
+    return is_root(user) || find_grant(policy, user, permission, NULL);
 }
 
 /* Grants that adjoin cover a span together. */
@@ -205,7 +217,7 @@ bool access_allows_span(const struct access_policy *policy, struct slice user,
     struct buf next = {0};
     const struct access_row *grant;
     bool covered = is_root(user);
-    while (!covered && (grant = find_grant(policy, user, permission, start))) {
+    while (!covered && (grant = find_grant(policy, user, permission, &start))) {
         bool endless = !buf_assign_prefix_end(&next, grant->item);
         start = slice_from_buf(&next);
         covered = endless || (end.len && slice_compare(start, end) >= 0);

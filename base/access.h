@@ -38,6 +38,9 @@ bool access_allows_key(const struct access_policy *policy, struct slice user,
 /* On every key of [start, end); an empty `end`: no end. Both empty: on the whole cluster. */
 bool access_allows_span(const struct access_policy *policy, struct slice user,
                         enum access_permission permission, struct slice start, struct slice end);
+bool access_allows_some_key(const struct access_policy *policy, struct slice user,
+                            enum access_permission permission);
+bool access_has_user(const struct access_policy *policy, struct slice user);
 
 const char *access_permission_name(enum access_permission permission); /* "read" */
 void access_permissions_print(struct buf *out, uint32_t permissions);  /* "read,write" */

@@ -18,7 +18,7 @@
 
 METRICS_DEFINE(audit, AUDIT_METRICS)
 
-enum record_class { CLASS_OTHER, CLASS_ADMIN, CLASS_LOGIN, CLASS_COUNT };
+enum record_class { CLASS_OTHER, CLASS_ADMIN, CLASS_DELEGATED, CLASS_LOGIN, CLASS_COUNT };
 
 /* The file of CLASS_OTHER is the main one: it also gets the records of the other classes. */
 static const struct {
@@ -27,6 +27,7 @@ static const struct {
 } classes[CLASS_COUNT] = {
     [CLASS_OTHER] = {"", 128u << 10},
     [CLASS_ADMIN] = {".admin", 8u << 20},
+    [CLASS_DELEGATED] = {".delegated", 128u << 10},
     [CLASS_LOGIN] = {".logins", 1u << 20},
 };
 
@@ -95,7 +96,7 @@ static void batch_add_take(struct batch *batch, enum record_class of, cJSON *rec
 }
 
 static enum record_class class_of(const struct audit_event *event) {
-    if (event->kind == AUDIT_ADMIN) return CLASS_ADMIN;
+    if (event->kind == AUDIT_ADMIN) return event->delegated ? CLASS_DELEGATED : CLASS_ADMIN;
     return event->kind == AUDIT_LOGIN && event->succeeded ? CLASS_LOGIN : CLASS_OTHER;
 }
 

@@ -21,14 +21,15 @@ struct audit_event {
     struct slice detail;   /* the command's arguments, or what was missing; holds no user's key */
     struct slice key;      /* redacted, unless the log was opened with `keys` */
     bool succeeded;
+    bool delegated; /* ADMIN: by a user without the permission admin on the whole cluster */
 };
 
 struct audit_config {
-    /* Of the file with all records. PATH.admin has the admin commands again, and PATH.logins the
-     * successful logins: refusals cannot rotate these away. */
+    /* Of the file with all records. Admin commands are again in PATH.admin or PATH.delegated, and
+     * successful logins in PATH.logins: nobody can rotate away the records of those above it. */
     const char *path;
     bool keys;               /* users' keys are shown */
-    uint64_t file_bytes_max; /* each of the three is rotated at this size */
+    uint64_t file_bytes_max; /* each of the four is rotated at this size */
     uint32_t files_kept;     /* rotated ones, of each; at least 1 */
 };
 

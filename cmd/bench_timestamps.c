@@ -13,11 +13,14 @@ struct timestamps_options {
 
 #define FIELD(name) offsetof(struct timestamps_options, name)
 
+/* A millisecond has 2^18 timestamps. Who takes more moves the cluster's time forward for good, and
+ * request records expire early. With this batch a round trip would have to be below 4 µs. */
+#define BATCH_MAX 1024u
+
 static const struct config_option option_list[] = {
     {"placement", CONFIG_ADDRESSES, FIELD(placement), "127.0.0.1:7001", "", 0, 0,
      "addresses of the placement driver's members, comma-separated"},
-    {"batch", CONFIG_U64, FIELD(batch), "128", "", 1, PLACEMENT_TIMESTAMPS_MAX,
-     "timestamps of each ask"},
+    {"batch", CONFIG_U64, FIELD(batch), "128", "", 1, BATCH_MAX, "timestamps of each ask"},
     {"duration-s", CONFIG_U64, FIELD(duration_s), "3", "s", 1, 60, "how long to ask"},
     COMMON_OPTIONS(struct timestamps_options),
 };

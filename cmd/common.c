@@ -218,10 +218,14 @@ static enum status check_above(const char *path, struct buf *error) {
     return status;
 }
 
-/* Whoever may write to the directory can replace the engine in it. */
+/* Whoever may write to the directory can replace the engine in it. Volumes of containers often
+ * belong to a group, so that is only warned of. */
 static enum status check_mode(const char *path, struct buf *error) {
     struct stat found;
     if (stat(path, &found) != 0) return describe_errno(error, "examine", path);
+    if ((found.st_mode & (S_IWGRP | S_IWOTH)) == S_IWGRP)
+        log_warn("directory_open_to_group", "path=%s mode=%04o way_out=\"chmod 700 it\"", path,
+                 found.st_mode & ALLPERMS);
     if (!(found.st_mode & S_IWOTH)) return STATUS_OK;
     buf_printf(error, "--data-dir %s: every user may write to it; choose a directory of mode 0700",
                path);

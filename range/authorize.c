@@ -1,7 +1,8 @@
 /* A request is a user's in one of two ways.
  *
  * Forwarded: a router names the user in the request. It has made the request id the user's own,
- * and it keeps descriptors and locks, which refusals show, to itself.
+ * and it keeps descriptors and locks, which refusals show, to itself. It forwards reads and
+ * writes, never a command on a range.
  *
  * Direct: the session is the user's, and what its requests name is ignored. Nobody stands in
  * between, so it needs more. */
@@ -121,14 +122,15 @@ static void audit(struct slice user, const struct range_request *request,
 }
 
 /* The record says that the command was permitted, not what became of it. */
-static void audit_admin(struct slice user, const struct range_request *request) {
+static void audit_admin(struct range_permission_check *check, const struct range_request *request) {
     struct buf detail = {0};
     buf_printf(&detail, "permitted: range=%lu", request->range_id);
     if (request->kind == RANGE_TRANSFER) buf_printf(&detail, " to_node=%lu", request->to_node);
     for (uint32_t i = 0; i < request->change_count; i++)
         buf_printf(&detail, " node=%lu", request->changes[i].node_id);
-    audit(user, request,
+    audit(check->user, request,
           (struct audit_event){.kind = AUDIT_ADMIN,
+                               .delegated = !permits_everywhere(check, ACCESS_ADMIN),
                                .detail = slice_from_buf(&detail),
                                .key = request->split_key,
                                .succeeded = true});
@@ -145,8 +147,33 @@ static void deny(struct range_worker *worker, struct range_client *client,
     buf_done(&text);
 }
 
+static void deny_server(struct range_worker *worker, struct range_client *client,
+                        const struct range_request *request) {
+    const struct slice text =
+        SLICE_LITERAL("a server's certificate does not administer ranges; use an administrator's");
+    metric_add(&metric_range_refused_denied_total, 1);
+    audit_record(&(struct audit_event){.kind = AUDIT_REFUSAL,
+                                       .principal = "server",
+                                       .action = kinds[request->kind].action,
+                                       .detail = text});
+    range_refuse_text(worker, client, request->call_id, RANGE_REPLY_DENIED, text);
+}
+
+bool range_may_see_locks(struct range_worker *worker, const struct range_client *client) {
+    if (client->session->user.len == 0) return true;
+    struct access_policy *policy = ref_policy(&worker->store->authorizer);
+    struct range_permission_check check = {.policy = policy, .user = client->session->user};
+    bool may = permits_everywhere(&check, ACCESS_ADMIN);
+    access_policy_unref(policy);
+    return may;
+}
+
 bool range_authorize(struct range_worker *worker, struct range_client *client,
                      const struct range_request *request) {
+    if (client->session->of_server && kinds[request->kind].is_admin) {
+        deny_server(worker, client, request);
+        return false;
+    }
     bool direct = client->session->user.len > 0;
     if (!direct && request->user.len == 0) return true; /* a server's own */
     struct access_policy *policy = ref_policy(&worker->store->authorizer);
@@ -159,7 +186,7 @@ bool range_authorize(struct range_worker *worker, struct range_client *client,
     else if (!permitted)
         deny(worker, client, request, &check);
     else if (kinds[request->kind].is_admin && range_worker_find(worker, request->range_id))
-        audit_admin(check.user, request);
+        audit_admin(&check, request);
     access_policy_unref(policy);
     return permitted;
 }

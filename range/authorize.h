@@ -16,9 +16,11 @@ struct range_authorizer {
 void range_authorizer_init(struct range_authorizer *authorizer);
 void range_authorizer_done(struct range_authorizer *authorizer);
 
-/* By the newest policy. A request passes if neither it nor its session names a user. False: it is
- * answered. */
+/* By the newest policy. A read or write passes if neither it nor its session names a user. False:
+ * it is answered. */
 bool range_authorize(struct range_worker *worker, struct range_client *client,
                      const struct range_request *request);
+/* A lock names keys of its whole transaction. So only those see it who may recover transactions. */
+bool range_may_see_locks(struct range_worker *worker, const struct range_client *client);
 
 #endif

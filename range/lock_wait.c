@@ -6,6 +6,7 @@
 #include "range/lock_wait.h"
 
 #include "base/assert.h"
+#include "range/authorize.h"
 #include "range/contention.h"
 #include "range/metrics.h"
 #include "range/orphans.h"
@@ -49,6 +50,7 @@ void range_lock_refuse(struct range_pending *pending, struct slice detail) {
     uint64_t old_ts = orphans_ts(worker);
     struct txn_lock met;
     struct buf text = {0};
+    if (!range_may_see_locks(worker, pending->client)) detail = SLICE_EMPTY;
     buf_append(&text, detail);
     if (worker->now_us >= replica->lock_waits.orphans_due_us &&
         txn_lock_decode(detail, &met) == STATUS_OK && met.ts <= old_ts) {

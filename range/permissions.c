@@ -1,6 +1,5 @@
 #include "range/permissions.h"
 
-#include "base/access_rows.h"
 #include "base/log.h"
 #include "txn/status_probe.h"
 
@@ -37,17 +36,10 @@ bool range_permits_get(struct range_permission_check *check, const struct slice 
     return true;
 }
 
-/* What needs no permission still leaves a request record, so the user must exist. */
-static bool user_exists(const struct range_permission_check *check) {
-    return access_rows_of(check->policy, ACCESS_ROW_USER, check->user).count > 0;
-}
-
 static bool permits_guard(struct range_permission_check *check, const struct txn_guard *guard,
                           struct slice request_id) {
     if (guard->end.len > 0) return range_permits_span(check, ACCESS_READ, guard->key, guard->end);
-    if (guard->kind == TXN_GUARD_ANCHOR && slice_equal(guard->key, request_id) &&
-        user_exists(check))
-        return true;
+    if (guard->kind == TXN_GUARD_ANCHOR && slice_equal(guard->key, request_id)) return true;
     return range_permits_key(check, ACCESS_READ, guard->key);
 }
 
@@ -60,9 +52,11 @@ static bool permits_op(struct range_permission_check *check, const struct txn_op
 
 bool range_permits_command(struct range_permission_check *check,
                            const struct txn_command *command) {
+    /* Even a command that changes no key fills the log, may lock, and leaves a request record. */
+    if (!access_allows_some_key(check->policy, check->user, ACCESS_WRITE))
+        return range_permits_key(check, ACCESS_WRITE, txn_command_anchor(command));
     /* A user who has lost a permission can still learn what became of an earlier write. */
-    if (command->request_id.len > 0 && txn_is_status_probe(command) && user_exists(check))
-        return true;
+    if (command->request_id.len > 0 && txn_is_status_probe(command)) return true;
     for (uint32_t i = 0; i < command->op_count; i++)
         if (!permits_op(check, &command->ops[i])) return false;
     for (uint32_t i = 0; i < command->guard_count; i++)

@@ -118,7 +118,8 @@ enum range_reply_code {
     RANGE_REPLY_UNAVAILABLE =
         8, /* shutting down, no timestamp to be had: text; nothing was proposed */
     /* A transaction has locked a key for long: text is txn_lock_encode of its lock. Nothing was
-     * done for the request. A lock for update has no timestamp. */
+     * done for the request. A lock for update has no timestamp. The text is empty for a session
+     * that may not see locks. */
     RANGE_REPLY_LOCKED = 9,
     RANGE_REPLY_DENIED = 10, /* text says which permission the user lacks; nothing was proposed */
 };

@@ -46,6 +46,7 @@ struct range_session {
     void (*release)(struct range_session *session); /* last one frees */
     /* Who has opened it; constant. Empty: a router, which is believed when it names a user. */
     struct slice user;
+    bool of_server; /* its certificate is a router's or a node's: it may not administer ranges */
 };
 
 /* Messages to other nodes. Losing a frame is allowed, reordering too; blocking is not. Called on

@@ -114,6 +114,8 @@ void rpc_node_open_requests(void *ctx, struct rpc_stream *stream) {
         .send = session_send, .retain = session_retain, .release = session_release};
     const struct principal *principal = rpc_stream_principal(stream); /* lives as the stream does */
     if (principal->kind == PRINCIPAL_USER) session->base.user = slice_from_text(principal->name);
+    session->base.of_server =
+        principal->kind == PRINCIPAL_ROUTER || principal->kind == PRINCIPAL_NODE;
     atomic_init(&session->refs, 1);
     session->node = node;
     session->stream = rpc_stream_ref(stream);

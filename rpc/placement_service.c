@@ -518,7 +518,8 @@ static const struct rpc_method methods[] = {
     {RPC_METHOD(PLACEMENT_METHOD("Status"), RPC_ROLE_MONITOR), .unary = serve_status},
     {RPC_METHOD(PLACEMENT_METHOD("Admin"), RPC_ROLE_USER), .unary = serve_admin,
      .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
-    {RPC_METHOD(PLACEMENT_METHOD("Timestamps"), RPC_ROLE_OBSERVER), .open = open_timestamps,
+    /* Who takes timestamps faster than the clock makes them moves the cluster's time forward. */
+    {RPC_METHOD(PLACEMENT_METHOD("Timestamps"), RPC_ROLE_NODE_OR_ADMIN), .open = open_timestamps,
      .handshake = true,
      .stream = {.merge = true, .hold_back = true, .queue_bytes_max = 1024 * 1024}},
 };

@@ -102,6 +102,7 @@ void admin_guard_finish(const struct rpc_call *call, struct admin_record *record
     buf_printf(&record->detail, "outcome=%s", status_name(outcome));
     rpc_call_audit(call, &(struct audit_event){.kind = AUDIT_ADMIN,
                                                .action = record->action,
+                                               .delegated = record->delegated,
                                                .detail = slice_from_buf(&record->detail),
                                                .key = slice_from_buf(&record->key),
                                                .succeeded = outcome == STATUS_OK});
@@ -136,11 +137,13 @@ bool admin_guard_admit(const struct access_policy *policy, struct rpc_call *call
     const struct principal *caller = rpc_call_principal(call);
     struct admin_command command = command_of(request);
     bool looks = command.needs == ACCESS_MONITOR;
-    if (!has(policy, caller, command.needs) && !(looks && has(policy, caller, ACCESS_ADMIN))) {
+    bool is_admin = has(policy, caller, ACCESS_ADMIN);
+    if (!has(policy, caller, command.needs) && !(looks && is_admin)) {
         refuse(call, command);
         return false;
     }
-    *ret_record = (struct admin_record){.action = looks ? NULL : command.name};
+    *ret_record =
+        (struct admin_record){.action = looks ? NULL : command.name, .delegated = !is_admin};
     if (!looks) describe(request, ret_record);
     return true;
 }

@@ -34,6 +34,7 @@ static const struct rule {
     [RPC_ROLE_REQUESTER] = {ROUTERS | NODES | USERS, 0, "a router's or a user's certificate"},
     [RPC_ROLE_CLUSTER] = {SERVERS, 0, "a server's certificate"},
     [RPC_ROLE_ROUTER] = {ROUTERS | NODES, 0, "a router's certificate"},
+    [RPC_ROLE_NODE_OR_ADMIN] = {NODES, ACCESS_ADMIN, "the permission admin on the whole cluster"},
     [RPC_ROLE_NODE] = {NODES, 0, "a node's certificate"},
     [RPC_ROLE_PLACEMENT] = {MEMBERS, 0, "placement's certificate"},
 };
@@ -67,6 +68,11 @@ static bool token_has_ended(const struct rpc_token_verifier *tokens,
     return now_s > token->not_after_s || !tokens->holds || !tokens->holds(tokens->ctx, token);
 }
 
+static bool is_unknown_user(const struct access_policy *policy, const struct principal *principal) {
+    return policy && principal->kind == PRINCIPAL_USER &&
+           !access_has_user(policy, slice_from_text(principal->name));
+}
+
 static bool allows(const struct rule *rule, const struct access_policy *policy,
                    const struct principal *principal) {
     if (rule->kinds & (1u << principal->kind)) return true;
@@ -93,6 +99,13 @@ enum rpc_code rpc_authorize(const struct rpc_authorizer *authorizer,
     }
     if (token_has_ended(&authorizer->tokens, &credentials->token)) {
         buf_printf(error, "the token is valid no longer; log in again");
+        return RPC_UNAUTHENTICATED;
+    }
+    if (role != RPC_ROLE_ANYONE && is_unknown_user(authorizer->policy, principal)) {
+        buf_printf(error,
+                   "the certificate is of %s, who is no user of this cluster; an administrator can "
+                   "change that with `flotilla admin user add`",
+                   principal->name);
         return RPC_UNAUTHENTICATED;
     }
     if (allows(&rules[role], authorizer->policy, principal)) return RPC_OK;

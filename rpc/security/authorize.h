@@ -22,8 +22,9 @@ struct rpc_authorizer *rpc_server_authorizer(struct rpc_server *server);
 enum rpc_code rpc_verify_token(const struct rpc_authorizer *authorizer, struct slice header,
                                struct buf *error, struct rpc_token_claims *ret_claims) MUST_CHECK;
 
-/* UNAUTHENTICATED: credentials are missing, or valid no longer. PERMISSION_DENIED: they are valid,
- * but not enough. UNAVAILABLE: no policy is known yet. Each with a text. */
+/* UNAUTHENTICATED: credentials are missing, valid no longer, or of a user who does not exist.
+ * PERMISSION_DENIED: they are valid, but not enough. UNAVAILABLE: no policy is known yet. Each with
+ * a text. */
 enum rpc_code rpc_authorize(const struct rpc_authorizer *authorizer,
                             const struct rpc_credentials *credentials, enum rpc_role role,
                             struct buf *error) MUST_CHECK;

@@ -13,6 +13,7 @@ enum rpc_role {
     RPC_ROLE_REQUESTER,     /* routers, nodes, users; the handler checks the permissions */
     RPC_ROLE_CLUSTER,       /* routers, nodes, members of placement */
     RPC_ROLE_ROUTER,        /* routers, and nodes: each has a router inside */
+    RPC_ROLE_NODE_OR_ADMIN, /* nodes, and the users of RPC_ROLE_ADMIN */
     RPC_ROLE_NODE,
     RPC_ROLE_PLACEMENT,
     RPC_ROLE_END,

@@ -106,6 +106,21 @@ Test(audit, refusals_rotate_away_neither_commands_nor_logins) {
     cr_expect_eq(lines_with("log.logins", "Login"), 1);
 }
 
+Test(audit, delegates_do_not_rotate_away_what_administrators_did) {
+    for (int round = 0; round < 5; round++) {
+        open_log(false, 1000);
+        if (round == 0) record(AUDIT_ADMIN, "user add");
+        for (int i = 0; i < 10; i++)
+            audit_record(&(struct audit_event){.kind = AUDIT_ADMIN,
+                                               .delegated = true,
+                                               .principal = "user:ops",
+                                               .action = "range split"});
+        audit_close();
+    }
+    cr_expect_eq(lines_with("log.admin", "user add"), 1);
+    cr_expect_gt(lines_with("log.delegated.1", "range split"), 0);
+}
+
 Test(audit, a_failed_write_is_counted) {
     log_set_level(LOG_NONE);
     open_log(false, 1000);

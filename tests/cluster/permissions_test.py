@@ -19,6 +19,7 @@ from proxy import Proxy
 
 c = kv = services = example = root = ada = bob = None
 DENIED = 7  # gRPC's PERMISSION_DENIED
+UNAUTHENTICATED = 16
 EXIT_DENIED = 5
 
 
@@ -74,9 +75,9 @@ def shell(user, *arguments, text=""):
     return done.returncode, done.stderr
 
 
-def wait_audited(server, **fields):
+def wait_audited(server, file="", **fields):
     def find():
-        lines = pathlib.Path(c.path(server + ".audit")).read_text().split("\n")[:-1]
+        lines = pathlib.Path(c.path(server + ".audit" + file)).read_text().split("\n")[:-1]
         return next((r for r in map(json.loads, lines) if fields.items() <= r.items()), None)
     return wait_until(f"{server} has audited {fields}", find, timeout_s=10)
 
@@ -166,6 +167,24 @@ class Keys(unittest.TestCase):
         self.assertEqual(get(root, b"e/2"), b"")
         self.assertEqual(status(eve, b"before", b"y/1"), "COMMITTED")
 
+    def test_a_removed_user_keeps_no_stream_and_gets_none(self):
+        gone = add_user("gone", "g/")
+        steps = queue.SimpleQueue()
+        self.addCleanup(steps.put, None)
+        steps.put(kv.TransactRequest(begin={"timeout_us": 200_000_000}))
+        answers = gone.Transact(iter(steps.get, None), timeout=30)
+        next(answers)
+        c.admin("user", "remove", "gone")
+        self.assertIn("no user of this cluster", failure(lambda: next(answers))[1])
+        self.assertEqual(failure(lambda: next(gone.Transact(iter([]), timeout=30)))[0], UNAUTHENTICATED)
+        self.assertEqual(shell("gone", "get", "g/1")[0], EXIT_DENIED)
+
+    def test_a_scraper_leaves_no_record(self):
+        c.issue("monitor", "user:monitor")
+        outcome = connect("monitor").Status(kv.OutcomeRequest(request_id=b"any"), timeout=30)
+        self.assertEqual(outcome.state, kv.Outcome.UNKNOWN)
+        self.assertIn("lacks the permission write", outcome.text)
+
     def test_the_node_refuses_what_a_router_with_an_old_policy_allows(self):
         add_user("old", "d/", "x/")
         proxy_port = cluster.free_port()
@@ -197,6 +216,7 @@ class Keys(unittest.TestCase):
             return {(wait["key"], wait["anchor"] == "redacted") for wait in told}
         add_user("warden", "z/")
         c.admin("user", "grant", "warden", "monitor")
+        wait_until("the node has heard", lambda: shell("warden", "admin", "contention")[0] == 0)
         c.issue("monitor", "user:monitor")
         with ThreadPoolExecutor(1) as pool, example.Transaction(ada) as txn:
             txn.get(b"z/wanted", for_update=True)
@@ -257,6 +277,28 @@ class Programs(unittest.TestCase):
         self.assertEqual(code, 2, text)
         self.assertIn("give --user", text)
 
+    def test_a_backup_is_audited_apart_from_what_administrators_do(self):
+        add_user("copier", "c/")
+        c.admin("role", "grant", "copier", "backup", "")
+        code, _, text = cluster.run(["placement", "--backup", c.path("backup"), "--placement", c.placement_address,
+                                     "--certs-dir", c.certs("copier")])
+        self.assertEqual(code, 0, text)
+        wait_audited("placement", ".delegated", principal="user:copier", action="placement backup")
+        wait_audited("placement", ".admin", principal="user:root", action="role grant")
+
+    def test_a_servers_certificate_splits_no_range(self):
+        for server in "router", "node1":
+            code, text = shell(server, "admin", "range", "split", "--key", "q")
+            self.assertEqual(code, 1, text)
+            self.assertIn("does not administer ranges", text)
+        wait_audited("node", kind="refusal", principal="server", action="range split")
+
+    def test_a_reader_runs_transactions_that_only_read(self):
+        add_user("reader", "a/")
+        c.admin("role", "revoke", "reader", "write", "a/")
+        wait_until("it may not write", lambda: shell("reader", "put", "a/1", "1")[0] == EXIT_DENIED)
+        self.assertEqual(shell("reader", "txn", text="get a/1\ncommit\n")[0], 0)
+
     def test_range_commands_need_admin_on_their_keys(self):
         def split(key):
             return shell("ops", "admin", "range", "split", "--key", key)
@@ -264,7 +306,9 @@ class Programs(unittest.TestCase):
         c.admin("user", "grant", "ops", "monitor")
         c.admin("role", "grant", "ops", "admin", "o/")
         wait_until("ops may split", lambda: split("o/5")[0] == 0)
-        wait_audited("node", kind="admin", principal="user:ops", action="range split")
+        wait_audited("node", ".delegated", kind="admin", principal="user:ops", action="range split")
+        c.admin("range", "split", "--key", "o/7")
+        wait_audited("node", ".admin", kind="admin", principal="user:root", action="range split")
         self.assertIn("lacks the permission admin", split("p/5")[1])
         wait_audited("node", kind="refusal", principal="user:ops", action="range split")
         self.assertEqual(failure(lambda: get(store, b"o/5"))[0], DENIED)
@@ -274,6 +318,7 @@ def main():
     global c, kv, services, example, root, ada, bob
     c = Cluster(nodes=1, split_keys="m", secure=True)
     c.router.arguments += ["--audit-log", c.path("router.audit")]
+    c.placement.arguments += ["--audit-log", c.path("placement.audit")]
     c.nodes[0].arguments += ["--audit-log", c.path("node.audit")]
     with c:
         kv, services = cluster.generated_client(c.directory)

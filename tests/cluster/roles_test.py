@@ -29,7 +29,7 @@ USERS = MONITORS | {"tenant"}
 ROUTERS = {"router", "node1", "node-named-root"}
 NODES = ROUTERS - {"router"}
 KNOWN = USERS | ROUTERS | {"placement"}
-EVERYONE = KNOWN | {"anonymous"}
+EVERYONE = KNOWN | {"anonymous", "never-added"}
 
 # By method, or else by service. A method of the protos that is not found here fails the test.
 ALLOWED = {
@@ -60,7 +60,7 @@ ALLOWED = {
     "Placement/IssueCertificate": EVERYONE,
     "Placement/RegisterNode": NODES,
     "Placement/Status": MONITORS,
-    "Placement/Timestamps": ROUTERS | MONITORS,
+    "Placement/Timestamps": NODES | ADMINS,
     "ServerReflection": KNOWN,
 }
 REFUSALS = ("UNAUTHENTICATED", "PERMISSION_DENIED")
@@ -117,6 +117,7 @@ class Roles(unittest.TestCase):
     def test_every_method_by_every_role(self):
         c = self.c
         c.issue("node-named-root", "node:root")
+        c.issue("never-added", "user:never-added")
         self.add_user("tenant", "read,write,admin", "t/")
         self.add_user("chief", "admin", "")
         self.add_user("watcher", "monitor", "")

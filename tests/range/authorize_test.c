@@ -1,5 +1,6 @@
 /* A node checks a user's request itself. Ada may read and write a*, read b*, and write c*. */
 #include "base/access_change.h"
+#include "range/lock_wait.h"
 #include "tests/range/solo.h"
 #include "txn/status_probe.h"
 
@@ -17,6 +18,13 @@ static void change(struct access_change change) {
 
 static void grant(const char *prefix, uint32_t permissions) {
     change((struct access_change){.kind = ACCESS_ROLE_GRANT,
+                                  .role = S("clerk"),
+                                  .prefix = S(prefix),
+                                  .permissions = permissions});
+}
+
+static void revoke_on(const char *prefix, uint32_t permissions) {
+    change((struct access_change){.kind = ACCESS_ROLE_REVOKE,
                                   .role = S("clerk"),
                                   .prefix = S(prefix),
                                   .permissions = permissions});
@@ -106,15 +114,23 @@ Test(range_authorize, guards_need_read) {
     DENIED(guarded(TXN_GUARD_EXISTS, "d-id", ""));
 }
 
-Test(range_authorize, own_request_records_need_only_a_user_that_exists) {
+/* Else a scraper could fill the disks with records. */
+Test(range_authorize, own_request_records_need_write_on_some_key) {
     struct txn_status_probe probe;
     txn_status_probe_init(&probe, S("id"), S("d"), false);
     const struct range_request requests[] = {solo_command(probe.command),
-                                             guarded(TXN_GUARD_ANCHOR, "d-id", "")};
+                                             guarded(TXN_GUARD_ANCHOR, "d-id", ""),
+                                             guarded(TXN_GUARD_EXISTS, "b", "")};
     for (size_t i = 0; i < SOLO_COUNT(requests); i++) {
         PERMITTED(requests[i]);
         SOLO_EXPECT(as("removed", requests[i]), RANGE_REPLY_DENIED);
     }
+    revoke_on("a", ACCESS_WRITE);
+    PERMITTED(requests[0]);
+    revoke_on("c", ACCESS_WRITE);
+    grant("", ACCESS_READ | ACCESS_MONITOR | ACCESS_BACKUP);
+    for (size_t i = 0; i < SOLO_COUNT(requests); i++)
+        DENIED(requests[i]);
 }
 
 Test(range_authorize, locks_need_write) {
@@ -147,6 +163,32 @@ Test(range_authorize, a_direct_user_is_checked_as_itself) {
     DENIED(solo_scan("c", "d"));
 }
 
+Test(range_authorize, a_direct_reader_is_not_shown_the_lock_that_it_meets) {
+    SOLO_EXPECT(solo_ask(solo_lock("a")), RANGE_REPLY_OK);
+    grant("", ACCESS_MONITOR);
+    solo.session.user = S("ada");
+    for (int is_admin = 0; is_admin < 2; is_admin++) {
+        const struct range_reply *reply = solo_ask(get("a"));
+        solo_run_us(2 * RANGE_LOCK_PATIENCE_US);
+        SOLO_EXPECT(reply, RANGE_REPLY_LOCKED);
+        cr_assert_eq(reply->text.len > 0, is_admin);
+        grant("", ACCESS_ADMIN);
+    }
+}
+
+Test(range_authorize, a_server_administers_no_range_in_any_name) {
+    const enum range_request_kind kinds[] = {RANGE_SPLIT, RANGE_MERGE, RANGE_TRANSFER,
+                                             RANGE_CHANGE_REPLICAS};
+    solo.session.of_server = true;
+    for (size_t i = 0; i < SOLO_COUNT(kinds); i++) {
+        const struct range_request request = {
+            .kind = kinds[i], .range_id = SOLO_MIDDLE, .split_key = S("h")};
+        SOLO_EXPECT(solo_ask(request), RANGE_REPLY_DENIED);
+        SOLO_EXPECT(as("root", request), RANGE_REPLY_DENIED);
+    }
+    PERMITTED(solo_put("a", "1"));
+}
+
 Test(range_authorize, a_waiting_watch_is_told_nothing_after_a_revocation) {
     grant("", ACCESS_ADMIN);
     uint64_t before = solo_write(solo_put("a", "1"));
@@ -154,10 +196,7 @@ Test(range_authorize, a_waiting_watch_is_told_nothing_after_a_revocation) {
     const struct range_reply *kept = solo_ask(solo_watch("a", "b", before));
     const struct range_reply *lost = solo_ask(solo_watch("b", "c", before));
     SOLO_EXPECT(lost, SOLO_WAITS);
-    change((struct access_change){.kind = ACCESS_ROLE_REVOKE,
-                                  .role = S("clerk"),
-                                  .prefix = S("b"),
-                                  .permissions = ACCESS_READ});
+    revoke_on("b", ACCESS_READ);
     grant("b", ACCESS_WRITE);
     solo_write(solo_put("b", "secret"));
     SOLO_EXPECT(lost, RANGE_REPLY_DENIED);

@@ -181,7 +181,7 @@ Test(rpc_admission, a_request_that_comes_late_is_checked_again) {
     access_policy_unref(policy);
     cr_assert_eq(rpc_stream_send(call, SLICE_LITERAL("late")), STATUS_OK);
     ECHO_WAIT(loop, answer->closed || hanging);
-    cr_assert(!hanging && answer->code == RPC_PERMISSION_DENIED);
+    cr_assert(!hanging && answer->code == RPC_UNAUTHENTICATED);
 }
 
 static bool is_first_password(void *ctx, const struct rpc_token_claims *claims) {
