@@ -27,6 +27,14 @@ static void read_certificate(struct rpc_stream *stream) {
         stream->credentials.certificate.principal.kind = PRINCIPAL_INSECURE;
 }
 
+/* It was good at the TLS handshake, but the server decides how much later it answers. */
+static enum rpc_code check_certificate(const struct rpc_stream *stream, struct buf *error) {
+    const char *problem = rpc_certificate_problem(stream->loop, &stream->credentials.certificate);
+    if (!problem) return RPC_OK;
+    buf_printf(error, "the server's certificate %s", problem);
+    return RPC_UNAVAILABLE;
+}
+
 static enum rpc_code check_server(const struct rpc_stream *stream, struct buf *error) {
     enum status status = rpc_handshake_check_server(&stream->expected, stream->expected_node,
                                                     &stream->handshake, error);
@@ -50,12 +58,13 @@ static void open_done(struct rpc_tag *tag, bool ok) {
     struct rpc_stream *stream = CONTAINER_OF(tag, struct rpc_stream, open_tag);
     if (ok && stream->events) {
         struct buf error = {0};
-        enum rpc_code code = RPC_OK;
         read_certificate(stream);
+        enum rpc_code code = check_certificate(stream, &error);
         rpc_handshake_read(&stream->initial, &stream->handshake);
         /* A refused call has a status and no metadata: its status is the better explanation. */
         bool answered = stream->handshake.protocol != 0;
-        if (answered && stream->expects_handshake) code = check_server(stream, &error);
+        if (code == RPC_OK && answered && stream->expects_handshake)
+            code = check_server(stream, &error);
         if (code != RPC_OK) {
             rpc_stream_close(stream, code, "%.*s", (int)error.len, (const char *)error.data);
         } else if (answered) {

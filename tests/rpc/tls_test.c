@@ -20,6 +20,7 @@
 #define YEAR_S (365 * 86400)
 #define PATIENCE_US 15000000
 #define OF_PLACEMENT "/flotilla.v1.Placement/Test"
+#define LATE_STREAM "/test.Echo/Late"
 
 static char root[] = "/tmp/flotilla-tls-XXXXXX";
 static struct buf error;
@@ -77,6 +78,16 @@ static void open_echo(void *ctx, struct rpc_stream *stream) {
     rpc_stream_accept(stream, &events, NULL);
 }
 
+static atomic_bool late_stream_arrived;
+
+/* Answers when somebody has reloaded. That is the client: the server's loop stands still here. */
+static void open_after_reload(void *ctx, struct rpc_stream *stream) {
+    late_stream_arrived = true;
+    while (metric_rpc_tls_reloads_total.value == 0)
+        usleep(1000);
+    open_echo(ctx, stream);
+}
+
 static void *run_server(void *ctx) {
     rpc_loop_run(server_loop);
     return NULL;
@@ -96,6 +107,7 @@ static void serve_with(struct rpc_tls_config config) {
         {RPC_METHOD(ECHO_UNARY, RPC_ROLE_AUTHENTICATED), .unary = tell_principal},
         {RPC_METHOD(OF_PLACEMENT, RPC_ROLE_AUTHENTICATED), .unary = tell_principal},
         {RPC_METHOD(ECHO_STREAM, RPC_ROLE_AUTHENTICATED), .open = open_echo},
+        {RPC_METHOD(LATE_STREAM, RPC_ROLE_AUTHENTICATED), .open = open_after_reload},
     };
     server_loop = loop_with(config);
     server = rpc_server_new(server_loop, &(struct rpc_server_config){.listen = "127.0.0.1:0"});
@@ -247,6 +259,22 @@ Test(rpc_tls, client_leaves_a_revoked_server) {
     ECHO_WAIT(loop, answers(ECHO_UNARY, RPC_UNAVAILABLE, "certificate is revoked"));
     issue("ca", "router:", "server");
     ECHO_WAIT(loop, served());
+}
+
+/* Else a thief could keep a dial waiting, and take it at any time after the revocation. */
+Test(rpc_tls, server_that_was_revoked_meanwhile_opens_no_stream) {
+    static struct echo_answer heard;
+    serve("server");
+    dial("client");
+    rpc_client_open(client, LATE_STREAM, &(struct rpc_open_options){.wait_for_ready = true},
+                    &echo_client_events, &heard);
+    ECHO_WAIT(loop, late_stream_arrived);
+    revoke_holder("server");
+    copy("ca/ca.crl", "client/ca.crl", O_TRUNC);
+    ECHO_WAIT(loop, heard.closed);
+    cr_assert_eq(heard.opened, 0);
+    cr_assert_str_eq((const char *)heard.text.data, "the server's certificate is revoked");
+    echo_answer_done(&heard);
 }
 
 Test(rpc_tls, client_leaves_an_expired_server) {
