@@ -10,65 +10,14 @@ import shutil
 import socket
 import ssl
 import tempfile
-import threading
 import time
 import unittest
 
 import cluster
+from certificates import Writer, address_of, change_files, distribute, hand_lead_to, principal_of
 from cluster import Cluster, run, wait_until
 
 DAY_S = 86400
-
-
-class Writer:
-    """A stock client that writes key after key, and never tries again: no error is forgiven.
-    The request id lets the router repeat a write whose connection to a node was lost."""
-
-    def __init__(self, address, request_ids=True):
-        self.request_ids = request_ids
-        self.written, self.errors, self.ended = 0, [], threading.Event()
-        self.lock = threading.Lock()
-        self.turn_to(address)
-        self.thread = threading.Thread(target=self.write, daemon=True)
-        self.thread.start()
-
-    def turn_to(self, address, certs=None):
-        """As a load balancer does before a restart: between two requests."""
-        with self.lock:
-            self.stub = services.KeyValueStub(
-                cluster.grpc_channel(address, [("grpc.use_local_subchannel_pool", 1)], certs))
-
-    def write(self):
-        while not self.ended.wait(0.04):
-            with self.lock:
-                key = b"w/%d" % self.written
-                request_id = key if self.request_ids else b""
-                try:
-                    self.stub.Put(messages.PutRequest(key=key, value=b"v", request_id=request_id), timeout=30)
-                except Exception as error:
-                    self.errors.append(error)
-                self.written += 1
-
-    def wait_served(self):
-        before = self.written
-        wait_until("writes go on", lambda: self.written > before + 3, 60)
-        assert not self.errors, self.errors[0]
-
-    def end(self, c):
-        self.wait_served()
-        self.ended.set()
-        self.thread.join()
-        code, out, err = run(["scan", "--prefix", "w/", "--router", c.router_address,
-                              "--certs-dir", c.certs("root")])
-        assert (code, len(out.splitlines()), self.errors) == (0, self.written, []), err
-
-
-def address_of(process):
-    return f"127.0.0.1:{process.port}"
-
-
-def principal_of(process):
-    return f"node:{process.name}" if process.name.startswith("node") else process.name
 
 
 def handshake(process, version_max=ssl.TLSVersion.TLSv1_3):
@@ -82,26 +31,13 @@ def handshake(process, version_max=ssl.TLSVersion.TLSv1_3):
         return tls.version(), ssl.DER_cert_to_PEM_cert(tls.getpeercert(True))
 
 
-def change_everywhere(c, change):
-    """Calls change(name, principal) for root and each server; returns when those have reloaded."""
-    before = {process: process.log().count("tls_reloaded") for process in c.processes()}
-    change("root", "user:root")
-    for process in before:
-        change(process.name, principal_of(process))
-    wait_until("all have reloaded", lambda: all(p.log().count("tls_reloaded") > n for p, n in before.items()))
-
-
-def distribute(c, file, *authorities):
-    def replace(name, _):
-        fresh = pathlib.Path(c.certs(name), "fresh")
-        fresh.write_text("".join(pathlib.Path(c.path(ca), file).read_text() for ca in authorities))
-        fresh.rename(fresh.with_name(file))
-    change_everywhere(c, replace)
-
-
-def streams_taken(process):
-    metrics = run(["admin", "metrics", "--address", address_of(process)])[1]
-    return int(re.search(r"rpc_server_streams_total (\d+)", metrics)[1])
+def streams_taken(processes):
+    """But those of Raft."""
+    def of(process):
+        metrics = run(["admin", "metrics", "--address", address_of(process)])[1]
+        streams = int(re.search(r"rpc_server_streams_total (\d+)", metrics)[1])
+        return streams - process.log().count("rpc_node_peer_dialled")
+    return sum(map(of, processes))
 
 
 def links_have_moved(process, serials):
@@ -111,13 +47,17 @@ def links_have_moved(process, serials):
     return set(re.findall("rpc_link_up" + link, before)) <= {*moved, *re.findall("rpc_link_up" + link, since)}
 
 
+def serial_of(process):
+    return re.findall(r"tls_reloaded.* serial=(\w+)", process.log())[-1]
+
+
 def renew(c, ca):
     """Every certificate. Returns when links, the load's pipes and streams of timestamps have moved."""
-    due = {c.router: streams_taken(c.router) + 1, c.placement: streams_taken(c.placement) + len(c.nodes)}
-    change_everywhere(c, lambda name, principal: c.issue(name, principal, ca=ca))
-    serials = [re.findall(r"tls_reloaded.* serial=(\w+)", p.log())[-1] for p in c.processes()]
+    due = [(servers, streams_taken(servers) + count) for servers, count in (([c.router], 1), (c.members, len(c.nodes)))]
+    change_files(c, lambda name, principal: c.issue(name, principal, ca=ca))
+    serials = [serial_of(p) for p in c.processes()]
     wait_until("links move", lambda: all(links_have_moved(p, serials) for p in c.processes()))
-    wait_until("other streams move", lambda: all(streams_taken(p) >= n for p, n in due.items()))
+    wait_until("other streams move", lambda: all(streams_taken(servers) >= count for servers, count in due))
 
 
 class Tls(unittest.TestCase):
@@ -168,56 +108,68 @@ class Tls(unittest.TestCase):
             self.assertEqual((expiry_s - time.time()) // DAY_S, 6)
 
     def test_rolling_upgrade_from_plaintext(self):
-        with Cluster(ranges=2, secure=False) as c:
+        with Cluster(ranges=2, members=3, secure=False) as c:
             self.assertIn("insecure", c.router.log())
             c.cert("create-ca")
             root = c.issue("root", "user:root")
             for process in c.processes():
                 process.arguments += ["--certs-dir", c.issue(process.name, principal_of(process))]
-            writer = Writer(c.router_address)
+            writer = Writer(c)
             for mode, certs in (("allow", None), ("prefer", root), ("require", root)):
                 for process in c.processes():
                     writer.turn_to(address_of(c.nodes[0] if process is c.router else c.router), certs)
                     self.assertEqual(process.stop(), 0)
                     process.launch(["--tls-mode", mode]).wait_ready()
+                    if process in c.members:  # it leads members and serves nodes of the former mode
+                        hand_lead_to(c, process, *(["--certs-dir", certs] if certs else []))
                     writer.wait_served()
-            writer.end(c)
+            writer.end()
             for process in c.processes():
                 ask = ["admin", "metrics", "--address", address_of(process)]
                 self.assertEqual(run([*ask, "--certs-dir", root])[0], 0)
                 self.assertNotEqual(run([*ask, "--timeout-ms", 300])[0], 0)
 
     def test_rotation_under_load(self):
-        with Cluster(ranges=2, secure=True) as c:
-            load, writer = c.steady_load(200), Writer(c.router_address, request_ids=False)
+        with Cluster(ranges=2, members=3, secure=True) as c:
+            load, writer = c.steady_load(200), Writer(c, request_ids=False)
             former = [shutil.copytree(c.certs(p.name), c.certs(f"former-{p.name}")) for p in c.processes()]
             renew(c, "ca")
             writer.wait_served()
             for certs in former:
                 c.cert("revoke", certs)
             distribute(c, "ca.crl", "ca")
+            hand_lead_to(c, c.members[1])
             writer.wait_served()
 
             c.cert("create-ca", ca="new-ca")
             distribute(c, "ca.crt", "ca", "new-ca")
+            first = c.members[2]  # it leads while all others still are of the old authority
+            before = serial_of(first)
+            c.issue(first.name, "placement", ca="new-ca")
+            wait_until("it has reloaded", lambda: serial_of(first) != before)
+            wait_until("the links to it move", lambda: all(
+                f"peer_serial={serial_of(first)}" in member.log() for member in c.members[:2]))
+            hand_lead_to(c, first)
+            writer.wait_served()
             renew(c, "new-ca")
             writer.turn_to(c.router_address)
-            change_everywhere(c, lambda name, _: os.unlink(os.path.join(c.certs(name), "ca.crl")))
+            change_files(c, lambda name, _: os.unlink(os.path.join(c.certs(name), "ca.crl")))
             distribute(c, "ca.crt", "new-ca")
             for process in c.processes():
                 self.assertIn(handshake(process)[1], pathlib.Path(c.certs(process.name), "tls.crt").read_text())
                 self.assertNotRegex(process.log(), "rpc_link_down.*certificate")
             writer.request_ids = True
             writer.wait_served()
-            for node in c.nodes[:2]:  # so that the quorum needs connections of the new authority
-                self.assertEqual(node.stop(), 0)
-                node.start()
-            writer.end(c)
+            # So that the quorums need connections of the new authority.
+            for process in (*c.nodes[:2], *c.members[1:]):
+                self.assertEqual(process.stop(), 0)
+                process.start()
+                if process in c.members:
+                    hand_lead_to(c, process)
+            writer.end()
             c.end_load(load)
 
 
 if __name__ == "__main__":
     cluster.need_binary()
-    with tempfile.TemporaryDirectory() as generated:
-        messages, services = cluster.generated_client(generated)
-        unittest.main(verbosity=2, warnings="ignore")
+    unittest.main(verbosity=2, warnings="ignore")
