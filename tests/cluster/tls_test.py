@@ -31,13 +31,23 @@ def handshake(process, version_max=ssl.TLSVersion.TLSv1_3):
         return tls.version(), ssl.DER_cert_to_PEM_cert(tls.getpeercert(True))
 
 
+def counters(process, *client_options):
+    metrics = run(["admin", "metrics", "--address", address_of(process), *client_options])[1]
+    return {name: int(value) for name, value in re.findall(r"(?m)^rpc_(\w+)_total (\d+)", metrics)}
+
+
 def streams_taken(processes):
     """But those of Raft."""
-    def of(process):
-        metrics = run(["admin", "metrics", "--address", address_of(process)])[1]
-        streams = int(re.search(r"rpc_server_streams_total (\d+)", metrics)[1])
-        return streams - process.log().count("rpc_node_peer_dialled")
-    return sum(map(of, processes))
+    return sum(counters(p)["server_streams"] - p.log().count("rpc_node_peer_dialled") for p in processes)
+
+
+def let_lead(c, member, *client_options):
+    """After its restart. One stream of two would do for Raft, and hide that the other is refused."""
+    def dials_all(process):
+        now = counters(process, *client_options)
+        return now["link_up"] - now["link_down"] == len(c.members) - 1
+    hand_lead_to(c, member, *client_options)
+    wait_until("each member has a link to each", lambda: all(map(dials_all, c.members)))
 
 
 def links_have_moved(process, serials):
@@ -121,7 +131,7 @@ class Tls(unittest.TestCase):
                     self.assertEqual(process.stop(), 0)
                     process.launch(["--tls-mode", mode]).wait_ready()
                     if process in c.members:  # it leads members and serves nodes of the former mode
-                        hand_lead_to(c, process, *(["--certs-dir", certs] if certs else []))
+                        let_lead(c, process, *(["--certs-dir", certs] if certs else []))
                     writer.wait_served()
             writer.end()
             for process in c.processes():
@@ -165,7 +175,7 @@ class Tls(unittest.TestCase):
                 self.assertEqual(process.stop(), 0)
                 process.start()
                 if process in c.members:
-                    hand_lead_to(c, process)
+                    let_lead(c, process)
             writer.end()
             c.end_load(load)
 
