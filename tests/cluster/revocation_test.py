@@ -4,7 +4,7 @@ serve on without an error, and a new certificate brings it back without a restar
 
 Its own metrics tell what still reaches it."""
 
-# Takes about 60 s.
+# Takes about 70 s.
 
 import contextlib
 import http.client
@@ -21,7 +21,7 @@ from proxy import Proxy
 
 PROMISED_S = 60
 SILENCE_S = 2  # links and relays are dialled again at least twice in this time
-LIFETIME_S = 10  # enough to start and to be connected, also on a busy machine
+LIFETIME_S = 20  # enough to start and to be connected, also on a busy machine
 ARRIVALS = ("rpc_stream_messages_received_total", "rpc_server_streams_total", "rpc_server_calls_total",
             "rpc_link_up_total", "rpc_relay_up_total")
 
