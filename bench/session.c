@@ -150,12 +150,11 @@ enum status bench_session_check(struct bench_session *session, struct buf *error
                                             .fail_fast = true};
     struct kv_client *probe = kv_client_new(session->loop, &config);
     const bool never = false;
-    while (!kv_client_connected(probe) && kv_client_failure(probe).len == 0 &&
+    while (!kv_client_connected(probe) && kv_client_failure(probe, NULL) == ROUTER_OK &&
            session->interrupts == 0)
         (void)rpc_loop_run_until(session->loop, &never, CHECK_POLL_US);
-    struct slice failure = kv_client_failure(probe);
-    enum status status = failure.len > 0 ? STATUS_UNAVAILABLE : STATUS_OK;
-    buf_append(error, failure);
+    enum status status =
+        kv_client_failure(probe, error) == ROUTER_OK ? STATUS_OK : STATUS_UNAVAILABLE;
     kv_client_free(probe);
     return status;
 }

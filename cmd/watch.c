@@ -127,7 +127,7 @@ static void on_denied(void *ctx, struct slice why) {
     kv_answered(watch->session);
 }
 
-static void on_lost(void *ctx, struct slice why, bool too_slow) {
+static void on_lost(void *ctx, enum rpc_failover_verdict verdict, struct slice why) {
     common_complain_text("watch", "no watch at present, it is tried again: %.*s", (int)why.len,
                          (const char *)why.data);
 }

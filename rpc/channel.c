@@ -88,6 +88,10 @@ bool rpc_channel_usable(const struct rpc_channel *channel, const char *method) {
     return tls_client_covers(channel->tls, method) && !tls_client_outdated(channel->tls);
 }
 
+bool rpc_channel_connecting(const struct rpc_channel *channel) {
+    return grpc_channel_check_connectivity_state(channel->core, false) == GRPC_CHANNEL_CONNECTING;
+}
+
 bool rpc_channel_lost(const struct rpc_channel *channel) {
     return channel->connected &&
            grpc_channel_check_connectivity_state(channel->core, false) != GRPC_CHANNEL_READY;

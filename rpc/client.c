@@ -75,16 +75,15 @@ static bool is_needlessly_patient(const struct rpc_client *client) {
            rpc_channel_lost(client->channel);
 }
 
-bool rpc_client_was_too_slow(const struct rpc_client *client) {
+static bool was_too_slow(const struct rpc_client *client) {
     return client->channel && client->channel->too_slow;
 }
 
 struct rpc_channel *rpc_client_channel(struct rpc_client *client, const char *method) {
     if (!client->channel || !rpc_channel_usable(client->channel, method) ||
         is_needlessly_patient(client)) {
-        uint32_t timeout_ms = rpc_client_was_too_slow(client)
-                                  ? 2 * client->channel->connect_timeout_ms
-                                  : client->connect_timeout_ms;
+        uint32_t timeout_ms = was_too_slow(client) ? 2 * client->channel->connect_timeout_ms
+                                                   : client->connect_timeout_ms;
         rpc_channel_unref(client->channel);
         client->channel = rpc_channel_new(client->loop, client->address, method, timeout_ms);
         if (client->channel->tls) start_stuck_timer(client);
@@ -127,12 +126,6 @@ void rpc_client_expect(struct rpc_client *client, const char *server) {
     client->server = server;
 }
 
-void rpc_client_explain(const struct rpc_client *client, struct slice status_text,
-                        struct buf *out) {
-    rpc_explain_unreachable(out, (struct rpc_dialled){client->address, client->server},
-                            status_text);
-}
-
 void rpc_client_hurry(struct rpc_client *client) {
     if (client->channel) grpc_channel_reset_connect_backoff(client->channel->core);
 }
@@ -151,8 +144,9 @@ static void report(struct client_call *call, enum rpc_code code, struct slice te
     if (!call->client) return;
     struct rpc_status status = {.code = code, .text = text};
     struct buf explained = {0};
-    if (rpc_is_unreachable(text)) {
-        rpc_client_explain(call->client, text, &explained);
+    if (rpc_is_unreachable(text) && !call->options.unexplained) {
+        const struct rpc_dialled dialled = {call->client->address, call->client->server};
+        rpc_explain_unreachable(&explained, dialled, text);
         status.text = slice_from_buf(&explained);
     }
     call->client = NULL;
@@ -313,6 +307,20 @@ void rpc_client_call(struct rpc_client *client, const char *method, struct slice
 }
 
 /* ---- the end ---- */
+
+bool rpc_client_stop_waiting(struct rpc_client *client) {
+    if (!client->channel || !rpc_channel_connecting(client->channel)) return false;
+    LIST_FOR_EACH (at, &client->streams)
+        rpc_stream_close(CONTAINER_OF(at, struct rpc_stream, owner_node), RPC_DEADLINE_EXCEEDED,
+                         RPC_NO_ANSWER);
+    LIST_FOR_EACH (at, &client->calls) {
+        grpc_call *call = CONTAINER_OF(at, struct client_call, node)->call;
+        if (call) /* Cannot fail for a call under way. */
+            (void)grpc_call_cancel_with_status(call, GRPC_STATUS_DEADLINE_EXCEEDED, RPC_NO_ANSWER,
+                                               NULL);
+    }
+    return true;
+}
 
 void rpc_client_free(struct rpc_client *client) {
     if (!client) return;

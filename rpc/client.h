@@ -14,22 +14,19 @@ struct rpc_client;
 
 /* "host:port", "127.0.0.1:7001", "[::1]:7001", or a list of numeric IPv4 addresses with commas, of
  * which the first that takes the connection is used, and when that breaks, the next. Connects on
- * first use. Never fails: an address that leads nowhere shows in the calls. */
+ * first use. Never fails: an address that leads nowhere shows in the calls. To leave a server that
+ * connects but does not serve, see rpc/failover.h. */
 struct rpc_client *rpc_client_new(struct rpc_loop *loop, const char *address);
 /* The same, but each attempt to connect has RPC_CONNECT_TIMEOUT_MS_MAX at once. Others begin with
  * less, and double it when a call that does not wait for a connection says that it was too little.
  */
 struct rpc_client *rpc_client_new_patient(struct rpc_loop *loop, const char *address);
-/* Its last call has said so, and the next one will have more: never beyond the maximum. */
-bool rpc_client_was_too_slow(const struct rpc_client *client);
 /* Cancels what is under way: every callback has come (CANCELLED) when this returns. */
 void rpc_client_free(struct rpc_client *client);
 const char *rpc_client_address(const struct rpc_client *client);
 
 /* Who should be at the address, for the texts of failures: "placement". A static string. */
 void rpc_client_expect(struct rpc_client *client, const char *server);
-/* As rpc_explain_unreachable (unreachable.h), for a stream. Unary calls are told so anyway. */
-void rpc_client_explain(const struct rpc_client *client, struct slice status_text, struct buf *out);
 
 struct rpc_call_options {
     uint64_t timeout_us; /* of the whole call, retries included; required */
@@ -43,6 +40,8 @@ struct rpc_call_options {
     /* For a caller that has nobody else to ask. A connection that takes too long is tried again
      * until the deadline; a refused one still fails at once. The call has not been sent then. */
     bool retry_slow_connect;
+    /* Why there is no connection is told in the core's words, as to a stream (unreachable.h). */
+    bool unexplained;
 };
 
 /* `response` and `status` are valid during the callback; response is empty unless the code is OK.

@@ -1,4 +1,5 @@
-/* What the client's files share: client.c (channels and unary calls), client_stream.c, link.c. */
+/* What the client's files share: client.c (channels and unary calls), client_stream.c, link.c,
+ * failover.c. */
 #ifndef FLOTILLA_RPC_CLIENT_INTERNAL_H
 #define FLOTILLA_RPC_CLIENT_INTERNAL_H
 
@@ -26,5 +27,8 @@ struct rpc_client {
 struct rpc_channel *rpc_client_channel(struct rpc_client *client, const char *method);
 /* Tries to connect now, whatever the channel's own back-off says. */
 void rpc_client_hurry(struct rpc_client *client);
+/* If it is still connecting, its calls and streams end as if their time were over: true. Their
+ * callbacks come later. The channel goes on connecting. */
+bool rpc_client_stop_waiting(struct rpc_client *client);
 
 #endif

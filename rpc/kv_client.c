@@ -19,11 +19,13 @@
 #include "base/memory.h"
 #include "base/pace.h"
 #include "base/prng.h"
+#include "rpc/failover.h"
 #include "rpc/kv_messages.h"
 #include "rpc/kv_service.h"
+#include "rpc/limits.h"
 #include "rpc/security/login.h"
-#include "rpc/unreachable.h"
 
+#define SERVER "a router or a node"
 #define TIMEOUT_US_DEFAULT 5000000u
 /* How long after a deadline the router's own word for it is still awaited. */
 #define DEADLINE_GRACE_US 250000u
@@ -35,6 +37,8 @@
 #define SPARE_BYTES_MAX 4096u
 /* One message to the router; larger batches take several. */
 #define MESSAGE_BYTES (256u * 1024u)
+/* A call fits into any message that is not full yet, with its tag, length and timeout. */
+#define CALL_BYTES_MAX (RPC_MESSAGE_BYTES_MAX - MESSAGE_BYTES - 64u)
 /* The pipe is given no more than this ahead of what the connection takes: what waits here is
  * certain not to have been sent when its deadline passes, and leaves with the time that it still
  * has. */
@@ -57,10 +61,11 @@ struct pending {
 
 struct kv_client {
     struct rpc_loop *loop;
-    struct rpc_client *channel;
+    struct rpc_client *channel;   /* for unary calls, */
+    struct rpc_failover *routers; /* or for the pipe */
     bool unary, fail_fast;
-    struct buf failure; /* why the last attempt to connect failed; empty: it has not */
-    bool denied;        /* the failure is a refusal of this client */
+    enum router_code
+        failure; /* of the last round of attempts to open the pipe; OK: none is known */
     uint64_t default_timeout_us;
     uint32_t outstanding_max, outstanding;
     uint64_t next_id;
@@ -86,7 +91,7 @@ static void pipe_dial(struct kv_client *client);
 
 /* ---- pending ---- */
 
-static struct pending *pending_new(struct kv_client *client) {
+static struct pending *pending_new(struct kv_client *client, uint64_t id) {
     struct list_node *link = list_pop_front(&client->spare);
     struct pending *pending;
     struct buf packed = {0};
@@ -98,7 +103,7 @@ static struct pending *pending_new(struct kv_client *client) {
         pending = memory_alloc(sizeof(*pending));
     }
     buf_clear(&packed);
-    *pending = (struct pending){.client = client, .id = client->next_id++, .packed = packed};
+    *pending = (struct pending){.client = client, .id = id, .packed = packed};
     list_init(&pending->link);
     client->outstanding++;
     return pending;
@@ -148,18 +153,11 @@ static void arm_deadlines(struct kv_client *client) {
     }
 }
 
-static void finish_unconnected(struct kv_client *client, struct pending *pending) {
-    struct buf text = {0};
-    struct slice failure = slice_from_buf(&client->failure);
-    if (failure.len > 0)
-        buf_append(&text, failure);
-    else
-        buf_printf(&text,
-                   "no connection to the router within the deadline; is `flotilla router` running "
-                   "at %s?",
-                   rpc_client_address(client->channel));
-    buf_printf(&text, " Nothing was changed");
-    finish_code(pending, ROUTER_UNAVAILABLE, (const char *)text.data);
+static void finish_unconnected(struct pending *pending, enum router_code code) {
+    struct buf text = buf_from_slice(rpc_failover_reason(pending->client->routers));
+    bool question = text.len > 0 && text.data[text.len - 1] == '?';
+    buf_printf(&text, "%s Nothing was changed", question ? "" : ".");
+    finish_code(pending, code, (const char *)text.data);
     buf_done(&text);
 }
 
@@ -176,7 +174,8 @@ static void on_deadline(struct rpc_timer *timer) {
                         "the connection to the router did not take the request in time; nothing "
                         "was changed");
         } else {
-            finish_unconnected(client, pending);
+            finish_unconnected(pending,
+                               client->failure == ROUTER_BUSY ? ROUTER_BUSY : ROUTER_UNAVAILABLE);
         }
     }
     arm_deadlines(client);
@@ -265,6 +264,7 @@ static void end_of_turn(struct rpc_turn_hook *hook) {
 
 static void on_pipe_up(void *ctx, struct rpc_stream *stream) {
     struct kv_client *client = ctx;
+    rpc_failover_taken(client->routers);
     client->pipe_open = true;
     client->pipe_outdated = false;
     client->reopen_us = 0;
@@ -272,7 +272,7 @@ static void on_pipe_up(void *ctx, struct rpc_stream *stream) {
     uint64_t waiting = client->pace.queued;
     pace_clear(&client->pace);
     if (waiting > 0) pace_enter(&client->pace, waiting, rpc_loop_now_us(client->loop));
-    buf_clear(&client->failure);
+    client->failure = ROUTER_OK;
 }
 
 static void on_pipe_outdated(void *ctx, struct rpc_stream *stream) {
@@ -307,54 +307,68 @@ static void on_pipe_message(void *ctx, struct rpc_stream *stream, struct slice b
 }
 
 /* What waits for the connection is told why there is none. */
-static void fail_unsent(struct kv_client *client, enum router_code code) {
+static void fail_unsent(struct kv_client *client) {
     struct list_node failed; /* callbacks may submit, but not to this list */
-    struct buf text = {0};
     list_init(&failed);
     while (!list_empty(&client->unsent))
         list_push_back(&failed, list_pop_front(&client->unsent));
-    buf_append(&text, slice_from_buf(&client->failure));
-    buf_printf(&text, " Nothing was changed");
     while (!list_empty(&failed))
-        finish_code(CONTAINER_OF(failed.next, struct pending, link), code, (const char *)text.data);
-    buf_done(&text);
+        finish_unconnected(CONTAINER_OF(failed.next, struct pending, link), client->failure);
 }
 
-static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
-    struct kv_client *client = ctx;
-    bool was_open = client->pipe_open;
-    client->pipe = NULL;
-    client->pipe_open = false;
+static void fail_sent(struct kv_client *client, struct slice why) {
     struct list_node lost; /* callbacks may submit, but not to this list */
     list_init(&lost);
     while (!list_empty(&client->sent))
         list_push_back(&lost, list_pop_front(&client->sent));
     struct buf text = {0};
-    buf_printf(&text, "the connection to the router was lost: %.*s", (int)status->text.len,
-               (const char *)status->text.data);
+    buf_printf(&text, "the connection to the router was lost: %.*s", (int)why.len,
+               (const char *)why.data);
     while (!list_empty(&lost))
         finish_unheard(CONTAINER_OF(lost.next, struct pending, link), ROUTER_UNAVAILABLE,
                        (const char *)text.data);
     buf_done(&text);
-    if (client->closing) return;
-    bool denied = status->code == RPC_UNAUTHENTICATED || status->code == RPC_PERMISSION_DENIED;
-    client->denied = denied && !was_open && has_newest_token(client);
-    if (client->denied) {
-        buf_assign(&client->failure, status->text);
-        buf_printf(&client->failure, ".");
-        fail_unsent(client, ROUTER_DENIED);
-    } else if (rpc_client_was_too_slow(client->channel)) {
-        buf_clear(&client->failure); /* not yet: the next attempt has more time */
-    } else if (!was_open) {
-        buf_clear(&client->failure);
-        rpc_client_explain(client->channel, status->text, &client->failure);
-        if (client->fail_fast) fail_unsent(client, ROUTER_UNAVAILABLE);
+}
+
+static enum router_code failure_of(enum rpc_failover_verdict verdict) {
+    switch (verdict) {
+    case RPC_FAILOVER_NEXT:
+    case RPC_FAILOVER_LOST:
+    case RPC_FAILOVER_CONNECTING:
+        return ROUTER_OK;
+    case RPC_FAILOVER_UNREACHABLE:
+    case RPC_FAILOVER_REFUSED:
+        return ROUTER_UNAVAILABLE;
+    case RPC_FAILOVER_BUSY:
+        return ROUTER_BUSY;
+    case RPC_FAILOVER_DENIED:
+        return ROUTER_DENIED;
     }
-    uint64_t most_us = rpc_is_unreachable(status->text) ? REOPEN_UNREACHABLE_US_MAX : REOPEN_US_MAX;
+    return ROUTER_UNAVAILABLE;
+}
+
+static void reopen_later(struct kv_client *client, uint64_t most_us) {
     client->reopen_us = client->reopen_us == 0 ? REOPEN_US_MIN : client->reopen_us * 2;
     if (client->reopen_us > most_us) client->reopen_us = most_us;
     rpc_timer_start(client->loop, &client->reopen_timer,
                     rpc_loop_now_us(client->loop) + client->reopen_us);
+}
+
+static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
+    struct kv_client *client = ctx;
+    client->pipe = NULL;
+    client->pipe_open = false;
+    fail_sent(client, status->text);
+    if (client->closing) return;
+    enum rpc_failover_verdict verdict = rpc_failover_end(client->routers, status);
+    if (verdict == RPC_FAILOVER_NEXT) {
+        pipe_dial(client);
+        return;
+    }
+    client->failure = failure_of(verdict);
+    if (kv_client_failure(client, NULL) != ROUTER_OK) fail_unsent(client);
+    reopen_later(client,
+                 verdict == RPC_FAILOVER_UNREACHABLE ? REOPEN_UNREACHABLE_US_MAX : REOPEN_US_MAX);
 }
 
 static void on_reopen(struct rpc_timer *timer) {
@@ -369,7 +383,8 @@ static void pipe_dial(struct kv_client *client) {
     /* Not wait_for_ready: then the core would never say why there is no connection. */
     struct rpc_open_options options = {.stream = {.merge = true}};
     client->pipe_login = rpc_login_generation(rpc_loop_login(client->loop));
-    client->pipe = rpc_client_open(client->channel, KV_PIPE, &options, &events, client);
+    client->pipe =
+        rpc_client_open(rpc_failover_begin(client->routers), KV_PIPE, &options, &events, client);
 }
 
 /* ---- unary calls ---- */
@@ -418,8 +433,6 @@ static void submit_unary(struct pending *pending, const Flotilla__V1__PipeCall *
 struct kv_client *kv_client_new(struct rpc_loop *loop, const struct kv_client_config *config) {
     struct kv_client *client = MEMORY_NEW(struct kv_client);
     client->loop = loop;
-    client->channel = rpc_client_new(loop, config->address);
-    rpc_client_expect(client->channel, "a router or a node");
     client->unary = config->unary;
     client->fail_fast = config->fail_fast;
     client->default_timeout_us =
@@ -438,14 +451,21 @@ struct kv_client *kv_client_new(struct rpc_loop *loop, const struct kv_client_co
     arena_init(&client->request_arena, 0);
     arena_init(&client->reply_arena, 0);
     rpc_loop_add_hook(loop, &client->hook);
-    if (!client->unary) pipe_dial(client);
+    if (client->unary) {
+        client->channel = rpc_client_new(loop, config->address);
+        rpc_client_expect(client->channel, SERVER);
+    } else {
+        client->routers = rpc_failover_new(loop, config->address, SERVER);
+        pipe_dial(client);
+    }
     return client;
 }
 
 void kv_client_free(struct kv_client *client) {
     if (!client) return;
     client->closing = true;
-    rpc_client_free(client->channel); /* ends the pipe and the unary calls, with their callbacks */
+    rpc_client_free(client->channel);   /* ends the unary calls, with their callbacks */
+    rpc_failover_free(client->routers); /* and the pipe */
     while (!list_empty(&client->unsent))
         finish_code(CONTAINER_OF(client->unsent.next, struct pending, link), ROUTER_UNAVAILABLE,
                     "the client is shutting down; nothing was changed");
@@ -464,12 +484,10 @@ void kv_client_free(struct kv_client *client) {
     arena_done(&client->request_arena);
     arena_done(&client->reply_arena);
     buf_done(&client->out);
-    buf_done(&client->failure);
     memory_free(client);
 }
 
-static void pack(struct pending *pending, const Flotilla__V1__PipeCall *call) {
-    size_t len = protobuf_c_message_get_packed_size(&call->base);
+static void pack(struct pending *pending, const Flotilla__V1__PipeCall *call, size_t len) {
     buf_reserve(&pending->packed, len);
     size_t written =
         protobuf_c_message_pack(&call->base, pending->packed.data + pending->packed.len);
@@ -481,6 +499,13 @@ static void refuse(enum router_code code, const char *text, router_done_fn *done
     struct router_reply reply = {.code = code, .text = slice_from_text(text)};
     if (code == ROUTER_BUSY) reply.retry_after_us = 10000;
     done(ctx, &reply);
+}
+
+static void refuse_large(size_t len, router_done_fn *done, void *ctx) {
+    struct buf text = {0};
+    buf_printf(&text, "the request has %zu bytes; at most %u are allowed", len, CALL_BYTES_MAX);
+    refuse(ROUTER_INVALID, (const char *)text.data, done, ctx);
+    buf_done(&text);
 }
 
 /* A pipe that is being opened again is waited for: nothing is known of the next one. */
@@ -529,7 +554,13 @@ void kv_client_submit(struct kv_client *client, const struct router_request *req
     Flotilla__V1__PipeCall call;
     arena_reset(&client->request_arena);
     kv_request_to_proto(&client->request_arena, request, &call);
-    struct pending *pending = pending_new(client);
+    call.id = client->next_id++;
+    size_t len = protobuf_c_message_get_packed_size(&call.base);
+    if (len > CALL_BYTES_MAX) {
+        refuse_large(len, done, ctx);
+        return;
+    }
+    struct pending *pending = pending_new(client, call.id);
     pending->request_case = call.request_case;
     pending->is_write = request->op == ROUTER_WRITE;
     pending->done = done;
@@ -538,8 +569,7 @@ void kv_client_submit(struct kv_client *client, const struct router_request *req
         submit_unary(pending, &call, deadline_us - now_us);
         return;
     }
-    call.id = pending->id;
-    pack(pending, &call);
+    pack(pending, &call, len);
     pace_enter(&client->pace, work_of(pending), now_us);
     heap_push(&client->deadlines, &pending->deadline, deadline_us);
     list_push_back(&client->unsent, &pending->link);
@@ -549,12 +579,11 @@ bool kv_client_connected(const struct kv_client *client) {
     return client->unary || client->pipe_open;
 }
 
-struct slice kv_client_failure(const struct kv_client *client) {
-    return client->fail_fast || client->denied ? slice_from_buf(&client->failure) : SLICE_EMPTY;
-}
-
-bool kv_client_denied(const struct kv_client *client) {
-    return client->failure.len > 0 && client->denied;
+enum router_code kv_client_failure(const struct kv_client *client, struct buf *why) {
+    bool waits = !client->fail_fast && client->failure != ROUTER_DENIED;
+    if (waits || client->failure == ROUTER_OK) return ROUTER_OK;
+    if (why) buf_append(why, rpc_failover_reason(client->routers));
+    return client->failure;
 }
 
 uint32_t kv_client_outstanding(const struct kv_client *client) {

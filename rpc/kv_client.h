@@ -9,9 +9,8 @@
  * Nothing is retried here. When the connection breaks, reads are answered UNAVAILABLE, and writes
  * UNKNOWN if they may have left: settle them by submitting them again with the same request id. The
  * connection comes back by itself; meanwhile requests wait for it, within their deadlines, or, with
- * `fail_fast`, are answered UNAVAILABLE when an attempt to connect fails: a wrong address shows.
- * One that has only run out of time counts once it has had the longest
- * (RPC_CONNECT_TIMEOUT_MS_MAX).
+ * `fail_fast`, are answered when no address has taken the pipe (rpc/failover.h): BUSY if a server
+ * has said so, else UNAVAILABLE. A connection that is still being made is waited for.
  *
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_KV_CLIENT_H
@@ -24,7 +23,7 @@ struct kv_client;
 
 struct kv_client_config {
     const char *address; /* of a router or node: "127.0.0.1:7000". Several, with commas: the first
-                            one that takes the connection, and the next when it is lost */
+                            one that serves (unary: that connects), and the next when it is lost */
     bool unary;
     bool fail_fast;
     uint64_t default_timeout_us; /* 0: 5 s */
@@ -42,18 +41,17 @@ void kv_client_free(struct kv_client *client);
 
 /* The request is copied as far as needed; its deadline_us is on the loop's clock (rpc_loop_now_us),
  * 0: now + default. What operators ask (ROUTER_TRANSFER and beyond) is no part of the public face:
- * INVALID. The callback comes exactly once, on the loop thread, possibly before submit returns; it
- * may submit. Replies are as the router gives them; a router that stays silent past a deadline is
- * answered for: TIMEOUT for reads, UNKNOWN for writes. */
+ * INVALID, as is a request too large for a message. The callback comes exactly once, on the loop
+ * thread, possibly before submit returns; it may submit. Replies are as the router gives them; a
+ * router that stays silent past a deadline is answered for: TIMEOUT for reads, UNKNOWN for writes.
+ */
 void kv_client_submit(struct kv_client *client, const struct router_request *request,
                       router_done_fn *done, void *ctx);
 
 bool kv_client_connected(const struct kv_client *client); /* unary: true */
-/* With fail_fast: why the last attempt to connect failed, with the address; empty while none has.
- */
-struct slice kv_client_failure(const struct kv_client *client);
-/* That failure is the server's refusal of the client's credentials. */
-bool kv_client_denied(const struct kv_client *client);
+/* Why requests do not wait for the connection: DENIED, or with fail_fast UNAVAILABLE or BUSY. A
+ * sentence is appended to `why`, unless that is NULL. Otherwise OK. */
+enum router_code kv_client_failure(const struct kv_client *client, struct buf *why);
 uint32_t kv_client_outstanding(const struct kv_client *client);
 
 #endif

@@ -50,7 +50,7 @@ struct unary_method {
 
 struct kv_service {
     struct kv_backend backend;
-    bool ready; /* else every request is refused here */
+    bool ready; /* else every call is refused here */
     struct rpc_turn_hook hook;
     struct arena request_arena, reply_arena; /* a reply may come while its request is submitted */
     struct unary_method unary[KV_METHOD_COUNT];
@@ -232,10 +232,6 @@ static void pipe_request(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *cal
     struct kv_service *service = pipe->service;
     struct router_request request;
     struct buf error = {0};
-    if (!service->ready) {
-        pipe_refuse(pipe, call->id, ROUTER_UNAVAILABLE, slice_from_text(NOT_READY));
-        return;
-    }
     if (kv_request_from_proto(&service->request_arena, call, &request, &error) == STATUS_OK) {
         struct pending *pending = pending_new(service);
         pending->pipe = pipe;
@@ -284,6 +280,10 @@ static const struct rpc_stream_events pipe_events = {
 
 static void on_pipe_open(void *ctx, struct rpc_stream *stream) {
     struct kv_service *service = ctx;
+    if (!service->ready) {
+        rpc_stream_refuse(stream, RPC_UNAVAILABLE, "%s", KV_NOT_READY);
+        return;
+    }
     struct kv_pipe *pipe = MEMORY_NEW(struct kv_pipe);
     pipe->service = service;
     pipe->stream = stream;

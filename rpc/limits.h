@@ -107,7 +107,7 @@
  * find out. */
 #define RPC_SERVER_KEEPALIVE_TIMEOUT_MS 20000
 /* How long one attempt to connect may take, with its handshakes, before the next address or
- * attempt. It doubles when the last address was too slow: who began anew after the same time would
+ * attempt. It doubles when that was too little: who began anew after the same time would
  * never get through to a server with a crowd, and would add to it. A SYN that is not answered ends
  * sooner, after RPC_KEEPALIVE_TIMEOUT_MS (the core sets TCP_USER_TIMEOUT). */
 #define RPC_CONNECT_TIMEOUT_MS_MIN 1000

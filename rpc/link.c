@@ -10,7 +10,8 @@
  *
  * A dial waits for the connection (wait-for-ready) instead of failing at once, because the channel
  * fails calls while it is in its own back-off and would not tell when that is over. While a dial
- * waits, the link itself makes the channel try again, on the link's shorter schedule.
+ * waits, the link itself makes the channel try again, on the link's shorter schedule. A dial that
+ * waits is never told why, so a probe that does not wait fetches the reason for the log.
  *
  * When a certificate is renewed the link stays UP, and makes before it breaks. It opens a
  * successor. Once that is open it sends there, and half-closes the predecessor. The peer ends that
@@ -26,9 +27,12 @@
 #include "base/prng.h"
 #include "rpc/client_internal.h"
 #include "rpc/metrics.h"
+#include "rpc/unreachable.h"
 
 /* A peer that refuses who we are will go on refusing until someone mends the configuration. */
 #define LINK_REFUSED_BACKOFF_US 2000000u
+
+#define PROBE_METHOD "/grpc.health.v1.Health/Check"
 
 enum link_state { LINK_WAITING, LINK_DIALLING, LINK_UP };
 
@@ -48,6 +52,7 @@ struct rpc_link {
     struct prng prng;        /* jitter, so that peers do not dial in step */
     bool redial;             /* the address changed */
     enum rpc_code last_code; /* last failure that was logged; OK: none since the last success */
+    const char *last_hint;   /* of that failure (rpc_unreachable_hint) */
     pthread_mutex_t lock;
     struct rpc_stream *current; /* guarded by lock; counted; NULL unless UP */
 };
@@ -85,8 +90,11 @@ static void start_timer(struct rpc_link *link, uint64_t pause_us) {
 }
 
 static void log_failure(struct rpc_link *link, const struct rpc_status *status) {
-    if (link->last_code == status->code) return; /* Said already, and nothing has changed. */
+    const char *hint = rpc_unreachable_hint(status->text);
+    bool said = link->last_code == status->code && (!hint || hint == link->last_hint);
+    if (said) return;
     link->last_code = status->code;
+    link->last_hint = hint;
     log_warn("rpc_link_down", "to_node=%" PRIu64 " address=%s method=%s code=%s reason=\"%.*s\"",
              link->config.to_node, link->address, link->config.method, rpc_code_name(status->code),
              (int)status->text.len, (const char *)status->text.data);
@@ -218,6 +226,19 @@ static void dial(struct rpc_link *link) {
     start_timer(link, next_pause_us(link));
 }
 
+static void on_probe(void *ctx, const struct rpc_status *status, struct slice response) {
+    struct rpc_link *link = ctx;
+    bool unreached = status->code == RPC_UNAVAILABLE || status->code == RPC_DEADLINE_EXCEEDED;
+    if (unreached && link->state == LINK_DIALLING)
+        log_failure(link, &(struct rpc_status){RPC_UNAVAILABLE, status->text});
+}
+
+static void probe(struct rpc_link *link) {
+    const struct rpc_call_options options = {.timeout_us =
+                                                 RPC_LINK_BACKOFF_MAX_MS * UINT64_C(1000)};
+    rpc_client_call(link->client, PROBE_METHOD, SLICE_EMPTY, &options, on_probe, link);
+}
+
 static void link_timer(struct rpc_timer *timer) {
     struct rpc_link *link = CONTAINER_OF(timer, struct rpc_link, timer);
     if (link->state == LINK_WAITING) {
@@ -225,11 +246,7 @@ static void link_timer(struct rpc_timer *timer) {
         return;
     }
     ASSERT(link->state == LINK_DIALLING);
-    bool patient = link->backoff_us == (uint64_t)RPC_LINK_BACKOFF_MAX_MS * 1000;
-    static const struct rpc_status nobody = {.code = RPC_UNAVAILABLE,
-                                             .text = {(const uint8_t *)"nobody answers there yet",
-                                                      sizeof("nobody answers there yet") - 1}};
-    if (patient) log_failure(link, &nobody);
+    if (link->backoff_us == (uint64_t)RPC_LINK_BACKOFF_MAX_MS * 1000) probe(link);
     rpc_client_hurry(link->client);
     start_timer(link, next_pause_us(link));
 }

@@ -53,7 +53,7 @@ rpc_sources = files(
   'security/unauthenticated.c',
   'server_admission.c',
   'server_unread.c',
-  'accept.c', 'client.c', 'client_stream.c', 'unreachable.c', 'connection.c', 'core.c', 'cork.c', 'frame.c', 'handshake.c', 'health.c', 'link.c', 'loop.c',
+  'accept.c', 'client.c', 'client_stream.c', 'unreachable.c', 'connection.c', 'core.c', 'cork.c', 'failover.c', 'frame.c', 'handshake.c', 'health.c', 'link.c', 'loop.c',
   'local_session.c', 'message.c', 'message_limits.c', 'metrics.c', 'metrics_service.c', 'node_client.c', 'node_peers.c', 'node_relays.c', 'node_service.c', 'node_sessions.c', 'node_status.c', 'peers.c', 'reflection.c',
   'reflection_index.c', 'relay.c',
   'server.c', 'server_call.c', 'server_stream.c', 'status.c', 'stream.c', 'wire.c')

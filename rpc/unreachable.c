@@ -2,7 +2,6 @@
 
 #define CERTS_DIR "--certs-dir (in the C library: certs_dir)"
 #define WANTS_TLS "does it want TLS, and a certificate that it trusts in " CERTS_DIR "?"
-#define NO_ANSWER "Deadline Exceeded"
 #define NO_NAME "DNS resolution failed"
 
 static const struct {
@@ -27,7 +26,7 @@ static const uint8_t *find(struct slice text, const char *words) {
 bool rpc_is_unreachable(struct slice status_text) {
     return slice_has_prefix(status_text, SLICE_LITERAL("failed to connect")) ||
            slice_has_prefix(status_text, SLICE_LITERAL(NO_NAME)) ||
-           slice_equal(status_text, SLICE_LITERAL(NO_ANSWER));
+           slice_equal(status_text, SLICE_LITERAL(RPC_NO_ANSWER));
 }
 
 bool rpc_connect_was_too_slow(struct slice status_text) {
@@ -51,22 +50,24 @@ static struct slice cause_in(struct slice text) {
     return text;
 }
 
-static void append_question(struct buf *out, const char *server, struct slice text) {
-    for (size_t i = 0; i < sizeof(hints) / sizeof(hints[0]); i++) {
-        if (!find(text, hints[i].words)) continue;
-        buf_printf(out, "%s", hints[i].question);
-        return;
-    }
-    buf_printf(out, "is %s running at that address?", server);
+const char *rpc_unreachable_hint(struct slice status_text) {
+    for (size_t i = 0; i < sizeof(hints) / sizeof(hints[0]); i++)
+        if (find(status_text, hints[i].words)) return hints[i].question;
+    return NULL;
 }
 
 void rpc_explain_unreachable(struct buf *out, struct rpc_dialled dialled,
                              struct slice status_text) {
     struct slice cause = cause_in(status_text);
-    if (slice_equal(status_text, SLICE_LITERAL(NO_ANSWER)) || rpc_connect_was_too_slow(status_text))
+    if (slice_equal(status_text, SLICE_LITERAL(RPC_NO_ANSWER)) ||
+        rpc_connect_was_too_slow(status_text))
         buf_printf(out, "no answer from %s in time; ", dialled.address);
     else
         buf_printf(out, "no connection to %s: %.*s; ", dialled.address, (int)cause.len,
                    (const char *)cause.data);
-    append_question(out, dialled.server, status_text);
+    const char *hint = rpc_unreachable_hint(status_text);
+    if (hint)
+        buf_printf(out, "%s", hint);
+    else
+        buf_printf(out, "is %s running at that address?", dialled.server);
 }

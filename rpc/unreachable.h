@@ -5,6 +5,8 @@
 
 #include "base/slice.h"
 
+#define RPC_NO_ANSWER "Deadline Exceeded" /* as the core says it */
+
 struct rpc_dialled {
     const char *address;
     const char *server; /* who is expected there: "placement" */
@@ -14,6 +16,8 @@ struct rpc_dialled {
 bool rpc_is_unreachable(struct slice status_text);
 /* That is no refusal: the attempt has run out of time, and a machine may be busy. */
 bool rpc_connect_was_too_slow(struct slice status_text);
+/* The question that its cause suggests, a static text. NULL: nobody may be there. */
+const char *rpc_unreachable_hint(struct slice status_text);
 /* Appends "no connection to ADDRESS: CAUSE; QUESTION?", or "no answer from ...". */
 void rpc_explain_unreachable(struct buf *out, struct rpc_dialled dialled, struct slice status_text);
 

@@ -4,7 +4,6 @@
 #include "base/hashmap.h"
 #include "base/memory.h"
 #include "rpc/kv_messages.h"
-#include "rpc/unreachable.h"
 
 #define REDIAL_US_MIN 100000u
 #define REDIAL_US_MAX 2000000u
@@ -17,7 +16,7 @@ struct told_key {
 
 struct watch_client {
     struct rpc_loop *loop;
-    struct rpc_client *channel;
+    struct rpc_failover *routers;
     struct rpc_timer redial;
     struct buf request;   /* packed, but for `after` */
     uint64_t after;       /* RANGE_WATCH_FROM_NOW, or where the next call begins */
@@ -94,15 +93,16 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
     }
 }
 
-static void tell_lost(struct watch_client *client, struct slice text) {
-    struct buf why = {0};
-    if (rpc_is_unreachable(text))
-        rpc_client_explain(client->channel, text, &why);
-    else
-        buf_append(&why, text);
-    client->events->lost(client->ctx, slice_from_buf(&why),
-                         rpc_client_was_too_slow(client->channel));
-    buf_done(&why);
+static void on_open(void *ctx, struct rpc_stream *stream) {
+    struct watch_client *client = ctx;
+    rpc_failover_taken(client->routers);
+}
+
+static void redial_later(struct watch_client *client) {
+    rpc_timer_start(client->loop, &client->redial,
+                    rpc_loop_now_us(client->loop) + client->pause_us);
+    client->pause_us *= 2;
+    if (client->pause_us > REDIAL_US_MAX) client->pause_us = REDIAL_US_MAX;
 }
 
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
@@ -113,20 +113,22 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
         client->events->over(client->ctx, 0, status->text);
         return;
     }
-    if (status->code == RPC_PERMISSION_DENIED) {
+    enum rpc_failover_verdict verdict = rpc_failover_end(client->routers, status);
+    if (verdict == RPC_FAILOVER_DENIED || status->code == RPC_PERMISSION_DENIED) {
         client->over = true;
         client->events->denied(client->ctx, status->text);
-        return;
+    } else if (verdict == RPC_FAILOVER_NEXT) {
+        dial(client);
+    } else {
+        struct slice why =
+            verdict == RPC_FAILOVER_LOST ? status->text : rpc_failover_reason(client->routers);
+        if (client->events->lost) client->events->lost(client->ctx, verdict, why);
+        redial_later(client);
     }
-    if (client->events->lost) tell_lost(client, status->text);
-    rpc_timer_start(client->loop, &client->redial,
-                    rpc_loop_now_us(client->loop) + client->pause_us);
-    client->pause_us *= 2;
-    if (client->pause_us > REDIAL_US_MAX) client->pause_us = REDIAL_US_MAX;
 }
 
-static const struct rpc_stream_events stream_events = {.on_message = on_message,
-                                                       .on_close = on_close};
+static const struct rpc_stream_events stream_events = {
+    .on_open = on_open, .on_message = on_message, .on_close = on_close};
 
 /* Two encodings of a message, one after the other, are both merged: `after` comes behind. */
 static void dial(struct watch_client *client) {
@@ -138,8 +140,8 @@ static void dial(struct watch_client *client) {
     struct slice parts[] = {slice_from_buf(&client->request),
                             slice_make(packed, protobuf_c_message_pack(&rest.base, packed))};
     struct rpc_open_options options = {.stream = {.merge = true}};
-    struct rpc_stream *stream =
-        rpc_client_open(client->channel, KV_WATCH, &options, &stream_events, client);
+    struct rpc_stream *stream = rpc_client_open(rpc_failover_begin(client->routers), KV_WATCH,
+                                                &options, &stream_events, client);
     /* Should it fail, on_close follows. */
     if (rpc_stream_send_parts(stream, parts, 2) == STATUS_OK) rpc_stream_half_close(stream);
 }
@@ -170,8 +172,7 @@ struct watch_client *watch_client_new(struct rpc_loop *loop, const char *address
                                       const struct watch_client_events *events, void *ctx) {
     struct watch_client *client = MEMORY_NEW(struct watch_client);
     client->loop = loop;
-    client->channel = rpc_client_new(loop, address);
-    rpc_client_expect(client->channel, "a router or a node");
+    client->routers = rpc_failover_new(loop, address, "a router or a node");
     client->redial.fire = on_redial;
     client->after = after;
     client->events = events;
@@ -187,7 +188,7 @@ void watch_client_free(struct watch_client *client) {
     if (!client) return;
     client->closing = true;
     rpc_timer_stop(client->loop, &client->redial);
-    rpc_client_free(client->channel); /* ends the call */
+    rpc_failover_free(client->routers); /* ends the call */
     forget_up_to(client, UINT64_MAX);
     bytesmap_done(&client->told);
     buf_done(&client->request);

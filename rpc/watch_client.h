@@ -6,7 +6,7 @@
 #define FLOTILLA_RPC_WATCH_CLIENT_H
 
 #include "range/router/watch.h"
-#include "rpc/client.h"
+#include "rpc/failover.h"
 
 struct watch_client;
 
@@ -15,10 +15,10 @@ struct watch_client_events {
     void (*progress)(void *ctx, uint64_t version);
     /* Nothing more comes. As router_watch_events.over; or the server refused, and why. */
     void (*over)(void *ctx, uint64_t compacted, struct slice why);
-    void (*denied)(void *ctx, struct slice why); /* nothing more comes either */
-    /* And dials again; may be NULL. `too_slow`: an attempt to connect has only run out of time, and
-     * the next one has more. */
-    void (*lost)(void *ctx, struct slice why, bool too_slow);
+    /* A permission is missing, or the credentials hold no more. Nothing more comes either. */
+    void (*denied)(void *ctx, struct slice why);
+    /* No server has it at present, and it dials again. May be NULL. */
+    void (*lost)(void *ctx, enum rpc_failover_verdict verdict, struct slice why);
 };
 
 /* `after`: RANGE_WATCH_FROM_NOW, or a version. The address as kv_client_config's. */

@@ -78,13 +78,14 @@ enum flotilla_priority { FLOTILLA_PRIORITY_NORMAL, FLOTILLA_PRIORITY_LOW, FLOTIL
 struct flotilla_config {
     size_t size;
     /* One of the two, each "host:port" with commas. */
-    const char *addresses; /* of routers or nodes; the first that answers is used */
+    const char *addresses; /* of routers or nodes; the first that serves is used */
     /* Of placement's members. The connection has a router of its own then, and talks to the nodes.
      * With TLS that needs the permission monitor to read, and admin to write, lock or watch. */
     const char *placement;
     bool insecure; /* permits plaintext to other addresses than loopback */
     /* While nobody takes the connection, calls fail instead of waiting for it. A server that is
-     * silent is still waited for, 15 s at most: it may be slow. */
+     * silent may be slow: it is still waited for, 8 s and a second or two for each address. Writes
+     * and watches also wait for one that is busy. */
     bool fail_fast;
     /* TLS, with ca.crt, tls.crt and tls.key of this directory, which are reloaded when they change
      * (docs/security.md). NULL or "": plaintext. */
@@ -242,7 +243,8 @@ typedef bool flotilla_event_fn(void *ctx, const struct flotilla_event *event);
 /* Of each key every version comes once and in order, also over lost connections. Between keys there
  * is no order. A watch after the report's version misses nothing, but may repeat events. COMPACTED:
  * read the keys at FLOTILLA_AT_NOW, and watch after that version. Do the same when the report's
- * version is 0: a watch from now on has ended before all its ranges had said when that was. */
+ * version is 0: a watch from now on has ended before all its ranges had said when that was.
+ * DENIED: a permission is missing, or the certificate or the login holds no more. */
 enum flotilla_code flotilla_watch(struct flotilla *db, const struct flotilla_interval *interval,
                                   const struct flotilla_watch_options *options,
                                   flotilla_event_fn *each, void *ctx);

@@ -75,14 +75,9 @@ bool library_route_ready(const struct library_route *route) {
 }
 
 enum router_code library_route_failure(const struct library_route *route, struct buf *why) {
+    if (!route->own) return kv_client_failure(route->routers, why);
     struct buf cause = {0};
-    enum router_code code = ROUTER_UNAVAILABLE;
-    if (route->own) {
-        code = router_runtime_explain(route->own, code, &cause);
-    } else {
-        buf_append(&cause, kv_client_failure(route->routers));
-        if (kv_client_denied(route->routers)) code = ROUTER_DENIED;
-    }
+    enum router_code code = router_runtime_explain(route->own, ROUTER_UNAVAILABLE, &cause);
     if (cause.len == 0) code = ROUTER_OK;
     buf_append(why, slice_from_buf(&cause));
     buf_done(&cause);

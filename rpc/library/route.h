@@ -28,8 +28,8 @@ struct router *library_route_router(struct library_route *route); /* NULL: it ha
 
 /* A router has taken the connection, or placement has told the range map. */
 bool library_route_ready(const struct library_route *route);
-/* Why it is not ready, as far as it knows: UNAVAILABLE or DENIED, and a sentence is appended to
- * `why`. Otherwise OK. */
+/* Why it is not ready, as far as it knows: UNAVAILABLE, BUSY or DENIED, and a sentence is
+ * appended to `why`. Otherwise OK. */
 enum router_code library_route_failure(const struct library_route *route, struct buf *why);
 /* Hurries what goes on behind the answers. True: nothing is under way. */
 bool library_route_drain(struct library_route *route);

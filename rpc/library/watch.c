@@ -71,10 +71,11 @@ static void await_end(struct watch *watch) {
 
 /* ---- at a router ---- */
 
-static void on_lost(void *ctx, struct slice why, bool too_slow) {
+static void on_lost(void *ctx, enum rpc_failover_verdict verdict, struct slice why) {
     struct watch *watch = ctx;
     buf_assign(&watch->lost, why);
-    if (watch->db->route.fail_fast && !watch->begun && !too_slow)
+    bool worth_waiting = verdict == RPC_FAILOVER_CONNECTING || verdict == RPC_FAILOVER_BUSY;
+    if (watch->db->route.fail_fast && !watch->begun && !worth_waiting)
         end(watch, FLOTILLA_UNAVAILABLE, why);
 }
 

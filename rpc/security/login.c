@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "flotilla/v1/auth.pb-c.h"
 #include "rpc/core.h"
+#include "rpc/failover.h"
 #include "rpc/message.h"
 #include "rpc/security/login_service.h"
 
@@ -16,17 +17,14 @@
 #define RETRY_WRONG_US (60u * 1000u * 1000u)
 
 struct rpc_login {
-    struct buf user, addresses; /* each with a zero byte */
+    struct buf user; /* with a zero byte */
     struct secret password;
     struct rpc_loop *loop; /* of the thread, once that runs */
     pthread_t thread;
     struct rpc_timer timer;
-    struct rpc_client *client; /* of the last attempt */
-    size_t next_address;       /* offset in `addresses` */
-    bool decided;              /* a server has checked the password */
-    bool too_slow;             /* since the last decision, a connection has taken too long */
-    bool patient;              /* and every address has had its short attempt */
-    struct buf failure;        /* of the last attempt */
+    struct rpc_failover *servers;
+    bool decided; /* a server has checked the password */
+    bool closing;
 
     pthread_mutex_t mutex; /* of the token */
     struct secret token;
@@ -60,43 +58,47 @@ static const Flotilla__V1__LoginResponse *read_response(struct arena *arena, str
     return NULL;
 }
 
-static void answered(void *ctx, const struct rpc_status *status, struct slice bytes) {
-    struct rpc_login *login = ctx;
-    struct arena arena = {.block_bytes = 1024};
-    bool wrong = status->code == RPC_UNAUTHENTICATED;
-    buf_assign(&login->failure, status->text);
-    const Flotilla__V1__LoginResponse *response =
-        status->code == RPC_OK ? read_response(&arena, bytes, &login->failure) : NULL;
-    uint64_t pause_us = wrong ? RETRY_WRONG_US : RETRY_US;
-    if (response) pause_us = take_token(login, response);
-    login->decided = response || wrong;
-    login->too_slow =
-        !login->decided && (login->too_slow || rpc_client_was_too_slow(login->client));
-    login->patient = login->too_slow && (login->patient || login->next_address == 0);
-    rpc_timer_start(login->loop, &login->timer, rpc_loop_now_us(login->loop) + pause_us);
-    arena_done(&arena);
+/* These two return the pause before the next attempt. */
+static uint64_t hear_failure(struct rpc_login *login, const struct rpc_status *status) {
+    enum rpc_failover_verdict verdict = rpc_failover_end(login->servers, status);
+    login->decided = verdict == RPC_FAILOVER_DENIED;
+    if (verdict == RPC_FAILOVER_NEXT) return 0;
+    return login->decided ? RETRY_WRONG_US : RETRY_US;
 }
 
-static void dial_next(struct rpc_login *login) {
-    const char *rest = (const char *)login->addresses.data + login->next_address;
-    size_t len = strcspn(rest, ",");
-    struct buf address = buf_from_slice(slice_make(rest, len));
-    buf_append_byte(&address, 0);
-    login->next_address = rest[len] ? login->next_address + len + 1 : 0;
-    rpc_client_free(login->client);
-    login->client = login->patient ? rpc_client_new_patient(login->loop, (const char *)address.data)
-                                   : rpc_client_new(login->loop, (const char *)address.data);
-    buf_done(&address);
+static uint64_t hear_response(struct rpc_login *login, struct slice bytes) {
+    struct arena arena = {.block_bytes = 1024};
+    struct buf error = {0};
+    uint64_t pause_us;
+    const Flotilla__V1__LoginResponse *response = read_response(&arena, bytes, &error);
+    if (response) {
+        rpc_failover_taken(login->servers);
+        login->decided = true;
+        pause_us = take_token(login, response);
+    } else {
+        pause_us = hear_failure(login, &(struct rpc_status){RPC_INTERNAL, slice_from_buf(&error)});
+    }
+    buf_done(&error);
+    arena_done(&arena);
+    return pause_us;
+}
+
+static void answered(void *ctx, const struct rpc_status *status, struct slice bytes) {
+    struct rpc_login *login = ctx;
+    if (login->closing) return;
+    uint64_t pause_us =
+        status->code == RPC_OK ? hear_response(login, bytes) : hear_failure(login, status);
+    rpc_timer_start(login->loop, &login->timer, rpc_loop_now_us(login->loop) + pause_us);
 }
 
 static void attempt(struct rpc_timer *timer) {
     struct rpc_login *login = CONTAINER_OF(timer, struct rpc_login, timer);
-    const struct rpc_call_options options = {.timeout_us = LOGIN_TIMEOUT_US};
+    const struct rpc_call_options options = {.timeout_us = LOGIN_TIMEOUT_US, .unexplained = true};
     Flotilla__V1__LoginRequest request = FLOTILLA__V1__LOGIN_REQUEST__INIT;
     request.user = (char *)login->user.data;
     request.password = rpc_bytes_from_slice(slice_from_secret(&login->password));
-    if (!login->decided) dial_next(login);
-    rpc_client_call_message(login->client, LOGIN_METHOD, &request.base, &options, answered, login);
+    rpc_client_call_message(rpc_failover_begin(login->servers), LOGIN_METHOD, &request.base,
+                            &options, answered, login);
 }
 
 static void *run(void *loop) {
@@ -113,15 +115,14 @@ static void start_thread(struct rpc_login *login) {
 }
 
 static void destroy(struct rpc_login *login) {
-    rpc_client_free(login->client); /* its callback starts the timer */
+    login->closing = true;
+    rpc_failover_free(login->servers);
     rpc_timer_stop(login->loop, &login->timer);
     rpc_loop_free(login->loop);
     ASSERT(pthread_mutex_destroy(&login->mutex) == 0);
     secret_done(&login->token);
     secret_done(&login->password);
     buf_done(&login->user);
-    buf_done(&login->addresses);
-    buf_done(&login->failure);
     memory_free(login);
 }
 
@@ -130,17 +131,17 @@ enum status rpc_login_new(const struct rpc_login_config *config, struct buf *err
     ASSERT(!rpc_tls_dials_plaintext(config->tls));
     struct rpc_login *login = MEMORY_NEW(struct rpc_login);
     login->user = buf_from_slice(slice_make(config->user, strlen(config->user) + 1));
-    login->addresses = buf_from_slice(slice_make(config->addresses, strlen(config->addresses) + 1));
     login->password = secret_from_slice(config->password);
     login->timer.fire = attempt;
     ASSERT(pthread_mutex_init(&login->mutex, NULL) == 0);
     login->loop = rpc_loop_new();
     rpc_loop_take_tls(login->loop, rpc_tls_copy(config->tls));
+    login->servers = rpc_failover_new(login->loop, config->addresses, "a process of flotilla");
     attempt(&login->timer);
     bool decided = rpc_loop_run_until(login->loop, &login->decided, FIRST_LOGIN_US);
     if (rpc_login_generation(login) == 0) {
         buf_printf(error, "cannot log in as %s at %s: ", config->user, config->addresses);
-        buf_append(error, slice_from_buf(&login->failure));
+        buf_append(error, rpc_failover_reason(login->servers));
         destroy(login);
         return decided ? STATUS_MISMATCH : STATUS_UNAVAILABLE;
     }

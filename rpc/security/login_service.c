@@ -58,7 +58,7 @@ void login_accept(struct login_attempt *attempt, struct slice response) {
 
 void login_refuse(struct login_attempt *attempt, enum rpc_code code) {
     const char *text = "placement cannot check the password now; try again";
-    if (code == RPC_UNAUTHENTICATED) text = "the name or the password is wrong";
+    if (code == RPC_UNAUTHENTICATED) text = LOGIN_WRONG;
     if (code == RPC_RESOURCE_EXHAUSTED) text = "too many logins; try again in a second";
     /* It was no guess: an outage must not be told as too many logins. */
     if (code == RPC_UNAVAILABLE)

@@ -10,6 +10,9 @@
 #include "rpc/server.h"
 
 #define LOGIN_METHOD "/flotilla.v1.Auth/Login"
+/* Part of the protocol: by this text a router tells placement's verdict on a password from a
+ * refusal of its own certificate. Both are UNAUTHENTICATED. */
+#define LOGIN_WRONG "the name or the password is wrong"
 #define LOGIN_TIMEOUT_US (5u * 1000u * 1000u) /* of one attempt */
 /* Under way at one server; more are refused. */
 #define LOGIN_ATTEMPTS_MAX 8u

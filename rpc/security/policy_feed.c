@@ -76,9 +76,11 @@ static void poll_placement(struct rpc_timer *timer) {
 /* ---- logins ---- */
 
 static void on_login(void *attempt, const struct rpc_status *status, struct slice response) {
+    bool wrong = status->code == RPC_UNAUTHENTICATED &&
+                 slice_equal(status->text, SLICE_LITERAL(LOGIN_WRONG));
     if (status->code == RPC_OK)
         login_accept(attempt, response);
-    else if (status->code == RPC_UNAUTHENTICATED || status->code == RPC_RESOURCE_EXHAUSTED)
+    else if (wrong || status->code == RPC_RESOURCE_EXHAUSTED)
         login_refuse(attempt, status->code);
     else
         login_refuse(attempt, RPC_UNAVAILABLE);

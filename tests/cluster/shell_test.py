@@ -232,13 +232,15 @@ class Shell(unittest.TestCase):
         with socket.create_server(("127.0.0.1", 0), backlog=0) as deaf, \
                 socket.create_connection(deaf.getsockname()):  # fills the backlog
             address = f"127.0.0.1:{deaf.getsockname()[1]}"
-            code, _, err = run(["get", "k", "--router", address, "--timeout-ms", 2000])
+            began = time.monotonic()
+            code, _, err = run(["get", "k", "--router", address, "--timeout-ms", 4000])
+            self.assertGreater(time.monotonic() - began, 4, "it gave up with the kernel")
             began = time.monotonic()
             metrics_code, _, _ = run(["admin", "metrics", "--address", address, "--timeout-ms", 2500])
         self.assertNotEqual(metrics_code, 0)
         self.assertGreater(time.monotonic() - began, 2, "it gave up after its first attempt")
         self.assertEqual(code, UNAVAILABLE)
-        self.assertRegex(err, f"within the deadline.*{address}")
+        self.assertRegex(err, f"no answer from {address} in time")
 
     def test_the_bench_gives_up_on_a_silent_address_although_it_has_no_deadline(self):
         with socket.create_server(("127.0.0.1", 0)) as deaf:  # only its kernel answers

@@ -267,7 +267,7 @@ Test(rpc_kv, the_pipe_does_all_that_the_router_does) {
     check_errors();
 }
 
-/* A router that has a crowd to greet is given more time with each attempt. */
+/* A router that has a crowd to greet is given time. */
 Test(rpc_kv, the_pipe_opens_although_the_handshake_is_slow) {
     struct slow_port *port = slow_port_new(address, RPC_CONNECT_TIMEOUT_MS_MIN * 5 / 4);
     struct kv_client_config config = {.address = slow_port_address(port)};
@@ -349,8 +349,10 @@ Test(rpc_kv, nothing_reaches_a_router_that_is_not_ready) {
     struct waiting read;
     struct router_view before, after;
     for (int unary = 0; unary < 2; unary++) {
-        connect_client(unary);
+        const struct kv_client_config config = {
+            .address = address, .unary = unary, .fail_fast = true};
         kv_service_set_ready(service, false);
+        client = kv_client_new(suite_user_loop(loop), &config);
         router_view(fake.router, &before);
         ask_keys(key, 1, &read);
         cr_assert_eq(read.answer.code, ROUTER_UNAVAILABLE);
@@ -387,6 +389,42 @@ Test(rpc_kv, a_frozen_router_does_not_hang_its_clients) {
     cr_assert_eq(read.answer.code, ROUTER_TIMEOUT);
     cr_assert_lt(rpc_loop_now_us(loop) - began_us, 2000000);
     fake_stopped = false;
+}
+
+/* It must not keep a pipe from a server that is ready. */
+Test(rpc_kv, a_router_that_is_not_ready_is_left_for_the_next) {
+    struct rpc_server *starting = server;
+    struct kv_service *starting_service = service;
+    struct waiting write;
+    struct buf list = {0};
+    kv_service_set_ready(service, false);
+    buf_printf(&list, "%s,", address);
+    serve(0);
+    buf_printf(&list, "%s", address);
+    const struct kv_client_config config = {.address = (const char *)list.data};
+    client = kv_client_new(suite_user_loop(loop), &config);
+    ask_put("a", "1", &write);
+    cr_assert_eq(write.answer.code, ROUTER_OK, "%s", write.answer.text);
+    rpc_server_free(starting);
+    kv_service_free(starting_service);
+    buf_done(&list);
+}
+
+/* One that fits no message, or only an empty one, must not block those behind it. */
+Test(rpc_kv, an_oversized_request_is_invalid) {
+    static uint8_t bytes[RPC_MESSAGE_BYTES_MAX];
+    for (int unary = 0; unary < 2; unary++) {
+        connect_client(unary);
+        for (size_t less = 0; less <= 1024; less += 1024) {
+            struct waiting read;
+            const struct slice key = slice_make(bytes, sizeof(bytes) - less);
+            submit(&(struct router_request){.op = ROUTER_GET, .key_count = 1, .keys = &key}, &read);
+            cr_assert(read.done, "it was queued");
+            cr_assert_eq(read.answer.code, ROUTER_INVALID);
+        }
+        kv_client_free(client);
+        client = NULL;
+    }
 }
 
 /* ---- a router that has stopped reading ---- */
@@ -534,14 +572,14 @@ Test(rpc_kv, a_refused_connection_fails_at_once_where_asked_to) {
     cr_assert_eq(write.answer.code, ROUTER_UNAVAILABLE);
     cr_assert(strstr(write.answer.text, real), "%s", write.answer.text);
     cr_assert(strstr(write.answer.text, "Connection refused"), "%s", write.answer.text);
-    cr_assert_gt(kv_client_failure(client).len, 0);
+    cr_assert_eq(kv_client_failure(client, NULL), ROUTER_UNAVAILABLE);
     kv_service_free(service);
     serve((uint16_t)atoi(strrchr(real, ':') + 1));
     while (!kv_client_connected(client)) {
         bool never = false;
         (void)rpc_loop_run_until(loop, &never, 1000);
     }
-    cr_assert_eq(kv_client_failure(client).len, 0);
+    cr_assert_eq(kv_client_failure(client, NULL), ROUTER_OK);
     ask(&put, &write);
     cr_assert_eq(write.answer.code, ROUTER_OK);
 }

@@ -46,6 +46,10 @@ endforeach
 # TLS itself: handshakes and reloads.
 test('rpc_tls', executable('test_rpc_tls', files('echo.c', 'tls_test.c'),
                            dependencies: [criterion_dep, rpc_dep]), kwargs: realtime)
+# Pipes, watches and logins over lists of scripted servers.
+test('rpc_failover', executable('test_rpc_failover', ['certified.c', 'echo.c', 'failover_test.c', 'slow_port.c', rpc_proto_headers],
+                                include_directories: rpc_proto_inc, implicit_include_directories: false,
+                                dependencies: [criterion_dep, library_dep]), kwargs: realtime)
 # The HTTP server and its handlers.
 test('rpc_http', executable('test_rpc_http', 'http_test.c', dependencies: [criterion_dep, http_dep]), kwargs: realtime)
 # A method compiles with a role, and in no way without one.

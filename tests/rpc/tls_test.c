@@ -277,6 +277,31 @@ Test(rpc_tls, server_that_was_revoked_meanwhile_opens_no_stream) {
     echo_answer_done(&heard);
 }
 
+static bool file_has(FILE *file, const char *words) {
+    char bytes[8192];
+    ssize_t len = pread(fileno(file), bytes, sizeof(bytes), 0);
+    return len > 0 && memmem(bytes, (size_t)len, words, strlen(words));
+}
+
+/* Also when the reason changes. The server is a router. */
+Test(rpc_tls, link_logs_why_it_refuses_its_peer) {
+    static const struct rpc_link_events events = {0};
+    FILE *log = tmpfile();
+    serve("server");
+    dial("stranger");
+    log_set_fd(fileno(log));
+    log_set_level(LOG_WARN);
+    const struct rpc_link_config config = {.address = rpc_client_address(client),
+                                           .method = "/flotilla.v1.Node/Raft"};
+    struct rpc_link *link = rpc_link_new(loop, &config, &events, NULL);
+    ECHO_WAIT(loop, file_has(log, "another kind of process"));
+    copy("other-ca/ca.crt", "stranger/ca.crt", O_TRUNC);
+    ECHO_WAIT(loop, file_has(log, "is its CA missing"));
+    rpc_link_free(link);
+    log_set_fd(STDERR_FILENO);
+    cr_assert_eq(fclose(log), 0);
+}
+
 Test(rpc_tls, client_leaves_an_expired_server) {
     issue_for(5, "ca", "router:", "server");
     serve("server");

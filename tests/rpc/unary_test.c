@@ -52,6 +52,18 @@ Test(rpc_unary, a_slow_handshake_is_given_more_time_once) {
     rpc_client_free(far);
 }
 
+Test(rpc_unary, a_stream_that_was_too_slow_gives_the_next_call_more_time) {
+    struct slow_port *port = slow_port_new(echo->address, 60 * RPC_CONNECT_TIMEOUT_MS_MIN);
+    struct rpc_client *far = rpc_client_new(loop, slow_port_address(port));
+    rpc_client_open(far, ECHO_STREAM, &(struct rpc_open_options){0}, &echo_client_events, &answer);
+    ECHO_WAIT(loop, answer.closed);
+    struct rpc_channel *next = rpc_client_channel(far, ECHO_UNARY);
+    cr_assert_eq(next->connect_timeout_ms, 2 * RPC_CONNECT_TIMEOUT_MS_MIN);
+    rpc_channel_unref(next);
+    rpc_client_free(far);
+    slow_port_free(port);
+}
+
 /* An empty message is a message. */
 Test(rpc_unary, echoes_an_empty_message) {
     echo_call(loop, client, ECHO_UNARY, SLICE_EMPTY, 5000000, &answer);

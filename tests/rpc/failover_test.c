@@ -1,0 +1,304 @@
+/* Pipes, watches and logins at servers that refuse, are slow, frozen or gone. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "flotilla/v1/auth.pb-c.h"
+#include "rpc/kv_client.h"
+#include "rpc/kv_messages.h"
+#include "rpc/library/flotilla.h"
+#include "rpc/limits.h"
+#include "rpc/placement_messages.h"
+#include "rpc/security/login.h"
+#include "rpc/security/login_service.h"
+#include "rpc/security/policy_feed.h"
+#include "rpc/watch_client.h"
+#include "tests/rpc/certified.h"
+#include "tests/rpc/echo.h"
+#include "tests/rpc/slow_port.h"
+
+#define HOUR_S 3600
+#define DEAD "127.0.0.1:1"
+#define SLOW_MS (RPC_CONNECT_TIMEOUT_MS_MIN * 5 / 4)
+#define FROZEN_MS (HOUR_S * 1000)
+#define ALWAYS UINT32_MAX
+#define NO_ROOM "there is no room"
+
+/* ---- servers, each on a thread of its own ---- */
+
+struct script {
+    const char *principal; /* NULL: plaintext */
+    uint32_t refusals;     /* before it serves */
+    enum rpc_code code;
+    const char *text;
+    const char *placement; /* it forwards logins there */
+};
+
+struct server {
+    struct script script;
+    struct rpc_loop *loop;
+    struct rpc_server *server;
+    struct policy_feed *feed;
+    pthread_t thread;
+    char address[32];
+};
+
+static struct server servers[2];
+static struct slow_port *ports[2];
+static uint32_t server_count, port_count;
+static struct rpc_loop *loop;
+static struct buf text;
+
+static bool refuses(struct script *script) {
+    if (script->refusals == 0) return false;
+    script->refusals--;
+    return true;
+}
+
+static void tell_event(void *ctx, struct rpc_stream *stream, struct slice request) {
+    Flotilla__V1__Event event = FLOTILLA__V1__EVENT__INIT, *events = &event;
+    Flotilla__V1__WatchResponse response = FLOTILLA__V1__WATCH_RESPONSE__INIT;
+    uint8_t packed[32];
+    event.key = rpc_bytes_from_slice(SLICE_LITERAL("k"));
+    event.version = 1;
+    response.n_events = 1;
+    response.events = &events;
+    size_t len = protobuf_c_message_pack(&response.base, packed);
+    cr_expect_eq(rpc_stream_send(stream, slice_make(packed, len)), STATUS_OK);
+}
+
+/* A watch hears of one event. No request comes through a pipe here. */
+static void open_stream(void *ctx, struct rpc_stream *stream) {
+    static const struct rpc_stream_events events = {.on_message = tell_event};
+    struct script *script = ctx;
+    if (refuses(script))
+        rpc_stream_refuse(stream, script->code, "%s", script->text);
+    else
+        rpc_stream_accept(stream, &events, NULL);
+}
+
+static void log_in(void *ctx, struct rpc_call *call, struct slice request) {
+    struct script *script = ctx;
+    Flotilla__V1__LoginResponse response = FLOTILLA__V1__LOGIN_RESPONSE__INIT;
+    response.token = (char *)"token";
+    response.lifetime_s = HOUR_S;
+    if (refuses(script))
+        rpc_call_fail(call, script->code, "%s", script->text);
+    else
+        rpc_call_reply_message(call, &response.base);
+}
+
+static void *run(void *server_loop) {
+    rpc_loop_run(server_loop);
+    return NULL;
+}
+
+static const char *serve(struct script script) {
+    static const struct rpc_method methods[] = {
+        {RPC_METHOD(KV_PIPE, RPC_ROLE_USER), .open = open_stream},
+        {RPC_METHOD(KV_WATCH, RPC_ROLE_USER), .open = open_stream},
+        {RPC_METHOD(LOGIN_METHOD, RPC_ROLE_ANYONE), .unary = log_in},
+        {RPC_METHOD(PLACEMENT_METHOD("ForwardLogin"), RPC_ROLE_ROUTER), .unary = log_in},
+    };
+    struct server *new = &servers[server_count++];
+    new->script = script;
+    new->loop = script.principal ? certified_loop_new(script.principal, HOUR_S) : rpc_loop_new();
+    new->server = rpc_server_new(new->loop, &(struct rpc_server_config){.listen = "127.0.0.1:0"});
+    if (script.placement)
+        cr_assert(!policy_feed_new(new->loop, new->server, script.placement, &text, &new->feed));
+    else
+        rpc_server_add(new->server, methods, sizeof(methods) / sizeof(methods[0]), &new->script);
+    cr_assert_eq(rpc_server_start(new->server, &text), STATUS_OK);
+    snprintf(new->address, sizeof(new->address), "127.0.0.1:%u", rpc_server_port(new->server));
+    cr_assert_eq(pthread_create(&new->thread, NULL, run, new->loop), 0);
+    return new->address;
+}
+
+static const char *delay(const char *address, uint32_t delay_ms) {
+    ports[port_count] = slow_port_new(address, delay_ms);
+    return slow_port_address(ports[port_count++]);
+}
+
+/* Valid until the next but one. */
+static const char *both(const char *first, const char *second) {
+    static char lists[2][128];
+    static unsigned made;
+    char *list = lists[made++ % 2];
+    snprintf(list, sizeof(lists[0]), "%s,%s", first, second);
+    return list;
+}
+
+static void set_up(void) {
+    log_set_level(LOG_NONE);
+}
+
+static void tear_down(void) {
+    rpc_loop_free(loop);
+    while (port_count > 0)
+        slow_port_free(ports[--port_count]);
+    while (server_count > 0) {
+        struct server *server = &servers[--server_count];
+        rpc_loop_stop(server->loop);
+        cr_expect_eq(pthread_join(server->thread, NULL), 0);
+        policy_feed_free(server->feed);
+        rpc_server_free(server->server);
+        rpc_loop_free(server->loop);
+    }
+    buf_done(&text);
+}
+
+TestSuite(rpc_failover, .init = set_up, .fini = tear_down, .timeout = 60);
+
+static bool text_has(const char *words) {
+    return text.len > 0 && memmem(text.data, text.len, words, strlen(words));
+}
+
+static const struct script healthy = {0};
+static const struct script busy = {.refusals = ALWAYS, RPC_RESOURCE_EXHAUSTED, NO_ROOM};
+
+/* ---- pipes ---- */
+
+Test(rpc_failover, a_pipe_leaves_a_server_that_refuses_it) {
+    const struct kv_client_config config = {.address = both(serve(busy), serve(healthy))};
+    struct kv_client *client = kv_client_new(loop = rpc_loop_new(), &config);
+    ECHO_WAIT(loop, kv_client_connected(client));
+    kv_client_free(client);
+}
+
+static void keep_reply(void *code, const struct router_reply *reply) {
+    *(enum router_code *)code = reply->code;
+    buf_assign(&text, reply->text);
+}
+
+/* What a server has said is told, although a dead address comes after it. */
+Test(rpc_failover, a_busy_server_is_not_told_as_absent) {
+    const struct kv_client_config config = {.address = both(serve(busy), DEAD), .fail_fast = true};
+    struct kv_client *client = kv_client_new(loop = rpc_loop_new(), &config);
+    const struct slice key = SLICE_LITERAL("k");
+    const struct router_request get = {.op = ROUTER_GET, .key_count = 1, .keys = &key};
+    enum router_code code = ROUTER_OK;
+    kv_client_submit(client, &get, keep_reply, &code);
+    ECHO_WAIT(loop, code != ROUTER_OK);
+    cr_assert_eq(code, ROUTER_BUSY);
+    cr_assert(text_has(NO_ROOM) && !text_has("running at"));
+    kv_client_free(client);
+}
+
+/* ---- watches ---- */
+
+static bool stop_at_first(void *ctx, const struct flotilla_event *event) {
+    return false;
+}
+
+/* OK: an event has come. */
+static enum flotilla_code watch_failing_fast(const char *addresses) {
+    const struct flotilla_config config = {
+        .size = sizeof(config), .addresses = addresses, .fail_fast = true};
+    const struct flotilla_watch_options options = {.size = sizeof(options), .timeout_ms = 15000};
+    char error[FLOTILLA_ERROR_BYTES];
+    struct flotilla *db = flotilla_connect(&config, error);
+    cr_assert(db, "%s", error);
+    enum flotilla_code code =
+        flotilla_watch(db, &(struct flotilla_interval){0}, &options, stop_at_first, NULL);
+    flotilla_close(db);
+    return code;
+}
+
+Test(rpc_failover, a_watch_leaves_a_server_that_refuses_it) {
+    const struct script starting = {.refusals = ALWAYS, RPC_UNAVAILABLE, KV_NOT_READY};
+    cr_assert_eq(watch_failing_fast(both(serve(starting), serve(healthy))), FLOTILLA_OK);
+}
+
+Test(rpc_failover, a_watch_waits_for_a_slow_handshake) {
+    cr_assert_eq(watch_failing_fast(delay(serve(healthy), SLOW_MS)), FLOTILLA_OK);
+}
+
+Test(rpc_failover, a_watch_waits_for_a_slow_server_before_a_dead_one) {
+    cr_assert_eq(watch_failing_fast(both(delay(serve(healthy), SLOW_MS), DEAD)), FLOTILLA_OK);
+}
+
+Test(rpc_failover, a_watch_fails_fast_where_all_are_dead) {
+    cr_assert_eq(watch_failing_fast(both(DEAD, DEAD)), FLOTILLA_UNAVAILABLE);
+}
+
+static void note_event(void *heard, const struct range_event *event) {
+    *(bool *)heard = true;
+}
+
+static void keep_denial(void *ctx, struct slice why) {
+    buf_assign(&text, why);
+}
+
+Test(rpc_failover, a_watch_ends_when_its_certificate_is_revoked) {
+    static const struct watch_client_events events = {.changed = note_event, .denied = keep_denial};
+    const char *address = serve((struct script){.principal = "router:"});
+    bool heard = false;
+    loop = certified_loop_new("user:root", HOUR_S);
+    struct watch_client *client = watch_client_new(loop, address, &(struct router_interval){0}, 1,
+                                                   RANGE_WATCH_FROM_NOW, false, &events, &heard);
+    ECHO_WAIT(loop, heard);
+    certified_revoke(loop);
+    ECHO_WAIT(loop, text_has("revoked"));
+    watch_client_free(client);
+}
+
+/* The loop has stood still, so the first attempt still shows the former certificate. */
+Test(rpc_failover, a_watch_goes_on_with_a_renewed_certificate) {
+    static const struct watch_client_events events = {.changed = note_event, .denied = keep_denial};
+    const char *address = serve((struct script){.principal = "router:"});
+    bool heard = false;
+    loop = certified_loop_new("user:root", HOUR_S);
+    certified_revoke(loop);
+    certified_renew_last();
+    usleep(2 * RPC_TLS_RELOAD_US); /* until the server's reload is over, and this loop's is due */
+    struct watch_client *client = watch_client_new(loop, address, &(struct router_interval){0}, 1,
+                                                   RANGE_WATCH_FROM_NOW, false, &events, &heard);
+    ECHO_WAIT(loop, heard || text.len > 0);
+    cr_assert(heard, "%.*s", (int)text.len, (const char *)text.data);
+    watch_client_free(client);
+}
+
+/* ---- logins ---- */
+
+static enum status log_in_at(const char *addresses) {
+    struct rpc_login *login = NULL;
+    loop = certified_loop_new("user:ada", HOUR_S);
+    const struct rpc_login_config config = {rpc_loop_tls(loop), addresses, "ada",
+                                            SLICE_LITERAL("correct horse")};
+    enum status status = rpc_login_new(&config, &text, &login);
+    rpc_login_free(login);
+    return status;
+}
+
+/* It refuses so many logins, and two frozen servers stand before it. */
+static const char *serve_behind_frozen(uint32_t refusals) {
+    const char *address = serve((struct script){"router:", refusals, busy.code, busy.text});
+    return both(both(delay(address, FROZEN_MS), delay(address, FROZEN_MS)), address);
+}
+
+Test(rpc_failover, frozen_servers_do_not_use_up_the_time_of_a_login) {
+    cr_assert_eq(log_in_at(serve_behind_frozen(1)), STATUS_OK);
+}
+
+Test(rpc_failover, a_login_tells_the_reason_of_the_server_that_answers) {
+    cr_assert_eq(log_in_at(serve_behind_frozen(ALWAYS)), STATUS_UNAVAILABLE);
+    cr_assert(text_has(NO_ROOM), "%.*s", (int)text.len, (const char *)text.data);
+}
+
+/* Else the client would not ask the next router. */
+Test(rpc_failover, a_router_that_placement_refuses_does_not_blame_the_password) {
+    const char *placement = serve((struct script){"placement:", ALWAYS, RPC_UNAUTHENTICATED,
+                                                  "the caller's certificate is revoked"});
+    const char *router = serve((struct script){.principal = "router:", .placement = placement});
+    const struct rpc_call_options options = {.timeout_us = 15000000, .retry_slow_connect = true};
+    struct echo_answer answer = {0};
+    struct rpc_client *client =
+        rpc_client_new(loop = certified_loop_new("user:ada", HOUR_S), router);
+    rpc_client_call(client, LOGIN_METHOD, SLICE_EMPTY, &options, echo_on_response, &answer);
+    ECHO_WAIT(loop, answer.done);
+    cr_assert_eq(answer.code, RPC_UNAVAILABLE, "%s", answer.text.data);
+    cr_assert(strstr((const char *)answer.text.data, "placement cannot check"));
+    echo_answer_done(&answer);
+    rpc_client_free(client);
+}
