@@ -38,6 +38,13 @@ bool range_split_lies_inside(const struct range_descriptor *descriptor, struct s
 enum status range_split_propose(struct range_replica *replica, struct slice key, struct buf *text,
                                 struct raft_log_id *ret_id) {
     const struct range_descriptor *descriptor = &replica->descriptor;
+    /* Users choose it: by a command, or as the bound of a scan that is sampled as load. No replica
+     * could apply an entry with a longer one. */
+    if (key.len > TXN_KEY_BYTES_MAX) {
+        buf_printf(text, "range %" PRIu64 " cannot be split at a key of %zu bytes; the limit is %u",
+                   descriptor->range_id, key.len, TXN_KEY_BYTES_MAX);
+        return STATUS_INVALID;
+    }
     if (!range_split_lies_inside(descriptor, key)) {
         buf_printf(
             text, "range %" PRIu64 " cannot be split at %s: the key has to lie behind its start %s",

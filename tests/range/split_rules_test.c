@@ -337,6 +337,26 @@ Test(range_split_rules, reads_of_its_own_keys_count_as_load) {
     cr_assert_eq(replica->descriptor.end.data[0], 'b');
 }
 
+/* The bound of a scan may be a byte longer than a key. */
+Test(range_split_rules, nobody_proposes_a_key_that_is_too_long) {
+    static uint8_t bound[TXN_BOUND_BYTES_MAX];
+    struct range_replica *replica = loaded("");
+    uint64_t last = script_last_index(replica);
+    look(replica, 100, HOT_LOOKS);
+    for (int i = 0; i < 10000; i++) {
+        bound[0] = (uint8_t) "ab"[i % 2];
+        range_split_load_read(replica, slice_make(bound, sizeof(bound)));
+    }
+    look(replica, 100, 1);
+    cr_assert_null(replica->heat.hot, "it has tried to cut");
+    struct range_request request = {.kind = RANGE_SPLIT, .split_key = {bound, sizeof(bound)}};
+    cr_assert_eq(script_ask(replica, request)->code, RANGE_REPLY_INVALID);
+    cr_assert_eq(script_last_index(replica), last);
+    request.split_key.len = TXN_KEY_BYTES_MAX;
+    script_ask(replica, request);
+    cr_assert_eq(replica->descriptor.end.len, TXN_KEY_BYTES_MAX);
+}
+
 static void search_by_order(void) {
     struct range_worker *worker = script_find(2)->worker;
     range_orders_take(worker, (struct range_order){1, 2, RANGE_ORDER_SPLIT, .span_version = SPAN});
