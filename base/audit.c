@@ -100,17 +100,30 @@ static enum record_class class_of(const struct audit_event *event) {
     return event->kind == AUDIT_LOGIN && event->succeeded ? CLASS_LOGIN : CLASS_OTHER;
 }
 
-void audit_record(const struct audit_event *event) {
+/* Under the mutex. False: its share of the batch is full. */
+static bool enqueue(const struct audit_event *event) {
     enum record_class of = class_of(event);
+    if (!audit.open) return true;
+    if (audit.batch.bytes[of] >= classes[of].batch_bytes_max) return false;
+    batch_add_take(&audit.batch, of, make_record(event));
+    ASSERT(pthread_cond_signal(&audit.changed) == 0);
+    return true;
+}
+
+void audit_record(const struct audit_event *event) {
     ASSERT(pthread_mutex_lock(&audit.mutex) == 0);
-    if (audit.open && audit.batch.bytes[of] < classes[of].batch_bytes_max) {
-        batch_add_take(&audit.batch, of, make_record(event));
-        ASSERT(pthread_cond_signal(&audit.changed) == 0);
-    } else if (audit.open) {
+    if (!enqueue(event)) {
         audit.batch.dropped++;
         metric_add(&metric_audit_records_dropped_total, 1);
     }
     ASSERT(pthread_mutex_unlock(&audit.mutex) == 0);
+}
+
+bool audit_try_record(const struct audit_event *event) {
+    ASSERT(pthread_mutex_lock(&audit.mutex) == 0);
+    bool taken = enqueue(event);
+    ASSERT(pthread_mutex_unlock(&audit.mutex) == 0);
+    return taken;
 }
 
 /* ---- the writer ---- */

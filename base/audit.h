@@ -39,6 +39,8 @@ void audit_close(void); /* writes what waits; does nothing while no log is open 
 
 /* Does nothing while no log is open. When too many of its kind wait, it is dropped and counted. */
 void audit_record(const struct audit_event *event);
+/* For what is yet to be done. False: too many of its kind wait, and the caller must not do it. */
+bool audit_try_record(const struct audit_event *event) MUST_CHECK;
 
 #define AUDIT_METRICS(X)                                                                          \
     X(audit_records_dropped_total, COUNTER, "records", "audit records that found the queue full") \

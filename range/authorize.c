@@ -112,37 +112,44 @@ static const struct {
     [RANGE_MERGE] = {"range merge", true},
 };
 
-static void audit(struct slice user, const struct range_request *request,
-                  struct audit_event event) {
-    char principal[sizeof("user:") + ACCESS_NAME_BYTES_MAX];
-    snprintf(principal, sizeof(principal), "user:%.*s", (int)user.len, (const char *)user.data);
-    event.principal = principal;
-    event.action = kinds[request->kind].action;
-    audit_record(&event);
+#define PRINCIPAL_BYTES (sizeof("user:") + ACCESS_NAME_BYTES_MAX)
+
+static const char *principal_of(struct slice user, char text[PRINCIPAL_BYTES]) {
+    snprintf(text, PRINCIPAL_BYTES, "user:%.*s", (int)user.len, (const char *)user.data);
+    return text;
 }
 
-/* The record says that the command was permitted, not what became of it. */
-static void audit_admin(struct range_permission_check *check, const struct range_request *request) {
+/* The record says that the command was permitted, not what became of it. False: the log has no room
+ * for it. Were it done all the same, a flood of idle commands would hide the one that counts. */
+static bool audit_admin(struct range_permission_check *check, const struct range_request *request) {
+    char principal[PRINCIPAL_BYTES];
     struct buf detail = {0};
     buf_printf(&detail, "permitted: range=%lu", request->range_id);
     if (request->kind == RANGE_TRANSFER) buf_printf(&detail, " to_node=%lu", request->to_node);
     for (uint32_t i = 0; i < request->change_count; i++)
         buf_printf(&detail, " node=%lu", request->changes[i].node_id);
-    audit(check->user, request,
-          (struct audit_event){.kind = AUDIT_ADMIN,
-                               .delegated = !permits_everywhere(check, ACCESS_ADMIN),
-                               .detail = slice_from_buf(&detail),
-                               .key = request->split_key,
-                               .succeeded = true});
+    const struct audit_event event = {.kind = AUDIT_ADMIN,
+                                      .principal = principal_of(check->user, principal),
+                                      .action = kinds[request->kind].action,
+                                      .delegated = !permits_everywhere(check, ACCESS_ADMIN),
+                                      .detail = slice_from_buf(&detail),
+                                      .key = request->split_key,
+                                      .succeeded = true};
+    bool recorded = audit_try_record(&event);
     buf_done(&detail);
+    return recorded;
 }
 
 static void deny(struct range_worker *worker, struct range_client *client,
                  const struct range_request *request, const struct range_permission_check *check) {
+    char principal[PRINCIPAL_BYTES];
+    struct audit_event event = range_denial_event(check);
+    event.principal = principal_of(check->user, principal);
+    event.action = kinds[request->kind].action;
+    audit_record(&event);
     struct buf text = {0};
     range_denial_describe(check, &text);
     metric_add(&metric_range_refused_denied_total, 1);
-    audit(check->user, request, range_denial_event(check));
     range_refuse_text(worker, client, request->call_id, RANGE_REPLY_DENIED, slice_from_buf(&text));
     buf_done(&text);
 }
@@ -180,13 +187,17 @@ bool range_authorize(struct range_worker *worker, struct range_client *client,
     struct range_permission_check check = {.policy = policy,
                                            .user = direct ? client->session->user : request->user};
     bool permitted = permits(&check, worker, request, direct);
-    if (!permitted && !policy)
+    bool administers =
+        kinds[request->kind].is_admin && range_worker_find(worker, request->range_id);
+    if (!permitted && !policy) {
         range_refuse_text(worker, client, request->call_id, RANGE_REPLY_UNAVAILABLE,
                           SLICE_LITERAL(RANGE_NO_POLICY));
-    else if (!permitted)
+    } else if (!permitted) {
         deny(worker, client, request, &check);
-    else if (kinds[request->kind].is_admin && range_worker_find(worker, request->range_id))
-        audit_admin(&check, request);
+    } else if (administers && !audit_admin(&check, request)) {
+        range_refuse(worker, client, request->call_id, RANGE_REPLY_BUSY);
+        permitted = false;
+    }
     access_policy_unref(policy);
     return permitted;
 }

@@ -27,5 +27,6 @@ if not threads_only
 endif
 
 # The tests that start threads: all that the thread sanitizer runs of this folder.
-test('range_threads', executable('test_range_threads', 'inline_test.c', 'script.c', 'worker_rules_test.c',
+test('range_threads', executable('test_range_threads', 'audit_test.c', 'inline_test.c', 'script.c',
+  'worker_rules_test.c',
   dependencies: [criterion_dep, range_cluster_dep]), timeout: 300)
