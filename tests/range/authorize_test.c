@@ -133,6 +133,13 @@ Test(range_authorize, own_request_records_need_write_on_some_key) {
         DENIED(requests[i]);
 }
 
+/* It asks for no record, and the guard that fails tells whether the key exists. */
+Test(range_authorize, a_probe_without_a_request_id_is_an_ordinary_write) {
+    struct txn_status_probe probe;
+    txn_status_probe_init(&probe, SLICE_EMPTY, S("d"), false);
+    DENIED(solo_command(probe.command));
+}
+
 Test(range_authorize, locks_need_write) {
     for (enum range_claim_action each = RANGE_CLAIM_ACQUIRE; each < RANGE_CLAIM_RELEASE; each++) {
         PERMITTED(claim("a", each));

@@ -1,14 +1,16 @@
-/* Pipes, watches and logins at servers that refuse, are slow, frozen or gone. */
+/* Pipes, watches, logins and queries at servers that refuse, are slow, frozen or gone. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "base/log.h"
 #include "flotilla/v1/auth.pb-c.h"
+#include "rpc/client_internal.h"
 #include "rpc/kv_client.h"
 #include "rpc/kv_messages.h"
 #include "rpc/library/flotilla.h"
 #include "rpc/limits.h"
+#include "rpc/placement_client_internal.h"
 #include "rpc/placement_messages.h"
 #include "rpc/security/login.h"
 #include "rpc/security/login_service.h"
@@ -33,6 +35,11 @@ struct script {
     enum rpc_code code;
     const char *text;
     const char *placement; /* it forwards logins there */
+    uint32_t drops;        /* streams that it takes first, and ends at their first message */
+    uint64_t progress;     /* that it tells them before; 0: none */
+    uint32_t answer_ms;    /* that a login takes */
+    bool brief_tokens;
+    bool spares_pipes; /* that a connection opens beside its watch */
 };
 
 struct server {
@@ -50,40 +57,61 @@ static uint32_t server_count, port_count;
 static struct rpc_loop *loop;
 static struct buf text;
 
-static bool refuses(struct script *script) {
-    if (script->refusals == 0) return false;
-    script->refusals--;
+static bool count_down(uint32_t *left) {
+    if (*left == 0) return false;
+    (*left)--;
     return true;
+}
+
+static void tell(struct rpc_stream *stream, const Flotilla__V1__WatchResponse *response) {
+    uint8_t packed[32];
+    size_t len = protobuf_c_message_pack(&response->base, packed);
+    cr_expect_eq(rpc_stream_send(stream, slice_make(packed, len)), STATUS_OK);
 }
 
 static void tell_event(void *ctx, struct rpc_stream *stream, struct slice request) {
     Flotilla__V1__Event event = FLOTILLA__V1__EVENT__INIT, *events = &event;
     Flotilla__V1__WatchResponse response = FLOTILLA__V1__WATCH_RESPONSE__INIT;
-    uint8_t packed[32];
     event.key = rpc_bytes_from_slice(SLICE_LITERAL("k"));
     event.version = 1;
     response.n_events = 1;
     response.events = &events;
-    size_t len = protobuf_c_message_pack(&response.base, packed);
-    cr_expect_eq(rpc_stream_send(stream, slice_make(packed, len)), STATUS_OK);
+    tell(stream, &response);
 }
 
-/* A watch hears of one event. No request comes through a pipe here. */
+static void drop(void *ctx, struct rpc_stream *stream, struct slice request) {
+    const struct script *script = ctx;
+    Flotilla__V1__WatchResponse response = FLOTILLA__V1__WATCH_RESPONSE__INIT;
+    response.progress = script->progress;
+    if (response.progress > 0) tell(stream, &response);
+    rpc_stream_close(stream, script->code, "%s", script->text);
+}
+
+/* A watch hears of one event. No request is answered through a pipe here. */
 static void open_stream(void *ctx, struct rpc_stream *stream) {
     static const struct rpc_stream_events events = {.on_message = tell_event};
+    static const struct rpc_stream_events dropping = {.on_message = drop};
     struct script *script = ctx;
-    if (refuses(script))
+    if (count_down(&script->drops))
+        rpc_stream_accept(stream, &dropping, script);
+    else if (count_down(&script->refusals))
         rpc_stream_refuse(stream, script->code, "%s", script->text);
     else
         rpc_stream_accept(stream, &events, NULL);
+}
+
+static void open_pipe(void *ctx, struct rpc_stream *stream) {
+    const struct script *script = ctx;
+    open_stream(script->spares_pipes ? &(struct script){0} : ctx, stream);
 }
 
 static void log_in(void *ctx, struct rpc_call *call, struct slice request) {
     struct script *script = ctx;
     Flotilla__V1__LoginResponse response = FLOTILLA__V1__LOGIN_RESPONSE__INIT;
     response.token = (char *)"token";
-    response.lifetime_s = HOUR_S;
-    if (refuses(script))
+    response.lifetime_s = script->brief_tokens ? 1 : HOUR_S;
+    usleep(script->answer_ms * 1000);
+    if (count_down(&script->refusals))
         rpc_call_fail(call, script->code, "%s", script->text);
     else
         rpc_call_reply_message(call, &response.base);
@@ -96,7 +124,7 @@ static void *run(void *server_loop) {
 
 static const char *serve(struct script script) {
     static const struct rpc_method methods[] = {
-        {RPC_METHOD(KV_PIPE, RPC_ROLE_USER), .open = open_stream},
+        {RPC_METHOD(KV_PIPE, RPC_ROLE_USER), .open = open_pipe},
         {RPC_METHOD(KV_WATCH, RPC_ROLE_USER), .open = open_stream},
         {RPC_METHOD(LOGIN_METHOD, RPC_ROLE_ANYONE), .unary = log_in},
         {RPC_METHOD(PLACEMENT_METHOD("ForwardLogin"), RPC_ROLE_ROUTER), .unary = log_in},
@@ -171,18 +199,69 @@ static void keep_reply(void *code, const struct router_reply *reply) {
     buf_assign(&text, reply->text);
 }
 
+static enum router_code get(struct kv_client *client) {
+    const struct slice key = SLICE_LITERAL("k");
+    const struct router_request request = {.op = ROUTER_GET, .key_count = 1, .keys = &key};
+    enum router_code code = ROUTER_OK;
+    kv_client_submit(client, &request, keep_reply, &code);
+    ECHO_WAIT(loop, code != ROUTER_OK);
+    return code;
+}
+
 /* What a server has said is told, although a dead address comes after it. */
 Test(rpc_failover, a_busy_server_is_not_told_as_absent) {
     const struct kv_client_config config = {.address = both(serve(busy), DEAD), .fail_fast = true};
     struct kv_client *client = kv_client_new(loop = rpc_loop_new(), &config);
-    const struct slice key = SLICE_LITERAL("k");
-    const struct router_request get = {.op = ROUTER_GET, .key_count = 1, .keys = &key};
-    enum router_code code = ROUTER_OK;
-    kv_client_submit(client, &get, keep_reply, &code);
-    ECHO_WAIT(loop, code != ROUTER_OK);
-    cr_assert_eq(code, ROUTER_BUSY);
+    cr_assert_eq(get(client), ROUTER_BUSY);
     cr_assert(text_has(NO_ROOM) && !text_has("running at"));
     kv_client_free(client);
+}
+
+Test(rpc_failover, a_request_that_has_waited_for_a_busy_server_is_busy) {
+    const struct kv_client_config config = {.address = serve(busy), .default_timeout_us = 1000};
+    struct kv_client *client = kv_client_new(loop = rpc_loop_new(), &config);
+    ECHO_WAIT(loop, get(client) == ROUTER_BUSY);
+    kv_client_free(client);
+}
+
+Test(rpc_failover, a_denied_pipe_lets_no_request_wait) {
+    const struct script denying = {.refusals = ALWAYS, RPC_UNAUTHENTICATED, "who are you?"};
+    const struct kv_client_config config = {.address = serve(denying),
+                                            .default_timeout_us = HOUR_S * UINT64_C(1000000)};
+    struct kv_client *client = kv_client_new(loop = rpc_loop_new(), &config);
+    cr_assert_eq(get(client), ROUTER_DENIED);
+    kv_client_free(client);
+}
+
+/* Nothing is known yet of the next pipe. */
+Test(rpc_failover, a_lost_pipe_is_no_reason_to_fail_fast) {
+    const struct script dropping = {.drops = 1, .code = RPC_UNAVAILABLE, .text = "it stops"};
+    const struct kv_client_config config = {.address = serve(dropping), .fail_fast = true};
+    struct kv_client *client = kv_client_new(loop = rpc_loop_new(), &config);
+    cr_assert_eq(get(client), ROUTER_UNAVAILABLE);
+    cr_assert_eq(kv_client_failure(client, NULL), ROUTER_OK);
+    kv_client_free(client);
+}
+
+Test(rpc_failover, a_pipe_waits_for_a_slow_server_before_a_dead_one) {
+    const struct kv_client_config config = {.address = both(delay(serve(healthy), SLOW_MS), DEAD),
+                                            .fail_fast = true};
+    struct kv_client *client = kv_client_new(loop = rpc_loop_new(), &config);
+    ECHO_WAIT(loop, kv_client_connected(client) || kv_client_failure(client, NULL) != ROUTER_OK);
+    cr_assert(kv_client_connected(client));
+    kv_client_free(client);
+}
+
+Test(rpc_failover, a_pipe_leaves_a_frozen_server_when_its_turn_is_over) {
+    const char *frozen = delay(serve(healthy), FROZEN_MS);
+    struct rpc_failover *failover = rpc_failover_new(loop = rpc_loop_new(), both(frozen, DEAD), "");
+    struct echo_answer answer = {0};
+    rpc_client_open(rpc_failover_begin(failover), KV_PIPE, &(struct rpc_open_options){0},
+                    &echo_client_events, &answer);
+    ECHO_WAIT(loop, answer.closed);
+    cr_assert_eq(answer.code, RPC_DEADLINE_EXCEEDED, "%s", answer.text.data);
+    echo_answer_done(&answer);
+    rpc_failover_free(failover);
 }
 
 /* ---- watches ---- */
@@ -191,18 +270,23 @@ static bool stop_at_first(void *ctx, const struct flotilla_event *event) {
     return false;
 }
 
-/* OK: an event has come. */
-static enum flotilla_code watch_failing_fast(const char *addresses) {
+/* OK: an event has come. Otherwise `text` says why not. */
+static enum flotilla_code watch(const char *addresses, bool fail_fast) {
     const struct flotilla_config config = {
-        .size = sizeof(config), .addresses = addresses, .fail_fast = true};
+        .size = sizeof(config), .addresses = addresses, .fail_fast = fail_fast};
     const struct flotilla_watch_options options = {.size = sizeof(options), .timeout_ms = 15000};
     char error[FLOTILLA_ERROR_BYTES];
     struct flotilla *db = flotilla_connect(&config, error);
     cr_assert(db, "%s", error);
     enum flotilla_code code =
         flotilla_watch(db, &(struct flotilla_interval){0}, &options, stop_at_first, NULL);
+    buf_assign(&text, slice_from_text(flotilla_last(db)->text));
     flotilla_close(db);
     return code;
+}
+
+static enum flotilla_code watch_failing_fast(const char *addresses) {
+    return watch(addresses, true);
 }
 
 Test(rpc_failover, a_watch_leaves_a_server_that_refuses_it) {
@@ -220,6 +304,33 @@ Test(rpc_failover, a_watch_waits_for_a_slow_server_before_a_dead_one) {
 
 Test(rpc_failover, a_watch_fails_fast_where_all_are_dead) {
     cr_assert_eq(watch_failing_fast(both(DEAD, DEAD)), FLOTILLA_UNAVAILABLE);
+    cr_assert(text_has("no connection to " DEAD "," DEAD));
+}
+
+static const char *serve_watches(struct script script) {
+    script.spares_pipes = true;
+    return serve(script);
+}
+
+Test(rpc_failover, a_watch_waits_for_a_busy_server) {
+    const struct script busy_once = {.refusals = 1, busy.code, busy.text};
+    cr_assert_eq(watch_failing_fast(serve_watches(busy_once)), FLOTILLA_OK);
+}
+
+/* The end of a token ends the call too, but the next call may have a newer one. */
+Test(rpc_failover, a_watch_that_was_taken_dials_again) {
+    const struct script dropping = {.drops = 1, .code = RPC_UNAUTHENTICATED, .text = "too old"};
+    cr_assert_eq(watch(serve_watches(dropping), false), FLOTILLA_OK);
+}
+
+Test(rpc_failover, a_watch_that_has_begun_fails_fast_no_more) {
+    const struct script dropping = {.drops = 1, .progress = 1, .code = RPC_OK, .text = ""};
+    cr_assert_eq(watch_failing_fast(serve_watches(dropping)), FLOTILLA_OK);
+}
+
+Test(rpc_failover, a_watch_ends_with_its_permission) {
+    const struct script dropping = {.drops = 1, .code = RPC_PERMISSION_DENIED, .text = "no more"};
+    cr_assert_eq(watch(serve_watches(dropping), false), FLOTILLA_DENIED);
 }
 
 static void note_event(void *heard, const struct range_event *event) {
@@ -272,18 +383,58 @@ static enum status log_in_at(const char *addresses) {
 }
 
 /* It refuses so many logins, and two frozen servers stand before it. */
-static const char *serve_behind_frozen(uint32_t refusals) {
-    const char *address = serve((struct script){"router:", refusals, busy.code, busy.text});
+static const char *serve_behind_frozen(uint32_t refusals, enum rpc_code code) {
+    const char *address = serve((struct script){"router:", refusals, code, NO_ROOM});
     return both(both(delay(address, FROZEN_MS), delay(address, FROZEN_MS)), address);
 }
 
 Test(rpc_failover, frozen_servers_do_not_use_up_the_time_of_a_login) {
-    cr_assert_eq(log_in_at(serve_behind_frozen(1)), STATUS_OK);
+    cr_assert_eq(log_in_at(serve_behind_frozen(1, busy.code)), STATUS_OK);
 }
 
 Test(rpc_failover, a_login_tells_the_reason_of_the_server_that_answers) {
-    cr_assert_eq(log_in_at(serve_behind_frozen(ALWAYS)), STATUS_UNAVAILABLE);
+    const char *addresses = both(serve_behind_frozen(ALWAYS, RPC_UNAVAILABLE), DEAD);
+    cr_assert_eq(log_in_at(addresses), STATUS_UNAVAILABLE);
     cr_assert(text_has(NO_ROOM), "%.*s", (int)text.len, (const char *)text.data);
+}
+
+Test(rpc_failover, a_wrong_password_is_not_tried_again) {
+    cr_assert_eq(log_in_at(serve_behind_frozen(1, RPC_UNAUTHENTICATED)), STATUS_MISMATCH);
+}
+
+/* A hash takes its time. A turn bounds only the wait for a connection. */
+Test(rpc_failover, a_server_may_take_longer_than_a_turn_to_answer_a_login) {
+    const struct script slow = {"router:", .answer_ms = RPC_FAILOVER_TURN_MS * 5 / 4};
+    cr_assert_eq(log_in_at(both(serve(slow), DEAD)), STATUS_OK);
+}
+
+/* `meanwhile`: a newer token comes between the beginning of the attempt and its denial. */
+static enum rpc_failover_verdict deny_token(bool meanwhile) {
+    const char *address = serve((struct script){"router:", .brief_tokens = meanwhile});
+    struct rpc_login *login = NULL;
+    loop = certified_loop_new("user:ada", HOUR_S);
+    const struct rpc_login_config config = {rpc_loop_tls(loop), address, "ada",
+                                            SLICE_LITERAL("correct horse")};
+    cr_assert_eq(rpc_login_new(&config, &text, &login), STATUS_OK);
+    rpc_tls_set_login(rpc_loop_tls(loop), login);
+    struct rpc_failover *failover = rpc_failover_new(loop, address, "a router");
+    rpc_channel_unref(rpc_client_channel(rpc_failover_begin(failover), KV_PIPE)); /* as a call */
+    uint64_t shown = rpc_login_generation(login);
+    ECHO_WAIT(loop, !meanwhile || rpc_login_generation(login) != shown);
+    enum rpc_failover_verdict verdict =
+        rpc_failover_end(failover, &(struct rpc_status){.code = RPC_UNAUTHENTICATED});
+    rpc_failover_free(failover);
+    rpc_tls_set_login(rpc_loop_tls(loop), NULL);
+    rpc_login_free(login);
+    return verdict;
+}
+
+Test(rpc_failover, only_the_newest_token_is_denied_for_good) {
+    cr_assert_eq(deny_token(false), RPC_FAILOVER_DENIED);
+}
+
+Test(rpc_failover, a_former_token_is_followed_by_the_newest) {
+    cr_assert_eq(deny_token(true), RPC_FAILOVER_NEXT);
 }
 
 /* Else the client would not ask the next router. */
@@ -301,4 +452,31 @@ Test(rpc_failover, a_router_that_placement_refuses_does_not_blame_the_password) 
     cr_assert(strstr((const char *)answer.text.data, "placement cannot check"));
     echo_answer_done(&answer);
     rpc_client_free(client);
+}
+
+/* ---- queries of placement ---- */
+
+static enum placement_verdict ask_all(void *done, enum status status, struct slice why,
+                                      struct slice response, bool last) {
+    *(bool *)done = last;
+    return PLACEMENT_NEXT;
+}
+
+/* A second attempt would have had a channel with more time. */
+Test(rpc_failover, a_frozen_member_is_dialled_once_if_another_may_answer_or_has) {
+    const char *member = serve(healthy);
+    const char *frozen = delay(member, FROZEN_MS);
+    const struct placement_client_config config = {
+        .loop = loop = rpc_loop_new(), .addresses = both(frozen, member), .timeout_ms = FROZEN_MS};
+    struct placement_client *client = NULL;
+    cr_assert_eq(placement_client_new_for_queries(&config, &text, &client), STATUS_OK);
+    for (uint32_t first = 0; first < 2; first++) {
+        bool done = false;
+        client->cursor.at = first;
+        placement_client_call_packed(client, LOGIN_METHOD, SLICE_EMPTY, ask_all, NULL, &done);
+        ECHO_WAIT(loop, done);
+        cr_assert_eq(client->members[0]->channel->connect_timeout_ms,
+                     (uint32_t)RPC_CONNECT_TIMEOUT_MS_MIN << first);
+    }
+    placement_client_free(client);
 }

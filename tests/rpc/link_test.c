@@ -70,8 +70,12 @@ Test(rpc_link, comes_up_however_slow_the_handshake_is) {
     struct slow_port *port = slow_port_new(child.address, RPC_CONNECT_TIMEOUT_MS_MIN * 5 / 4);
     struct rpc_link *link = open_link(slow_port_address(port), &self_identity, 2, &state);
     ECHO_WAIT(loop, state.ups == 1);
+    struct slow_port *moved = slow_port_new(child.address, RPC_CONNECT_TIMEOUT_MS_MIN * 5 / 4);
+    rpc_link_set_address(link, slow_port_address(moved));
+    ECHO_WAIT(loop, state.ups == 2);
     rpc_link_free(link);
     slow_port_free(port);
+    slow_port_free(moved);
 }
 
 /* The plainest link. */

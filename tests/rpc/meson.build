@@ -47,7 +47,7 @@ endforeach
 test('rpc_tls', executable('test_rpc_tls', files('echo.c', 'tls_test.c'),
                            dependencies: [criterion_dep, rpc_dep]), kwargs: realtime)
 # Pipes, watches and logins over lists of scripted servers.
-test('rpc_failover', executable('test_rpc_failover', ['certified.c', 'echo.c', 'failover_test.c', 'slow_port.c', rpc_proto_headers],
+test('rpc_failover', executable('test_rpc_failover', ['certified.c', 'echo.c', 'failover_round_test.c', 'failover_test.c', 'slow_port.c', rpc_proto_headers],
                                 include_directories: rpc_proto_inc, implicit_include_directories: false,
                                 dependencies: [criterion_dep, library_dep]), kwargs: realtime)
 # The HTTP server and its handlers.

@@ -64,6 +64,27 @@ Test(rpc_unary, a_stream_that_was_too_slow_gives_the_next_call_more_time) {
     slow_port_free(port);
 }
 
+/* Beyond that its server would give up first. */
+Test(rpc_unary, the_longest_time_to_connect_is_not_doubled) {
+    struct rpc_client *far = rpc_client_new_patient(loop, echo->address);
+    struct rpc_channel *first = rpc_client_channel(far, ECHO_UNARY);
+    rpc_channel_note_end(first, SLICE_LITERAL("failed to connect: Connection timed out"));
+    struct rpc_channel *next = rpc_client_channel(far, ECHO_UNARY);
+    cr_assert_eq(next->connect_timeout_ms, RPC_CONNECT_TIMEOUT_MS_MAX);
+    rpc_channel_unref(first);
+    rpc_channel_unref(next);
+    rpc_client_free(far);
+}
+
+Test(rpc_unary, a_refused_connection_is_not_a_slow_one) {
+    struct rpc_client *lonely = rpc_client_new(loop, "127.0.0.1:1");
+    struct rpc_call_options options = {.timeout_us = 60000000, .retry_slow_connect = true};
+    rpc_client_call(lonely, ECHO_UNARY, SLICE_EMPTY, &options, echo_on_response, &answer);
+    ECHO_WAIT(loop, answer.done);
+    cr_assert_eq(answer.code, RPC_UNAVAILABLE);
+    rpc_client_free(lonely);
+}
+
 /* An empty message is a message. */
 Test(rpc_unary, echoes_an_empty_message) {
     echo_call(loop, client, ECHO_UNARY, SLICE_EMPTY, 5000000, &answer);
