@@ -180,7 +180,7 @@ static bool is_root(struct slice user) {
 }
 
 bool access_has_user(const struct access_policy *policy, struct slice user) {
-    return is_root(user) || access_rows_of(policy, ACCESS_ROW_USER, user).count > 0;
+    return access_rows_of(policy, ACCESS_ROW_USER, user).count > 0;
 }
 
 /* `key` NULL: on whatever prefix. */
