@@ -100,6 +100,11 @@ static void mapped(void *ctx, bool born) {
     rpc_health_set(process->health, "flotilla.v1.KeyValue", born);
 }
 
+static void unmapped(void *ctx, struct slice why) {
+    struct router_process *process = ctx;
+    kv_service_refuse_streams(process->service, why);
+}
+
 static enum status open_router(struct router_process *process, struct buf *error) {
     const struct router_options *options = &process->options;
     process->loop = security_loop_new();
@@ -119,6 +124,7 @@ static enum status open_router(struct router_process *process, struct buf *error
                    .seed = prng_seed_from_system(),
                    .slow_us = options->slow_ms * 1000},
         .mapped = mapped,
+        .unmapped = unmapped,
         .ctx = process,
     };
     enum status status = router_runtime_new(process->loop, &config, error, &process->runtime);

@@ -92,6 +92,11 @@ bool rpc_channel_connecting(const struct rpc_channel *channel) {
     return grpc_channel_check_connectivity_state(channel->core, false) == GRPC_CHANNEL_CONNECTING;
 }
 
+bool rpc_channel_failed(const struct rpc_channel *channel) {
+    return grpc_channel_check_connectivity_state(channel->core, false) ==
+           GRPC_CHANNEL_TRANSIENT_FAILURE;
+}
+
 bool rpc_channel_lost(const struct rpc_channel *channel) {
     return channel->connected &&
            grpc_channel_check_connectivity_state(channel->core, false) != GRPC_CHANNEL_READY;
@@ -102,7 +107,5 @@ bool rpc_channel_outdated(const struct rpc_channel *channel) {
 }
 
 bool rpc_channel_stuck(const struct rpc_channel *channel) {
-    return channel->tls && tls_client_outdated(channel->tls) &&
-           grpc_channel_check_connectivity_state(channel->core, false) ==
-               GRPC_CHANNEL_TRANSIENT_FAILURE;
+    return channel->tls && tls_client_outdated(channel->tls) && rpc_channel_failed(channel);
 }

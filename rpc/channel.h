@@ -29,6 +29,8 @@ void rpc_channel_note_end(struct rpc_channel *channel, struct slice status_text)
 bool rpc_channel_usable(const struct rpc_channel *channel, const char *method);
 /* An attempt to connect is under way, and none has failed since its last connection. */
 bool rpc_channel_connecting(const struct rpc_channel *channel);
+/* An attempt to connect has failed, and none has succeeded since. */
+bool rpc_channel_failed(const struct rpc_channel *channel);
 /* It was connected, and is not. */
 bool rpc_channel_lost(const struct rpc_channel *channel);
 /* Either side has replaced the certificate of its connection. */

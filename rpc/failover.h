@@ -4,6 +4,9 @@
  * loses its turn, but its channel goes on connecting. So a frozen server costs a round little, and
  * a slow one is ready in a later round.
  *
+ * A library's loop stands still between its calls. What has failed meanwhile, or before, says
+ * nothing about the servers: the search begins anew.
+ *
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_FAILOVER_H
 #define FLOTILLA_RPC_FAILOVER_H
@@ -19,7 +22,7 @@ struct rpc_failover;
 enum rpc_failover_verdict {
     RPC_FAILOVER_NEXT,        /* the round goes on */
     RPC_FAILOVER_LOST,        /* the call had been taken */
-    RPC_FAILOVER_CONNECTING,  /* nobody has answered, but a connection may still come about */
+    RPC_FAILOVER_CONNECTING,  /* a connection, a range map or a token may still come */
     RPC_FAILOVER_UNREACHABLE, /* nobody has answered */
     RPC_FAILOVER_REFUSED,     /* a server cannot serve at present */
     RPC_FAILOVER_BUSY,        /* a server has no room at present */

@@ -51,6 +51,7 @@ struct unary_method {
 struct kv_service {
     struct kv_backend backend;
     bool ready; /* else every call is refused here */
+    struct buf stream_refusal; /* with a zero byte; empty: none */
     struct rpc_turn_hook hook;
     struct arena request_arena, reply_arena; /* a reply may come while its request is submitted */
     struct unary_method unary[KV_METHOD_COUNT];
@@ -278,10 +279,17 @@ static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc
 static const struct rpc_stream_events pipe_events = {
     .on_message = on_pipe_message, .on_half_close = on_pipe_half_close, .on_close = on_pipe_close};
 
+/* Of new pipes and watches. NULL: none. */
+static const char *stream_refusal(const struct kv_service *service) {
+    if (!service->ready) return KV_NOT_READY;
+    return service->stream_refusal.len > 0 ? (const char *)service->stream_refusal.data : NULL;
+}
+
 static void on_pipe_open(void *ctx, struct rpc_stream *stream) {
     struct kv_service *service = ctx;
-    if (!service->ready) {
-        rpc_stream_refuse(stream, RPC_UNAVAILABLE, "%s", KV_NOT_READY);
+    const char *refusal = stream_refusal(service);
+    if (refusal) {
+        rpc_stream_refuse(stream, RPC_UNAVAILABLE, "%s", refusal);
         return;
     }
     struct kv_pipe *pipe = MEMORY_NEW(struct kv_pipe);
@@ -325,7 +333,15 @@ void kv_service_set_ready(struct kv_service *service, bool ready) {
     ASSERT(rpc_loop_on_thread(service->backend.loop));
     service->ready = ready;
     txn_service_set_ready(service->transactions, ready);
-    watch_service_set_ready(service->watches, ready);
+    watch_service_refuse(service->watches, stream_refusal(service));
+}
+
+void kv_service_refuse_streams(struct kv_service *service, struct slice why) {
+    ASSERT(rpc_loop_on_thread(service->backend.loop));
+    buf_clear(&service->stream_refusal);
+    if (why.len > 0)
+        buf_printf(&service->stream_refusal, "%.*s", (int)why.len, (const char *)why.data);
+    watch_service_refuse(service->watches, stream_refusal(service));
 }
 
 void kv_service_free(struct kv_service *service) {
@@ -342,5 +358,6 @@ void kv_service_free(struct kv_service *service) {
     }
     arena_done(&service->request_arena);
     arena_done(&service->reply_arena);
+    buf_done(&service->stream_refusal);
     memory_free(service);
 }

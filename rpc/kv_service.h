@@ -24,6 +24,9 @@ void kv_service_free(struct kv_service *service);
 /* Ready at first. While it is not, every new call and stream is refused with UNAVAILABLE, so that
  * clients go elsewhere: a router beside a store must not be asked before it has that store. */
 void kv_service_set_ready(struct kv_service *service, bool ready);
+/* New pipes and watches are refused with UNAVAILABLE and this text: their clients would stay, while
+ * another router may serve. Other calls still wait until their deadline. Empty: no longer. */
+void kv_service_refuse_streams(struct kv_service *service, struct slice why);
 
 /* How a router's answer looks in gRPC (documented for clients in kv.proto). */
 enum rpc_code kv_code_from_router(enum router_code code);

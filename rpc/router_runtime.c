@@ -7,6 +7,7 @@
 #include "range/router/record_gc.h"
 #include "rpc/node_client.h"
 #include "rpc/placement_client.h"
+#include "rpc/unreachable.h"
 
 /* A line about a placement that does not answer, at most so often. */
 #define COMPLAIN_EVERY_US 10000000u
@@ -37,6 +38,14 @@ static void set_addresses(struct router_runtime *runtime, const struct placement
     buf_done(&text);
 }
 
+static void tell_unmapped(const struct router_runtime *runtime) {
+    if (!runtime->config.unmapped) return;
+    struct buf why = {0};
+    router_runtime_explain_unmapped(runtime, &why);
+    runtime->config.unmapped(runtime->config.ctx, slice_from_buf(&why));
+    buf_done(&why);
+}
+
 /* False: the answer is of no use. */
 static bool take_page(struct router_runtime *runtime, enum status status, struct slice text,
                       const struct placement_client_map *map) {
@@ -44,6 +53,7 @@ static bool take_page(struct router_runtime *runtime, enum status status, struct
     runtime->denied = status == STATUS_MISMATCH;
     if (status != STATUS_OK) {
         complain(runtime, text);
+        if (!runtime->mapped) tell_unmapped(runtime);
         return false; /* the router asks again by itself */
     }
     if (map->born && rpc_node_client_set_cluster(runtime->nodes, map->cluster_id) != STATUS_OK) {
@@ -55,10 +65,12 @@ static bool take_page(struct router_runtime *runtime, enum status status, struct
     if (!map->born) {
         complain(runtime, SLICE_LITERAL("the cluster is not born yet: nodes are missing"));
     } else {
-        if (!runtime->mapped)
+        if (!runtime->mapped) {
             log_info("range_map", "ranges=%zu more=%d nodes=%u", map->range_count, map->more,
                      map->node_count);
-        runtime->mapped = true;
+            runtime->mapped = true;
+            tell_unmapped(runtime);
+        }
         if (!runtime->known_version) runtime->known_version = map->version;
         set_addresses(runtime, map);
         router_set_ranges(runtime->router, map->ranges, map->range_count,
@@ -191,7 +203,7 @@ struct router *router_runtime_router(struct router_runtime *runtime) {
 
 void router_runtime_explain_unmapped(const struct router_runtime *runtime, struct buf *reason) {
     if (runtime->mapped) return;
-    buf_printf(reason, "no range map from placement at %s: ", runtime->config.placement);
+    buf_printf(reason, RPC_NO_RANGE_MAP " at %s: ", runtime->config.placement);
     buf_append(
         reason,
         runtime->failure.len

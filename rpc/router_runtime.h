@@ -20,6 +20,9 @@ struct router_runtime_config {
     struct router_config router;
     /* Called whenever a range map has come; `ranges` 0: the cluster is not born yet. NULL: none. */
     void (*mapped)(void *ctx, bool born);
+    /* Called whenever a question for the first range map has failed, with why. Once more, with an
+     * empty text, when the map has come. NULL: none. */
+    void (*unmapped)(void *ctx, struct slice why);
     void *ctx;
 };
 

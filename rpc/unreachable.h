@@ -6,6 +6,7 @@
 #include "base/slice.h"
 
 #define RPC_NO_ANSWER "Deadline Exceeded" /* as the core says it */
+#define RPC_NO_RANGE_MAP "no range map from placement" /* so begins a router that has none */
 
 struct rpc_dialled {
     const char *address;

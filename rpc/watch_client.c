@@ -25,6 +25,7 @@ struct watch_client {
     const struct watch_client_events *events;
     void *ctx;
     uint64_t pause_us;
+    bool offered; /* a server of this round may have the method */
     bool over, closing;
 };
 
@@ -63,6 +64,8 @@ static void hear(struct watch_client *client, const Flotilla__V1__Event *message
                                 .value = rpc_slice_from_bytes(message->value),
                                 .previous_version = message->previous_version,
                                 .previous_value = rpc_slice_from_bytes(message->previous_value)};
+    /* Before the first progress, a new call "from now" would miss what follows this event. */
+    if (event.version <= client->after) client->after = event.version - 1;
     if (remember(client, event.key, event.version)) client->events->changed(client->ctx, &event);
 }
 
@@ -108,13 +111,13 @@ static void redial_later(struct watch_client *client) {
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct watch_client *client = ctx;
     if (client->closing || client->over) return;
-    if (status->code == RPC_INVALID_ARGUMENT || status->code == RPC_UNIMPLEMENTED) {
+    enum rpc_failover_verdict verdict = rpc_failover_end(client->routers, status);
+    bool offered = client->offered || status->code != RPC_UNIMPLEMENTED;
+    client->offered = offered && verdict == RPC_FAILOVER_NEXT;
+    if (status->code == RPC_INVALID_ARGUMENT || (!offered && verdict != RPC_FAILOVER_NEXT)) {
         client->over = true;
         client->events->over(client->ctx, 0, status->text);
-        return;
-    }
-    enum rpc_failover_verdict verdict = rpc_failover_end(client->routers, status);
-    if (verdict == RPC_FAILOVER_DENIED || status->code == RPC_PERMISSION_DENIED) {
+    } else if (verdict == RPC_FAILOVER_DENIED || status->code == RPC_PERMISSION_DENIED) {
         client->over = true;
         client->events->denied(client->ctx, status->text);
     } else if (verdict == RPC_FAILOVER_NEXT) {

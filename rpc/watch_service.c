@@ -17,7 +17,7 @@ struct watch_service {
     struct kv_backend backend;
     struct rpc_method method;
     struct arena arena;
-    bool ready;
+    const char *refusal; /* of new watches; NULL: none */
     uint32_t count;
 };
 
@@ -226,8 +226,8 @@ static const struct rpc_stream_events stream_events = {.on_message = on_message,
 
 static void on_open(void *ctx, struct rpc_stream *stream) {
     struct watch_service *service = ctx;
-    if (!service->ready) {
-        rpc_stream_refuse(stream, RPC_UNAVAILABLE, "%s", KV_NOT_READY);
+    if (service->refusal) {
+        rpc_stream_refuse(stream, RPC_UNAVAILABLE, "%s", service->refusal);
         return;
     }
     struct watcher *watcher = MEMORY_NEW(struct watcher);
@@ -247,7 +247,6 @@ struct watch_service *watch_service_new(struct rpc_loop *loop, struct rpc_server
                                         struct router *router) {
     struct watch_service *service = MEMORY_NEW(struct watch_service);
     service->backend = (struct kv_backend){loop, server, router};
-    service->ready = true;
     service->method =
         (struct rpc_method){RPC_METHOD(KV_WATCH, RPC_ROLE_USER), .open = on_open,
                             .stream = {.merge = true, .queue_bytes_max = 2 * QUEUE_BYTES_MAX}};
@@ -256,8 +255,8 @@ struct watch_service *watch_service_new(struct rpc_loop *loop, struct rpc_server
     return service;
 }
 
-void watch_service_set_ready(struct watch_service *service, bool ready) {
-    service->ready = ready;
+void watch_service_refuse(struct watch_service *service, const char *why) {
+    service->refusal = why;
 }
 
 void watch_service_free(struct watch_service *service) {

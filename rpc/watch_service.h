@@ -12,6 +12,7 @@ struct watch_service;
 struct watch_service *watch_service_new(struct rpc_loop *loop, struct rpc_server *server,
                                         struct router *router);
 void watch_service_free(struct watch_service *service);
-void watch_service_set_ready(struct watch_service *service, bool ready); /* at first it is */
+/* New watches are refused with UNAVAILABLE and this text, which is borrowed. NULL: no longer. */
+void watch_service_refuse(struct watch_service *service, const char *why);
 
 #endif

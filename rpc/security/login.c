@@ -29,6 +29,7 @@ struct rpc_login {
     pthread_mutex_t mutex; /* of the token */
     struct secret token;
     _Atomic uint64_t generation;
+    _Atomic uint64_t renewal_us; /* when the token is to be renewed; UINT64_MAX: it was refused */
 };
 
 /* Returns when to renew it. */
@@ -41,6 +42,7 @@ static uint64_t take_token(struct rpc_login *login, const Flotilla__V1__LoginRes
     ASSERT(pthread_mutex_unlock(&login->mutex) == 0);
     explicit_bzero(response->token, len);
     atomic_fetch_add(&login->generation, 1);
+    atomic_store(&login->renewal_us, rpc_loop_now_us(login->loop) + half_us);
     return half_us > RETRY_US ? half_us : RETRY_US;
 }
 
@@ -62,6 +64,7 @@ static const Flotilla__V1__LoginResponse *read_response(struct arena *arena, str
 static uint64_t hear_failure(struct rpc_login *login, const struct rpc_status *status) {
     enum rpc_failover_verdict verdict = rpc_failover_end(login->servers, status);
     login->decided = verdict == RPC_FAILOVER_DENIED;
+    if (login->decided) atomic_store(&login->renewal_us, UINT64_MAX);
     if (verdict == RPC_FAILOVER_NEXT) return 0;
     return login->decided ? RETRY_WRONG_US : RETRY_US;
 }
@@ -159,6 +162,10 @@ void rpc_login_free(struct rpc_login *login) {
 
 uint64_t rpc_login_generation(const struct rpc_login *login) {
     return login ? atomic_load(&login->generation) : 0;
+}
+
+bool rpc_login_overdue(const struct rpc_login *login) {
+    return login && rpc_loop_now_us(login->loop) >= atomic_load(&login->renewal_us);
 }
 
 void rpc_login_write(struct rpc_login *login, struct rpc_handshake_metadata *metadata) {

@@ -27,6 +27,9 @@ void rpc_login_free(struct rpc_login *login);
 
 /* Grows with each new token: a stream that is to outlive its token is opened again. 0 for NULL. */
 uint64_t rpc_login_generation(const struct rpc_login *login);
+/* The token should have been renewed by now, and no server has refused the password. So a refusal
+ * of the token is not final. Ask this before the generation. False for NULL. */
+bool rpc_login_overdue(const struct rpc_login *login);
 
 /* Inside rpc/: adds the header `authorization`. Nothing for NULL. */
 struct rpc_handshake_metadata;

@@ -5,7 +5,7 @@ import sys
 import unittest
 
 import cluster
-from cluster import Cluster, wait_until
+from cluster import Cluster, Process, run, wait_until
 
 SERVING = b"\x08\x01"  # HealthCheckResponse {status: SERVING}
 
@@ -31,6 +31,18 @@ class IdleRouter(unittest.TestCase):
         self.assertFalse(serves(c.router_address), "it cannot know any range yet")
         c.placement.start()
         wait_until("SERVING", lambda: serves(c.router_address), 20)
+
+    def test_clients_pass_a_router_that_placement_has_never_answered(self):
+        port = cluster.free_port()
+        lost = Process("lost", c.directory, [
+            "router", "--listen", f"127.0.0.1:{port}", "--placement", "127.0.0.1:1",
+            *c.tls_options("lost", "router")], port).start()
+        self.addCleanup(lost.kill)
+        wait_until("it has asked in vain", lambda: "no_range_map" in lost.log())
+        both = ["--router", f"127.0.0.1:{port},{c.router_address}"]
+        code, _, err = run(["put", "k", "v", *both])
+        self.assertEqual(code, 0, err)
+        self.assertIn("put\tk\tv", run(["watch", "k", "--after", 1, "--limit", 1, *both], 30)[1])
 
 
 def main():

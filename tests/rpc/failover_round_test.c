@@ -73,9 +73,11 @@ static void assert_reason(const char *expected) {
 }
 
 Test(rpc_failover_round, the_failure_that_says_most_is_told_with_its_address) {
-    cr_assert_eq(round_fails(dead, starting, silent), RPC_FAILOVER_REFUSED);
+    cr_assert_eq(round_fails(dead, starting, dead), RPC_FAILOVER_REFUSED);
     assert_reason(B ": not ready");
-    cr_assert_eq(round_fails(starting, dead, busy), RPC_FAILOVER_BUSY);
+    cr_assert_eq(round_fails(dead, starting, silent), RPC_FAILOVER_CONNECTING); /* it may be slow */
+    assert_reason(B ": not ready");
+    cr_assert_eq(round_fails(starting, silent, busy), RPC_FAILOVER_BUSY);
     assert_reason(C ": no room");
     cr_assert_eq(round_fails(dead, dead, dead), RPC_FAILOVER_UNREACHABLE);
     assert_reason("no connection to " A "," B "," C
@@ -124,10 +126,22 @@ Test(rpc_failover_round, no_channel_stays_to_a_server_that_was_passed_over) {
 Test(rpc_failover_round, each_search_bears_silence_for_the_longest_time_to_connect) {
     cr_assert_eq(round_fails(silent, silent, silent), RPC_FAILOVER_CONNECTING);
     cr_assert_eq(asked->channel->connect_timeout_ms, RPC_CONNECT_TIMEOUT_MS_MAX);
-    usleep(RPC_CONNECT_TIMEOUT_MS_MAX * 1000);
+    const bool never = false;
+    cr_assert(!rpc_loop_run_until(loop, &never, RPC_CONNECT_TIMEOUT_MS_MAX * 1000));
     cr_assert_eq(round_fails(silent, silent, silent), RPC_FAILOVER_UNREACHABLE);
     attempt_is_taken_and_lost(dead);
     cr_assert_eq(round_fails(silent, silent, silent), RPC_FAILOVER_CONNECTING);
+}
+
+Test(rpc_failover_round, a_loop_that_stands_still_excuses_a_server_once) {
+    for (int i = 0; i < 2; i++) {
+        begin();
+        cr_assert_str_eq(rpc_client_address(asked), A);
+        usleep(1100 * 1000);
+        cr_assert_eq(end(silent), RPC_FAILOVER_NEXT);
+    }
+    begin();
+    cr_assert_str_eq(rpc_client_address(asked), B);
 }
 
 /* A loop that is freed asserts that it has no timer. */

@@ -25,6 +25,7 @@
 #define SLOW_MS (RPC_CONNECT_TIMEOUT_MS_MIN * 5 / 4)
 #define FROZEN_MS (HOUR_S * 1000)
 #define ALWAYS UINT32_MAX
+#define EVENT_VERSION 7
 #define NO_ROOM "there is no room"
 
 /* ---- servers, each on a thread of its own ---- */
@@ -39,7 +40,10 @@ struct script {
     uint64_t progress;     /* that it tells them before; 0: none */
     uint32_t answer_ms;    /* that a login takes */
     bool brief_tokens;
-    bool spares_pipes; /* that a connection opens beside its watch */
+    bool spares_pipes;   /* that a connection opens beside its watch */
+    const char *listen;  /* NULL: any port */
+    bool hangs_up;       /* after a watch's event */
+    bool overdue_tokens; /* they are due for renewal at once */
 };
 
 struct server {
@@ -56,6 +60,8 @@ static struct slow_port *ports[2];
 static uint32_t server_count, port_count;
 static struct rpc_loop *loop;
 static struct buf text;
+static atomic_bool requested;          /* a stream has brought a message */
+static _Atomic uint64_t watched_after; /* of the last watch that has come; 0: from now */
 
 static bool count_down(uint32_t *left) {
     if (*left == 0) return false;
@@ -73,10 +79,17 @@ static void tell_event(void *ctx, struct rpc_stream *stream, struct slice reques
     Flotilla__V1__Event event = FLOTILLA__V1__EVENT__INIT, *events = &event;
     Flotilla__V1__WatchResponse response = FLOTILLA__V1__WATCH_RESPONSE__INIT;
     event.key = rpc_bytes_from_slice(SLICE_LITERAL("k"));
-    event.version = 1;
+    event.version = EVENT_VERSION;
+    requested = true;
     response.n_events = 1;
     response.events = &events;
     tell(stream, &response);
+    if (!ctx) return; /* it does not hang up */
+    Flotilla__V1__WatchRequest *asked =
+        flotilla__v1__watch_request__unpack(NULL, request.len, request.data);
+    watched_after = asked->after;
+    flotilla__v1__watch_request__free_unpacked(asked, NULL);
+    rpc_stream_close(stream, RPC_OK, "%s", "");
 }
 
 static void drop(void *ctx, struct rpc_stream *stream, struct slice request) {
@@ -97,7 +110,7 @@ static void open_stream(void *ctx, struct rpc_stream *stream) {
     else if (count_down(&script->refusals))
         rpc_stream_refuse(stream, script->code, "%s", script->text);
     else
-        rpc_stream_accept(stream, &events, NULL);
+        rpc_stream_accept(stream, &events, script->hangs_up ? script : NULL);
 }
 
 static void open_pipe(void *ctx, struct rpc_stream *stream) {
@@ -110,6 +123,7 @@ static void log_in(void *ctx, struct rpc_call *call, struct slice request) {
     Flotilla__V1__LoginResponse response = FLOTILLA__V1__LOGIN_RESPONSE__INIT;
     response.token = (char *)"token";
     response.lifetime_s = script->brief_tokens ? 1 : HOUR_S;
+    if (script->overdue_tokens) response.lifetime_s = 0;
     usleep(script->answer_ms * 1000);
     if (count_down(&script->refusals))
         rpc_call_fail(call, script->code, "%s", script->text);
@@ -132,7 +146,8 @@ static const char *serve(struct script script) {
     struct server *new = &servers[server_count++];
     new->script = script;
     new->loop = script.principal ? certified_loop_new(script.principal, HOUR_S) : rpc_loop_new();
-    new->server = rpc_server_new(new->loop, &(struct rpc_server_config){.listen = "127.0.0.1:0"});
+    const char *listen = script.listen ? script.listen : "127.0.0.1:0";
+    new->server = rpc_server_new(new->loop, &(struct rpc_server_config){.listen = listen});
     if (script.placement)
         cr_assert(!policy_feed_new(new->loop, new->server, script.placement, &text, &new->feed));
     else
@@ -252,6 +267,46 @@ Test(rpc_failover, a_pipe_waits_for_a_slow_server_before_a_dead_one) {
     kv_client_free(client);
 }
 
+static struct kv_client *pipe_failing_fast(const char *addresses) {
+    const struct kv_client_config config = {.address = addresses, .fail_fast = true};
+    return kv_client_new(loop = rpc_loop_new(), &config);
+}
+
+/* True: a request has arrived. Else `text` says why not. Frees the client. */
+static bool sends_a_request(struct kv_client *client) {
+    const struct slice key = SLICE_LITERAL("k");
+    const struct router_request get = {.op = ROUTER_GET, .key_count = 1, .keys = &key};
+    enum router_code code = ROUTER_OK;
+    kv_client_submit(client, &get, keep_reply, &code);
+    ECHO_WAIT(loop, code != ROUTER_OK || requested);
+    kv_client_free(client);
+    return requested;
+}
+
+Test(rpc_failover, a_server_that_wants_tls_is_not_told_as_absent) {
+    const char *secure = serve((struct script){.principal = "router:"});
+    cr_assert(!sends_a_request(pipe_failing_fast(both(secure, DEAD))));
+    cr_assert(text_has("want TLS") && text_has(secure), "%.*s", (int)text.len, (char *)text.data);
+}
+
+Test(rpc_failover, a_refusal_does_not_end_the_wait_for_a_slow_server) {
+    const struct script starting = {.refusals = ALWAYS, RPC_UNAVAILABLE, KV_NOT_READY};
+    const char *addresses = both(serve(starting), delay(serve(healthy), SLOW_MS));
+    cr_assert(sends_a_request(pipe_failing_fast(addresses)));
+}
+
+/* As a program does between two calls of the library. */
+static void stand_still(void) {
+    usleep(1100 * 1000);
+}
+
+Test(rpc_failover, an_attempt_that_stood_still_does_not_count) {
+    const struct script once = {.refusals = 1, RPC_UNAVAILABLE, KV_NOT_READY};
+    struct kv_client *client = pipe_failing_fast(serve(once));
+    stand_still();
+    cr_assert(sends_a_request(client));
+}
+
 Test(rpc_failover, a_pipe_leaves_a_frozen_server_when_its_turn_is_over) {
     const char *frozen = delay(serve(healthy), FROZEN_MS);
     struct rpc_failover *failover = rpc_failover_new(loop = rpc_loop_new(), both(frozen, DEAD), "");
@@ -262,6 +317,16 @@ Test(rpc_failover, a_pipe_leaves_a_frozen_server_when_its_turn_is_over) {
     cr_assert_eq(answer.code, RPC_DEADLINE_EXCEEDED, "%s", answer.text.data);
     echo_answer_done(&answer);
     rpc_failover_free(failover);
+}
+
+Test(rpc_failover, a_server_that_came_while_the_loop_stood_still_is_found) {
+    char address[32]; /* of a host that no other test uses */
+    snprintf(address, sizeof(address), "127.1.%d.%d:7000", getpid() >> 8 & 255, getpid() & 255);
+    struct kv_client *client = pipe_failing_fast(address);
+    ECHO_WAIT(loop, kv_client_failure(client, NULL) != ROUTER_OK);
+    stand_still();
+    (void)serve((struct script){.listen = address}); /* it is known */
+    cr_assert(sends_a_request(client));
 }
 
 /* ---- watches ---- */
@@ -333,8 +398,27 @@ Test(rpc_failover, a_watch_ends_with_its_permission) {
     cr_assert_eq(watch(serve_watches(dropping), false), FLOTILLA_DENIED);
 }
 
+static const struct script no_router = {.refusals = ALWAYS, RPC_UNIMPLEMENTED, "no such method"};
+
+Test(rpc_failover, a_watch_passes_a_server_without_the_method) {
+    const char *wrong = serve(no_router);
+    cr_assert_eq(watch_failing_fast(both(wrong, serve(healthy))), FLOTILLA_OK);
+    cr_assert_eq(watch_failing_fast(both(wrong, wrong)), FLOTILLA_INVALID);
+}
+
 static void note_event(void *heard, const struct range_event *event) {
     *(bool *)heard = true;
+}
+
+Test(rpc_failover, a_watch_without_progress_goes_on_before_its_first_event) {
+    static const struct watch_client_events events = {.changed = note_event};
+    const char *address = serve((struct script){.hangs_up = true});
+    bool heard = false;
+    loop = rpc_loop_new();
+    struct watch_client *client = watch_client_new(loop, address, &(struct router_interval){0}, 1,
+                                                   RANGE_WATCH_FROM_NOW, false, &events, &heard);
+    ECHO_WAIT(loop, watched_after == EVENT_VERSION - 1);
+    watch_client_free(client);
 }
 
 static void keep_denial(void *ctx, struct slice why) {
@@ -380,6 +464,29 @@ static enum status log_in_at(const char *addresses) {
     enum status status = rpc_login_new(&config, &text, &login);
     rpc_login_free(login);
     return status;
+}
+
+static void keep_loss(void *ctx, enum rpc_failover_verdict verdict, struct slice why) {
+    buf_assign(&text, why);
+}
+
+/* The server accepts no token. */
+Test(rpc_failover, a_watch_waits_for_a_login_that_is_overdue) {
+    static const struct watch_client_events events = {.denied = keep_denial, .lost = keep_loss};
+    const char *address = serve((struct script){.principal = "router:", .overdue_tokens = true});
+    struct rpc_login *login = NULL;
+    loop = certified_loop_new("user:ada", HOUR_S);
+    const struct rpc_login_config config = {rpc_loop_tls(loop), address, "ada",
+                                            SLICE_LITERAL("correct horse")};
+    cr_assert_eq(rpc_login_new(&config, &text, &login), STATUS_OK);
+    rpc_tls_set_login(rpc_loop_tls(loop), login);
+    struct watch_client *client = watch_client_new(loop, address, &(struct router_interval){0}, 1,
+                                                   RANGE_WATCH_FROM_NOW, false, &events, NULL);
+    ECHO_WAIT(loop, text.len > 0);
+    cr_expect(text_has("new login"), "%.*s", (int)text.len, (const char *)text.data);
+    watch_client_free(client);
+    rpc_tls_set_login(rpc_loop_tls(loop), NULL);
+    rpc_login_free(login);
 }
 
 /* It refuses so many logins, and two frozen servers stand before it. */
