@@ -175,7 +175,7 @@ static void on_deadline(struct rpc_timer *timer) {
                         "was changed");
         } else {
             finish_unconnected(pending,
-                               client->failure == ROUTER_BUSY ? ROUTER_BUSY : ROUTER_UNAVAILABLE);
+                               client->failure == ROUTER_OK ? ROUTER_UNAVAILABLE : client->failure);
         }
     }
     arm_deadlines(client);

@@ -248,6 +248,16 @@ Test(rpc_failover, a_denied_pipe_lets_no_request_wait) {
     kv_client_free(client);
 }
 
+Test(rpc_failover, a_request_that_ends_between_two_rounds_is_denied_too) {
+    const struct script denying = {.refusals = ALWAYS, RPC_UNAUTHENTICATED, "who are you?"};
+    const struct kv_client_config config = {.address = serve(denying), .default_timeout_us = 1};
+    struct kv_client *client = kv_client_new(loop = rpc_loop_new(), &config);
+    ECHO_WAIT(loop, kv_client_failure(client, NULL) == ROUTER_DENIED);
+    for (int i = 0; i < 3; i++)
+        cr_assert_eq(get(client), ROUTER_DENIED);
+    kv_client_free(client);
+}
+
 /* Nothing is known yet of the next pipe. */
 Test(rpc_failover, a_lost_pipe_is_no_reason_to_fail_fast) {
     const struct script dropping = {.drops = 1, .code = RPC_UNAVAILABLE, .text = "it stops"};
