@@ -32,7 +32,8 @@ struct rpc_failover {
     struct endpoint *endpoints;
     uint32_t count, at;
     struct round round;
-    struct buf reason;
+    bool failed;               /* a round of this search has */
+    struct buf reason;         /* why */
     uint64_t patient_until_us; /* so long, silence is no failure; 0: the search has not begun */
     struct rpc_timer pulse_timer;
     uint64_t pulse_us; /* when that is due; 0: no search is under way */
@@ -86,6 +87,7 @@ static enum rpc_failover_verdict end_round(struct rpc_failover *failover) {
     const struct round *round = &failover->round;
     enum rpc_failover_verdict verdict = round->verdict;
     if (verdict <= RPC_FAILOVER_REFUSED && round->connecting) verdict = RPC_FAILOVER_CONNECTING;
+    failover->failed = true;
     buf_assign(&failover->reason, slice_from_buf(&round->reason));
     begin_round(failover);
     return verdict;
@@ -152,7 +154,7 @@ static void drop_client(struct endpoint *endpoint) {
 }
 
 static void forget_search(struct rpc_failover *failover) {
-    failover->stalled = false;
+    failover->stalled = failover->failed = false;
     failover->patient_until_us = 0;
     reset_reason(failover);
     begin_round(failover);
@@ -234,6 +236,10 @@ enum rpc_failover_verdict rpc_failover_end(struct rpc_failover *failover,
     move_on(failover);
     bool over = verdict == RPC_FAILOVER_DENIED || failover->round.failed == failover->count;
     return over ? end_round(failover) : RPC_FAILOVER_NEXT;
+}
+
+bool rpc_failover_failed(const struct rpc_failover *failover) {
+    return failover->failed;
 }
 
 struct slice rpc_failover_reason(const struct rpc_failover *failover) {

@@ -42,7 +42,9 @@ void rpc_failover_taken(struct rpc_failover *failover);
 /* It has failed, or has ended after it was taken. */
 enum rpc_failover_verdict rpc_failover_end(struct rpc_failover *failover,
                                            const struct rpc_status *status);
-/* For people: why the last round has failed. If none has since a call was taken: that nobody has
+/* A round has failed since a call was taken, and since the loop last stood still. */
+bool rpc_failover_failed(const struct rpc_failover *failover);
+/* For people: why the last round has failed. If none has: that nobody has
  * answered in time. Valid until the next call of these functions. */
 struct slice rpc_failover_reason(const struct rpc_failover *failover);
 

@@ -385,6 +385,7 @@ static void pipe_dial(struct kv_client *client) {
     client->pipe_login = rpc_login_generation(rpc_loop_login(client->loop));
     client->pipe =
         rpc_client_open(rpc_failover_begin(client->routers), KV_PIPE, &options, &events, client);
+    if (!rpc_failover_failed(client->routers)) client->failure = ROUTER_OK;
 }
 
 /* ---- unary calls ---- */

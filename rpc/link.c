@@ -32,7 +32,9 @@
 /* A peer that refuses who we are will go on refusing until someone mends the configuration. */
 #define LINK_REFUSED_BACKOFF_US 2000000u
 
-#define PROBE_METHOD "/grpc.health.v1.Health/Check"
+/* Only asks why there is no connection. No server has it: of a real one a refusal would be audited.
+ */
+#define PROBE_METHOD "/flotilla.v1.Link/Probe"
 
 enum link_state { LINK_WAITING, LINK_DIALLING, LINK_UP };
 

@@ -64,6 +64,7 @@ static bool take_page(struct router_runtime *runtime, enum status status, struct
     }
     if (!map->born) {
         complain(runtime, SLICE_LITERAL("the cluster is not born yet: nodes are missing"));
+        if (!runtime->mapped) tell_unmapped(runtime);
     } else {
         if (!runtime->mapped) {
             log_info("range_map", "ranges=%zu more=%d nodes=%u", map->range_count, map->more,

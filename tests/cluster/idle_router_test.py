@@ -44,6 +44,16 @@ class IdleRouter(unittest.TestCase):
         self.assertEqual(code, 0, err)
         self.assertIn("put\tk\tv", run(["watch", "k", "--after", 1, "--limit", 1, *both], 30)[1])
 
+    def test_a_router_tells_what_it_waits_for_now(self):
+        unborn = Cluster(nodes=1, ranges=1)
+        self.addCleanup(unborn.close)
+        unborn.router.start()
+        wait_until("it has asked in vain", lambda: "no_range_map" in unborn.router.log())
+        unborn.placement.start()
+        put = ["put", "k", "v", "--router", unborn.router_address, "--timeout-ms", 1000,
+               *unborn.tls_options("root", "user:root")]
+        wait_until("it says so", lambda: "waits for the cluster's first nodes" in run(put)[2], 20)
+
 
 def main():
     global c

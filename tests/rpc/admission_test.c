@@ -11,6 +11,7 @@
 #include "tests/base/access_policies.h"
 #include "tests/rpc/certified.h"
 #include "tests/rpc/echo.h"
+#include "tests/rpc/slow_port.h"
 
 #define HOUR_S 3600
 #define STREAMS_MAX 8
@@ -43,6 +44,7 @@ static void start(const char *own, const char *caller) {
         {RPC_METHOD(ECHO_STREAM, RPC_ROLE_AUTHENTICATED), .open = take},
         {RPC_METHOD(MONITORED, RPC_ROLE_MONITOR), .open = take},
         {RPC_METHOD(MONITORED_CALL, RPC_ROLE_MONITOR), .unary = hang},
+        {RPC_METHOD("/grpc.health.v1.Health/Check", RPC_ROLE_MONITOR), .unary = hang},
         {RPC_METHOD(ECHO_INTERNAL, RPC_ROLE_NODE), .open = take, .handshake = true},
     };
     const struct rpc_server_config config = {.listen = "127.0.0.1:0",
@@ -90,6 +92,29 @@ static const struct echo_answer *call_hanging(void) {
     rpc_client_call(client, ECHO_HANG, SLICE_EMPTY, &options, echo_on_response, answer);
     ECHO_WAIT(loop, hanging);
     return answer;
+}
+
+static void note_up(void *ctx) {
+    *(bool *)ctx = true;
+}
+
+/* Its probe waits for the connection, and arrives with its stream. */
+Test(rpc_admission, a_link_that_comes_up_slowly_leaves_no_refusal) {
+    static const struct rpc_link_events events = {.on_up = note_up};
+    static const bool never = false;
+    start("node:2", "node:1");
+    struct slow_port *port = slow_port_new(rpc_client_address(client), 4 * RPC_LINK_BACKOFF_MAX_MS);
+    const struct rpc_link_config config = {.address = slow_port_address(port),
+                                           .method = ECHO_INTERNAL,
+                                           .identity = {.cluster_id = 7, .node_id = 1},
+                                           .to_node = 2};
+    bool up = false;
+    struct rpc_link *link = rpc_link_new(caller_loop, &config, &events, &up);
+    ECHO_WAIT(loop, up);
+    (void)rpc_loop_run_until(loop, &never, 100000);
+    cr_assert_eq(atomic_load(&metric_rpc_access_denied_total.value), 0);
+    rpc_link_free(link);
+    slow_port_free(port);
 }
 
 Test(rpc_admission, a_node_cannot_call_as_another) {

@@ -339,6 +339,18 @@ Test(rpc_failover, a_server_that_came_while_the_loop_stood_still_is_found) {
     cr_assert(sends_a_request(client));
 }
 
+Test(rpc_failover, a_failure_from_before_the_loop_stood_still_is_forgotten) {
+    char address[32];
+    snprintf(address, sizeof(address), "127.1.%d.%d:7000", getpid() >> 8 & 255, getpid() & 255);
+    struct kv_client *client = pipe_failing_fast(address);
+    ECHO_WAIT(loop, kv_client_failure(client, NULL) != ROUTER_OK);
+    stand_still();
+    (void)serve((struct script){.listen = address}); /* it is known */
+    ECHO_WAIT(loop, kv_client_failure(client, NULL) == ROUTER_OK);
+    cr_assert(!kv_client_connected(client));
+    kv_client_free(client);
+}
+
 /* ---- watches ---- */
 
 static bool stop_at_first(void *ctx, const struct flotilla_event *event) {
