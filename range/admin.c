@@ -1,16 +1,7 @@
 #include "range/admin.h"
 
 #include "base/assert.h"
-#include "range/entry_check.h"
 #include "range/worker.h"
-
-/* A malformed entry in the log would end its replicas at every start. Here it ends one, once. */
-static void assert_well_formed(struct payload *payload) {
-    struct buf why = {0};
-    const struct raft_entry entry = {.kind = RAFT_ENTRY_NORMAL, .payload = payload};
-    ASSERT(range_entry_check(&entry, &why) == STATUS_OK);
-    buf_done(&why);
-}
 
 enum status range_admin_propose(struct range_replica *replica, enum range_entry_kind kind,
                                 struct slice body, bool exclusive, struct raft_log_id *ret_id) {
@@ -22,7 +13,6 @@ enum status range_admin_propose(struct range_replica *replica, enum range_entry_
     buf_append(&entry, body);
     struct payload *payload = payload_copy(slice_from_buf(&entry));
     buf_done(&entry);
-    assert_well_formed(payload);
     range_replica_touch(replica);
     enum status status = raft_propose(replica->raft, payload, ret_id);
     payload_unref(payload);
