@@ -124,6 +124,8 @@ class Hostile(Connecting):
     @classmethod
     def setUpClass(cls):
         cls.c = cls.enterClassContext(Cluster(nodes=1, ranges=1, secure=True))
+        cls.c.admin("user", "add", "nobody")  # who has no role
+        cls.nobody = cls.c.issue("nobody", "user:nobody")
 
     def setUp(self):
         """Each test has a new router, with empty logs. Node and placement have one attacker each."""
@@ -192,15 +194,17 @@ class Hostile(Connecting):
                                    "-addext", f"crlDistributionPoints={point}")
             self.assertEqual(self.admits(self.c.router, certs), admitted, name)
 
+    def wait_for_policy(self, server):
+        metrics = ["admin", "metrics", "--address", f"127.0.0.1:{server.port}", "--certs-dir", self.nobody]
+        wait_until("it has the policy", lambda: "may not call" in run(metrics)[2])
+
     def served_in_a_row(self, certs, call_bytes):
         """Of 60 calls that wait on one connection, before one that waits on another. All are
         refused, so the audit log has their order."""
         router, audit = self.c.router, pathlib.Path(self.c.path("audit.log"))
         router.stop()
         router.launch(["--audit-log", audit]).wait_ready()
-        metrics = ["admin", "metrics", "--address", self.c.router_address,
-                   "--certs-dir", self.c.issue("probe", "user:probe")]
-        wait_until("it has the policy", lambda: "may not call" in run(metrics)[2])
+        self.wait_for_policy(router)
         many, one = self.connect(router, certs), self.connect(router, certs)
         for connection in (many, one):
             self.assertTrue(answers(connection, calls("/none", 1), b"grpc-status"))
@@ -218,8 +222,7 @@ class Hostile(Connecting):
         self.assertLessEqual(self.served_in_a_row(None, 200), 2048 // 200)
 
     def test_a_user_is_read_in_bursts(self):
-        user = self.c.issue("nobody", "user:nobody")
-        self.assertLessEqual(self.served_in_a_row(user, 800), 16384 // 800)
+        self.assertLessEqual(self.served_in_a_row(self.nobody, 800), 16384 // 800)
 
     def test_a_server_is_read_in_longer_bursts(self):
         self.assertGreater(self.served_in_a_row(self.c.certs("node1"), 800), 2 * 16384 // 800)
@@ -262,7 +265,8 @@ class Hostile(Connecting):
 
     def test_a_user_cannot_fill_the_log(self):
         node = self.c.nodes[0]
-        user = self.connect(node, self.c.issue("nobody", "user:nobody"))
+        self.wait_for_policy(node)
+        user = self.connect(node, self.nobody)
         self.assertTrue(answers(user, calls("/flotilla.v1.Node/Requests", 100), b"internal stream", 100))
         self.assertIn(node.log().count("rpc_handshake_refused"), range(1, 10))
 

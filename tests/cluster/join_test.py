@@ -109,6 +109,7 @@ class Join(unittest.TestCase):
 
     def test_only_administrators_invite(self):
         c = self.c
+        c.admin("user", "add", "ada")
         for certs in c.issue("ada", "user:ada"), c.certs("node1"):
             code, out, err = run(["admin", "join-token", "--placement", c.placement_address, "--certs-dir", certs])
             self.assertEqual((code, out), (1, ""), err)
