@@ -38,7 +38,7 @@ struct script {
     const char *placement; /* it forwards logins there */
     uint32_t drops;        /* streams that it takes first, and ends at their first message */
     uint64_t progress;     /* that it tells them before; 0: none */
-    uint32_t answer_ms;    /* that a login takes */
+    uint32_t answer_ms;    /* that a login takes, or the opening of a pipe */
     bool brief_tokens;
     bool spares_pipes;   /* that a connection opens beside its watch */
     const char *listen;  /* NULL: any port */
@@ -115,6 +115,7 @@ static void open_stream(void *ctx, struct rpc_stream *stream) {
 
 static void open_pipe(void *ctx, struct rpc_stream *stream) {
     const struct script *script = ctx;
+    usleep(script->answer_ms * 1000);
     open_stream(script->spares_pipes ? &(struct script){0} : ctx, stream);
 }
 
@@ -345,9 +346,9 @@ Test(rpc_failover, a_failure_from_before_the_loop_stood_still_is_forgotten) {
     struct kv_client *client = pipe_failing_fast(address);
     ECHO_WAIT(loop, kv_client_failure(client, NULL) != ROUTER_OK);
     stand_still();
-    (void)serve((struct script){.listen = address}); /* it is known */
+    (void)serve((struct script){.listen = address, .answer_ms = SLOW_MS}); /* it is known */
     ECHO_WAIT(loop, kv_client_failure(client, NULL) == ROUTER_OK);
-    cr_assert(!kv_client_connected(client));
+    cr_expect(!kv_client_connected(client));
     kv_client_free(client);
 }
 
