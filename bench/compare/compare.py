@@ -37,7 +37,7 @@ def parse_arguments():
     parser.add_argument("--rounds", type=int, help="default 5")
     parser.add_argument("--seconds", type=int, help="of each measurement, after the warm-up; default 5")
     parser.add_argument("--workloads", help="comma-separated groups, of: "
-                        + ", ".join(workloads.groups(workloads.Settings())))
+                        + ", ".join(workloads.groups(workloads.Settings())) + "; or single loads, such as put-1")
     parser.add_argument("--neighbours", action="store_true",
                         help="measure everything twice: alone, and beside one nice-15 compute loop per processor; "
                         "exit code 1 when a row falls below half of its quiet ratio")
@@ -70,6 +70,8 @@ def chosen_groups(arguments, settings):
     groups = workloads.groups(settings)
     if not arguments.workloads:
         return list(groups.values())
+    groups |= {load.name: dataclasses.replace(group, name=load.name, loads=[load])
+               for group in groups.values() for load in getattr(group, "loads", ()) if load.name not in groups}
     unknown = [name for name in arguments.workloads.split(",") if name not in groups]
     if unknown:
         sys.exit(f"compare: there is no workload {', '.join(unknown)}; there are: {', '.join(groups)}")
