@@ -97,11 +97,13 @@ class Revocation(unittest.TestCase):
 
     def relay_to(self, node):
         """Makes it lead, out of the second router's reach. Returns the node between them."""
+        def relayed():
+            hand_range_to(node)  # each time: a stall of the proxies or the machine moves the lead
+            return put_through(c.router2) == 0 and relaying_nodes()
         wait_until("former relays have ended", lambda: not relaying_nodes())
-        hand_range_to(node)
         c.proxies[node].cut(c.router2.child.pid)
         self.addCleanup(c.proxies[node].heal)
-        return wait_until("a node relays", lambda: put_through(c.router2) == 0 and relaying_nodes())[0]
+        return wait_until("a node relays", relayed)[0]
 
     def expect_cut_off(self, *processes, since):
         """No stream is left, and nothing arrives while the others serve and dial."""
