@@ -489,6 +489,17 @@ static enum status log_in_at(const char *addresses) {
     return status;
 }
 
+/* Makes the loop, whose calls carry the token. */
+static struct rpc_login *logged_in_at(const char *address) {
+    struct rpc_login *login = NULL;
+    loop = certified_loop_new("user:ada", HOUR_S);
+    const struct rpc_login_config config = {rpc_loop_tls(loop), address, "ada",
+                                            SLICE_LITERAL("correct horse")};
+    cr_assert_eq(rpc_login_new(&config, &text, &login), STATUS_OK);
+    rpc_tls_set_login(rpc_loop_tls(loop), login);
+    return login;
+}
+
 static void keep_loss(void *ctx, enum rpc_failover_verdict verdict, struct slice why) {
     buf_assign(&text, why);
 }
@@ -497,12 +508,7 @@ static void keep_loss(void *ctx, enum rpc_failover_verdict verdict, struct slice
 Test(rpc_failover, a_watch_waits_for_a_login_that_is_overdue) {
     static const struct watch_client_events events = {.denied = keep_denial, .lost = keep_loss};
     const char *address = serve((struct script){.principal = "router:", .overdue_tokens = true});
-    struct rpc_login *login = NULL;
-    loop = certified_loop_new("user:ada", HOUR_S);
-    const struct rpc_login_config config = {rpc_loop_tls(loop), address, "ada",
-                                            SLICE_LITERAL("correct horse")};
-    cr_assert_eq(rpc_login_new(&config, &text, &login), STATUS_OK);
-    rpc_tls_set_login(rpc_loop_tls(loop), login);
+    struct rpc_login *login = logged_in_at(address);
     struct watch_client *client = watch_client_new(loop, address, &(struct router_interval){0}, 1,
                                                    RANGE_WATCH_FROM_NOW, false, &events, NULL);
     ECHO_WAIT(loop, text.len > 0);
@@ -541,12 +547,7 @@ Test(rpc_failover, a_server_may_take_longer_than_a_turn_to_answer_a_login) {
 /* `meanwhile`: a newer token comes between the beginning of the attempt and its denial. */
 static enum rpc_failover_verdict deny_token(bool meanwhile) {
     const char *address = serve((struct script){"router:", .brief_tokens = meanwhile});
-    struct rpc_login *login = NULL;
-    loop = certified_loop_new("user:ada", HOUR_S);
-    const struct rpc_login_config config = {rpc_loop_tls(loop), address, "ada",
-                                            SLICE_LITERAL("correct horse")};
-    cr_assert_eq(rpc_login_new(&config, &text, &login), STATUS_OK);
-    rpc_tls_set_login(rpc_loop_tls(loop), login);
+    struct rpc_login *login = logged_in_at(address);
     struct rpc_failover *failover = rpc_failover_new(loop, address, "a router");
     rpc_channel_unref(rpc_client_channel(rpc_failover_begin(failover), KV_PIPE)); /* as a call */
     uint64_t shown = rpc_login_generation(login);
