@@ -34,7 +34,8 @@ enum range_version {
     RANGE_VERSION_LIVING = 2,       /* ranges split, merge, and forget */
     RANGE_VERSION_TRANSACTIONS = 3, /* over several ranges */
     RANGE_VERSION_MAINTENANCE = 4,  /* consistency checks, unsafe recovery */
-    RANGE_VERSION_NEWEST = RANGE_VERSION_MAINTENANCE,
+    RANGE_VERSION_FINALIZED = 5,    /* the first one that waits for `admin upgrade finalize` */
+    RANGE_VERSION_NEWEST = RANGE_VERSION_FINALIZED,
 };
 
 /* Where replies go: one per router→node stream. Implemented by rpc/ (and the simulator). */
