@@ -3,13 +3,13 @@
 
 # ---- what a bare Debian 12 needs -------------------------------------------------------------
 
-packages_build="gcc libc6-dev libstdc++-12-dev meson ninja-build pkg-config libgrpc-dev librocksdb-dev libprotobuf-c-dev
+packages_build="gcc g++ dpkg-dev patch libc6-dev meson ninja-build pkg-config libgrpc-dev librocksdb-dev libprotobuf-c-dev
     protobuf-c-compiler protobuf-compiler libcriterion-dev libjemalloc-dev libyaml-dev libxxhash-dev
     libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev"
 packages_test="git clang lld libclang-rt-14-dev llvm-14 valgrind python3 python3-grpcio python3-protobuf
     protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver"
 packages_model="spin gcc libc6-dev python3"
-packages_libraries="g++ cmake dpkg-dev liblz4-dev libprotobuf-dev libprotoc-dev"
+packages_libraries="cmake liblz4-dev libprotobuf-dev libprotoc-dev"
 packages_compare="etcd-server etcd-client gnuplot-nox python3"
 packages_postgresql="postgresql-15"
 packages_scale="gnuplot-nox python3"
@@ -119,10 +119,17 @@ need_program_of() { # package, program
 
 # ---- building ----------------------------------------------------------------------------------
 
+# shellcheck source=tests/dev/sources.sh
+source tests/dev/sources.sh
+
 # Configures build/NAME on first use, and again when its options have changed. Returns its failure.
 configure() { # name, compiler, meson options...
-    local name=$1 compiler=$2 wanted
+    local name=$1 compiler=$2 wanted mended
     shift 2
+    if [[ $* != *-Dpkg_config_path=* ]]; then
+        mended=$(mended_rocksdb_path) || return
+        set -- "$@" "-Dpkg_config_path=$mended"
+    fi
     wanted="$compiler $*"
     if [[ -f build/$name/build.ninja && $(cat "build/$name/.options" 2>/dev/null) == "$wanted" ]]; then
         return 0

@@ -1,0 +1,115 @@
+# Debian's source packages, and the cache for what is compiled from them.
+# shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
+
+# Outside the checkout: every clone shares it, and it survives ./dev clean.
+cache=${FLOTILLA_CACHE:-${XDG_CACHE_HOME:-${HOME:-$root/build}/.cache}/flotilla}
+
+installed_version() { # package
+    dpkg-query -W -f '${source:Version}' "$1"
+}
+
+# The directory in the cache for something that is made from these texts.
+cache_entry() { # name, whatever the result depends on...
+    echo "$cache/$1-$(printf '%s\n' "$(uname -m)" "$(gcc -dumpfullversion)" "${@:2}" | sha256sum | cut -c 1-12)"
+}
+
+# Calls the function in an empty directory, unless the entry is complete. It fills "$entry" and may
+# write to "$log". Another ./dev that wants the same entry waits.
+fill_cache() ( # entry, function
+    entry=$1 log=$1.log
+    [[ ! -f $entry/ready ]] || exit 0
+    mkdir -p "$cache" || die "the cache $cache cannot be made; name another place in FLOTILLA_CACHE"
+    exec 9>"$entry.lock"
+    flock 9
+    [[ ! -f $entry/ready ]] || exit 0
+    rm -rf "$entry" "$log"
+    mkdir -p "$entry/work" "$entry/lib/pkgconfig"
+    cd "$entry/work" || exit
+    "$2" || die "making $entry failed; see $log"
+    rm -rf "$entry/work"
+    touch "$entry/ready"
+)
+
+# The system's own package sources, asked for source packages. The lists are kept apart from the system's.
+source_lists() { # directory
+    local codename file
+    codename=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
+    mkdir -p "$1/parts" "$1/lists/partial"
+    for file in /etc/apt/sources.list.d/*.sources; do
+        if grep -qE "^Suites:(.* )?$codename( |\$)" "$file" 2>/dev/null; then
+            sed 's/^Types:.*/Types: deb-src/' "$file" >"$1/parts/$(basename "$file")"
+        fi
+    done
+    { cat /etc/apt/sources.list /etc/apt/sources.list.d/*.list 2>/dev/null || true; } | # either form may be absent
+        sed -nE "s/^deb ((\[[^]]*\] )?[^ ]+ $codename(-updates|-security)? .*)/deb-src \1/p" >"$1/parts/others.list"
+}
+
+apt_apart() { # what apt-get is to do...
+    apt-get -q -o Dir::Etc::sourcelist=/dev/null -o "Dir::Etc::sourceparts=$PWD/apt/parts" \
+        -o "Dir::State::lists=$PWD/apt/lists" -o APT::Sandbox::User= "$@" >>"$log" 2>&1
+}
+
+# Unpacks the source of an installed package into NAME/ under the working directory.
+fetch_source() { # source package, the binary package that gives the version
+    local version
+    version=$(installed_version "$2")
+    say "Fetching the source package $1 $version"
+    if [[ ! -d apt ]]; then
+        source_lists apt
+        apt_apart update || die "the lists of source packages cannot be had; see $log"
+    fi
+    { apt_apart source --download-only "$1=$version" && dpkg-source -x "$1"_*.dsc "$1" >>"$log" 2>&1; } ||
+        die "the source package $1 $version cannot be had: if Debian has a newer one, upgrade $2; see $log"
+}
+
+# ---- RocksDB -------------------------------------------------------------------------------------
+
+# The patch for the installed RocksDB; nothing if there is none. Configuring tries the library anyway.
+rocksdb_patch() {
+    local file
+    command -v dpkg-query >/dev/null || return 0
+    file=$root/storage/patches/rocksdb-$(pkg-config --modversion rocksdb).patch
+    [[ ! -f $file ]] || echo "$file"
+}
+
+fetch_mended_rocksdb() {
+    local file
+    file=$(rocksdb_patch)
+    fetch_source rocksdb librocksdb-dev
+    [[ -z $file ]] || patch --directory rocksdb --strip 1 --fuzz 0 --input "$file" >>"$log" 2>&1 ||
+        die "$file does not apply; see $log"
+}
+
+# As Debian compiles the library, assertions included: the classes must be laid out alike.
+mended_flags="-std=c++17 -O2 -fPIC -w -fstack-protector-strong -fstack-clash-protection
+    -D_FORTIFY_SOURCE=2 -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX"
+
+# The mended file goes into the program, where its symbols take precedence over those of the shared
+# library. The rest stays shared, because the thread sanitizer can only excuse whole libraries.
+compile_mended_file() {
+    local symbol
+    fetch_mended_rocksdb
+    say "Compiling RocksDB's merging iterator with storage/patches/"
+    # shellcheck disable=SC2086 # the flags are words
+    g++ $mended_flags -Irocksdb -Irocksdb/include -c rocksdb/table/merging_iterator.cc >>"$log" 2>&1 &&
+        ar rcs "$entry/lib/librocksdb_mended.a" merging_iterator.o &&
+        symbol=$(nm --defined-only merging_iterator.o | awk '$2 == "T" && /NewMergingIterator/ { print $3 }') || return
+    cat >"$entry/lib/pkgconfig/rocksdb.pc" <<PC
+flotilla_build=of the system, patched
+Name: rocksdb
+Description: the system's RocksDB with a mended merging iterator
+Version: $(pkg-config --modversion rocksdb)
+Libs: -Wl,--undefined=$symbol -L$entry/lib -lrocksdb_mended -lrocksdb -lstdc++
+PC
+}
+
+# Prints the directory that pkg-config must search for a sound RocksDB; nothing if the system's is one.
+mended_rocksdb_path() {
+    local file entry
+    file=$(rocksdb_patch)
+    [[ -n $file ]] || return 0
+    entry=$(cache_entry "rocksdb-$(installed_version librocksdb-dev)" "$(cat "$file")" "$mended_flags" \
+        "$(declare -f compile_mended_file)")
+    fill_cache "$entry" compile_mended_file || return
+    echo "$entry/lib/pkgconfig"
+}
