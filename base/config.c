@@ -8,12 +8,15 @@
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/config_names.h"
+#include "base/config_text.h"
 #include "base/config_yaml.h"
 #include "base/memory.h"
+#include "base/quantity.h"
 
 #define CONFIG_FILE_BYTES_MAX (1024u * 1024u)
 
@@ -36,7 +39,8 @@ struct setting {
 
 struct loader {
     const struct config_table *table;
-    struct setting *settings; /* one for each option */
+    struct config_tables others; /* of the commands that share the file */
+    struct setting *settings;    /* one for each option */
     struct buf *error;
     const char *config_path; /* NULL: no file; borrowed from the arguments or the environment */
     enum source_kind config_path_source;
@@ -87,7 +91,8 @@ static bool has_bounds(const struct config_option *option) {
 
 static bool is_text(enum config_kind kind) {
     return kind == CONFIG_TEXT || kind == CONFIG_LISTEN || kind == CONFIG_ADDRESS ||
-           kind == CONFIG_ADDRESSES;
+           kind == CONFIG_ADDRESSES || kind == CONFIG_PATH || kind == CONFIG_WORDS ||
+           kind == CONFIG_LABELS || kind == CONFIG_DURATION;
 }
 
 void config_append_allowed(struct buf *out, const struct config_option *option) {
@@ -95,7 +100,17 @@ void config_append_allowed(struct buf *out, const struct config_option *option) 
     switch (option->kind) {
     case CONFIG_TEXT:
     case CONFIG_LIST:
+    case CONFIG_WORDS:
         buf_printf(out, "text");
+        return;
+    case CONFIG_PATH:
+        buf_printf(out, "a path");
+        return;
+    case CONFIG_LABELS:
+        buf_printf(out, "labels such as region=eu,zone=a");
+        return;
+    case CONFIG_DURATION:
+        buf_printf(out, "a duration such as 500ms or 1h30m");
         return;
     case CONFIG_LISTEN:
     case CONFIG_ADDRESS:
@@ -125,7 +140,10 @@ static enum status refuse_value(struct loader *loader, const struct config_optio
                                 const char *text, const struct source *source,
                                 const char *problem) {
     append_name(loader->error, option->name, source->kind);
-    buf_printf(loader->error, ": '%s' %s", text, problem);
+    buf_printf(loader->error, ": '");
+    for (; *text; text++)
+        buf_printf(loader->error, (unsigned char)*text < ' ' ? "\\x%02x" : "%c", *text);
+    buf_printf(loader->error, "' %s", problem);
     append_source(loader->error, source);
     buf_printf(loader->error, "; allowed ");
     config_append_allowed(loader->error, option);
@@ -138,6 +156,8 @@ static enum status refuse_name(struct loader *loader, struct slice name,
                                const struct source *source) {
     size_t distance_max = CONFIG_TYPING_ERRORS_MAX;
     const struct config_option *nearest = config_nearest_option(loader->table, name, &distance_max);
+    for (size_t i = 0; source->kind == SOURCE_FILE && i < loader->others.count && !nearest; i++)
+        nearest = config_nearest_option(loader->others.all[i], name, &distance_max);
     buf_printf(loader->error, "%s%.*s: unknown option", source->kind == SOURCE_FLAG ? "--" : "",
                (int)(name.len < 200 ? name.len : 200), (const char *)name.data);
     append_source(loader->error, source);
@@ -156,9 +176,8 @@ static enum status refuse_name(struct loader *loader, struct slice name,
 static bool parse_u64(const char *text, uint64_t *ret_value, bool *ret_too_large) {
     uint64_t value = 0;
     *ret_too_large = false;
-    if (!*text) return false;
+    if (!*text || text[strspn(text, "0123456789")]) return false;
     for (; *text; text++) {
-        if (*text < '0' || *text > '9') return false;
         uint64_t digit = (uint64_t)(*text - '0');
         if (value > (UINT64_MAX - digit) / 10) *ret_too_large = true;
         value = value * 10 + digit;
@@ -183,7 +202,7 @@ static bool parse_bool(const char *text, bool *ret_value) {
         {"false", "true"}, {"no", "yes"}, {"off", "on"}, {"0", "1"}};
     for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
         for (int truth = 0; truth < 2; truth++) {
-            if (strcmp(text, words[i][truth]) != 0) continue;
+            if (strcasecmp(text, words[i][truth]) != 0) continue;
             *ret_value = truth == 1;
             return true;
         }
@@ -191,15 +210,99 @@ static bool parse_bool(const char *text, bool *ret_value) {
     return false;
 }
 
-/* Returns what is wrong with the text, or NULL after filling `ret_setting` (but its text). */
-static const char *parse_value(const struct config_option *option, const char *text,
-                               struct setting *ret_setting) {
+static bool has_unit(const struct config_option *option, const char *unit) {
+    return strcmp(option->unit, unit) == 0;
+}
+
+/* A size or a duration, converted to the option's unit. Returns what is wrong, or NULL. */
+static const char *parse_quantity(const struct config_option *option, const char *text,
+                                  uint64_t *ret_value) {
+    struct slice typed = slice_from_text(text);
+    const char *const no_number = "is not a whole number";
+    if (text[0] < '0' || text[0] > '9') return no_number;
+    if (has_unit(option, "bytes/s") && typed.len > 2 && strcmp(text + typed.len - 2, "/s") == 0)
+        typed.len -= 2;
+    if (has_unit(option, "bytes") || has_unit(option, "bytes/s"))
+        return quantity_parse_bytes(typed, ret_value);
+    if (has_unit(option, "ms")) return quantity_parse_ms(typed, ret_value);
+    if (!has_unit(option, "s")) return no_number;
+    uint64_t ms;
+    const char *problem = quantity_parse_ms(typed, &ms);
+    if (problem) return problem;
+    if (ms % 1000 != 0) return "is not a whole number of seconds";
+    *ret_value = ms / 1000;
+    return NULL;
+}
+
+static const char *parse_whole(const struct config_option *option, const char *text,
+                               uint64_t *ret_value) {
     bool too_large;
-    bool may_be_empty = option->default_text && !option->default_text[0];
-    if (is_text(option->kind) && !text[0] && may_be_empty) return NULL;
+    if (!parse_u64(text, ret_value, &too_large)) {
+        const char *problem = parse_quantity(option, text, ret_value);
+        if (problem) return problem;
+    }
+    if (too_large) return "is too large";
+    if (!has_bounds(option)) return NULL;
+    if (*ret_value < option->minimum) return "is too small";
+    return *ret_value > option->maximum ? "is too large" : NULL;
+}
+
+static const char *parse_real(const struct config_option *option, const char *text,
+                              double *ret_value) {
+    uint64_t ms;
+    if (parse_double(text, ret_value)) return NULL;
+    if (!has_unit(option, "s") || quantity_parse_ms(slice_from_text(text), &ms))
+        return "is not a number";
+    *ret_value = (double)ms / 1000;
+    return NULL;
+}
+
+/* Appends the text in the form that is parsed and stored. Returns what is wrong, or NULL. */
+static const char *tidy_value(const struct config_option *option, const char *text,
+                              struct buf *out) {
+    struct slice typed = slice_from_text(text), trimmed = config_text_trim(typed);
+    uint64_t ms;
+    const char *problem = NULL;
     switch (option->kind) {
     case CONFIG_TEXT:
     case CONFIG_LIST:
+        buf_append(out, typed);
+        break;
+    case CONFIG_PATH:
+        return config_text_path(text, out);
+    case CONFIG_WORDS:
+        config_text_words(typed, out);
+        break;
+    case CONFIG_LABELS:
+        return config_text_labels(typed, out);
+    case CONFIG_ADDRESSES:
+        config_text_addresses(typed, out);
+        break;
+    case CONFIG_DURATION:
+        problem = quantity_parse_ms(trimmed, &ms);
+        if (!problem) quantity_append_ms(out, ms);
+        break;
+    case CONFIG_U64:
+    case CONFIG_DOUBLE:
+    case CONFIG_BOOL:
+    case CONFIG_LISTEN:
+    case CONFIG_ADDRESS:
+        buf_append(out, trimmed);
+        break;
+    }
+    return problem;
+}
+
+/* Returns what is wrong with the text, or NULL after filling `ret_setting` (but its text). */
+static const char *parse_value(const struct config_option *option, const char *text,
+                               struct setting *ret_setting) {
+    switch (option->kind) {
+    case CONFIG_TEXT:
+    case CONFIG_LIST:
+    case CONFIG_PATH:
+    case CONFIG_WORDS:
+    case CONFIG_LABELS:
+    case CONFIG_DURATION:
         return NULL;
     case CONFIG_LISTEN:
         return address_parse(slice_from_text(text), ADDRESS_TO_LISTEN, NULL);
@@ -208,16 +311,11 @@ static const char *parse_value(const struct config_option *option, const char *t
     case CONFIG_ADDRESSES:
         return address_list_problem(slice_from_text(text));
     case CONFIG_DOUBLE:
-        return parse_double(text, &ret_setting->real) ? NULL : "is not a number";
+        return parse_real(option, text, &ret_setting->real);
     case CONFIG_BOOL:
         return parse_bool(text, &ret_setting->truth) ? NULL : "is neither true nor false";
     case CONFIG_U64:
-        if (!parse_u64(text, &ret_setting->whole, &too_large)) return "is not a whole number";
-        if (too_large) return "is too large";
-        if (!has_bounds(option)) return NULL;
-        if (ret_setting->whole < option->minimum) return "is too small";
-        if (ret_setting->whole > option->maximum) return "is too large";
-        return NULL;
+        return parse_whole(option, text, &ret_setting->whole);
     }
     return "is of an unknown kind";
 }
@@ -251,11 +349,8 @@ static struct setting *list_setting(const struct loader *loader,
     return &loader->settings[i];
 }
 
-static enum status set_value(struct loader *loader, const struct config_option *option,
-                             const char *text, const struct source *source) {
+static void keep_text(struct loader *loader, const struct config_option *option, const char *text) {
     struct setting *setting = &loader->settings[option - loader->table->options];
-    const char *problem = parse_value(option, text, setting);
-    if (problem) return refuse_value(loader, option, text, source, problem);
     setting->given = true;
     if (is_text(option->kind)) {
         memory_free(setting->text);
@@ -263,7 +358,24 @@ static enum status set_value(struct loader *loader, const struct config_option *
     } else if (option->kind == CONFIG_LIST) {
         list_add(&list_setting(loader, option)->list, option->name, text);
     }
-    return STATUS_OK;
+}
+
+static enum status set_value(struct loader *loader, const struct config_option *option,
+                             const char *text, const struct source *source) {
+    /* A default is taken as it is: a command must not need HOME for a path that it may not use. */
+    bool is_default = option->default_text && strcmp(text, option->default_text) == 0;
+    if (is_text(option->kind) && is_default && (!text[0] || source->kind == SOURCE_DEFAULT)) {
+        keep_text(loader, option, text);
+        return STATUS_OK;
+    }
+    struct setting *setting = &loader->settings[option - loader->table->options];
+    struct buf tidy = {0};
+    const char *problem = tidy_value(option, text, &tidy);
+    buf_append_byte(&tidy, 0);
+    if (!problem) problem = parse_value(option, (const char *)tidy.data, setting);
+    if (!problem) keep_text(loader, option, (const char *)tidy.data);
+    buf_done(&tidy);
+    return problem ? refuse_value(loader, option, text, source, problem) : STATUS_OK;
 }
 
 /* ---- sources ---- */
@@ -293,25 +405,54 @@ static enum status load_environment(struct loader *loader) {
     return STATUS_OK;
 }
 
-static enum status on_file_value(void *ctx, const char *key, const char *value, size_t line) {
+/* Whether the pair is meant for another command that shares the file. `own` is this command's
+ * option of that name, if any: `json: true` is not meant for a command whose --json is a path. */
+static bool is_for_others(const struct loader *loader, const struct config_option *own,
+                          const struct config_yaml_pair *pair) {
+    bool truth;
+    if (own && !(own->kind == CONFIG_PATH && parse_bool(pair->value, &truth))) return false;
+    for (size_t i = 0; i < loader->others.count; i++) {
+        const struct config_option *other =
+            config_find_option(loader->others.all[i], slice_from_text(pair->key));
+        if (other && (own ? other->kind == CONFIG_BOOL : other->kind != CONFIG_LIST)) return true;
+    }
+    return false;
+}
+
+static enum status on_file_value(void *ctx, const struct config_yaml_pair *pair) {
     struct loader *loader = ctx;
-    const struct source source = {.kind = SOURCE_FILE, .path = loader->config_path, .line = line};
-    const struct config_option *option = config_find_option(loader->table, slice_from_text(key));
-    if (!option) return refuse_name(loader, slice_from_text(key), &source);
+    const struct source source = {
+        .kind = SOURCE_FILE, .path = loader->config_path, .line = pair->line};
+    struct slice key = slice_from_text(pair->key);
+    const struct config_option *option = config_find_option(loader->table, key);
+    if (is_for_others(loader, option, pair)) return STATUS_OK;
+    if (!option) return refuse_name(loader, key, &source);
     if (option->kind == CONFIG_LIST) {
         buf_printf(loader->error, "%s: is taken from the command line only (from %s, line %zu)",
-                   key, loader->config_path, line);
+                   pair->key, loader->config_path, pair->line);
         return STATUS_INVALID;
     }
-    return set_value(loader, option, value, &source);
+    if (pair->is_map && option->kind != CONFIG_LABELS)
+        return refuse_value(loader, option, pair->value, &source, "is written as a map");
+    return set_value(loader, option, pair->value, &source);
+}
+
+/* NULL with a sentence. */
+static FILE *open_file(const char *path, struct buf *error) {
+    struct buf expanded = {0};
+    const char *problem = config_text_path(path, &expanded);
+    FILE *file = problem ? NULL : fopen((const char *)expanded.data, "re");
+    if (problem)
+        buf_printf(error, "'%s' %s", path, problem);
+    else if (!file)
+        buf_printf(error, "cannot open %s: %s", path, strerror(errno));
+    buf_done(&expanded);
+    return file;
 }
 
 static enum status read_file(const char *path, struct buf *into, struct buf *error) {
-    FILE *file = fopen(path, "re");
-    if (!file) {
-        buf_printf(error, "cannot open %s: %s", path, strerror(errno));
-        return STATUS_INVALID;
-    }
+    FILE *file = open_file(path, error);
+    if (!file) return STATUS_INVALID;
     enum status status = STATUS_OK;
     buf_reserve(into, CONFIG_FILE_BYTES_MAX + 1);
     errno = 0;
@@ -531,6 +672,10 @@ static void store_setting(const struct config_option *option, struct setting *se
     case CONFIG_LISTEN:
     case CONFIG_ADDRESS:
     case CONFIG_ADDRESSES:
+    case CONFIG_PATH:
+    case CONFIG_WORDS:
+    case CONFIG_LABELS:
+    case CONFIG_DURATION:
         memcpy(field, &setting->text, sizeof(setting->text));
         setting->text = NULL;
         return;
@@ -548,7 +693,14 @@ static void store_setting(const struct config_option *option, struct setting *se
 
 enum status config_load(const struct config_table *table, int argument_count, char **arguments,
                         void *target, bool *ret_help, struct buf *error) {
-    struct loader loader = {.table = table, .error = error};
+    return config_load_shared(table, (struct config_tables){0}, argument_count, arguments, target,
+                              ret_help, error);
+}
+
+enum status config_load_shared(const struct config_table *table, struct config_tables others,
+                               int argument_count, char **arguments, void *target, bool *ret_help,
+                               struct buf *error) {
+    struct loader loader = {.table = table, .others = others, .error = error};
     loader.settings = memory_zalloc(table->option_count * sizeof(struct setting));
     enum status status = load_sources(&loader, argument_count, arguments);
     for (size_t i = 0; i < table->option_count; i++) {
@@ -627,6 +779,10 @@ static void append_value(struct buf *out, const struct config_option *option, co
     case CONFIG_LISTEN:
     case CONFIG_ADDRESS:
     case CONFIG_ADDRESSES:
+    case CONFIG_PATH:
+    case CONFIG_WORDS:
+    case CONFIG_LABELS:
+    case CONFIG_DURATION:
         memcpy(&value.text, field, sizeof(value.text));
         append_quoted(out, value.text ? value.text : "");
         return;

@@ -13,7 +13,7 @@
 
 enum config_kind {
     CONFIG_TEXT,   /* char *, owned by the target struct (memory_free) */
-    CONFIG_U64,    /* uint64_t, with minimum and maximum */
+    CONFIG_U64,    /* uint64_t, with minimum and maximum; see `unit` */
     CONFIG_DOUBLE, /* double */
     CONFIG_BOOL,   /* bool; as a flag, --name alone means true, --no-name false */
     /* Text as well (char *), checked by base/address.h. Empty is allowed where the default is. */
@@ -23,6 +23,11 @@ enum config_kind {
     /* struct config_list; on the command line only, any number of times. Options that share the
      * field make one list, in the order of the command line. */
     CONFIG_LIST,
+    /* Text as well (char *), tidied by base/config_text.h. */
+    CONFIG_PATH,     /* a file or a directory; a leading ~ is the home directory */
+    CONFIG_WORDS,    /* one word or several, comma-separated; blanks around them are dropped */
+    CONFIG_LABELS,   /* words that are KEY=VALUE; in the file also a map */
+    CONFIG_DURATION, /* given as 1h30m, stored as a number with m, s or ms: "90m" */
 };
 
 struct config_list_item {
@@ -38,9 +43,11 @@ struct config_list {
 struct config_option {
     const char *name; /* "data-dir" */
     enum config_kind kind;
-    size_t offset;             /* of the field in the target struct */
-    const char *default_text;  /* parsed like any other value; NULL: required */
-    const char *unit;          /* "ms", "bytes", "" ; printed in --help */
+    size_t offset;            /* of the field in the target struct */
+    const char *default_text; /* parsed like any other value; NULL: required */
+    /* Printed in --help; may be "". A number in "ms" or "s" may also be given as 1h30m, and one in
+     * "bytes" or "bytes/s" as 64MiB (base/quantity.h). */
+    const char *unit;
     uint64_t minimum, maximum; /* CONFIG_U64 only; both 0: no bounds */
     const char *help;          /* one line */
 };
@@ -58,12 +65,21 @@ struct config_table {
     size_t operands_min, operands_max;
 };
 
+struct config_tables {
+    const struct config_table *const *all;
+    size_t count;
+};
+
 /* Fills `target`. `arguments` are those after the command's name; `--config FILE` names the YAML
  * file. INVALID: `error` says what and how to mend it, and the target is untouched. `--help` sets
  * *ret_help and returns OK, likewise without touching the target. Reads the environment: call it
  * while there is one thread. */
 enum status config_load(const struct config_table *table, int argument_count, char **arguments,
                         void *target, bool *ret_help, struct buf *error) MUST_CHECK;
+/* The same, with a file that several commands share: a key that only `others` know is skipped. */
+enum status config_load_shared(const struct config_table *table, struct config_tables others,
+                               int argument_count, char **arguments, void *target, bool *ret_help,
+                               struct buf *error) MUST_CHECK;
 /* Looks through the environment for FLOTILLA_ variables that are no option of any of the tables:
  * whoever sets one expects an effect. INVALID: `error` names it, and a near one. */
 enum status config_check_environment(const struct config_table *const *tables, size_t table_count,

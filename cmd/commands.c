@@ -5,10 +5,9 @@
 #include "base/assert.h"
 #include "cmd/common.h"
 #include "cmd/help.h"
+#include "cmd/option_tables.h"
 #include "cmd/signals.h"
 #include "cmd/suggest.h"
-
-#define TABLES_MAX 256u
 
 static int run_version(int argument_count, char **arguments);
 static int run_help(int argument_count, char **arguments);
@@ -126,23 +125,10 @@ static int run_help(int argument_count, char **arguments) {
 
 /* ---- running ---- */
 
-struct tables {
-    const struct config_table *all[TABLES_MAX];
-    size_t count;
-};
-
-static void collect_table(void *ctx, const struct command *command) {
-    struct tables *tables = ctx;
-    ASSERT_CMP(tables->count, <, TABLES_MAX);
-    tables->all[tables->count++] = command->table;
-}
-
-/* One environment serves many commands, so a variable is wrong only when none has such an option.
- */
 static enum status check_environment(const struct command *command) {
-    struct tables tables = {0};
+    struct option_tables tables;
     struct buf error = {0};
-    commands_each(collect_table, &tables);
+    option_tables_collect(&tables);
     enum status status = config_check_environment(tables.all, tables.count, &error);
     if (status != STATUS_OK) common_complain(command->table->command, &error);
     buf_done(&error);

@@ -10,9 +10,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/config_names.h"
 #include "base/secret.h"
 #include "cmd/commands.h"
 #include "cmd/help.h"
+#include "cmd/option_tables.h"
 
 #define NESTING_LOOKED_AT 2u
 
@@ -59,12 +61,22 @@ static int apply_client(const struct security_options *options, const struct con
     return status == STATUS_OK ? COMMON_GO_ON : CMD_USAGE;
 }
 
+/* Clients share a configuration file. A server has its own, in which another command's key is a
+ * setting that somebody wrongly believes to be in force. */
+static enum status load_options(const struct config_table *table, int argument_count,
+                                char **arguments, void *target, bool *ret_help, struct buf *error) {
+    struct option_tables tables = {0};
+    if (!config_find_option(table, SLICE_LITERAL("listen"))) option_tables_collect(&tables);
+    return config_load_shared(table, (struct config_tables){tables.all, tables.count},
+                              argument_count, arguments, target, ret_help, error);
+}
+
 int common_load(const struct config_table *table, int argument_count, char **arguments,
                 void *target, const struct common_options *common) {
     bool help = false;
     struct buf text = {0};
     int result = COMMON_GO_ON;
-    if (config_load(table, argument_count, arguments, target, &help, &text) != STATUS_OK) {
+    if (load_options(table, argument_count, arguments, target, &help, &text) != STATUS_OK) {
         common_complain(table->command, &text);
         result = CMD_USAGE;
     } else if (help) {

@@ -45,7 +45,9 @@ static void append_usage(struct buf *out, const struct config_option *option) {
         [CONFIG_TEXT] = " TEXT",         [CONFIG_U64] = " N",
         [CONFIG_DOUBLE] = " X",          [CONFIG_BOOL] = "",
         [CONFIG_LIST] = " TEXT",         [CONFIG_LISTEN] = " HOST:PORT",
-        [CONFIG_ADDRESS] = " HOST:PORT", [CONFIG_ADDRESSES] = " HOST:PORT,..."};
+        [CONFIG_ADDRESS] = " HOST:PORT", [CONFIG_ADDRESSES] = " HOST:PORT,...",
+        [CONFIG_PATH] = " TEXT",         [CONFIG_WORDS] = " TEXT",
+        [CONFIG_LABELS] = " TEXT",       [CONFIG_DURATION] = " TEXT"};
     buf_printf(out, "--%s%s%s", option->kind == CONFIG_BOOL ? "[no-]" : "", option->name,
                placeholders[option->kind]);
 }

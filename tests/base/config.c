@@ -287,8 +287,8 @@ Test(base_config, file_errors_name_the_path_and_line) {
     assert_file_refused("config: x\n", "config: unknown option (from ",
                         ", line 1); see `flotilla node --help`");
     assert_file_refused("ranges: 1\nranges: 2\n", "", ", line 2: the key is given twice");
-    assert_file_refused("peers: {a: b}\n", "",
-                        ", line 1: a value must be plain or a list of plain values");
+    assert_file_refused("peers: {a: b}\n", "peers: 'a=b' is written as a map (from ",
+                        ", line 1); allowed text");
     assert_file_refused("peers: [[a]]\n", "", ", line 1: a list may hold plain values only");
     assert_file_refused("ranges:\n", "",
                         ", line 1: a value is missing (write \"\" for an empty text)");

@@ -10,8 +10,8 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 struct settings {
-    char *text;
-    uint64_t bounded, unbounded;
+    char *text, *labels, *addresses, *duration;
+    uint64_t bounded, unbounded, size;
     double real;
     bool truth;
 };
@@ -20,6 +20,10 @@ static const struct config_option options[] = {
     {"text", CONFIG_TEXT, offsetof(struct settings, text), "", "", 0, 0, "text"},
     {"bounded", CONFIG_U64, offsetof(struct settings, bounded), "5", "ms", 1, 10, "bounded"},
     {"unbounded", CONFIG_U64, offsetof(struct settings, unbounded), "0", "", 0, 0, "unbounded"},
+    {"size", CONFIG_U64, offsetof(struct settings, size), "0", "bytes/s", 0, 0, "size"},
+    {"labels", CONFIG_LABELS, offsetof(struct settings, labels), "", "", 0, 0, "labels"},
+    {"addresses", CONFIG_ADDRESSES, offsetof(struct settings, addresses), "", "", 0, 0, "peers"},
+    {"duration", CONFIG_DURATION, offsetof(struct settings, duration), "", "", 0, 0, "duration"},
     {"real", CONFIG_DOUBLE, offsetof(struct settings, real), "0.5", "", 0, 0, "real"},
     {"truth", CONFIG_BOOL, offsetof(struct settings, truth), "no", "", 0, 0, "truth"},
 };
