@@ -5,11 +5,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/config_text.h"
+#include "base/quantity.h"
 #include "cmd/admin.h"
 #include "cmd/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/confirm.h"
+#include "placement/settings.h"
 
 #define LOOK_US 300000u
 
@@ -71,13 +74,13 @@ static const struct config_option rule_options[] = {
     OPTION("end", CONFIG_TEXT, end, "", "", 0, 0, "the key after the last; none: to the end"),
     OPTION("replicas", CONFIG_U64, replicas, "3", "replicas", 0, 15,
            "voters of each range, odd; 0: the rule that begins at --start ends"),
-    OPTION("spread-over", CONFIG_TEXT, spread_over, "", "", 0, 0,
+    OPTION("spread-over", CONFIG_WORDS, spread_over, "", "", 0, 0,
            "level down to which replicas are in different places, such as zone; none: all levels"),
-    OPTION("replicas-in", CONFIG_TEXT, replicas_in, "", "", 0, 0,
+    OPTION("replicas-in", CONFIG_WORDS, replicas_in, "", "", 0, 0,
            "where all of them are, such as region=eu"),
-    OPTION("followers-in", CONFIG_TEXT, followers_in, "", "", 0, 0,
+    OPTION("followers-in", CONFIG_WORDS, followers_in, "", "", 0, 0,
            "instead: where all but the leader's are; needs --leader-in"),
-    OPTION("leader-in", CONFIG_TEXT, leader_in, "", "", 0, 0,
+    OPTION("leader-in", CONFIG_WORDS, leader_in, "", "", 0, 0,
            "where the range is led, such as zone=a"),
     FORCE,
     SHARED,
@@ -112,6 +115,7 @@ struct session {
     uint64_t began_us;
     char node_id[24]; /* of the operand NODE: its name may change or go */
     struct buf told;  /* the last line of progress */
+    struct buf value; /* of the request, if it was respelled */
 };
 
 static struct placement_admin_request request_of(const struct session *session) {
@@ -304,11 +308,33 @@ static bool may_remove(const struct session *session) {
     return false;
 }
 
+/* Placement stores values as text, which members of every release must be able to read. So the
+ * command turns 1h30m into 90m, and drops the blanks of a list. */
+static void respell_value(struct session *session, struct placement_admin_request *request) {
+    struct buf why = {0};
+    uint64_t amount;
+    bool is_setting = request->what == PLACEMENT_ADMIN_SETTING_SET;
+    bool respell = is_setting ? placement_settings_check(request->key, request->value, &why) ||
+                                    slice_equal(request->key, SLICE_LITERAL("levels"))
+                              : slice_equal(request->key, SLICE_LITERAL("labels"));
+    buf_done(&why);
+    if (!respell) return;
+    buf_clear(&session->value);
+    if (!quantity_parse_ms(request->value, &amount))
+        quantity_append_ms(&session->value, amount);
+    else if (!quantity_parse_bytes(request->value, &amount))
+        quantity_append_bytes(&session->value, amount);
+    else
+        config_text_words(request->value, &session->value);
+    request->value = slice_from_buf(&session->value);
+}
+
 static int carry_out(struct session *session) {
     const struct ask_options *options = &session->options;
     const struct ask *asked = session->ask;
     struct admin_asker *asker = &session->asker;
     struct placement_admin_request request = request_of(session);
+    respell_value(session, &request);
     if (!find_nodes(session, &request)) return CMD_FAILED;
     if ((asked->goal == FORGOTTEN || asked->goal == HAS_NOTHING) && !may_remove(session))
         return CMD_FAILED;
@@ -355,6 +381,7 @@ static int run(const struct ask *asked, int argument_count, char **arguments) {
     }
     admin_asker_done(&session.asker);
     buf_done(&session.told);
+    buf_done(&session.value);
     config_free_values(&asked->table, options);
     return exit_code;
 }

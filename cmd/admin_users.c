@@ -30,7 +30,7 @@ static const struct config_option plain_options[] = {SHARED};
 static const struct config_option grant_options[] = {
     OPTION("hex", CONFIG_BOOL, hex, "false", "PREFIX is hexadecimal"), SHARED};
 static const struct config_option password_options[] = {
-    OPTION("new-password-file", CONFIG_TEXT, new_password_file, "",
+    OPTION("new-password-file", CONFIG_PATH, new_password_file, "",
            "its first line is the new password; default: ask at the terminal"),
     OPTION("none", CONFIG_BOOL, none, "false", "take the password away"), SHARED};
 

@@ -61,7 +61,7 @@ struct load_options {
                    "show where the time of the measured writes went"),                             \
         LOAD_ENTRY(type, "placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001", "", 0, 0,     \
                    "--stages: placement's members, which know where the nodes are"),               \
-        LOAD_ENTRY(type, "json", CONFIG_TEXT, json, "", "", 0, 0,                                  \
+        LOAD_ENTRY(type, "json", CONFIG_PATH, json, "", "", 0, 0,                                  \
                    "file to write the final JSON line to as well")
 
 /* What every connection takes in flight at least, whatever --in-flight says. */

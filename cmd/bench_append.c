@@ -37,7 +37,7 @@ static const struct config_option append_option_table[] = {
                   "for the last outcomes, and again for the final reads"),
     APPEND_OPTION("snapshot-isolation", CONFIG_BOOL, snapshot_isolation, "false", "", 0, 0,
                   "run under that: write skew is reported, and is no failure"),
-    APPEND_OPTION("history", CONFIG_TEXT, history, "", "", 0, 0,
+    APPEND_OPTION("history", CONFIG_PATH, history, "", "", 0, 0,
                   "write the history to this file, a line of JSON per transaction"),
     COMMON_OPTIONS(struct append_options),
 };

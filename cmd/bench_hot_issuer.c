@@ -38,7 +38,7 @@ struct hot_issuer_options {
                        "exposure limit of each issuer"),                                        \
             HOT_OPTION("escrow", CONFIG_BOOL, escrow, default_escrow, 0, 0,                     \
                        "adds return no result, and share their key with open transactions"),    \
-            HOT_OPTION("ledger", CONFIG_TEXT, ledger, "", 0, 0,                                 \
+            HOT_OPTION("ledger", CONFIG_PATH, ledger, "", 0, 0,                                 \
                        "file for the ledger, for `bench verify` later"),                        \
             LOAD_OPTIONS(struct hot_issuer_options), COMMON_OPTIONS(struct hot_issuer_options), \
     }
@@ -225,7 +225,7 @@ struct verify_options {
     { name, kind, offsetof(struct verify_options, field), fallback, unit, minimum, maximum, help }
 
 static const struct config_option verify_options[] = {
-    VERIFY_OPTION("ledger", CONFIG_TEXT, ledger, NULL, "", 0, 0, "the ledger that the run saved"),
+    VERIFY_OPTION("ledger", CONFIG_PATH, ledger, NULL, "", 0, 0, "the ledger that the run saved"),
     VERIFY_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
                   "address of the router"),
     VERIFY_OPTION("timeout-s", CONFIG_U64, timeout_s, "30", "s", 1, 3600,

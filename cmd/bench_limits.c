@@ -20,10 +20,10 @@ struct limits_options {
     { name, kind, offsetof(struct limits_options, field), fallback, unit, 0, 0, help }
 
 static const struct config_option options_of_limits[] = {
-    LIMITS_OPTION("directory", CONFIG_TEXT, directory, ".", "",
+    LIMITS_OPTION("directory", CONFIG_PATH, directory, ".", "",
                   "where the disk is tried: on the disk that nodes would use"),
     LIMITS_OPTION("seconds", CONFIG_DOUBLE, seconds, "3", "s", "how long each figure takes"),
-    LIMITS_OPTION("json", CONFIG_TEXT, json, "", "",
+    LIMITS_OPTION("json", CONFIG_PATH, json, "", "",
                   "file to write the final JSON line to as well"),
     COMMON_OPTIONS(struct limits_options),
 };

@@ -88,7 +88,7 @@ static const struct config_option overload_option_table[] = {
     OVERLOAD_OPTION("goodput-min", CONFIG_DOUBLE, goodput_min, "0.8", "", 0, 0,
                     "share of the best that must be left"),
     OVERLOAD_OPTION("seed", CONFIG_U64, seed, "1", "", 0, UINT64_MAX, "of the choice of keys"),
-    OVERLOAD_OPTION("json", CONFIG_TEXT, json, "", "", 0, 0,
+    OVERLOAD_OPTION("json", CONFIG_PATH, json, "", "", 0, 0,
                     "file to write the final JSON line to as well"),
     COMMON_OPTIONS(struct overload_options),
 };

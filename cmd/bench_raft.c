@@ -27,7 +27,7 @@ static const struct config_option options_table[] = {
      600000, "how long each row is measured, after a tenth of a second of warming up"},
     {"payload-bytes", CONFIG_U64, offsetof(struct raft_options, payload_bytes), "256", "bytes", 0,
      BENCH_RAFT_PAYLOAD_BYTES_MAX, "size of each entry; all of them share the bytes"},
-    {"batches", CONFIG_TEXT, offsetof(struct raft_options, batches), "1,8,64,512", "", 0, 0,
+    {"batches", CONFIG_WORDS, offsetof(struct raft_options, batches), "1,8,64,512", "", 0, 0,
      "entries proposed together: a row for each, 1 to 4096"},
 };
 

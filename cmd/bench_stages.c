@@ -154,8 +154,6 @@ struct stages_options {
 
 #define STAGES_KIND(name, kind, field, fallback, help) \
     { name, kind, offsetof(struct stages_options, field), fallback, "", 0, 0, help }
-#define STAGES_TEXT(name, field, fallback, help) \
-    STAGES_KIND(name, CONFIG_TEXT, field, fallback, help)
 
 static const struct config_option stages_options[] = {
     STAGES_KIND("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000",
@@ -164,7 +162,7 @@ static const struct config_option stages_options[] = {
                 "addresses of the placement driver's members, comma-separated"),
     {"duration-s", CONFIG_U64, offsetof(struct stages_options, duration_s), "10", "s", 1, 86400,
      "how long to watch"},
-    STAGES_TEXT("json", json, "", "file to write the final JSON line to as well"),
+    STAGES_KIND("json", CONFIG_PATH, json, "", "file to write the final JSON line to as well"),
     COMMON_OPTIONS(struct stages_options),
 };
 

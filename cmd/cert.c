@@ -225,7 +225,7 @@ static enum status revoke_one(const struct cert_options *options, struct buf *er
 
 #define OPTION(name, kind, field, fallback, help) \
     { name, kind, offsetof(struct cert_options, field), fallback, "", 0, 0, help }
-#define OPTION_CA_DIR OPTION("ca-dir", CONFIG_TEXT, ca_dir, NULL, "directory of the authority")
+#define OPTION_CA_DIR OPTION("ca-dir", CONFIG_PATH, ca_dir, NULL, "directory of the authority")
 #define OPTION_JSON OPTION("json", CONFIG_BOOL, json, "false", "one line of JSON, no text")
 #define OPTION_LIFETIME(fallback)                                                              \
     {                                                                                          \
@@ -234,7 +234,7 @@ static enum status revoke_one(const struct cert_options *options, struct buf *er
     }
 #define OPTIONS_ISSUE                                                                      \
     OPTION_CA_DIR,                                                                         \
-        OPTION("certs-dir", CONFIG_TEXT, certs_dir, NULL,                                  \
+        OPTION("certs-dir", CONFIG_PATH, certs_dir, NULL,                                  \
                "directory to write ca.crt, tls.crt and tls.key to; created when missing"), \
         OPTION_LIFETIME("31536000"), OPTION_JSON
 #define ONE_OPERAND(name, minimum)                                                \
@@ -253,7 +253,7 @@ static const struct config_table ca_table = {
 
 static const struct config_option node_options[] = {
     OPTIONS_ISSUE,
-    OPTION("hosts", CONFIG_TEXT, hosts, AUTHORITY_HOSTS_LOOPBACK,
+    OPTION("hosts", CONFIG_WORDS, hosts, AUTHORITY_HOSTS_LOOPBACK,
            "DNS names and IP addresses at which gRPC clients dial it, comma-separated"),
 };
 static const struct config_table node_table = {
@@ -280,7 +280,7 @@ static const struct config_table client_table = {
 };
 
 static const struct config_option show_options[] = {
-    OPTION("certs-dir", CONFIG_TEXT, certs_dir, "", "what to show when no PATH is given"),
+    OPTION("certs-dir", CONFIG_PATH, certs_dir, "", "what to show when no PATH is given"),
     OPTION_JSON,
 };
 static const struct config_table show_table = {

@@ -27,7 +27,7 @@ struct daemon_options {
     DAEMON_OPTION(                                                                                 \
         type, "http-listen", CONFIG_LISTEN, http_listen, "", "", 0, 0,                             \
         "address for /metrics, /healthz, /readyz and placement's console; default: none"),         \
-        DAEMON_OPTION(type, "audit-log", CONFIG_TEXT, audit_log, "", "", 0, 0,                     \
+        DAEMON_OPTION(type, "audit-log", CONFIG_PATH, audit_log, "", "", 0, 0,                     \
                       "file for this process's records of logins, admin commands and refusals"),   \
         DAEMON_OPTION(type, "audit-keys", CONFIG_BOOL, audit_keys, "false", "", 0, 0,              \
                       "show users' keys in the audit log (they are redacted otherwise)"),          \
@@ -39,7 +39,7 @@ struct daemon_options {
 
 /* And for a server that traces slow requests. */
 #define DAEMON_TRACE_OPTIONS(type)                                                                 \
-    DAEMON_OPTION(type, "trace-file", CONFIG_TEXT, trace_file, "", "", 0, 0,                       \
+    DAEMON_OPTION(type, "trace-file", CONFIG_PATH, trace_file, "", "", 0, 0,                       \
                   "file for the traces of requests beyond --slow-ms, as OTLP JSON lines"),         \
         DAEMON_OPTION(type, "trace-file-bytes", CONFIG_U64, trace_file_bytes, "16777216", "bytes", \
                       4096, UINT64_C(1) << 40,                                                     \

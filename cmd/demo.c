@@ -75,7 +75,7 @@ static const struct config_option demo_option_table[] = {
      "mutual TLS everywhere, with certificates that it makes itself"},
     {"keep", CONFIG_BOOL, offsetof(struct demo_options, keep), "false", "", 0, 0,
      "keep data and logs"},
-    {"data-dir", CONFIG_TEXT, offsetof(struct demo_options, data_dir), "", "", 0, 0,
+    {"data-dir", CONFIG_PATH, offsetof(struct demo_options, data_dir), "", "", 0, 0,
      "directory for data and logs, new or empty; default: a temporary one"},
     DEMO_U64("issuers", issuers, "256", "", 1, BENCH_ISSUERS_MAX,
              "issuers that are reserved against"),

@@ -42,14 +42,14 @@ static const struct config_option dev_option_table[] = {
         "port", CONFIG_U64, port, "7000", "", 1024, 65000,
         "port of the router; placement has the next one, the nodes those from PORT + 101 on; "
         "each serves HTTP 50 above its own"),
-    DEV_OPTION("data-dir", CONFIG_TEXT, data_dir, "", "", 0, 0,
+    DEV_OPTION("data-dir", CONFIG_PATH, data_dir, "", "", 0, 0,
                "directory that keeps data and logs: new, empty, or of an earlier dev-cluster, "
                "which goes on; default: a temporary one"),
     DEV_OPTION("secure", CONFIG_BOOL, secure, "false", "", 0, 0,
                "mutual TLS everywhere, with certificates that it makes itself; its data directory "
                "stays secure"),
     DEV_OPTION("keep", CONFIG_BOOL, keep, "false", "", 0, 0, "keep the temporary directory"),
-    DEV_OPTION("ready-file", CONFIG_TEXT, ready_file, "", "", 0, 0,
+    DEV_OPTION("ready-file", CONFIG_PATH, ready_file, "", "", 0, 0,
                "file to write the router's address to, once the cluster serves"),
     COMMON_OPTIONS(struct dev_options),
 };

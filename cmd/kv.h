@@ -40,7 +40,7 @@ struct kv_options {
 #define KV_STALE(type)                                                             \
     KV_ENTRY(type, "stale", CONFIG_BOOL, stale, "false", "", 0, 0,                 \
              "what any replica has, however old; answered without a quorum, too"), \
-        KV_ENTRY(type, "max-age", CONFIG_TEXT, max_age, "", "", 0, 0,              \
+        KV_ENTRY(type, "max-age", CONFIG_DURATION, max_age, "", "", 0, 0,          \
                  "with --stale: no older than that (500ms, 5s, 2m), or the leader is asked")
 #define KV_AT(type)                                     \
     KV_ENTRY(type, "at", CONFIG_TEXT, at, "", "", 0, 0, \

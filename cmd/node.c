@@ -72,7 +72,8 @@ struct node_options {
 #define NODE_TEXT(name, field, fallback, help) NODE_KIND(name, CONFIG_TEXT, field, fallback, help)
 
 static const struct config_option node_option_table[] = {
-    NODE_TEXT("data-dir", data_dir, NULL, "directory of this node's data; created when missing"),
+    NODE_KIND("data-dir", CONFIG_PATH, data_dir, NULL,
+              "directory of this node's data; created when missing"),
     NODE_KIND("listen", CONFIG_LISTEN, listen, "127.0.0.1:7101",
               "address to serve on; port 0 takes a free one"),
     NODE_KIND("advertise", CONFIG_ADDRESS, advertise, "",
@@ -82,11 +83,11 @@ static const struct config_option node_option_table[] = {
               "addresses of the placement driver's members, comma-separated"),
     NODE_TEXT("name", name, "",
               "what people call this node; default: its address, or as it was renamed"),
-    NODE_TEXT("labels", labels, "",
+    NODE_KIND("labels", CONFIG_LABELS, labels, "",
               "where it is, as region=eu,zone=a,rack=7: replicas are spread over these places"),
-    NODE_TEXT("join-token", join_token, "",
+    NODE_KIND("join-token", CONFIG_WORDS, join_token, "",
               "from `flotilla admin join-token`: a new node fills its --certs-dir with it"),
-    NODE_TEXT("ready-file", ready_file, "",
+    NODE_KIND("ready-file", CONFIG_PATH, ready_file, "",
               "file to write the bound address to, once this node serves"),
     {"serve-clients", CONFIG_BOOL, offsetof(struct node_options, serve_clients), "true", "", 0, 0,
      "be a router as well: serve clients at the same address, for every range of the cluster"},

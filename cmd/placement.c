@@ -63,8 +63,8 @@ struct placement_options {
     PLACEMENT_KIND(name, CONFIG_TEXT, field, fallback, help)
 
 static const struct config_option placement_option_table[] = {
-    PLACEMENT_TEXT(
-        "data-dir", data_dir, "",
+    PLACEMENT_KIND(
+        "data-dir", CONFIG_PATH, data_dir, "",
         "directory of this member's data; created when missing; required but for --backup"),
     PLACEMENT_KIND("listen", CONFIG_LISTEN, listen, "127.0.0.1:7001",
                    "address to serve on; port 0 takes a free one"),
@@ -74,10 +74,10 @@ static const struct config_option placement_option_table[] = {
     PLACEMENT_KIND("join", CONFIG_ADDRESSES, join, "",
                    "addresses of members that are there, comma-separated: take part in their "
                    "cluster instead of founding one (first start only)"),
-    PLACEMENT_TEXT(
-        "ca-dir", ca_dir, "",
+    PLACEMENT_KIND(
+        "ca-dir", CONFIG_PATH, ca_dir, "",
         "directory of the certificate authority, to sign for nodes that have a join token"),
-    PLACEMENT_TEXT("ready-file", ready_file, "",
+    PLACEMENT_KIND("ready-file", CONFIG_PATH, ready_file, "",
                    "file to write the bound address to, once this member serves"),
     PLACEMENT_U64("replication-factor", replication_factor, "3", "replicas", 1,
                   PLACEMENT_REPLICAS_MAX - 1, "replicas of each range; odd (first start only)"),
@@ -94,11 +94,11 @@ static const struct config_option placement_option_table[] = {
                   "how far ahead the bound of the timestamps is persisted"),
     PLACEMENT_U64("node-silence-ms", silence_ms, "3000", "ms", 100, 3600000,
                   "a node not heard from for so long counts as down"),
-    PLACEMENT_TEXT(
-        "replace-after", replace_after, "10m",
+    PLACEMENT_KIND(
+        "replace-after", CONFIG_DURATION, replace_after, "10m",
         "the replicas of a node that was silent for so long are replaced (500ms, 10s, 10m, "
         "2h); the setting `replace-after` counts more"),
-    PLACEMENT_TEXT("paused", paused, "none",
+    PLACEMENT_KIND("paused", CONFIG_WORDS, paused, "none",
                    "schedulers that begin nothing until they are resumed: all, or names "
                    "(`flotilla admin schedulers list` has them)"),
     PLACEMENT_U64("node-heartbeat-ms", node_heartbeat_ms, "1000", "ms", 10, 60000,
@@ -109,11 +109,11 @@ static const struct config_option placement_option_table[] = {
      "this machine's clock is right although placement refused it as ahead; for one start only"},
     PLACEMENT_U64("min-free-bytes", min_free_bytes, "67108864", "bytes", 0, UINT64_C(1) << 50,
                   "refuse to start with less free space on the disk"),
-    PLACEMENT_TEXT("backup", backup, "",
+    PLACEMENT_KIND("backup", CONFIG_PATH, backup, "",
                    "write the state of the running placement to this file, and exit"),
     PLACEMENT_KIND("placement", CONFIG_ADDRESSES, placement, "",
                    "members that --backup asks, comma-separated; default: --listen"),
-    PLACEMENT_TEXT("restore", restore, "",
+    PLACEMENT_KIND("restore", CONFIG_PATH, restore, "",
                    "make an empty --data-dir the only member from this backup, and exit; all "
                    "former members must be gone"),
     PLACEMENT_U64("restore-margin-ms", restore_margin_ms, "60000", "ms", 0, 86400000,

@@ -8,7 +8,7 @@ struct put_options {
 };
 
 static const struct config_option put_option_table[] = {
-    {"value-file", CONFIG_TEXT, offsetof(struct put_options, value_file), "", "", 0, 0,
+    {"value-file", CONFIG_PATH, offsetof(struct put_options, value_file), "", "", 0, 0,
      "the value is what this file holds, instead of VALUE"},
     KV_REQUEST_ID(struct put_options),
     KV_OPTIONS(struct put_options),

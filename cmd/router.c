@@ -32,15 +32,13 @@ struct router_options {
     }
 #define ROUTER_KIND(name, kind, field, fallback, help) \
     { name, kind, offsetof(struct router_options, field), fallback, "", 0, 0, help }
-#define ROUTER_TEXT(name, field, fallback, help) \
-    ROUTER_KIND(name, CONFIG_TEXT, field, fallback, help)
 
 static const struct config_option router_option_table[] = {
     ROUTER_KIND("listen", CONFIG_LISTEN, listen, "127.0.0.1:7000",
                 "address to serve clients on; port 0 takes a free one"),
     ROUTER_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
                 "addresses of the placement driver's members, comma-separated"),
-    ROUTER_TEXT("ready-file", ready_file, "",
+    ROUTER_KIND("ready-file", CONFIG_PATH, ready_file, "",
                 "file to write the bound address to, once this router listens"),
     ROUTER_U64("default-timeout-ms", default_timeout_ms, "5000", "ms", 1, 600000,
                "deadline of requests that bring none"),

@@ -33,7 +33,7 @@ struct shell_options {
     { name, kind, offsetof(struct shell_options, field), fallback, "", 0, 0, help }
 
 static const struct config_option shell_option_table[] = {
-    SHELL_OPTION("history-file", CONFIG_TEXT, history_file, "~/.flotilla_history",
+    SHELL_OPTION("history-file", CONFIG_PATH, history_file, "~/.flotilla_history",
                  "keeps the lines that were typed, but those that begin with a blank; '': none"),
     SHELL_OPTION("hex", CONFIG_BOOL, hex, "false",
                  "keys and values are hexadecimal, given and printed"),
