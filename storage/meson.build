@@ -22,20 +22,7 @@ storage_dep = declare_dependency(link_with: storage_lib, include_directories: ro
   dependencies: [base_dep])
 
 rocksdb_dep = dependency('rocksdb', include_type: 'system')
-# The library is tried, since its version does not tell whether it was patched.
-probe = meson.get_compiler('c').run(files('patches/probe.c'), dependencies: rocksdb_dep,
-  args: '-D_GNU_SOURCE', name: 'RocksDB reports failed reads')
-if not probe.compiled()
-  error('storage/patches/probe.c cannot be linked with RocksDB; see meson-logs/meson-log.txt')
-elif probe.returncode() == 1
-  error('RocksDB @0@ loses rows in silence when a read fails (@1@). '.format(rocksdb_dep.version(),
-      probe.stdout().strip())
-    + 'Install RocksDB 8.5.3 or later, or use a patched one: on Debian 12, ./dev does that by '
-    + 'itself, and for meson add -Dpkg_config_path="$(./dev libraries --path)". '
-    + 'storage/patches/README.md has the details.')
-elif probe.returncode() != 0
-  error('RocksDB could not be tried: ' + probe.stderr().strip())
-endif
+subdir('patches')
 storage_rocksdb_sources = files(
   'rocksdb_directory.c',
   'rocksdb_engine.c',

@@ -163,7 +163,7 @@ static void set_database_options(rocksdb_options_t *options, uint64_t buffer_byt
     rocksdb_options_set_create_missing_column_families(options, 1);
     rocksdb_options_set_paranoid_checks(options, 1);
     /* One flush and one compaction at a time: the machines are small, and the workers come first.
-     */
+     * More threads would expose faults of RocksDB 7.8.3 (storage/patches/README.md). */
     rocksdb_options_set_max_background_jobs(options, 2);
     /* A family that is seldom written must not keep old log files alive for ever. */
     rocksdb_options_set_max_total_wal_size(options, 2 * buffer_bytes);

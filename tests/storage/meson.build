@@ -17,3 +17,6 @@ if test_sources.length() > 0
     link_args: '-Wl,--wrap=rocksdb_write', # synced_record_test.c writes between a sync and its note
     dependencies: [criterion_dep, storage_rocksdb_dep]), timeout: 300, priority: 1)
 endif
+
+test('storage_damage', executable('test_storage_damage', 'damage_sweep_test.c', 'harness.c',
+  include_directories: root_inc, dependencies: [criterion_dep, storage_rocksdb_dep]), timeout: 300)

@@ -1,0 +1,59 @@
+#!/usr/bin/python3
+"""A flipped bit at the start of any table of a node gives a scan all rows, or stops the node."""
+# Takes about 15 s.
+
+import contextlib
+import pathlib
+
+import cluster
+
+ROWS = 9000
+TABLE_BYTES_MIN = 256 << 10
+
+
+def flip_bit(table):
+    """A table that a compaction has replaced meanwhile is left out."""
+    with contextlib.suppress(FileNotFoundError), table.open("r+b") as file:
+        file.seek(100)
+        byte = file.read(1)[0]
+        file.seek(100)
+        file.write(bytes([byte ^ 1]))
+
+
+def scans_all(c):
+    """Starts the node. True: a scan gave all rows. False: the node has stopped and said why."""
+    node = c.nodes[0].launch()
+
+    def verdict():
+        code, out, _ = cluster.run(["scan", "--count-only", "--router", c.router_address,
+                                    "--timeout-ms", 1000])
+        assert code != 0 or int(out) == ROWS, f"{out.strip()} of {ROWS} rows, and no error"
+        return code == 0 or not node.running()
+    cluster.wait_until("the scan ends or the node stops", verdict, 60)
+    if node.running():
+        node.kill()
+        return True
+    assert node.wait() != 0 and "corrupt" in node.tail(1).lower(), node.tail()
+    return False
+
+
+def main():
+    with cluster.Cluster(nodes=1, ranges=1, node_options=["--write-buffer-bytes", 1 << 20]) as c:
+        c.finish_bench(c.bench("put", "--keys", ROWS, "--count", ROWS, "--duration-s", 0,
+                               "--distribution", "sequential", "--value-bytes", 1000,
+                               "--random-values", "--clients", 1, "--in-flight", 64))
+        assert c.nodes[0].stop() == 0
+        assert scans_all(c)
+        tables = [path for path in pathlib.Path(c.path("node1")).rglob("*.sst")
+                  if path.stat().st_size > TABLE_BYTES_MIN]
+        stops = 0
+        for table in sorted(tables)[:8]:
+            flip_bit(table)
+            stops += not scans_all(c)
+            flip_bit(table)
+        assert stops >= 3, f"only {stops} of {len(tables)} tables were met"
+        assert scans_all(c)
+
+
+if __name__ == "__main__":
+    main()
