@@ -12,6 +12,7 @@ import random
 import re
 import shutil
 import signal
+import string
 import subprocess
 
 import measure
@@ -124,7 +125,9 @@ class Postgresql:
             member.launch()
 
     def fill(self, keys, value_bytes):
-        self._sql(f"insert into kv select i, repeat('x', {value_bytes})::bytea from generate_series(0, {keys - 1}) i")
+        digests = " || ".join(f"sha256((i * 1000 + {n})::text::bytea)" for n in range(-(-value_bytes // 32)))
+        self._sql(f"insert into kv select i, substr({digests}, 1, {value_bytes}) "
+                  f"from generate_series(0::bigint, {keys - 1}) i")
         self._sql("vacuum analyze kv")
 
     def tails(self):
@@ -180,16 +183,21 @@ class Postgresql:
 
     def _accounts(self):
         """(processor seconds, bytes written) of all servers: of those that run, and of sessions that have ended."""
-        cpu_s, written = 0.0, 0
-        for member in self.members:
-            main = member.child.pid
-            for pid in [main, *children_of(main)]:
-                try:
-                    cpu_s += whole_cpu_s(pid)
-                    written += measure.account(pid)["written_bytes"]
-                except FileNotFoundError:  # ended meanwhile; its parent has the account
-                    pass
-        return cpu_s, written
+        families = [wait_until("no backend ends while it is accounted", lambda m=member: family_account(m.child.pid))
+                    for member in self.members]
+        return sum(cpu_s for cpu_s, _ in families), sum(written for _, written in families)
+
+
+def family_account(main):
+    """(processor seconds, bytes written) of a process and its children; None if a child came or went meanwhile.
+    The account of a child that ends moves to its parent, so it might be counted twice, or not at all."""
+    children = children_of(main)
+    try:
+        cpu_s = sum(whole_cpu_s(pid) for pid in [main, *children])
+        written = sum(measure.account(pid)["written_bytes"] for pid in [main, *children])
+    except (FileNotFoundError, ProcessLookupError):  # before the open, or between that and the read
+        return None
+    return (cpu_s, written) if children_of(main) == children else None
 
 
 def children_of(pid):
@@ -216,7 +224,7 @@ def read_latencies(prefix):
 def script_of(load, settings):
     """pgbench's script for a load of the comparison."""
     if load.workload == "put":
-        value = "x" * option(load, "--value-bytes")
+        value = "".join(random.choices(string.ascii_letters, k=option(load, "--value-bytes")))
         return (f"\\set key random(0, {settings.keys - 1})\n"
                 f"insert into kv values (:key, '{value}') on conflict (key) do update set value = excluded.value;\n")
     if load.workload == "get":

@@ -1,6 +1,8 @@
 """What is measured. A group is a set of measurements on one fresh cluster of each system; a round runs the
 group on one system and then on the other.
 
+Values are random bytes, which do not compress.
+
 Both get the same generator, threads, value sizes, keys and number of gRPC connections: three, however many clients,
 because both systems are fastest with few, shared ones (at 256 clients etcd by 70 %, Flotilla by 40 %, against one
 connection per client). Writes and linearizable reads all go to the leader, which was better for etcd than its members in
@@ -68,6 +70,8 @@ class Load:
                    "--connections", min(self.clients, settings.connections),
                    *self.options, *self.own.get(system_name, [])]
         spread = self.everywhere or (self.spread if system_name == "etcd" else settings.ranges > 1)
+        if self.workload != "hot-issuer":
+            options.append("--random-values")
         if not spread:
             options.append("--no-spread")
         if system_name == "flotilla" and self.in_flight == 1:

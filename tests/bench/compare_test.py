@@ -4,9 +4,12 @@
 import contextlib
 import io
 import os
+import re
+import subprocess
 import sys
 import tempfile
 import unittest
+import unittest.mock
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.dont_write_bytecode = True
@@ -243,9 +246,24 @@ class Postgresql(unittest.TestCase):
     def test_scripts_draw_what_the_others_draw(self):
         put = postgresql.script_of(*self.load("put-1"))
         self.assertIn("random(0, 99999)", put)
-        self.assertIn("'" + "x" * 256 + "'", put)
+        self.assertGreater(len(set(re.search("'([a-zA-Z]{256})'", put)[1])), 26)
         self.assertIn("random(1, 1)", postgresql.script_of(*self.load("hot-one-64")))
         self.assertIn("random_zipfian(1, 256, 1.001)", postgresql.script_of(*self.load("hot-zipf-64")))
+
+    def test_a_backend_that_ends_while_it_is_accounted_spoils_that_look_only(self):
+        real = postgresql.whole_cpu_s
+        for moment in ("before the open", "before the read", "after the read"):
+            with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as backend:
+                def ending(pid, moment=moment, backend=backend):
+                    cpu_s = real(pid)
+                    if pid == backend.pid:
+                        backend.communicate()
+                        if moment != "after the read":
+                            raise FileNotFoundError if moment == "before the open" else ProcessLookupError
+                    return cpu_s
+                with unittest.mock.patch.object(postgresql, "whole_cpu_s", ending):
+                    self.assertIsNone(postgresql.family_account(os.getpid()), moment)
+            self.assertIsNotNone(postgresql.family_account(os.getpid()))
 
     def test_latencies_are_read_from_every_log_and_sorted(self):
         with tempfile.TemporaryDirectory() as directory:
@@ -263,6 +281,7 @@ class Loads(unittest.TestCase):
         self.assertEqual(etcd, [o for o in flotilla if o != "--unary"])
         self.assertIn("--unary", flotilla)
         self.assertIn("--no-spread", flotilla)
+        self.assertIn("--random-values", etcd)
 
     def test_memory_is_no_disk(self):
         self.assertFalse(systems.on_disk("/dev/shm/x"))
