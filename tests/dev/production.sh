@@ -1,0 +1,87 @@
+# RocksDB and gRPC as packages and published figures have them.
+# shellcheck shell=bash disable=SC2154 # ./dev, common.sh and fill_cache set the shared variables
+#
+# Debian compiles RocksDB, gRPC and Abseil without -DNDEBUG: every step of a search in a memtable checks the
+# order of its neighbours with two more comparisons, checksums do without the processor's instruction, and
+# every step of a call checks what its author wanted to be sure of. Here the same source packages, patches
+# included, are compiled as their authors mean them to be in production, for link-time optimisation.
+
+production_flags="-O3 -DNDEBUG -flto=auto -fPIC -w"
+production_flags+=" -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3"
+# Every x86-64 processor since 2008 has SSE4.2; Debian's baseline does without.
+[[ $(uname -m) != x86_64 ]] || production_flags+=" -msse4.2 -mpclmul -fcf-protection=full"
+
+# One line per tenth of the way, or a pointer to the log when it fails.
+compile() { # source package, targets, options of cmake...
+    local name=$1 targets=$2 code=0
+    shift 2
+    say "Building $name for production, once; the log is $log"
+    cmake -G Ninja -S "$name" -B "$name-objects" -DCMAKE_BUILD_TYPE=Release \
+        -DBUILD_SHARED_LIBS=OFF -DCMAKE_AR=/usr/bin/gcc-ar -DCMAKE_RANLIB=/usr/bin/gcc-ranlib \
+        -DCMAKE_CXX_STANDARD=17 "-DCMAKE_CXX_FLAGS_RELEASE=$production_flags -ffile-prefix-map=$PWD/=" \
+        "-DCMAKE_C_FLAGS_RELEASE=$production_flags -ffile-prefix-map=$PWD/=" \
+        "-DCMAKE_INSTALL_PREFIX=$PWD/installed" "-DCMAKE_PREFIX_PATH=$PWD/installed" "$@" >>"$log" 2>&1 ||
+        die "configuring $name failed; see the end of $log"
+    # shellcheck disable=SC2086 # the targets are words
+    NINJA_STATUS='%p ' ninja -j "$(nproc)" -C "$name-objects" $targets 2>&1 | tee -a "$log" |
+        awk '/^ *[0-9]+% / { now = int($1 / 10); if (now > shown) { shown = now; printf "    %s\n", $1 > "/dev/stderr" } }' ||
+        code=$?
+    [[ $code -eq 0 ]] || die "building $name failed; see the end of $log"
+}
+
+# What the compiler thinks of the libraries' code while it links is for their authors.
+describe() { # pkg-config name, version, libraries
+    cat >"$entry/lib/pkgconfig/$1.pc" <<PC
+flotilla_build=for production
+Name: $1
+Description: compiled for production by ./dev libraries
+Version: $2
+Libs: -Wno-alloc-size-larger-than -Wno-stringop-overflow -Wno-lto-type-mismatch -Wno-odr -L$entry/lib $3
+PC
+}
+
+# The headers are the system's: both come from one source package.
+compile_rocksdb() {
+    local feature options=(-DWITH_LZ4=ON -DROCKSDB_BUILD_SHARED=OFF -DFAIL_ON_WARNINGS=OFF -DPORTABLE=ON)
+    for feature in TESTS TOOLS CORE_TOOLS BENCHMARK_TOOLS GFLAGS LIBURING; do
+        options+=("-DWITH_$feature=OFF")
+    done
+    [[ $(uname -m) != x86_64 ]] || options+=(-DFORCE_SSE42=ON)
+    fetch_mended_rocksdb
+    compile rocksdb rocksdb "${options[@]}"
+    cp rocksdb-objects/librocksdb.a "$entry/lib/" &&
+        describe rocksdb "$(pkg-config --modversion rocksdb)" "-lrocksdb -llz4 -lstdc++ -lm -lpthread" || return
+    [[ -z $(rocksdb_patch) ]] || sed -i '1i flotilla_patched=yes' "$entry/lib/pkgconfig/rocksdb.pc"
+}
+
+# The C core, over the system's shared OpenSSL. Abseil's many archives find each other in a group.
+compile_grpc() {
+    local package archive abseil="" options=(-DgRPC_BUILD_TESTS=OFF -DgRPC_BUILD_CODEGEN=OFF)
+    fetch_source abseil libabsl-dev
+    compile abseil install -DABSL_PROPAGATE_CXX_STD=ON -DBUILD_TESTING=OFF
+    for package in ABSL CARES PROTOBUF RE2 SSL ZLIB; do
+        options+=("-DgRPC_${package}_PROVIDER=package")
+    done
+    fetch_source grpc libgrpc-dev
+    compile grpc "grpc gpr" "${options[@]}"
+    cp grpc-objects/lib{grpc,gpr,upb,address_sorting}.a installed/lib*/libabsl_*.a "$entry/lib/" || return
+    for archive in "$entry"/lib/libabsl_*.a; do
+        archive=${archive##*/lib}
+        abseil+=" -l${archive%.a}"
+    done
+    describe grpc "$(pkg-config --modversion grpc)" \
+        "-Wl,--start-group -lgrpc -lgpr -lupb -laddress_sorting$abseil -Wl,--end-group -lcares -lre2 -lz -lstdc++ -lm -lpthread"
+}
+
+# Prints the directories that pkg-config must search, as meson takes them; compiles what is missing.
+production_path() {
+    local rocksdb grpc patch
+    need "$packages_build $packages_libraries"
+    patch=$(rocksdb_patch)
+    rocksdb=$(cache_entry "rocksdb-$(installed_version librocksdb-dev)-production" "$production_flags" \
+        "$(cat "${patch:-/dev/null}")" "$(declare -f compile describe compile_rocksdb)")
+    grpc=$(cache_entry "grpc-$(installed_version libgrpc-dev)-production" "$production_flags" \
+        "$(installed_version libabsl-dev)" "$(declare -f compile describe compile_grpc)")
+    fill_cache "$rocksdb" compile_rocksdb && fill_cache "$grpc" compile_grpc || return
+    echo "$rocksdb/lib/pkgconfig,$grpc/lib/pkgconfig"
+}
