@@ -18,7 +18,8 @@ packages_split="python3 python3-grpcio python3-protobuf protobuf-compiler-grpc"
 packages_slow="strace python3"
 packages_package="build-essential debhelper fakeroot git lintian"
 packages_package_test="debootstrap iproute2 systemd-container"
-packages_lint="clang lld clang-format clang-tidy cppcheck shellcheck binutils systemd"
+packages_lint_new="git clang-tidy shellcheck python3-flake8 python3-mypy"
+packages_lint="$packages_lint_new clang lld clang-format cppcheck binutils systemd"
 
 # ---- talking -----------------------------------------------------------------------------------
 
@@ -121,6 +122,8 @@ need_program_of() { # package, program
 
 # shellcheck source=tests/dev/sources.sh
 source tests/dev/sources.sh
+# shellcheck source=tests/dev/production.sh
+source tests/dev/production.sh
 
 # Configures build/NAME on first use, and again when its options have changed. Returns its failure.
 configure() { # name, compiler, meson options...
@@ -147,29 +150,41 @@ configure_debug() {
     configure debug gcc -Djemalloc=false -Dstatic_grpc=true -Dc_link_args=-fuse-ld=lld
 }
 
-# With what `./dev libraries` has made, once it is there.
+release_options=(--buildtype=release -Doptimization=3 -Ddebug=true -Db_lto=true)
+
+# Optimised, over the system's libraries: quick to make.
 build_release() { # targets...
-    local options=(--buildtype=release -Doptimization=3 -Ddebug=true -Db_lto=true)
     need "$packages_build"
-    [[ ! -f build/libraries/ready ]] || options+=("-Dpkg_config_path=$root/build/libraries/lib/pkgconfig")
-    configure release gcc "${options[@]}" >&2 ||
-        die "configuring failed; see above"
+    configure release gcc "${release_options[@]}" >&2 || die "configuring failed; see above"
     ninja -C build/release "$@" >&2 || die "the build failed; see above"
+}
+
+# What the packages hold, and published figures are measured with.
+build_production() { # targets...
+    local libraries
+    libraries=$(production_path) || exit
+    configure production gcc "${release_options[@]}" -Dtests=disabled "-Dpkg_config_path=$libraries" >&2 ||
+        die "configuring failed; see above"
+    ninja -C build/production "$@" >&2 || die "the build failed; see above"
 }
 
 # Many hours of virtual time are worth a build of their own, optimised as far as it goes.
 build_simulator() {
     need "$packages_build"
-    configure simulator gcc --buildtype=release -Doptimization=3 -Ddebug=true -Db_lto=true >&2 ||
+    configure simulator gcc "${release_options[@]}" >&2 ||
         die "configuring failed; see above"
     ninja -C build/simulator tests/sim/flotilla_sim >&2 || die "the build failed; see above"
 }
 
-# For figures that are to be published.
+# For figures that are to be published. Sets $flotilla.
 build_for_comparison() {
-    build_release cmd/flotilla
-    [[ -f build/libraries/ready ]] ||
-        say "Debian's RocksDB and gRPC are compiled with assertions; ./dev libraries builds them for production"
+    if [[ ${FLOTILLA_LIBRARIES:-production} == system ]]; then
+        build_release cmd/flotilla
+        return
+    fi
+    say "Measuring the build that is shipped; FLOTILLA_LIBRARIES=system measures the demo's instead"
+    build_production cmd/flotilla
+    flotilla=build/production/cmd/flotilla
 }
 
 flotilla=build/release/cmd/flotilla

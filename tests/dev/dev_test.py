@@ -110,6 +110,41 @@ class Links(unittest.TestCase):
                          ["gone.md", "gone.svg", "other.md#comment", "#twice", "lost.md"])
 
 
+class NewFiles(unittest.TestCase):
+    def test_a_file_of_the_release_is_not_new_although_it_was_moved_and_edited(self):
+        sys.dont_write_bytecode = True
+        import lint_new
+        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+        def git(*arguments):
+            subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@example.org", *arguments],
+                           cwd=root, check=True, capture_output=True)
+        old = "".join(f"line {number}\n" for number in range(50))
+        (root / "old.c").write_text(old)
+        git("init")
+        git("add", ".")
+        git("commit", "-m", "release")
+        git("mv", "old.c", "moved.c")
+        (root / "moved.c").write_text(old + "one more\n")
+        (root / "added.c").write_text("int added;\n")
+        git("add", ".")
+        git("commit", "-m", "later")
+        (root / "untracked.py").write_text("pass\n")
+        self.assertEqual(lint_new.new_files(root, "HEAD^"), ["added.c", "untracked.py"])
+
+
+class FaultyRocksdb(unittest.TestCase):
+    def test_configuring_refuses_it_and_says_the_way_out(self):
+        environment = {name: value for name, value in os.environ.items() if name != "PKG_CONFIG_PATH"}
+        if subprocess.run(["pkg-config", "--exact-version=7.8.3", "rocksdb"], env=environment, check=False).returncode:
+            self.skipTest("the system's RocksDB is not the faulty one")
+        with tempfile.TemporaryDirectory() as build:
+            done = subprocess.run(["meson", "setup", build, ROOT], env=environment, capture_output=True, text=True,
+                                  check=False)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertRegex(done.stdout, "loses rows in silence.*dev libraries --path")
+
+
 class SideBySide(unittest.TestCase):
     """The scheduler of cluster tests, with scripts that note when they begin and end."""
 

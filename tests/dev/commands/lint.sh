@@ -52,6 +52,11 @@ hardening_all() (
 )
 
 run_lint() {
+    if [[ $* == --new ]]; then
+        { configure_debug && ninja -C build/debug; } >&2 || die "the build failed; see above"
+        tests/layering.sh && tests/dev/lint_new.py build/debug
+        return
+    fi
     [[ $# -eq 0 ]] || die "lint: unknown option '$1'; see ./dev lint --help"
     local start=$EPOCHREALTIME tidy cpp shell layering mutations scenarios prose links hardening total lint_build_failed=0
     mkdir -p build/logs
@@ -87,7 +92,10 @@ run_lint() {
 
 command_help() {
     cat <<'TEXT'
-./dev lint
+./dev lint [--new]
+
+With --new it does what continuous integration does: it checks the layering of all files, and runs clang-tidy,
+flake8, shellcheck and mypy on the files that are newer than release 747247ff. Without:
 
 Runs clang-tidy, cppcheck, shellcheck, the check of the folders' layering, the check that every patch of
 tests/mutations still applies, and the check that the tests which docs/testing-raft.md names exist. Prose in Markdown

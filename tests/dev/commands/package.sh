@@ -6,7 +6,8 @@ command_help() {
 ./dev package [--test [--by-hand]]
 
 Builds flotilla, libflotilla1, libflotilla-dev and flotilla-bench into build/package/, from a copy
-of the tree, and runs lintian. Ends with one line of JSON; exit code 0 only if lintian finds no
+of the tree, and runs lintian. The program is linked with the libraries for production, which the
+first run compiles (./dev libraries). Ends with one line of JSON; exit code 0 only if lintian finds no
 error and the test, if asked for, passes. debian/README.md tells how to use them.
 
     --test      as root: installs, starts, upgrades, removes and purges them in a clean Debian 12.
@@ -40,6 +41,10 @@ stamp_tree() { # directory, version
 
 build_packages() { # version
     local tree=build/package/tree
+    local -x FLOTILLA_LIBRARY_PATH
+    FLOTILLA_LIBRARY_PATH=$(production_path) || exit
+    # meson keeps the options of a directory that it has configured.
+    grep -qsF "$FLOTILLA_LIBRARY_PATH" $tree/build/meson-private/cmd_line.txt || rm -rf $tree/build
     copy_tree $tree
     stamp_tree $tree "$1"
     rm -f build/package/*.{deb,changes,buildinfo}

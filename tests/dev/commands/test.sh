@@ -291,6 +291,8 @@ await_background() {
 cluster_jobs=$(($(nproc) < 8 ? 2 * $(nproc) : 16))
 
 clusters_secure=${FLOTILLA_TEST_SECURE:-0}
+# Tests that are not about security, and that --ci runs a second time with TLS.
+also_with_tls=(admin catch_up drain export outage relay transactions watch)
 
 cluster_tests() {
     local file
@@ -300,17 +302,17 @@ cluster_tests() {
     return 0
 }
 
-run_cluster_tests() {
+run_cluster_tests() { # whether with TLS, the directory of the logs, only these names...
     stage_passed=0 stage_failed=0 stage_skipped=0
-    local files code seconds file log
-    mapfile -t files < <(cluster_tests)
+    local files code seconds file log secure=$1 logs=$2 names=${*:3}
+    mapfile -t files < <(cluster_tests | grep -E "${names:+/(${names// /|})_test\.py$}")
     export FLOTILLA_BIN=$PWD/build/debug/cmd/flotilla
     if [[ ! -x $FLOTILLA_BIN && ${#files[@]} -gt 0 ]]; then
         fail_stage "there is no $FLOTILLA_BIN to test"
         return
     fi
-    if ! FLOTILLA_TEST_SECURE=$clusters_secure tests/dev/side_by_side.py --jobs "$cluster_jobs" \
-        --logs build/logs/cluster "${files[@]}" >build/logs/cluster_results.tsv; then
+    if ! FLOTILLA_TEST_SECURE=$secure tests/dev/side_by_side.py --jobs "$cluster_jobs" \
+        --logs "$logs" "${files[@]}" >"${logs}_results.tsv"; then
         fail_stage "tests/dev/side_by_side.py has not run all tests"
         return
     fi
@@ -324,8 +326,22 @@ run_cluster_tests() {
             tail -v -n 60 "$log" >&2
             ;;
         esac
-    done <build/logs/cluster_results.tsv
+    done <"${logs}_results.tsv"
     finish_tests
+}
+
+# ---- linters -------------------------------------------------------------------------------------
+
+run_linters() {
+    local code=0
+    tests/layering.sh >>"$stage_log" 2>&1 || code=$?
+    tests/dev/lint_new.py build/debug >>"$stage_log" 2>&1 || code=$?
+    if [[ $code -ne 0 ]]; then
+        fail_stage "there are findings"
+        return
+    fi
+    passed=$((passed + 1))
+    end_stage "$(tail -n 1 "$stage_log")"
 }
 
 # ---- the whole -----------------------------------------------------------------------------------
@@ -353,14 +369,22 @@ run_quick_stages() {
     count_unit_tests debug
 }
 
-run_all_stages() { # whether nothing runs beside anything else
+run_all_stages() { # whether nothing runs beside anything else, whether with the stages of --ci
     stage_count=6
+    [[ $2 == false ]] || stage_count=8
     begin_stage "build with gcc"
     build_with_gcc || return 0
 
+    if [[ $2 == true ]]; then
+        begin_stage "layering, and linters on new files"
+        run_linters
+        begin_stage "some clusters with TLS"
+        run_cluster_tests 1 build/logs/cluster_tls "${also_with_tls[@]}"
+    fi
+
     begin_stage "clusters of real processes"
     [[ $1 == true ]] || begin_in_background unit_tests_side_by_side
-    run_cluster_tests
+    run_cluster_tests "$clusters_secure" build/logs/cluster
 
     begin_stage "unit tests of all three builds"
     [[ $1 == false ]] || begin_in_background unit_tests_in_turn
@@ -378,11 +402,12 @@ run_all_stages() { # whether nothing runs beside anything else
 }
 
 run_tests() {
-    local quick=false serial=false start=$EPOCHREALTIME
+    local quick=false serial=false ci=false start=$EPOCHREALTIME
     while [[ $# -gt 0 ]]; do
         case $1 in
         --quick) quick=true ;;
         --serial) serial=true cluster_jobs=1 ;;
+        --ci) serial=true cluster_jobs=1 ci=true ;;
         --secure) clusters_secure=1 ;;
         --filter)
             [[ $# -ge 2 ]] || die "test: --filter needs a text"
@@ -394,6 +419,7 @@ run_tests() {
         esac
         shift
     done
+    [[ $ci == false ]] || need "$packages_lint_new"
     mkdir -p build/logs
     rm -f build/logs/*.built build/{debug,asan,tsan}/meson-logs/{realtime,unit,programs}.*
     truncate --size 0 build/logs/{debug,asan,tsan}.log
@@ -401,14 +427,14 @@ run_tests() {
     if [[ $quick == true ]]; then
         run_quick_stages
     else
-        run_all_stages "$serial"
+        run_all_stages "$serial" "$ci"
     fi
     report "$start"
 }
 
 command_help() {
     cat <<'TEXT'
-./dev test [--quick] [--serial] [--secure] [--filter TEXT]
+./dev test [--quick] [--serial] [--ci] [--secure] [--filter TEXT]
 
 Builds with gcc and runs the tests of real clusters, side by side. Meanwhile clang builds twice, and
 the unit tests run three times: as gcc has built them, under the address and undefined-behaviour
@@ -417,6 +443,7 @@ text.
 
     --quick          the gcc build and its unit tests only
     --serial         one cluster test at a time, and nothing beside it: for a busy machine
+    --ci             --serial, and also ./dev lint --new and some of the cluster tests with TLS
     --secure         clusters use TLS, unless their test is about plaintext
     --filter TEXT    only tests whose name (suite/test, or file) contains TEXT
 
