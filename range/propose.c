@@ -166,6 +166,7 @@ static bool propose_entry(struct range_replica *replica, uint32_t count, uint64_
     struct range_worker *worker = replica->worker;
     struct buf *entry = &worker->scratch;
     bool budgeted = range_store_version(worker->store) >= RANGE_VERSION_MAINTENANCE;
+    bool marks_plain = range_store_version(worker->store) >= RANGE_VERSION_FINALIZED;
     buf_clear(entry);
     range_entry_begin(entry, replica->descriptor.epoch.span_version, count);
     const struct list_node *link = replica->commands.waiting.next;
@@ -174,6 +175,7 @@ static bool propose_entry(struct range_replica *replica, uint32_t count, uint64_
         size_t at = range_entry_add(entry, pending->bytes);
         txn_command_stamp(entry->data + at, pending->bytes.len, first_ts + i);
         if (budgeted) txn_command_set_budgeted(entry->data + at);
+        txn_command_set_marks_plain(entry->data + at, marks_plain);
     }
     struct payload *payload = payload_copy(slice_from_buf(entry));
     struct raft_log_id id;

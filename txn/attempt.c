@@ -13,6 +13,11 @@ static bool is_provisional(const struct txn_request_record *record) {
     return record->fingerprint == PROVISIONAL_FINGERPRINT;
 }
 
+bool txn_marks_record_plain(const struct txn_command *command) {
+    return command->marks_plain && !txn_command_is_attempt(command) &&
+           !txn_command_inserts(command);
+}
+
 void txn_attempt_mark(struct txn_request_record *record) {
     if (is_conflict(&record->outcome)) record->fingerprint = PROVISIONAL_FINGERPRINT;
 }
@@ -29,6 +34,6 @@ bool txn_attempt_supersedes(const struct txn_command *command,
 /* A guard that has failed for good, as a probe's does, is no conflict: retries would never end. */
 bool txn_attempt_shares(const struct txn_command *command,
                         const struct txn_request_record *record) {
-    return txn_command_is_attempt(command) &&
+    return txn_command_is_attempt(command) && !record->plain &&
            (is_provisional(record) || !is_conflict(&record->outcome));
 }

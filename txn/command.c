@@ -2,7 +2,7 @@
  * fingerprints.
  *
  *   offset  bytes     field
- *   0       1         format version (1 to 4)
+ *   0       1         format version (1 to 4); bit 7: `marks_plain`
  *   1       8         commit_ts, little-endian; 0 until the leader stamps it
  *   9       varint+n  request id: length, bytes; length 0: not idempotent
  *           varint    guard count
@@ -40,6 +40,8 @@
  * Version 4 has the layout of version 3. Its FINISH and RELEASE have a budget of steps. Routers
  * send version 3, and the leader makes it version 4.
  *
+ * The leader sets bit 7 from cluster version 5 on, and clears it before.
+ *
  * The fingerprint covers everything from offset 9 on. A future format version must keep encoding
  * what version 1 can say in such a way that the fingerprint of it stays the same, as version 2
  * does: a retry may come through a newer router. */
@@ -51,6 +53,7 @@
 #define COMMAND_FORMAT_VERSION 2u
 #define COMMAND_FORMAT_PART 3u
 #define COMMAND_FORMAT_BUDGETED 4u
+#define FLAG_MARKS_PLAIN 0x80u
 #define OP_ADD_ESCROW 5u
 #define COMMIT_TS_OFFSET 1u
 #define CONTENT_OFFSET 9u
@@ -143,7 +146,7 @@ static uint8_t format_of(const struct txn_command *command) {
 }
 
 void txn_command_encode(struct buf *out, const struct txn_command *command) {
-    encode_u8(out, format_of(command));
+    encode_u8(out, format_of(command) | (command->marks_plain ? FLAG_MARKS_PLAIN : 0));
     encode_u64(out, command->commit_ts);
     if (command->part) encode_part(out, command->part);
     encode_bytes(out, command->request_id);
@@ -290,16 +293,21 @@ static void decode_part(struct decoder *in, struct txn_part *part) {
     in->failed = true;
 }
 
+static uint8_t version_in(uint8_t first_byte) {
+    return first_byte & (uint8_t)~FLAG_MARKS_PLAIN;
+}
+
 /* All but the guards and operations. In place: every command passes here several times. `part` is
  * filled when there is one. */
 static inline __attribute__((always_inline)) enum status
 decode_head(struct decoder *in, struct txn_command *command, struct txn_part *part) {
-    uint8_t version = decode_u8(in);
+    uint8_t first = decode_u8(in), version = version_in(first);
     if (in->failed) return STATUS_CORRUPTION;
     if (version < COMMAND_FORMAT_UNBOUNDED || version > COMMAND_FORMAT_BUDGETED)
         return STATUS_UNSUPPORTED;
     *command = (struct txn_command){.commit_ts = decode_u64(in),
-                                    .unbounded = version == COMMAND_FORMAT_UNBOUNDED};
+                                    .unbounded = version == COMMAND_FORMAT_UNBOUNDED,
+                                    .marks_plain = first & FLAG_MARKS_PLAIN};
     if (__builtin_expect(version >= COMMAND_FORMAT_PART, false)) {
         decode_part(in, part);
         part->budgeted = version == COMMAND_FORMAT_BUDGETED;
@@ -356,14 +364,19 @@ enum status txn_command_decode(struct slice bytes, struct arena *arena,
 
 void txn_command_stamp(uint8_t *encoded, size_t len, uint64_t commit_ts) {
     ASSERT_CMP(len, >, CONTENT_OFFSET);
-    ASSERT_CMP(encoded[0], <=, COMMAND_FORMAT_BUDGETED);
-    if (encoded[0] < COMMAND_FORMAT_VERSION) encoded[0] = COMMAND_FORMAT_VERSION;
+    ASSERT_CMP(version_in(encoded[0]), <=, COMMAND_FORMAT_BUDGETED);
+    if (version_in(encoded[0]) < COMMAND_FORMAT_VERSION) encoded[0] = COMMAND_FORMAT_VERSION;
     for (unsigned i = 0; i < 8; i++)
         encoded[COMMIT_TS_OFFSET + i] = (uint8_t)(commit_ts >> (8 * i));
 }
 
 void txn_command_set_budgeted(uint8_t *encoded) {
-    if (encoded[0] == COMMAND_FORMAT_PART) encoded[0] = COMMAND_FORMAT_BUDGETED;
+    if (version_in(encoded[0]) == COMMAND_FORMAT_PART)
+        encoded[0] = COMMAND_FORMAT_BUDGETED | (encoded[0] & FLAG_MARKS_PLAIN);
+}
+
+void txn_command_set_marks_plain(uint8_t *encoded, bool marks_plain) {
+    encoded[0] = version_in(encoded[0]) | (marks_plain ? FLAG_MARKS_PLAIN : 0);
 }
 
 uint64_t txn_command_commit_ts(struct slice encoded) {

@@ -98,6 +98,7 @@ struct txn_command {
         request_id; /* empty: not idempotent. Chosen by the client, unique per intended write. */
     uint64_t commit_ts; /* set by the range leader when it proposes; 0 before */
     bool unbounded;     /* decoded from format version 1, which knew no TXN_COMMAND_STEPS_MAX */
+    bool marks_plain;   /* its record says if it is no attempt's (attempt.h); set by the leader */
     uint32_t guard_count, op_count;
     struct txn_guard *guards;    /* in the arena when decoded; slices borrow from the input */
     struct txn_op *ops;          /* at least one, unless guards alone are asked for */
@@ -112,7 +113,7 @@ enum txn_result {
     TXN_REFUSED_NOT_A_NUMBER = 3,      /* index: the add; the stored value is not a number */
     TXN_REFUSED_OVERFLOW = 4,          /* index: the add; would leave 64 bits */
     TXN_REFUSED_BOUND = 5,             /* index: the add; number: what the key holds now */
-    TXN_REFUSED_REQUEST_ID_REUSED = 6, /* same id, different command: nothing changed */
+    TXN_REFUSED_REQUEST_ID_REUSED = 6, /* same id, different command, which stands */
     TXN_REFUSED_WRONG_RANGE = 7, /* a key is outside the range by now; retry after looking it up */
     TXN_REFUSED_WORK = 8, /* more than TXN_COMMAND_STEPS_MAX; index: the guard, or behind them the
                              operation, at which it was too much */
@@ -158,6 +159,8 @@ enum status txn_command_walk(struct slice bytes, uint64_t *ret_commit_ts) MUST_C
 void txn_command_stamp(uint8_t *encoded, size_t len, uint64_t commit_ts);
 /* Makes a part `budgeted`; other commands stay as they are. Once all replicas know that format. */
 void txn_command_set_budgeted(uint8_t *encoded);
+/* Sets or clears `marks_plain`. It may be set from cluster version 5 on. */
+void txn_command_set_marks_plain(uint8_t *encoded, bool marks_plain);
 uint64_t txn_command_commit_ts(struct slice encoded); /* of one that can be decoded */
 /* Identity of what was asked, apart from commit_ts: detects a request id reused for something else.
  */

@@ -414,9 +414,10 @@ enum status txn_evaluation_replay(struct txn_evaluation *eval, bool *ret_found) 
     return STATUS_OK;
 }
 
-void txn_evaluation_remember(struct txn_evaluation *eval) {
+void txn_evaluation_remember(struct txn_evaluation *eval, bool plain) {
     struct txn_apply *apply = eval->apply;
     struct txn_request_record record = record_of(eval);
+    record.plain = plain;
     if (txn_command_is_attempt(eval->command)) txn_attempt_mark(&record);
     buf_clear(&apply->record_value);
     txn_request_record_encode(&apply->record_value, &record);
@@ -517,7 +518,8 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
     if (outcome.result == TXN_LOCKED) goto out;
     status = decide(&eval);
     if (outcome.result == TXN_LOCKED) goto out; /* by escrows that may go either way */
-    if (status == STATUS_OK && idempotent) txn_evaluation_remember(&eval);
+    if (status == STATUS_OK && idempotent)
+        txn_evaluation_remember(&eval, txn_marks_record_plain(command));
 out:
     if (status == STATUS_OK) *ret_outcome = outcome;
     return status;

@@ -37,7 +37,7 @@ struct txn_evaluation {
 /* Answers from a live record of the request id. *ret_found stays false when there is none. */
 enum status txn_evaluation_replay(struct txn_evaluation *eval, bool *ret_found) MUST_CHECK;
 /* Writes the record of the request id with eval->outcome. Its key is that of the last replay. */
-void txn_evaluation_remember(struct txn_evaluation *eval);
+void txn_evaluation_remember(struct txn_evaluation *eval, bool plain);
 /* Guards and operations: what they write is staged in the overlay unless the outcome is a refusal.
  */
 enum status txn_evaluation_stage(struct txn_evaluation *eval) MUST_CHECK;

@@ -1,11 +1,12 @@
 /* FINISH and FORGET: the anchor's range keeps the outcome, until nobody can ask for it. */
+#include "txn/attempt.h"
 #include "txn/phases.h"
 
 /* Writes what the retries of the request shall hear. */
-static enum status remember(struct txn_evaluation *eval) {
+static enum status remember(struct txn_evaluation *eval, bool plain) {
     struct decoder in = decoder_make(eval->command->part->outcome);
     enum status status = txn_outcome_decode(&in, eval->arena, eval->outcome);
-    if (status == STATUS_OK) txn_evaluation_remember(eval);
+    if (status == STATUS_OK) txn_evaluation_remember(eval, plain);
     return status;
 }
 
@@ -18,7 +19,8 @@ static enum status keep_refusal(struct txn_evaluation *eval, bool *ret_kept) {
     if (status != STATUS_OK || replayed) return status;
     if (txn_evaluation_meet_attempt(eval)) return STATUS_OK;
     *ret_kept = true;
-    return remember(eval);
+    /* Only the coordinator tells of a refusal, and it adds the ANCHOR guard of an attempt. */
+    return remember(eval, txn_marks_record_plain(eval->command));
 }
 
 static enum status roll_back(struct txn_evaluation *eval, enum part_state state) {
@@ -33,15 +35,21 @@ static enum status roll_back(struct txn_evaluation *eval, enum part_state state)
     return status;
 }
 
-static enum status commit(struct txn_evaluation *eval) {
-    const struct txn_part *part = eval->command->part;
+/* A router that recovers a transaction does not know whether it is an attempt. Its prewrite did. */
+static enum status remember_commit(struct txn_evaluation *eval, struct slice prewritten_bytes) {
+    struct txn_prewritten prewritten;
     bool replayed = false;
+    enum status status = txn_prewritten_decode(prewritten_bytes, eval->arena, &prewritten);
+    if (status == STATUS_OK) status = txn_evaluation_replay(eval, &replayed);
+    return status == STATUS_OK && !replayed ? remember(eval, prewritten.plain) : status;
+}
+
+static enum status commit(struct txn_evaluation *eval, const struct part_record *record) {
+    const struct txn_part *part = eval->command->part;
     enum status status = STATUS_OK;
     /* Before the locks go: an anchor without versions has no note to be searched for. */
-    if (eval->command->request_id.len > 0 && part->outcome.len > 0) {
-        status = txn_evaluation_replay(eval, &replayed);
-        if (status == STATUS_OK && !replayed) status = remember(eval);
-    }
+    if (eval->command->request_id.len > 0 && part->outcome.len > 0)
+        status = remember_commit(eval, record->detail);
     if (status == STATUS_OK) status = txn_remove_locks(eval, part->commit_ts);
     if (status != STATUS_OK) return status;
     txn_record_write(eval, COMMITTED, part->commit_ts, SLICE_EMPTY);
@@ -59,7 +67,7 @@ static enum status decide(struct txn_evaluation *eval) {
         return txn_remove_locks(eval, record.ts);
     }
     bool commits = eval->command->part->commit_ts > 0;
-    if (commits && record.state == PREWRITTEN) return commit(eval);
+    if (commits && record.state == PREWRITTEN) return commit(eval, &record);
     if (!commits) return roll_back(eval, record.state);
     if (record.state == NO_RECORD) txn_record_end(eval);
     txn_answer(eval, TXN_ENDED, 0); /* somebody was quicker, and found a part missing */

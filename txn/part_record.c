@@ -1,9 +1,18 @@
 /* The records of parts and heartbeats (their bytes: transaction.h), and what phases answer. */
+#include "txn/attempt.h"
 #include "txn/phases.h"
 #include "txn/request_record.h"
 
 #define RECORD_FORMAT_VERSION 1u
 #define HEARTBEAT_SUFFIX 'h'
+
+/* One byte of the anchor's record. Routers of every version ask only whether it is INSERTS. */
+enum request_kind { KIND_OTHER = 0, KIND_INSERTS = 1, KIND_PLAIN = 2 };
+
+static enum request_kind kind_of(const struct txn_command *command) {
+    if (txn_command_inserts(command)) return KIND_INSERTS;
+    return txn_marks_record_plain(command) ? KIND_PLAIN : KIND_OTHER;
+}
 
 void txn_prewritten_encode(struct buf *out, const struct txn_command *command,
                            const struct txn_outcome *outcome) {
@@ -16,7 +25,7 @@ void txn_prewritten_encode(struct buf *out, const struct txn_command *command,
     encode_u8(out, part->other_count > 0);
     if (part->other_count == 0) return;
     encode_bytes(out, command->request_id);
-    encode_u8(out, txn_command_inserts(command));
+    encode_u8(out, (uint8_t)kind_of(command));
     encode_u64(out, part->fingerprint);
     encode_varint(out, part->other_count);
     encode_bytes(out, part->others);
@@ -32,7 +41,9 @@ enum status txn_prewritten_decode(struct slice bytes, struct arena *arena,
     if (status != STATUS_OK) return status;
     if (decode_u8(&in) == 1) {
         prewritten.request_id = decode_bytes(&in);
-        prewritten.inserts = decode_u8(&in) == 1;
+        uint8_t kind = decode_u8(&in);
+        prewritten.inserts = kind == KIND_INSERTS;
+        prewritten.plain = kind == KIND_PLAIN;
         prewritten.fingerprint = decode_u64(&in);
         prewritten.other_count = (uint32_t)decode_varint(&in);
         prewritten.others = decode_bytes(&in);

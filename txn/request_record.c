@@ -3,6 +3,7 @@
 #include "storage/mvcc.h"
 
 #define RECORD_FORMAT_VERSION 1u
+#define RECORD_FORMAT_PLAIN 2u
 
 /* The tags keep them apart: the records of inserting commands are seldom here, and one of another
  * command under the same id must not stand before the one in the row. */
@@ -14,7 +15,7 @@ void txn_request_record_key(struct buf *out, const struct txn_command *command) 
 }
 
 void txn_request_record_encode(struct buf *out, const struct txn_request_record *record) {
-    encode_u8(out, RECORD_FORMAT_VERSION);
+    encode_u8(out, record->plain ? RECORD_FORMAT_PLAIN : RECORD_FORMAT_VERSION);
     encode_u64(out, record->commit_ts);
     encode_u64(out, record->fingerprint);
     txn_outcome_encode(out, &record->outcome);
@@ -55,9 +56,11 @@ enum status txn_request_record_decode(struct slice bytes, struct arena *arena,
     struct decoder in = decoder_make(bytes);
     uint8_t version = decode_u8(&in);
     if (in.failed) return STATUS_CORRUPTION;
-    if (version != RECORD_FORMAT_VERSION) return STATUS_UNSUPPORTED;
+    if (version != RECORD_FORMAT_VERSION && version != RECORD_FORMAT_PLAIN)
+        return STATUS_UNSUPPORTED;
     struct txn_request_record record = {.commit_ts = decode_u64(&in),
                                         .fingerprint = decode_u64(&in)};
+    record.plain = version == RECORD_FORMAT_PLAIN;
     enum status status = txn_outcome_decode(&in, arena, &record.outcome);
     if (status != STATUS_OK) return status;
     if (!decoder_finished(&in)) return STATUS_CORRUPTION;

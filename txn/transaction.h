@@ -41,6 +41,7 @@ struct txn_prewritten {
     /* ---- at the anchor ---- */
     struct slice request_id;
     bool inserts;
+    bool plain; /* so is its request record (attempt.h) */
     uint64_t fingerprint;
     uint32_t other_count, number_count;
     struct slice others, numbers; /* as in struct txn_part */

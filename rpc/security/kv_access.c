@@ -44,7 +44,7 @@ static struct range_permission_check check_of(const struct kv_caller *caller) {
 static enum router_code deny(const struct kv_caller *caller,
                              const struct range_permission_check *check, struct buf *error) {
     if (!check->policy) {
-        buf_printf(error, "%s; nothing was changed", RANGE_NO_POLICY);
+        buf_printf(error, "%s; this attempt changed nothing", RANGE_NO_POLICY);
         return ROUTER_UNAVAILABLE;
     }
     const struct audit_event event = range_denial_event(check);
@@ -233,12 +233,11 @@ static void on_looked_up(void *ctx, const struct router_reply *reply) {
     } else if (reply->outcome->result != TXN_DONE) {
         submit_scoped(&lookup->caller, &lookup->request, lookup->done, lookup->ctx);
     } else if (txn_command_is_attempt(&lookup->command)) {
-        /* Under the unscoped id it would wait for its own locks. */
-        struct txn_outcome outcome = *reply->outcome;
-        outcome.other_attempt = true;
-        struct router_reply replayed = *reply;
-        replayed.outcome = &outcome;
-        lookup->done(lookup->ctx, &replayed);
+        /* Under the unscoped id it would wait for its own locks. Its ANCHOR guard alone does not,
+         * and the record still tells an earlier attempt from a plain write with that id. */
+        lookup->command.guard_count = 1;
+        lookup->command.op_count = 0;
+        submit(lookup->caller.backend, &lookup->request, lookup->done, lookup->ctx);
     } else { /* The record tells a repetition from another write with that id. */
         submit(lookup->caller.backend, &lookup->request, lookup->done, lookup->ctx);
     }

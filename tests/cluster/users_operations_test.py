@@ -64,6 +64,9 @@ class Operations(unittest.TestCase):
             for request_id, anchor in (b"before-one", b"a"), (b"before-txn", b""), (b"new-txn", b""):
                 self.assertEqual(example.settle(ada, request_id, anchor).state, kv.Outcome.COMMITTED)
             self.assertIn("REUSED", str(add(ada, b"before-one", [b"a"], delta=2)))
+            plain.Put(kv.PutRequest(key=b"order", value=b"new", request_id=b"order"), timeout=30)
+            with self.assertRaisesRegex(example.Failed, "REFUSED"):
+                example.run(ada, lambda txn: txn.write(b"order", put=b"paid"), request_id=b"order")
             self.assertIn("REUSED", str(add(plain, b"new-one", [b"a"])), "a delayed first attempt")
 
             self.assertEqual(c.router.stop(), 0)

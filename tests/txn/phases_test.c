@@ -217,6 +217,52 @@ Test(txn_phases, too_old_keeps_out_older_attempts_alone) {
     cr_assert_eq(attempt(ts, 10).result, TXN_DONE);
 }
 
+/* Leaves a record at the anchor. A commit in parts is finished as by a router that recovers it. */
+static void decide_request(bool is_attempt, bool in_parts, bool marks_plain,
+                           enum txn_result result) {
+    begin(1, TXN_PREWRITE, "c");
+    if (!in_parts) build.command.part = NULL;
+    if (is_attempt) build_guard(&build, TXN_GUARD_ANCHOR, "c");
+    build_add(&build, "c", 1, 0, result == TXN_DONE);
+    build.command.marks_plain = marks_plain;
+    struct txn_outcome outcome = run();
+    cr_assert_eq(outcome.result, result);
+    if (!in_parts) return;
+    begin(1, TXN_FINISH, "c");
+    if (is_attempt && result != TXN_DONE) build_guard(&build, TXN_GUARD_ANCHOR, "c");
+    build.command.marks_plain = true;
+    part.commit_ts = outcome.commit_ts;
+    keep(result);
+    cr_assert_eq(run().result, result == TXN_DONE ? TXN_COMMITTED : TXN_ENDED);
+}
+
+Test(txn_phases, attempts_share_an_outcome_with_attempts_alone) {
+    for (unsigned i = 0; i < 8; i++) {
+        bool is_attempt = i & 1, in_parts = i & 2;
+        enum txn_result result = i & 4 ? TXN_DONE : TXN_REFUSED_BOUND;
+        start_over();
+        decide_request(is_attempt, in_parts, true, result);
+        enum txn_result told = is_attempt ? result : TXN_REFUSED_REQUEST_ID_REUSED;
+        cr_assert_eq(attempt(UINT64_MAX, UINT64_MAX).result, told, "case %u", i);
+        begin(2, TXN_PREWRITE, "c");
+        part.fingerprint = 2;
+        build_guard(&build, TXN_GUARD_ANCHOR, "c");
+        cr_assert_eq(run().result, told, "case %u, in parts", i);
+        build_begin(&build, "request");
+        build_put(&build, "c", "other");
+        cr_assert_eq(run().result, TXN_REFUSED_REQUEST_ID_REUSED, "case %u, a put", i);
+    }
+}
+
+/* Replicas of cluster version 4 share every outcome, and all must agree on such a log. */
+Test(txn_phases, a_write_that_was_logged_without_the_mark_is_shared) {
+    for (int in_parts = 0; in_parts < 2; in_parts++) {
+        start_over();
+        decide_request(false, in_parts, false, TXN_DONE);
+        cr_assert(attempt(UINT64_MAX, UINT64_MAX).other_attempt);
+    }
+}
+
 Test(txn_phases, inserting_request_is_done_once) {
     for (int is_attempt = 0; is_attempt < 2; is_attempt++) {
         start_over();
