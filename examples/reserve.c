@@ -3,6 +3,7 @@
  *
  *   cc reserve.c $(pkg-config --cflags --libs flotilla) -o reserve
  *   [FLOTILLA_CERTS_DIR=DIRECTORY] ./reserve --router|--placement ADDRESSES ISSUER ID AMOUNT */
+#include <errno.h>
 #include <flotilla.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -39,18 +40,30 @@ static void tell(enum flotilla_code code, const struct flotilla_report *report) 
         printf("over the limit; the exposure is %" PRId64 "\n", report->numbers[0]);
     else if (code == FLOTILLA_UNKNOWN)
         fprintf(stderr, "unknown: %s; run it again with the same ID\n", report->text);
-    else
-        fprintf(stderr, "not reserved: %s\n", report->text);
+    else if (code == FLOTILLA_REFUSED)
+        fprintf(stderr, "refused: %s\n", report->text);
+    else /* This says nothing about earlier runs. */
+        fprintf(stderr, "not reserved by this run: %s; keep the ID for the next\n", report->text);
+}
+
+/* Digits alone, and above zero: "-5", "2.5" and "250,000" are no amounts. 0: it is none. */
+static int64_t parse_amount(const char *text) {
+    if (text[strspn(text, "0123456789")] != 0) return 0;
+    errno = 0;
+    int64_t amount = strtoll(text, NULL, 10);
+    return errno == 0 ? amount : 0;
 }
 
 int main(int argc, char **argv) {
     struct flotilla_config config = {.size = sizeof(config),
                                      .certs_dir = getenv("FLOTILLA_CERTS_DIR")};
-    int64_t amount = argc == 6 ? strtoll(argv[5], NULL, 10) : 0;
+    int64_t amount = argc == 6 ? parse_amount(argv[5]) : 0;
     if (amount > 0 && strcmp(argv[1], "--router") == 0) config.addresses = argv[2];
     if (amount > 0 && strcmp(argv[1], "--placement") == 0) config.placement = argv[2];
-    if (!(config.addresses || config.placement) || strlen(argv[3]) > NAME_BYTES_MAX) {
-        fprintf(stderr, "usage: reserve --router|--placement ADDRESSES ISSUER ID AMOUNT\n");
+    if (!(config.addresses || config.placement) || strlen(argv[3]) > NAME_BYTES_MAX ||
+        argv[4][0] == 0) {
+        fprintf(stderr, "usage: reserve --router|--placement ADDRESSES ISSUER ID AMOUNT\n"
+                        "AMOUNT is a whole number above 0, in digits alone: 250000\n");
         return 2;
     }
     char error[FLOTILLA_ERROR_BYTES];

@@ -5,12 +5,21 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct transfer {
     const char *from, *to;
     int64_t amount;
-    bool covered;
+    bool covered, bad_balance;
 };
+
+/* True only for a number as the store writes it: not for "2.5", "250,000" or one beyond 64 bits. */
+static bool parse_number(struct flotilla_bytes text, int64_t *ret_number) {
+    char written[24];
+    *ret_number = strtoll(text.data, NULL, 10);
+    snprintf(written, sizeof(written), "%" PRId64, *ret_number);
+    return strlen(written) == text.len && memcmp(written, text.data, text.len) == 0;
+}
 
 /* May run several times: it has no effects but on the transaction and its result. */
 static enum flotilla_code move(struct flotilla_txn *txn, void *ctx) {
@@ -18,7 +27,9 @@ static enum flotilla_code move(struct flotilla_txn *txn, void *ctx) {
     struct flotilla_row from = {.key = flotilla_text(transfer->from)};
     enum flotilla_code code = flotilla_txn_get_for_update(txn, &from, 1);
     if (code != FLOTILLA_OK) return code;
-    int64_t balance = from.found ? strtoll(from.value.data, NULL, 10) : 0;
+    int64_t balance = 0;
+    transfer->bad_balance = from.found && !parse_number(from.value, &balance);
+    if (transfer->bad_balance) return FLOTILLA_INVALID;
     transfer->covered = balance >= transfer->amount;
     if (!transfer->covered) return FLOTILLA_OK;
     char rest[24];
@@ -29,9 +40,10 @@ static enum flotilla_code move(struct flotilla_txn *txn, void *ctx) {
 }
 
 int main(int argc, char **argv) {
-    int64_t amount = argc == 5 ? strtoll(argv[4], NULL, 10) : 0;
-    if (amount <= 0) {
-        fprintf(stderr, "usage: transfer HOST:PORT FROM TO AMOUNT\n");
+    int64_t amount = 0;
+    if (argc != 5 || !parse_number(flotilla_text(argv[4]), &amount) || amount <= 0) {
+        fprintf(stderr, "usage: transfer HOST:PORT FROM TO AMOUNT\n"
+                        "AMOUNT is a whole number above 0, in digits alone: 250000\n");
         return 2;
     }
     const struct flotilla_config config = {
@@ -48,9 +60,15 @@ int main(int argc, char **argv) {
     const struct flotilla_report *report = flotilla_last(db);
     if (code == FLOTILLA_OK)
         printf("%s, attempts: %u\n", transfer.covered ? "moved" : "not covered", report->attempts);
+    else if (code == FLOTILLA_UNKNOWN)
+        fprintf(stderr,
+                "unknown: %s\nBefore you run it again, settle it with\n"
+                "flotilla txn --request-id %s --status %s\n",
+                report->text, (const char *)report->request_id.data,
+                (const char *)report->anchor.data);
     else
-        fprintf(stderr, "%s: %s\n", code == FLOTILLA_UNKNOWN ? "unknown" : "not moved",
-                report->text);
+        fprintf(stderr, "not moved: %s\n",
+                transfer.bad_balance ? "the balance is not a number" : report->text);
     flotilla_close(db);
     return code == FLOTILLA_OK && transfer.covered ? 0 : 1;
 }

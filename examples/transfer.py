@@ -10,6 +10,7 @@ import itertools
 import pathlib
 import queue
 import random
+import re
 import sys
 import time
 import uuid
@@ -26,7 +27,8 @@ STATE_OF_CODE = {grpc.StatusCode.INVALID_ARGUMENT.value[0]: Outcome.INVALID,
 
 
 class Failed(Exception):
-    """Not committed; or UNKNOWN, which settle() ends with txn.request_id and txn.anchor."""
+    """This attempt is not committed; or UNKNOWN, which settle() ends with txn.request_id and
+    txn.anchor."""
 
     def __init__(self, txn, outcome):
         super().__init__(f"{Outcome.State.Name(outcome.state)}: {outcome.text}")
@@ -39,6 +41,7 @@ class Transaction:
     def __init__(self, store, timeout_s=60, **options):
         self.store = store
         self.request_id = self.anchor = b""
+        self.read_key = None  # one that it has read
         self.steps = queue.SimpleQueue()
         self.answers = store.Transact(iter(self.steps.get, None), timeout=timeout_s)
         self.step(begin=kv.Begin(**options))
@@ -70,6 +73,7 @@ class Transaction:
     def get(self, key, for_update=False):
         """for_update: waits for the key's lock, which is held until the transaction ends."""
         row = self.step(get=kv.GetRequest(key=key), for_update=for_update).read.get
+        self.read_key = key
         return row.value if row.found else None
 
     def write(self, key, **action):
@@ -91,7 +95,8 @@ def attempts(timeout_s):
 
 
 def settle(store, request_id, anchor, timeout_s=60):
-    """COMMITTED or ABORTED, for good; UNKNOWN if nobody could tell in time."""
+    """COMMITTED, or ABORTED, which uses the id up at that anchor; UNKNOWN if nobody could tell
+    in time."""
     question = kv.OutcomeRequest(request_id=request_id, anchor=anchor)
     for _ in attempts(timeout_s):
         try:
@@ -103,15 +108,43 @@ def settle(store, request_id, anchor, timeout_s=60):
     return outcome
 
 
+def has_committed(txn, key):
+    """Whether an attempt under the request id of txn has committed. The question is an attempt too,
+    whose guards on a readable key contradict each other. So it keeps out the attempts that have
+    read before it, and leaves the id free for the next. Without a key the id must have a record."""
+    guards = [kv.Guard(key=txn.anchor, anchor=2 ** 64 - 1)]
+    guards += [kv.Guard(key=key, exists=exists) for exists in (True, False) if key]
+    try:
+        answer = txn.store.Write(kv.WriteRequest(request_id=txn.request_id, guards=guards),
+                                 timeout=10)
+    except grpc.RpcError as error:
+        raise Failed(txn, Outcome(state=Outcome.UNKNOWN, text=error.details())) from error
+    return answer.refusal == kv.REFUSAL_NONE
+
+
 def run(store, body, timeout_s=60, request_id=None, **options):
     """Runs body(txn) until it commits; under one request id, so once at most. Returns its result
     and the attempts. The result is None if an earlier attempt had committed, unheard."""
+    may_repeat = bool(request_id) and not (options.get("read_only") or options.get("at"))
     request_id = request_id or uuid.uuid4().hex.encode()
     unheard = None
     for attempt in attempts(timeout_s):
         try:
+            # Settle a lost commit first: the body could fail on what that one wrote.
+            if unheard and unheard.txn.read_key:
+                if has_committed(unheard.txn, unheard.txn.read_key):
+                    return None, attempt - 1
+                unheard = None
             with Transaction(store, timeout_s, request_id=request_id, **options) as txn:
-                result = body(txn)
+                try:
+                    result = body(txn)
+                except Failed:
+                    raise
+                except Exception:  # perhaps on what an earlier run wrote
+                    suspect = txn.read_key and (may_repeat or unheard)
+                    if suspect and has_committed(txn, txn.read_key):
+                        return None, attempt
+                    raise
                 return None if txn.commit().replayed else result, attempt
         except Failed as failure:
             last = failure
@@ -124,11 +157,23 @@ def run(store, body, timeout_s=60, request_id=None, **options):
     outcome = settle(store, request_id, unheard.txn.anchor)
     if outcome.state != Outcome.COMMITTED:
         raise Failed(unheard.txn, outcome) from last
+    if may_repeat and not has_committed(unheard.txn, None):  # Status has found a plain write
+        raise Failed(unheard.txn, Outcome(state=Outcome.REFUSED,
+                                          refusal=kv.REFUSAL_REQUEST_ID_REUSED,
+                                          text="the request id was used for a plain write"))
     return None, attempt
 
 
+def number(text, what):
+    """As the store writes it: not "2.5", "250,000" or "1_000", and within 64 bits."""
+    if not re.fullmatch(rb"0|-?[1-9][0-9]{0,18}", text) or not -2 ** 63 <= int(text) < 2 ** 63:
+        raise ValueError(f"{what} is not a whole number of 64 bits, in digits alone")
+    return int(text)
+
+
 def move(txn, source, target, amount):
-    balance = int(txn.get(source) or 0)
+    stored = txn.get(source)
+    balance = 0 if stored is None else number(stored, "the balance")
     if balance < amount:
         return False
     txn.write(source, put=b"%d" % (balance - amount))
@@ -148,9 +193,19 @@ def main():
     if len(sys.argv) not in (5, 6):
         return __doc__
     address, source, target, amount, *certs_dir = sys.argv[1:]
-    with connect(address, *certs_dir) as channel:
-        moved, count = run(kv_pb2_grpc.KeyValueStub(channel),
-                           lambda txn: move(txn, source.encode(), target.encode(), int(amount)))
+    try:
+        amount = number(amount.encode(), "the amount")
+        if amount <= 0:
+            raise ValueError("the amount is not above 0")
+        with connect(address, *certs_dir) as channel:
+            moved, count = run(kv_pb2_grpc.KeyValueStub(channel),
+                               lambda txn: move(txn, source.encode(), target.encode(), amount))
+    except (Failed, ValueError) as error:
+        if isinstance(error, Failed) and error.outcome.state == Outcome.UNKNOWN:
+            name = error.txn.request_id.decode()
+            return (f"{error}\nBefore you run it again, settle it with\n"
+                    f"flotilla txn --request-id {name} --status {name}")
+        return f"not moved: {error}"
     said = {True: "moved", False: "not covered", None: "committed by an earlier attempt"}[moved]
     print(f"{said}, attempts: {count}")
     return 1 if moved is False else 0

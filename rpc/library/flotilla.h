@@ -25,13 +25,15 @@ struct flotilla;
 struct flotilla_command;
 struct flotilla_txn;
 
+/* Only an answer from the record of a request id settles that id: OK, REFUSED or ABORTED. Any other
+ * code speaks for this call alone, and an earlier call with the same id may be done. */
 enum flotilla_code {
     FLOTILLA_OK = 0,
     FLOTILLA_UNKNOWN, /* it may be done; send it again under its id, or ask flotilla_status */
-    /* ---- not done; another attempt may succeed ---- */
+    /* ---- not done by this call; another attempt may succeed ---- */
     FLOTILLA_CONFLICT,
     FLOTILLA_UNAVAILABLE, /* after a transaction's read, the transaction is still open */
-    /* ---- not done ---- */
+    /* ---- not done by this call ---- */
     FLOTILLA_ABORTED,  /* by the question for its status, which uses the request id up */
     FLOTILLA_REFUSED,  /* by a guard, an insert or an add, or for its request id */
     FLOTILLA_DEADLINE, /* of a transaction or a watch */
@@ -187,8 +189,10 @@ enum flotilla_code flotilla_delete(struct flotilla *db, struct flotilla_bytes ke
 /* Checks all guards, then does all operations in their order, at one instant; or nothing. */
 enum flotilla_code flotilla_write(struct flotilla *db, const struct flotilla_command *command,
                                   const struct flotilla_write_options *options);
-/* Of a write or transaction of the last 24 hours. OK: done. ABORTED: not, and it never will be.
- * UNKNOWN: nobody could tell within the time. */
+/* Of a write or transaction of the last 24 hours. OK: done. ABORTED: no request with this id and
+ * this anchor is done, and the id is used up there. UNKNOWN: nobody could tell within the time.
+ * Give the anchor of the request's report: with another one ABORTED says nothing about it. An empty
+ * anchor is that of a transaction. */
 enum flotilla_code flotilla_status(struct flotilla *db, struct flotilla_bytes request_id,
                                    struct flotilla_bytes anchor, uint32_t timeout_ms);
 
@@ -266,7 +270,12 @@ struct flotilla_txn_options {
 
 /* Runs `body` in a transaction and commits, unless it returns an error. Does so again, after a
  * random pause, while another attempt may succeed and timeout_ms has not passed: never after
- * UNKNOWN. All attempts have one request id, and one commits at most. */
+ * UNKNOWN. All attempts have one request id, and one commits at most.
+ *
+ * After UNKNOWN, call it again with that request id. The body may then read what the earlier run
+ * wrote, and give up. So when a body that has read something returns an error of its own under an
+ * id that you gave, the id's record is asked. If an earlier run has committed, the code is OK, with
+ * `replayed`. If nobody can tell, it is UNKNOWN. Otherwise it is the body's. */
 enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_options *options,
                                 enum flotilla_code (*body)(struct flotilla_txn *txn, void *ctx),
                                 void *ctx);

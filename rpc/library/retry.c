@@ -118,7 +118,7 @@ struct attempts {
     uint64_t pause_us;
     bool answered;
     bool unknown;    /* one of them may have been done */
-    struct buf text; /* of the last that may, if any: the others say that nothing was changed */
+    struct buf text; /* of the last that may, if any: the others have changed nothing */
     /* ---- of the last one ---- */
     enum router_code code;
     uint32_t retry_after_us;

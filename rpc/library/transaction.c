@@ -1,5 +1,6 @@
 /* Transactions: range/router/interactive.h, whose steps are waited for. */
 #include "base/memory.h"
+#include "rpc/library/earlier_runs.h"
 #include "rpc/library/internal.h"
 #include "rpc/library/renewer.h"
 #include "rpc/library/retry.h"
@@ -14,6 +15,8 @@ struct flotilla_txn {
     const char *problem; /* of its options; NULL: none */
     struct library_renewal renewal;
     uint64_t step_timeout_us;
+    bool may_repeat;     /* the program has given the id, so an earlier run may have committed */
+    struct buf read_key; /* the first key that it has read; empty: none */
     struct arena values; /* of the last get */
 };
 
@@ -65,6 +68,7 @@ static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_txn
     txn->step_timeout_us = options->step_timeout_ms > 0 ? options->step_timeout_ms * UINT64_C(1000)
                                                         : ROUTER_TXN_CALL_TIMEOUT_US_DEFAULT;
     bool fresh_id = options->request_id.len == 0;
+    txn->may_repeat = !fresh_id && !options->read_only && options->at == 0;
     const struct router_txn_options own = {
         .request_id = fresh_id ? slice_from_text(fresh) : library_slice(options->request_id),
         .age = age,
@@ -98,6 +102,7 @@ void flotilla_txn_free(struct flotilla_txn *txn) {
     txn->txn = NULL;
     tend_locks(txn);
     arena_done(&txn->values);
+    buf_done(&txn->read_key);
     memory_free(txn);
 }
 
@@ -128,6 +133,22 @@ static enum flotilla_code settle(struct ending *ending, uint64_t deadline_us) {
     return db->reports.code;
 }
 
+/* As library_ask_earlier_runs. */
+static bool ask_earlier_runs(struct flotilla_txn *txn, struct slice readable_key) {
+    const struct library_earlier_runs runs = {.request_id = router_txn_view(txn->txn).request_id,
+                                              .readable_key = readable_key,
+                                              .timeout_us = SETTLE_STEPS * txn->step_timeout_us};
+    return library_ask_earlier_runs(txn->db, &runs);
+}
+
+/* Status tells of a plain write with the same id, too. */
+static enum flotilla_code settle_commit(struct flotilla_txn *txn, struct ending *ending,
+                                        uint64_t deadline_us) {
+    if (settle(ending, deadline_us) == FLOTILLA_OK && txn->may_repeat)
+        (void)ask_earlier_runs(txn, SLICE_EMPTY); /* without a key it always reports */
+    return txn->db->reports.code;
+}
+
 enum flotilla_code flotilla_commit(struct flotilla_txn *txn) {
     struct ending ending = {.db = txn->db, .view = router_txn_view(txn->txn)};
     struct flotilla *db = txn->db;
@@ -140,7 +161,7 @@ enum flotilla_code flotilla_commit(struct flotilla_txn *txn) {
         if (attempts == 0) until_us = now_us(db) + SETTLE_STEPS * txn->step_timeout_us;
         if (code != FLOTILLA_UNKNOWN || !back_off(db, attempts, until_us)) return db->reports.code;
         /* Not before: the question for the status uses the request id up. */
-        if (now_us(db) >= ending.view.deadline_us) return settle(&ending, until_us);
+        if (now_us(db) >= ending.view.deadline_us) return settle_commit(txn, &ending, until_us);
     }
 }
 
@@ -157,6 +178,13 @@ enum flotilla_code flotilla_status(struct flotilla *db, struct flotilla_bytes re
 
 static bool may_succeed_later(enum flotilla_code code) {
     return code == FLOTILLA_CONFLICT || code == FLOTILLA_UNAVAILABLE;
+}
+
+/* A body may give up because it has read what an earlier run wrote: "the seat is taken". A failure
+ * that it only passes on from the library has no such cause, and speaks for this attempt alone. */
+static enum flotilla_code after_failed_body(struct flotilla_txn *txn, enum flotilla_code code) {
+    if (!txn->may_repeat || txn->read_key.len == 0 || code == txn->db->reports.code) return code;
+    return ask_earlier_runs(txn, slice_from_buf(&txn->read_key)) ? txn->db->reports.code : code;
 }
 
 enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_options *options,
@@ -176,7 +204,7 @@ enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_o
         struct flotilla_txn *txn = begin(db, &own, fresh.text, begun_us + attempts);
         (void)report_step(txn, NULL); /* the first use tells it again */
         enum flotilla_code code = body(txn, ctx);
-        if (code == FLOTILLA_OK) code = flotilla_commit(txn);
+        code = code == FLOTILLA_OK ? flotilla_commit(txn) : after_failed_body(txn, code);
         flotilla_txn_free(txn);
         db->reports.last.attempts = attempts;
         if (!may_succeed_later(code)) return code;
@@ -223,10 +251,19 @@ static void take_page(struct reading *reading, const struct router_reply *reply)
     *(request->reverse ? &request->end : &request->start) = slice_from_buf(&reading->resume);
 }
 
+static void keep_read_key(struct reading *reading) {
+    const struct router_request *request = &reading->request;
+    struct slice key = request->op == ROUTER_GET ? request->keys[0] : request->start;
+    if (key.len == 0) key = SLICE_LITERAL("\0"); /* the first of all keys */
+    if (key.len > TXN_KEY_BYTES_MAX) key.len = TXN_KEY_BYTES_MAX;
+    buf_assign(&reading->txn->read_key, key);
+}
+
 static void on_read(void *ctx, const struct router_reply *reply) {
     struct reading *reading = ctx;
     reading->answered = true;
     if (report_step(reading->txn, reply) != FLOTILLA_OK) return;
+    if (reading->txn->may_repeat && reading->txn->read_key.len == 0) keep_read_key(reading);
     if (reading->request.op == ROUTER_GET)
         take_values(reading, reply);
     else

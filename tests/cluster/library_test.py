@@ -75,6 +75,12 @@ class Library(unittest.TestCase):
             self.assertEqual(run(["scan", "--prefix", f"issuer/{way}/", "--router", c.router_address])[1].split(),
                              [f"issuer/{way}/exposure", "3000000", f"issuer/{way}/reservation/{way}-1", "3000000"])
 
+    def test_what_is_no_amount_is_not_reserved(self):
+        for amount in ("-5", "0", "250,000", "2.5", "", "9" * 19):
+            done = call(installed["reserve"], "--router", f"127.0.0.1:{cluster.free_port()}",
+                        "issuer", "id", amount, LD_LIBRARY_PATH=installed["libdir"])
+            self.assertEqual((done.returncode, "whole number" in done.stderr), (2, True), amount)
+
     def check_calls(self, c, way):
         must(BUILD / "tests/library/calls", "--jobs", 1, **{f"LIBRARY_{way.upper()}": address(c, way)})
 
@@ -109,7 +115,7 @@ class Library(unittest.TestCase):
             wait_until("ada reserves at a router", lambda: as_ada("router", "1")[0] == 0)
             self.assertRegex(as_ada("placement", "2")[2], "monitor.*set addresses instead of placement")
             admin("user", "grant", "ada", "monitor")
-            self.assertRegex(as_ada("placement", "2")[2], "^not reserved: .*admin")
+            self.assertRegex(as_ada("placement", "2")[2], "^not reserved by this run: .*admin")
             admin("role", "grant", "desk", "admin", "")
             wait_until("ada reserves by herself", lambda: as_ada("placement", "2")[0] == 0)
             self.assertRegex(as_ada("placement", "2")[1], "became 2\n")

@@ -327,6 +327,47 @@ Test(calls, a_connection_goes_to_another_thread_and_runs_a_transaction_there) {
     cr_assert_str_eq(get("z/locked", NULL), "moved");
 }
 
+static enum flotilla_code take_seat(struct flotilla_txn *txn, void *seat) {
+    struct flotilla_row row = {.key = T(seat)};
+    enum flotilla_code code = flotilla_txn_get(txn, &row, 1);
+    if (code != FLOTILLA_OK) return code;
+    return row.found ? FLOTILLA_ABORTED : flotilla_txn_put(txn, row.key, T("taken"));
+}
+
+static enum flotilla_code book(const char *request_id, const char *seat) {
+    const struct flotilla_txn_options options = {.size = sizeof(options),
+                                                 .request_id = T(request_id)};
+    return flotilla_run(db, &options, take_seat, (void *)seat);
+}
+
+/* As a program does that has not heard the first answer. The id "z/…" lies in the other range. */
+Test(calls, a_body_that_fails_on_the_write_of_its_earlier_run_is_committed) {
+    static const char *const cases[][2] = {{"booking/1", "booked/1"}, {"z/booking", "booked/2"}};
+    for (size_t i = 0; i < 2; i++) {
+        OK(book(cases[i][0], cases[i][1]));
+        uint64_t version = flotilla_last(db)->version;
+        OK(book(cases[i][0], cases[i][1]));
+        cr_assert(flotilla_last(db)->replayed && flotilla_last(db)->version == version);
+    }
+}
+
+Test(calls, a_body_that_fails_on_the_write_of_another_leaves_its_id_free) {
+    put("seat/theirs", "taken");
+    EXPECT(book("booking/2", "seat/theirs"), FLOTILLA_ABORTED);
+    OK(book("booking/2", "seat/ours"));
+    cr_assert_not(flotilla_last(db)->replayed);
+    cr_assert_str_eq(get("seat/ours", NULL), "taken");
+}
+
+Test(calls, a_put_with_the_same_id_does_not_pass_for_an_earlier_run) {
+    const struct flotilla_write_options options = {.size = sizeof(options),
+                                                   .request_id = T("order/1")};
+    OK(flotilla_put(db, T("order/1"), T("new"), &options));
+    EXPECT(book("order/1", "order/1"), FLOTILLA_ABORTED);
+    EXPECT(book("order/1", "order/seat"), FLOTILLA_REFUSED);
+    cr_assert_eq(flotilla_last(db)->refusal, FLOTILLA_REFUSAL_REQUEST_ID_REUSED);
+}
+
 static enum flotilla_code conflict_and_interrupt(struct flotilla_txn *txn, void *ctx) {
     flotilla_interrupt(db);
     return FLOTILLA_CONFLICT;
