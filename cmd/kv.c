@@ -443,7 +443,10 @@ static void print_outcome(const struct write_ctx *write, const struct txn_outcom
         return;
     }
     struct slice key = library_refused_key(write->command, outcome);
-    buf_printf(&out, "refused%s, nothing was changed: ", before);
+    /* The request that has used the id before may be done. */
+    bool reused = outcome->result == TXN_REFUSED_REQUEST_ID_REUSED;
+    buf_printf(&out, "refused%s, %s: ", before,
+               reused ? "this attempt changed nothing" : "nothing was changed");
     if (key.len > 0) {
         kv_append_word(&out, key, write->session->options->hex);
         buf_printf(&out, ": ");

@@ -98,7 +98,7 @@ static int say_unknown(const struct flotilla_report *report) {
 static int check(const struct shell *shell, enum flotilla_code code) {
     if (code == FLOTILLA_OK) return GO_ON;
     if (code == FLOTILLA_UNKNOWN) return say_unknown(flotilla_last(shell->db));
-    common_complain_text("txn", "%s%s", shell->txn ? "not committed: " : "",
+    common_complain_text("txn", "%s%s", shell->txn ? "this attempt is not committed: " : "",
                          flotilla_last(shell->db)->text);
     if (code == FLOTILLA_DENIED) return CMD_DENIED;
     if (code == FLOTILLA_INVALID || code == FLOTILLA_TOO_LARGE) return CMD_USAGE;

@@ -156,7 +156,7 @@ static void arm_deadlines(struct kv_client *client) {
 static void finish_unconnected(struct pending *pending, enum router_code code) {
     struct buf text = buf_from_slice(rpc_failover_reason(pending->client->routers));
     bool question = text.len > 0 && text.data[text.len - 1] == '?';
-    buf_printf(&text, "%s Nothing was changed", question ? "" : ".");
+    buf_printf(&text, "%s This attempt changed nothing", question ? "" : ".");
     finish_code(pending, code, (const char *)text.data);
     buf_done(&text);
 }
@@ -171,8 +171,8 @@ static void on_deadline(struct rpc_timer *timer) {
             finish_unheard(pending, ROUTER_TIMEOUT, "the router did not answer in time");
         } else if (client->pipe_open) {
             finish_code(pending, ROUTER_TIMEOUT,
-                        "the connection to the router did not take the request in time; nothing "
-                        "was changed");
+                        "the connection to the router did not take the request in time; this "
+                        "attempt changed nothing");
         } else {
             finish_unconnected(pending,
                                client->failure == ROUTER_OK ? ROUTER_UNAVAILABLE : client->failure);
@@ -469,7 +469,7 @@ void kv_client_free(struct kv_client *client) {
     rpc_failover_free(client->routers); /* and the pipe */
     while (!list_empty(&client->unsent))
         finish_code(CONTAINER_OF(client->unsent.next, struct pending, link), ROUTER_UNAVAILABLE,
-                    "the client is shutting down; nothing was changed");
+                    "the client is shutting down; this attempt changed nothing");
     ASSERT_CMP(client->outstanding, ==, 0);
     rpc_timer_stop(client->loop, &client->reopen_timer);
     rpc_timer_stop(client->loop, &client->deadline_timer);
@@ -522,7 +522,7 @@ static void refuse_busy(struct kv_client *client, uint64_t now_us, router_done_f
         .code = ROUTER_BUSY,
         .retry_after_us = (uint32_t)prng_between(&client->prng, us / 2 + 1, us + us / 2),
         .text = slice_from_text("more waits for the connection to the router than it can carry in "
-                                "time; nothing was changed"),
+                                "time; this attempt changed nothing"),
     };
     done(ctx, &reply);
 }
@@ -534,7 +534,8 @@ void kv_client_submit(struct kv_client *client, const struct router_request *req
         return;
     }
     if (client->closing) {
-        refuse(ROUTER_UNAVAILABLE, "the client is shutting down; nothing was changed", done, ctx);
+        refuse(ROUTER_UNAVAILABLE, "the client is shutting down; this attempt changed nothing",
+               done, ctx);
         return;
     }
     if (client->outstanding >= client->outstanding_max) {
@@ -545,7 +546,7 @@ void kv_client_submit(struct kv_client *client, const struct router_request *req
     uint64_t deadline_us =
         request->deadline_us > 0 ? request->deadline_us : now_us + client->default_timeout_us;
     if (deadline_us <= now_us) {
-        refuse(ROUTER_TIMEOUT, "the deadline passed; nothing was changed", done, ctx);
+        refuse(ROUTER_TIMEOUT, "the deadline passed; this attempt changed nothing", done, ctx);
         return;
     }
     if (queue_is_too_long(client, now_us, deadline_us - now_us)) {

@@ -69,7 +69,7 @@ enum rpc_code kv_code_from_router(enum router_code code) {
     return RPC_INTERNAL;
 }
 
-/* Whatever does not say that nothing changed leaves a write unknown. */
+/* A write is unknown after every code that gRPC's core may give to a call under way. */
 enum router_code kv_code_to_router(enum rpc_code code, bool write) {
     switch (code) {
     case RPC_OK:
@@ -80,7 +80,7 @@ enum router_code kv_code_to_router(enum rpc_code code, bool write) {
     case RPC_UNIMPLEMENTED:
         return ROUTER_CROSS_RANGE;
     case RPC_RESOURCE_EXHAUSTED:
-        return ROUTER_BUSY;
+        return write ? ROUTER_UNKNOWN : ROUTER_BUSY;
     case RPC_PERMISSION_DENIED:
         return ROUTER_DENIED;
     case RPC_UNAUTHENTICATED: /* also of a call whose credentials end while it is under way */

@@ -21,7 +21,7 @@
 /* A pipe's replies leave early when they have grown to this. */
 #define PIPE_FLUSH_BYTES (512u * 1024u)
 #define SPARE_MAX 4096u
-#define NOT_READY KV_NOT_READY "; nothing was changed"
+#define NOT_READY KV_NOT_READY "; this attempt changed nothing"
 
 struct kv_pipe {
     struct kv_service *service;
@@ -50,7 +50,7 @@ struct unary_method {
 
 struct kv_service {
     struct kv_backend backend;
-    bool ready; /* else every call is refused here */
+    bool ready;                /* else every call is refused here */
     struct buf stream_refusal; /* with a zero byte; empty: none */
     struct rpc_turn_hook hook;
     struct arena request_arena, reply_arena; /* a reply may come while its request is submitted */

@@ -224,7 +224,8 @@ static void take_step(struct session *session, const Flotilla__V1__TransactReque
     } else if (session->service->bytes >= TXN_SERVICE_BYTES_MAX) {
         end(session, ROUTER_TXN_UNAVAILABLE,
             SLICE_LITERAL("this router's open transactions hold too much memory; run the "
-                          "transaction again after a pause, or through another router"));
+                          "transaction again under the same request id, after a pause or through "
+                          "another router"));
     } else {
         read_or_write(session, step, error);
     }

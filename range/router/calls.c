@@ -106,12 +106,29 @@ void router_call_finish(struct router_call *call, const struct router_reply *rep
     call_recycle(call);
 }
 
+/* What a failure says of the state. An attempt that has not reached the record of its request id
+ * speaks for itself alone. The parts of a transaction leave it to the whole write. */
+static const char *verdict_of(const struct router_call *call, enum router_code code) {
+    bool unchanged = code == ROUTER_BUSY || code == ROUTER_TIMEOUT || code == ROUTER_UNAVAILABLE;
+    if (!unchanged || call->op != ROUTER_WRITE || call->phase != 0) return NULL;
+    return call->has_request_id ? "this attempt changed nothing; retry with the same request id"
+                                : "nothing was changed";
+}
+
 void router_call_fail(struct router_call *call, enum router_code code, struct slice text) {
     struct router_reply reply = {.code = code, .text = text};
+    const char *verdict = verdict_of(call, code);
+    struct buf told = {0};
+    if (verdict) {
+        buf_append(&told, text);
+        buf_printf(&told, "; %s", verdict);
+        reply.text = slice_from_buf(&told);
+    }
     if (code == ROUTER_BUSY)
         reply.retry_after_us =
             call->retry_after_us > 0 ? call->retry_after_us : ROUTER_RETRY_AFTER_US;
     router_call_finish(call, &reply);
+    buf_done(&told);
 }
 
 /* Says nothing about an earlier attempt: that may have brought the range to where it stands by now,
@@ -254,7 +271,7 @@ void router_call_expire(struct router_call *call, const struct router_part *part
     if (router_call_uncertain(call)) {
         code = ROUTER_UNKNOWN;
         advise(&text, call);
-    } else if (router_call_changes(call)) {
+    } else if (router_call_changes(call) && call->op != ROUTER_WRITE) {
         buf_printf(&text, "; nothing was changed");
     }
     router_call_fail(call, code, slice_from_buf(&text));

@@ -19,6 +19,7 @@
 #include "range/router/write_buffer.h"
 
 #define ARENA_BLOCK_BYTES 4096u
+#define RUN_AGAIN "run the transaction again under the same request id"
 
 /* What must be unchanged. */
 struct conflict_span {
@@ -373,10 +374,8 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
     else if (reply->code != ROUTER_OK)
         end_waiting(txn, router_txn_state_of_failure(reply->code), reply->text);
     else if (!router_lock_set_take(&txn->locks, &txn->port, reply))
-        end_waiting(
-            txn, ROUTER_TXN_CONFLICT,
-            SLICE_LITERAL(
-                "its holder waits too, which may be a deadlock; run the transaction again"));
+        end_waiting(txn, ROUTER_TXN_CONFLICT,
+                    SLICE_LITERAL("its holder waits too, which may be a deadlock; " RUN_AGAIN));
     acquire(txn);
 }
 
@@ -443,14 +442,12 @@ static void end_refused(struct router_txn *txn, const struct txn_outcome *outcom
     if (outcome->other_attempt && !(conflict && txn->options.fresh_id)) {
         if (conflict) state = ROUTER_TXN_CONFLICT;
         buf_printf(&text, "an attempt under this request id was not committed: %s",
-                   conflict ? "a conflict; run the transaction again"
-                            : txn_result_text(outcome->result));
+                   conflict ? "a conflict; " RUN_AGAIN : txn_result_text(outcome->result));
     } else if (conflict) {
         state = ROUTER_TXN_CONFLICT;
         if (outcome->index < command->guard_count)
             txn->outcome.key = command->guards[outcome->index].key;
-        buf_printf(&text, "conflict at key %s: %s; run the transaction again",
-                   log_bytes(txn->outcome.key),
+        buf_printf(&text, "conflict at key %s: %s; " RUN_AGAIN, log_bytes(txn->outcome.key),
                    outcome->result == TXN_REFUSED_GUARD
                        ? "it, or an interval from it on, was written after the snapshot"
                        : "the snapshot is older than the nodes' --retention-s");

@@ -47,8 +47,11 @@ void etcd_call_finish_code(struct etcd_call *call, enum router_code code, const 
 }
 
 /* etcd uses one code for "too much at once", which passes, and for "the quota of the data is used
- * up", which does not. */
-static enum router_code exhausted_code(struct slice text) {
+ * up", which does not. gRPC's core uses it too, also for a call that is under way. */
+static enum router_code exhausted_code(struct slice text, bool maybe_done) {
+    struct slice of_etcd = SLICE_LITERAL("etcdserver:");
+    if (maybe_done && !memmem(text.data, text.len, of_etcd.data, of_etcd.len))
+        return ROUTER_UNKNOWN;
     struct slice passing = SLICE_LITERAL("too many requests");
     return memmem(text.data, text.len, passing.data, passing.len) ? ROUTER_BUSY : ROUTER_INVALID;
 }
@@ -59,7 +62,7 @@ static enum router_code code_of(const struct rpc_status *status, bool maybe_done
     case RPC_UNIMPLEMENTED:
         return ROUTER_INVALID;
     case RPC_RESOURCE_EXHAUSTED:
-        return exhausted_code(status->text);
+        return exhausted_code(status->text, maybe_done);
     case RPC_DEADLINE_EXCEEDED:
         return maybe_done ? ROUTER_UNKNOWN : ROUTER_TIMEOUT;
     default:

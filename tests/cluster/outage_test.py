@@ -97,7 +97,7 @@ class Outage(unittest.TestCase):
         for request_id in (b"", b"id-away"):
             self.fails((S.UNAVAILABLE,), lambda i=request_id: put(
                 b"away", b"2", timeout=2, request_id=i),
-                "no timestamp from placement", "nothing was changed")
+                "no timestamp from placement", "this attempt changed nothing")
         self.assertEqual(get(b"away"), b"1")
         c.placement.start()
         wait_until("writes go on", lambda: self.tries(lambda: put(b"away", b"3")), 20)

@@ -306,7 +306,9 @@ Test(router_coordinator, nothing_is_rolled_back_where_nothing_arrived) {
     begin("id");
     leader_fail('h', ROUTER_BUSY);
     leader_fail('a', ROUTER_BUSY);
-    cr_assert(client->code == ROUTER_BUSY && slice_equal(client->text, SLICE_LITERAL("h")));
+    const struct slice text =
+        SLICE_LITERAL("h; this attempt changed nothing; retry with the same request id");
+    cr_assert(client->code == ROUTER_BUSY && slice_equal(client->text, text));
     ALL_OVER();
 }
 

@@ -39,7 +39,7 @@ Test(router_calls, an_unanswered_change_is_unknown_and_anything_else_timed_out) 
             wire_pass(1);
             wire_ended(result, changes(op) ? ROUTER_UNKNOWN : ROUTER_TIMEOUT,
                        "): node 1 has not answered", __LINE__);
-            cr_assert(!strstr(result->text, "nothing was changed"));
+            cr_assert(!strstr(result->text, "changed"));
             if (op == ROUTER_SPLIT || op == ROUTER_MERGE)
                 ENDED(result, UNKNOWN, "look at the ranges");
         }
@@ -52,7 +52,10 @@ Test(router_calls, a_change_without_time_is_not_sent) {
         wire.timeout_us = ROUTER_SEND_TIME_LEFT_US_MIN - 1;
         struct result *result = wire_call(op);
         cr_assert_eq(wire.sent_count, !changes(op));
-        if (changes(op)) ENDED(result, TIMEOUT, "): the deadline passed; nothing was changed");
+        if (op == ROUTER_WRITE)
+            ENDED(result, TIMEOUT, "): the deadline passed; this attempt changed nothing; retry");
+        else if (changes(op))
+            ENDED(result, TIMEOUT, "): the deadline passed; nothing was changed");
     }
 }
 
@@ -84,7 +87,7 @@ Test(router_calls, a_timeout_of_the_node_means_that_nothing_changed) {
     REPLY(TAKE(2), TIMEOUT);
     wire_pass(900 * MS);
     NOTHING_SENT();
-    ENDED(put, TIMEOUT, "nothing was changed");
+    ENDED(put, TIMEOUT, "this attempt changed nothing");
 }
 
 Test(router_calls, a_refusal_after_a_lost_attempt_is_unknown_only_if_that_could_have_an_effect) {

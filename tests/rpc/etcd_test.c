@@ -259,6 +259,8 @@ Test(rpc_etcd, failed_puts_are_unknown) {
     cr_expect_eq(put("k", "v").code, ROUTER_BUSY);
     fake.refuse_text = "etcdserver: mvcc: database space exceeded";
     cr_expect_eq(put("k", "v").code, ROUTER_INVALID);
+    fake.refuse_text = "Buffers full";
+    cr_expect_eq(put("k", "v").code, ROUTER_UNKNOWN);
     fake.refuse_code = RPC_INTERNAL;
     cr_expect_eq(put("k", "v").code, ROUTER_UNKNOWN);
     cr_expect_eq(get("k").code, ROUTER_UNAVAILABLE);

@@ -427,6 +427,19 @@ Test(rpc_kv, an_oversized_request_is_invalid) {
     }
 }
 
+/* gRPC's core ends calls under way with this code. In a pipe's reply it is the router's own. */
+Test(rpc_kv, resource_exhausted_leaves_a_unary_write_unknown) {
+    Flotilla__V1__PipeReply reply = FLOTILLA__V1__PIPE_REPLY__INIT;
+    struct router_reply answer;
+    reply.code = RPC_RESOURCE_EXHAUSTED;
+    kv_reply_from_proto(NULL, FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE, true, &reply, &answer);
+    cr_assert_eq(answer.code, ROUTER_UNKNOWN);
+    kv_reply_from_proto(NULL, FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE, false, &reply, &answer);
+    cr_assert_eq(answer.code, ROUTER_BUSY);
+    kv_reply_from_proto(NULL, FLOTILLA__V1__PIPE_CALL__REQUEST_GET, true, &reply, &answer);
+    cr_assert_eq(answer.code, ROUTER_BUSY);
+}
+
 /* ---- a router that has stopped reading ---- */
 
 struct stopped_router {
@@ -502,7 +515,7 @@ Test(rpc_kv, a_connection_that_carries_nothing_refuses_at_once) {
         cr_assert(late.done, "it joined a queue that does not move");
         cr_assert_eq(late.answer.code, ROUTER_BUSY);
         cr_assert_gt(late.answer.retry_after_us, 0);
-        cr_assert(strstr(late.answer.text, "nothing was changed"), "%s", late.answer.text);
+        cr_assert(strstr(late.answer.text, "changed nothing"), "%s", late.answer.text);
     }
     put.deadline_us = rpc_loop_now_us(loop) + 60000000;
     submit(&put, &patient);
