@@ -66,8 +66,7 @@ static bool take_run(struct slice *rest, uint64_t *ret_run) {
 }
 
 static void parse_tail(struct slice tail, struct issuer_key *key) {
-    if (!take_literal(&tail, SLICE_LITERAL(OWN))) return;
-    key->own = true;
+    key->own = take_literal(&tail, SLICE_LITERAL(OWN));
     if (slice_equal(tail, SLICE_LITERAL("exposure"))) {
         key->exposure = true;
         return;
@@ -90,6 +89,7 @@ enum status issuer_parse_key(struct slice key, struct issuer_key *ret_key) {
     size_t prefix_len = (size_t)(slash + 1 - key.data);
     parsed.issuer_prefix = slice_make(key.data, prefix_len);
     parse_tail(slice_make(key.data + prefix_len, key.len - prefix_len), &parsed);
+    parsed.bare = !parsed.own && (parsed.exposure || parsed.reservation);
     *ret_key = parsed;
     return STATUS_OK;
 }

@@ -6,7 +6,9 @@
  * They lie where a user's keys of that issuer would, in the same range, but are the bench's own:
  * whatever else is under issuer/ is somebody else's. Issuer 0 is MUNI-77, the hottest. Every key of
  * an issuer shares the prefix issuer/<NAME>/, and the cuts proposed here fall between such prefixes
- * only, so that a reservation (one command on both keys) never spans two ranges. */
+ * only, so that a reservation (one command on both keys) never spans two ranges.
+ *
+ * Release d9f6cc8c wrote the same keys without bench/. These are called bare. */
 #ifndef FLOTILLA_BENCH_ISSUERS_H
 #define FLOTILLA_BENCH_ISSUERS_H
 
@@ -24,8 +26,9 @@ void issuer_append_reservation_key(struct buf *out, uint32_t issuer, uint64_t ru
 /* A key under issuer/ taken apart. Slices borrow from the key. */
 struct issuer_key {
     struct slice issuer_prefix; /* issuer/<NAME>/ */
-    bool own;                   /* below bench/; everything else is somebody else's */
+    bool own;                   /* below bench/ */
     bool exposure, reservation; /* neither, though own: nothing that this workload writes */
+    bool bare;                  /* an exposure or a reservation that is not below bench/ */
     uint64_t run, n;            /* of a reservation */
 };
 /* INVALID: not a key of the shape issuer/<NAME>/... */

@@ -108,9 +108,12 @@ void verify_row(struct verifier *verifier, struct slice key, struct slice value)
     /* A scan that gives a row twice or out of order would hide or invent reservations. */
     bool ascends = slice_compare(slice_from_buf(&verifier->last_key), key) < 0;
     buf_assign(&verifier->last_key, key);
-    struct issuer_key parsed;
+    struct issuer_key parsed = {0};
     int64_t number;
-    bool is_own = issuer_parse_key(key, &parsed) == STATUS_OK && parsed.own;
+    bool is_own = issuer_parse_key(key, &parsed) == STATUS_OK &&
+                  (verifier->judges_bare ? parsed.bare : parsed.own);
+    if (parsed.bare && parsed.reservation && parsed.run == verifier->ledger->run)
+        verifier->saw_bare = true;
     if (ascends && !is_own) {
         verdict->foreign++;
         return;
@@ -136,6 +139,15 @@ void verify_row(struct verifier *verifier, struct slice key, struct slice value)
     } else {
         verdict->others++;
     }
+}
+
+bool verify_begin_again(struct verifier *verifier) {
+    if (!verifier->saw_bare || verifier->judges_bare || verifier->verdict.reservations > 0)
+        return false;
+    verify_done(verifier);
+    verify_begin(verifier, verifier->ledger);
+    verifier->judges_bare = true;
+    return true;
 }
 
 void verify_finish(struct verifier *verifier) {

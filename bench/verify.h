@@ -18,6 +18,9 @@
  * Rows of somebody else under issuer/ are counted and otherwise ignored: none of them is part of a
  * sum, and an exposure of the bench is written by the bench alone.
  *
+ * A ledger does not say whether its run wrote bare keys (bench/issuers.h). The data does: a bare
+ * reservation carries the run's mark. Then the rows are fed again, and the bare ones are judged.
+ *
  * Reservations of unknown outcome may be there or not; if they are, they count in the sum. So do
  * reservations of other runs, which keep the sums of a shared cluster exact. */
 #ifndef FLOTILLA_BENCH_VERIFY_H
@@ -44,12 +47,16 @@ struct verifier {
     struct buf scratch;
     struct buf last_key;
     int64_t exposure, sum;
-    bool has_own; /* this run has a reservation there */
+    bool has_own;     /* this run has a reservation there */
+    bool judges_bare; /* bare keys are the bench's own, and those below bench/ are not */
+    bool saw_bare;    /* a bare reservation of this run has passed */
 };
 
 void verify_begin(struct verifier *verifier, struct ledger *ledger);
 /* Keys strictly ascending over all calls. */
 void verify_row(struct verifier *verifier, struct slice key, struct slice value);
+/* After the last row. True: the run wrote bare keys, and all rows are wanted once more. */
+bool verify_begin_again(struct verifier *verifier);
 void verify_finish(struct verifier *verifier);
 void verify_done(struct verifier *verifier);
 bool verdict_clean(const struct verdict *verdict);

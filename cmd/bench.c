@@ -227,7 +227,7 @@ enum status bench_verify_ledger(struct bench_session *session, struct verifier *
     struct slice start = SLICE_LITERAL(ISSUER_PREFIX);
     bool bounded = buf_assign_prefix_end(&end, start);
     enum status status = STATUS_INVALID;
-    if (bounded)
+    for (bool again = bounded; again; again = status == STATUS_OK && verify_begin_again(verifier))
         status = bench_session_scan(session, start, slice_from_buf(&end), timeout_us, verify_one,
                                     verifier, error);
     buf_done(&end);

@@ -44,7 +44,7 @@ Test(bench_issuers, refuses_keys_of_another_shape) {
         STATUS_OK);
     cr_expect(parsed.own && !parsed.reservation);
     cr_assert_eq(issuer_parse_key(text("issuer/MUNI-77/exposure"), &parsed), STATUS_OK);
-    cr_expect(!parsed.own && !parsed.exposure);
+    cr_expect(!parsed.own && parsed.bare);
 }
 
 Test(bench_issuers, numbers_are_whole_and_checked) {

@@ -302,3 +302,37 @@ Test(bench_verify, finds_rows_out_of_order) {
     cr_expect_eq(rows.verifier.verdict.malformed, 1);
     teardown(&rows);
 }
+
+static void bare_row(struct rows *rows, const char *tail, int64_t number) {
+    struct buf key = {0};
+    issuer_append_prefix(&key, 1);
+    buf_printf(&key, "%s", tail);
+    feed(rows, &key, number);
+}
+
+/* A later run's rows below bench/, then the bare rows of the ledger's run. */
+static void feed_bare_run(struct rows *rows, int64_t sum, bool with_second) {
+    do {
+        exposure(rows, 9);
+        reservation_of(rows, 1, RUN + 1, 0, 9);
+        bare_row(rows, "exposure", sum);
+        bare_row(rows, "name", 1);
+        bare_row(rows, "reservation/R-1122334455667788-0", 10);
+        if (with_second) bare_row(rows, "reservation/R-1122334455667788-1", 20);
+    } while (verify_begin_again(&rows->verifier));
+}
+
+/* A ledger of release d9f6cc8c is judged by the keys that this release wrote, in both ways. */
+Test(bench_verify, judges_a_run_with_bare_keys) {
+    static const struct {
+        int64_t sum;
+        bool with_second;
+        uint64_t lost, doubled, overbooked;
+    } cases[] = {{30, true, 0, 0, 0}, {10, false, 1, 0, 0}, {130, true, 0, 1, 1}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct rows rows;
+        setup(&rows);
+        feed_bare_run(&rows, cases[i].sum, cases[i].with_second);
+        expect(&rows, cases[i].lost, cases[i].doubled, cases[i].overbooked);
+    }
+}
