@@ -10,6 +10,7 @@
     X(range_synced_turns_total, COUNTER, "turns", "turns that needed an fsync")                    \
     X(range_inline_turns_total, COUNTER, "turns", "turns of idle workers on the network's thread") \
     X(range_turn_us, HISTOGRAM, "us", "a worker's turn, without its disk write")                   \
+    X(range_lent_turns_total, COUNTER, "turns", "another name of range_inline_turns_total")        \
     X(range_requests_total, COUNTER, "requests", "requests taken out of mailboxes")                \
     X(range_refused_busy_total, COUNTER, "requests", "requests refused: too much waits already")   \
     X(range_refused_late_total, COUNTER, "requests", "of them: could not be done in time")         \

@@ -81,6 +81,7 @@ static void run_inline(struct range_worker *worker) {
         turns++;
     }
     metric_add(&metric_range_inline_turns_total, turns);
+    metric_add(&metric_range_lent_turns_total, turns);
     bool more = range_worker_pending(worker);
     unlock(worker);
     if (more) mailbox_kick(worker->mailbox);

@@ -33,6 +33,7 @@
     X(rpc_tls_certificate_expiry_s, GAUGE, "s",                                                \
       "Unix time at which the certificate or its CA expires; 0: no TLS")                       \
     X(rpc_insecure, GAUGE, "flag", "1: this server accepts plaintext")                         \
+    X(rpc_cluster_before_tls, GAUGE, "flag", "1: plaintext needs no option: it predates TLS")  \
     X(rpc_tls_handshakes_failed_total, COUNTER, "handshakes", "TLS handshakes that failed")    \
     X(rpc_tls_reloads_total, COUNTER, "reloads", "changes of the certificate files taken")     \
     X(rpc_tls_reload_failures_total, COUNTER, "reloads", "readings that found unusable files") \
