@@ -124,6 +124,10 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
     if (admin_number(status, "leader_member") != admin_number(status, "member")) {
         find(&verdict, NULL, "no leader of placement answers", leaderless_ms,
              "start a majority of its members: `flotilla admin members list`");
+    } else if (cJSON_IsFalse(admin_item(status, "serves"))) {
+        find(&verdict, NULL, "placement's leader holds no lease", NULL,
+             "if it lasts, the members answer each other too slowly: check their disks and the "
+             "network, or raise their --election-timeout-ms");
     } else if (!cJSON_IsTrue(admin_item(status, "born"))) {
         find(&verdict, NULL, "the cluster is not born yet", leader_ms, "start the missing nodes");
     } else {

@@ -45,7 +45,7 @@ struct placement_options {
     char *data_dir, *listen, *advertise, *join, *ready_file, *split_keys, *replace_after, *paused;
     uint64_t replication_factor, birth_nodes, initial_ranges;
     uint64_t timestamp_window_ms, silence_ms, node_heartbeat_ms, min_free_bytes;
-    uint64_t token_lifetime_s;
+    uint64_t token_lifetime_s, election_timeout_ms;
     bool trust_clock;
     char *backup, *restore, *placement, *ca_dir;
     uint64_t restore_margin_ms;
@@ -92,6 +92,9 @@ static const struct config_option placement_option_table[] = {
                    "a comma (first start only)"),
     PLACEMENT_U64("timestamp-window-ms", timestamp_window_ms, "3000", "ms", 10, 3600000,
                   "how far ahead the bound of the timestamps is persisted"),
+    PLACEMENT_U64("election-timeout-ms", election_timeout_ms, "150", "ms", 100, 60000,
+                  "silence after which members elect; drawn from once to twice this. It is also "
+                  "the leader's lease, so it must exceed a round trip and a sync"),
     PLACEMENT_U64("node-silence-ms", silence_ms, "3000", "ms", 100, 3600000,
                   "a node not heard from for so long counts as down"),
     PLACEMENT_KIND(
@@ -249,6 +252,7 @@ static enum status open_driver(struct placement_process *process, struct buf *er
     config.initial_ranges = options->initial_ranges ? (uint32_t)options->initial_ranges : 1;
     config.split_keys = options->split_keys;
     config.timestamp_window_ms = options->timestamp_window_ms;
+    config.election_ticks = (uint32_t)(options->election_timeout_ms * 1000 / config.tick_us);
     config.silence_ms = options->silence_ms;
     config.node_heartbeat_ms = options->node_heartbeat_ms;
     (void)placement_parse_duration(

@@ -143,7 +143,7 @@ static void start_raft(struct placement_driver *driver, const struct raft_hard_s
         .read_mode = RAFT_READ_LEASE,
         .lease_drift_ppm = config->lease_drift_ppm,
         /* Every start may be another one: an answer to a heartbeat, a promise, needs no sync. */
-        .restart_grace_us = config->election_ticks * config->tick_us,
+        .restart_grace_us = driver->promise.grace_us,
         .append_bytes_max = PLACEMENT_COMMAND_BYTES_MAX,
         .apply_bytes_max = 4 * PLACEMENT_COMMAND_BYTES_MAX,
         .inflight_messages_max = 64,
@@ -158,6 +158,7 @@ static void start_raft(struct placement_driver *driver, const struct raft_hard_s
     struct raft_hard_state initial = raft_host_start(&driver->host, hard_state);
     driver->raft = raft_new(&raft_config, &storage, &initial, &driver->conf, driver->applied.index);
     raft_set_now(driver->raft, driver->now_us);
+    placement_promise_follow(driver);
     /* Nobody else can win the election, so there is nothing to wait for. */
     if (raft_conf_state_is_singleton(&driver->conf) &&
         driver->conf.voters.ids[0] == config->member_id && raft_campaign(driver->raft))
@@ -196,6 +197,7 @@ enum status placement_driver_open(const struct placement_config *config,
     status = read_split_keys(driver, config->split_keys, error);
     struct raft_hard_state hard_state = {0};
     if (!status) status = placement_driver_recover(driver, &hard_state, error);
+    if (!status) status = placement_promise_open(driver, error);
     if (status) {
         placement_driver_free(driver);
         return status;
@@ -380,6 +382,14 @@ static void tick(struct placement_driver *driver) {
         driver->next_tick_us = driver->now_us + driver->config.tick_us;
 }
 
+/* Nothing is served without a lease, so a term that can have none has to end at once. */
+static void regain_lease(struct placement_driver *driver) {
+    if (!raft_lease_forfeited(driver->raft)) return;
+    log_warn("placement_transfer_failed", "member=%" PRIu64 " term=%" PRIu64,
+             driver->config.member_id, raft_term(driver->raft));
+    raft_regain_lease(driver->raft);
+}
+
 /* ---- turns ---- */
 
 bool placement_driver_turn(struct placement_driver *driver, uint64_t now_us) {
@@ -387,6 +397,8 @@ bool placement_driver_turn(struct placement_driver *driver, uint64_t now_us) {
     placement_driver_set_now(driver, now_us);
     driver->wakened = false;
     tick(driver);
+    regain_lease(driver);
+    placement_promise_follow(driver);
     placement_driver_follow_leadership(driver);
     if (driver->serving_term) {
         form_or_bear(driver);

@@ -16,6 +16,7 @@
 #include "placement/admin.h"
 #include "placement/events.h"
 #include "placement/placement.h"
+#include "placement/promise.h"
 #include "placement/state.h"
 #include "placement/survey.h"
 #include "placement/timestamps.h"
@@ -116,6 +117,7 @@ struct placement_planning {
     struct planner *planner; /* NULL: this member does not serve */
     struct placement_survey survey;
     uint64_t next_us;                     /* of the next round */
+    uint64_t listened_us;                 /* the last turn in which heartbeats could be taken */
     uint64_t logged_begun, logged_ended;  /* operator id, and number of the last that was logged */
     uint64_t alarms_us[PLACEMENT_ALARMS]; /* since when (alarms.c); 0: it does not hold */
 };
@@ -135,6 +137,7 @@ struct placement_driver {
     struct raft_conf_state conf;  /* as applied */
     struct raft_log_id applied;   /* last applied entry */
     struct placement_state state; /* as applied */
+    struct placement_promise promise;
 
     uint64_t now_us; /* of the latest call */
     uint64_t next_tick_us;

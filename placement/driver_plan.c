@@ -22,6 +22,7 @@ void placement_driver_begin_planning(struct placement_driver *driver) {
     ASSERT(!planning->planner);
     planning->planner = planner_new(driver->serving_term * OPERATORS_PER_TERM + 1);
     planning->next_us = driver->now_us + ROUND_US;
+    planning->listened_us = driver->now_us;
 }
 
 void placement_driver_end_planning(struct placement_driver *driver) {
@@ -66,10 +67,25 @@ static void log_ended(struct placement_driver *driver) {
     planning->logged_ended = newest;
 }
 
+/* A leader that has no lease, or whose process is paused, takes no heartbeats. That silence is not
+ * the nodes', so they get time to be heard again before a round judges them. */
+static bool is_round_due(struct placement_driver *driver) {
+    struct placement_planning *planning = &driver->planning;
+    if (!placement_driver_may_answer(driver)) return false;
+    uint64_t deaf_us = driver->now_us - planning->listened_us;
+    uint64_t silence_us = driver->config.silence_ms * 1000;
+    planning->listened_us = driver->now_us;
+    if (deaf_us > silence_us / 4) {
+        uint64_t heard_us = driver->now_us + (deaf_us < silence_us ? deaf_us : silence_us);
+        if (heard_us > planning->next_us) planning->next_us = heard_us;
+    }
+    return driver->now_us >= planning->next_us;
+}
+
 void placement_driver_plan(struct placement_driver *driver) {
     struct placement_planning *planning = &driver->planning;
     struct placement_settings settings;
-    if (!driver->state.born || driver->now_us < planning->next_us) return;
+    if (!is_round_due(driver) || !driver->state.born) return;
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
     placement_survey_take(&planning->survey, &driver->state, &driver->view, &settings,
                           driver->now_us, driver->config.silence_ms * 1000);

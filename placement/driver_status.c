@@ -209,6 +209,7 @@ void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
         .leader_ms = raft_leader(driver->raft) == driver->membership.leader
                          ? (now_us - driver->membership.leader_us) / 1000
                          : 0,
+        .serves = placement_driver_may_answer(driver),
         .born = state->born,
         .registered_nodes = placement_state_present(state),
         .birth_nodes = state->birth_nodes,

@@ -28,6 +28,7 @@ placement_sources = files(
   'messages.c',
   'metrics.c',
   'options.c',
+  'promise.c',
   'settings.c', 'slow.c',
   'state.c',
   'state_people.c',

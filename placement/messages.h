@@ -302,6 +302,7 @@ struct placement_status {
     uint64_t cluster_id; /* 0: not yet formed */
     uint64_t member_id, leader_member;
     uint64_t leader_ms; /* for how long this member has known that leader, or none */
+    bool serves;        /* this member leads and holds its lease; else it hears no node */
     bool born;
     uint32_t registered_nodes, birth_nodes, replication_factor;
     uint32_t range_version; /* that every node understands */

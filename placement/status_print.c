@@ -11,6 +11,7 @@
  * leaders, behind_entries, data_bytes, disk_free_bytes, disk_bytes, writes_per_s, reads_per_s
  * (null: not known), set_back_ms, disk_full_ms (for how long), problems}],
  *   leader_ms (for how long leader_member has been what it is),
+ *   serves (this member leads and holds its lease),
  *   alarms_ms: {name of a count: for how long it has been above 0}
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
@@ -134,6 +135,9 @@ void placement_status_print(const struct placement_status *status, struct buf *o
                status->replication_factor);
     buf_printf(out, "placement member %" PRIu64 ", leader %" PRIu64 ", applied index %" PRIu64 "\n",
                status->member_id, status->leader_member, status->applied_index);
+    if (status->leader_member == status->member_id && !status->serves)
+        buf_printf(out, "NO LEASE: this member leads, but serves nothing and hears no node; what "
+                        "follows may be out of date\n");
     if (status->born)
         buf_printf(out,
                    "ranges %u, without leader %u, replicas not made yet %u\n"
@@ -231,6 +235,7 @@ void placement_status_print_json(const struct placement_status *status, struct b
     json_add_text(object, "cluster_id", cluster_id);
     json_add_u64(object, "member", status->member_id);
     json_add_u64(object, "leader_member", status->leader_member);
+    json_add_bool(object, "serves", status->serves);
     json_add_bool(object, "born", status->born);
     json_add_u64(object, "replication_factor", status->replication_factor);
     json_add_u64(object, "birth_nodes", status->birth_nodes);

@@ -304,6 +304,14 @@ bool raft_conf_change_pending(const struct raft *raft);
  * the target leads or an election time-out has passed. DROPPED: no leader known. INVALID: `to` is
  * not a voter. */
 enum status raft_transfer_leader(struct raft *raft, uint64_t to);
+/* A transfer has failed after its target was told to stand: this leader gets no lease any more in
+ * its term. */
+bool raft_lease_forfeited(const struct raft *raft);
+/* Such a leader steps down and stands for the next term at once, which takes one round of votes.
+ * Any other replica does nothing. */
+void raft_regain_lease(struct raft *raft);
+/* Leaders are told of no longer promise than this, whatever the election time-out; 0: no limit. */
+void raft_limit_promises(struct raft *raft, uint64_t limit_us);
 /* A follower that has reason to think its leader dead becomes willing to vote at once.
  * UNSUPPORTED: with leases that would break the leader's. */
 enum status raft_forget_leader(struct raft *raft);
@@ -329,8 +337,8 @@ void raft_suspect_leader(struct raft *raft);
  * soft_state_changed, ask again with a new context. */
 enum status raft_read_index(struct raft *raft, uint64_t context) MUST_CHECK;
 /* True when this replica may serve a linearizable read at its applied index right now, without a
- * message: leader, committed in its own term, lease valid at raft_set_now's time, and no leader
- * transfer was begun in this term. *ret_index: the applied index that the read must wait for. */
+ * message: leader, committed in its own term, lease valid at raft_set_now's time, and no follower
+ * was told to stand in this term. *ret_index: the applied index that the read must wait for. */
 bool raft_lease_read(struct raft *raft, uint64_t *ret_index);
 
 struct raft_read_state {

@@ -57,6 +57,7 @@ static void tick_ranges(struct range_worker *worker, uint32_t missed_ticks) {
         raft_set_now(replica->raft, worker->now_us);
         if (missed_ticks > 0) raft_miss_ticks(replica->raft, missed_ticks);
         raft_tick(replica->raft);
+        range_transfer_regain_lease(replica);
         range_replica_follow_role(replica);
         range_change_tick(replica);
         if (raft_has_ready(replica->raft) || raft_quiet(replica->raft))

@@ -54,6 +54,19 @@ void range_transfer_follow(struct range_replica *replica) {
     }
 }
 
+/* Without its lease a leader pays a quorum round for every read. The election waits until no write
+ * is in flight and nobody is still trying to move the leadership. */
+void range_transfer_regain_lease(struct range_replica *replica) {
+    const struct range_worker *worker = replica->worker;
+    if (!raft_lease_forfeited(replica->raft) || !worker->store->config.lease_reads) return;
+    if (worker->draining || worker->room.room != RANGE_ROOM_ROOMY ||
+        !list_empty(&replica->transfer.requests))
+        return;
+    struct raft_view view;
+    raft_view(replica->raft, &view);
+    if (view.applied == view.last_index) raft_regain_lease(replica->raft);
+}
+
 /* ---- draining ----
  *
  * Others may be draining, too, and hand back what they are handed. Nobody says so; it shows. Who

@@ -28,6 +28,8 @@ void range_transfer_drain(struct range_worker *worker);
 /* All may be asked again to lead, also those who handed it back. */
 void range_transfer_forget_returns(struct range_worker *worker);
 void range_transfer_follow(struct range_replica *replica);
+/* At each tick: a leader whose transfer has failed stands for a new term. */
+void range_transfer_regain_lease(struct range_replica *replica);
 
 /* With the life and the role of the replica (replica.h). */
 void range_transfer_attach(struct range_replica *replica);

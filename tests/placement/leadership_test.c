@@ -104,13 +104,16 @@ Test(placement_leadership, a_dropped_proposal_is_answered_at_once) {
                  STATUS_UNAVAILABLE);
 }
 
-/* A leader drops proposals during a transfer. This one fails. */
+/* A leader drops proposals during a transfer. This one fails before its target has the whole log,
+ * so the term and the lease go on. */
 Test(placement_leadership, its_own_dropped_proposals_are_made_again) {
+    group.cut[follower(0)->id] = true;
+    commit_node_state(2, PLACEMENT_NODE_DRAINING);
     call_heartbeat(
         (struct placement_heartbeat_request){.node_id = 1, .synced_sequence = 9, .leaving = true});
     wait_for_timestamp();
-    group.cut[follower(0)->id] = true;
     cr_assert_eq(raft_transfer_leader(driver->raft, follower(0)->id), STATUS_OK);
+    cr_assert(placement_driver_may_answer(driver));
     uint64_t before = last_index();
     group_settle(&group);
     cr_assert_eq(last_index(), before);
