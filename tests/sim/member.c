@@ -68,6 +68,7 @@ void sim_member_start(struct sim_member *member) {
     config.split_keys = (const char *)split_keys.data;
     config.lease_drift_ppm = SIM_LEASE_DRIFT_PPM;
     config.log_entries_kept = sim->config.member_log_entries_kept;
+    if (sim->config.commands) config.election_ticks = (uint32_t)prng_between(&sim->prng, 10, 40);
     config.seed = prng_next(&sim->prng);
     struct placement_transport transport = {.ctx = member, .send = send_frame};
     member->disk = (struct sim_driver){0};
@@ -360,7 +361,9 @@ void sim_member_receive(struct sim_member *member, struct sim_message *message) 
         enum status status = placement_driver_message(member->driver, from_id,
                                                       slice_from_buf(&message->frame), host_us);
         /* What a lost directory sent, or was sent, may still be on its way. */
-        if (status != STATUS_OK && from_id == sim_member_id(from) && !member->successor_incarnation)
+        bool former =
+            from_id != sim_member_id(from) || (from->dismissed && !from->successor_incarnation);
+        if (status != STATUS_OK && !former && !member->successor_incarnation)
             sim_broken(sim, "members understand each other", "member %u: %s", member->host.number,
                        status_name(status));
     } else if (message->kind == SIM_REGISTER) {

@@ -10,7 +10,7 @@ sim_sources = files(
   'rules.c', 'rules_bounds.c', 'rules_leases.c', 'rules_membership.c', 'rules_operator.c', 'rules_placement.c', 'rules_wire.c',
   'rules_status.c', 'scenario.c', 'sim.c', 'trace.c', 'watchers.c')
 sim_sources += files('transactions.c', '../../bench/append.c', '../../bench/history.c')
-sim_sources += files('crash_points.c', 'orphans.c', 'programs.c', 'rules_locks.c', 'serial.c', 'workloads.c')
+sim_sources += files('commands.c', 'crash_points.c', 'orphans.c', 'programs.c', 'rules_locks.c', 'serial.c', 'workloads.c')
 # Neither gRPC nor RocksDB: if this does not link, the layering is broken.
 sim_deps = [base_dep, storage_dep, raft_dep, txn_dep, range_dep, placement_dep]
 sim_lib = static_library('sim', sim_sources, dependencies: sim_deps, implicit_include_directories: false)

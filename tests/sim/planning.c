@@ -118,7 +118,7 @@ static void tell(struct sim_host *host, void *ctx) {
     struct sim *sim = host->sim;
     for (uint32_t i = 0; i < sim->config.members; i++) {
         struct sim_member *member = &sim->members[i];
-        if (!knows_address(leader, member))
+        if (!knows_address(leader, member) && (!member->dismissed || member->successor_id))
             join(leader, member, sim_member_id(member));
         else if (member == sim->replaced_member && !member->successor_id)
             join(leader, member, 0);

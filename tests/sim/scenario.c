@@ -41,6 +41,7 @@ struct scenario {
     bool forgets;         /* history is short, and is read */
     bool transactions;    /* interactive ones, between whose keys ranges are split */
     bool plans;           /* placement moves replicas and leaders; nodes come and go for good */
+    bool commands;        /* admin commands fail midway */
     bool large;           /* in every seventh seed: 24 to 48 ranges on 6 to 9 nodes */
     enum sim_programs_kind programs;
 };
@@ -152,6 +153,9 @@ static const struct scenario scenarios[] = {
      .what = "placement plans: nodes die for good, come anew, are drained and removed, any fault",
      .faults = EVERYTHING,
      .plans = true},
+    {.name = "commands",
+     .what = "each admin command's target or leader dies or pauses midway; service is demanded",
+     .commands = true},
     {"oracle", "trouble at placement and with its clocks",
      BIT(PLACEMENT) | BIT(MOVE) | BIT(CLOCK) | BIT(PAUSE) | BIT(KILL) | BIT(SYNC_FAILURE) |
          BIT(DISK_FULL) | BIT(READ_ERROR),
@@ -268,6 +272,18 @@ static void choose_fates(struct sim *sim) {
     if (sim_chance(sim, 500)) return;
     config->groups = 16; /* ranges are split, and placement merges them again */
     config->split_pause_us = prng_between(&sim->prng, 1500000, 4000000);
+}
+
+/* Room for a move and for splits; nobody is away for long enough to be replaced. */
+static void choose_commands(struct sim *sim) {
+    struct sim_config *config = &sim->config;
+    config->commands = config->plans = true;
+    config->members = 3;
+    config->nodes = 4;
+    config->ranges = config->clients = 4;
+    config->groups = 16;
+    config->replace_after_ms = 60000;
+    config->think_us *= 3;
 }
 
 static void choose_transactions(struct sim *sim) {
@@ -400,7 +416,8 @@ void sim_config_make(struct sim *sim) {
     }
     config->programs = scenario->programs;
     config->faultless = scenario->faults == 0;
-    if (!speed && !(config->programs && config->faultless)) choose_limits(sim, scenario);
+    if (!speed && !scenario->commands && !(config->programs && config->faultless))
+        choose_limits(sim, scenario);
     config->watchers = !speed && sim->options.seed % 4 < 2; /* with quiet ranges and without */
     config->bank = !speed && !config->leases_fail && sim->options.seed % 8 < 4;
     /* Clients cannot know which deleted keys still count. */
@@ -411,6 +428,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->transactions) choose_transactions(sim);
     if (scenario->programs) choose_programs(sim);
     if (scenario->plans) choose_fates(sim);
+    if (scenario->commands) choose_commands(sim);
     if (!scenario->members) return;
     config->order_pause_us = prng_between(&sim->prng, 10000, 200000);
     if (scenario->merges) { /* neighbours have to stay on the same nodes for a while */

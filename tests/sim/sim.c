@@ -321,6 +321,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     sim_run_us(sim, PEACE_AT_START_US);
     if (sim->config.programs == SIM_PROGRAMS_CRASH_POINTS)
         sim_crash_points_run(sim);
+    else if (sim->config.commands)
+        sim_commands_run(sim);
     else
         hurt(sim);
 

@@ -22,6 +22,8 @@ struct sim_options {
 #define SIM_LIFE(X)                                              \
     X(leaders, "leaders elected")                                \
     X(transfers, "transfers asked for")                          \
+    X(commands, "admin commands that were disturbed")            \
+    X(commands_taken, "answers that accepted one")               \
     X(crashes, "machines without power")                         \
     X(kills, "processes killed")                                 \
     X(deaths, "nodes that died for good")                        \

@@ -257,6 +257,7 @@ struct sim_member {
     /* The id of the empty directory that takes the place of its first one, and the first process
      * that runs with it; 0: none yet. */
     uint64_t successor_id, successor_incarnation;
+    bool dismissed; /* somebody has asked for the removal of its first id */
     struct sim_driver disk;
 };
 
@@ -324,6 +325,7 @@ enum sim_programs_kind { SIM_PROGRAMS_NONE, SIM_PROGRAMS_WORKLOADS, SIM_PROGRAMS
 
 struct sim_config {
     enum sim_programs_kind programs; /* who starts those of programs.h */
+    bool commands;                   /* admin commands fail midway, and nothing else is hurt */
     bool faultless;                  /* nothing is hurt at random */
     uint32_t nodes, members, ranges, workers, clients;
     uint32_t groups; /* of keys that stay together: at least as many as ranges at birth */
@@ -649,6 +651,9 @@ void sim_planning_start(struct sim *sim);
 bool sim_planning_fulfilled(struct sim *sim, const struct sim_member *leader);
 void sim_planning_note(struct sim_member *member); /* what is left to do, for the report */
 uint32_t sim_zone(const struct sim_node *node);    /* counts from 1 */
+
+/* commands.c: runs the world */
+void sim_commands_run(struct sim *sim);
 
 /* fates.c */
 void sim_fates_start(struct sim *sim);
