@@ -4,7 +4,7 @@ cmd_sources = files(
   'bench_limits.c', 'bench_overload.c', 'bench_raft.c', 'bench_stages.c', 'bench_timestamps.c',
   'cert.c', 'child.c', 'cluster_root.c', 'commands.c', 'common.c', 'confirm.c', 'daemon.c', 'delete.c',
   'demo.c', 'demo_certificates.c', 'demo_cluster.c', 'dev_cluster.c', 'disk_watch.c', 'get.c', 'kv.c', 'member_identity.c', 'node.c', 'node_identity.c',
-  'placement.c', 'placement_join.c', 'put.c', 'router.c', 'scan.c', 'security_options.c', 'signals.c', 'suggest.c', 'watch.c',
+  'placement.c', 'placement_join.c', 'put.c', 'roster_file.c', 'router.c', 'scan.c', 'security_options.c', 'signals.c', 'suggest.c', 'watch.c',
   'write.c', 'write_parts.c')
 cmd_sources += files('admin_check.c', 'admin_unsafe_recover.c', 'maintenance.c', 'placement_backup.c', 'admin_join_token.c')
 cmd_sources += files('cluster_metrics.c')

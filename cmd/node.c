@@ -10,7 +10,8 @@
  * A signal before SERVING stops at once. A refusal by placement, or another process in this node's
  * place, stops with exit code 1 and the reason on the last log line.
  *
- * Data directory: engine/ (RocksDB, whose LOCK file keeps a second process out). */
+ * Data directory: engine/ (RocksDB, whose LOCK file keeps a second process out), and
+ * placement-members (roster_file.h). */
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -25,6 +26,7 @@
 #include "cmd/daemon.h"
 #include "cmd/disk_watch.h"
 #include "cmd/node_identity.h"
+#include "cmd/roster_file.h"
 #include "cmd/signals.h"
 #include "range/drain.h"
 #include "range/limits.h"
@@ -175,6 +177,7 @@ struct node_process {
     struct router_runtime *router; /* for clients, and for orphan locks */
     struct kv_service *service;    /* NULL: clients are not served */
     struct policy_feed *policy;
+    struct roster_file roster;
     struct signals *signals;
     struct range_oracle oracle;
     struct range_store *store;
@@ -494,6 +497,8 @@ static enum status open_network(struct node_process *process, struct buf *error)
                                  &process->policy);
     if (status == STATUS_OK) status = rpc_server_start(process->server, error);
     if (status != STATUS_OK) return status;
+    roster_file_start(&process->roster, process->options.data_dir, process->placement,
+                      process->policy);
     choose_address(process);
     process->oracle = placement_client_oracle(process->placement);
     return STATUS_OK;
@@ -571,6 +576,7 @@ static void close_all(struct node_process *process) {
     router_runtime_free(process->router);
     if (process->service) kv_service_free(process->service);
     if (process->placement) placement_client_free(process->placement);
+    roster_file_done(&process->roster);
     if (process->store) range_store_free(process->store);
     if (process->node) rpc_node_free(process->node);
     if (process->health) rpc_health_free(process->health);

@@ -7,6 +7,7 @@
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/daemon.h"
+#include "cmd/roster_file.h"
 #include "cmd/signals.h"
 #include "range/router/metrics.h"
 #include "rpc/health.h"
@@ -20,7 +21,7 @@
 struct router_options {
     struct common_options common;
     struct daemon_options daemon;
-    char *listen, *placement, *ready_file;
+    char *listen, *placement, *state_dir, *ready_file;
     uint64_t default_timeout_ms, attempt_timeout_ms, backoff_min_ms, backoff_max_ms;
     uint64_t slow_ms, outstanding_max, outstanding_bytes_max;
 };
@@ -38,6 +39,9 @@ static const struct config_option router_option_table[] = {
                 "address to serve clients on; port 0 takes a free one"),
     ROUTER_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
                 "addresses of the placement driver's members, comma-separated"),
+    ROUTER_KIND("state-dir", CONFIG_PATH, state_dir, "",
+                "directory in which to remember placement's members over a restart; created when "
+                "missing; default: none"),
     ROUTER_KIND("ready-file", CONFIG_PATH, ready_file, "",
                 "file to write the bound address to, once this router listens"),
     ROUTER_U64("default-timeout-ms", default_timeout_ms, "5000", "ms", 1, 600000,
@@ -82,6 +86,7 @@ struct router_process {
     struct router_runtime *runtime;
     struct kv_service *service;
     struct policy_feed *policy;
+    struct roster_file roster;
     struct signals *signals;
 };
 
@@ -101,6 +106,15 @@ static void mapped(void *ctx, bool born) {
 static void unmapped(void *ctx, struct slice why) {
     struct router_process *process = ctx;
     kv_service_refuse_streams(process->service, why);
+}
+
+static enum status keep_members(struct router_process *process, struct buf *error) {
+    const char *directory = process->options.state_dir;
+    enum status status = common_make_directory(directory, error);
+    if (status != STATUS_OK) return status;
+    roster_file_start(&process->roster, directory, router_runtime_placement(process->runtime),
+                      process->policy);
+    return STATUS_OK;
 }
 
 static enum status open_router(struct router_process *process, struct buf *error) {
@@ -129,6 +143,7 @@ static enum status open_router(struct router_process *process, struct buf *error
     if (status == STATUS_OK)
         status = policy_feed_new(process->loop, process->server, options->placement, error,
                                  &process->policy);
+    if (status == STATUS_OK && options->state_dir[0]) status = keep_members(process, error);
     if (status != STATUS_OK) return status;
     process->service =
         kv_service_new(process->loop, process->server, router_runtime_router(process->runtime));
@@ -166,6 +181,7 @@ static void close_all(struct router_process *process) {
     /* Calls are cancelled first, so that what the router still holds is answered to nobody. */
     if (process->server) rpc_server_free(process->server);
     router_runtime_free(process->runtime);
+    roster_file_done(&process->roster);
     if (process->service) kv_service_free(process->service);
     if (process->health) rpc_health_free(process->health);
     if (process->reflection) rpc_reflection_free(process->reflection);

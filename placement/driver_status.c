@@ -14,6 +14,19 @@ struct slice placement_driver_leader_address(const struct placement_driver *driv
     return SLICE_EMPTY;
 }
 
+uint64_t placement_driver_roster(const struct placement_driver *driver, struct buf *addresses,
+                                 bool *ret_current) {
+    const struct placement_members *members = &driver->state.members;
+    const char *separator = "";
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (!members->items[i].address[0]) continue;
+        buf_printf(addresses, "%s%s", separator, members->items[i].address);
+        separator = ",";
+    }
+    *ret_current = placement_driver_may_answer(driver);
+    return driver->state.cluster_id;
+}
+
 struct slice placement_driver_not_leader_text(struct placement_driver *driver) {
     uint64_t leader = raft_leader(driver->raft);
     struct slice address = placement_driver_leader_address(driver);

@@ -139,6 +139,10 @@ struct placement_member_list {
 /* Any member answers for what it knows. */
 void placement_driver_members(struct placement_driver *driver, uint64_t now_us,
                               struct placement_member_list *ret_list);
+/* Appends the members' addresses, comma-separated, as this member has applied them. Returns the
+ * cluster's id. `ret_current`: it leads and holds its lease, so that no member knows better. */
+uint64_t placement_driver_roster(const struct placement_driver *driver, struct buf *addresses,
+                                 bool *ret_current);
 /* Grows when a member's address changes, or who leads: cheap to look at after each turn. */
 uint64_t placement_driver_members_version(const struct placement_driver *driver);
 

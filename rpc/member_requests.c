@@ -96,7 +96,7 @@ void member_serve_list(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_member_list list;
     placement_driver_members(service->driver, clock_monotonic_us(service->clock), &list);
     Flotilla__V1__ListMembersResponse response = FLOTILLA__V1__LIST_MEMBERS_RESPONSE__INIT;
-    response.outcome = placement_outcome_to_proto(arena, STATUS_OK, SLICE_EMPTY, 0);
+    response.outcome = placement_outcome_of(arena, service->driver, STATUS_OK, SLICE_EMPTY, 0);
     if (!list.serves) /* somebody else's word counts more */
         response.outcome->leader =
             placement_text(arena, placement_driver_leader_address(service->driver));

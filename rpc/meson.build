@@ -31,7 +31,7 @@ rpc_sources = files(
   'kv_client.c', 'kv_client_messages.c', 'kv_messages.c', 'kv_service.c', 'txn_service.c', 'watch_client.c', 'watch_service.c',
   'placement_client.c', 'placement_cursor.c', 'placement_heartbeat.c', 'placement_members.c', 'placement_messages.c', 'placement_oracle.c',
   'timestamp_probe.c',
-  'placement_queries.c', 'placement_service.c',
+  'placement_queries.c', 'placement_roster.c', 'placement_service.c',
   'member_requests.c', 'member_service.c',
   'node_maintenance.c',
   'node_client_store.c', 'placement_node.c', 'router_runtime.c', 'router_runtime_store.c',

@@ -27,6 +27,7 @@ static enum status add_member(struct placement_client *client, struct slice addr
         return STATUS_INVALID;
     }
     placement_client_add(client, address);
+    client->roster.given_count++;
     return STATUS_OK;
 }
 
@@ -111,19 +112,23 @@ static enum placement_verdict hear(struct placement_call *call, const struct rpc
 }
 
 static void on_response(void *ctx, const struct rpc_status *rpc_status, struct slice response) {
+    static const char stranger_text[] = "a placement of another cluster answers at this address";
+    const struct rpc_status stranger = {.code = RPC_UNAVAILABLE,
+                                        .text = slice_from_text(stranger_text)};
     struct placement_call *call = ctx;
     struct placement_client *client = call->client;
-    bool answered = rpc_status->code == RPC_OK;
     if (client->closing) {
         if (call->freed) call->freed(call->ctx);
         call_done(call);
         return;
     }
-    if (answered) {
-        client->cursor.failed_us[call->asked] = 0;
-        placement_client_hear_response(client, response);
-    }
-    bool last = call->tried >= client->member_count;
+    if (rpc_status->code == RPC_OK &&
+        !placement_client_hear_response(client, call->asked, response))
+        rpc_status = &stranger;
+    client->roster.calls[call->asked]--;
+    bool answered = rpc_status->code == RPC_OK;
+    if (answered) client->cursor.failed_us[call->asked] = 0;
+    bool last = call->tried >= placement_client_choices(client);
     if (hear(call, rpc_status, response, last) == PLACEMENT_DONE) {
         call_done(call);
         return;
@@ -139,10 +144,11 @@ static void on_response(void *ctx, const struct rpc_status *rpc_status, struct s
 static void call_member(struct placement_call *call) {
     struct placement_client *client = call->client;
     call->tried++;
-    bool nobody_else = call->tried >= client->member_count && call->told.len == 0;
+    bool nobody_else = call->tried >= placement_client_choices(client) && call->told.len == 0;
     const struct rpc_call_options options = {.timeout_us = (uint64_t)client->timeout_ms * 1000,
                                              .retry_slow_connect = nobody_else};
     call->asked = client->cursor.at;
+    client->roster.calls[call->asked]++;
     rpc_client_call(client->members[call->asked], call->method, slice_from_buf(&call->request),
                     &options, on_response, call);
 }

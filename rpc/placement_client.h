@@ -36,6 +36,14 @@ void placement_client_free(struct placement_client *client);
 /* One more address where a member may be asked. One that is no address, or beyond what a client
  * remembers, is ignored. */
 void placement_client_learn(struct placement_client *client, struct slice address);
+/* The client learns the members from every answer. Whenever the leading member has confirmed them,
+ * `changed` gets all that the client knows as one line of text, which is mostly the same. */
+typedef void placement_roster_fn(void *ctx, struct slice line);
+void placement_client_report_roster(struct placement_client *client, placement_roster_fn *changed,
+                                    void *ctx);
+/* Takes such a line from an earlier process, before the loop runs. CORRUPTION: it is none.
+ * MISMATCH: it has none of the addresses given, so the user means another cluster. */
+enum status placement_client_recall(struct placement_client *client, struct slice line) MUST_CHECK;
 
 /* ---- members of placement themselves ---- */
 /* Asks the leading member for a record, again and again while there is none or it says "later" (a

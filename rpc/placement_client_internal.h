@@ -1,7 +1,7 @@
 /* The object behind placement_client.h, shared by its files: members (placement_client.c,
- * placement_cursor.c), joins and changes of the members (placement_members.c), registration
- * (placement_node.c), heartbeats (placement_heartbeat.c), timestamps (placement_oracle.c), range
- * map and status (placement_queries.c). */
+ * placement_roster.c, placement_cursor.c), joins and changes of the members (placement_members.c),
+ * registration (placement_node.c), heartbeats (placement_heartbeat.c), timestamps
+ * (placement_oracle.c), range map and status (placement_queries.c). */
 #ifndef FLOTILLA_RPC_PLACEMENT_CLIENT_INTERNAL_H
 #define FLOTILLA_RPC_PLACEMENT_CLIENT_INTERNAL_H
 
@@ -111,10 +111,22 @@ struct placement_joining {
     void *ctx;
 };
 
+/* What is known of the members beside their addresses; arrays go by the place in `members`. */
+struct placement_roster {
+    uint32_t given_count;                         /* the first ones, which the user gave */
+    bool retired[PLACEMENT_CLIENT_MEMBERS_MAX];   /* it has left, and is passed over */
+    uint32_t calls[PLACEMENT_CLIENT_MEMBERS_MAX]; /* under way */
+    uint64_t cluster_id;                          /* that the members belong to; 0: not known */
+    bool confirmed;                               /* by an answer to this process */
+    placement_roster_fn *changed;                 /* NULL: nobody keeps the roster */
+    void *ctx;
+};
+
 struct placement_client {
     struct rpc_loop *loop;
     struct rpc_client *members[PLACEMENT_CLIENT_MEMBERS_MAX];
     uint32_t member_count;
+    struct placement_roster roster;
     struct placement_cursor cursor; /* of calls; timestamps have their own */
     uint32_t timeout_ms, backoff_ms_max;
     struct prng prng;
@@ -160,12 +172,23 @@ enum status placement_client_read(struct arena *arena, const ProtobufCMessageDes
 bool placement_ask_elsewhere(enum status status); /* NOT_LEADER and its like */
 uint64_t placement_backoff_us(struct placement_client *client, struct placement_backoff *backoff);
 
-/* placement_cursor.c */
+/* placement_roster.c */
 void placement_client_add(struct placement_client *client, struct slice address); /* is one */
+/* Its place in `members`; PLACEMENT_CLIENT_MEMBERS_MAX: it has none. */
+uint32_t placement_client_find(const struct placement_client *client, struct slice address);
+uint32_t placement_client_choices(const struct placement_client *client); /* not retired */
+/* Learns from the answer of the member at `asked`. False: it is another cluster's, and must be
+ * passed over. Where only given addresses are known, the caller gets even that one, to explain. */
+bool placement_client_hear_response(struct placement_client *client, uint32_t asked,
+                                    struct slice response);
+/* False: the text is no roster. The addresses borrow from it. */
+bool placement_roster_parse(struct slice text, uint64_t *ret_cluster_id,
+                            struct slice *ret_addresses);
+
+/* placement_cursor.c */
 /* A refusal names the member that leads; empty: it does not. */
 void placement_client_hear_leader(struct placement_client *client, struct placement_cursor *cursor,
                                   struct slice address);
-void placement_client_hear_response(struct placement_client *client, struct slice response);
 /* The member at `asked` has refused, or has `failed` to answer: the cursor goes to the next. */
 void placement_client_move_on(struct placement_client *client, struct placement_cursor *cursor,
                               uint32_t asked, bool failed);

@@ -62,7 +62,7 @@ struct range_oracle placement_client_oracle(struct placement_client *client) {
 static void ask_later(struct placement_client *client) {
     struct placement_oracle *oracle = &client->oracle;
     if (client->closing) return;
-    if (client->member_count > 1 && oracle->backoff.next_ms > ELECTION_PAUSE_MS)
+    if (placement_client_choices(client) > 1 && oracle->backoff.next_ms > ELECTION_PAUSE_MS)
         oracle->backoff.next_ms = ELECTION_PAUSE_MS;
     rpc_timer_start(client->loop, &oracle->timer,
                     rpc_loop_now_us(client->loop) + placement_backoff_us(client, &oracle->backoff));
@@ -99,7 +99,7 @@ static void complain(struct placement_client *client, const char *code, struct s
 static void on_refused(struct placement_client *client, struct rpc_stream *stream,
                        enum status status) {
     complain(client, status_name(status), slice_from_text(status_text(status)));
-    if (status == STATUS_BUSY || client->member_count == 1) {
+    if (status == STATUS_BUSY || placement_client_choices(client) == 1) {
         ask_later(client);
         return;
     }
@@ -169,7 +169,8 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     pthread_mutex_unlock(&oracle->mutex);
     if (client->closing) return;
     complain(client, rpc_code_name(status->code), status->text);
-    if (status->code == RPC_UNAVAILABLE || oracle->silent)
+    bool stranger = status->code == rpc_code_from_status(STATUS_MISMATCH); /* of another cluster */
+    if (status->code == RPC_UNAVAILABLE || stranger || oracle->silent)
         placement_client_move_on(client, &client->oracle.cursor, oracle->member, true);
     oracle->silent = false;
     ask_later(client);
@@ -245,7 +246,7 @@ static bool has_old_ask(struct placement_oracle *oracle, uint64_t now_us) {
 static void probe(struct placement_client *client) {
     struct placement_oracle *oracle = &client->oracle;
     pthread_mutex_lock(&oracle->mutex);
-    if (client->member_count > 1 && oracle->asks[PROBE].count == 0) {
+    if (placement_client_choices(client) > 1 && oracle->asks[PROBE].count == 0) {
         oracle->asks[PROBE].count = 1;
         send_ask(oracle, PROBE);
     }
@@ -258,7 +259,7 @@ static void look(struct rpc_timer *timer) {
     struct placement_oracle *oracle = &client->oracle;
     uint64_t now_us = rpc_loop_now_us(client->loop);
     if (client->heartbeats.in_flight) probe(client);
-    if (has_old_ask(oracle, now_us) && client->member_count > 1 && !oracle->silent &&
+    if (has_old_ask(oracle, now_us) && placement_client_choices(client) > 1 && !oracle->silent &&
         now_us - oracle->seen_us >= SILENT_US) {
         oracle->silent = true;
         rpc_stream_close(oracle->stream, RPC_CANCELLED, "the member does not answer");

@@ -5,6 +5,7 @@
 #include "base/list.h"
 #include "base/memory.h"
 #include "placement/admin.h"
+#include "placement/members.h"
 #include "rpc/limits.h"
 #include "rpc/placement_messages.h"
 #include "rpc/security/admin_guard.h"
@@ -63,6 +64,13 @@ Flotilla__V1__PlacementOutcome *placement_outcome_of(struct arena *arena,
         placement_outcome_to_proto(arena, status, text, retry_after_ms);
     if (status == STATUS_NOT_LEADER)
         outcome->leader = placement_text(arena, placement_driver_leader_address(driver));
+    struct buf members = {0};
+    bool current;
+    outcome->cluster_id = placement_driver_roster(driver, &members, &current);
+    outcome->members = placement_text(arena, slice_from_buf(&members));
+    /* A caller that is refused may belong to another cluster, and must not keep these members. */
+    outcome->members_current = current && status == STATUS_OK;
+    buf_done(&members);
     return outcome;
 }
 
@@ -290,7 +298,8 @@ static void serve_status(void *ctx, struct rpc_call *call, struct slice bytes) {
     placement_driver_status(service->driver, now_us(service), &status);
     placement_status_print(&status, &text);
     placement_status_print_json(&status, &json);
-    response.outcome = placement_outcome_to_proto(&service->arena, STATUS_OK, SLICE_EMPTY, 0);
+    response.outcome =
+        placement_outcome_of(&service->arena, service->driver, STATUS_OK, SLICE_EMPTY, 0);
     if (status.leader_member != status.member_id) /* who knows more */
         response.outcome->leader =
             placement_text(&service->arena, placement_driver_leader_address(service->driver));

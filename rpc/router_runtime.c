@@ -14,6 +14,8 @@
 /* Pause between questions for the first map, doubling. */
 #define FIRST_MAP_PAUSE_US_MIN 50000u
 #define FIRST_MAP_PAUSE_US_MAX 1000000u
+/* As often as a node's heartbeats bring it placement's members. */
+#define MEMBERS_PAUSE_US 1000000u
 
 static enum status send(void *ctx, uint64_t node_id, struct slice frame) {
     struct router_runtime *runtime = ctx;
@@ -162,6 +164,27 @@ static void first_timer_fired(struct rpc_timer *timer) {
     router_runtime_ask_first_map(CONTAINER_OF(timer, struct router_runtime, first_timer));
 }
 
+static void ask_members_later(struct router_runtime *runtime) {
+    rpc_timer_start(runtime->loop, &runtime->members_timer,
+                    rpc_loop_now_us(runtime->loop) + MEMBERS_PAUSE_US);
+}
+
+static void members_came(void *ctx, enum status status, struct slice text,
+                         const struct placement_client_map *map) {
+    ask_members_later(ctx); /* the client has learned from the answer */
+}
+
+/* A router whose map is good has no reason to talk to placement, and would miss that its members
+ * change. So it asks for a range that does not exist, which any version of placement answers. */
+static void members_timer_fired(struct rpc_timer *timer) {
+    static const struct placement_ranges_query nothing = {.range_id = UINT64_MAX};
+    struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, members_timer);
+    if (runtime->mapped)
+        placement_client_ranges(runtime->placement, &nothing, members_came, runtime);
+    else
+        ask_members_later(runtime);
+}
+
 enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtime_config *config,
                                struct buf *error, struct router_runtime **ret_runtime) {
     struct placement_client *placement = config->client;
@@ -182,6 +205,8 @@ enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtim
     rpc_node_client_set_router(runtime->nodes, runtime->router);
     runtime->first_timer.fire = first_timer_fired;
     runtime->first_pause_us = FIRST_MAP_PAUSE_US_MIN;
+    runtime->members_timer.fire = members_timer_fired;
+    if (runtime->owns_placement) ask_members_later(runtime);
     if (!config->beside_store) router_runtime_ask_first_map(runtime);
     *ret_runtime = runtime;
     return STATUS_OK;
@@ -190,6 +215,7 @@ enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtim
 void router_runtime_free(struct router_runtime *runtime) {
     if (!runtime) return;
     rpc_timer_stop(runtime->loop, &runtime->first_timer);
+    rpc_timer_stop(runtime->loop, &runtime->members_timer);
     rpc_node_client_free(runtime->nodes);
     router_free(runtime->router);
     router_record_gc_free(runtime->record_gc);
@@ -200,6 +226,10 @@ void router_runtime_free(struct router_runtime *runtime) {
 
 struct router *router_runtime_router(struct router_runtime *runtime) {
     return runtime->router;
+}
+
+struct placement_client *router_runtime_placement(struct router_runtime *runtime) {
+    return runtime->placement;
 }
 
 void router_runtime_explain_unmapped(const struct router_runtime *runtime, struct buf *reason) {

@@ -38,6 +38,7 @@ void router_runtime_unset_store(struct router_runtime *runtime);
 /* Every outstanding request is answered first (see router_free). NULL is fine. */
 void router_runtime_free(struct router_runtime *runtime);
 struct router *router_runtime_router(struct router_runtime *runtime);
+struct placement_client *router_runtime_placement(struct router_runtime *runtime);
 /* Appends why no range map has ever come; nothing when one has. */
 void router_runtime_explain_unmapped(const struct router_runtime *runtime, struct buf *reason);
 bool router_runtime_mapped(const struct router_runtime *runtime); /* a range map has come */

@@ -17,8 +17,9 @@ struct router_runtime {
     bool mapped;                  /* a map with ranges has been seen */
     struct rpc_timer first_timer; /* asks for the first map again */
     uint64_t first_pause_us;
-    struct buf failure; /* why the last request for the map failed; empty: it did not */
-    bool denied;        /* that failure was placement's refusal of this user */
+    struct rpc_timer members_timer; /* asks placement, only to hear who its members are */
+    struct buf failure;             /* why the last request for the map failed; empty: it did not */
+    bool denied;                    /* that failure was placement's refusal of this user */
     /* Everything that the router knows is at least as new as this version of the map. 0: none. */
     uint64_t known_version;
     bool news_asked;

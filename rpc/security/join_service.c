@@ -84,8 +84,11 @@ static Flotilla__V1__PlacementOutcome *conclude(struct join_call *join, enum sta
                                       .succeeded = !status};
     if (status != STATUS_NOT_LEADER) rpc_call_audit(join->call, &event);
     buf_done(&identity);
-    return placement_outcome_of(&join->arena, join->service->driver, status,
-                                slice_from_buf(&join->error), 0);
+    Flotilla__V1__PlacementOutcome *outcome = placement_outcome_of(
+        &join->arena, join->service->driver, status, slice_from_buf(&join->error), 0);
+    /* The caller may be a stranger, who needs to know no more than where the leader is. */
+    if (status != STATUS_OK) outcome->members = placement_text(&join->arena, SLICE_EMPTY);
+    return outcome;
 }
 
 /* ---- CreateJoinToken ---- */

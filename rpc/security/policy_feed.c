@@ -124,6 +124,10 @@ enum status policy_feed_new(struct rpc_loop *loop, struct rpc_server *server, co
     return STATUS_OK;
 }
 
+struct placement_client *policy_feed_client(struct policy_feed *feed) {
+    return feed->placement;
+}
+
 void policy_feed_free(struct policy_feed *feed) {
     if (!feed) return;
     rpc_timer_stop(feed->loop, &feed->timer);

@@ -8,12 +8,15 @@
 
 #include "rpc/server.h"
 
+struct placement_client;
 struct policy_feed;
 
 /* Before the server starts. `placement`: addresses, comma-separated; INVALID with a sentence.
  * Without TLS there are no users, and the feed is NULL. */
 enum status policy_feed_new(struct rpc_loop *loop, struct rpc_server *server, const char *placement,
                             struct buf *error, struct policy_feed **ret_feed) MUST_CHECK;
+/* The feed's own client of placement, borrowed. */
+struct placement_client *policy_feed_client(struct policy_feed *feed);
 /* Immediately before rpc_server_free: the loop must not run between the two. NULL is fine. */
 void policy_feed_free(struct policy_feed *feed);
 

@@ -38,11 +38,11 @@ static void follow_driver(struct rpc_turn_hook *hook) {
 static void reply_policy(struct policy_source *source, struct rpc_call *call,
                          const Flotilla__V1__GetPolicyRequest *request) {
     Flotilla__V1__GetPolicyResponse response = FLOTILLA__V1__GET_POLICY_RESPONSE__INIT;
-    if (!placement_driver_is_current(source->driver, clock_monotonic_us(source->clock)))
-        response.outcome =
-            placement_outcome_of(&source->arena, source->driver, STATUS_NOT_LEADER,
-                                 placement_driver_not_leader_text(source->driver), 0);
-    else if (request->checksum != source->checksum)
+    bool current = placement_driver_is_current(source->driver, clock_monotonic_us(source->clock));
+    response.outcome = placement_outcome_of(
+        &source->arena, source->driver, current ? STATUS_OK : STATUS_NOT_LEADER,
+        current ? SLICE_EMPTY : placement_driver_not_leader_text(source->driver), 0);
+    if (current && request->checksum != source->checksum)
         response.policy = rpc_bytes_from_slice(slice_from_buf(&source->public_bytes));
     rpc_call_reply_message(call, &response.base);
 }

@@ -15,6 +15,7 @@ fuzz_targets = [
   ['maintenance', [range_dep, placement_dep]],
   ['mvcc_key', [txn_dep]],
   ['placement_command', [placement_dep]],
+  ['placement_roster', [rpc_dep], [rpc_proto_headers], rpc_proto_inc],
   ['raft_entry', [raft_dep]],
   ['raft_frame', [range_dep]],
   ['raft_message', [raft_dep]],

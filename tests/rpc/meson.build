@@ -16,7 +16,7 @@ test_rpc_node = executable('test_rpc_node', files('echo.c', 'certified.c', 'echo
 test_rpc_relay = executable('test_rpc_relay', files('echo.c', 'certified.c', 'echo_server.c', 'fake_range.c', 'nodes.c', 'relay_router_test.c'),
   dependencies: [criterion_dep, rpc_dep])
 # Placement's service and client, over a stand-in for the node's store.
-test_rpc_placement = executable('test_rpc_placement', ['certified.c', 'fake_store.c', 'placement_test.c', 'scripted_placement_test.c', rpc_proto_headers],
+test_rpc_placement = executable('test_rpc_placement', ['certified.c', 'fake_store.c', 'placement_roster_test.c', 'placement_test.c', 'scripted_placement_test.c', rpc_proto_headers],
   include_directories: rpc_proto_inc, implicit_include_directories: false,
   dependencies: [criterion_dep, rpc_dep])
 # The public service and its client, over a real router in a make-believe cluster.
