@@ -14,6 +14,7 @@
 #include "base/trace_file.h"
 #include "cmd/common.h"
 #include "rpc/http/metrics.h"
+#include "rpc/replaced.h"
 #include "rpc/security/loopback.h"
 
 static struct trace_file *trace_file;
@@ -38,6 +39,8 @@ static enum status open_audit_log(const struct daemon_options *options, struct b
 }
 
 enum status daemon_start(const struct daemon_options *options, struct buf *error) {
+    enum status status = rpc_replaced_check(error);
+    if (status != STATUS_OK) return status;
     umask(S_IRWXG | S_IRWXO);
     audit_metrics_register();
     http_metrics_register();

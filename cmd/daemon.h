@@ -46,7 +46,7 @@ struct daemon_options {
                       "size at which it is rotated; three older files are kept")
 
 /* Before files are made and threads start. From now on files get mode 0600 and directories 0700.
- * IO, INVALID, NO_SPACE with a sentence. */
+ * IO, INVALID, NO_SPACE, UNSUPPORTED with a sentence. */
 enum status daemon_start(const struct daemon_options *options, struct buf *error) MUST_CHECK;
 /* Opens --trace-file, if that is given. After daemon_start, before anything is traced. `service` is
  * static: "flotilla-node". Errors as of daemon_start. */

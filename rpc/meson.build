@@ -23,6 +23,14 @@ if grpc_static
 endif
 protobuf_c_dep = dependency('libprotobuf-c', include_type: 'system')
 openssl_dep = dependency('openssl', version: '>=3.0', include_type: 'system')
+# The program replaces four functions that these call (replaced.h). gRPC 1.51 has the core 29.
+foreach name, tried : {'gRPC core': [grpc_core_dep, '29.', '1.51'], 'OpenSSL': [openssl_dep, '3.0.', '3.0']}
+  if not tried[0].version().startswith(tried[1]) and not get_option('untried_libraries')
+    error('@0@ @1@ was not tried with the functions that Flotilla replaces; @2@ was. '.format(name,
+        tried[0].version(), tried[2])
+      + 'Use that, or configure with -Duntried_libraries=true and run the tests with TLS.')
+  endif
+endforeach
 argon2_dep = dependency('libargon2', include_type: 'system')
 
 subdir('proto')
@@ -55,7 +63,7 @@ rpc_sources = files(
   'server_unread.c',
   'accept.c', 'client.c', 'client_stream.c', 'unreachable.c', 'connection.c', 'core.c', 'cork.c', 'failover.c', 'frame.c', 'handshake.c', 'health.c', 'link.c', 'loop.c',
   'local_session.c', 'message.c', 'message_limits.c', 'metrics.c', 'metrics_service.c', 'node_client.c', 'node_peers.c', 'node_relays.c', 'node_service.c', 'node_sessions.c', 'node_status.c', 'peers.c', 'reflection.c',
-  'reflection_index.c', 'relay.c',
+  'reflection_index.c', 'relay.c', 'replaced.c',
   'server.c', 'server_call.c', 'server_stream.c', 'status.c', 'stream.c', 'wire.c')
 rpc_sources += files(
   'security/authority.c',

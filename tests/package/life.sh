@@ -48,6 +48,7 @@ installs_and_starts_nothing() {
     apt_get install /test/first/*.deb
     [[ -z $(servers) ]]
     [[ $(flotilla version | sed -n 1p) == "flotilla $(dpkg-query -W -f '${Version}' flotilla)" ]]
+    [[ $(flotilla version | grep -c ', for production$') -eq 2 ]]
     man -w flotilla flotilla-node flotilla-experiment >/dev/null
     bash -c '. /usr/share/bash-completion/completions/flotilla && complete -p flotilla' >/dev/null
 }

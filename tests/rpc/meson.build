@@ -58,3 +58,10 @@ foreach row, good : {'RPC_METHOD("/a/b", RPC_ROLE_NODE)': true, 'RPC_METHOD("/a/
   code = '#include "rpc/server.h"\nstruct rpc_method method = {' + row + '};'
   assert(meson.get_compiler('c').compiles(code, include_directories: root_inc) == good, row)
 endforeach
+# A server must notice when the linker has hidden the functions that it replaces.
+foreach name, link_args : {'exported': [], 'hidden': ['-Wl,--exclude-libs,ALL']}
+  if not sanitized # the sanitizers export functions of these names themselves
+    test('replaced_' + name, executable('replaced_' + name, 'replaced_check.c', dependencies: rpc_dep,
+      link_args: link_args), args: name, suite: 'program')
+  endif
+endforeach
