@@ -15,6 +15,8 @@
  *   ELSEWHERE      a third range commits two writes, and tells their clients
  *   COLLECTOR      the safe point of range 1 is raised
  *   NEW_LEADER     range 1 gets another leader, once
+ *   GIVES_UP       an owner, the coordinator that began an attempt, may roll it back at any time
+ *   EARLY_RELEASE  an owner may release range 1 before the record says that it is committed
  *   STAMPS         timestamps that are given out, at most
  *   REPEATS        messages that come twice, or again because the answer was lost
  * Each other name is a broken variant: it takes one rule away, and spin must find what happens. */
@@ -67,6 +69,9 @@ byte found[ATTEMPTS * 2];
 byte told[ATTEMPTS], told_stamp; /* to the client; the highest of those that were committed */
 byte floor_[ATTEMPTS];           /* told_stamp when its client began */
 
+bool gave_up[ATTEMPTS];        /* its owner has sent a roll-back to range 0 */
+bool released_early[ATTEMPTS]; /* its owner has told range 1 that it is committed */
+
 #ifdef CROSSING
 #define WRITES(a, r) (a == r)
 #else
@@ -109,6 +114,12 @@ inline check() {
 #endif
 #ifdef SHOW_BOTH_COMMITTED
     assert(!(version[PART(0, 1)] != 0 && version[PART(1, 1)] != 0));
+#endif
+#ifdef SHOW_ROLLED_BACK_WITH_ALL_PARTS_LOCKED
+    assert(!(outcome[0] == ABORTED && lock[0] == 1 && lock[1] == 1));
+#endif
+#ifdef SHOW_COMMITTED_THOUGH_GIVEN_UP
+    assert(!(gave_up[0] && told[0] == COMMITTED));
 #endif
 #ifdef SHOW_TOLD_BEFORE_ANYTHING_IS_DECIDED
     assert(!(told[0] == COMMITTED && outcome[0] == NOTHING));
@@ -180,12 +191,19 @@ inline refuse(a, r) {
 #define LOCKS(a, r) true
 #endif
 
+/* A part that was released early answers as if it were locked, with the timestamp of its lock. */
+#ifdef EARLY_RELEASE_ENDS_THE_PART
+#define HOLDS(a, r) (lock[r] == a + 1)
+#else
+#define HOLDS(a, r) (lock[r] == a + 1 || (r == 1 && released_early[a]))
+#endif
+
 inline apply_prewrite(a, r) {
     message[PART(a, r)] = OVER;
     if
-    :: lock[r] == a + 1 -> answer[PART(a, r)] = LOCKED
-    :: lock[r] != a + 1 && ((ended[r] & BIT(a)) != 0 || (r == 0 && REQUEST_DONE(a)) ||
-                            lock[r] != 0 || !GUARD_HOLDS(a, r)) -> refuse(a, r)
+    :: HOLDS(a, r) -> answer[PART(a, r)] = LOCKED
+    :: !HOLDS(a, r) && ((ended[r] & BIT(a)) != 0 || (r == 0 && REQUEST_DONE(a)) ||
+                        lock[r] != 0 || !GUARD_HOLDS(a, r)) -> refuse(a, r)
     :: else ->
            answer[PART(a, r)] = LOCKED;
            lock_stamp[PART(a, r)] = stamp[PART(a, r)];
@@ -256,7 +274,7 @@ inline decide(a, what) {
 /* An entry in the range: the lock is there, or will never be. */
 inline look_for_lock(a, r) {
     if
-    :: lock[r] == a + 1 -> found[PART(a, r)] = PRESENT
+    :: HOLDS(a, r) -> found[PART(a, r)] = PRESENT
     :: else ->
            found[PART(a, r)] = ABSENT;
 #ifndef RECOVERY_PREVENTS_NOTHING
@@ -276,9 +294,45 @@ inline look_for_lock(a, r) {
 
 #ifdef TOLD_BY_A_REFUSAL
 #define MAY_TELL_ABORTED(a) SOME_REFUSED(a)
+#elif defined(TOLD_BY_GIVING_UP)
+#define MAY_TELL_ABORTED(a) gave_up[a]
 #else
 #define MAY_TELL_ABORTED(a) (outcome[a] == ABORTED)
 #endif
+
+/* The owner rolls back without a prevention, unless it has told anybody "committed". */
+#if !defined(GIVES_UP) || defined(OWNER_WAITS_FOR_EVERY_PART)
+#define MAY_GIVE_UP(a) false
+#elif defined(GIVES_UP_AFTER_TELLING_ITS_CLIENT)
+#define MAY_GIVE_UP(a) (!released_early[a])
+#elif defined(GIVES_UP_AFTER_TELLING_A_RANGE)
+#define MAY_GIVE_UP(a) (told[a] != COMMITTED)
+#else
+#define MAY_GIVE_UP(a) (told[a] != COMMITTED && !released_early[a])
+#endif
+
+/* Who may act on a commit that the record does not have yet: an owner that has not given up. */
+#ifdef COMMITS_AFTER_GIVING_UP
+#define KNOWS_COMMITTED(a) ALL_LOCKED(a)
+#elif defined(RECOVERY_ACTS_BEFORE_THE_RECORD)
+#define KNOWS_COMMITTED(a) ((ALL_LOCKED(a) && !gave_up[a]) || ALL_PRESENT(a))
+#else
+#define KNOWS_COMMITTED(a) (ALL_LOCKED(a) && !gave_up[a])
+#endif
+
+#define MAY_TELL_COMMITTED(a) (KNOWS_COMMITTED(a) || (gave_up[a] && outcome[a] == COMMITTED))
+#define MAY_COMMIT(a) (KNOWS_COMMITTED(a) || ALL_PRESENT(a))
+
+#ifdef RECOVERY_GIVES_UP
+#define MAY_ABORT(a) (ANY_ABSENT(a) || SOME_REFUSED(a) || found[PART(a, 0)] == PRESENT)
+#else
+#define MAY_ABORT(a) (ANY_ABSENT(a) || SOME_REFUSED(a) || gave_up[a])
+#endif
+
+/* Range 1 may stall at any moment: a living owner needs no more of it to free range 0. */
+#define NEEDS_RANGE_1(a)                                                       \
+    (lock[0] == a + 1 && outcome[a] == NOTHING && !MAY_COMMIT(a) && !MAY_ABORT(a) && \
+     !MAY_GIVE_UP(a))
 
 inline part_steps(a, r) {
     if
@@ -302,13 +356,23 @@ inline steps_of(a) {
     if
     :: part_steps(a, 0)
     :: part_steps(a, 1)
-    :: atomic { told[a] == NOTHING && ALL_LOCKED(a) ->
+    :: atomic { told[a] == NOTHING && MAY_TELL_COMMITTED(a) ->
            told[a] = COMMITTED; told_stamp = MAX(told_stamp, HIGHEST(a)); check() }
     :: atomic { told[a] == NOTHING && MAY_TELL_ABORTED(a) -> told[a] = ABORTED; check() }
-    :: atomic { outcome[a] == NOTHING && (ALL_LOCKED(a) || ALL_PRESENT(a)) ->
+    :: atomic { outcome[a] == NOTHING && MAY_COMMIT(a) ->
            decide(a, COMMITTED); check() }
-    :: atomic { outcome[a] == NOTHING && (ANY_ABSENT(a) || SOME_REFUSED(a)) ->
+    :: atomic { outcome[a] == NOTHING && MAY_ABORT(a) ->
            decide(a, ABORTED); check() }
+#ifdef GIVES_UP
+    :: atomic { !gave_up[a] && message[PART(a, 1)] != NOT_SENT && MAY_GIVE_UP(a) ->
+           gave_up[a] = true; check() }
+    :: atomic { NEEDS_RANGE_1(a) && message[PART(a, 1)] != NOT_SENT -> assert(false) }
+#endif
+#ifdef EARLY_RELEASE
+    :: atomic { lock[1] == a + 1 && outcome[a] == NOTHING && KNOWS_COMMITTED(a) &&
+                MAY_LOG_RELEASE(1) ->
+           released_early[a] = true; commit_stamp[a] = HIGHEST(a); release(a, 1); check() }
+#endif
     fi
 }
 
