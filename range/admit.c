@@ -285,7 +285,7 @@ static bool is_stale_read(const struct admission *call) {
     const struct range_request *request = &call->request;
     return (request->kind == RANGE_GET || request->kind == RANGE_SCAN) &&
            request->read_mode == RANGE_READ_STALE &&
-           (request->max_age_ms == 0 || range_read_is_fresh(call->replica, request->max_age_ms));
+           (request->max_age_ms == 0 || range_read_is_fresh(call->replica, request));
 }
 
 static void admit_stale_read(struct admission *call) {

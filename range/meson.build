@@ -15,6 +15,7 @@ range_sources = files(
   'check.c',
   'checksum.c',
   'client.c',
+  'closed_ts.c',
   'compact.c',
   'contention.c',
   'create.c',

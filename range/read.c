@@ -23,6 +23,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "range/closed_ts.h"
 #include "range/metrics.h"
 #include "range/read_at.h"
 #include "range/read_index.h"
@@ -31,7 +32,7 @@
 
 /* ---- serving ---- */
 
-/* A stale read waits for no transaction: it is served below the lowest lock of its range. Unless
+/* A stale read waits for no transaction: it is served below the lowest lock on its keys. Unless
  * that is too old for it, or below the safe point that a merge has brought: then it waits for the
  * locks of its own keys, as linearizable ones do. */
 static bool stays_below_locks(const struct range_replica *replica,
@@ -43,7 +44,7 @@ static bool stays_below_locks(const struct range_replica *replica,
 /* `at` is that of a snapshot read, or was given to one of the newest state (wait_for_lock). */
 static uint64_t as_of(const struct range_replica *replica, const struct range_request *request) {
     if (request->at > 0) return request->at;
-    return stays_below_locks(replica, request) ? range_closed_ts(replica)
+    return stays_below_locks(replica, request) ? range_closed_ts_of(replica, request)
                                                : replica->applied.last_commit_ts;
 }
 
@@ -72,11 +73,12 @@ static void count_read(struct range_replica *replica, struct slice key) {
 }
 
 /* Up to which commit timestamp the read sees versions. A stale one leaves out what lies above an
- * open transaction: so it never shows what comes behind something that it does not show. */
+ * open transaction of its keys: so it never shows what comes behind something that it does not
+ * show. */
 static uint64_t read_ts(const struct range_replica *replica, const struct range_request *request) {
     if (request->at > 0) return request->at;
     if (!stays_below_locks(replica, request)) return MVCC_TS_MAX;
-    uint64_t closed = range_closed_ts(replica);
+    uint64_t closed = range_closed_ts_of(replica, request);
     return closed < replica->applied.last_commit_ts ? closed : MVCC_TS_MAX;
 }
 
@@ -364,8 +366,9 @@ bool range_read_serve_at(struct range_replica *replica, struct range_client *cli
     return true;
 }
 
-bool range_read_is_fresh(const struct range_replica *replica, uint64_t max_age_ms) {
-    uint64_t as_of_ms = range_closed_ts(replica) >> MVCC_TS_COUNTER_BITS;
+bool range_read_is_fresh(const struct range_replica *replica, const struct range_request *request) {
+    uint64_t max_age_ms = request->max_age_ms;
+    uint64_t as_of_ms = range_closed_ts_of(replica, request) >> MVCC_TS_COUNTER_BITS;
     uint64_t now_ms = clock_wall_ms(replica->worker->store->clock);
     return now_ms <= max_age_ms || as_of_ms >= now_ms - max_age_ms;
 }

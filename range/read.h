@@ -42,10 +42,10 @@ struct range_worker_reads {
 /* True when the read was answered at once. */
 bool range_read_try_lease(struct range_replica *replica, struct range_client *client,
                           const struct range_request *request);
-/* Whether the replica shows all that was written until so long ago. It compares what it has applied
- * with the clock of this node, so it errs by as much as that one and placement's differ; and of a
- * range that is not written to it knows nothing. */
-bool range_read_is_fresh(const struct range_replica *replica, uint64_t max_age_ms);
+/* Whether the replica shows all that was written to the request's keys until max_age_ms ago. It
+ * compares what it has applied with the clock of this node, so it errs by as much as that one and
+ * placement's differ; and of a range that is not written to it knows nothing. */
+bool range_read_is_fresh(const struct range_replica *replica, const struct range_request *request);
 bool range_read_try_stale(struct range_replica *replica, struct range_client *client,
                           const struct range_request *request);
 /* The read names a timestamp; that one is served now, if that is possible without waiting. */

@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "range/authorize.h"
+#include "range/closed_ts.h"
 #include "range/effects.h"
 #include "range/metrics.h"
 #include "range/read_at.h"
@@ -200,7 +201,7 @@ static void answer_seen(struct range_pending *pending, uint64_t closed);
  * pending->seen. */
 static bool look_in_order(struct look *look) {
     const struct range_replica *replica = look->replica;
-    uint64_t last = range_closed_ts(replica);
+    uint64_t last = range_closed_ts_of(replica, &look->request);
     struct range_effect *effects;
     uint32_t count;
     if (look->pending->seen >= last) return false;
@@ -238,7 +239,7 @@ static bool look_at(struct look *look) {
     }
     const struct range_watch_position *position = &look->request.watch->position;
     look->at = *position;
-    uint64_t last = range_closed_ts(replica);
+    uint64_t last = range_closed_ts_of(replica, &look->request);
     if (position->after == RANGE_WATCH_FROM_NOW) {
         struct range_watch_position now = {.after = last};
         answer(look, &now, false);
@@ -255,8 +256,20 @@ static bool look_at(struct look *look) {
     return true;
 }
 
+/* Of the watched keys. It may reset the worker's arena. */
+static uint64_t closed_ts(const struct range_pending *pending) {
+    const struct range_replica *replica = pending->replica;
+    struct range_worker *worker = replica->worker;
+    struct range_request request;
+    if (txn_locks_count(worker->store->locks) == 0) return replica->applied.last_commit_ts;
+    arena_reset(&worker->arena);
+    enum status status = range_request_decode(pending->bytes, &worker->arena, &request);
+    ASSERT(status == STATUS_OK); /* it was decoded when it was admitted */
+    return range_closed_ts_of(replica, &request);
+}
+
 static bool has_seen_all(const struct range_pending *pending) {
-    return pending->seen >= range_closed_ts(pending->replica);
+    return pending->seen >= closed_ts(pending);
 }
 
 /* Behind a lock it has the patience of a read: the lock's router may be dead. */
@@ -264,8 +277,7 @@ static void limit_wait_for_lock(struct range_pending *pending) {
     const struct range_replica *replica = pending->replica;
     struct heap *deadlines = &replica->worker->clients.deadlines;
     uint64_t until_us = replica->worker->now_us + RANGE_LOCK_PATIENCE_US;
-    if (range_closed_ts(replica) == replica->applied.last_commit_ts ||
-        pending->deadline.key <= until_us)
+    if (pending->deadline.key <= until_us || closed_ts(pending) == replica->applied.last_commit_ts)
         return;
     heap_remove(deadlines, &pending->deadline);
     heap_push(deadlines, &pending->deadline, until_us);
@@ -340,19 +352,14 @@ void range_watch_expire(struct range_pending *pending) {
     range_read_at_enqueue(pending, RANGE_AT_NOW);
 }
 
-/* Names the lowest lock of the range, so that the router settles its transaction: perhaps nobody
- * else ever meets it. False: there is none. */
-static bool refuse_locked(struct range_pending *pending) {
-    const struct range_replica *replica = pending->replica;
-    struct range_worker *worker = replica->worker;
-    const struct txn_lock_filter lowest = {.writes_only = true, .at = range_closed_ts(replica) + 1};
+/* Names the lowest lock on the watched keys, so that the router settles its transaction: perhaps
+ * nobody else ever meets it. False: there is none. */
+static bool refuse_locked(const struct look *look) {
     struct txn_lock lock;
     struct buf detail = {0};
-    if (!txn_locks_first(worker->store->locks, slice_from_buf(&replica->descriptor.start),
-                         slice_from_buf(&replica->descriptor.end), &lowest, &worker->arena, &lock))
-        return false;
+    if (!range_closed_ts_obstacle(look->replica, &look->request, &lock)) return false;
     txn_lock_encode(&detail, &lock);
-    range_lock_refuse(pending, slice_from_buf(&detail));
+    range_lock_refuse(look->pending, slice_from_buf(&detail));
     buf_done(&detail);
     return true;
 }
@@ -361,8 +368,9 @@ static bool refuse_locked(struct range_pending *pending) {
 void range_watch_closed(struct range_pending *pending) {
     struct look look = {.replica = pending->replica, .pending = pending};
     if (look_at(&look)) return;
-    if (has_seen_all(pending) && refuse_locked(pending)) return;
-    answer_seen(pending, has_seen_all(pending) ? pending->at : 0);
+    bool seen_all = pending->seen >= range_closed_ts_of(look.replica, &look.request);
+    if (seen_all && refuse_locked(&look)) return;
+    answer_seen(pending, seen_all ? pending->at : 0);
 }
 
 void range_watch_refuse_all(struct range_replica *replica, enum range_reply_code code) {

@@ -142,14 +142,27 @@ Test(range_serving, a_read_at_a_timestamp_waits_only_for_older_locks) {
     cr_assert(reply->dated && reply->as_of == locked);
 }
 
+/* Of "b", which the tests write, and of "a", which they lock. */
+static struct range_request stale_get_of_both(void) {
+    struct range_request get = solo_get("a", RANGE_READ_STALE);
+    get.key_count = 2;
+    get.keys = ARENA_NEW_ARRAY(&solo.arena, struct slice, 2);
+    get.keys[0] = SLICE_LITERAL("b");
+    get.keys[1] = SLICE_LITERAL("a");
+    return get;
+}
+
 Test(range_serving, a_stale_read_stays_below_locks_unless_that_is_forgotten) {
     solo_start();
     put_letters("ab");
     uint64_t locked = solo_write(solo_lock("a")), last = solo_write(solo_put("b", "new"));
     solo_safe_point(SOLO_LEFT, locked - 1);
-    const struct range_reply *reply = solo_ask(solo_get("b", RANGE_READ_STALE));
-    expect_rows(reply, "=v ");
+    const struct range_reply *reply = solo_ask(stale_get_of_both());
+    expect_rows(reply, "=v =v ");
     cr_assert(reply->dated && reply->as_of == locked - 1);
+    reply = solo_ask(solo_get("b", RANGE_READ_STALE));
+    expect_rows(reply, "=new "); /* the lock holds back only those who read its key */
+    cr_assert_eq(reply->as_of, last);
     cr_assert_str_eq(solo_value("a"), "v");
     solo_safe_point(SOLO_LEFT, locked);
     reply = solo_ask(solo_get("b", RANGE_READ_STALE));
@@ -169,6 +182,9 @@ Test(range_serving, a_stale_read_is_as_fresh_as_it_asks) {
     get.max_age_ms = 49;
     expect_rows(solo_ask(get), "=new ");
     solo_depose(SOLO_LEFT);
+    expect_rows(solo_ask(get), "=new ");
+    get = stale_get_of_both(); /* its steps are spent after the first key */
+    get.max_age_ms = 49;
     SOLO_EXPECT(solo_ask(get), RANGE_REPLY_NOT_LEADER);
     get.max_age_ms = 50;
     const struct range_reply *at_once = solo_send(get);

@@ -159,13 +159,14 @@ static enum range_reply_code code_within(struct cluster *cluster, uint64_t node,
     return code;
 }
 
-/* An open transaction keeps the closed timestamp back, however much is written beside it. */
+/* An open transaction keeps the closed timestamp of its own keys back, however much is written
+ * beside them. */
 Test(range_stale, an_old_lock_does_not_make_them_older_than_they_may_be) {
     struct cluster_config config = cluster_config_default(6);
     config.retention_ms = 600000; /* its timestamps tell the time */
     struct cluster *cluster = cluster_new(&config);
     uint64_t leader = cluster_wait_leader(cluster, 1), follower = leader % 3 + 1, version = 0;
-    uint64_t old = put(cluster, "old");
+    put(cluster, "old");
     struct txn_op op = {.kind = TXN_OP_PUT, .key = cluster_key(1, "other")};
     struct txn_part part = {.phase = TXN_PREWRITE,
                             .id = {{1}},
@@ -179,16 +180,20 @@ Test(range_stale, an_old_lock_does_not_make_them_older_than_they_may_be) {
     cluster_run_us(cluster, 5 * SECOND);
     uint64_t newest = put(cluster, "new");
     cr_assert(cluster_converge(cluster, SECOND));
-    cr_expect_eq(code_within(cluster, follower, 60000, &version), RANGE_REPLY_OK);
-    cr_expect_eq(version, old);
-    cr_expect_eq(code_within(cluster, follower, 4000, &version), RANGE_REPLY_NOT_LEADER);
-    cr_expect_eq(code_within(cluster, leader, 4000, &version), RANGE_REPLY_OK);
+    cr_expect_eq(code_within(cluster, follower, 4000, &version), RANGE_REPLY_OK);
     cr_expect_eq(version, newest);
     struct slice key;
     struct range_request request = stale_get(&key);
     key = cluster_key(1, "other");
+    request.max_age_ms = 60000;
+    struct cluster_call *call = ask(cluster, follower, &request);
+    cr_expect_eq(call->reply.code, RANGE_REPLY_OK);
+    cluster_call_free(cluster, call);
     request.max_age_ms = 4000;
-    struct cluster_call *call = ask(cluster, leader, &request);
+    call = ask(cluster, follower, &request);
+    cr_expect_eq(call->reply.code, RANGE_REPLY_NOT_LEADER);
+    cluster_call_free(cluster, call);
+    call = ask(cluster, leader, &request);
     cr_expect_eq(call->reply.code, RANGE_REPLY_LOCKED, "it may be committed");
     cluster_call_free(cluster, call);
     cluster_free(cluster);
