@@ -124,6 +124,7 @@ range_sources = files(
   'router/split.c',
   'router/stages.c',
   'router/stale.c',
+  'router/stall.c',
   'router/transaction.c',
   'router/transaction_cut.c',
   'router/watch.c',

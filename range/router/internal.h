@@ -43,6 +43,7 @@ enum timer_kind {
     TIMER_SEARCH,
     TIMER_REFRESH,
     TIMER_HEARTBEAT,
+    TIMER_STALL,
     TIMER_LINGER
 };
 
@@ -67,6 +68,7 @@ struct route {
     uint32_t retry_credit; /* a decided request pays one in, an attempt after BUSY costs several */
     uint64_t heard_us;     /* when its leader last answered a request; 0: never */
     uint64_t unheard_us;   /* when it was first sent one since then; 0: nothing waits */
+    uint64_t stalled_us;   /* when a transaction last found it silent (stall.c); 0: never */
     /* ---- the search for the leader (search.c) ---- */
     bool searching;
     struct list_node in_searching;       /* router.searching */
@@ -197,6 +199,7 @@ struct router_call {
     enum txn_phase phase; /* of a part of a transaction; 0: it is a client's */
     struct router_transaction *transaction; /* NULL: one range has all keys, as far as is known */
     bool was_uncertain;                     /* before that began */
+    uint32_t stalls; /* attempts that were given up for a silent range, up to a maximum */
     /* ---- operators ---- */
     uint64_t range_id;
     uint64_t to_node;         /* TRANSFER */
@@ -224,7 +227,8 @@ struct router {
     struct router_config config; /* zeros replaced by the defaults */
     struct router_io io;
     struct prng prng;
-    uint64_t now_us; /* of the entry point */
+    uint64_t now_us;   /* of the entry point */
+    uint64_t stall_us; /* after which an unanswered part of a transaction is stalled */
     uint64_t next_attempt_id;
     /* A Lamport clock for ages: it counts writes, and follows the timestamps in their answers. */
     uint64_t logical_ts;
@@ -271,9 +275,10 @@ struct router {
  * fires the timers that are due. Entries from inside a callback leave that to the outermost one. */
 void router_enter(struct router *router, uint64_t now_us);
 void router_settle(struct router *router);
-/* Inside an entry point: as router_submit, but nothing is sent before the pause is over. */
-void router_submit_after(struct router *router, const struct router_request *request,
-                         uint64_t pause_us, router_done_fn *done, void *ctx);
+/* Inside an entry point: as router_submit, but nothing is sent before the pause is over. Returns
+ * the call, which lives until `done` is called; NULL: that has happened already. */
+struct router_call *router_submit_after(struct router *router, const struct router_request *request,
+                                        uint64_t pause_us, router_done_fn *done, void *ctx);
 void router_timer_set(struct router *router, struct router_timer *timer, uint64_t at_us);
 void router_timer_clear(struct router *router, struct router_timer *timer);
 /* Doubles from `min` to `max` with the attempts; between half of it and all of it, by chance. */
@@ -452,6 +457,9 @@ struct router_heartbeat *router_heartbeat_start(struct router *router, const str
                                                 struct slice anchor);
 void router_heartbeat_stop(struct router_heartbeat *heartbeat);
 void router_heartbeat_timer(struct router_timer *timer);
+
+/* ---- stall.c ---- */
+void router_stall_timer(struct router_timer *timer);
 
 /* ---- linger.c: each of these sends what lingers ---- */
 void router_linger_flush(struct router *router);

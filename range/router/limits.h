@@ -49,6 +49,10 @@
 /* A transaction that goes out of the way of an older one does so as often, with growing pauses,
  * before it asks whether that one lives. */
 #define ROUTER_LOCK_PAUSES_MAX 6u
+/* A part of a transaction that goes unanswered for so many attempt time-outs is stalled: 2 s by
+ * default, which outlasts an election. The time doubles for the next attempts of that write. */
+#define ROUTER_STALL_ATTEMPT_TIMEOUTS 4u
+#define ROUTER_STALL_DOUBLINGS_MAX 6u
 /* From the answer to a heartbeat until the next one. */
 #define ROUTER_HEARTBEAT_US (TXN_LOCK_TTL_MS * 1000u / 4)
 

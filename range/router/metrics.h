@@ -11,6 +11,7 @@
     X(router_stage_total_us, HISTOGRAM, "us", "a write at the router, all stages")             \
     X(router_transactions_total, COUNTER, "transactions", "writes over several ranges")        \
     X(router_transactions_retried_total, COUNTER, "transactions", "of them: tried once more")  \
+    X(router_transactions_stalled_total, COUNTER, "transactions", "given up: a range stalled") \
     X(router_transactions_recovered_total, COUNTER, "transactions", "finished for others")
 
 METRICS_DECLARE(ROUTER_METRICS)

@@ -19,6 +19,7 @@ struct router *router_new(const struct router_config *config, const struct route
     router->config = *config;
     fill_defaults(&router->config);
     router->io = *io;
+    router->stall_us = ROUTER_STALL_ATTEMPT_TIMEOUTS * router->config.attempt_timeout_us;
     prng_init(&router->prng, config->seed);
     router->next_attempt_id = 1;
     router->refresh_timer.kind = TIMER_REFRESH;
@@ -111,6 +112,9 @@ static void fire(struct router *router, struct router_timer *timer) {
     case TIMER_HEARTBEAT:
         router_heartbeat_timer(timer);
         break;
+    case TIMER_STALL:
+        router_stall_timer(timer);
+        break;
     case TIMER_LINGER:
         router_linger_flush(router);
         break;
@@ -185,12 +189,12 @@ static bool is_exempt(const struct router_request *request) {
     return part && part->phase != TXN_PREWRITE;
 }
 
-void router_submit_after(struct router *router, const struct router_request *request,
-                         uint64_t pause_us, router_done_fn *done, void *ctx) {
+struct router_call *router_submit_after(struct router *router, const struct router_request *request,
+                                        uint64_t pause_us, router_done_fn *done, void *ctx) {
     const struct router_config *config = &router->config;
     if (router->closing) {
         answer_at_once(done, ctx, ROUTER_UNAVAILABLE, "the router is shutting down");
-        return;
+        return NULL;
     }
     if (router->transactions.count > 0) router_linger_on_request(router, request);
     bool full = router->outstanding >= config->outstanding_max ||
@@ -198,25 +202,26 @@ void router_submit_after(struct router *router, const struct router_request *req
     if (full && !is_exempt(request)) {
         answer_at_once(done, ctx, ROUTER_BUSY,
                        "too many requests are under way in the router; retry after a pause");
-        return;
+        return NULL;
     }
     struct router_call *call = router_call_new(router);
     call->op = request->op;
     if (request->user.len > 0) call->user = arena_copy(&call->arena, request->user);
     call->done = done;
     call->ctx = ctx;
-    if (!call_begin(call, request)) return;
+    if (!call_begin(call, request)) return NULL;
     router_call_charge(call);
     uint64_t deadline_us = request->deadline_us > 0
                                ? request->deadline_us
                                : router->now_us + pause_us + config->default_timeout_us;
     router_timer_set(router, &call->deadline, deadline_us);
-    if (deadline_us <= router->now_us) return; /* settle expires it, and nothing is sent */
+    if (deadline_us <= router->now_us) return call; /* settle expires it, and nothing is sent */
     struct router_part *part = CONTAINER_OF(call->parts.next, struct router_part, in_call);
     if (pause_us > 0)
         router_part_pause(part, pause_us);
     else
         router_part_ready(part);
+    return call;
 }
 
 void router_submit(struct router *router, const struct router_request *request, uint64_t now_us,

@@ -3,7 +3,8 @@
  *
  *   PREWRITE  every part is asked to lock its keys, all at once. When all have, the transaction is
  *             committed and its client hears so
- *   CHECK     parts of which nobody is sure; it ends with all locked, or one that never will be
+ *   CHECK     parts of which nobody is sure; it ends with all locked, or one that never will be.
+ *             If a range does not answer, the router that began it may give it up (stall.c)
  *   FINISH    the anchor's range keeps the outcome. A refusal is told to the client only now
  *   RELEASE   the other ranges do as was decided
  *   FORGET    nobody can ask any more. Only who has begun the transaction may say so: who finishes
@@ -45,6 +46,18 @@ static void begin_phase(struct router_transaction *transaction, enum phase phase
 
 static void on_answer(void *ctx, const struct router_reply *reply);
 
+/* 0: the router's default. A prewrite ends just before the client's time does, which then hears
+ * what stood in the way. So does the wait for a stalled range. */
+static uint64_t deadline_of(const struct hold_part *part, enum txn_phase phase) {
+    const struct router_transaction *transaction = part->transaction;
+    const struct router *router = transaction->router;
+    if (!transaction->call) return 0;
+    uint64_t client_us = transaction->call->deadline.node.key - 1;
+    if (phase == TXN_PREWRITE || (phase == TXN_RELEASE && part->stalled)) return client_us;
+    bool outlasts_default = client_us > router->now_us + router->config.default_timeout_us;
+    return phase == TXN_FINISH && transaction->given_up && outlasts_default ? client_us : 0;
+}
+
 /* `fields` and `command` have what the phase has of its own. */
 static void ask(struct hold_part *part, enum txn_phase phase, struct txn_part *fields,
                 struct txn_command *command) {
@@ -58,11 +71,23 @@ static void ask(struct hold_part *part, enum txn_phase phase, struct txn_part *f
     fields->key = part->key;
     command->part = fields;
     if (phase == TXN_PREWRITE) request.user = transaction->user;
-    /* It ends just before the client's time does, which then hears what stood in the way. */
-    if (phase == TXN_PREWRITE && transaction->call)
-        request.deadline_us = transaction->call->deadline.node.key - 1;
+    request.deadline_us = deadline_of(part, phase);
+    if (part->unanswered_us == 0) part->unanswered_us = router->now_us;
     transaction->open++;
-    router_submit(router, &request, router->now_us, on_answer, part);
+    part->question = router_submit_after(router, &request, 0, on_answer, part);
+}
+
+void coordinator_withdraw(struct router_transaction *transaction) {
+    begin_phase(transaction, transaction->phase);
+    for (uint32_t i = 0; i < transaction->part_count; i++)
+        if (transaction->parts[i].question)
+            router_call_expire(transaction->parts[i].question, NULL);
+    close_one(transaction);
+}
+
+static void stop_heartbeat(struct router_transaction *transaction) {
+    if (transaction->heartbeat) router_heartbeat_stop(transaction->heartbeat);
+    transaction->heartbeat = NULL;
 }
 
 static void ask_plainly(struct hold_part *part, enum txn_phase phase) {
@@ -128,12 +153,13 @@ static void release_from(struct hold_part *part, struct slice from) {
 static void release(struct router_transaction *transaction) {
     begin_phase(transaction, RELEASE);
     transaction->all_released = true;
+    if (transaction->given_up) stop_heartbeat(transaction); /* its client may wait for long */
     for (uint32_t i = 0; i < transaction->part_count; i++) {
         struct hold_part *part = &transaction->parts[i];
         /* What was committed is released everywhere: who said that a part is over may have done
          * half of it. */
         bool locked = part->hold != HOLD_NEVER || transaction->commit_ts > 0;
-        if (locked && part->first.len > 0) release_from(part, part->first);
+        if ((locked || part->stalled) && part->first.len > 0) release_from(part, part->first);
     }
     close_one(transaction);
 }
@@ -148,7 +174,7 @@ static void forget(struct router_transaction *transaction) {
 
 void router_transaction_leave(struct router_call *call) {
     if (!call->transaction) return;
-    router_heartbeat_stop(call->transaction->heartbeat);
+    stop_heartbeat(call->transaction);
     call->transaction->call = NULL;
     call->transaction = NULL;
 }
@@ -187,6 +213,7 @@ static void give_back(struct router_transaction *transaction) {
 void coordinator_free(struct router_transaction *transaction) {
     if (transaction->call) router_transaction_leave(transaction->call);
     ASSERT(bytesmap_remove(&transaction->router->transactions, transaction->by_id.key));
+    router_timer_clear(transaction->router, &transaction->stall_timer);
     buf_done(&transaction->why);
     arena_done(&transaction->arena);
     memory_free(transaction);
@@ -291,7 +318,7 @@ void coordinator_decide(struct router_transaction *transaction) {
         ASSERT(transaction->told); /* every lock has told its results */
         answer(transaction);
         coordinator_linger(transaction, finish);
-    } else if (count_holds(transaction, HOLD_NEVER) > 0) {
+    } else if (count_holds(transaction, HOLD_NEVER) > 0 || transaction->given_up) {
         if (is_refusal_premature(transaction)) transaction->told = false; /* it is tried again */
         finish(transaction);
     } else if (transaction->failures++ < FAILURES_MAX) {
@@ -313,6 +340,7 @@ static void advance(struct router_transaction *transaction) {
     } else if (forgets) {
         coordinator_linger(transaction, forget);
     } else {
+        if (transaction->given_up) coordinator_after_stall(transaction);
         give_back(transaction);
         coordinator_free(transaction);
     }
@@ -479,6 +507,7 @@ static void on_finished(struct hold_part *part, const struct router_reply *reply
 
 static void on_released(struct hold_part *part, const struct router_reply *reply) {
     struct slice start, end_key;
+    if (reply->code == ROUTER_OK) part->stalled = false;
     if (reply->code != ROUTER_OK ||
         txn_answered_span_decode(reply->outcome->detail, &start, &end_key) != STATUS_OK) {
         part->transaction->all_released = false;
@@ -491,6 +520,8 @@ static void on_released(struct hold_part *part, const struct router_reply *reply
 static void on_answer(void *ctx, const struct router_reply *reply) {
     struct hold_part *part = ctx;
     struct router_transaction *transaction = part->transaction;
+    part->question = NULL;
+    if (reply->code == ROUTER_OK) part->unanswered_us = 0;
     if (!transaction->router->closing) {
         if (transaction->phase == PREWRITE) on_prewritten(part, reply);
         if (transaction->phase == CHECK) coordinator_on_checked(part, reply);
@@ -536,9 +567,10 @@ bool router_transaction_begin(struct router_part *part, struct slice *ret_missin
     transaction->heartbeat = router_heartbeat_start(call->router, &id, transaction->anchor);
     part->state = PART_TRANSACTION;
     part->uncertain = true;
+    coordinator_watch_for_stalls(transaction);
     begin_phase(transaction, PREWRITE);
     for (uint32_t i = 0; i < transaction->part_count; i++)
-        prewrite(&transaction->parts[i]);
+        if (transaction->parts[i].hold == HOLD_UNKNOWN) prewrite(&transaction->parts[i]);
     close_one(transaction);
     return true;
 }

@@ -23,6 +23,9 @@ struct hold_part {
     enum hold hold;
     bool untouched; /* its range has not even heard of it */
     bool refused;   /* it was evaluated, and a guard or an operation failed */
+    bool stalled;   /* its range was silent: the next attempt waits until that has released it */
+    struct router_call *question; /* that is not answered; NULL: none */
+    uint64_t unanswered_us;       /* since when its range owes an answer; 0: it owes none */
     uint32_t resends;
     uint64_t lock_ts;
     uint32_t number_count, next_number; /* results of its adds */
@@ -37,7 +40,8 @@ struct router_transaction {
     struct bytesmap_node by_id; /* in router->transactions */
     struct router *router;
     struct router_call *call; /* that waits for it; NULL: it was answered, or is another router's */
-    struct router_heartbeat *heartbeat; /* as long as `call` */
+    struct router_heartbeat *heartbeat; /* as long as `call`, or NULL */
+    struct router_timer stall_timer;    /* of its owner alone, until it is decided */
     struct arena arena;
     enum phase phase;
     uint32_t open;       /* questions that are not answered */
@@ -65,6 +69,7 @@ struct router_transaction {
     enum router_code failed;    /* a part could not be asked; OK: none was */
     struct buf why;
     bool all_released;
+    bool given_up; /* by its owner, for a stalled range: it is rolled back, unless it is kept */
     /* ---- while it lingers ---- */
     struct list_node in_linger;
     coordinator_step_fn *next_step;
@@ -76,6 +81,8 @@ struct router_transaction *coordinator_new(struct router *router, const struct t
 void coordinator_free(struct router_transaction *transaction); /* no question is open */
 /* Goes on from what the parts have answered. It may be freed on return. */
 void coordinator_decide(struct router_transaction *transaction);
+/* Ends the open questions as if their time were over, and goes on. It may be freed on return. */
+void coordinator_withdraw(struct router_transaction *transaction);
 /* The holder of a lock; NULL: this router has nothing to do with it. */
 struct router_transaction *coordinator_find(const struct router *router,
                                             const struct txn_lock *lock);
@@ -91,6 +98,13 @@ bool coordinator_cut(struct router_transaction *transaction, struct slice comman
 /* ---- linger.c ---- */
 /* Takes the next step of a committed transaction, now or soon. It may be freed on return. */
 void coordinator_linger(struct router_transaction *transaction, coordinator_step_fn *step);
+
+/* ---- stall.c ---- */
+/* Before the prewrites. If a range is known to be stalled, the attempt is given up from the start,
+ * and all parts but the anchor's are HOLD_NEVER. */
+void coordinator_watch_for_stalls(struct router_transaction *transaction);
+/* After the release of one that was given up: sets `failed`, unless the stalled ranges are back. */
+void coordinator_after_stall(struct router_transaction *transaction);
 
 /* ---- recovery.c ---- */
 void coordinator_on_checked(struct hold_part *part, const struct router_reply *reply);

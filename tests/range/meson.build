@@ -3,6 +3,7 @@ test_sources = files('bounded_test.c', 'drain_test.c', 'faults_test.c', 'gather_
 test_sources += files('lock_wait_test.c', 'router_locks_test.c', 'router_transaction_test.c')
 test_sources += files('update_locks_test.c', 'lock_rules_test.c', 'interactive_rules_test.c')
 test_sources += files('coordinator_script.c', 'coordinator_test.c', 'coordinator_conflicts_test.c')
+test_sources += files('coordinator_stall_test.c')
 test_sources += files('authorize_test.c', 'router_users_test.c')
 test_sources += files('activity_test.c', 'ids_test.c', 'promise_test.c')
 test_sources += files('checksum_test.c', 'unsafe_recovery_test.c')

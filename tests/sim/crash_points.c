@@ -4,7 +4,10 @@
  * router, and whether the coordinator is killed. Any CASES seeds in a row have them all. The
  * coordinator's requests and their replies are held, and delivered one by one. The case is played
  * after none of them, after one, after two, and so on until the transaction is over before. Chance
- * only orders the messages of different streams, and picks the range and the cut. */
+ * only orders the messages of different streams, and picks the range and the cut.
+ *
+ * In the end each seed plays one transaction of which a range stalls. */
+#include "range/router/internal.h"
 #include "range/router/record_gc.h"
 #include "tests/sim/programs.h"
 #include "tests/sim/rules.h"
@@ -307,6 +310,117 @@ static bool play_point(struct sim *sim, const struct crash_case *play, uint32_t 
     return more;
 }
 
+/* ---- a stalled range ---- */
+
+/* The coordinator does not get through to one range. */
+struct stall {
+    uint64_t range_id;
+    enum sim_message_kind lost; /* if its replies are, all parts are locked */
+    bool loses_heartbeats;      /* so that a recovery races with the coordinator */
+};
+
+static bool is_lost(const struct sim *sim, const struct stall *stall,
+                    const struct sim_message *message) {
+    struct arena arena = {0};
+    struct range_descriptor descriptor = {0};
+    struct range_request request = {0};
+    struct range_reply reply = {0};
+    struct decoder calls;
+    struct slice call;
+    ASSERT(range_frame_open(slice_from_buf(&message->frame), &calls) == STATUS_OK);
+    ASSERT(range_frame_next(&calls, &call));
+    bool asks = message->kind == SIM_REQUESTS;
+    enum status status = asks ? range_request_decode(call, &arena, &request)
+                              : range_reply_decode(call, &arena, &descriptor, &reply);
+    ASSERT(status == STATUS_OK);
+    range_descriptor_done(&descriptor);
+    arena_done(&arena);
+    const struct idmap_node *attempt = idmap_get(&sim->routers[COORDINATOR].router->attempts,
+                                                 asks ? request.call_id : reply.call_id);
+    if (!attempt) return true;
+    const struct router_part *part = CONTAINER_OF(attempt, struct router_part, attempt);
+    if (asks && part->call->phase == TXN_HEARTBEAT) return stall->loses_heartbeats;
+    return message->kind == stall->lost && part->range_id == stall->range_id;
+}
+
+static void run_stalled(struct sim *sim, const struct stall *stall, uint64_t until_us) {
+    while (sim->now_us < until_us) {
+        LIST_FOR_EACH_SAFE (link, &sim->gate->held) {
+            struct sim_message *message = CONTAINER_OF(link, struct sim_message, in_backlog);
+            if (!is_lost(sim, stall, message)) continue;
+            list_remove(link);
+            sim->gate->count--;
+            sim_message_free(message);
+        }
+        for (uint32_t count = sim->gate->count; count > 0; count--)
+            deliver_one(sim, sim->gate);
+        sim_run_us(sim, ROUND_US);
+    }
+}
+
+static uint64_t range_of(const struct sim *sim, struct slice key) {
+    uint64_t range_id = 0, leader_node = 0;
+    ASSERT(router_locate(sim->routers[COORDINATOR].router, key, &range_id, &leader_node));
+    return range_id;
+}
+
+static void require_unlocked(struct sim *sim, struct slice key, const char *when) {
+    const struct sim_node *leader = sim_rules_leader(sim, range_of(sim, key));
+    struct arena arena = {0};
+    struct txn_lock lock;
+    if (txn_locks_find(leader->store->locks, key, &(struct txn_lock_filter){0}, &arena, &lock))
+        sim_broken(sim, "a stalled range keeps no key of another range locked", "%s", when);
+    arena_done(&arena);
+}
+
+/* The key beside the locked one is written, and read from any replica. */
+static void check_neighbour(struct sim *sim, const struct stall *stall) {
+    const struct sim_program *writer = sim_program_start(sim, "write put:b", OTHER_ROUTER);
+    run_stalled(sim, stall, sim->now_us + SIM_SECOND_US / 2);
+    const struct sim_program *reader = sim_program_start(sim, "stale get:b", OTHER_ROUTER);
+    run_stalled(sim, stall, sim->now_us + SIM_SECOND_US / 4);
+    if (writer->txn.commit_ts == 0 || reader->txn.steps[0].rows[1].version != writer->txn.commit_ts)
+        sim_broken(sim, "a lock holds back only those who read its keys", "#%u",
+                   reader->txn.number);
+}
+
+static void play_stall(struct sim *sim) {
+    static const char *const programs[] = {"write add:a=1 escrow:e=1 put:i",
+                                           "anonymous escrow:a=1 add:e=1 put:i",
+                                           "serializable get:a put:a put:e put:i"};
+    const struct slice healthy = sim_program_key(0);
+    const uint64_t patience_us = sim->routers[COORDINATOR].router->stall_us;
+    run_alone(sim, setup, COORDINATOR);
+    struct sim_program *program =
+        sim_program_start(sim, programs[prng_below(&sim->prng, 3)], COORDINATOR);
+    struct sim_gate gate = {.program = program};
+    list_init(&gate.held);
+    sim->gate = &gate;
+    sim_run_until(sim, holds_or_is_over, "a coordinator goes on");
+    const uint64_t began_us = sim->now_us;
+    struct stall stall = {.range_id = range_of(sim, sim_program_key(8)),
+                          .lost = sim_chance(sim, 500) ? SIM_REQUESTS : SIM_REPLIES,
+                          .loses_heartbeats = sim_chance(sim, 500)};
+    if (stall.range_id == range_of(sim, slice_from_buf(&program->anchor)))
+        stall.range_id = range_of(sim, sim_program_key(4));
+    run_stalled(sim, &stall, began_us + 4 * ROUND_US);
+    check_neighbour(sim, &stall);
+    run_stalled(sim, &stall, began_us + patience_us - prng_below(&sim->prng, 300000));
+    sim_program_start(sim, "read get:a", OTHER_ROUTER);
+    run_stalled(sim, &stall, began_us + 2 * patience_us + SIM_SECOND_US / 2);
+    require_unlocked(sim, healthy, "while its client waits");
+    sim_program_start(sim, "write put:a put:e put:i", COORDINATOR);
+    run_stalled(sim, &stall, sim->now_us + patience_us / 4);
+    require_unlocked(sim, healthy, "by the next write");
+    sim->gate = NULL;
+    while (gate.count > 0)
+        deliver_one(sim, &gate);
+    sim_run_until(sim, is_over, "a write goes on when its stalled range is back");
+    run_alone(sim, "read get:abcdefghi", OTHER_ROUTER);
+}
+
+/* ---- in the end ---- */
+
 /* One pass of a node, as if a day had gone by. */
 static void collect_records(struct sim *sim, const struct sim_node *node) {
     struct sim_router *router = &sim->routers[OTHER_ROUTER];
@@ -334,5 +448,6 @@ void sim_crash_points_run(struct sim *sim) {
     for (uint32_t point = 0; play_point(sim, &play, point); point++)
         if (point == POINTS_MAX)
             sim_broken(sim, "a transaction takes few messages", "more than %u", POINTS_MAX);
+    play_stall(sim);
     check_records_end(sim);
 }
