@@ -9,7 +9,9 @@
  *             their timestamps, whether anybody has noticed or not.
  *   CHECK     asks whether a part is locked. If it is not, it never will be.
  *   FINISH    at the anchor's range: says that it is committed, or rolled back. The first one
- *             counts. It is rolled back only when a part is known never to be locked.
+ *             counts. It is rolled back when a part is known never to be locked, or by the router
+ *             that began it, unless that has told anybody "committed". So nobody else may act on a
+ *             commit before FINISH has answered.
  *   RELEASE   in the other ranges: their locks become versions, or go.
  *   FORGET    at the anchor's range, when all locks are gone. Since cluster version 4 it also ends
  *             the record of any other part whose locks are gone.

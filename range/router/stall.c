@@ -109,8 +109,7 @@ static void blame(const struct hold_part *part) {
         buf_printf(&transaction->why, "range %" PRIu64, route->descriptor.range_id);
     else
         buf_printf(&transaction->why, "a range");
-    buf_printf(&transaction->why,
-               " does not answer (see `flotilla admin status`); this attempt was rolled back");
+    buf_printf(&transaction->why, " does not answer (see `flotilla admin status`)");
 }
 
 void coordinator_after_stall(struct router_transaction *transaction) {
