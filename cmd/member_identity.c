@@ -1,9 +1,11 @@
 #include "cmd/member_identity.h"
 
 #include "base/codec.h"
+#include "placement/cluster_version.h"
 #include "rpc/placement_client.h"
 
-#define IDENTITY_VERSION 1u
+#define IDENTITY_VERSION 2u
+#define IDENTITY_VERSION_AUTOMATIC 1u /* without a cluster version; release 747247ff reads it */
 
 static const struct slice identity_key = {(const uint8_t *)"\0m", 2};
 static const struct slice node_key = {(const uint8_t *)"\0i", 2}; /* cmd/node_identity.h */
@@ -32,13 +34,25 @@ static enum status decode(struct slice bytes, struct member_identity *ret_identi
     identity.member_id = decode_u64(&in);
     struct slice uuid = decode_fixed(&in, sizeof(identity.uuid.bytes));
     identity.starts = decode_u64(&in);
+    if (version > IDENTITY_VERSION_AUTOMATIC) identity.cluster_version = decode_u32(&in);
     uint64_t checksum = decode_u64(&in);
-    if (!decoder_finished(&in) || version != IDENTITY_VERSION ||
+    if (!decoder_finished(&in) || version < 1 || version > IDENTITY_VERSION ||
         checksum != checksum64(slice_make(bytes.data, bytes.len - sizeof(checksum))))
         return STATUS_CORRUPTION;
     memcpy(identity.uuid.bytes, uuid.data, sizeof(identity.uuid.bytes));
     *ret_identity = identity;
     return STATUS_OK;
+}
+
+static enum status check_cluster_version(const struct member_identity *identity,
+                                         struct buf *error) {
+    if (identity->cluster_version <= PLACEMENT_CLUSTER_VERSION_NEWEST) return STATUS_OK;
+    buf_printf(error,
+               "this member's binary is too old: it knows cluster version %u, and the cluster is "
+               "finalized at "
+               "version %u; start it with a newer binary (its data is intact)",
+               PLACEMENT_CLUSTER_VERSION_NEWEST, identity->cluster_version);
+    return STATUS_UNSUPPORTED;
 }
 
 static enum status load(struct storage_engine *engine, struct buf *error,
@@ -51,6 +65,8 @@ static enum status load(struct storage_engine *engine, struct buf *error,
             buf_printf(error, "the member's identity record is damaged, or of a newer version: "
                               "start the newer binary, or replace this member (docs/operations.md, "
                               "A member of placement is lost)");
+        else
+            status = check_cluster_version(ret_identity, error);
     } else if (status != STATUS_NOT_FOUND) {
         buf_printf(error, "cannot read the member's identity: %s", status_text(status));
     } else if (is_nodes(engine)) {
@@ -67,11 +83,12 @@ static enum status load(struct storage_engine *engine, struct buf *error,
 
 void member_identity_put(struct storage_batch *batch, const struct member_identity *identity) {
     struct buf value = {0};
-    encode_u8(&value, IDENTITY_VERSION);
+    encode_u8(&value, identity->cluster_version ? IDENTITY_VERSION : IDENTITY_VERSION_AUTOMATIC);
     encode_u64(&value, identity->cluster_id);
     encode_u64(&value, identity->member_id);
     buf_append(&value, slice_make(identity->uuid.bytes, sizeof(identity->uuid.bytes)));
     encode_u64(&value, identity->starts);
+    if (identity->cluster_version) encode_u32(&value, identity->cluster_version);
     encode_u64(&value, checksum64(slice_from_buf(&value)));
     storage_batch_put(batch, STORAGE_META, identity_key, slice_from_buf(&value));
     buf_done(&value);
@@ -101,4 +118,14 @@ enum status member_identity_start(struct storage_engine *engine, struct buf *err
     else
         buf_printf(error, "cannot write the member's identity: %s", status_text(status));
     return status;
+}
+
+enum status member_identity_follow_version(struct storage_engine *engine,
+                                           struct member_identity *identity,
+                                           uint32_t cluster_version) {
+    if (cluster_version <= PLACEMENT_CLUSTER_VERSION_AUTOMATIC ||
+        cluster_version <= identity->cluster_version)
+        return STATUS_OK;
+    identity->cluster_version = cluster_version;
+    return member_identity_save(engine, identity);
 }

@@ -2,8 +2,11 @@
  * counts its starts, and says which member of which cluster it has become by joining one.
  *
  *   family meta, key 0x00 ‖ 'm'
- *   value  version u8 (1) ‖ cluster id u64 ‖ member id u64 ‖ uuid 16 bytes ‖ starts u64 ‖
- *          checksum64 of all before
+ *   value  version u8 (1, 2) ‖ cluster id u64 ‖ member id u64 ‖ uuid 16 bytes ‖ starts u64 ‖
+ *          2: cluster version u32 ‖ checksum64 of all before
+ *
+ * Version 2 is written once an upgrade is finalized. An older binary then stops at this record and
+ * asks for the newer one, instead of taking placement's state for damaged.
  *
  * The ids are 0 in a fresh directory, and in that of the member that has founded the group: it is
  * member 1, and has a log. */
@@ -17,6 +20,7 @@ struct member_identity {
     uint64_t cluster_id, member_id;
     struct placement_uuid uuid;
     uint64_t starts; /* this one too */
+    uint32_t cluster_version; /* that was finalized last; 0: none */
     bool fresh;      /* not kept: it belongs to nobody yet */
 };
 
@@ -28,5 +32,9 @@ void member_identity_put(struct storage_batch *batch, const struct member_identi
 /* Durable on return. */
 enum status member_identity_save(struct storage_engine *engine,
                                  const struct member_identity *identity) MUST_CHECK;
+/* Notes a cluster version that was finalized, if it is new. Durable on return. */
+enum status member_identity_follow_version(struct storage_engine *engine,
+                                           struct member_identity *identity,
+                                           uint32_t cluster_version) MUST_CHECK;
 
 #endif

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/prng.h"
 #include "cmd/advertise.h"
 #include "cmd/cluster_metrics.h"
@@ -22,6 +23,7 @@
 #include "cmd/signals.h"
 #include "placement/metrics.h"
 #include "placement/settings.h"
+#include "placement/upgrade.h"
 #include "rpc/health.h"
 #include "rpc/member_service.h"
 #include "rpc/metrics.h"
@@ -169,6 +171,7 @@ struct placement_process {
     struct policy_source *policy;
     struct signals *signals;
     struct disk_watch disk;
+    struct rpc_turn_hook version_hook; /* hooked in while the member serves */
 };
 
 static enum status check_options(const struct placement_options *options, struct buf *error) {
@@ -410,6 +413,15 @@ static void close_all(struct placement_process *process) {
     config_free_values(&placement_table, &process->options);
 }
 
+static void follow_version(struct rpc_turn_hook *hook) {
+    struct placement_process *process = CONTAINER_OF(hook, struct placement_process, version_hook);
+    enum status status = member_identity_follow_version(
+        process->engine, &process->identity, placement_driver_cluster_version(process->driver));
+    if (status != STATUS_OK)
+        fatal("cannot store the member's identity in %s: %s", process->options.data_dir,
+              status_text(status));
+}
+
 static enum status serve(struct placement_process *process, struct buf *error) {
     enum status status = security_apply_server(&process->options.common.security,
                                                PRINCIPAL_PLACEMENT, process->options.listen, error);
@@ -418,7 +430,10 @@ static enum status serve(struct placement_process *process, struct buf *error) {
     if (status) return status;
     process->serves = true;
     disk_watch_start(&process->disk, process->loop, process->options.data_dir, 0, NULL);
+    process->version_hook.end_of_turn = follow_version;
+    rpc_loop_add_idle_hook(process->loop, &process->version_hook);
     rpc_loop_run(process->loop);
+    rpc_loop_remove_hook(process->loop, &process->version_hook);
     return STATUS_OK;
 }
 

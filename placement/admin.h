@@ -34,6 +34,8 @@ enum placement_admin_what {
     PLACEMENT_ADMIN_ROLES = 31,  /* likewise */
     /* `access`. The answer is that user or role; after a removal, those that are left. */
     PLACEMENT_ADMIN_ACCESS_CHANGE = 32,
+    PLACEMENT_ADMIN_UPGRADE = 40,          /* the answer: upgrade.h */
+    PLACEMENT_ADMIN_UPGRADE_FINALIZE = 41, /* likewise; asking again is harmless */
 };
 
 struct placement_admin_request {

@@ -20,12 +20,15 @@
  *   4: NODE_SET     node id varint ‖ field u8 ‖ state u8, or text (varint length ‖ bytes)
  *   4: SETTING_SET  key, value: varint length ‖ bytes, each
  *   4: RULE_SET     rule (options.h); 5 with followers_only
- *   5: ACCESS       change (base/access_change.h) */
+ *   5: ACCESS       change (base/access_change.h)
+ *   6 and later: FINALIZE   cluster version varint, the one that has this version of commands */
 #include "placement/command.h"
 
 #include "base/assert.h"
 
 uint32_t placement_command_version(const struct placement_command *command) {
+    if (command->kind == PLACEMENT_FINALIZE)
+        return PLACEMENT_COMMAND_VERSION_OF(command->cluster_version);
     if (command->kind == PLACEMENT_JOIN_TOKEN) return PLACEMENT_COMMAND_VERSION_JOIN_TOKEN;
     if (command->kind == PLACEMENT_RULE_SET && command->rule.followers_only)
         return PLACEMENT_COMMAND_VERSION_FOLLOWERS;
@@ -109,6 +112,9 @@ void placement_command_encode(struct buf *out, const struct placement_command *c
     case PLACEMENT_JOIN_TOKEN:
         encode_varint(out, command->join_token.wall_ms);
         placement_join_token_encode(out, &command->join_token.token);
+        return;
+    case PLACEMENT_FINALIZE:
+        encode_varint(out, command->cluster_version);
         return;
     }
     ASSERT(!"unknown placement command");
@@ -228,6 +234,14 @@ static void decode_setting(struct decoder *in, struct placement_command *command
         in->failed = true;
 }
 
+static void decode_finalize(struct decoder *in, uint8_t version,
+                            struct placement_command *command) {
+    command->cluster_version = PLACEMENT_CLUSTER_VERSION_OF(version);
+    if (decode_varint(in) != command->cluster_version ||
+        version <= PLACEMENT_COMMAND_VERSION_AUTOMATIC)
+        in->failed = true;
+}
+
 enum status placement_command_decode(struct slice bytes, struct placement_command *ret_command) {
     struct decoder in = decoder_make(bytes);
     struct placement_command command = {0};
@@ -275,6 +289,9 @@ enum status placement_command_decode(struct slice bytes, struct placement_comman
     case PLACEMENT_JOIN_TOKEN:
         command.join_token.wall_ms = decode_varint(&in);
         placement_join_token_decode(&in, &command.join_token.token);
+        break;
+    case PLACEMENT_FINALIZE:
+        decode_finalize(&in, version, &command);
         break;
     default:
         return STATUS_CORRUPTION;

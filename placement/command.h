@@ -4,14 +4,21 @@
 #define FLOTILLA_PLACEMENT_COMMAND_H
 
 #include "base/access_change.h"
+#include "placement/cluster_version.h"
 #include "placement/join_tokens.h"
 #include "placement/members.h"
 #include "placement/options.h"
 
 /* The newest; each command is written in the oldest that has it. One beyond
  * PLACEMENT_COMMAND_VERSION_FIRST is proposed only when every member is known to understand it
- * (placement_driver_understood): who cannot apply what is committed has to stop. */
-#define PLACEMENT_COMMAND_VERSION 5u
+ * (placement_driver_understood): who cannot apply what is committed has to stop. From
+ * PLACEMENT_CLUSTER_VERSION_AUTOMATIC on, each cluster version has one version of commands, which
+ * only FINALIZE brings into use. */
+#define PLACEMENT_COMMAND_VERSION_OF(cluster_version) ((cluster_version) + 1u)
+#define PLACEMENT_CLUSTER_VERSION_OF(command_version) ((command_version)-1u)
+#define PLACEMENT_COMMAND_VERSION PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_CLUSTER_VERSION_NEWEST)
+#define PLACEMENT_COMMAND_VERSION_AUTOMATIC \
+    PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_CLUSTER_VERSION_AUTOMATIC)
 #define PLACEMENT_COMMAND_VERSION_JOIN_TOKEN 5u
 #define PLACEMENT_COMMAND_VERSION_FOLLOWERS 5u /* rules that pin only the followers */
 #define PLACEMENT_COMMAND_VERSION_ACCESS 5u    /* users and roles */
@@ -31,7 +38,8 @@ enum placement_command_kind {
     PLACEMENT_JOIN_TOKEN = 17,
     PLACEMENT_SETTING_SET = 9,
     PLACEMENT_RULE_SET = 10,
-    PLACEMENT_ACCESS = 16, /* a user or a role changes */
+    PLACEMENT_ACCESS = 16,   /* a user or a role changes */
+    PLACEMENT_FINALIZE = 18, /* the cluster version rises, and older programs are refused */
 };
 
 struct placement_form {
@@ -71,6 +79,7 @@ struct placement_command {
             struct slice nodes; /* (node id varint ‖ synced sequence varint)*, ids ascending */
         } synced;
         uint32_t range_id_count; /* RANGE_IDS: 1..PLACEMENT_RANGE_IDS_BATCH */
+        uint32_t cluster_version; /* FINALIZE */
         struct placement_member_command member;
         struct placement_node_change node;
         struct access_change access;

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "placement/birth.h"
+#include "placement/driver_upgrade.h"
 #include "placement/metrics.h"
 #include "raft/configuration.h"
 #include "raft/message_codec.h"
@@ -364,6 +365,7 @@ static void form_or_bear(struct placement_driver *driver) {
         command.birth.node_count = placement_driver_living(driver, &node_ids);
         command.birth.node_ids = slice_from_buf(&node_ids);
         if (command.birth.node_count < driver->state.birth_nodes) goto out;
+        if (!placement_driver_finalize_before_birth(driver)) goto out;
     }
     struct raft_log_id id;
     /* Dropped: the next turn tries again. */

@@ -11,6 +11,7 @@
 #include "placement/admin_ranges.h"
 #include "placement/backup.h"
 #include "placement/driver.h"
+#include "placement/driver_upgrade.h"
 
 struct admin_call {
     struct placement_driver *driver;
@@ -63,6 +64,10 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
         break;
     case PLACEMENT_ADMIN_ROLES:
         placement_answer_access(driver, ACCESS_ROW_ROLE, only, &answer);
+        break;
+    case PLACEMENT_ADMIN_UPGRADE:
+    case PLACEMENT_ADMIN_UPGRADE_FINALIZE:
+        placement_answer_upgrade(driver, &answer);
         break;
     case PLACEMENT_ADMIN_ACCESS_CHANGE: /* tell_changed */
     case PLACEMENT_ADMIN_BACKUP:        /* tell_backup */
@@ -126,15 +131,12 @@ static void note_paused(struct placement_driver *driver, const struct placement_
         (void)placement_parse_schedulers(command->setting.value, &waits->paused);
 }
 
-static void propose(const struct admin_call *call, const struct placement_command *command) {
+static void propose_unchecked(const struct admin_call *call,
+                              const struct placement_command *command) {
     struct placement_driver *driver = call->driver;
     struct placement_admin_waits *waits = &driver->admin_waits;
     struct raft_log_id id;
-    if (!placement_driver_understood(driver, placement_command_version(command))) {
-        buf_printf(&driver->text, "a member of placement runs an older program, which does not "
-                                  "understand this: upgrade it first");
-        refuse(call, STATUS_INVALID);
-    } else if (waits->count == PLACEMENT_ADMIN_WAITS_MAX) {
+    if (waits->count == PLACEMENT_ADMIN_WAITS_MAX) {
         refuse(call, STATUS_BUSY);
     } else if (placement_driver_propose(driver, command, &id) != STATUS_OK) {
         refuse(call, STATUS_UNAVAILABLE);
@@ -143,6 +145,34 @@ static void propose(const struct admin_call *call, const struct placement_comman
         waits->items[waits->count++] = (struct placement_admin_wait){
             .id = id, .what = call->request->what, .done = call->done, .ctx = call->ctx};
     }
+}
+
+static void propose(const struct admin_call *call, const struct placement_command *command) {
+    struct placement_driver *driver = call->driver;
+    uint32_t version = placement_command_version(command);
+    if (placement_driver_understood(driver, version)) {
+        propose_unchecked(call, command);
+        return;
+    }
+    if (version > PLACEMENT_COMMAND_VERSION_AUTOMATIC)
+        buf_printf(&driver->text,
+                   "this needs cluster version %u: `flotilla admin upgrade finalize`",
+                   PLACEMENT_CLUSTER_VERSION_OF(version));
+    else
+        buf_printf(&driver->text, "a member of placement runs an older program, which does not "
+                                  "understand this: upgrade it first");
+    refuse(call, STATUS_INVALID);
+}
+
+static void finalize_upgrade(const struct admin_call *call) {
+    struct placement_command command;
+    enum status status = placement_driver_prepare_finalize(call->driver, &command);
+    if (status == STATUS_OK)
+        propose_unchecked(call, &command);
+    else if (status == STATUS_EXISTS)
+        tell(call->driver, call->request->what, SLICE_EMPTY, 0, call->done, call->ctx);
+    else
+        refuse(call, status);
 }
 
 /* False: `text` says what it may be. */
@@ -514,6 +544,9 @@ void placement_driver_admin(struct placement_driver *driver,
     case PLACEMENT_ADMIN_ACCESS_CHANGE:
         change_access(&call);
         return;
+    case PLACEMENT_ADMIN_UPGRADE_FINALIZE:
+        finalize_upgrade(&call);
+        return;
     case PLACEMENT_ADMIN_RANGES:
         tell(driver, request->what, request->start, 0, done, ctx);
         return;
@@ -529,6 +562,7 @@ void placement_driver_admin(struct placement_driver *driver,
     case PLACEMENT_ADMIN_USERS:
     case PLACEMENT_ADMIN_ROLES:
     case PLACEMENT_ADMIN_RULES:
+    case PLACEMENT_ADMIN_UPGRADE:
         tell(driver, request->what, request->key, request->operator_id, done, ctx);
         return;
     }

@@ -110,6 +110,9 @@ static void follow_command(struct placement_driver *driver, const struct placeme
     case PLACEMENT_RULE_SET:
     case PLACEMENT_JOIN_TOKEN:
         return;
+    case PLACEMENT_FINALIZE:
+        log_info("placement_finalized", "cluster_version=%u", state->range_version);
+        return;
     case PLACEMENT_RANGE_IDS:
         placement_driver_range_ids_taken(driver, outcome->first_range_id, command->range_id_count);
         return;

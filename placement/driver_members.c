@@ -76,6 +76,7 @@ bool placement_driver_understood(const struct placement_driver *driver, uint32_t
     struct raft_id_set ids;
     raft_conf_state_members(&driver->conf, &ids);
     if (version <= driver->state.command_version) return true;
+    if (version > PLACEMENT_COMMAND_VERSION_AUTOMATIC) return false; /* it waits for FINALIZE */
     for (uint32_t i = 0; i < ids.count; i++) {
         const struct placement_member *record = record_of(driver, ids.ids[i]);
         if (ids.ids[i] != driver->config.member_id &&

@@ -203,6 +203,9 @@ static void propose(const struct register_call *call) {
     struct placement_driver *driver = call->driver;
     struct placement_command command = {.kind = PLACEMENT_REGISTER, .registration = *call->request};
     struct raft_log_id id;
+    /* An older member would raise the cluster version by it (cluster_version.h). */
+    if (command.registration.range_version > PLACEMENT_CLUSTER_VERSION_AUTOMATIC)
+        command.registration.range_version = PLACEMENT_CLUSTER_VERSION_AUTOMATIC;
     if (!placement_driver_understood(driver, placement_command_version(&command))) {
         /* Without its labels the node would get replicas that belong elsewhere. Without the name
          * in its certificate nobody would believe it. */

@@ -187,11 +187,11 @@ static void node_status(const struct placement_driver *driver, const struct plac
     *ret = (struct placement_node_status){
         .node_id = node->node_id,
         .address = slice_from_buf(&node->address),
-        .version = slice_from_buf(&node->version),
+        .version = placement_node_program(node).version,
         .name = placement_node_name(node),
         .labels = slice_from_buf(&node->labels),
         .state = node->state,
-        .range_version = node->range_version,
+        .range_version = placement_node_program(node).cluster_version,
         .seen_ms_ago = UINT64_MAX,
         /* Also one that died before this member began to lead. */
         .down = !placement_view_alive(&driver->view, node->node_id, driver->now_us,

@@ -39,6 +39,7 @@ placement_sources = files(
   'spans.c', 'view.c',
   'wall_clock.c',
 )
+placement_sources += files('cluster_version.c', 'driver_upgrade.c', 'upgrade.c')
 
 # This folder has a limits.h of its own: it must not stand in for the system's.
 placement_lib = static_library('placement', placement_sources,

@@ -182,11 +182,21 @@ enum status placement_state_check_registration(const struct placement_state *sta
         buf_printf(text, "the cluster has %u nodes, which is the limit", PLACEMENT_NODES_MAX);
         return STATUS_TOO_LARGE;
     }
-    if (request->range_version < state->range_version) {
+    uint32_t understood =
+        placement_program_of(request->version, request->range_version).cluster_version;
+    if (understood < state->range_version &&
+        state->range_version > PLACEMENT_CLUSTER_VERSION_AUTOMATIC) {
+        buf_printf(text,
+                   "this node's binary is too old: it knows cluster version %u, and the cluster is "
+                   "finalized at version %u; start it with a newer binary (its data is intact)",
+                   understood, state->range_version);
+        return STATUS_MISMATCH;
+    }
+    if (understood < state->range_version) {
         buf_printf(text,
                    "this node's program understands ranges of version %u, and the cluster's are of "
                    "version %u since all nodes had been upgraded: start it with a newer program",
-                   request->range_version, state->range_version);
+                   understood, state->range_version);
         return STATUS_MISMATCH;
     }
     if (placement_state_is_set_back(state, request, known_sequence))
@@ -212,6 +222,10 @@ static bool raise_synced(struct placement_node *node, uint64_t sequence) {
     if (sequence <= node->synced_sequence) return false;
     node->synced_sequence = sequence;
     return true;
+}
+
+struct placement_program placement_node_program(const struct placement_node *node) {
+    return placement_program_of(slice_from_buf(&node->version), node->range_version);
 }
 
 /* A cluster that is not born yet waits for whoever comes. */
@@ -250,6 +264,7 @@ static void apply_registration(struct placement_state *state,
     buf_assign(&node->version, request->version);
     node->incarnation = request->incarnation;
     node->range_version = request->range_version;
+    if (node->range_version < state->range_version) node->range_version = state->range_version;
     placement_hear_said(node, request);
     raise_synced(node, request->synced_sequence);
     placement_raise_range_version(state);
@@ -354,6 +369,36 @@ static void apply_range_ids(struct placement_state *state, uint32_t count,
     placement_put_small(state, batch);
 }
 
+/* The leader has seen that every node understands the version (driver_upgrade.h). */
+static void apply_finalize(struct placement_state *state, uint32_t version,
+                           struct storage_batch *batch) {
+    if (version <= state->range_version) return;
+    state->range_version = version;
+    for (uint32_t i = 0; i < state->node_count; i++) {
+        struct placement_node *node = &state->nodes[i];
+        if (node->state == PLACEMENT_NODE_GONE || node->range_version >= version) continue;
+        node->range_version = version;
+        placement_put_node(node, batch);
+    }
+    placement_put_small(state, batch);
+}
+
+/* An older member's join may have been proposed behind a FINALIZE that was not applied yet. */
+static enum status apply_member(struct placement_state *state,
+                                const struct placement_member_command *member,
+                                struct placement_outcome *outcome) {
+    if (member->change != PLACEMENT_MEMBER_SET ||
+        state->command_version <= PLACEMENT_COMMAND_VERSION_AUTOMATIC ||
+        member->command_version >= state->command_version)
+        return placement_members_apply(&state->members, member, &outcome->member_id, outcome->text);
+    if (outcome->text)
+        buf_printf(outcome->text,
+                   "this member's binary is too old: the cluster is finalized at "
+                   "version %u; start it with a newer binary",
+                   state->range_version);
+    return STATUS_MISMATCH;
+}
+
 void placement_state_apply(struct placement_state *state, const struct placement_command *command,
                            struct storage_batch *batch, struct placement_outcome *outcome) {
     outcome->status = STATUS_OK;
@@ -386,8 +431,7 @@ void placement_state_apply(struct placement_state *state, const struct placement
         apply_range_ids(state, command->range_id_count, batch, outcome);
         return;
     case PLACEMENT_MEMBER:
-        outcome->status = placement_members_apply(&state->members, &command->member,
-                                                  &outcome->member_id, outcome->text);
+        outcome->status = apply_member(state, &command->member, outcome);
         if (outcome->status == STATUS_OK) placement_put_members(state, batch);
         return;
     case PLACEMENT_ACCESS:
@@ -408,6 +452,9 @@ void placement_state_apply(struct placement_state *state, const struct placement
         outcome->status =
             placement_join_tokens_apply(&state->join_tokens, &command->join_token, outcome->text);
         if (outcome->status == STATUS_OK) placement_put_join_tokens(state, batch);
+        return;
+    case PLACEMENT_FINALIZE:
+        apply_finalize(state, command->cluster_version, batch);
         return;
     }
     ASSERT(!"a decoded command has a known kind");

@@ -8,7 +8,8 @@
  * 3. Ranges come into being once (BIRTH: the first one wins); then they cover the key space.
  * 4. timestamp_bound never goes back.
  * 5. range_version never goes back, and no registered node understands less. Ranges write what
- *    only it has, so who understands less is refused from then on.
+ *    only it has, so who understands less is refused from then on. Only FINALIZE raises it, or a
+ *    node's, beyond PLACEMENT_CLUSTER_VERSION_AUTOMATIC (cluster_version.h).
  * 6. A node that is gone stays in the list: its id and its directory never return. Nothing else
  *    counts it: not the version of ranges, not the address book, not names.
  *
@@ -33,7 +34,7 @@ struct placement_node {
     struct placement_uuid uuid; /* of its data directory, for ever */
     uint64_t incarnation;       /* of the process that registered last */
     uint64_t synced_sequence;   /* highest that was noted of its engine; never goes back */
-    uint32_t range_version;     /* that the process understands which registered last */
+    uint32_t range_version;     /* placement_node_program has what its process understands */
     struct buf address, version;
     enum placement_node_state state;
     struct buf name;   /* empty: it is called by its address */
@@ -154,6 +155,8 @@ struct access_policy *placement_state_policy(const struct placement_state *state
 void placement_apply_access(struct placement_state *state, const struct access_change *change,
                             struct storage_batch *batch, struct placement_outcome *outcome);
 
+/* What the process runs that registered last. */
+struct placement_program placement_node_program(const struct placement_node *node);
 /* What the node with the oldest program understands. */
 void placement_raise_range_version(struct placement_state *state);
 

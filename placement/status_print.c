@@ -20,6 +20,7 @@
 #include <stdio.h>
 
 #include "placement/admin_print.h"
+#include "placement/cluster_version.h"
 #include "placement/placement.h"
 
 static const char *node_state(const struct placement_node_status *node) {
@@ -116,6 +117,13 @@ static void print_held_back(const struct placement_status *status, struct buf *o
     for (uint32_t i = 0; i < status->node_count; i++)
         if (status->nodes[i].range_version > status->range_version) newer = true;
     if (!status->born || !newer) return;
+    if (status->range_version >= PLACEMENT_CLUSTER_VERSION_AUTOMATIC) {
+        buf_printf(
+            out,
+            "cluster version %u; an upgrade is not finalized: `flotilla admin upgrade status`\n",
+            status->range_version);
+        return;
+    }
     buf_printf(out, "ranges are of version %u until these nodes run a newer program:",
                status->range_version);
     for (uint32_t i = 0; i < status->node_count; i++)

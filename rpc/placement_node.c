@@ -11,6 +11,10 @@
  * takes to notice that the other one is gone. */
 #define EXISTS_PATIENCE_US (10u * 1000u * 1000u)
 
+_Static_assert(RANGE_VERSION_NEWEST == PLACEMENT_CLUSTER_VERSION_NEWEST &&
+                   RANGE_VERSION_MAINTENANCE == PLACEMENT_CLUSTER_VERSION_AUTOMATIC,
+               "ranges and placement count the same cluster versions");
+
 static void retry_registration(struct rpc_timer *timer);
 
 static void node_done(struct placement_client *client) {
@@ -116,12 +120,17 @@ static void send_registration(struct placement_client *client) {
     request.incarnation = client->incarnation;
     request.synced_sequence = client->identity.opened_sequence;
     request.address = client->advertise;
-    request.version = client->version;
-    request.range_version = RANGE_VERSION_NEWEST;
+    struct buf version = {0};
+    request.range_version = placement_program_announce(
+        (struct placement_program){slice_from_text(client->version), RANGE_VERSION_NEWEST},
+        &version);
+    buf_append_byte(&version, 0);
+    request.version = (char *)version.data;
     request.name = client->name;
     request.labels = client->labels;
     placement_client_call(client, PLACEMENT_METHOD("RegisterNode"), &request.base, on_registered,
                           NULL, client);
+    buf_done(&version);
 }
 
 uint64_t placement_client_incarnation(const struct placement_client *client) {

@@ -17,6 +17,7 @@ static struct admin_command command_of(const struct placement_admin_request *req
     case PLACEMENT_ADMIN_SETTINGS:
     case PLACEMENT_ADMIN_RULES:
     case PLACEMENT_ADMIN_RANGES:
+    case PLACEMENT_ADMIN_UPGRADE:
         return (struct admin_command){"looking at the cluster", ACCESS_MONITOR};
     case PLACEMENT_ADMIN_BACKUP:
         return (struct admin_command){"placement backup", ACCESS_BACKUP};
@@ -32,6 +33,8 @@ static struct admin_command command_of(const struct placement_admin_request *req
         return (struct admin_command){"settings set", ACCESS_ADMIN};
     case PLACEMENT_ADMIN_RULE_SET:
         return (struct admin_command){"rules set", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_UPGRADE_FINALIZE:
+        return (struct admin_command){"upgrade finalize", ACCESS_ADMIN};
     case PLACEMENT_ADMIN_USERS:
         return (struct admin_command){"user list", ACCESS_ADMIN};
     case PLACEMENT_ADMIN_ROLES:

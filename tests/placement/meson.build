@@ -16,7 +16,7 @@ test_sources += files(
   'calls.c', 'inspect_test.c', 'lease_test.c', 'same_state.c', 'admin_lists_test.c',
   'admin_requests_test.c', 'heartbeat_test.c', 'joining_test.c', 'leadership_test.c',
   'recovery_test.c', 'registration_test.c', 'durability_test.c',
-  'formats_test.c', 'reports_test.c', 'state_limits_test.c', 'survey_test.c',
+  'formats_test.c', 'reports_test.c', 'state_limits_test.c', 'survey_test.c', 'upgrade_test.c',
 )
 if test_sources.length() > 0
   test('placement', executable('test_placement', test_sources, dependencies: [criterion_dep, placement_dep]), timeout: 300)

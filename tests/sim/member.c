@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "placement/cluster_version.h"
 #include "tests/sim/world.h"
 
 /* Who waits for a callback of the driver. */
@@ -217,9 +218,12 @@ static void receive_registration(struct sim_member *member, const struct sim_mes
     struct placement_register_request request = {.cluster_id = message->body->cluster_id,
                                                  .node_id = message->body->node_id,
                                                  .incarnation = message->body->incarnation,
-                                                 .synced_sequence = message->body->number,
-                                                 .version = SLICE_LITERAL("simulated"),
-                                                 .range_version = message->body->range_version};
+                                                 .synced_sequence = message->body->number};
+    struct buf version = {0};
+    request.range_version = placement_program_announce(
+        (struct placement_program){SLICE_LITERAL("simulated"), message->body->range_version},
+        &version);
+    request.version = slice_from_buf(&version);
     sim_rules_registers(member->host.sim, node, message->body->address);
     (void)snprintf(labels, sizeof(labels), "zone=%u,host=%u",
                    member->host.sim->config.zones ? sim_zone(node) : 0, node->host.number);
@@ -230,6 +234,7 @@ static void receive_registration(struct sim_member *member, const struct sim_mes
     memcpy(request.uuid.bytes, message->frame.data, sizeof(request.uuid.bytes));
     placement_driver_register(member->driver, &request, sim_host_now_us(&member->host),
                               on_registered, asker_new(member, message));
+    buf_done(&version);
 }
 
 static void tell_addresses(struct sim_member *member, const struct sim_message *heartbeat,
