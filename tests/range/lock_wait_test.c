@@ -227,6 +227,30 @@ Test(range_lock_wait, budget_needs_all_nodes_to_know_it) {
     cr_assert_not(large_release_stops_early());
 }
 
+/* What an attempt hears after a put under its id, which a router has sent with this flag. */
+static enum txn_result attempt_after_a_put(bool marks_plain) {
+    struct slice id = SLICE_LITERAL("k");
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = id};
+    struct txn_guard anchor = {.kind = TXN_GUARD_ANCHOR, .key = id};
+    const struct txn_command put = {
+        .request_id = id, .marks_plain = marks_plain, .op_count = 1, .ops = &op};
+    const struct txn_command attempt = {.request_id = id, .guard_count = 1, .guards = &anchor};
+    cr_assert_gt(done_at(send_take(1, cluster_command(&put))), 0);
+    const struct cluster_call *call = send_take(1, cluster_command(&attempt));
+    cr_assert(call->done && call->reply.code == RANGE_REPLY_OK);
+    return call->reply.outcome.result;
+}
+
+Test(range_lock_wait, leader_marks_the_record_of_a_plain_write) {
+    start(RANGE_VERSION_FINALIZED);
+    cr_assert_eq(attempt_after_a_put(false), TXN_REFUSED_REQUEST_ID_REUSED);
+}
+
+Test(range_lock_wait, no_record_is_marked_before_the_upgrade_is_final) {
+    start(RANGE_VERSION_MAINTENANCE);
+    cr_assert_eq(attempt_after_a_put(true), TXN_DONE);
+}
+
 static void count_wait(void *ctx, const struct range_contention *wait) {
     cr_assert(wait->range_id == 1 && wait->reads && wait->holder.data[0] == 7);
     cr_assert(slice_equal(wait->key, SLICE_LITERAL("k")));
