@@ -215,6 +215,13 @@ static void read_outcome(struct arena *arena, const Flotilla__V1__WriteResponse 
     reply->outcome = outcome;
 }
 
+/* gRPC's core gives RESOURCE_EXHAUSTED too, but only a router adds one of these phrases. */
+static bool is_routers_refusal(const Flotilla__V1__PipeReply *reply) {
+    return reply->code == RPC_RESOURCE_EXHAUSTED &&
+           (strstr(reply->text, "this attempt changed nothing") ||
+            strstr(reply->text, "nothing was changed"));
+}
+
 void kv_reply_from_proto(struct arena *arena, kv_request_case request_case, bool write_unclear,
                          const Flotilla__V1__PipeReply *reply, struct router_reply *ret_reply) {
     bool write = request_case == FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE;
@@ -222,7 +229,8 @@ void kv_reply_from_proto(struct arena *arena, kv_request_case request_case, bool
                                        .retry_after_us = (uint32_t)reply->retry_after_us};
     if (reply->code != RPC_OK) {
         enum rpc_code code = (enum rpc_code)reply->code;
-        bool unclear = write && (write_unclear || code == RPC_UNKNOWN);
+        bool unclear =
+            write && (write_unclear || code == RPC_UNKNOWN) && !is_routers_refusal(reply);
         ret_reply->code = kv_code_to_router(code, unclear);
         return;
     }

@@ -152,7 +152,7 @@ class FullDisk(unittest.TestCase):
         keys, error = self.write_until_refused()
         self.assertGreater(len(keys), 10)
         self.assertEqual(error.code(), grpc.StatusCode.UNAVAILABLE)
-        for word in ("disk of", c.directory, "this attempt changed nothing"):
+        for word in ("disk of", c.directory, "nothing was changed"):
             self.assertIn(word, error.details())
         for key in keys:
             self.assertTrue(self.get(key) == VALUE, key)

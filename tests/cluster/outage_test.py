@@ -97,7 +97,8 @@ class Outage(unittest.TestCase):
         for request_id in (b"", b"id-away"):
             self.fails((S.UNAVAILABLE,), lambda i=request_id: put(
                 b"away", b"2", timeout=2, request_id=i),
-                "no timestamp from placement", "this attempt changed nothing")
+                "no timestamp from placement",
+                "this attempt changed nothing" if request_id else "nothing was changed")
         self.assertEqual(get(b"away"), b"1")
         c.placement.start()
         wait_until("writes go on", lambda: self.tries(lambda: put(b"away", b"3")), 20)
