@@ -47,6 +47,8 @@ compile_rocksdb() {
         options+=("-DWITH_$feature=OFF")
     done
     [[ $(uname -m) != x86_64 ]] || options+=(-DFORCE_SSE42=ON)
+    # Most of the time goes into reading the same headers, so many files are compiled as one.
+    options+=(-DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=40)
     fetch_mended_rocksdb
     compile rocksdb rocksdb "${options[@]}"
     cp rocksdb-objects/librocksdb.a "$entry/lib/" &&
@@ -63,7 +65,13 @@ compile_grpc() {
         options+=("-DgRPC_${package}_PROVIDER=package")
     done
     fetch_source grpc libgrpc-dev
-    compile grpc "grpc gpr" "${options[@]}"
+    # Reading these headers once instead of 400 times nearly halves the time.
+    printf '#include <%s>\n' algorithm atomic functional map memory set string vector \
+        absl/{container/inlined_vector,status/statusor,synchronization/mutex,time/time}.h \
+        absl/strings/str_{cat,format,join}.h absl/types/{optional,variant}.h >common.h
+    echo "cmake_language(DEFER CALL target_precompile_headers grpc PRIVATE
+        \"\$<\$<COMPILE_LANGUAGE:CXX>:$PWD/common.h>\")" >precompile.cmake
+    compile grpc "grpc gpr" "${options[@]}" "-DCMAKE_PROJECT_grpc_INCLUDE=$PWD/precompile.cmake"
     cp grpc-objects/lib{grpc,gpr,upb,address_sorting}.a installed/lib*/libabsl_*.a "$entry/lib/" || return
     for archive in "$entry"/lib/libabsl_*.a; do
         archive=${archive##*/lib}
