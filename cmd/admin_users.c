@@ -78,8 +78,8 @@ static void read_grant(struct session *session) {
 static void read_new_password(struct session *session) {
     const char *file = session->options.new_password_file, *option = "--new-password-file";
     struct secret password = {0}, again = {0};
-    if (password_read(file, option, "New password: ", &session->error, &password) ||
-        (!file[0] && password_read(file, option, "Again: ", &session->error, &again)))
+    if (password_read(file, option, "New password: ", &session->error, &password, NULL) ||
+        (!file[0] && password_read(file, option, "Again: ", &session->error, &again, NULL)))
         goto out;
     if (!file[0] && !slice_equal(slice_from_secret(&password), slice_from_secret(&again))) {
         buf_printf(&session->error, "the two passwords differ: try again");

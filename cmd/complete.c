@@ -6,7 +6,7 @@
 #include "base/config_names.h"
 #include "cmd/commands.h"
 
-/* The value of an option is known by the option's name, an operand by the command's usage. */
+/* The value of an option is known by its name or its kind, an operand by the command's usage. */
 struct rule {
     const char *pattern;
     enum complete_kind kind;
@@ -15,9 +15,8 @@ struct rule {
 static const struct rule value_rules[] = {
     {"*-dir", COMPLETE_DIRECTORIES}, {"directory", COMPLETE_DIRECTORIES},
     {"*-file", COMPLETE_FILES},      {"config", COMPLETE_FILES},
-    {"audit-log", COMPLETE_FILES},   {"history", COMPLETE_FILES},
-    {"ledger", COMPLETE_FILES},      {"prefix", COMPLETE_KEYS},
-    {"key", COMPLETE_KEYS},          {"*", COMPLETE_NOTHING_ELSE}};
+    {"prefix", COMPLETE_KEYS},       {"key", COMPLETE_KEYS},
+    {"*", COMPLETE_NOTHING_ELSE}};
 
 static const struct rule operand_rules[] = {{"*FILE*", COMPLETE_FILES},
                                             {"*KEY*", COMPLETE_KEYS},
@@ -69,11 +68,19 @@ static bool takes_value(const struct config_table *table, const char *word) {
     return option ? option->kind != CONFIG_BOOL : strcmp(word, "--config") == 0;
 }
 
+static enum complete_kind kind_of_value(const struct config_table *table, const char *name) {
+    const struct config_option *option = config_find_option(table, slice_from_text(name));
+    enum complete_kind kind = apply(value_rules, name);
+    bool is_path = option && option->kind == CONFIG_PATH;
+    return is_path && kind == COMPLETE_NOTHING_ELSE ? COMPLETE_FILES : kind;
+}
+
 /* Of "--name=val". */
-static enum complete_kind kind_of_attached_value(const char *partial) {
+static enum complete_kind kind_of_attached_value(const struct config_table *table,
+                                                 const char *partial) {
     char name[CONFIG_NAME_BYTES_MAX];
     snprintf(name, sizeof(name), "%.*s", (int)strcspn(partial + 2, "="), partial + 2);
-    enum complete_kind kind = apply(value_rules, name);
+    enum complete_kind kind = kind_of_value(table, name);
     return kind == COMPLETE_KEYS ? COMPLETE_NOTHING_ELSE : kind;
 }
 
@@ -89,7 +96,7 @@ static enum complete_kind complete_arguments(const struct complete_request *requ
         else if (strcmp(word, "--") == 0)
             after_dashes = true;
         else if (takes_value(table, word) && ++i == request->word_count)
-            return apply(value_rules, word + 2);
+            return kind_of_value(table, word + 2);
     }
     const char *partial = request->partial;
     bool is_operand = after_dashes || partial[0] != '-';
@@ -98,7 +105,7 @@ static enum complete_kind complete_arguments(const struct complete_request *requ
         return is_value ? COMPLETE_NOTHING_ELSE : apply(operand_rules, table->operands);
     }
     if (after_dashes) return COMPLETE_NOTHING_ELSE;
-    if (is_option(partial) && strchr(partial, '=')) return kind_of_attached_value(partial);
+    if (is_option(partial) && strchr(partial, '=')) return kind_of_attached_value(table, partial);
     offer_options(request, table);
     return COMPLETE_NOTHING_ELSE;
 }

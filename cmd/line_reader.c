@@ -30,51 +30,75 @@ static enum status read_chunk(struct line_reader *reader, struct buf *error) {
     return STATUS_OK;
 }
 
-/* Advances `searched` to the next LF; false: to the end of what is pending. */
-static bool find_end(struct line_reader *reader) {
+/* Advances `searched` to the next line end and returns its length, or as far as none begins and
+ * returns 0. */
+static size_t find_end(struct line_reader *reader) {
     const struct buf *pending = &reader->pending;
-    size_t left = pending->len - reader->searched;
-    const uint8_t *end = left > 0 ? memchr(pending->data + reader->searched, '\n', left) : NULL;
-    reader->searched = end ? (size_t)(end - pending->data) : pending->len;
-    return end != NULL;
+    size_t at = reader->searched;
+    while (at < pending->len && pending->data[at] != '\n' &&
+           !(pending->data[at] == '\r' && reader->cr_ends_line))
+        at++;
+    reader->searched = at;
+    if (at == pending->len) return 0;
+    if (pending->data[at] == '\n') return 1;
+    if (at + 1 == pending->len) return reader->ended ? 1 : 0; /* an LF may follow */
+    return pending->data[at + 1] == '\n' ? 2 : 1;
 }
 
-static enum status skip_byte_order_mark(struct slice *line, struct buf *error) {
-    const struct slice utf8 = SLICE_LITERAL("\xef\xbb\xbf");
-    if (slice_has_prefix(*line, utf8))
-        *line = slice_make(line->data + utf8.len, line->len - utf8.len);
-    if (!slice_has_prefix(*line, SLICE_LITERAL("\xff\xfe")) &&
-        !slice_has_prefix(*line, SLICE_LITERAL("\xfe\xff")))
+struct slice line_without_mark(struct slice line) {
+    const struct slice mark = SLICE_LITERAL("\xef\xbb\xbf");
+    while (slice_has_prefix(line, mark))
+        line = slice_make(line.data + mark.len, line.len - mark.len);
+    return line;
+}
+
+bool line_is_utf16(struct slice line) {
+    return slice_has_prefix(line, SLICE_LITERAL("\xff\xfe")) ||
+           slice_has_prefix(line, SLICE_LITERAL("\xfe\xff"));
+}
+
+static enum status check_first_line(struct slice line, bool has_end, struct buf *error) {
+    if (line_is_utf16(line))
+        buf_printf(error, "the text is UTF-16; convert it with `iconv -f utf-16 -t utf-8`");
+    else if (!has_end && line.len > 0 && memchr(line.data, '\r', line.len))
+        buf_printf(error, "the lines end with CR alone; convert them with `tr '\\r' '\\n'`");
+    else
         return STATUS_OK;
-    buf_printf(error, "the text is UTF-16; convert it with `iconv -f utf-16 -t utf-8`");
     return STATUS_INVALID;
 }
 
 enum status line_reader_next(struct line_reader *reader, struct buf *error,
                              struct slice *ret_line) {
-    bool found;
-    while (!(found = find_end(reader)) && !reader->ended &&
+    size_t end_len;
+    while ((end_len = find_end(reader)) == 0 && !reader->ended &&
            reader->searched - reader->start <= reader->line_bytes_max) {
         enum status status = read_chunk(reader, error);
         if (status != STATUS_OK) return status;
     }
     struct slice line =
         slice_make(reader->pending.data + reader->start, reader->searched - reader->start);
-    if (!found && line.len == 0) return STATUS_NOT_FOUND;
+    if (end_len == 0 && line.len == 0) return STATUS_NOT_FOUND;
     if (line.len > reader->line_bytes_max) {
         buf_printf(error, "it is longer than %zu bytes, the most a line may have",
                    reader->line_bytes_max);
         return STATUS_TOO_LARGE;
     }
-    if (reader->number == 0 && skip_byte_order_mark(&line, error) != STATUS_OK)
+    reader->raw = slice_make(line.data, line.len + end_len);
+    while (line.len > 0 && line.data[line.len - 1] == '\r')
+        line.len--;
+    if (reader->number == 0 && check_first_line(line, end_len > 0, error) != STATUS_OK)
         return STATUS_INVALID;
-    if (line.len > 0 && line.data[line.len - 1] == '\r') line.len--;
-    if (found) reader->searched++;
-    reader->taken_bytes += reader->searched - reader->start;
+    reader->taken_bytes += reader->raw.len;
+    reader->searched += end_len;
     reader->start = reader->searched;
     reader->number++;
-    *ret_line = line;
+    *ret_line = line_without_mark(line);
     return STATUS_OK;
+}
+
+struct slice line_reader_ahead(const struct line_reader *reader) {
+    size_t len = reader->pending.len - reader->start;
+    return len > 0 ? slice_make(reader->pending.data + reader->start, len) : SLICE_EMPTY;
 }
 
 void line_reader_done(struct line_reader *reader) {

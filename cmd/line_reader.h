@@ -1,6 +1,6 @@
 /* The lines of a text file or a pipe, as editors save them: a line ends with LF or CRLF, the last
- * one perhaps with neither, and a byte order mark of UTF-8 at the start is skipped. It holds the
- * longest line and one chunk, however long the input is. */
+ * one perhaps with neither. A byte order mark of UTF-8 is skipped at the start of any line, since
+ * files get joined. It holds the longest line and one chunk, however long the input is. */
 #ifndef FLOTILLA_CMD_LINE_READER_H
 #define FLOTILLA_CMD_LINE_READER_H
 
@@ -11,9 +11,11 @@ struct line_reader {
     /* Set by the owner; the rest begins as zeros. */
     int fd; /* borrowed */
     size_t line_bytes_max;
+    bool cr_ends_line; /* a CR alone does, too; else it is part of its line */
 
     uint64_t number;      /* of the line that was returned last, from 1 */
     uint64_t taken_bytes; /* of the input, up to the end of that line */
+    struct slice raw;     /* that line with its byte order mark and its end */
     struct buf pending;   /* read from fd */
     size_t start;         /* in `pending`: of the next line */
     size_t searched;      /* in `pending`: no line ends between `start` and this */
@@ -22,9 +24,15 @@ struct line_reader {
 
 /* The next line without its end, valid until the next call. It waits for input only briefly, so
  * that the caller can look after signals. BUSY: call again. NOT_FOUND: there are no more. With a
- * sentence about line `number` + 1: TOO_LARGE, IO, INVALID (it is UTF-16). */
+ * sentence about line `number` + 1: TOO_LARGE, IO, INVALID (it is UTF-16, or has only CRs
+ * for line ends). */
 enum status line_reader_next(struct line_reader *reader, struct buf *error,
                              struct slice *ret_line) MUST_CHECK;
+/* What was read from `fd` behind the line that was returned last; valid as long as that. */
+struct slice line_reader_ahead(const struct line_reader *reader);
 void line_reader_done(struct line_reader *reader);
+
+struct slice line_without_mark(struct slice line); /* without a leading byte order mark */
+bool line_is_utf16(struct slice line);             /* by its byte order mark */
 
 #endif

@@ -82,13 +82,20 @@ static enum status log_in(const struct security_options *options, const struct c
     list_addresses(table, values, true, &addresses);
     if (!addresses.len) return STATUS_OK; /* the command calls nobody */
     buf_printf(&applied.user, "%s", options->user);
+    bool had_mark = false;
     enum status status = password_read(options->password_file, "--password-file",
-                                       "Password: ", error, &applied.password);
-    const struct rpc_login_config config = {.tls = applied.tls,
-                                            .addresses = (const char *)addresses.data,
-                                            .user = options->user,
-                                            .password = slice_from_secret(&applied.password)};
+                                       "Password: ", error, &applied.password, &had_mark);
+    struct rpc_login_config config = {.tls = applied.tls,
+                                      .addresses = (const char *)addresses.data,
+                                      .user = options->user,
+                                      .password = slice_from_secret(&applied.password)};
     if (status == STATUS_OK) status = rpc_login_new(&config, error, &applied.login);
+    if (status == STATUS_MISMATCH && had_mark) {
+        buf_clear(error);
+        password_restore_mark(&applied.password);
+        config.password = slice_from_secret(&applied.password);
+        status = rpc_login_new(&config, error, &applied.login);
+    }
     rpc_tls_set_login(applied.tls, applied.login);
     buf_done(&addresses);
     return status;

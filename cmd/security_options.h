@@ -30,11 +30,11 @@ struct security_options {
 
 /* `at`: the offset of the struct security_options in the command's values. */
 #define SECURITY_OPTIONS(at)                                                                       \
-    SECURITY_OPTION(at, "certs-dir", CONFIG_TEXT, certs_dir, "",                                   \
+    SECURITY_OPTION(at, "certs-dir", CONFIG_PATH, certs_dir, "",                                   \
                     "speak TLS, with ca.crt, tls.crt and tls.key of this directory"),              \
         SECURITY_OPTION(at, "user", CONFIG_TEXT, user, "",                                         \
                         "as a client, log in by password; --certs-dir then needs ca.crt only"),    \
-        SECURITY_OPTION(at, "password-file", CONFIG_TEXT, password_file, "",                       \
+        SECURITY_OPTION(at, "password-file", CONFIG_PATH, password_file, "",                       \
                         "its first line is the password of --user; default: ask at the terminal"), \
         SECURITY_OPTION(at, "core-dumps", CONFIG_BOOL, core_dumps, "false",                        \
                         "with --certs-dir: allow core files, which reveal the key"),               \

@@ -4,16 +4,21 @@
  * blocked: its outcome is told, or how to learn it. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
+#include <unistd.h>
 
+#include "base/config_text.h"
 #include "cmd/commands.h"
 #include "cmd/kv.h"
+#include "cmd/line_reader.h"
 #include "cmd/signals.h"
 #include "cmd/write_parts.h"
 #include "rpc/library/flotilla.h"
 
 #define GO_ON (-1) /* instead of an exit code */
 #define SAVEPOINTS_MAX 100u
+/* Room for the largest value in hexadecimal, with its key. */
+#define LINE_BYTES_MAX (3u * TXN_VALUE_BYTES_MAX)
+#define WORD_SHOWN_BYTES 40u
 
 struct txn_options {
     struct common_options common;
@@ -76,6 +81,7 @@ struct shell {
     uint64_t savepoints[SAVEPOINTS_MAX];
     uint32_t savepoint_count;
     struct buf error; /* of the statement's notation */
+    char where[32];   /* "line 7: " while a statement other than commit runs; else empty */
 };
 
 static struct flotilla_bytes bytes_of(struct slice slice) {
@@ -98,7 +104,8 @@ static int say_unknown(const struct flotilla_report *report) {
 static int check(const struct shell *shell, enum flotilla_code code) {
     if (code == FLOTILLA_OK) return GO_ON;
     if (code == FLOTILLA_UNKNOWN) return say_unknown(flotilla_last(shell->db));
-    common_complain_text("txn", "%s%s", shell->txn ? "this attempt is not committed: " : "",
+    common_complain_text("txn", "%s%s%s", shell->where,
+                         shell->txn ? "this attempt is not committed: " : "",
                          flotilla_last(shell->db)->text);
     if (code == FLOTILLA_DENIED) return CMD_DENIED;
     if (code == FLOTILLA_INVALID || code == FLOTILLA_TOO_LARGE) return CMD_USAGE;
@@ -165,9 +172,19 @@ static bool is(const char *word, const char *name) {
     return strcmp(word, name) == 0;
 }
 
-static int control(struct shell *shell, const char *word) {
+static int refuse_word(struct shell *shell, const char *word) {
+    buf_printf(&shell->error, "'");
+    kv_append_word(&shell->error, slice_make(word, strnlen(word, WORD_SHOWN_BYTES)), false);
+    return refuse(shell, "' is no statement; the statements are " STATEMENTS);
+}
+
+static int control(struct shell *shell, const char *word, const char *rest) {
+    if (!is(word, "rollback") && !is(word, "commit") && !is(word, "savepoint") && !is(word, "undo"))
+        return refuse_word(shell, word);
+    if (rest[strspn(rest, " \t")]) return refuse(shell, "this statement stands alone on its line");
     if (is(word, "rollback")) return CMD_OK;
     if (is(word, "commit")) {
+        shell->where[0] = 0;
         signals_block();
         return say_outcome(shell, flotilla_commit(shell->txn));
     }
@@ -177,7 +194,6 @@ static int control(struct shell *shell, const char *word) {
         shell->savepoints[shell->savepoint_count++] = flotilla_txn_savepoint(shell->txn);
         return GO_ON;
     }
-    if (!is(word, "undo")) return refuse(shell, "the statements are " STATEMENTS);
     if (shell->savepoint_count == 0) return refuse(shell, "undo needs a savepoint before it");
     return check(
         shell, flotilla_txn_roll_back_to(shell->txn, shell->savepoints[--shell->savepoint_count]));
@@ -185,12 +201,10 @@ static int control(struct shell *shell, const char *word) {
 
 static int run_statement(struct shell *shell, char *line, size_t len) {
     if (strlen(line) < len) return refuse(shell, "a statement has a zero byte; use --hex");
-    line[strcspn(line, "\n")] = 0;
     char *word = line + strspn(line, " \t"), *rest = word + strcspn(word, " \t");
     if (*word == 0 || *word == '#') return GO_ON;
     if (*rest) *rest++ = 0;
     struct config_list_item item = {.option = word, .text = rest};
-    const struct config_list list = {.count = 1, .items = &item};
     struct write_parts parts = {0};
     bool hex = shell->options->hex;
     int code = CMD_USAGE;
@@ -199,12 +213,52 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
             code = is(word, "scan") ? scan(shell, &parts.command)
                                     : get(shell, &parts, is(word, "lock"));
     } else if (!is(word, "put") && !is(word, "insert") && !is(word, "delete") && !is(word, "add")) {
-        code = control(shell, rest[strspn(rest, " \t")] ? "" : word);
-    } else if (write_parts_parse(&list, hex, &parts, &shell->error) == STATUS_OK) {
+        code = control(shell, word, rest);
+    } else if (write_parts_parse_statement(&item, hex, &parts, &shell->error) == STATUS_OK) {
         if (parts.input) *parts.input = SLICE_LITERAL("-"); /* standard input is taken */
         code = check(shell, write_op(shell->txn, parts.command.ops));
     }
     write_parts_done(&parts);
+    return code;
+}
+
+/* The end of a transaction does not wait for more input, so only what has arrived can be told. */
+static void warn_of_further_statements(const struct line_reader *reader) {
+    struct slice rest = line_reader_ahead(reader);
+    for (uint64_t number = reader->number + 1; rest.len > 0; number++) {
+        const uint8_t *end = memchr(rest.data, '\n', rest.len);
+        size_t len = end ? (size_t)(end - rest.data) + 1 : rest.len;
+        struct slice line = config_text_trim(slice_make(rest.data, len));
+        if (line.len > 0 && line.data[0] != '#') {
+            common_complain_text("txn",
+                                 "line %" PRIu64 " and those after it were not run: the "
+                                 "transaction ends before them",
+                                 number);
+            return;
+        }
+        rest = slice_make(rest.data + len, rest.len - len);
+    }
+}
+
+/* The exit code, or GO_ON if the input has ended before the transaction. */
+static int run_lines(struct shell *shell, struct line_reader *reader) {
+    struct buf text = {0};
+    int code = GO_ON;
+    while (code == GO_ON && !ferror(stdout)) {
+        struct slice line;
+        snprintf(shell->where, sizeof(shell->where), "line %" PRIu64 ": ", reader->number + 1);
+        enum status status = line_reader_next(reader, &shell->error, &line);
+        if (status == STATUS_NOT_FOUND) break;
+        if (status == STATUS_OK) {
+            buf_assign(&text, line);
+            buf_append_byte(&text, 0);
+            code = run_statement(shell, (char *)text.data, line.len);
+            (void)fflush(stdout); /* ferror tells */
+        } else if (status != STATUS_BUSY) {
+            code = status == STATUS_IO ? CMD_FAILED : CMD_USAGE;
+        }
+    }
+    buf_done(&text);
     return code;
 }
 
@@ -222,22 +276,16 @@ static int run_transaction(struct shell *shell) {
                                                  .priority = (enum flotilla_priority)priority,
                                                  .read_only = given->read_only,
                                                  .at = given->at};
-    char *line = NULL;
-    size_t cap = 0;
-    ssize_t len;
-    int code = GO_ON;
-    bool printed = true;
+    struct line_reader reader = {.fd = STDIN_FILENO, .line_bytes_max = LINE_BYTES_MAX};
     shell->txn = flotilla_begin(shell->db, &options);
-    while (code == GO_ON && printed && (len = getline(&line, &cap, stdin)) >= 0) {
-        code = run_statement(shell, line, (size_t)len);
-        printed = fflush(stdout) == 0 && !ferror(stdout);
-    }
-    free(line);
+    int code = run_lines(shell, &reader);
+    if (code == CMD_OK) warn_of_further_statements(&reader);
+    line_reader_done(&reader);
     flotilla_txn_free(shell->txn);
     if (code != GO_ON) return code;
     common_complain_text("txn", "rolled back: %s",
-                         printed ? "the input ended without commit"
-                                 : "cannot write to standard output");
+                         !ferror(stdout) ? "the input ended without commit"
+                                         : "cannot write to standard output");
     return CMD_FAILED;
 }
 
@@ -283,7 +331,9 @@ static int cmd_txn(int argument_count, char **arguments) {
     int code = !shell.db           ? CMD_UNAVAILABLE
                : options.status[0] ? run_status(&shell)
                                    : run_transaction(&shell);
-    if (shell.error.len > 0) common_complain("txn", &shell.error);
+    if (shell.error.len > 0)
+        common_complain_text("txn", "%s%.*s", shell.where, (int)shell.error.len,
+                             (const char *)shell.error.data);
     code = allow_for_earlier_runs(&options, code);
     buf_done(&shell.error);
     flotilla_close(shell.db);

@@ -5,6 +5,8 @@
 #include "base/assert.h"
 #include "cmd/kv.h"
 
+#define TEXT_SHOWN_BYTES 200
+
 static const struct {
     const char *option, *notation;
 } notations[] = {
@@ -20,6 +22,7 @@ struct reader {
     const char *option, *text; /* of the part that is read */
     const char *at;            /* the rest of it */
     bool hex;
+    bool is_statement; /* else a flag */
     struct buf *error;
 };
 
@@ -27,8 +30,12 @@ static bool refuse(const struct reader *in, const char *problem) {
     const char *notation = "KEY ...";
     for (size_t i = 0; i < sizeof(notations) / sizeof(notations[0]); i++)
         if (strcmp(notations[i].option, in->option) == 0) notation = notations[i].notation;
-    buf_printf(in->error, "--%s '%s': %s; write --%s '%s'", in->option, in->text, problem,
-               in->option, notation);
+    if (in->is_statement)
+        buf_printf(in->error, "%s %.*s: %s; write %s %s", in->option, TEXT_SHOWN_BYTES, in->text,
+                   problem, in->option, notation);
+    else
+        buf_printf(in->error, "--%s '%s': %s; write --%s '%s'", in->option, in->text, problem,
+                   in->option, notation);
     return false;
 }
 
@@ -250,15 +257,32 @@ enum status write_parts_parse(const struct config_list *list, bool hex, struct w
     return STATUS_OK;
 }
 
+static struct reader statement_reader(const struct config_list_item *item, bool hex,
+                                      struct write_parts *parts, struct buf *error) {
+    *parts = (struct write_parts){0};
+    return (struct reader){.parts = parts,
+                           .option = item->option,
+                           .text = item->text,
+                           .at = item->text,
+                           .hex = hex,
+                           .is_statement = true,
+                           .error = error};
+}
+
+enum status write_parts_parse_statement(const struct config_list_item *item, bool hex,
+                                        struct write_parts *ret, struct buf *error) {
+    struct reader in = statement_reader(item, hex, ret, error);
+    struct txn_op *op = ARENA_NEW_ARRAY(&ret->arena, struct txn_op, 1);
+    *op = (struct txn_op){0};
+    ret->command = (struct txn_command){.op_count = 1, .ops = op};
+    bool right =
+        read_op(&in, op) && (at_end(&in) || refuse(&in, "there is more than belongs there"));
+    return right ? STATUS_OK : STATUS_INVALID;
+}
+
 enum status write_parts_parse_keys(const struct config_list_item *item, bool hex,
                                    struct write_parts *ret, struct buf *error) {
-    *ret = (struct write_parts){0};
-    struct reader in = {.parts = ret,
-                        .option = item->option,
-                        .text = item->text,
-                        .at = item->text,
-                        .hex = hex,
-                        .error = error};
+    struct reader in = statement_reader(item, hex, ret, error);
     struct txn_command *command = &ret->command;
     command->ops = ARENA_NEW_ARRAY(&ret->arena, struct txn_op, words_left(&in) + 1);
     while (!at_end(&in)) {

@@ -28,6 +28,9 @@ struct write_parts {
  * what is wrong and what is right. To be freed in either case. */
 enum status write_parts_parse(const struct config_list *list, bool hex, struct write_parts *ret,
                               struct buf *error) MUST_CHECK;
+/* The same for one operation that is a statement of `flotilla txn`: errors show no dashes. */
+enum status write_parts_parse_statement(const struct config_list_item *item, bool hex,
+                                        struct write_parts *ret, struct buf *error) MUST_CHECK;
 /* The same for any number of KEYs: they become operations that have nothing but a key. */
 enum status write_parts_parse_keys(const struct config_list_item *item, bool hex,
                                    struct write_parts *ret, struct buf *error) MUST_CHECK;

@@ -272,6 +272,14 @@ class Users(unittest.TestCase):
         for process in c.processes():
             self.assertEqual(call(process, "Metrics/Read", token=token)[0], "UNAUTHENTICATED")
 
+    def test_a_password_file_may_come_from_windows(self):
+        saved = "\ufeff" + PASSWORD + "\r"
+        who = add_user("wendy", "monitor")
+        c.admin("user", "password", "wendy", "--new-password-file", password_file(saved))
+        wait_monitors(who)
+        for password in PASSWORD, saved:
+            wait_until("she is let in", lambda p=password: metrics(c.router, by_password("wendy", p))[0] == 0)
+
     def test_a_client_outlives_its_token(self):
         wait_monitors(add_user("lin", "read,write,monitor"))
         command = [cluster.BIN, "txn", "--router", c.router_address, *by_password("lin")]
