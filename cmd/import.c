@@ -1,21 +1,23 @@
-/* `flotilla import`: JSON lines (json_row.h) become writes, a batch at a time.
+/* `flotilla import`: rows (rows/row_reader.h) become writes, a batch at a time.
  *
  * 1. Batches are written in order, the next when one is done. So wherever it ends, all lines before
  *    some line are imported, and none after the batch that begins there.
  * 2. Where a batch ends depends on its lines alone, and its request id is the import's with the
  *    number of its first line. So an import that goes on there with the same id sends the same
- *    write again, which is done once. */
+ *    write again, which is done once.
+ * 3. Nothing of an export with a header is written before all of it is checked. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/config_text.h"
 #include "base/memory.h"
 #include "cmd/commands.h"
-#include "cmd/json_row.h"
 #include "cmd/kv.h"
-#include "cmd/line_reader.h"
 #include "cmd/progress.h"
+#include "cmd/rows/export_check.h"
 #include "rpc/library/retry.h"
 
 /* A batch is full with either. Others' writes to the range wait while one is applied. */
@@ -32,11 +34,23 @@ _Static_assert(BATCH_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX +
 struct import_options {
     struct kv_options kv;
     uint64_t from_line;
+    char *format, *delimiter, *key_column, *value_column;
+    bool header;
 };
 
 static const struct config_option import_option_table[] = {
     {"from-line", CONFIG_U64, offsetof(struct import_options, from_line), "1", "", 0, 0,
      "skip the lines before this one, to go on after a failure"},
+    {"format", CONFIG_WORDS, offsetof(struct import_options, format), "auto", "", 0, 0,
+     "jsonl, csv or tsv; auto: by the first line and the name of the file"},
+    {"delimiter", CONFIG_TEXT, offsetof(struct import_options, delimiter), "", "", 0, 0,
+     "of CSV: one character, or 'tab'; default: the comma, semicolon or tab of the first line"},
+    {"key-column", CONFIG_TEXT, offsetof(struct import_options, key_column), "", "", 0, 0,
+     "of CSV: the header's name for the keys; default: key, or key_hex"},
+    {"value-column", CONFIG_TEXT, offsetof(struct import_options, value_column), "", "", 0, 0,
+     "of CSV: the header's name for the values; default: value, or value_hex"},
+    {"header", CONFIG_BOOL, offsetof(struct import_options, header), "true", "", 0, 0,
+     "of CSV: --no-header says that the first line is a row, of a key and a value"},
     KV_REQUEST_ID(struct import_options),
     KV_CONNECTION(struct import_options),
 };
@@ -45,12 +59,15 @@ static const struct config_table import_table = {
     .command = "import",
     .synopsis =
         "Sets the keys that FILE has, or standard input: a JSON object per line, as `flotilla "
-        "export` prints them. It writes in batches, so it is not atomic; --timeout-ms is for each. "
+        "export` writes them, or CSV or TSV with the columns key and value. What `export --to` "
+        "wrote is checked first, and nothing is imported unless it is whole. It writes in batches, "
+        "so it is not atomic; --timeout-ms is for each. "
         "It stops at the first failure, and says from which line to go on. Progress goes to "
         "standard error. Exit code 0: all is imported, 1: a line is wrong or a batch was refused, "
         "2: called wrongly, 3: a batch was not done in time, 4: unknown whether it was, 5: "
         "permission denied.",
     .examples = "  flotilla import all.jsonl\n"
+                "  flotilla import limits.csv --key-column Account --value-column Limit\n"
                 "  zcat issuers.jsonl.gz | flotilla import\n"
                 "  flotilla import all.jsonl --from-line 52001\n"
                 "  echo '{\"key\":\"greeting\",\"value\":\"hello\"}' | flotilla import\n",
@@ -72,10 +89,11 @@ struct batch {
 struct import {
     struct kv_session *session;
     const struct import_options *options;
+    struct row_reader_options reading;
     const char *name; /* of the input */
     const char *id;
-    struct line_reader reader;
-    struct json_row row;
+    struct row_reader reader;
+    struct export_check check;
     struct batch batch;
     struct progress progress;
     uint64_t next_line; /* all before it are imported, or in the batch */
@@ -92,12 +110,13 @@ static bool follows_an_attempt(const struct import *import) {
 
 static void batch_add(struct import *import) {
     struct batch *batch = &import->batch;
-    if (batch->count == 0) batch->first_line = import->reader.number;
+    const struct json_row *row = &import->reader.row;
+    if (batch->count == 0) batch->first_line = import->reader.first_line;
     batch->ops[batch->count++] =
         (struct txn_op){.kind = TXN_OP_PUT,
-                        .key = arena_copy(&batch->arena, slice_from_buf(&import->row.key)),
-                        .value = arena_copy(&batch->arena, slice_from_buf(&import->row.value))};
-    batch->bytes += import->row.key.len + import->row.value.len;
+                        .key = arena_copy(&batch->arena, slice_from_buf(&row->key)),
+                        .value = arena_copy(&batch->arena, slice_from_buf(&row->value))};
+    batch->bytes += row->key.len + row->value.len;
 }
 
 static void batch_answered(void *ctx, const struct router_reply *reply) {
@@ -144,21 +163,22 @@ static int batch_write(struct import *import) {
 /* ---- reading ---- */
 
 /* OK: a line is taken, whatever it held. NOT_FOUND: the input has ended. SHUTDOWN: interrupted.
- * Else `error` says what is wrong with the next line. */
+ * Else `error` says what is wrong with the reader's `first_line`. */
 static enum status take_line(struct import *import, struct buf *error) {
-    struct slice line;
+    struct row_reader *reader = &import->reader;
     enum status status;
     if (kv_signalled(import->session)) return STATUS_SHUTDOWN; /* skipping never waits */
-    while ((status = line_reader_next(&import->reader, error, &line)) == STATUS_BUSY)
+    while ((status = row_reader_next(reader, error)) == STATUS_BUSY)
         if (kv_interrupted(import->session)) return STATUS_SHUTDOWN;
+    if (status == STATUS_OK && reader->state == ROW_IN_EXPORT && !import->check.passed)
+        status = export_check_run(&import->check, import->session, reader, error);
     if (status != STATUS_OK) return status;
-    if (import->reader.number >= import->options->from_line) {
-        status = json_row_parse(line, &import->row, error);
-        if (status == STATUS_INVALID) return status;
-        if (status == STATUS_OK) batch_add(import);
-    }
-    import->next_line = import->reader.number + 1;
-    import->progress.bytes = import->reader.taken_bytes;
+    if (reader->table.notice)
+        common_complain_text("import", "%s: %s", import->name, reader->table.notice);
+    reader->table.notice = NULL;
+    if (reader->has_row) batch_add(import);
+    import->next_line = reader->next_line;
+    import->progress.bytes = reader->lines.taken_bytes;
     return STATUS_OK;
 }
 
@@ -171,8 +191,8 @@ static int finish(struct import *import, enum status status, const struct buf *e
     }
     int exit_code = batch_write(import);
     if (exit_code != CMD_OK || status == STATUS_NOT_FOUND) return exit_code;
-    common_complain_text("import", "%s, line %" PRIu64 ": %s", import->name, import->next_line,
-                         (const char *)error->data);
+    common_complain_text("import", "%s, line %" PRIu64 ": %s", import->name,
+                         import->reader.first_line, (const char *)error->data);
     return CMD_FAILED;
 }
 
@@ -209,7 +229,7 @@ static void say_how_to_go_on(const struct import *import, int exit_code) {
 
 static int import_from(struct import *import, int fd) {
     struct stat file;
-    import->reader = (struct line_reader){.fd = fd, .line_bytes_max = JSON_ROW_LINE_BYTES_MAX};
+    row_reader_init(&import->reader, fd, &import->reading);
     import->next_line = 1;
     progress_init(&import->progress, "imported");
     if (fstat(fd, &file) == 0 && S_ISREG(file.st_mode))
@@ -219,15 +239,60 @@ static int import_from(struct import *import, int fd) {
         say_how_to_go_on(import, exit_code);
     } else if (import->options->from_line > import->next_line) {
         common_complain_text("import", "%s has only %" PRIu64 " lines; check --from-line",
-                             import->name, import->reader.number);
+                             import->name, import->reader.lines.number);
         exit_code = CMD_USAGE;
     } else {
         progress_finish(&import->progress);
     }
-    line_reader_done(&import->reader);
-    json_row_done(&import->row);
+    row_reader_done(&import->reader);
+    export_check_done(&import->check);
     arena_done(&import->batch.arena);
     return exit_code;
+}
+
+static bool is(const char *word, const char *name) {
+    return strcasecmp(word, name) == 0;
+}
+
+/* What is wrong with the options, or NULL. */
+static const char *choose_reading(const struct import_options *options, const char *path,
+                                  struct row_reader_options *ret_reading) {
+    const char *dot = strrchr(path, '.'), *delimiter = options->delimiter;
+    bool is_auto = is(options->format, "auto");
+    const char *format = !is_auto ? options->format : dot ? dot + 1 : "";
+    if (is(delimiter, "tab") || is(delimiter, "\\t")) delimiter = "\t";
+    const struct csv_options csv = {
+        .delimiter = (uint8_t)delimiter[0],
+        .prefers_tab = is(format, "tsv") || is(format, "tab"),
+        .no_header = !options->header,
+        .names = {options->key_column[0] ? options->key_column : NULL,
+                  options->value_column[0] ? options->value_column : NULL}};
+    bool has_names = csv.names.key || csv.names.value;
+    bool is_table = csv.prefers_tab || is(format, "csv");
+    if (!is_auto && !is_table && !is(format, "jsonl")) return "--format is auto, jsonl, csv or tsv";
+    if (strlen(delimiter) > 1 || strpbrk(delimiter, "\" \r\n"))
+        return "--delimiter is one character other than a quote or a space, or 'tab'";
+    if (csv.no_header && has_names)
+        return "--key-column and --value-column need a header; leave out --no-header";
+    *ret_reading = (struct row_reader_options){.csv = csv, .from_line = options->from_line};
+    if (!is_auto)
+        ret_reading->format = is_table ? ROW_FORMAT_TABLE : ROW_FORMAT_JSON;
+    else if (is_table || has_names || csv.no_header || csv.delimiter)
+        ret_reading->format = ROW_FORMAT_LIKELY_TABLE;
+    return NULL;
+}
+
+/* -1: said why. */
+static int open_file(const char *path) {
+    struct buf expanded = {0};
+    const char *problem = config_text_path(path, &expanded);
+    int fd = problem ? -1 : kv_open_input((const char *)expanded.data);
+    if (problem)
+        common_complain_text("import", "'%s' %s", path, problem);
+    else if (fd < 0)
+        common_complain_text("import", "cannot open %s: %m", path);
+    buf_done(&expanded);
+    return fd;
 }
 
 static int run_import(struct kv_session *session, void *target) {
@@ -239,15 +304,19 @@ static int run_import(struct kv_session *session, void *target) {
                              IMPORT_ID_BYTES_MAX);
         return CMD_USAGE;
     }
-    bool is_file = strcmp(path, "-") != 0;
-    int fd = is_file ? kv_open_input(path) : STDIN_FILENO;
-    if (fd < 0) {
-        common_complain_text("import", "cannot open %s: %m", path);
+    struct row_reader_options reading;
+    const char *problem = choose_reading(options, path, &reading);
+    if (problem) {
+        common_complain_text("import", "%s", problem);
         return CMD_USAGE;
     }
+    bool is_file = strcmp(path, "-") != 0;
+    int fd = is_file ? open_file(path) : STDIN_FILENO;
+    if (fd < 0) return CMD_USAGE;
     const struct library_request_id fresh = library_request_id_new();
     struct import *import = MEMORY_NEW(struct import);
     import->session = session;
+    import->reading = reading;
     import->options = options;
     import->name = is_file ? path : "standard input";
     import->id = given_id[0] ? given_id : fresh.text;
@@ -264,7 +333,7 @@ static int cmd_import(int argument_count, char **arguments) {
 
 const struct command command_import = {
     .name = "import",
-    .help = "set keys from JSON lines, as export prints them",
+    .help = "set keys from an export, JSON lines or CSV",
     .run = cmd_import,
     .table = &import_table,
 };

@@ -55,7 +55,8 @@ static enum status parse_object(struct slice line, struct buf *error, cJSON **re
                              "key_hex or value_hex");
     if (line.data[first] == '[')
         return refuse(error, "it begins an array, but " EXPECTED "; `jq -c '.[]'` converts it");
-    if (line.data[first] != '{') return refuse(error, "it is no JSON object; " EXPECTED);
+    if (line.data[first] != '{')
+        return refuse(error, "it is no JSON object; " EXPECTED ", or give --format csv or tsv");
     if (check_escapes(line, error) != STATUS_OK) return STATUS_INVALID;
     const char *text = (const char *)line.data, *end = text;
     cJSON *object = cJSON_ParseWithLengthOpts(text, line.len, &end, false);
@@ -74,7 +75,6 @@ static enum status parse_object(struct slice line, struct buf *error, cJSON **re
 
 struct field {
     const char *name, *hex_name;
-    size_t bytes_min, bytes_max;
     struct buf *bytes;
     bool found;
 };
@@ -83,20 +83,47 @@ static bool names(const struct field *field, const cJSON *member) {
     return !strcmp(member->string, field->name) || !strcmp(member->string, field->hex_name);
 }
 
-static enum status take_member(struct field *field, const cJSON *member, struct buf *error) {
+/* The rest of a valid object behind the colon of its member number `index`. */
+static struct slice source_of_member(struct slice line, size_t index) {
+    size_t at = 0, depth = 0;
+    for (bool in_string = false; at < line.len; at++) {
+        uint8_t byte = line.data[at];
+        if (byte == '"') in_string = !in_string;
+        if (in_string && byte == '\\') at++;
+        if (in_string) continue;
+        if (byte == '{' || byte == '[') depth++;
+        if (byte == '}' || byte == ']') depth--;
+        if (byte == ':' && depth == 1 && index-- == 0) break;
+    }
+    at = skip_blanks(line, at + 1);
+    return at < line.len ? slice_make(line.data + at, line.len - at) : SLICE_EMPTY;
+}
+
+/* The digits as they are written, since cJSON keeps only a double. Empty: it is no whole number. */
+static struct slice whole_number(struct slice source) {
+    size_t sign = slice_has_prefix(source, SLICE_LITERAL("-")), len = sign;
+    while (len < source.len && isdigit(source.data[len]))
+        len++;
+    bool ends = len < source.len && strchr(" \t\r,}", source.data[len]);
+    return len > sign && ends ? slice_make(source.data, len) : SLICE_EMPTY;
+}
+
+static enum status take_member(struct field *field, const cJSON *member, struct slice number,
+                               struct buf *error) {
     if (field->found) {
         buf_printf(error, "it has two of \"%s\" and \"%s\"; give one", field->name,
                    field->hex_name);
         return STATUS_INVALID;
     }
-    if (!cJSON_IsString(member)) {
+    bool is_hex = strcmp(member->string, field->hex_name) == 0;
+    if (!cJSON_IsString(member) && (is_hex || number.len == 0)) {
         buf_printf(error, "\"%s\" is no string; put it in quotes", member->string);
         return STATUS_INVALID;
     }
-    struct slice text = slice_from_text(member->valuestring);
+    struct slice text = cJSON_IsString(member) ? slice_from_text(member->valuestring) : number;
     field->found = true;
     buf_clear(field->bytes);
-    if (strcmp(member->string, field->name) == 0) {
+    if (!is_hex) {
         buf_append(field->bytes, text);
     } else if (!kv_parse_hex(text, field->bytes)) {
         buf_printf(error, "\"%s\" is not hexadecimal (pairs of 0-9 and a-f)", field->hex_name);
@@ -112,36 +139,42 @@ static enum status refuse_member(const cJSON *member, struct buf *error) {
     return refuse(error, "\" is not known; " EXPECTED);
 }
 
-static enum status check_field(const struct field *field, struct buf *error) {
-    size_t len = field->bytes->len;
-    if (!field->found)
-        buf_printf(error, "it has no \"%s\"; " EXPECTED, field->name);
-    else if (len < field->bytes_min || len > field->bytes_max)
-        buf_printf(error, "the %s has %zu bytes; allowed are %zu to %zu", field->name, len,
-                   field->bytes_min, field->bytes_max);
-    else
-        return STATUS_OK;
+static enum status check_size(const char *name, size_t len, size_t bytes_min, size_t bytes_max,
+                              struct buf *error) {
+    if (len >= bytes_min && len <= bytes_max) return STATUS_OK;
+    buf_printf(error, "the %s has %zu bytes; allowed are %zu to %zu", name, len, bytes_min,
+               bytes_max);
     return STATUS_INVALID;
 }
 
+enum status json_row_check(const struct json_row *row, struct buf *error) {
+    enum status status = check_size("key", row->key.len, 1, TXN_KEY_BYTES_MAX, error);
+    if (status != STATUS_OK) return status;
+    return check_size("value", row->value.len, 0, TXN_VALUE_BYTES_MAX, error);
+}
+
 enum status json_row_parse(struct slice line, struct json_row *row, struct buf *error) {
-    struct field key = {"key", "key_hex", 1, TXN_KEY_BYTES_MAX, &row->key};
-    struct field value = {"value", "value_hex", 0, TXN_VALUE_BYTES_MAX, &row->value};
+    struct field key = {"key", "key_hex", &row->key}, value = {"value", "value_hex", &row->value};
     cJSON *object;
     enum status status = parse_object(line, error, &object);
     if (status != STATUS_OK) return status;
+    size_t index = 0;
     for (const cJSON *member = object->child; member && status == STATUS_OK;
-         member = member->next) {
-        if (names(&key, member))
-            status = take_member(&key, member, error);
-        else if (names(&value, member))
-            status = take_member(&value, member, error);
+         member = member->next, index++) {
+        struct field *field = names(&key, member) ? &key : names(&value, member) ? &value : NULL;
+        struct slice number = field && cJSON_IsNumber(member)
+                                  ? whole_number(source_of_member(line, index))
+                                  : SLICE_EMPTY;
+        if (field)
+            status = take_member(field, member, number, error);
         else if (strcmp(member->string, "version") != 0)
             status = refuse_member(member, error);
     }
     cJSON_Delete(object);
-    if (status == STATUS_OK) status = check_field(&key, error);
-    return status == STATUS_OK ? check_field(&value, error) : status;
+    if (status != STATUS_OK) return status;
+    if (key.found && value.found) return json_row_check(row, error);
+    buf_printf(error, "it has no \"%s\"; " EXPECTED, key.found ? value.name : key.name);
+    return STATUS_INVALID;
 }
 
 void json_row_done(struct json_row *row) {

@@ -3,7 +3,8 @@
  *   {"key":"greeting","value":"hello, world"}
  *   {"key":"picture","value_hex":"ffd8ffe0"}
  *
- * Bytes that are no UTF-8, or have a zero, stand in hexadecimal under <name>_hex. */
+ * Bytes that are no UTF-8, or have a zero, stand in hexadecimal under <name>_hex. A whole
+ * number may stand for the text of its digits. */
 #ifndef FLOTILLA_CMD_JSON_ROW_H
 #define FLOTILLA_CMD_JSON_ROW_H
 
@@ -24,6 +25,8 @@ void json_row_append(struct buf *out, struct slice key, struct slice value, bool
  * the limits of a key and a value; a "version", as `scan --json` prints it, is ignored. NOT_FOUND:
  * the line is blank. INVALID with a sentence. */
 enum status json_row_parse(struct slice line, struct json_row *row, struct buf *error) MUST_CHECK;
+/* INVALID with a sentence: the key or the value is beyond its limits. */
+enum status json_row_check(const struct json_row *row, struct buf *error) MUST_CHECK;
 void json_row_done(struct json_row *row);
 
 #endif

@@ -18,6 +18,8 @@ cmd_sources += files('bench_append.c', 'bench_increment.c', 'txn.c')
 cmd_sources += files('complete.c', 'completion.c', 'help.c', 'manual.c', 'terminal.c')
 cmd_sources += files('shell.c', 'shell_child.c', 'shell_complete.c', 'shell_editor.c', 'shell_words.c')
 cmd_sources += files('export.c', 'import.c', 'json_row.c', 'line_reader.c', 'progress.c', 'refused.c', 'span.c')
+cmd_sources += files('rows/csv_columns.c', 'rows/csv_record.c', 'rows/csv_table.c', 'rows/export_check.c',
+  'rows/export_frame.c', 'rows/row_reader.c', 'rows/whole_file.c')
 
 cmd_sources += vcs_tag(input: 'version.c.in', output: 'version.c',
   command: [find_program('version.sh').full_path(), meson.project_source_root()])

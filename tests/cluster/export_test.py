@@ -68,8 +68,8 @@ class ExportAndImport(unittest.TestCase):
     def test_a_file_name_in_the_place_of_start_is_explained(self):
         code, exported, err = self.dev.run("export", "~rows.jsonl")
         self.assertEqual((code, exported), (OK, b""))
-        self.assertIn("flotilla export >FILE", err)
-        self.assertNotIn(">FILE", self.dev.run("export", "--prefix", "nothing/")[2])
+        self.assertIn("flotilla export --to FILE", err)
+        self.assertNotIn("--to FILE", self.dev.run("export", "--prefix", "nothing/")[2])
 
     def test_an_export_is_one_cut(self):
         """Its first page fills the pipe, so the write comes between the pages."""
@@ -105,13 +105,13 @@ class ExportAndImport(unittest.TestCase):
         self.assertEqual(self.dev.run("import", "/nonexistent")[0], USAGE)
 
     def test_a_wrong_line_is_named_and_those_before_it_are_imported(self):
-        text = lines("wrong/a", 1200) + b'\n{"key":"wrong/b","value":5}\n' + lines("wrong/c", 3)
+        text = lines("wrong/a", 1200) + b'\n{"key":"wrong/b","value":5.0}\n' + lines("wrong/c", 3)
         code, _, err = self.dev.run("import", stdin=text)
         self.assertEqual(code, FAILED)
         self.assertRegex(err, r'line 1202: "value" is no string.*\n.*--from-line 1202\n$')
         self.assertEqual(self.count("wrong/"), 1200)
         self.good("delete", "wrong/a01199")
-        self.good("import", "--from-line", "1202", stdin=text.replace(b":5", b':"5"'))
+        self.good("import", "--from-line", "1202", stdin=text.replace(b":5.0", b':"5"'))
         self.assertEqual(self.count("wrong/"), 1199 + 4)
         self.assertEqual(self.dev.run("import", "--from-line", "2000", stdin=text)[0], USAGE)
 

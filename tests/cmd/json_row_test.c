@@ -27,6 +27,15 @@ Test(json_row, reads_what_other_programs_write) {
     reads("{\"key_hex\":\"00Ff\",\"value_hex\":\"\"}", SLICE_LITERAL("\0\xff"), SLICE_EMPTY);
 }
 
+/* A double would round the first. */
+Test(json_row, reads_a_whole_number_digit_by_digit) {
+    reads("{\"version\":{\"a:\":[1]},\"key\":\"\\\":\",\"value\": -9007199254740993 }",
+          SLICE_LITERAL("\":"), SLICE_LITERAL("-9007199254740993"));
+    reads("{\"value\":250000,\"key\":7}", SLICE_LITERAL("7"), SLICE_LITERAL("250000"));
+    refuses("{\"key\":\"a\",\"value\":1e3}", "in quotes");
+    refuses("{\"key_hex\":61,\"value\":\"\"}", "in quotes");
+}
+
 /* cJSON takes each of these, and would give other bytes than were meant. */
 Test(json_row, refuses_what_would_be_misread) {
     refuses("{\"key\":\"a\\u0000b\",\"value\":\"\"}", "key_hex");

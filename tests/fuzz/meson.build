@@ -26,6 +26,7 @@ fuzz_targets = [
   ['range_record', [range_dep]],
   ['range_reply', [range_dep]],
   ['range_request', [range_dep]],
+  ['row_reader', [cmd_dep]],
   ['rpc_frame', [rpc_dep]],
   ['rpc_message', [rpc_dep]],
   ['shell_words', [cmd_dep]],

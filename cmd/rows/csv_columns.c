@@ -1,0 +1,106 @@
+#include "cmd/rows/csv_columns.h"
+
+#include <strings.h>
+
+#include "base/json.h"
+#include "cmd/kv.h"
+
+#define NAME_SHOWN_BYTES 40u
+
+enum role { ROLE_KEY, ROLE_VALUE, ROLE_OTHER };
+
+static bool is_named(struct slice field, const char *name) {
+    return field.len > 0 && field.len == strlen(name) &&
+           strncasecmp((const char *)field.data, name, field.len) == 0;
+}
+
+static enum role role_of(struct slice field, struct csv_names names, bool *ret_hex) {
+    bool key_hex = !names.key && is_named(field, "key_hex");
+    bool value_hex = !names.value && is_named(field, "value_hex");
+    *ret_hex = key_hex || value_hex;
+    if (key_hex || is_named(field, names.key ? names.key : "key")) return ROLE_KEY;
+    if (value_hex || is_named(field, names.value ? names.value : "value")) return ROLE_VALUE;
+    return ROLE_OTHER;
+}
+
+bool csv_columns_is_header(const struct csv_record *record, struct csv_names names) {
+    bool seen[ROLE_OTHER + 1] = {false}, hex;
+    for (size_t i = 0; i < record->count; i++)
+        seen[role_of(csv_record_field(record, i), names, &hex)] = true;
+    return seen[ROLE_KEY] && seen[ROLE_VALUE];
+}
+
+static enum status refuse_column(struct slice name, const char *problem, struct buf *error) {
+    if (name.len > NAME_SHOWN_BYTES) name.len = NAME_SHOWN_BYTES;
+    buf_printf(error, "the column \"");
+    json_append_escaped(error, name);
+    buf_printf(error, "\" %s", problem);
+    return STATUS_INVALID;
+}
+
+enum status csv_columns_read(const struct csv_record *header, struct csv_names names,
+                             struct buf *error, struct csv_columns *ret_columns) {
+    struct csv_columns columns = {0};
+    bool seen[ROLE_OTHER + 1] = {false}, hex;
+    for (size_t i = 0; i < header->count; i++) {
+        struct slice name = csv_record_field(header, i);
+        if (name.len == 0) continue;
+        columns.width = i + 1;
+        enum role role = role_of(name, names, &hex);
+        if (role == ROLE_OTHER && !names.key && !names.value && !is_named(name, "version"))
+            return refuse_column(name,
+                                 "would be dropped; if that is meant, choose the others with "
+                                 "--key-column and --value-column",
+                                 error);
+        if (role == ROLE_OTHER) continue;
+        if (seen[role]) return refuse_column(name, "is there twice; remove one", error);
+        seen[role] = true;
+        *(role == ROLE_KEY ? &columns.key : &columns.value) = (struct csv_column){i, hex};
+    }
+    columns.fields_max = columns.width > 2 ? header->count : SIZE_MAX;
+    *ret_columns = columns;
+    return STATUS_OK;
+}
+
+static enum status check_width(const struct csv_columns *columns, const struct csv_record *record,
+                               struct buf *error) {
+    bool too_many = record->count > columns->fields_max;
+    for (size_t i = columns->width; i < record->count && !too_many; i++)
+        too_many = csv_record_field(record, i).len > 0;
+    bool too_few = record->count <= columns->key.index || record->count <= columns->value.index;
+    if (!too_many && !too_few) return STATUS_OK;
+    buf_printf(error, "it has %zu field%s instead of %zu; %s", record->count,
+               record->count == 1 ? "" : "s", columns->width,
+               too_many ? "put text that holds the delimiter in quotes"
+                        : "an empty value needs its delimiter too");
+    return STATUS_INVALID;
+}
+
+static enum status take_field(const struct csv_record *record, struct csv_column column,
+                              struct buf *bytes, struct buf *error) {
+    struct slice text = csv_record_field(record, column.index);
+    buf_clear(bytes);
+    if (column.hex ? kv_parse_hex(text, bytes) : json_is_text(text)) {
+        if (!column.hex) buf_append(bytes, text);
+        return STATUS_OK;
+    }
+    if (!column.hex && memchr(text.data, 0, text.len)) {
+        buf_printf(error,
+                   "field %zu has a zero byte; give such bytes in a column key_hex or value_hex",
+                   column.index + 1);
+        return STATUS_INVALID;
+    }
+    buf_printf(error, "field %zu is not %s", column.index + 1,
+               column.hex ? "hexadecimal (pairs of 0-9 and a-f)"
+                          : "UTF-8; save the file as \"CSV UTF-8\", or convert it with `iconv -f "
+                            "windows-1252 -t utf-8`");
+    return STATUS_INVALID;
+}
+
+enum status csv_columns_take_row(const struct csv_columns *columns, const struct csv_record *record,
+                                 struct json_row *row, struct buf *error) {
+    enum status status = check_width(columns, record, error);
+    if (status == STATUS_OK) status = take_field(record, columns->key, &row->key, error);
+    if (status == STATUS_OK) status = take_field(record, columns->value, &row->value, error);
+    return status == STATUS_OK ? json_row_check(row, error) : status;
+}

@@ -1,0 +1,188 @@
+#include "cmd/rows/csv_table.h"
+
+#include <ctype.h>
+
+#include "cmd/line_reader.h"
+
+#define DELIMITERS "\t;,"
+
+/* ---- the first lines ---- */
+
+/* Of "sep=;", else 0. */
+static uint8_t declared_delimiter(struct slice line) {
+    const struct slice word = SLICE_LITERAL("sep=");
+    while (line.len > 0 && (line.data[line.len - 1] == '\r' || line.data[line.len - 1] == '\n'))
+        line.len--;
+    bool declares = line.len == word.len + 1 && slice_has_prefix(line, word);
+    return declares && line.data[word.len] != '"' ? line.data[word.len] : 0;
+}
+
+/* Whether the line is a header with some delimiter. `header` then holds it; free it in any case. */
+static bool find_header(const struct csv_options *options, struct slice line,
+                        struct csv_record *header) {
+    struct buf ignored = {0}; /* a line that is malformed is no header */
+    bool found = false;
+    for (const char *next = DELIMITERS; *next && !found && !options->no_header; next++) {
+        header->delimiter = options->delimiter ? options->delimiter : (uint8_t)*next;
+        header->padded = true;
+        header->in_quotes = false;
+        found = csv_record_feed(header, line, &ignored) == STATUS_OK && !header->in_quotes &&
+                csv_columns_is_header(header, options->names);
+    }
+    buf_done(&ignored);
+    return found;
+}
+
+bool csv_table_recognizes(const struct csv_options *options, struct slice line) {
+    struct csv_record header = {0};
+    line = line_without_mark(line);
+    bool recognized = declared_delimiter(line) != 0 || find_header(options, line, &header);
+    csv_record_done(&header);
+    return recognized;
+}
+
+/* NOT_FOUND: the line is no header. */
+static enum status take_header(struct csv_table *table, struct slice line, struct buf *error) {
+    struct csv_record header = {0};
+    enum status status = STATUS_NOT_FOUND;
+    if (find_header(&table->options, line, &header))
+        status = csv_columns_read(&header, table->options.names, error, &table->columns);
+    if (status == STATUS_OK) {
+        if (table->stage == CSV_BELOW_TITLE)
+            table->notice = "the title above the header is skipped";
+        table->stage = CSV_IN_ROWS;
+        table->record.delimiter = header.delimiter;
+        table->record.padded = header.had_padding;
+    }
+    csv_record_done(&header);
+    return status;
+}
+
+/* For a line that is no header: the only delimiter that it has outside of quotes. */
+static enum status choose_delimiter(struct csv_table *table, struct slice line, struct buf *error) {
+    uint8_t found = table->options.delimiter;
+    if (!found && table->options.prefers_tab) found = '\t';
+    bool in_quotes = false, is_given = found != 0;
+    for (size_t i = 0; i < line.len && !is_given; i++) {
+        uint8_t byte = line.data[i];
+        if (byte == '"') in_quotes = !in_quotes;
+        if (in_quotes || byte == 0 || byte == found || !strchr(DELIMITERS, byte)) continue;
+        if (found) {
+            buf_printf(error, "it is no header, and has more than one of comma, semicolon and tab; "
+                              "say which separates the fields with --delimiter");
+            return STATUS_INVALID;
+        }
+        found = byte;
+    }
+    table->record.delimiter = found ? found : ',';
+    return STATUS_OK;
+}
+
+static enum status refuse_missing_header(const struct csv_table *table, struct buf *error) {
+    const struct csv_names *names = &table->options.names;
+    buf_printf(error,
+               "it is no header with the columns \"%s\" and \"%s\"; name the columns with "
+               "--key-column and --value-column, or give --no-header if this line is a row",
+               names->key ? names->key : "key", names->value ? names->value : "value");
+    return STATUS_INVALID;
+}
+
+static bool is_number(struct slice text) {
+    size_t digit_count = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        if (isdigit(text.data[i]))
+            digit_count++;
+        else if (text.data[i] == 0 || !strchr("+-.,", text.data[i]))
+            return false;
+    }
+    return digit_count > 0;
+}
+
+static size_t count_filled(const struct csv_record *record) {
+    size_t count = 0;
+    for (size_t i = 0; i < record->count; i++)
+        count += csv_record_field(record, i).len > 0;
+    return count;
+}
+
+/* Judges a record that stands before any header. NOT_FOUND: it may be a title. */
+static enum status begin_without_header(struct csv_table *table, struct buf *error) {
+    const struct csv_options *options = &table->options;
+    if (!options->no_header) {
+        if (count_filled(&table->record) == 1) {
+            table->stage = CSV_BELOW_TITLE;
+            return STATUS_NOT_FOUND;
+        }
+        if (table->stage == CSV_BELOW_TITLE || options->names.key || options->names.value ||
+            !is_number(csv_record_field(&table->record, 1)))
+            return refuse_missing_header(table, error);
+        table->notice = "there is no header, so the first line is imported as a row";
+    }
+    table->stage = CSV_IN_ROWS;
+    table->columns = CSV_COLUMNS_WITHOUT_HEADER;
+    return STATUS_OK;
+}
+
+/* ---- lines ---- */
+
+/* OK: the line is part of the layout. NOT_FOUND: it begins a record. Files that were joined have a
+ * header each, which a byte order mark tells from a row. */
+static enum status take_layout(struct csv_table *table, struct slice line, bool has_mark,
+                               struct buf *error) {
+    if (table->stage == CSV_IN_ROWS)
+        return has_mark ? take_header(table, line, error) : STATUS_NOT_FOUND;
+    if (declared_delimiter(line)) {
+        table->options.delimiter = declared_delimiter(line);
+        return STATUS_OK;
+    }
+    enum status status = take_header(table, line, error);
+    if (status != STATUS_NOT_FOUND) return status;
+    return choose_delimiter(table, line, error) == STATUS_OK ? STATUS_NOT_FOUND : STATUS_INVALID;
+}
+
+static enum status take_record(struct csv_table *table, struct json_row *row, struct buf *error) {
+    const struct csv_record *record = &table->record;
+    if (record->text.len == 0) return STATUS_NOT_FOUND;
+    enum status status =
+        table->stage == CSV_IN_ROWS ? STATUS_OK : begin_without_header(table, error);
+    if (status != STATUS_OK) return status;
+    if (!table->options.no_header && csv_columns_is_header(record, table->options.names)) {
+        buf_printf(error, "it repeats the header; remove it, or import it as JSON if it is a row");
+        return STATUS_INVALID;
+    }
+    return csv_columns_take_row(&table->columns, record, row, error);
+}
+
+static bool is_blank(struct slice line) {
+    for (size_t i = 0; i < line.len; i++)
+        if (!isspace(line.data[i])) return false;
+    return true;
+}
+
+enum status csv_table_take(struct csv_table *table, struct slice line, struct json_row *row,
+                           struct buf *error) {
+    if (!table->record.in_quotes) {
+        size_t marked_len = line.len;
+        line = line_without_mark(line);
+        if (is_blank(line)) return STATUS_NOT_FOUND;
+        enum status status = take_layout(table, line, line.len < marked_len, error);
+        if (status != STATUS_NOT_FOUND) return status == STATUS_OK ? STATUS_NOT_FOUND : status;
+    }
+    if (csv_record_feed(&table->record, line, error) != STATUS_OK) return STATUS_INVALID;
+    return table->record.in_quotes ? STATUS_NOT_FOUND : take_record(table, row, error);
+}
+
+bool csv_table_is_midway(const struct csv_table *table) {
+    return table->record.in_quotes || table->stage == CSV_BELOW_TITLE;
+}
+
+enum status csv_table_end(const struct csv_table *table, struct buf *error) {
+    if (!csv_table_is_midway(table)) return STATUS_OK;
+    if (!table->record.in_quotes) return refuse_missing_header(table, error);
+    buf_printf(error, "a quote opens here and is never closed; is the file cut off?");
+    return STATUS_INVALID;
+}
+
+void csv_table_done(struct csv_table *table) {
+    csv_record_done(&table->record);
+}

@@ -1,0 +1,78 @@
+#include "cmd/rows/export_check.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cmd/progress.h"
+
+static const char *temporary_directory(void) {
+    const char *directory = getenv("TMPDIR");
+    return directory && directory[0] ? directory : "/tmp";
+}
+
+static enum status refuse_copy(struct buf *error) {
+    buf_printf(error,
+               "an export from a pipe is checked in a temporary file, and %s cannot take it: %s; "
+               "set TMPDIR, or import a file",
+               temporary_directory(), strerror(errno));
+    return STATUS_IO;
+}
+
+static enum status open_copy(struct export_check *check, struct buf *error) {
+    struct buf name = {0};
+    buf_printf(&name, "%s/flotilla-import-XXXXXX", temporary_directory());
+    int fd = mkostemp((char *)name.data, O_CLOEXEC);
+    if (fd >= 0 && unlink((const char *)name.data) == 0) check->copy = fdopen(fd, "w");
+    enum status status = check->copy ? STATUS_OK : refuse_copy(error);
+    if (!check->copy && fd >= 0) (void)close(fd); /* nothing was written */
+    buf_done(&name);
+    return status;
+}
+
+static enum status read_to_end(const struct export_check *check, struct kv_session *session,
+                               struct row_reader *reader, struct buf *error) {
+    struct progress progress;
+    progress_init(&progress, "checked");
+    while (!kv_signalled(session)) {
+        enum status status = row_reader_next(reader, error);
+        if (status == STATUS_BUSY && kv_interrupted(session)) break;
+        if (status == STATUS_BUSY) continue;
+        if (status != STATUS_OK) return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+        struct slice raw = reader->lines.raw;
+        if (check->copy && fwrite(raw.data, 1, raw.len, check->copy) != raw.len)
+            return refuse_copy(error);
+        progress.rows += reader->has_row;
+        progress.bytes = reader->lines.taken_bytes;
+        progress_show(&progress);
+    }
+    return STATUS_SHUTDOWN;
+}
+
+enum status export_check_run(struct export_check *check, struct kv_session *session,
+                             struct row_reader *reader, struct buf *error) {
+    int fd = reader->lines.fd;
+    uint64_t header_line = reader->lines.number;
+    struct stat file;
+    off_t read_up_to = fstat(fd, &file) == 0 && S_ISREG(file.st_mode) ? lseek(fd, 0, SEEK_CUR) : -1;
+    off_t rows_at = read_up_to < 0 ? 0 : read_up_to - (off_t)line_reader_ahead(&reader->lines).len;
+    enum status status = read_up_to < 0 ? open_copy(check, error) : STATUS_OK;
+    if (status == STATUS_OK) status = read_to_end(check, session, reader, error);
+    if (status != STATUS_OK) return status;
+    if (check->copy && fflush(check->copy) != 0) return refuse_copy(error);
+    if (check->copy) fd = fileno(check->copy);
+    if (lseek(fd, rows_at, SEEK_SET) < 0) {
+        buf_printf(error, "cannot be read a second time: %s", strerror(errno));
+        return STATUS_IO;
+    }
+    row_reader_reread_export(reader, fd, header_line);
+    check->passed = true;
+    return STATUS_OK;
+}
+
+void export_check_done(struct export_check *check) {
+    if (check->copy) (void)fclose(check->copy); /* nobody needs it any more */
+    *check = (struct export_check){0};
+}

@@ -1,0 +1,77 @@
+#include "cmd/rows/export_frame.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/codec.h"
+#include "base/json.h"
+
+#define HEADER_NAME "flotilla_export"
+#define END_NAME "flotilla_export_end"
+#define FORMAT_VERSION 1
+#define CHECKSUM_DIGITS 16u
+
+void export_tally_add(struct export_tally *tally, struct slice key, struct slice value) {
+    tally->rows++;
+    tally->checksum = checksum64_seeded(value, checksum64_seeded(key, tally->checksum));
+}
+
+void export_frame_append_header(struct buf *out) {
+    buf_printf(out, "{\"" HEADER_NAME "\":%d}\n", FORMAT_VERSION);
+}
+
+void export_frame_append_end(struct buf *out, struct export_tally tally, uint64_t as_of) {
+    buf_printf(out,
+               "{\"" END_NAME "\":%d,\"rows\":%" PRIu64 ",\"checksum\":\"%016" PRIx64
+               "\",\"as_of\":\"%" PRIu64 "\"}\n",
+               FORMAT_VERSION, tally.rows, tally.checksum, as_of);
+}
+
+static bool read_tally(const cJSON *end, struct export_tally *ret_tally) {
+    const cJSON *rows = cJSON_GetObjectItemCaseSensitive(end, "rows");
+    const char *checksum = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(end, "checksum"));
+    if (!cJSON_IsNumber(rows) || rows->valuedouble < 0 ||
+        rows->valuedouble > (double)JSON_NUMBER_MAX)
+        return false;
+    if (!checksum || strlen(checksum) != CHECKSUM_DIGITS ||
+        strspn(checksum, "0123456789abcdef") != CHECKSUM_DIGITS)
+        return false;
+    *ret_tally = (struct export_tally){(uint64_t)rows->valuedouble, strtoull(checksum, NULL, 16)};
+    return true;
+}
+
+static enum status read_frame(const cJSON *object, struct slice rest, struct buf *error,
+                              struct export_frame *ret_frame) {
+    const cJSON *end = cJSON_GetObjectItemCaseSensitive(object, END_NAME);
+    const cJSON *version = end ? end : cJSON_GetObjectItemCaseSensitive(object, HEADER_NAME);
+    struct export_frame frame = {.is_end = end != NULL};
+    if (!version) return STATUS_NOT_FOUND;
+    while (rest.len > 0 && (rest.data[rest.len - 1] == ' ' || rest.data[rest.len - 1] == '\t'))
+        rest.len--;
+    if (!cJSON_IsNumber(version) || version->valuedouble != FORMAT_VERSION) {
+        buf_printf(error, "the export has a format that this release does not know; import it "
+                          "with the release that wrote it");
+        return STATUS_INVALID;
+    }
+    if (rest.len > 0 || (end && !read_tally(object, &frame.tally))) {
+        buf_printf(error, "the %s of the export is damaged", end ? "end" : "header");
+        return STATUS_INVALID;
+    }
+    *ret_frame = frame;
+    return STATUS_OK;
+}
+
+enum status export_frame_parse(struct slice line, struct buf *error,
+                               struct export_frame *ret_frame) {
+    const char *text = (const char *)line.data, *stop = text;
+    if (line.len == 0 || !memmem(text, line.len, HEADER_NAME, strlen(HEADER_NAME)))
+        return STATUS_NOT_FOUND;
+    cJSON *object = cJSON_ParseWithLengthOpts(text, line.len, &stop, false);
+    enum status status = STATUS_NOT_FOUND;
+    if (cJSON_IsObject(object))
+        status = read_frame(object, slice_make(stop, line.len - (size_t)(stop - text)), error,
+                            ret_frame);
+    cJSON_Delete(object);
+    return status;
+}

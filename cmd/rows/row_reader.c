@@ -1,0 +1,144 @@
+/* The functions that take a line return OK for a row, and NOT_FOUND for a line without one. */
+#include "cmd/rows/row_reader.h"
+
+#include <inttypes.h>
+
+#include "base/config_text.h"
+
+static struct line_reader lines_of(int fd) {
+    return (struct line_reader){
+        .fd = fd, .line_bytes_max = JSON_ROW_LINE_BYTES_MAX, .cr_ends_line = true};
+}
+
+void row_reader_init(struct row_reader *reader, int fd, const struct row_reader_options *options) {
+    *reader = (struct row_reader){
+        .next_line = 1, .options = *options, .lines = lines_of(fd), .table.options = options->csv};
+}
+
+static enum status refuse(struct buf *error, const char *sentence) {
+    buf_printf(error, "%s", sentence);
+    return STATUS_INVALID;
+}
+
+/* ---- exports ---- */
+
+static enum status take_end(struct row_reader *reader, struct export_tally end, struct buf *error) {
+    if (reader->state != ROW_IN_EXPORT)
+        return refuse(error, "an export ends here whose header is missing, and perhaps rows too");
+    if (end.rows != reader->tally.rows) {
+        buf_printf(error,
+                   "the export was written with %" PRIu64 " rows, but has %" PRIu64
+                   "; export it again",
+                   end.rows, reader->tally.rows);
+        return STATUS_INVALID;
+    }
+    if (end.checksum != reader->tally.checksum)
+        return refuse(error, "the rows do not match the export's checksum; if you have edited "
+                             "them, remove the first and the last line");
+    reader->state = ROW_BEHIND_EXPORT;
+    return STATUS_NOT_FOUND;
+}
+
+static enum status take_header(struct row_reader *reader, struct buf *error) {
+    if (reader->state == ROW_IN_EXPORT)
+        return refuse(error, "an export begins here, but the one before it has no end: that one "
+                             "was cut off");
+    if (reader->state == ROW_IN_JSON)
+        return refuse(error, "an export begins here, behind other rows; import it by itself");
+    reader->state = ROW_IN_EXPORT;
+    reader->tally = (struct export_tally){0};
+    return STATUS_NOT_FOUND;
+}
+
+/* ---- lines ---- */
+
+static bool is_skipped(const struct row_reader *reader) {
+    return reader->first_line < reader->options.from_line;
+}
+
+static enum status take_json(struct row_reader *reader, struct slice line, struct buf *error) {
+    struct export_frame frame;
+    if (reader->state == ROW_IN_JSON && is_skipped(reader)) return STATUS_NOT_FOUND;
+    enum status status = export_frame_parse(line, error, &frame);
+    if (status == STATUS_OK)
+        return frame.is_end ? take_end(reader, frame.tally, error) : take_header(reader, error);
+    if (status != STATUS_NOT_FOUND) return status;
+    if (reader->state == ROW_UNDECIDED) {
+        reader->state = ROW_IN_JSON;
+        if (is_skipped(reader)) return STATUS_NOT_FOUND;
+    }
+    status = json_row_parse(line, &reader->row, error);
+    if (status == STATUS_INVALID && reader->state == ROW_IN_EXPORT)
+        buf_printf(error, "; the export is cut off or damaged");
+    if (status != STATUS_OK || reader->state == ROW_IN_JSON) return status;
+    if (reader->state == ROW_BEHIND_EXPORT)
+        return refuse(error, "a row follows the end of the export; import it by itself");
+    export_tally_add(&reader->tally, slice_from_buf(&reader->row.key),
+                     slice_from_buf(&reader->row.value));
+    return STATUS_OK;
+}
+
+static enum status take_table(struct row_reader *reader, struct buf *error) {
+    size_t error_len = error->len;
+    enum status status = csv_table_take(&reader->table, reader->lines.raw, &reader->row, error);
+    if (status != STATUS_INVALID || !is_skipped(reader) || reader->table.stage != CSV_IN_ROWS)
+        return status;
+    error->len = error_len;
+    return STATUS_NOT_FOUND;
+}
+
+/* `text` is the first line, without blanks around it. */
+static bool begins_table(const struct row_reader *reader, struct slice text) {
+    enum row_format format = reader->options.format;
+    if (format == ROW_FORMAT_JSON || format == ROW_FORMAT_TABLE) return format == ROW_FORMAT_TABLE;
+    struct slice inside = config_text_trim(slice_make(text.data + 1, text.len - 1));
+    if (text.data[0] == '{' && slice_has_prefix(inside, SLICE_LITERAL("\""))) return false;
+    return format == ROW_FORMAT_LIKELY_TABLE ||
+           csv_table_recognizes(&reader->options.csv, reader->lines.raw);
+}
+
+static enum status take_line(struct row_reader *reader, struct slice line, struct buf *error) {
+    if (reader->state == ROW_UNDECIDED) {
+        struct slice text = config_text_trim(line);
+        if (text.len == 0) return STATUS_NOT_FOUND;
+        if (begins_table(reader, text)) reader->state = ROW_IN_TABLE;
+    }
+    return reader->state == ROW_IN_TABLE ? take_table(reader, error)
+                                         : take_json(reader, line, error);
+}
+
+static enum status take_end_of_input(const struct row_reader *reader, struct buf *error) {
+    if (reader->state == ROW_IN_EXPORT)
+        return refuse(error, "the export has no end, so it was cut off; export it again");
+    return csv_table_end(&reader->table, error) == STATUS_OK ? STATUS_NOT_FOUND : STATUS_INVALID;
+}
+
+enum status row_reader_next(struct row_reader *reader, struct buf *error) {
+    struct slice line;
+    reader->has_row = false;
+    reader->first_line = reader->next_line;
+    enum status status = line_reader_next(&reader->lines, error, &line);
+    if (status == STATUS_NOT_FOUND) return take_end_of_input(reader, error);
+    if (status != STATUS_OK) return status;
+    status = take_line(reader, line, error);
+    if (status != STATUS_OK && status != STATUS_NOT_FOUND) return status;
+    reader->has_row = status == STATUS_OK && !is_skipped(reader);
+    if (!csv_table_is_midway(&reader->table)) reader->next_line = reader->lines.number + 1;
+    return STATUS_OK;
+}
+
+void row_reader_reread_export(struct row_reader *reader, int fd, uint64_t header_line) {
+    line_reader_done(&reader->lines);
+    reader->lines = lines_of(fd);
+    reader->lines.number = header_line;
+    reader->next_line = header_line + 1;
+    reader->has_row = false;
+    reader->state = ROW_IN_EXPORT;
+    reader->tally = (struct export_tally){0};
+}
+
+void row_reader_done(struct row_reader *reader) {
+    line_reader_done(&reader->lines);
+    csv_table_done(&reader->table);
+    json_row_done(&reader->row);
+}

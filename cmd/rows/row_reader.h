@@ -1,0 +1,56 @@
+/* The rows of any input that `flotilla import` takes, line by line. The first line that is not
+ * blank decides, once:
+ *
+ *   ROW_UNDECIDED -> ROW_IN_JSON                          JSON lines (json_row.h)
+ *                 -> ROW_IN_TABLE                         CSV or TSV (csv_table.h)
+ *                 -> ROW_IN_EXPORT <-> ROW_BEHIND_EXPORT  between a header and its end, and behind
+ *                                                         the end (export_frame.h)
+ *
+ * The input of an export ends well only if each header has an end that matches the rows. */
+#ifndef FLOTILLA_CMD_ROWS_ROW_READER_H
+#define FLOTILLA_CMD_ROWS_ROW_READER_H
+
+#include "cmd/line_reader.h"
+#include "cmd/rows/csv_table.h"
+#include "cmd/rows/export_frame.h"
+
+enum row_format {
+    ROW_FORMAT_ANY,          /* JSON, unless the first line is a table's header */
+    ROW_FORMAT_LIKELY_TABLE, /* a table, unless the first line is a JSON object */
+    ROW_FORMAT_JSON,
+    ROW_FORMAT_TABLE,
+};
+
+struct row_reader_options {
+    enum row_format format;
+    struct csv_options csv;
+    /* Rows that begin before this line are not returned. Outside of an export they may be wrong. */
+    uint64_t from_line;
+};
+
+enum row_state { ROW_UNDECIDED, ROW_IN_JSON, ROW_IN_TABLE, ROW_IN_EXPORT, ROW_BEHIND_EXPORT };
+
+struct row_reader {
+    /* What row_reader_next has found. */
+    bool has_row;
+    struct json_row row;
+    uint64_t first_line; /* of that row, or of what is wrong */
+    uint64_t next_line;  /* all before it is dealt with; a row that is half read begins here */
+
+    struct row_reader_options options;
+    enum row_state state;
+    struct line_reader lines;
+    struct csv_table table;
+    struct export_tally tally; /* since the last header */
+};
+
+/* Borrows `fd`, and the names in the options. */
+void row_reader_init(struct row_reader *reader, int fd, const struct row_reader_options *options);
+/* Takes one line. OK: see `has_row`. BUSY: call again. NOT_FOUND: the input has ended well. With a
+ * sentence about `first_line`: INVALID, TOO_LARGE, IO. */
+enum status row_reader_next(struct row_reader *reader, struct buf *error) MUST_CHECK;
+/* Reads an export a second time. `fd` stands behind the header, which was line `header_line`. */
+void row_reader_reread_export(struct row_reader *reader, int fd, uint64_t header_line);
+void row_reader_done(struct row_reader *reader);
+
+#endif

@@ -1,0 +1,68 @@
+#include "cmd/rows/whole_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static enum status describe_errno(const struct whole_file *file, const char *doing,
+                                  struct buf *error) {
+    buf_printf(error, "cannot %s %s: %s", doing, (const char *)file->path.data, strerror(errno));
+    return STATUS_IO;
+}
+
+enum status whole_file_open(struct whole_file *file, const char *path, struct buf *error) {
+    struct stat found;
+    if (stat(path, &found) == 0 && !S_ISREG(found.st_mode)) {
+        buf_printf(error, "%s is no regular file; name one, or write to standard output with -",
+                   path);
+        return STATUS_INVALID;
+    }
+    char *real = realpath(path, NULL);
+    buf_printf(&file->path, "%s", real ? real : path);
+    free(real);
+    buf_printf(&file->partial_path, "%s.partial-XXXXXX", (const char *)file->path.data);
+    int fd = mkostemp((char *)file->partial_path.data, O_CLOEXEC);
+    if (fd < 0) buf_clear(&file->partial_path);
+    file->stream = fd >= 0 ? fdopen(fd, "w") : NULL;
+    if (file->stream) return STATUS_OK;
+    enum status status = describe_errno(file, "create", error);
+    if (fd >= 0) (void)close(fd); /* nothing was written */
+    return status;
+}
+
+enum status whole_file_append(struct whole_file *file, struct slice bytes, struct buf *error) {
+    if (fwrite(bytes.data, 1, bytes.len, file->stream) == bytes.len) return STATUS_OK;
+    return describe_errno(file, "write", error);
+}
+
+static enum status sync_directory(const struct whole_file *file, struct buf *error) {
+    struct buf path = {0};
+    buf_printf(&path, "%s", (const char *)file->path.data);
+    int fd = open(dirname((char *)path.data), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    enum status status = STATUS_OK;
+    if (fd < 0 || fsync(fd) != 0) status = describe_errno(file, "sync the directory of", error);
+    if (fd >= 0) (void)close(fd); /* only read from */
+    buf_done(&path);
+    return status;
+}
+
+enum status whole_file_commit(struct whole_file *file, struct buf *error) {
+    if (fflush(file->stream) != 0 || fsync(fileno(file->stream)) != 0)
+        return describe_errno(file, "write", error);
+    if (rename((const char *)file->partial_path.data, (const char *)file->path.data) != 0)
+        return describe_errno(file, "replace", error);
+    buf_clear(&file->partial_path);
+    return sync_directory(file, error);
+}
+
+void whole_file_done(struct whole_file *file) {
+    if (file->stream) (void)fclose(file->stream); /* it is synced, or about to be removed */
+    if (file->partial_path.len > 0)
+        (void)unlink((const char *)file->partial_path.data); /* its name says what it is */
+    buf_done(&file->path);
+    buf_done(&file->partial_path);
+    *file = (struct whole_file){0};
+}

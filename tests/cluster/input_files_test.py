@@ -1,0 +1,154 @@
+#!/usr/bin/python3
+"""Files as people save them: statements, configuration, tables, and exports whole or not."""
+
+import os
+import resource
+import signal
+import subprocess
+import tempfile
+import unittest
+
+import cluster
+from export_test import lines
+from shell_test import FAILED, OK, UNAVAILABLE, USAGE, DevCluster
+
+MARK = b"\xef\xbb\xbf"
+
+
+class InputFiles(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.dev = cls.enterClassContext(DevCluster())
+
+    def setUp(self):
+        self.folder = self.enterContext(tempfile.TemporaryDirectory())
+
+    def saved(self, name, content):
+        path = os.path.join(self.folder, name)
+        with open(path, "wb") as file:
+            file.write(content)
+        return path
+
+    def content(self, name):
+        with open(os.path.join(self.folder, name), "rb") as file:
+            return file.read()
+
+    def good(self, *arguments, stdin=None):
+        code, out, err = self.dev.run(*arguments, stdin=stdin)
+        self.assertEqual(code, OK, err)
+        return out
+
+    def scan(self, prefix):
+        return self.good("scan", "--prefix", prefix)
+
+    def plain(self, *arguments, environment=None, **more):
+        """Runs a command in the test's folder, without adding an address."""
+        return subprocess.run([cluster.BIN, *arguments], capture_output=True, text=True, timeout=60,
+                              cwd=self.folder, check=False,
+                              env={**cluster.environment(), **(environment or {})}, **more)
+
+    def test_statements_from_windows_do_what_they_say(self):
+        self.good("put", "txn/old", "x")
+        self.good("txn", stdin=MARK + b"put txn/a 100\r\ndelete txn/old\r\nadd txn/b 5\r\ncommit")
+        self.assertEqual(self.scan("txn/"), b"txn/a\t100\ntxn/b\t5\n")
+
+    def test_a_wrong_statement_is_named_with_its_line(self):
+        for text, said in (
+                (b"add wrong/b x\n", r"line 2: add wrong/b x: not a whole number"),
+                (b"pu wrong/b 1\n", r"line 2: 'pu' is no statement"),
+                (b"put wrong/b " + b"x" * (4 << 20) + b"\n", r"line 2: it is longer than")):
+            code, _, err = self.dev.run("txn", stdin=b"put wrong/a 1\n" + text + b"commit\n")
+            self.assertEqual(code, USAGE, err)
+            self.assertRegex(err, said)
+        self.assertIn("CR alone", self.dev.run("txn", stdin=b"put wrong/a 1\rcommit\r")[2])
+        self.assertEqual(self.scan("wrong/"), b"")
+
+    def test_statements_behind_the_commit_are_not_dropped_silently(self):
+        code, _, err = self.dev.run("txn", stdin=b"put two/a 1\ncommit\nput two/b 2\ncommit\n")
+        self.assertEqual((code, self.scan("two/")), (OK, b"two/a\t1\n"))
+        self.assertIn("line 3 and those after it were not run", err)
+        self.assertEqual(self.dev.run("txn", stdin=b"put two/a 1\ncommit\n\n# done\n")[2], "")
+
+    def test_one_configuration_serves_all_clients(self):
+        placement = f"127.0.0.1:{self.dev.port + 1}"
+        self.saved("client.yaml", (f"router: 127.0.0.1:{cluster.free_port()}, {self.dev.router}\r\n"
+                                   f"placement: {placement}\r\ntimeout-ms: 1m\r\n").encode())
+        for command in (["put", "shared", "1"], ["admin", "nodes"],
+                        ["admin", "settings", "set", "replace-after", "1h30m"]):
+            done = self.plain(*command, "--config", "~/client.yaml",
+                              environment={"HOME": self.folder})
+            self.assertEqual(done.returncode, OK, done.stderr)
+        settings = self.plain("admin", "settings", "get", "--config", "client.yaml").stdout
+        self.assertRegex(settings, r"replace-after +90m")
+        refused = self.plain("placement", "--config", "client.yaml", "--listen", "127.0.0.1:0")
+        self.assertEqual(refused.returncode, USAGE)
+        self.assertIn("router: unknown option (from client.yaml, line 1)", refused.stderr)
+
+    def test_no_directory_is_named_after_a_placeholder(self):
+        for value in "null", "~", "${DATA}/node", "~nobody/node":
+            self.saved("server.yaml", f"insecure: True\ndata-dir: {value}\n".encode())
+            refused = self.plain("placement", "--config", "server.yaml", "--listen", "127.0.0.1:0")
+            self.assertEqual(refused.returncode, USAGE)
+            self.assertIn("server.yaml, line 2", refused.stderr)
+        self.assertEqual(os.listdir(self.folder), ["server.yaml"])
+
+    def test_tables_are_imported(self):
+        self.good("import", stdin=MARK + b'Key;Value\r\ntable/a;"1;5"\r\n')
+        self.good("import", self.saved("rows.TSV", b"table/b\t007\n"))
+        named = self.saved("rows.csv", b"Account,Note,Limit\ntable/c,x,1.10\n")
+        code, _, err = self.dev.run("import", named)
+        self.assertEqual(code, FAILED)
+        self.assertRegex(err, r"rows.csv, line 1: .*--key-column.*\n.*nothing is imported")
+        self.good("import", named, "--key-column", "account", "--value-column", "limit")
+        self.good("import", "--no-header", "--delimiter", "|", stdin=b"table/d|text\n")
+        self.assertEqual(self.scan("table/"),
+                         b"table/a\t1;5\ntable/b\t007\ntable/c\t1.10\ntable/d\ttext\n")
+
+    def test_only_a_whole_export_is_imported(self):
+        """It has more rows than a batch, so a late check would leave some behind."""
+        self.good("import", stdin=lines("whole/", 2500))
+        self.good("export", "--prefix", "whole/", "--to", os.path.join(self.folder, "export"))
+        self.assertEqual(os.listdir(self.folder), ["export"])
+        export = self.content("export")
+        parts = export.splitlines(keepends=True)
+        self.assertEqual(b"".join(parts[1:-1]), lines("whole/", 2500))
+        self.good("delete", "whole/00000")
+        for text, said in ((b"".join(parts[:-1]), "line 2502: the export has no end"),
+                           (export[:len(export) // 2], "cut off"),
+                           (b"".join(parts[:9] + parts[10:]), "2500 rows, but has 2499"),
+                           (export.replace(b"02499", b"02498"), "checksum")):
+            for code, _, err in (self.dev.run("import", stdin=text),
+                                 self.dev.run("import", self.saved("copy", text))):
+                self.assertEqual(code, FAILED, err)
+                self.assertRegex(err, said + ".*\n.*nothing is imported")
+        self.good("import", "--from-line", "3", stdin=export)
+        self.assertEqual(self.dev.run("get", "whole/00000")[0], FAILED)
+        from_windows = self.saved("copy", MARK + export.replace(b"\n", b"\r\n"))
+        for arguments, stdin in ([], export), ([from_windows], b""):
+            self.good("delete", "whole/00000")
+            self.assertIn("imported 2500 rows", self.dev.run("import", *arguments, stdin=stdin)[2])
+            self.assertEqual(self.good("get", "whole/00000"), b"v\n")
+
+    def test_an_export_that_fails_leaves_the_earlier_file(self):
+        def fill_disk():
+            signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+            resource.setrlimit(resource.RLIMIT_FSIZE, (1000, 1000))
+
+        self.good("import", stdin=lines("fails/", 100))
+        self.saved("export", b"earlier")
+        nobody = f"127.0.0.1:{cluster.free_port()}"
+        full = self.plain("export", "--to", "export", "--router", self.dev.router,
+                          preexec_fn=fill_disk, restore_signals=False)
+        self.assertEqual(full.returncode, FAILED, full.stderr)
+        self.assertIn("cannot write", full.stderr)
+        self.assertEqual(self.plain("export", "--to", "export", "--router", nobody).returncode,
+                         UNAVAILABLE)
+        self.assertEqual(os.listdir(self.folder), ["export"])
+        self.assertEqual(self.content("export"), b"earlier")
+        piped = self.plain("export", "--to", "-", "--router", nobody)
+        self.assertEqual(self.dev.run("import", stdin=piped.stdout.encode())[0], FAILED)
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    unittest.main(verbosity=2)

@@ -1,0 +1,222 @@
+/* What import makes of its input: tables as spreadsheets save them, and exports whole or not. */
+#include "cmd/rows/row_reader.h"
+
+#include <criterion/criterion.h>
+#include <inttypes.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/prng.h"
+
+#define MARK "\xef\xbb\xbf"
+
+static const struct row_reader_options any = {.format = ROW_FORMAT_ANY};
+static const struct row_reader_options table = {.format = ROW_FORMAT_TABLE};
+
+static void append_row(struct buf *out, struct slice key, struct slice value) {
+    buf_append(out, key);
+    buf_append_byte(out, '=');
+    buf_append(out, value);
+    buf_printf(out, "|");
+}
+
+/* Appends "key=value|" for each row, and "line N: why" if the input does not end well. */
+static bool read_all(struct slice input, const struct row_reader_options *options,
+                     struct buf *out) {
+    struct row_reader reader;
+    struct buf error = {0};
+    enum status status;
+    int fd = memfd_create("rows", MFD_CLOEXEC);
+    cr_assert_eq(pwrite(fd, input.data, input.len, 0), (ssize_t)input.len);
+    row_reader_init(&reader, fd, options);
+    while ((status = row_reader_next(&reader, &error)) == STATUS_OK)
+        if (reader.has_row)
+            append_row(out, slice_from_buf(&reader.row.key), slice_from_buf(&reader.row.value));
+    if (status != STATUS_NOT_FOUND)
+        buf_printf(out, "line %" PRIu64 ": %s", reader.first_line, (const char *)error.data);
+    row_reader_done(&reader);
+    buf_done(&error);
+    cr_assert_eq(close(fd), 0);
+    return status == STATUS_NOT_FOUND;
+}
+
+static void reads(const struct row_reader_options *options, const char *input, const char *rows) {
+    struct buf out = {0};
+    bool ended_well = read_all(slice_from_text(input), options, &out);
+    cr_expect(ended_well && slice_equal(slice_from_buf(&out), slice_from_text(rows)),
+              "%s\ngives %.*s", input, (int)out.len, (const char *)out.data);
+    buf_done(&out);
+}
+
+/* `start` is how the result begins: the rows before the failure, and its line. */
+static void refuses(const struct row_reader_options *options, const char *input, const char *start,
+                    const char *cause) {
+    struct buf out = {0};
+    bool ended_well = read_all(slice_from_text(input), options, &out);
+    cr_expect(!ended_well && slice_has_prefix(slice_from_buf(&out), slice_from_text(start)) &&
+                  strstr((const char *)out.data, cause),
+              "%s\ngives %.*s", input, (int)out.len, (const char *)out.data);
+    buf_done(&out);
+}
+
+Test(row_reader, reads_json_lines_from_joined_files_with_any_line_ends) {
+    reads(&any,
+          MARK "{\"key\":\"a\",\"value\":\"1\"}\r\n" MARK "{\"key\":\"b\",\"value\":2}\r"
+               "{\"key\":\"flotilla_export\",\"value\":\"3\"}",
+          "a=1|b=2|flotilla_export=3|");
+    refuses(&any, "a\t1\n", "line 1:", "--format csv or tsv");
+}
+
+Test(row_reader, reads_tables_as_spreadsheets_save_them) {
+    reads(&any, MARK "Key;Value\r\na;1,5\r\n;\r\nb;\r\n", "a=1,5|b=|");
+    reads(&any, "sep=|\nkey|value\na|1", "a=1|");
+    reads(&any, "value\tkey\t\t\r1\ta\t\t\r", "a=1|");
+    reads(&any, "key, value\na , \" 1 \"\n", "a= 1 |");
+    reads(&any, ",key,value\n0,a,1\n", "a=1|");
+    reads(&any, "key_hex,value_hex\n61,31\n", "a=1|");
+    reads(&any, "key,value\na,1\n" MARK "value;key\n2;b\n", "a=1|b=2|");
+    reads(&table, "Limits of March;\n;\nkey;value\na;1\n", "a=1|");
+    reads(&table, "a\t250000\nb\tx\n", "a=250000|b=x|");
+}
+
+Test(row_reader, leaves_the_text_of_a_field_alone) {
+    reads(&any, "key,value\n007, 1.10 \n1e3,=A1\nnull,5\" \\x41\n",
+          "007= 1.10 |1e3==A1|null=5\" \\x41|");
+    reads(&any, "key,value\na,\"x,\"\"y\"\"\r\n\n" MARK "z\"\n", "a=x,\"y\"\r\n\n" MARK "z|");
+}
+
+Test(row_reader, takes_the_columns_that_the_user_names) {
+    const struct row_reader_options named = {.format = ROW_FORMAT_TABLE,
+                                             .csv.names = {"account", "limit"}};
+    const struct row_reader_options bare = {.format = ROW_FORMAT_TABLE, .csv.no_header = true};
+    reads(&named, "Limit,Note,Account\n5,caf\xe9,a\n", "a=5|");
+    refuses(&named, "account,limit,note\na,250,000,\n", "line 2:", "4 fields instead of 3");
+    refuses(&named, "a,1\n", "line 1:", "\"account\" and \"limit\"");
+    reads(&bare, "key,value\na,b\n", "key=value|a=b|");
+}
+
+Test(row_reader, refuses_a_table_that_it_would_have_to_guess_at) {
+    refuses(&table, "account,limit\na,1\n", "line 1:", "--key-column");
+    refuses(&table, "a,\nb,1\n", "line 1:", "--no-header");
+    refuses(&table, "a title\n", "line 1:", "no header");
+    refuses(&table, "a;1,5\n", "line 1:", "--delimiter");
+    refuses(&any, "key,value,note\n", "line 1:", "\"note\" would be dropped");
+    refuses(&any, "key,value,Key\n", "line 1:", "twice");
+    refuses(&any, "key,value\na,1\nb,250,000\n", "a=1|line 3:", "in quotes");
+    refuses(&any, "key,value\na\n", "line 2:", "1 field instead of 2");
+    refuses(&any, "key,value\n,1\n", "line 2:", "the key has 0 bytes");
+    refuses(&any, "key,value\na,caf\xe9\n", "line 2:", "CSV UTF-8");
+    refuses(&any, "key,value\na,\"1\nb,2\n", "line 2:", "never closed");
+    refuses(&any, "key,value\na,\"1\"2\n", "line 2:", "written twice");
+    refuses(&any, "key,value\na,1\nkey,value\n", "a=1|line 3:", "repeats the header");
+}
+
+Test(row_reader, goes_on_in_a_table_with_its_header_and_behind_a_wrong_row) {
+    const struct row_reader_options from_fifth = {.from_line = 5};
+    reads(&from_fifth, "value;key\n\"1\n\";a\nwrong\n3;c\n", "c=3|");
+}
+
+/* ---- seeded ---- */
+
+static void draw_text(struct prng *prng, size_t len_min, struct buf *text) {
+    static const char *const pieces[] = {"a", "7", " ", ",", ";", "\t", "\"", "\r", "\n", "\u00e9"};
+    buf_clear(text);
+    for (uint64_t len = prng_between(prng, len_min, 6); len > 0; len--)
+        buf_printf(text, "%s", pieces[prng_below(prng, sizeof(pieces) / sizeof(pieces[0]))]);
+}
+
+static void append_field(struct prng *prng, const struct buf *text, struct buf *out) {
+    bool quoted = prng_below(prng, 4) == 0;
+    for (size_t i = 0; i < text->len; i++)
+        quoted = quoted || strchr(",;\t\"\r\n", text->data[i]);
+    if (quoted) buf_append_byte(out, '"');
+    for (size_t i = 0; i < text->len; i++)
+        buf_printf(out, text->data[i] == '"' ? "\"%c" : "%c", text->data[i]);
+    if (quoted) buf_append_byte(out, '"');
+}
+
+Test(row_reader, any_text_survives_any_dialect) {
+    static const char *const line_ends[] = {"\n", "\r\n", "\r"};
+    for (uint64_t seed = 0; seed < 300; seed++) {
+        struct prng prng;
+        struct buf input = {0}, wanted = {0}, got = {0}, key = {0}, value = {0};
+        prng_init(&prng, seed);
+        char delimiter = ",;\t"[prng_below(&prng, 3)];
+        const char *end = line_ends[prng_below(&prng, 3)];
+        buf_printf(&input, "%skey%cvalue", prng_below(&prng, 2) ? MARK : "", delimiter);
+        /* Some inputs are long enough to have line ends at the border of a chunk. */
+        for (uint64_t rows = seed % 50 == 0 ? 30000 : 10; rows > 0; rows--) {
+            draw_text(&prng, 1, &key);
+            draw_text(&prng, 0, &value);
+            if (key.data[0] == ' ') key.data[0] = 'k'; /* spaces alone are a blank line */
+            buf_printf(&input, "%s", end);
+            append_field(&prng, &key, &input);
+            buf_append_byte(&input, (uint8_t)delimiter);
+            append_field(&prng, &value, &input);
+            append_row(&wanted, slice_from_buf(&key), slice_from_buf(&value));
+        }
+        if (prng_below(&prng, 2)) buf_printf(&input, "%s", end);
+        cr_assert(read_all(slice_from_buf(&input), &any, &got), "seed %" PRIu64, seed);
+        cr_assert(slice_equal(slice_from_buf(&got), slice_from_buf(&wanted)), "seed %" PRIu64,
+                  seed);
+        struct buf *all[] = {&input, &wanted, &got, &key, &value};
+        for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+            buf_done(all[i]);
+    }
+}
+
+static void draw_export(uint64_t seed, struct buf *export, struct buf *rows) {
+    struct prng prng;
+    struct export_tally tally = {0};
+    struct buf key = {0}, value = {0};
+    prng_init(&prng, seed);
+    export_frame_append_header(export);
+    for (uint64_t count = prng_below(&prng, 4); count > 0; count--) {
+        draw_text(&prng, 1, &key);
+        draw_text(&prng, 0, &value);
+        json_row_append(export, slice_from_buf(&key), slice_from_buf(&value), count == 2);
+        export_tally_add(&tally, slice_from_buf(&key), slice_from_buf(&value));
+        append_row(rows, slice_from_buf(&key), slice_from_buf(&value));
+    }
+    export_frame_append_end(export, tally, seed);
+    buf_done(&key);
+    buf_done(&value);
+}
+
+Test(row_reader, an_export_that_is_cut_or_has_a_flipped_bit_never_passes_for_other_rows) {
+    for (uint64_t seed = 0; seed < 10; seed++) {
+        struct buf export = {0}, rows = {0}, got = {0};
+        draw_export(seed, &export, &rows);
+        for (size_t len = 1; len <= export.len; len++) {
+            bool whole = len >= export.len - 1; /* but for the last line end */
+            cr_assert_eq(read_all(slice_make(export.data, len), &any, &got), whole,
+                         "seed %" PRIu64 ", %zu bytes", seed, len);
+        }
+        for (size_t bit = 0; bit < 8 * export.len; bit++) {
+            export.data[bit / 8] ^= 1u << bit % 8;
+            buf_clear(&got);
+            cr_assert(!read_all(slice_from_buf(&export), &any, &got) ||
+                          slice_equal(slice_from_buf(&got), slice_from_buf(&rows)),
+                      "seed %" PRIu64 ", bit %zu", seed, bit);
+            export.data[bit / 8] ^= 1u << bit % 8;
+        }
+        buf_done(&export);
+        buf_done(&rows);
+        buf_done(&got);
+    }
+}
+
+#define HEADER "{\"flotilla_export\":1}\n"
+#define ROW "{\"key\":\"a\",\"value\":\"1\"}\n"
+#define END "{\"flotilla_export_end\":1,\"rows\":1,\"checksum\":\"dc92144dc2a80100\"}\n"
+
+/* The checksum is pinned: every later release must accept this file. */
+Test(row_reader, exports_may_be_joined_but_not_mixed_with_other_rows) {
+    reads(&any, HEADER ROW END HEADER ROW END, "a=1|a=1|");
+    refuses(&any, HEADER ROW HEADER ROW END, "a=1|line 3:", "cut off");
+    refuses(&any, HEADER END, "line 2:", "written with 1 rows, but has 0");
+    refuses(&any, ROW END, "a=1|line 2:", "header is missing");
+    refuses(&any, ROW HEADER, "a=1|line 2:", "by itself");
+    refuses(&any, HEADER ROW END ROW, "a=1|line 4:", "follows the end");
+    refuses(&any, "{\"flotilla_export\":2}\n", "line 1:", "does not know");
+}
