@@ -1,6 +1,7 @@
 #include "cmd/commands.h"
 
 #include <criterion/criterion.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -36,6 +37,20 @@ static void check_command(void *ctx, const struct command *command) {
 Test(commands, each_has_a_name_options_and_examples) {
     commands_each(check_command, NULL);
     cr_assert_geq(count, 25);
+}
+
+static void check_paths(void *ctx, const struct command *command) {
+    for (size_t i = 0; i < command->table->option_count; i++) {
+        const struct config_option *option = &command->table->options[i];
+        if (fnmatch("*-dir", option->name, 0) == 0 || fnmatch("*-file", option->name, 0) == 0)
+            cr_expect_eq(option->kind, CONFIG_PATH, "%s --%s", command->table->command,
+                         option->name);
+    }
+}
+
+/* As plain text, ~ and null would become names of files. */
+Test(commands, options_that_name_files_are_paths) {
+    commands_each(check_paths, NULL);
 }
 
 static int run(const char *first, const char *second, const char *third) {
