@@ -2,7 +2,11 @@
  * while ranges split and merge. range/checksum.h has the nodes' part.
  *
  *   {ranges: [{id, verdict, index, replicas: [{node, hash (null: none), rows, why}],
- *   outvoted: [node]}], consistent, different, incomplete} */
+ *   outvoted: [node], advice (null: none)}], consistent, different, incomplete}
+ *
+ * Hashes are not votes. Any replica may have been filled by another one's snapshot, and nothing
+ * records by whose, so two equal hashes may be one witness. `outvoted` names only a replica that is
+ * damaged on its own evidence: it cannot read its data, while a majority can, and agrees. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -200,6 +204,22 @@ static const char *why_missing(const struct answer *answer) {
     return "it is behind, or the range has no leader: see `flotilla admin status`";
 }
 
+static const char *advise(const struct attempt *attempt, enum verdict verdict, bool outvoted) {
+    if (verdict == DIFFERENT)
+        return "The hashes cannot tell which replica is whole: equal ones may be copies of one "
+               "damaged replica. Fewer rows suggest a loss, but prove none. Remove no replica yet. "
+               "\"Replicas may differ\" in docs/operations.md says how to find out.";
+    if (outvoted)
+        return "Keep a copy of the directory of the node that cannot read its data, and check its "
+               "disk. Let another node lead, then replace that replica (flotilla admin "
+               "move-replica).";
+    for (uint32_t i = 0; i < attempt->descriptor.replica_count; i++)
+        if (attempt->answers[i].state == RANGE_CHECKSUM_UNREADABLE)
+            return "Too few replicas can be read to do without any. Keep copies of the nodes' "
+                   "directories, and start the nodes that are down.";
+    return NULL;
+}
+
 static void report(struct check *check) {
     const struct attempt *attempt = &check->attempt;
     uint32_t count = attempt->descriptor.replica_count, most;
@@ -224,18 +244,24 @@ static void report(struct check *check) {
         if (answer->state != RANGE_CHECKSUM_DONE) {
             json_add_null(replica, "hash");
             json_add_escaped(replica, "why", slice_from_text(why_missing(answer)));
+            if (answer->state == RANGE_CHECKSUM_UNREADABLE && verdict != DIFFERENT &&
+                most > count / 2)
+                json_add_u64(outvoted, NULL, node_id);
             if (details) printf("  node %" PRIu64 ": no hash (%s)\n", node_id, why_missing(answer));
             continue;
         }
-        bool differs = most > count / 2 && count_hash(attempt, answer->hash) < most;
         (void)snprintf(hash, sizeof(hash), "%016" PRIx64, answer->hash);
         json_add_text(replica, "hash", hash);
         json_add_u64(replica, "rows", answer->rows);
-        if (differs) json_add_u64(outvoted, NULL, node_id);
         if (details)
-            printf("  node %" PRIu64 ": hash %s, %" PRIu64 " rows%s\n", node_id, hash, answer->rows,
-                   differs ? "; outvoted: replace it (flotilla admin move-replica)" : "");
+            printf("  node %" PRIu64 ": hash %s, %" PRIu64 " rows\n", node_id, hash, answer->rows);
     }
+    const char *advice = advise(attempt, verdict, cJSON_GetArraySize(outvoted) > 0);
+    if (advice)
+        json_add_text(range, "advice", advice);
+    else
+        json_add_null(range, "advice");
+    if (advice && details) printf("  what to do: %s\n", advice);
     (void)fflush(stdout); /* nobody to tell when stdout is gone */
 }
 

@@ -284,8 +284,8 @@ def test_check():
         wait_applied(c)
         result = admin(c, "check", "--json", code=1)
         assert [r["verdict"] for r in result["ranges"]] == ["consistent"] * 3 + ["different"], result
-        assert result["ranges"][3]["outvoted"] == [c.node_id(0)], result
-        assert "outvoted" in admin(c, "check", "--range", 4, code=1)
+        assert result["ranges"][3]["outvoted"] == [], result
+        assert "cannot tell which replica is whole" in admin(c, "check", "--range", 4, code=1)
 
 
 if __name__ == "__main__":
