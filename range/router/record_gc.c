@@ -126,7 +126,9 @@ void router_record_gc_tick(struct router_record_gc *gc, uint64_t now_us) {
     enum status status =
         txn_open_records_scan(gc->engine, &gc->cursor, ROUTER_RECORD_GC_ROWS, gather, gc);
     if (status != STATUS_OK)
-        log_error("router_record_scan_failed", "reason=\"%s\"", status_text(status));
+        fatal("the scan of transaction records failed: %s (%s); the process stops because nothing "
+              "may be assumed about the disk any more",
+              status_text(status), status_name(status));
     if (gc->cursor.len == 0) gc->next_pass_us = now_us + ROUTER_RECORD_GC_PAUSE_US;
     if (!gc->batch || (gc->cursor.len > 0 && gc->arena.used_bytes < BATCH_BYTES)) return;
     const struct router_request request = {.op = ROUTER_GET,
