@@ -85,7 +85,18 @@ enum status storage_get_version(struct storage_engine *engine,
 struct storage_snapshot *storage_snapshot_new(struct storage_engine *engine) {
     struct storage_snapshot *snapshot = engine->ops->snapshot_new(engine);
     snapshot->engine = engine;
+    snapshot->uncached = false;
     return snapshot;
+}
+
+struct storage_snapshot *storage_snapshot_new_uncached(struct storage_engine *engine) {
+    struct storage_snapshot *snapshot = storage_snapshot_new(engine);
+    snapshot->uncached = true;
+    return snapshot;
+}
+
+void storage_empty_cache(struct storage_engine *engine) {
+    if (engine->ops->empty_cache) engine->ops->empty_cache(engine);
 }
 
 void storage_snapshot_free(struct storage_engine *engine, struct storage_snapshot *snapshot) {

@@ -18,6 +18,7 @@ struct storage_batch {
 
 struct storage_snapshot {
     const struct storage_engine *engine; /* for asserting that it is used with its own engine */
+    bool uncached;                       /* storage_snapshot_new_uncached */
 };
 
 struct storage_iterator {
@@ -57,6 +58,7 @@ struct storage_ops {
 
     struct storage_snapshot *(*snapshot_new)(struct storage_engine *engine);
     void (*snapshot_free)(struct storage_engine *engine, struct storage_snapshot *snapshot);
+    void (*empty_cache)(struct storage_engine *engine); /* NULL: it has none */
 
     struct storage_iterator *(*iterator_new)(struct storage_engine *engine,
                                              const struct storage_snapshot *snapshot,

@@ -322,6 +322,7 @@ const struct storage_ops rocksdb_engine_ops = {
     .get_version = rocksdb_engine_get_version,
     .snapshot_new = rocksdb_engine_snapshot_new,
     .snapshot_free = rocksdb_engine_snapshot_free,
+    .empty_cache = rocksdb_engine_empty_cache,
     .iterator_new = rocksdb_engine_iterator_new,
     .iterator_free = rocksdb_engine_iterator_free,
     .iterator_seek_first = rocksdb_engine_iterator_seek_first,

@@ -274,6 +274,7 @@ enum status rocksdb_engine_get_version(struct storage_engine *engine,
                                        void *ctx) MUST_CHECK;
 struct storage_snapshot *rocksdb_engine_snapshot_new(struct storage_engine *engine);
 void rocksdb_engine_snapshot_free(struct storage_engine *engine, struct storage_snapshot *snapshot);
+void rocksdb_engine_empty_cache(struct storage_engine *engine);
 struct storage_iterator *rocksdb_engine_iterator_new(struct storage_engine *engine,
                                                      const struct storage_snapshot *snapshot,
                                                      enum storage_family family, struct slice lower,

@@ -107,6 +107,19 @@ void rocksdb_engine_snapshot_free(struct storage_engine *base, struct storage_sn
     memory_free(mine);
 }
 
+/* RocksDB has no read that passes its cache by. The cache shrinks in steps, because readers wait
+ * while one step frees its blocks. */
+void rocksdb_engine_empty_cache(struct storage_engine *base) {
+    const size_t step_bytes = (size_t)4 << 20;
+    rocksdb_cache_t *cache = rocksdb_engine_of(base)->block_cache;
+    size_t capacity_bytes = rocksdb_cache_get_capacity(cache);
+    for (size_t bytes = capacity_bytes; bytes > 0;) {
+        bytes -= bytes < step_bytes ? bytes : step_bytes;
+        rocksdb_cache_set_capacity(cache, bytes);
+    }
+    rocksdb_cache_set_capacity(cache, capacity_bytes);
+}
+
 struct storage_iterator *rocksdb_engine_iterator_new(struct storage_engine *base,
                                                      const struct storage_snapshot *snapshot,
                                                      enum storage_family family, struct slice lower,
@@ -128,6 +141,7 @@ struct storage_iterator *rocksdb_engine_iterator_new(struct storage_engine *base
             iterator->options, (const char *)iterator->upper.data, iterator->upper.len);
     if (snapshot)
         rocksdb_readoptions_set_snapshot(iterator->options, snapshot_of(snapshot)->native);
+    if (snapshot && snapshot->uncached) rocksdb_readoptions_set_fill_cache(iterator->options, 0);
     iterator->native =
         rocksdb_create_iterator_cf(engine->db, iterator->options, engine->families[family]);
     return &iterator->base;
