@@ -108,6 +108,26 @@ static void judge_counts(struct verdict *verdict, const cJSON *status) {
     }
 }
 
+static void judge_damage(struct verdict *verdict, const cJSON *status) {
+    const cJSON *range;
+    uint64_t unnamed = admin_number(status, "ranges_damaged");
+    char what[96], advice[128]; /* all texts fit */
+    cJSON_ArrayForEach(range, admin_item(status, "damaged")) {
+        uint64_t id = admin_number(range, "range"), node = admin_number(range, "unreadable_node");
+        if (node)
+            (void)snprintf(what, sizeof(what),
+                           "node %" PRIu64 " cannot read its replica of range %" PRIu64, node, id);
+        else
+            (void)snprintf(what, sizeof(what), "the replicas of range %" PRIu64 " differ", id);
+        (void)snprintf(advice, sizeof(advice),
+                       "run `flotilla admin check --range %" PRIu64 "`, and follow its advice", id);
+        find(verdict, NULL, what, admin_item(range, "since_ms_ago"), advice);
+        unnamed--;
+    }
+    (void)snprintf(what, sizeof(what), "%" PRIu64 " more ranges are damaged", unnamed);
+    if (unnamed) find(verdict, NULL, what, NULL, "`flotilla admin ranges --problems` lists them");
+}
+
 void admin_count_silent_members(cJSON *status, const struct placement_member_list *list) {
     uint32_t silent = list && list->serves ? 0 : 1; /* else the leading one is */
     for (uint32_t i = 0; list && list->serves && i < list->count; i++)
@@ -135,6 +155,7 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
             judge_node(&verdict, node);
         }
         judge_counts(&verdict, status);
+        judge_damage(&verdict, status);
     }
     if (admin_number(status, "members_silent"))
         find(&verdict, NULL, "a member of placement is silent",

@@ -156,6 +156,8 @@ static void print_range(const cJSON *range) {
                (double)admin_number(range, "bytes") / 1e6, admin_number(range, "writes_per_s"),
                admin_number(range, "reads_per_s"));
     if (cJSON_IsTrue(admin_item(range, "hot_key"))) printf(", nearly all on one key");
+    if (admin_item(range, "compared_ms_ago"))
+        printf("; compared %" PRIu64 " s ago", admin_number(range, "compared_ms_ago") / 1000);
     if (admin_item(range, "problem")) printf("; PROBLEM: %s", admin_text(range, "problem"));
     printf("\n");
 }

@@ -15,6 +15,13 @@ static void render_ranges(const struct placement_status *status, struct buf *out
         {"flotilla_cluster_ranges_under_replicated",
          "ranges with fewer voters on living nodes than the replication factor",
          status->ranges_under_replicated},
+        {"flotilla_cluster_ranges_damaged",
+         "ranges whose replicas differ, or of which one cannot be read", status->damage.damaged},
+        {"flotilla_cluster_ranges_never_compared", "ranges whose replicas were never compared",
+         status->damage.never_compared},
+        {"flotilla_cluster_oldest_comparison_age_seconds",
+         "age of the oldest of the ranges' last comparisons of replicas",
+         (uint32_t)(status->damage.oldest_ms_ago / 1000)},
     };
     for (size_t i = 0; i < sizeof(gauges) / sizeof(gauges[0]); i++) {
         prometheus_describe(out, gauges[i].name, "gauge", gauges[i].help);

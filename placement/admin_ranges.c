@@ -2,11 +2,13 @@
  *
  *   {ranges: [{id, start, end, leader_node (0: unknown), leader_term, conf_version, span_version,
  *              joint, nodes: [id], roles: [name], bytes, log_bytes, writes_per_s, reads_per_s
- *              (null without a leader), hot_key, problem (null: none), severity (0: none)}],
+ *              (null without a leader), hot_key, problem (null: none), severity (0: none),
+ *              damaged, compared_ms_ago (null: never)}],
  *    next (the start of the next page in hexadecimal; absent on the last)} */
 #include "placement/admin_ranges.h"
 
 #include "base/prng.h"
+#include "placement/damage.h"
 #include "placement/driver.h"
 #include "placement/plan/round.h"
 
@@ -25,6 +27,7 @@ enum problem {
     PROBLEM_UNDER_REPLICATED,
     PROBLEM_NO_LEADER,
     PROBLEM_NO_QUORUM,
+    PROBLEM_DAMAGED,
 };
 
 static const char *const problem_texts[] = {
@@ -35,6 +38,7 @@ static const char *const problem_texts[] = {
     [PROBLEM_UNDER_REPLICATED] = "fewer live voters than its rule wants",
     [PROBLEM_NO_LEADER] = "no leader is known",
     [PROBLEM_NO_QUORUM] = "no majority of its voters is alive",
+    [PROBLEM_DAMAGED] = "its replicas differ, or one cannot be read",
 };
 
 /* ---- places ---- */
@@ -110,6 +114,7 @@ static enum problem problem_of(const struct plan_view *view, const struct plan_r
         misplaced = misplaced || !plan_rule_allows(view, range, replica->node, replica->node);
         crowded = crowded || (minds_isolation && has_better_place(view, range, replica));
     }
+    if (range->damaged) return PROBLEM_DAMAGED;
     if (2 * live <= voters) return PROBLEM_NO_QUORUM;
     if (range->leader == PLAN_NOWHERE) return PROBLEM_NO_LEADER;
     if (live < rule->replicas) return PROBLEM_UNDER_REPLICATED;
@@ -191,8 +196,13 @@ void placement_add_range(const struct placement_driver *driver,
     struct plan_range row = placement_range_row(driver, survey, descriptor);
     cJSON *object = json_add_object(list, NULL);
     add_descriptor(object, descriptor);
-    json_add_u64(object, "leader_term",
-                 placement_view_range(&driver->view, descriptor->range_id)->leader_term);
+    const struct placement_view_range *range =
+        placement_view_range(&driver->view, descriptor->range_id);
+    json_add_u64(object, "leader_term", range->leader_term);
+    json_add_bool(object, "damaged", row.damaged);
+    placement_add_known(
+        object, "compared_ms_ago",
+        placement_damage_ms_ago(range->compared.at_ms, placement_driver_timestamp_ms(driver)));
     add_figures(object, &survey->view, &row);
 }
 

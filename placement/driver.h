@@ -241,6 +241,8 @@ void placement_driver_fail_waiters(struct placement_driver *driver, enum status 
 /* driver_status.c: every node that is not gone, in the memory of the answer under way. */
 const struct placement_node_address *placement_driver_addresses(struct placement_driver *driver,
                                                                 uint32_t *ret_count);
+/* The time that a timestamp would have now. */
+uint64_t placement_driver_timestamp_ms(const struct placement_driver *driver);
 
 /* driver_admin.c */
 void placement_driver_answer_admin(struct placement_driver *driver, struct raft_log_id applied,

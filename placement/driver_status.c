@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "placement/alarms.h"
+#include "placement/damage.h"
 #include "placement/driver.h"
 
 struct slice placement_driver_leader_address(const struct placement_driver *driver) {
@@ -210,6 +211,13 @@ static void node_status(const struct placement_driver *driver, const struct plac
     ret->figures = seen->figures;
 }
 
+uint64_t placement_driver_timestamp_ms(const struct placement_driver *driver) {
+    struct placement_wall wall = driver->wall; /* a copy, because reading moves it */
+    uint64_t wall_ms = placement_wall_read(&wall, driver->now_us, clock_wall_ms(driver->clock));
+    uint64_t given_ms = driver->timestamps.next >> PLACEMENT_TIMESTAMP_COUNTER_BITS;
+    return wall_ms > given_ms ? wall_ms : given_ms;
+}
+
 void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
                              struct placement_status *ret_status) {
     placement_driver_set_now(driver, now_us);
@@ -244,7 +252,11 @@ void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
     }
     const struct placement_range_entry *ranges = placement_view_entries(
         &driver->view, now_us, driver->config.silence_ms * 1000, &status.range_count);
+    uint64_t now_ms = placement_driver_timestamp_ms(driver);
     for (uint32_t i = 0; i < status.range_count; i++) {
+        uint64_t range_id = ranges[i].descriptor->range_id;
+        placement_damage_count(&status.damage, range_id,
+                               &placement_view_range(&driver->view, range_id)->compared, now_ms);
         count_range(driver, &ranges[i], &status);
         count_replicas(nodes, status.node_count, &driver->view, &ranges[i]);
     }

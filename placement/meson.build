@@ -9,6 +9,7 @@ placement_sources = files(
   'backup.c',
   'restore.c',
   'command.c',
+  'damage.c',
   'driver.c',
   'driver_admin.c',
   'driver_apply.c',

@@ -118,6 +118,13 @@ struct placement_register_reply {
 };
 
 /* ---- heartbeats ---- */
+/* As range/compared.h has it. Times are in the milliseconds that timestamps are made of. */
+struct placement_compared {
+    uint64_t at_ms;           /* when its replicas were last compared; 0: never */
+    uint64_t damaged_ms;      /* when damage was first found; 0: none is known */
+    uint64_t unreadable_node; /* with damage; 0: the replicas differ */
+};
+
 struct placement_replica_report {
     uint64_t range_id, replica_id;
     struct placement_epoch epoch;
@@ -129,6 +136,7 @@ struct placement_replica_report {
      * key, so that no split helps. */
     uint32_t writes_per_s, reads_per_s;
     bool hot_key;
+    struct placement_compared compared;
     /* Only when the last answer wanted it, and only from the leader; else NULL. */
     const struct placement_descriptor *descriptor;
 };
@@ -275,6 +283,19 @@ enum placement_alarm {
 /* A disk with less free space is nearly full. */
 #define PLACEMENT_DISK_FREE_PERCENT_MIN 5u
 
+#define PLACEMENT_DAMAGED_NAMED_MAX 16u
+
+struct placement_damaged_range {
+    uint64_t range_id, unreadable_node, since_ms_ago;
+};
+
+/* The comparisons of all ranges (damage.h). */
+struct placement_damage {
+    uint32_t compared, never_compared, damaged; /* ranges */
+    uint64_t oldest_ms_ago;                     /* of the ranges' last comparisons */
+    struct placement_damaged_range named[PLACEMENT_DAMAGED_NAMED_MAX]; /* the first damaged ones */
+};
+
 struct placement_node_status {
     uint64_t node_id;
     struct slice address, version;
@@ -313,6 +334,7 @@ struct placement_status {
     uint32_t ranges_under_replicated, ranges_with_learners, ranges_joint;
     uint32_t replicas_unconfirmed;              /* of ranges that are as they were born */
     const struct placement_range_entry *ranges; /* in key order */
+    struct placement_damage damage;
     uint64_t timestamp_next, timestamp_bound;
     /* By so much the leading member's wall clock is ahead of the time that timestamps are made of.
      */

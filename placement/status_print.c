@@ -13,6 +13,7 @@
  *   leader_ms (for how long leader_member has been what it is),
  *   serves (this member leads and holds its lease),
  *   alarms_ms: {name of a count: for how long it has been above 0}
+ *   and the fields of placement/damage.h.
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
  * above 2^53, as the timestamps are, are strings (base/json.h). */
@@ -21,6 +22,7 @@
 
 #include "placement/admin_print.h"
 #include "placement/cluster_version.h"
+#include "placement/damage.h"
 #include "placement/placement.h"
 
 static const char *node_state(const struct placement_node_status *node) {
@@ -157,6 +159,7 @@ void placement_status_print(const struct placement_status *status, struct buf *o
         buf_printf(out, "not born yet: %u of %u nodes are alive, %u have registered\n",
                    status->nodes_waiting, status->birth_nodes, status->registered_nodes);
     if (status->born && status->problems) {
+        placement_damage_print(status, out);
         buf_printf(out, "operators under way %u, problems %u\n", status->operator_count,
                    status->problem_total);
         print_problems(status, 0, out);
@@ -260,6 +263,7 @@ void placement_status_print_json(const struct placement_status *status, struct b
     json_add_u64(object, "operators", status->operator_count);
     json_add_u64(object, "problems_total", status->problem_total);
     json_add_u64(object, "leader_ms", status->leader_ms);
+    placement_damage_add_json(&status->damage, object);
     add_alarms(status, json_add_object(object, "alarms_ms"));
     add_problems(status, 0, json_add_array(object, "problems"));
     cJSON *nodes = json_add_array(object, "nodes");

@@ -7,6 +7,7 @@
 #include "base/list.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "placement/damage.h"
 
 #define RANGE_OF(node) CONTAINER_OF(node, struct placement_view_range, by_id)
 #define NODE_OF(node) CONTAINER_OF(node, struct placement_view_node, by_id)
@@ -179,6 +180,18 @@ static void merge_applied(const struct placement_view *view, struct placement_vi
     range->beats[at] = view->beats;
 }
 
+/* Verdicts are replicated, so any replica may tell the newest. A merge may make it an older one. */
+static void merge_compared(struct placement_view_range *range,
+                           const struct placement_replica_report *report) {
+    uint64_t span_version = report->epoch.span_version;
+    if (span_version < range->compared_span_version) return;
+    if (span_version == range->compared_span_version &&
+        report->compared.at_ms <= range->compared.at_ms)
+        return;
+    placement_damage_learn(&range->compared, report->range_id, &report->compared);
+    range->compared_span_version = span_version;
+}
+
 static void merge_report(struct placement_view *view, uint64_t node_id,
                          const struct placement_replica_report *report) {
     if (report->descriptor) placement_view_learn(view, report->descriptor);
@@ -189,6 +202,7 @@ static void merge_report(struct placement_view *view, uint64_t node_id,
         range->newest_epoch = report->epoch;
     merge_leadership(view, range, node_id, report);
     merge_applied(view, range, node_id, report);
+    merge_compared(range, report);
 }
 
 /* What the node has not named since that heartbeat it has no more. */

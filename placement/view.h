@@ -30,6 +30,8 @@ struct placement_view_range {
     uint64_t data_bytes, log_bytes;
     uint32_t writes_per_s, reads_per_s;
     bool hot_key;
+    struct placement_compared compared; /* the newest that a replica has reported */
+    uint64_t compared_span_version;     /* of that report */
     uint32_t applied_count;
     struct placement_applied applied[PLACEMENT_REPLICAS_MAX];
     uint64_t beats[PLACEMENT_REPLICAS_MAX];                /* likewise, of `applied` */

@@ -8,6 +8,7 @@
 #include "range/metrics.h"
 #include "range/neighbour.h"
 #include "range/raft_frame.h"
+#include "range/verdict.h"
 #include "range/worker.h"
 #include "txn/evaluate.h"
 
@@ -69,6 +70,7 @@ static void take_over(struct range_replica *left, struct range_replica *right) {
     if (right->range_state.swept < left->range_state.swept)
         left->range_state.swept = right->range_state.swept;
     range_forget_gained(left);
+    range_compared_join(&left->range_state.compared, &right->range_state.compared);
     left->range_state.merge = (struct range_merge){0};
     left->apply.record_changed = true;
     left->admin.broadcast_commit = left->leads;

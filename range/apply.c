@@ -315,6 +315,7 @@ static void finish_change(struct range_replica *replica) {
     range_replica_follow_role(replica);
     range_admin_follow(replica);
     range_forget_follow(replica);
+    range_compare_follow(replica);
 }
 
 /* The batch is in the engine: what it holds is the replica's state now. */

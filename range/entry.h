@@ -31,6 +31,7 @@ enum range_entry_kind {
     RANGE_ENTRY_THAW = 8,
     RANGE_ENTRY_CHECKSUM = 9,     /* checksum.h */
     RANGE_ENTRY_RAISE_EPOCH = 10, /* unsafe_recovery.h */
+    RANGE_ENTRY_VERDICT = 11,     /* verdict.h */
     RANGE_ENTRY_KIND_COUNT,
 };
 

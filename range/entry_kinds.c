@@ -3,11 +3,13 @@
 #include "range/absorb.h"
 #include "range/absorb_entry.h"
 #include "range/checksum.h"
+#include "range/compare.h"
 #include "range/freeze.h"
 #include "range/merge.h"
 #include "range/safe_point.h"
 #include "range/split.h"
 #include "range/unsafe_recovery.h"
+#include "range/verdict.h"
 
 static const struct range_entry_type types[RANGE_ENTRY_KIND_COUNT] = {
     [RANGE_ENTRY_SPLIT] = {"split", range_split_check, NULL, range_split_apply},
@@ -20,7 +22,8 @@ static const struct range_entry_type types[RANGE_ENTRY_KIND_COUNT] = {
     [RANGE_ENTRY_SAFE_POINT] = {"safe_point", range_safe_point_check, range_safe_point_alone,
                                 range_safe_point_apply},
     [RANGE_ENTRY_CHECKSUM] = {"checksum", range_checksum_check, range_checksum_alone,
-                              range_checksum_apply},
+                              range_compare_apply_checksum},
+    [RANGE_ENTRY_VERDICT] = {"verdict", range_verdict_check, NULL, range_compare_apply_verdict},
     [RANGE_ENTRY_RAISE_EPOCH] = {"raise_epoch", range_raise_epoch_check, range_raise_epoch_alone,
                                  range_raise_epoch_apply},
 };

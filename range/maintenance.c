@@ -124,8 +124,10 @@ void range_maintenance_take(struct range_worker *worker, struct slice bytes) {
     ASSERT(status == STATUS_OK); /* checked on arrival */
     struct range_replica *replica = range_worker_find(worker, request.range_id);
     if (!replica || replica->life != RANGE_ACTIVE) return;
-    if (request.kind == RANGE_MAINTAIN_CHECKSUM)
-        range_checksum_propose(replica, request.check_id);
+    bool finalized = range_store_version(worker->store) >= RANGE_VERSION_FINALIZED;
+    if (request.kind == RANGE_MAINTAIN_CHECKSUM) /* refused: the command asks again */
+        (void)range_checksum_propose(replica, request.check_id,
+                                     finalized ? RANGE_CHECKSUM_AT_ONCE : RANGE_CHECKSUM_ALONE);
     else if (request.kind == RANGE_MAINTAIN_DISCARD)
         range_unsafe_recovery_discard(replica, &request);
     else

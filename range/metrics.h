@@ -83,6 +83,11 @@
     X(range_migrations_total, COUNTER, "ranges",                                                   \
       "replicas that went to another worker of the node")                                          \
     X(range_keys_swept_total, COUNTER, "keys", "deleted keys removed, all replicas")               \
+    X(range_comparisons_total, COUNTER, "ranges", "comparisons of replicas concluded here")        \
+    X(range_comparisons_damaged_total, COUNTER, "ranges",                                          \
+      "of them: replicas differ, or one cannot be read")                                           \
+    X(range_comparisons_incomplete_total, COUNTER, "ranges", "of them: a replica gave no hash")    \
+    X(range_checksum_bytes_total, COUNTER, "bytes", "read to compare replicas")                    \
     X(range_replicas_removed_total, COUNTER, "ranges", "replicas deleted from this node")          \
     X(range_replicas, GAUGE, "ranges", "replicas on this node")
 

@@ -124,6 +124,7 @@ static void migrate(struct range_replica *replica, struct range_worker *to) {
     move_places(replica, to);
     range_overload_move(replica, to);
     range_forget_move(replica, to);
+    range_compare_move(replica, to);
     range_orders_move(replica, to);
     if (replica->leads) {
         atomic_fetch_add(&to->leader_count, 1);

@@ -90,6 +90,13 @@ void range_outbox_add_removed(struct range_worker *worker, uint64_t node_id, uin
     metric_add(&metric_range_questions_total, 1);
 }
 
+void range_outbox_add_answer(struct range_worker *worker, uint64_t node_id, uint64_t range_id,
+                             const struct range_answer *answer) {
+    struct range_peer *peer = range_outbox_peer(worker, node_id);
+    open_frame(worker, peer);
+    range_raft_frame_add_answer(&peer->frame, range_id, answer);
+}
+
 void range_outbox_add_beat(struct range_worker *worker, struct range_peer *peer,
                            const struct range_beat *beat) {
     open_frame(worker, peer);

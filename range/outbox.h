@@ -8,6 +8,7 @@
 #include "range/liveness.h"
 
 struct raft_message;
+struct range_answer;
 struct range_beat;
 struct range_removed_notice;
 struct range_replica;
@@ -36,6 +37,8 @@ void range_outbox_add_stray(struct range_worker *worker, uint64_t node_id, uint6
                             const struct raft_message *message);
 void range_outbox_add_removed(struct range_worker *worker, uint64_t node_id, uint64_t range_id,
                               const struct range_removed_notice *notice);
+void range_outbox_add_answer(struct range_worker *worker, uint64_t node_id, uint64_t range_id,
+                             const struct range_answer *answer);
 void range_outbox_add_beat(struct range_worker *worker, struct range_peer *peer,
                            const struct range_beat *beat);
 /* Known from now on: it gets beats. */

@@ -3,8 +3,10 @@
 #include "base/assert.h"
 #include "raft/message_codec.h"
 #include "range/limits.h"
+#include "range/verdict.h"
 
 #define REMOVED_KIND 0u
+#define ANSWER_KIND 255u
 
 /* The length comes before what it measures, so it is written as a hole and filled afterwards. */
 static size_t message_begin(struct buf *frame, uint64_t range_id) {
@@ -53,6 +55,15 @@ void range_raft_frame_add_removed(struct buf *frame, uint64_t range_id,
     encode_varint(frame, notice->committed.index);
     encode_varint(frame, notice->committed.term);
     range_descriptor_encode(frame, &notice->descriptor);
+    message_end(frame, hole);
+}
+
+void range_raft_frame_add_answer(struct buf *frame, uint64_t range_id,
+                                 const struct range_answer *answer) {
+    size_t hole = message_begin(frame, range_id);
+    encode_varint(frame, 0);
+    encode_u8(frame, ANSWER_KIND);
+    range_answer_encode(frame, answer);
     message_end(frame, hole);
 }
 
@@ -113,6 +124,7 @@ static bool decode_message(struct decoder *in, struct range_raft_envelope *envel
     envelope->message = decode_fixed(in, decoder_left(in));
     if (in->failed || envelope->message.len == 0) return false;
     envelope->removed = envelope->message.data[0] == REMOVED_KIND;
+    envelope->answer = envelope->message.data[0] == ANSWER_KIND;
     return true;
 }
 

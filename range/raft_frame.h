@@ -3,6 +3,7 @@
  *   frame   := version u8 (1) ‖ message*
  *   message := length u32 (of what follows) ‖ range id varint ‖ conf_version varint ‖ Raft message
  *            | length u32 (of what follows) ‖ range id varint ‖ conf_version varint ‖ removed
+ *            | length u32 (of what follows) ‖ range id varint ‖ 0 varint ‖ 255 u8 ‖ answer
  *            | length u32 (of what follows) ‖ 0 varint ‖ beat
  *   removed := 0 u8 (no kind of Raft message) ‖ replica id varint ‖ committed index varint, term
  *              varint ‖ descriptor
@@ -11,7 +12,8 @@
  * A beat says for all ranges of a worker that their node is alive (range/liveness.c). The Raft
  * message (raft/message_codec.h) names both replicas. "Removed" tells a replica that it is none any
  * more, by a descriptor that does not list it (range/remove.c). conf_version is the sender's: a
- * receiver that is behind learns so. Snapshots never travel here (range/snapshot.h). */
+ * receiver that is behind learns so. Snapshots never travel here (range/snapshot.h). An answer
+ * belongs to a comparison of replicas (range/verdict.h). */
 #ifndef FLOTILLA_RANGE_RAFT_FRAME_H
 #define FLOTILLA_RANGE_RAFT_FRAME_H
 
@@ -20,6 +22,8 @@
 #include "range/descriptor.h"
 
 #define RANGE_RAFT_FRAME_VERSION 1u
+
+struct range_answer;
 
 struct range_beat {
     uint64_t incarnation;     /* of the sending store: another one after each start; not 0 */
@@ -31,6 +35,7 @@ struct range_raft_envelope {
     uint64_t conf_version;
     struct slice message; /* encoded; borrows from the frame */
     bool removed;         /* message is a range_removed_notice */
+    bool answer;          /* message is a range_answer, behind its kind */
     struct range_beat beat;
 };
 
@@ -47,6 +52,8 @@ void range_raft_frame_add(struct buf *frame, uint64_t range_id, uint64_t conf_ve
 void range_raft_frame_add_beat(struct buf *frame, const struct range_beat *beat);
 void range_raft_frame_add_removed(struct buf *frame, uint64_t range_id,
                                   const struct range_removed_notice *notice);
+void range_raft_frame_add_answer(struct buf *frame, uint64_t range_id,
+                                 const struct range_answer *answer);
 /* Appends an envelope taken from another frame: frames are split per worker on arrival. */
 void range_raft_frame_copy(struct buf *frame, const struct range_raft_envelope *envelope);
 

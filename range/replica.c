@@ -84,6 +84,7 @@ static void detach_parts(struct range_replica *replica) {
     range_split_detach(replica);
     range_split_load_forget(replica);
     range_forget_detach(replica);
+    range_compare_detach(replica);
     range_orders_forget(replica);
 }
 

@@ -32,6 +32,7 @@
 #include "range/apply.h"
 #include "range/balance.h"
 #include "range/change.h"
+#include "range/compare.h"
 #include "range/effects.h"
 #include "range/forget.h"
 #include "range/life.h"
@@ -116,6 +117,7 @@ struct range_replica {
     struct range_replica_snapshots snapshots;
     struct range_replica_forgetting forgetting;
     struct range_replica_orders orders;
+    struct range_replica_comparing comparing;
 };
 
 static inline uint64_t range_replica_id(const struct range_replica *replica) {

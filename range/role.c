@@ -17,6 +17,7 @@ static void leadership_gained(struct range_replica *replica, uint64_t term) {
     range_admin_lead(replica);
     range_stages_lead(replica);
     range_forget_follow(replica);
+    range_compare_follow(replica);
     atomic_fetch_add(&replica->worker->leader_count, 1);
     metric_add(&metric_range_leaders, 1);
     log_info("range_leader", "%s replica=%" PRIu64 " term=%" PRIu64, replica->log_prefix,
@@ -42,6 +43,7 @@ static void leadership_lost(struct range_replica *replica) {
     range_snapshot_abort_sends(replica);
     range_stages_follow(replica);
     range_forget_follow(replica);
+    range_compare_follow(replica);
 }
 
 void range_replica_follow_role(struct range_replica *replica) {

@@ -4,10 +4,13 @@
 #define HAS_MERGE 2u
 #define HAS_FREEZE 4u
 #define HAS_SWEPT 8u
+#define HAS_COMPARED 16u
 
 static uint64_t mask_of(const struct range_state *state) {
+    bool compared = state->compared.at_ms > 0 || state->compared.damaged_ms > 0;
     return (state->safe_point > 0 ? HAS_SAFE_POINT : 0) | (state->merge.id > 0 ? HAS_MERGE : 0) |
-           (state->freeze.left_id > 0 ? HAS_FREEZE : 0) | (state->swept > 0 ? HAS_SWEPT : 0);
+           (state->freeze.left_id > 0 ? HAS_FREEZE : 0) | (state->swept > 0 ? HAS_SWEPT : 0) |
+           (compared ? HAS_COMPARED : 0);
 }
 
 bool range_state_is_empty(const struct range_state *state) {
@@ -15,7 +18,8 @@ bool range_state_is_empty(const struct range_state *state) {
 }
 
 struct range_state range_state_inherited(const struct range_state *state) {
-    return (struct range_state){.safe_point = state->safe_point, .swept = state->swept};
+    return (struct range_state){
+        .safe_point = state->safe_point, .swept = state->swept, .compared = state->compared};
 }
 
 void range_state_encode(struct buf *out, const struct range_state *state) {
@@ -36,6 +40,11 @@ void range_state_encode(struct buf *out, const struct range_state *state) {
         encode_varint(out, state->freeze.at.term);
     }
     if (mask & HAS_SWEPT) encode_u64(out, state->swept);
+    if (mask & HAS_COMPARED) {
+        encode_varint(out, state->compared.at_ms);
+        encode_varint(out, state->compared.damaged_ms);
+        encode_varint(out, state->compared.unreadable_node);
+    }
 }
 
 static bool decode_merge(struct decoder *in, struct range_merge *merge) {
@@ -58,6 +67,13 @@ static bool decode_freeze(struct decoder *in, struct range_freeze *freeze) {
     return (freeze->at.index != 0) == frozen && (freeze->at.term != 0) == frozen;
 }
 
+static bool decode_compared(struct decoder *in, struct range_compared *compared) {
+    compared->at_ms = decode_varint(in);
+    compared->damaged_ms = decode_varint(in);
+    compared->unreadable_node = decode_varint(in);
+    return compared->damaged_ms != 0 || compared->unreadable_node == 0;
+}
+
 /* One state has one encoding: what is decoded encodes to the same bytes. */
 enum status range_state_decode(struct decoder *in, struct range_state *ret_state) {
     struct range_state state = {0};
@@ -67,6 +83,7 @@ enum status range_state_decode(struct decoder *in, struct range_state *ret_state
     if (mask & HAS_MERGE) sound = decode_merge(in, &state.merge);
     if (mask & HAS_FREEZE) sound = decode_freeze(in, &state.freeze) && sound;
     if (mask & HAS_SWEPT) state.swept = decode_u64(in);
+    if (mask & HAS_COMPARED) sound = decode_compared(in, &state.compared) && sound;
     sound = sound && state.swept <= state.safe_point;
     if (in->failed || !sound || mask == 0 || mask != mask_of(&state)) return STATUS_CORRUPTION;
     *ret_state = state;

@@ -11,6 +11,7 @@
  *             varint ‖ term varint; the last three are 0 in the tombstone of a replica that was
  *             never frozen here
  *     bit 3   swept u64
+ *     bit 4   compared (from RANGE_VERSION_FINALIZED on): at, damaged, unreadable node varints
  *
  * A field that is zero has no bit and costs nothing; a state without any is not written at all. */
 #ifndef FLOTILLA_RANGE_STATE_H
@@ -19,6 +20,7 @@
 #include "base/codec.h"
 #include "base/status.h"
 #include "raft/raft.h"
+#include "range/compared.h"
 #include "range/descriptor.h"
 
 /* The last merge that a range has begun with its right neighbour, unless it has absorbed it
@@ -46,6 +48,7 @@ struct range_state {
     uint64_t swept;
     struct range_merge merge;
     struct range_freeze freeze;
+    struct range_compared compared;
 };
 
 /* Neither its span nor its replicas may change now. */

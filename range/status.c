@@ -53,6 +53,7 @@ static void publish(struct range_replica *replica) {
         .writes_total = replica->report.writes_total,
         .reads_total = replica->report.reads_total,
         .hot_key = replica->leads && replica->heat.single,
+        .compared = replica->range_state.compared,
         .followers_behind =
             replica->leads ? raft_commit_index(replica->raft) - raft_min_match(replica->raft) : 0,
     };

@@ -13,6 +13,7 @@
 #include "range/role.h"
 #include "range/snapshot_send.h"
 #include "range/stray.h"
+#include "range/verdict.h"
 #include "range/worker.h"
 
 /* Not for this replica, or not from the replica that the sender's node holds: left over from an
@@ -95,8 +96,23 @@ static enum fate step_checked(struct range_replica *replica, uint64_t from_node,
     return fate;
 }
 
+/* An answer is repeated, so one that finds no replica at this worker is dropped. */
+static enum fate step_answer(struct range_worker *worker, uint64_t from_node,
+                             const struct range_raft_envelope *envelope) {
+    struct range_replica *replica = range_worker_find(worker, envelope->range_id);
+    struct slice bytes = slice_make(envelope->message.data + 1, envelope->message.len - 1);
+    struct range_answer answer;
+    if (!replica) return DROPPED;
+    if (range_answer_decode(bytes, &answer) != STATUS_OK)
+        return refuse(worker, from_node, envelope->range_id, NULL,
+                      SLICE_LITERAL("its bytes are no message"));
+    range_compare_hear(replica, from_node, &answer);
+    return STEPPED;
+}
+
 static enum fate step_envelope(struct range_worker *worker, uint64_t from_node,
                                const struct range_raft_envelope *envelope) {
+    if (envelope->answer) return step_answer(worker, from_node, envelope);
     struct range_replica *replica = range_worker_find(worker, envelope->range_id);
     if (!replica) {
         range_stray_message(worker, from_node, envelope);

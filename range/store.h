@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/mailbox.h"
 #include "raft/raft.h"
+#include "range/compared.h"
 #include "range/descriptor.h"
 #include "range/request.h"
 #include "storage/engine.h"
@@ -111,6 +112,9 @@ struct range_store_config {
      * more; 0: for ever. Of the ranges that this node leads. */
     uint64_t retention_ms;
     uint64_t snapshot_bytes_per_s; /* sent by this node, all ranges together */
+    /* The replicas of each range that this node leads are compared within so long; 0: never. */
+    uint64_t compare_period_ms;
+    uint64_t compare_bytes_per_s; /* read by this node for that, all ranges together; 0: 8 MiB */
     /* Another one at every start: of the election time-outs, and what other nodes tell the runs of
      * this node apart by. */
     uint64_t seed;
@@ -275,6 +279,7 @@ struct range_status {
     uint64_t log_bytes;                 /* approximate; written since the process started */
     bool hot_key;                       /* leads: nearly all that it has to do is on one key */
     uint64_t followers_behind; /* leads: committed entries that its slowest replica may lack */
+    struct range_compared compared;
 };
 typedef void range_status_fn(void *ctx, const struct range_status *status);
 /* A copy of all replicas' states, as of each worker's last turn or so. Blocks for no I/O. */

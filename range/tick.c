@@ -122,6 +122,7 @@ void range_tick(struct range_worker *worker) {
     range_merge_tick(worker);
     range_orders_tick(worker);
     range_forget_tick(worker);
+    range_compare_tick(worker);
     if (worker->draining || worker->room.room != RANGE_ROOM_ROOMY) range_transfer_drain(worker);
     if (worker->ticks % SAMPLE_TICKS == 0) look_after_one(worker);
 }

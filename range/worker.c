@@ -54,6 +54,7 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
                                  &worker->forgetting.busy,
                                  &worker->forgetting.unsynced,
                                  &worker->forgetting.synced,
+                                 &worker->comparing.under_way,
                                  &worker->orders.standing};
     for (size_t i = 0; i < sizeof(heads) / sizeof(heads[0]); i++)
         list_init(heads[i]);
@@ -95,6 +96,7 @@ void range_worker_free(struct range_worker *worker) {
     range_clients_free(worker);
     range_outbox_free(worker);
     idmap_done(&worker->ranges);
+    heap_done(&worker->comparing.due);
     storage_batch_free(worker->log_batch);
     storage_batch_free(worker->apply.batch);
     txn_apply_free(worker->apply.txn);

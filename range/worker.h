@@ -114,6 +114,7 @@ struct range_worker {
     struct range_worker_liveness liveness;
     struct range_worker_snapshots snapshots;
     struct range_worker_forgetting forgetting;
+    struct range_worker_comparing comparing;
     struct range_worker_room room;
     struct range_worker_rates rates;
     struct range_worker_orders orders;

@@ -16,7 +16,9 @@
  * 2. No operator is made from an incomplete view. After mass loss only what a person gives up
  *    (PLAN_NODE_REMOVING) is replaced.
  * 3. No step takes a voter that a range needs; none makes isolation worse than with the replica
- *    that it moves, unless that one is lost, or a person removes its node. */
+ *    that it moves, unless that one is lost, or a person removes its node.
+ * 4. The replicas of a damaged range are added, moved and removed only by a person: nobody else
+ *    knows which of them is whole. */
 #ifndef FLOTILLA_PLACEMENT_PLAN_PLAN_H
 #define FLOTILLA_PLACEMENT_PLAN_PLAN_H
 
@@ -65,6 +67,7 @@ struct plan_range {
     uint64_t bytes, log_bytes;          /* of data, and of its leader's log; approximate */
     uint32_t writes_per_s, reads_per_s; /* averages of the last minute, from its leader */
     bool hot_key;                       /* nearly all of its load is on one key: no split helps */
+    bool damaged;                       /* its replicas differ, or one cannot be read */
     uint32_t rule;                      /* index into plan_view.rules */
     struct slice border;                /* where another rule begins within it; empty: none does */
     uint32_t leader;                    /* PLAN_NOWHERE: none known */

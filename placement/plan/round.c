@@ -38,7 +38,7 @@ static bool is_idle(const struct plan_round *round, uint32_t range) {
 
 bool plan_range_free(const struct plan_round *round, uint32_t range) {
     const struct plan_range *row = &round->view->ranges[range];
-    if (!is_idle(round, range)) return false;
+    if (!is_idle(round, range) || row->damaged) return false;
     return !plan_memory_resting(&round->planner->memory, row->range_id, round->view->now_ms);
 }
 
@@ -324,6 +324,14 @@ void plan_begin(struct plan_round *round, uint32_t range, const struct plan_oper
 
 bool plan_move(struct plan_round *round, enum plan_scheduler scheduler, uint32_t range, uint32_t to,
                uint32_t from, const char *format, ...) {
+    const struct plan_view *view = round->view;
+    if (view->ranges[range].damaged) {
+        plan_problem(round->planner, from == PLAN_NOWHERE ? 0 : view->nodes[from].node_id,
+                     view->ranges[range].range_id,
+                     "is damaged, so its replicas are moved only by hand: see `flotilla admin "
+                     "check`");
+        return false;
+    }
     if (!plan_may_move(round, range, to, from)) return false;
     struct plan_operator operator_ = one_step(round, scheduler, range, PLAN_STEP_MOVE, to, from);
     va_list arguments;

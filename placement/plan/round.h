@@ -55,7 +55,8 @@ void plan_round_begin(struct plan_round *round, struct planner *planner,
 void plan_round_end(struct plan_round *round);
 
 bool plan_paused(const struct plan_round *round, enum plan_scheduler scheduler);
-/* No operator is under way there, none has failed lately, and its replicas are not changing. */
+/* No operator is under way there, none has failed lately, its replicas are not changing, and it is
+ * not damaged. */
 bool plan_range_free(const struct plan_round *round, uint32_t range);
 /* The same for repair and drain, which back off only after failures of their own. That is reported
  * as a problem of the node (0: of none). */
@@ -72,7 +73,8 @@ double plan_hot_key_load(const struct plan_round *round, uint32_t range);
 bool plan_has_room_to_lead(const struct plan_round *round, uint32_t range, uint32_t to);
 
 /* Begin an operator of one step; indices of nodes, PLAN_NOWHERE for none. The reason is made of the
- * format. False: the limits of what may be under way do not allow it now. */
+ * format. False: the limits of what may be under way do not allow it now, or the range is
+ * damaged, which is reported as a problem. */
 bool plan_move(struct plan_round *round, enum plan_scheduler scheduler, uint32_t range, uint32_t to,
                uint32_t from, const char *format, ...) __attribute__((format(printf, 6, 7)));
 /* An operator of several steps; ids of nodes in the steps. */

@@ -1,10 +1,11 @@
 /* Any bytes as a request of range/maintenance.h, as each of its replies, as a record of the fence,
- * and as a backup of placement. */
+ * as an answer or a verdict of a comparison, and as a backup of placement. */
 #include "base/assert.h"
 #include "base/memory.h"
 #include "placement/backup.h"
 #include "range/fence.h"
 #include "range/unsafe_plan.h"
+#include "range/verdict.h"
 #include "storage/memory_engine.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -19,6 +20,16 @@ static void read_fence(struct slice key, struct buf *error) {
     storage_batch_free(batch);
     storage_close(engine);
     memory_free(fence);
+}
+
+static void read_comparison(struct slice bytes) {
+    struct range_answer answer;
+    struct range_verdict verdict;
+    struct range_compared compared = {0};
+    if (!range_answer_decode(bytes, &answer)) ASSERT(answer.state <= RANGE_CHECKSUM_UNREADABLE);
+    if (range_verdict_decode(bytes, &verdict)) return;
+    range_verdict_note(&verdict, &compared);
+    ASSERT(compared.damaged_ms != 0 || compared.unreadable_node == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -36,6 +47,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (!range_survivors_decode(bytes, 1, &survivors))
         memory_free(range_unsafe_plan(&survivors, &loss, &count));
     if (!placement_backup_decode(bytes, &backup, &error)) placement_state_check(&backup.state);
+    read_comparison(bytes);
     if (size > 0) read_fence(bytes, &error);
     placement_state_done(&backup.state);
     range_survivors_done(&survivors);

@@ -506,6 +506,8 @@ void cluster_start(struct cluster *cluster, uint64_t id) {
                                               .split_operations_per_s =
                                                   config->split_operations_per_s,
                                               .retention_ms = cluster->config.retention_ms,
+                                              .compare_period_ms = config->compare_period_ms,
+                                              .compare_bytes_per_s = config->compare_bytes_per_s,
                                               .slow_us = config->slow_us,
                                               .seed = config->seed + node->incarnation};
     struct range_transport transport = {

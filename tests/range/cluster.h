@@ -37,8 +37,9 @@ struct cluster_config {
     uint32_t turn_clients_bytes, position_row_max;                   /* likewise */
     uint64_t slow_us;                                                /* as range_store_config */
     uint64_t retention_ms; /* likewise; not 0: timestamps of the oracle follow the time */
-    uint32_t version;      /* enum range_version that every node knows */
-    int32_t clock_ppm;     /* node n's clock runs off by up to this, alternating in sign */
+    uint64_t compare_period_ms, compare_bytes_per_s; /* likewise; they need a retention */
+    uint32_t version;                                /* enum range_version that every node knows */
+    int32_t clock_ppm; /* node n's clock runs off by up to this, alternating in sign */
 };
 
 struct cluster_config cluster_config_default(uint64_t seed); /* 3 nodes, 1 range, no faults */

@@ -6,7 +6,7 @@ test_sources += files('coordinator_script.c', 'coordinator_test.c', 'coordinator
 test_sources += files('coordinator_stall_test.c')
 test_sources += files('authorize_test.c', 'router_users_test.c')
 test_sources += files('activity_test.c', 'ids_test.c', 'promise_test.c')
-test_sources += files('checksum_test.c', 'unsafe_recovery_test.c')
+test_sources += files('checksum_test.c', 'compare_test.c', 'unsafe_recovery_test.c')
 test_sources += files('forget_test.c', 'read_at_test.c')
 test_sources += files('solo.c', 'admission_test.c', 'applying_test.c',
   'history_test.c', 'peers_test.c', 'proposal_test.c', 'serving_test.c', 'watching_test.c',

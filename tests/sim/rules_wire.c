@@ -212,7 +212,8 @@ void sim_rules_raft_frame(struct sim *sim, const struct sim_host *from, const st
     enum status status = range_raft_frame_open(frame, &messages);
     ASSERT(status == STATUS_OK);
     while (range_raft_frame_next(&messages, &envelope)) {
-        if (envelope.range_id == 0 || envelope.removed) continue; /* no Raft message */
+        if (envelope.range_id == 0 || envelope.removed || envelope.answer)
+            continue; /* no Raft message */
         struct speech speech = {.sim = sim,
                                 .from = from,
                                 .to = to,

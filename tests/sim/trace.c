@@ -126,7 +126,8 @@ static void write_raft_frame(struct arrival *arrival) {
     struct range_raft_envelope envelope;
     ASSERT(range_raft_frame_open(slice_from_buf(&arrival->message->frame), &messages) == STATUS_OK);
     while (range_raft_frame_next(&messages, &envelope))
-        if (envelope.range_id != 0 && !envelope.removed) write_raft(arrival, &envelope);
+        if (envelope.range_id != 0 && !envelope.removed && !envelope.answer)
+            write_raft(arrival, &envelope);
 }
 
 static void write_request(struct arrival *arrival, struct slice call) {
