@@ -106,6 +106,7 @@ enum status range_split_check(struct slice body, struct buf *why) {
 #define GROWN_DIVISOR 16u /* of what a range may hold: then it is measured out of turn */
 #define RETRY_US 1000000u
 #define INSEPARABLE_RETRY_US 60000000u
+#define WARN_AGAIN_US 600000000u
 
 void range_split_grown(struct range_replica *replica, size_t bytes) {
     uint64_t most = replica->worker->store->config.split_bytes;
@@ -117,12 +118,12 @@ void range_split_grown(struct range_replica *replica, size_t bytes) {
 
 static void tell_inseparable(struct range_replica *replica) {
     replica->splits.retry_us = replica->worker->now_us + INSEPARABLE_RETRY_US;
-    if (replica->splits.inseparable) return;
-    replica->splits.inseparable = true;
+    if (replica->worker->now_us < replica->splits.warn_us) return;
+    replica->splits.warn_us = replica->worker->now_us + WARN_AGAIN_US;
     log_warn("range_inseparable",
              "%s bytes=%" PRIu64
-             " hint=\"all its keys begin alike up to their second slash, and stay "
-             "together; flotilla admin split cuts anywhere\"",
+             " hint=\"no cut was found that divides its bytes; keys that begin alike up to their "
+             "second slash stay together; flotilla admin split --key cuts anywhere\"",
              replica->log_prefix, replica->report.approximate_bytes);
 }
 
@@ -135,7 +136,8 @@ void range_split_when_large(struct range_replica *replica) {
         return;
     struct buf key = {0}, text = {0};
     struct raft_log_id id;
-    enum status status = range_split_point(worker->store->engine, &replica->descriptor, &key);
+    enum status status =
+        range_split_point_by_size(worker->store->engine, &replica->descriptor, most, &key);
     replica->splits.retry_us = worker->now_us + RETRY_US;
     if (status == STATUS_NOT_FOUND)
         tell_inseparable(replica);

@@ -30,7 +30,7 @@ struct range_replica_splits {
      * range_id 0: none. */
     struct range_descriptor sibling;
     uint64_t retry_us;         /* when it may split by itself again */
-    bool inseparable;          /* too large, and all of one group of keys: said once */
+    uint64_t warn_us;          /* when it may say again that it cannot be split */
     uint64_t written_bytes;    /* of commands, since its size was last measured */
     struct list_node in_grown; /* worker->splits.grown */
 };

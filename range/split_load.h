@@ -14,7 +14,7 @@ struct range_replica;
 /* Of a replica. */
 struct range_replica_heat {
     struct range_heat_log *hot; /* NULL: it has little to do */
-    uint64_t logged_us;         /* when a single hot group of keys was last named; 0: never */
+    uint64_t logged_us;         /* when it last said that no split helps; 0: never */
     bool single;                /* it is hot, and one group of keys has nearly all of it */
 };
 

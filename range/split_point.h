@@ -12,9 +12,18 @@
 struct slice range_key_group(struct slice key);
 
 /* The begin of the group near the middle of the range's bytes, with rows on both sides. NOT_FOUND:
- * all rows are of one group. Reads no more than a few rows, and asks the engine for sizes. */
+ * all rows are of one group. Reads a bounded number of rows, and asks the engine for sizes. */
 enum status range_split_point(struct storage_engine *engine,
                               const struct range_descriptor *descriptor,
                               struct buf *ret_key) MUST_CHECK;
+
+#define RANGE_SPLIT_PART_DIVISOR 16u
+
+/* The same for a range that has outgrown `bytes_max`. Also NOT_FOUND if the smaller part would get
+ * less than 1/RANGE_SPLIT_PART_DIVISOR of that. Each split makes progress so, and the splits end.
+ */
+enum status range_split_point_by_size(struct storage_engine *engine,
+                                      const struct range_descriptor *descriptor, uint64_t bytes_max,
+                                      struct buf *ret_key) MUST_CHECK;
 
 #endif

@@ -2,14 +2,17 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "base/prng.h"
 #include "range/split_point.h"
 #include "storage/memory_engine.h"
 #include "storage/mvcc.h"
+#include "txn/limits.h"
 
 struct rows {
     struct storage_engine *engine;
     struct storage_batch *batch;
     struct range_descriptor descriptor;
+    uint64_t bytes_max; /* 0: the split was ordered */
 };
 
 static struct rows begin(void) {
@@ -25,10 +28,11 @@ static void put(struct rows *rows, const char *key, size_t bytes) {
 
 /* Returns the key as text; "": none. */
 static const char *point(struct rows *rows) {
-    static char text[64];
+    static char text[TXN_KEY_BYTES_MAX + 1];
     struct buf key = {0};
     cr_assert_eq(storage_write(rows->engine, rows->batch, STORAGE_BUFFERED), STATUS_OK);
-    enum status status = range_split_point(rows->engine, &rows->descriptor, &key);
+    enum status status =
+        range_split_point_by_size(rows->engine, &rows->descriptor, rows->bytes_max, &key);
     cr_assert(status == STATUS_OK || status == STATUS_NOT_FOUND);
     (void)snprintf(text, sizeof(text), "%.*s", status == STATUS_OK ? (int)key.len : 0,
                    (const char *)key.data);
@@ -76,7 +80,8 @@ Test(range_split_point, cuts_between_groups) {
         (void)snprintf(key, sizeof(key), "issuer/%c/%04d", "AMZ"[i / 100], i);
         put(&rows, key, 100);
     }
-    cr_assert_str_eq(point(&rows), "issuer/M/");
+    const char *cut = point(&rows); /* both borders of M are equally near the middle */
+    cr_assert(strcmp(cut, "issuer/M/") == 0 || strcmp(cut, "issuer/Z/") == 0, "at %s", cut);
 }
 
 /* The middle lies in the first group: the cut is behind it. */
@@ -114,6 +119,82 @@ Test(range_split_point, finds_the_middle_behind_a_long_prefix) {
     }
     int at = atoi(point(&rows) + 4);
     cr_assert(at > 400 && at < 600, "at %d", at);
+}
+
+/* Ascending keys behind a prefix of any length, and a few keys that leave the prefix early. */
+Test(range_split_point, the_length_of_the_prefix_does_not_matter) {
+    static char key[TXN_KEY_BYTES_MAX];
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (int len = 1; len < 4000; len += 1 + len / 2) {
+        struct rows rows = begin();
+        rows.bytes_max = 100000;
+        for (int i = 0; i < len; i++)
+            key[i] = (char)prng_between(&prng, 'b', 'y');
+        for (int i = 0; i < 2000; i++) {
+            (void)snprintf(key + len, sizeof(key) - (size_t)len, "%010d", i);
+            put(&rows, key, 100);
+        }
+        for (int end = len; end > 0; end /= 2) {
+            key[end - 1] = prng_below(&prng, 2) ? 'a' : 'z';
+            key[end] = 0;
+            put(&rows, key, 1);
+        }
+        const char *cut = point(&rows);
+        cr_assert_eq(strlen(cut), (size_t)len + 10, "prefix of %d", len);
+        int at = atoi(cut + len);
+        cr_assert(at > 700 && at < 1300, "prefix of %d: at %d", len, at);
+    }
+}
+
+/* So many rows in each of the groups A, B and C. */
+static const char *point_among(const int counts[3], uint64_t bytes_max) {
+    struct rows rows = begin();
+    char key[32];
+    rows.bytes_max = bytes_max;
+    for (int group = 0; group < 3; group++) {
+        for (int i = 0; i < counts[group]; i++) {
+            (void)snprintf(key, sizeof(key), "issuer/%c/%04d", 'A' + group, i);
+            put(&rows, key, 100);
+        }
+    }
+    return point(&rows);
+}
+
+Test(range_split_point, a_large_group_is_cut_off_where_its_neighbours_are_larger) {
+    cr_assert_str_eq(point_among((int[]){1, 2000, 800}, 100000), "issuer/C/");
+    cr_assert_str_eq(point_among((int[]){800, 2000, 1}, 100000), "issuer/B/");
+}
+
+Test(range_split_point, a_crumb_is_cut_off_only_by_order) {
+    cr_assert_str_eq(point_among((int[]){1, 2000, 1}, 100000), "");
+    cr_assert_str_neq(point_among((int[]){1, 2000, 1}, 0), "");
+    cr_assert_str_eq(point_among((int[]){0, 9000, 300}, 100000), "issuer/C/", "it is no crumb");
+}
+
+Test(range_split_point, a_key_without_slashes_is_cut_off_from_longer_ones) {
+    struct rows rows = begin();
+    uint8_t value[100] = {0};
+    for (uint64_t ts = 1; ts <= 1000; ts++)
+        mvcc_put(rows.batch, SLICE_LITERAL("order"), ts, slice_make(value, sizeof(value)));
+    put(&rows, "order-1", 1);
+    cr_assert_str_eq(point(&rows), "order-1");
+}
+
+/* Each step of the search passes one of these keys, and there are more of them than steps. */
+Test(range_split_point, a_search_that_does_not_reach_the_middle_cuts_nothing) {
+    static char key[1000];
+    struct rows rows = begin();
+    rows.bytes_max = 100000000;
+    for (size_t len = 0; len < 900; len++) {
+        key[len] = 'm';
+        put(&rows, key, 0);
+    }
+    for (int i = 0; i < 1000; i++) {
+        (void)snprintf(key + 900, sizeof(key) - 900, "%04d", i);
+        put(&rows, key, 4000);
+    }
+    cr_assert_str_eq(point(&rows), "");
 }
 
 Test(range_split_point, looks_at_its_own_keys_alone) {

@@ -1,4 +1,6 @@
 /* Each rule of a split by itself, and of the birth of replicas with an empty log. */
+#include <stdio.h>
+
 #include "raft/internal.h"
 #include "storage/memory_engine.h"
 #include "tests/range/script.h"
@@ -308,6 +310,26 @@ Test(range_split_rules, load_is_cut_nearest_to_its_middle_unless_one_key_has_it)
         look(replica, 99, 1);
         cr_assert_not(replica->heat.single);
     }
+}
+
+/* Before each look, 24 writes go to new keys: to ascending ones behind each letter in turn. */
+static struct range_replica *appended_to(const char *letters) {
+    struct range_replica *replica = loaded("");
+    char key[16];
+    for (size_t i = 0; i < (size_t)24 * HOT_LOOKS; i++) {
+        (void)snprintf(key, sizeof(key), "%c%03zu", letters[i % strlen(letters)], i);
+        script_put(replica, key);
+        if (i % 24 == 23) look(replica, 100, 1);
+    }
+    return replica;
+}
+
+Test(range_split_rules, a_load_that_moves_on_is_not_cut_behind_its_back) {
+    struct range_replica *replica = appended_to("a");
+    cr_assert(is_whole(replica) && !replica->heat.single);
+    cr_assert_null(replica->heat.hot, "it has looked for a cut");
+    replica = appended_to("aab");
+    cr_assert(slice_equal(slice_from_buf(&replica->descriptor.end), SLICE_LITERAL("b002")));
 }
 
 Test(range_split_rules, load_has_to_last_without_a_break) {
