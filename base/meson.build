@@ -4,7 +4,7 @@ base_sources = files(
   'mailbox.c', 'memory.c', 'metrics.c', 'pace.c', 'payload.c', 'prng.c', 'slice.c', 'status.c')
 base_sources += files('key_counts.c', 'process.c')
 base_sources += files('config_text.c', 'quantity.c')
-base_sources += files('audit.c', 'rotating_file.c', 'secret.c')
+base_sources += files('audit.c', 'file_advice.c', 'rotating_file.c', 'secret.c')
 base_sources += files('prometheus.c', 'prometheus_process.c', 'otlp.c', 'trace.c', 'trace_file.c')
 
 base_lib = static_library('base', base_sources,

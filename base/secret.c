@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/file_advice.h"
 
 struct secret secret_make(size_t len) {
     size_t cap = len + 1;
@@ -34,19 +35,32 @@ void secret_forbid_core_dumps(void) {
     ASSERT(prctl(PR_SET_DUMPABLE, 0L, 0L, 0L, 0L) == 0);
 }
 
+static void advise(const char *path, struct buf *error) {
+    buf_printf(error, " (a Kubernetes secret needs defaultMode 0440 and an fsGroup)");
+    file_advice_append(error, path, FILE_ADVICE_SECRET);
+}
+
 static enum status unreadable(const char *path, struct buf *error) {
-    enum status status = errno == ENOENT ? STATUS_NOT_FOUND : STATUS_IO;
-    buf_printf(error, "cannot read %s: %s", path, strerror(errno));
-    return status;
+    int cause = errno;
+    buf_printf(error, "cannot read %s: %s", path, strerror(cause));
+    if (cause == EACCES) advise(path, error);
+    return cause == ENOENT ? STATUS_NOT_FOUND : STATUS_IO;
+}
+
+/* Root hands a secret to a service by letting the service's group read it. */
+static bool is_private(const struct stat *found) {
+    mode_t allowed = found->st_uid == 0 ? S_IRGRP : 0;
+    return !S_ISREG(found->st_mode) || !(found->st_mode & (S_IRWXG | S_IRWXO) & ~allowed);
 }
 
 static enum status read_private(int fd, const char *path, struct buf *error,
                                 struct secret *secret) {
     struct stat found;
     if (fstat(fd, &found) != 0) return unreadable(path, error);
-    if (S_ISREG(found.st_mode) && (found.st_mode & (S_IRWXG | S_IRWXO))) {
-        buf_printf(error, "%s has mode %04o, so it is open to other users; run: chmod 600 %s", path,
-                   found.st_mode & ALLPERMS, path);
+    if (!is_private(&found)) {
+        buf_printf(error, "%s has mode %04o, so it is open to other users", path,
+                   found.st_mode & ALLPERMS);
+        advise(path, error);
         return STATUS_INVALID;
     }
     for (secret->len = 0; secret->len < secret->cap;) {

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/config_names.h"
+#include "base/file_advice.h"
 #include "base/secret.h"
 #include "cmd/commands.h"
 #include "cmd/help.h"
@@ -230,18 +231,42 @@ static enum status check_above(const char *path, struct buf *error) {
     return status;
 }
 
+/* The engine would say only that it may not create its files. */
+static enum status check_access(const char *path, struct buf *error) {
+    struct buf engine = {0};
+    buf_printf(&engine, "%s/engine", path);
+    const char *used = (const char *)engine.data;
+    if (eaccess(used, F_OK) != 0) used = path;
+    bool closed = eaccess(used, W_OK | X_OK) != 0 && errno == EACCES;
+    if (closed) {
+        buf_printf(error, "--data-dir: user %u may not write to %s", (unsigned)geteuid(), used);
+        file_advice_append(error, used, FILE_ADVICE_DIRECTORY);
+    }
+    buf_done(&engine);
+    return closed ? STATUS_IO : STATUS_OK;
+}
+
 /* Whoever may write to the directory can replace the engine in it. Volumes of containers often
  * belong to a group, so that is only warned of. */
 static enum status check_mode(const char *path, struct buf *error) {
     struct stat found;
     if (stat(path, &found) != 0) return describe_errno(error, "examine", path);
-    if ((found.st_mode & (S_IWGRP | S_IWOTH)) == S_IWGRP)
-        log_warn("directory_open_to_group", "path=%s mode=%04o way_out=\"chmod 700 it\"", path,
-                 found.st_mode & ALLPERMS);
-    if (!(found.st_mode & S_IWOTH)) return STATUS_OK;
-    buf_printf(error, "--data-dir %s: every user may write to it; choose a directory of mode 0700",
-               path);
-    return STATUS_INVALID;
+    if (!(found.st_mode & (S_IWGRP | S_IWOTH))) return STATUS_OK;
+    if (found.st_mode & S_IWOTH) {
+        buf_printf(error,
+                   "--data-dir %s: every user may write to it (if it is an empty volume, name a "
+                   "new directory inside it)",
+                   path);
+        file_advice_append(error, path, FILE_ADVICE_DIRECTORY);
+        return STATUS_INVALID;
+    }
+    struct buf advice = {0};
+    buf_printf(&advice, "make it private");
+    file_advice_append(&advice, path, FILE_ADVICE_DIRECTORY);
+    log_warn("directory_open_to_group", "path=%s mode=%04o way_out=\"%s\"", path,
+             found.st_mode & ALLPERMS, (const char *)advice.data);
+    buf_done(&advice);
+    return STATUS_OK;
 }
 
 /* All data lies in engine/. An earlier version or a copy may have left that open to others. */
@@ -257,6 +282,7 @@ static enum status make_engine_private(const char *path, struct buf *error) {
                      found.st_mode & ALLPERMS);
         else
             status = describe_errno(error, "give mode 0700 to", engine);
+        if (status != STATUS_OK) file_advice_append(error, engine, FILE_ADVICE_DIRECTORY);
     }
     buf_done(&text);
     return status;
@@ -264,6 +290,7 @@ static enum status make_engine_private(const char *path, struct buf *error) {
 
 enum status common_make_data_directory(const char *path, struct buf *error) {
     enum status status = common_make_directory(path, error);
+    if (status == STATUS_OK) status = check_access(path, error);
     if (status == STATUS_OK) status = check_above(path, error);
     if (status == STATUS_OK) status = check_inside(path, path, NESTING_LOOKED_AT, error);
     if (status == STATUS_OK) status = check_mode(path, error);

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file_advice.h"
 #include "base/memory.h"
 #include "rpc/security/pem.h"
 
@@ -72,10 +73,13 @@ static bool read_file(const char *directory, const char *name, struct buf *text,
     struct buf path = {0};
     buf_printf(&path, "%s/%s", directory, name);
     int fd = open((const char *)path.data, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    bool denied = fd < 0 && errno == EACCES;
     const char *wrong = fd >= 0 ? read_text(fd, text) : errno == ENOENT ? NULL : strerror(errno);
     if (fd >= 0) (void)close(fd); /* only read from */
+    if (wrong) refuse(error, name, wrong);
+    if (denied) file_advice_append(error, (const char *)path.data, FILE_ADVICE_PUBLIC);
     buf_done(&path);
-    return !wrong || refuse(error, name, wrong);
+    return !wrong;
 }
 
 static bool read_pair(const char *directory, struct tls_files *files, struct buf *error) {

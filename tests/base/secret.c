@@ -40,7 +40,7 @@ Test(secret, is_read_only_from_a_small_private_file) {
     secret_done(&secret);
     cr_assert_eq(ftruncate(fd, SECRET_FILE_BYTES_MAX + 1), 0);
     cr_expect_eq(secret_read_file(path, &error, &secret), STATUS_TOO_LARGE);
-    cr_assert_eq(fchmod(fd, 0640), 0);
+    cr_assert_eq(fchmod(fd, 0660), 0);
     cr_expect_eq(secret_read_file(path, &error, &secret), STATUS_INVALID);
     cr_assert(close(fd) == 0 && unlink(path) == 0);
     cr_expect_eq(secret_read_file(path, &error, &secret), STATUS_NOT_FOUND);
