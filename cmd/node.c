@@ -42,6 +42,7 @@
 #include "rpc/node_service.h"
 #include "rpc/placement_client.h"
 #include "rpc/reflection.h"
+#include "rpc/resolver.h"
 #include "rpc/router_runtime.h"
 #include "rpc/security/join_client.h"
 #include "rpc/security/policy_feed.h"
@@ -77,7 +78,7 @@ static const struct config_option node_option_table[] = {
     NODE_KIND("data-dir", CONFIG_PATH, data_dir, NULL,
               "directory of this node's data; created when missing"),
     NODE_KIND("listen", CONFIG_LISTEN, listen, "127.0.0.1:7101",
-              "address to serve on; port 0 takes a free one"),
+              "address to serve on; port 0 takes a free one; 0.0.0.0 includes IPv6"),
     NODE_KIND("advertise", CONFIG_ADDRESS, advertise, "",
               "address at which others reach this node; default: the bound one, unless that "
               "is a wildcard such as 0.0.0.0"),
@@ -205,7 +206,9 @@ static void left(void *ctx) {
     stop_loop(ctx);
 }
 
-static void leave(struct node_process *process) {
+static void leave(void *ctx) {
+    struct node_process *process = ctx;
+    if (process->state != DRAINING) return; /* a second signal came first */
     process->state = LEAVING;
     placement_client_leave(process->placement, LEAVE_TIMEOUT_MS, left, process);
 }
@@ -224,7 +227,7 @@ static void drain_step(struct rpc_timer *timer) {
     else
         log_info("drained", "node=%" PRIu64 " leaders_kept=%u", process->identity.node_id,
                  drain->kept);
-    leave(process);
+    rpc_server_drain(process->server, RPC_SERVER_DRAIN_US, leave, process);
 }
 
 static void signal_caught(void *ctx, uint32_t number) {
@@ -601,6 +604,7 @@ static int cmd_node(int argument_count, char **arguments) {
     range_families_register();
     router_metrics_register();
     rpc_metrics_register();
+    rpc_resolver_use_system();
     enum status status = check_options(&process.options, &error);
     if (status == STATUS_OK) status = obtain_certificate(&process.options, &error);
     if (status == STATUS_OK) status = daemon_start(&process.options.daemon, &error);

@@ -15,6 +15,7 @@
 #include "rpc/metrics.h"
 #include "rpc/metrics_service.h"
 #include "rpc/reflection.h"
+#include "rpc/resolver.h"
 #include "rpc/router_runtime.h"
 #include "rpc/security/policy_feed.h"
 
@@ -36,7 +37,7 @@ struct router_options {
 
 static const struct config_option router_option_table[] = {
     ROUTER_KIND("listen", CONFIG_LISTEN, listen, "127.0.0.1:7000",
-                "address to serve clients on; port 0 takes a free one"),
+                "address to serve clients on; port 0 takes a free one; 0.0.0.0 includes IPv6"),
     ROUTER_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
                 "addresses of the placement driver's members, comma-separated"),
     ROUTER_KIND("state-dir", CONFIG_PATH, state_dir, "",
@@ -88,13 +89,23 @@ struct router_process {
     struct policy_feed *policy;
     struct roster_file roster;
     struct signals *signals;
+    bool stopping;
 };
 
+static void drained(void *ctx) {
+    rpc_loop_stop(((struct router_process *)ctx)->loop);
+}
+
+/* The second signal does not wait for calls in flight. */
 static void signal_caught(void *ctx, uint32_t number) {
     struct router_process *process = ctx;
     log_info("stopping", "signals=%" PRIu32, number);
+    process->stopping = true;
     rpc_health_end(process->health);
-    rpc_loop_stop(process->loop);
+    if (number == 1)
+        rpc_server_drain(process->server, RPC_SERVER_DRAIN_US, drained, process);
+    else
+        rpc_loop_stop(process->loop);
 }
 
 static void mapped(void *ctx, bool born) {
@@ -152,7 +163,10 @@ static enum status open_router(struct router_process *process, struct buf *error
 
 static void explain_unready(void *ctx, struct buf *reason) {
     const struct router_process *process = ctx;
-    router_runtime_explain_unmapped(process->runtime, reason);
+    if (process->stopping)
+        buf_printf(reason, "draining: this router finishes its calls and stops");
+    else
+        router_runtime_explain_unmapped(process->runtime, reason);
 }
 
 static enum status open_http(struct router_process *process, struct buf *error) {
@@ -178,7 +192,7 @@ static void close_all(struct router_process *process) {
     signals_free(process->signals);
     http_server_free(process->http);
     policy_feed_free(process->policy);
-    /* Calls are cancelled first, so that what the router still holds is answered to nobody. */
+    /* Calls are ended first, so that what the router still holds is answered to nobody. */
     if (process->server) rpc_server_free(process->server);
     router_runtime_free(process->runtime);
     roster_file_done(&process->roster);
@@ -199,6 +213,7 @@ static int cmd_router(int argument_count, char **arguments) {
     int exit_code = CMD_OK;
     router_metrics_register();
     rpc_metrics_register();
+    rpc_resolver_use_system();
     enum status status = daemon_start(&process.options.daemon, &error);
     if (status == STATUS_OK)
         status = daemon_export_traces(&process.options.daemon, "flotilla-router", &error);

@@ -108,8 +108,10 @@ static void watch_close(void *ctx, struct rpc_stream *stream, const struct rpc_s
     memory_free(watcher);
 }
 
-static const struct rpc_stream_events watch_events = {
-    .on_message = watch_message, .on_half_close = watch_half_close, .on_close = watch_close};
+static const struct rpc_stream_events watch_events = {.on_message = watch_message,
+                                                      .on_half_close = watch_half_close,
+                                                      .on_stopping = rpc_stream_end_for_stop,
+                                                      .on_close = watch_close};
 
 static void watch(void *ctx, struct rpc_stream *stream) {
     struct rpc_health *health = ctx;
@@ -121,9 +123,9 @@ static void watch(void *ctx, struct rpc_stream *stream) {
 }
 
 static const struct rpc_method health_methods[] = {
-    {RPC_METHOD("/grpc.health.v1.Health/Check", RPC_ROLE_MONITOR), .unary = check,
-     .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
-    {RPC_METHOD("/grpc.health.v1.Health/Watch", RPC_ROLE_MONITOR), .open = watch,
+    {RPC_METHOD("/grpc.health.v1.Health/Check", RPC_ROLE_AUTHENTICATED), .unary = check,
+     .during_drain = true, .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
+    {RPC_METHOD("/grpc.health.v1.Health/Watch", RPC_ROLE_AUTHENTICATED), .open = watch,
      .stream = {.queue_bytes_max = 65536, .message_bytes_max = RPC_SMALL_REQUEST_BYTES_MAX}},
 };
 

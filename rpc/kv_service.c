@@ -29,6 +29,7 @@ struct kv_pipe {
     struct kv_caller caller;
     uint32_t outstanding; /* requests that the router has */
     bool half_closed;     /* the client sends nothing more */
+    bool stopping;        /* the server drains: nothing more is read */
     struct buf out;       /* packed PipeResponse fields; dirty when not empty */
     struct list_node in_service;
     struct list_node in_dirty;
@@ -122,6 +123,8 @@ static void pipe_flush(struct kv_pipe *pipe) {
     buf_clear(&pipe->out);
     if (pipe->stream && pipe->half_closed && pipe->outstanding == 0)
         rpc_stream_close(pipe->stream, RPC_OK, "%s", "");
+    else if (pipe->stream && pipe->stopping && pipe->outstanding == 0)
+        rpc_stream_end_for_stop(NULL, pipe->stream);
 }
 
 static void pipe_append(struct kv_pipe *pipe, const Flotilla__V1__PipeReply *reply) {
@@ -270,14 +273,23 @@ static void on_pipe_half_close(void *ctx, struct rpc_stream *stream) {
     if (pipe->outstanding == 0) pipe_flush(pipe);
 }
 
+static void on_pipe_stopping(void *ctx, struct rpc_stream *stream) {
+    struct kv_pipe *pipe = ctx;
+    pipe->stopping = true;
+    rpc_stream_hold(stream, true);
+    if (pipe->outstanding == 0) pipe_flush(pipe);
+}
+
 static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct kv_pipe *pipe = ctx;
     pipe->stream = NULL;
     pipe_release(pipe);
 }
 
-static const struct rpc_stream_events pipe_events = {
-    .on_message = on_pipe_message, .on_half_close = on_pipe_half_close, .on_close = on_pipe_close};
+static const struct rpc_stream_events pipe_events = {.on_message = on_pipe_message,
+                                                     .on_half_close = on_pipe_half_close,
+                                                     .on_stopping = on_pipe_stopping,
+                                                     .on_close = on_pipe_close};
 
 /* Of new pipes and watches. NULL: none. */
 static const char *stream_refusal(const struct kv_service *service) {

@@ -126,7 +126,8 @@ static void answer(void *ctx, struct rpc_stream *stream, struct slice message) {
     buf_done(&response);
 }
 
-static const struct rpc_stream_events reflection_events = {.on_message = answer};
+static const struct rpc_stream_events reflection_events = {.on_message = answer,
+                                                           .on_stopping = rpc_stream_end_for_stop};
 
 static void open_reflection(void *ctx, struct rpc_stream *stream) {
     rpc_stream_accept(stream, &reflection_events, ctx);

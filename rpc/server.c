@@ -9,15 +9,8 @@
  * goes when the core's last completion has come home. */
 #include "rpc/server_internal.h"
 
-#include <arpa/inet.h>
-#include <errno.h>
-#include <netdb.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-#include "base/address.h"
 #include "base/assert.h"
 #include "base/descriptors.h"
 #include "base/log.h"
@@ -102,6 +95,7 @@ struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server
     server->authorizer.loop = loop;
     list_init(&server->anonymous);
     list_init(&server->calls);
+    list_init(&server->answered);
     list_init(&server->unread);
     list_init(&server->streams);
     server->core = new_core(rpc_loop_tls(loop));
@@ -211,7 +205,7 @@ static void accept_done(struct rpc_tag *tag, bool ok) {
     if (ok && !server->freed) {
         if (rpc_server_admit(server, accept)) take(server, accept);
     } else if (ok) {
-        grpc_call_unref(accept->call); /* came in while shutting down: cancelled by this */
+        grpc_call_unref(accept->call); /* It has ended with its connection. */
     }
     grpc_metadata_array_destroy(&accept->metadata);
     if (accept->payload) grpc_byte_buffer_destroy(accept->payload);
@@ -228,49 +222,8 @@ static void accept_done(struct rpc_tag *tag, bool ok) {
 
 /* ---- start ---- */
 
-/* The core says only that it could not bind; this finds out why. */
-static enum status explain_bind_failure(const char *listen, struct buf *error) {
-    char host[ADDRESS_BYTES_MAX + 1], port[sizeof("65535")];
-    struct address address;
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE}, *found = NULL;
-    const char *problem = address_parse(slice_from_text(listen), ADDRESS_TO_LISTEN, &address);
-    if (problem) {
-        buf_printf(error, "cannot listen on '%s': it %s", listen, problem);
-        return STATUS_INVALID;
-    }
-    (void)snprintf(host, sizeof(host), "%.*s", (int)address.host.len,
-                   (const char *)address.host.data);
-    (void)snprintf(port, sizeof(port), "%u", address.port);
-    int code = getaddrinfo(host, port, &hints, &found);
-    if (code != 0) {
-        buf_printf(error, "cannot listen on '%s': %s; an address looks like 127.0.0.1:7001", listen,
-                   gai_strerror(code));
-        return STATUS_INVALID;
-    }
-    int fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    int one = 1;
-    if (fd >= 0) (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
-    bool bound = fd >= 0 && bind(fd, found->ai_addr, found->ai_addrlen) == 0;
-    int cause = bound ? 0 : errno;
-    if (fd >= 0) (void)close(fd); /* Nothing was written to it. */
-    freeaddrinfo(found);
-    /* When the probe binds, another server still listens there (SO_REUSEADDR lets one bind). */
-    if (cause == EADDRINUSE || bound) {
-        buf_printf(error,
-                   "cannot listen on %s: another process listens there; stop it, or choose another "
-                   "port (port 0 takes any free one)",
-                   listen);
-        return STATUS_LOCKED;
-    }
-    buf_printf(error, "cannot listen on %s: %s", listen, strerror(cause));
-    return STATUS_INVALID;
-}
-
 enum status rpc_server_start(struct rpc_server *server, struct buf *error) {
     ASSERT(!server->started && rpc_loop_on_thread(server->loop));
-    /* The core would cut a port to its lower 16 bits and listen somewhere else. */
-    if (address_parse(slice_from_text(server->listen), ADDRESS_TO_LISTEN, NULL))
-        return explain_bind_failure(server->listen, error);
     if (descriptors_limit() < DESCRIPTORS_MIN) {
         buf_printf(
             error,
@@ -281,7 +234,6 @@ enum status rpc_server_start(struct rpc_server *server, struct buf *error) {
     rpc_accept_prepare();
     enum status status = rpc_listener_bind(&server->listener, server->loop, server->core,
                                            server->listen, error, &server->port);
-    if (status == STATUS_UNAVAILABLE) return explain_bind_failure(server->listen, error);
     if (status != STATUS_OK) return status;
     server->started = true;
     rpc_cork_init(&server->cork, server->loop, RPC_CORK_ACCEPTED, server->port);
@@ -345,10 +297,10 @@ void rpc_server_free(struct rpc_server *server) {
     ASSERT(rpc_loop_on_thread(server->loop) && !server->freed);
     struct rpc_loop *loop = server->loop;
     server->freed = true;
+    rpc_timer_stop(loop, &server->drain.timer);
     while (!list_empty(&server->streams)) {
         struct list_node *first = server->streams.next;
-        rpc_stream_abandon(CONTAINER_OF(first, struct rpc_stream, owner_node),
-                           "the server is shutting down");
+        rpc_stream_abandon(CONTAINER_OF(first, struct rpc_stream, owner_node), RPC_SERVER_CUT_OFF);
         metric_add(&metric_rpc_server_streams_open, -1);
     }
     rpc_server_abandon_calls(server);
@@ -360,6 +312,9 @@ void rpc_server_free(struct rpc_server *server) {
     if (waits) server->gone = &gone; /* cppcheck-suppress autoVariables */
     rpc_listener_stop(&server->listener);
     server->shutdown_tag.done = shutdown_done;
+    /* The shutdown would end the calls that we have not taken yet with CANCELLED. Closing the
+     * connections first ends them with UNAVAILABLE; closing again catches late connections. */
+    grpc_server_cancel_all_calls(server->core);
     grpc_server_shutdown_and_notify(server->core, rpc_loop_queue(loop), &server->shutdown_tag);
     grpc_server_cancel_all_calls(server->core);
     server->disconnect_timer.fire = disconnect_peers;

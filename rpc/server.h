@@ -29,6 +29,7 @@ struct rpc_method {
     rpc_unary_fn *unary; /* either this */
     rpc_open_fn *open;   /* or this: a client-, server- or bidirectional stream */
     bool handshake;      /* internal: the caller's identity is checked before the handler runs */
+    bool during_drain;   /* it is served while the server drains; unary methods only */
     struct rpc_stream_options stream; /* of streaming methods */
     uint32_t bytes_max;               /* of a request; 0: RPC_MESSAGE_BYTES_MAX (unary methods) */
 };
@@ -63,10 +64,18 @@ uint16_t rpc_server_port(const struct rpc_server *server); /* the bound one, aft
 const struct rpc_identity *rpc_server_identity(const struct rpc_server *server);
 void rpc_server_set_identity(struct rpc_server *server, const struct rpc_identity *identity);
 
-/* Stops listening, cancels every call and closes every stream: on_close has been called for all of
- * them when this returns, and no handler is called afterwards. Calls that are still to be answered
- * stay valid until they are; their answers go nowhere. While the loop is not running the port is
- * free when this returns; inside a callback it is so a few turns later. */
+#define RPC_SERVER_DRAIN_US 2000000u /* what node, router and placement allow */
+
+/* From here on new calls are refused with UNAVAILABLE, and open streams get on_stopping. `done` is
+ * called from a timer once clients' calls and streams have ended, after `timeout_us` at the latest,
+ * and not after rpc_server_free. Once per server. */
+void rpc_server_drain(struct rpc_server *server, uint64_t timeout_us, void (*done)(void *ctx),
+                      void *ctx);
+
+/* Stops listening and ends every call and stream with UNAVAILABLE: on_close has been called for all
+ * streams when this returns, and no handler is called afterwards. Calls that are still to be
+ * answered stay valid until they are; their answers go nowhere. While the loop is not running the
+ * port is free when this returns; inside a callback it is so a few turns later. */
 void rpc_server_free(struct rpc_server *server);
 
 /* Services that were registered, for reflection: `each` gets "flotilla.v1.Node" once per service.

@@ -122,6 +122,10 @@ static enum rpc_code check_handshake(struct rpc_server *server, struct rpc_accep
 
 static enum rpc_code check_room(const struct rpc_server *server, const struct rpc_accept *accept,
                                 struct buf *error) {
+    if (server->drain.done && !method_of(accept)->during_drain) {
+        buf_printf(error, "the server is shutting down; this attempt changed nothing");
+        return RPC_UNAVAILABLE;
+    }
     if (!server->unread_full ||
         rpc_credentials_principal(&accept->credentials)->kind != PRINCIPAL_USER)
         return RPC_OK;

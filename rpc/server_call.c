@@ -13,7 +13,7 @@ struct rpc_call {
     struct rpc_tag tag;
     struct rpc_server *server; /* NULL: the server is gone, the answer goes nowhere */
     struct rpc_loop *loop;
-    struct list_node node; /* in the server's list until answered */
+    struct list_node node; /* in the server's `calls`, then in its `answered` */
     grpc_call *call;
     gpr_timespec deadline;
     struct rpc_handshake handshake;
@@ -98,18 +98,33 @@ static void unlink_call(struct rpc_call *call) {
 void rpc_server_abandon_calls(struct rpc_server *server) {
     while (!list_empty(&server->unread))
         list_remove(server->unread.next);
+    while (!list_empty(&server->answered))
+        list_remove(server->answered.next);
     while (!list_empty(&server->calls)) {
         struct rpc_call *call = CONTAINER_OF(server->calls.next, struct rpc_call, node);
         unlink_call(call);
-        grpc_call_unref(call->call); /* cancels it */
+        /* Cannot fail for a call that is not over. */
+        (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_UNAVAILABLE, RPC_SERVER_CUT_OFF,
+                                           NULL);
+        grpc_call_unref(call->call);
         call->call = NULL;
         rpc_loop_release(call->loop);
     }
 }
 
+uint32_t rpc_server_count_awaited_calls(const struct rpc_server *server) {
+    uint32_t count = 0;
+    LIST_FOR_EACH (at, &server->calls)
+        count += rpc_server_drain_awaits(CONTAINER_OF(at, struct rpc_call, node)->role);
+    LIST_FOR_EACH (at, &server->answered)
+        count += rpc_server_drain_awaits(CONTAINER_OF(at, struct rpc_call, node)->role);
+    return count;
+}
+
 static void answered(struct rpc_tag *tag, bool ok) {
     /* Whether the answer arrived is for the client to find out: it may ask again. */
     struct rpc_call *call = CONTAINER_OF(tag, struct rpc_call, tag);
+    list_remove(&call->node);
     list_remove(&call->unread.node);
     grpc_byte_buffer_destroy(call->response);
     grpc_call_unref(call->call);
@@ -133,9 +148,10 @@ static void answer(struct rpc_call *call, grpc_byte_buffer *response, enum rpc_c
         memory_free(call);
         return;
     }
-    struct rpc_cork *cork = &call->server->cork;
+    struct rpc_server *server = call->server;
     list_unread(call, response);
     unlink_call(call);
+    list_push_back(&server->answered, &call->node);
     call->response = response;
     call->tag.done = answered;
     grpc_slice details = grpc_slice_from_copied_string(text);
@@ -147,7 +163,7 @@ static void answer(struct rpc_call *call, grpc_byte_buffer *response, enum rpc_c
     ops[2].data.send_status_from_server.status = (grpc_status_code)code;
     ops[2].data.send_status_from_server.status_details = &details;
     ops[3].data.send_message.send_message = response;
-    rpc_cork_before_write(cork);
+    rpc_cork_before_write(&server->cork);
     rpc_start_batch(call->call, ops, response ? 4 : 3, &call->tag);
     grpc_slice_unref(details);
 }

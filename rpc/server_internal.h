@@ -1,5 +1,5 @@
 /* What the server's files share: server.c (life, arrivals), server_call.c (unary calls),
- * server_stream.c (streams and refusals), server_admission.c (who is let in). */
+ * server_stream.c (streams and refusals), server_admission.c (who is let in), server_drain.c. */
 #ifndef FLOTILLA_RPC_SERVER_INTERNAL_H
 #define FLOTILLA_RPC_SERVER_INTERNAL_H
 
@@ -13,7 +13,18 @@
 #include "rpc/server.h"
 #include "rpc/stream_internal.h"
 
+/* To calls that a handler may have acted on. It must not say that nothing has changed. */
+#define RPC_SERVER_CUT_OFF \
+    "the server is shutting down; the outcome of what was under way is unknown"
+
 struct rpc_server;
+
+struct rpc_server_drain {
+    void (*done)(void *ctx); /* NULL: the drain has not begun */
+    void *ctx;
+    uint64_t deadline_us;
+    struct rpc_timer timer;
+};
 
 struct rpc_server_method {
     struct rpc_server *server;
@@ -61,9 +72,11 @@ struct rpc_server {
     struct rpc_tag shutdown_tag;
     struct rpc_timer disconnect_timer; /* runs while the core shuts down */
     struct list_node calls;            /* unary calls to be answered */
+    struct list_node answered;         /* unary calls whose answer the core has yet to send */
     struct list_node streams;          /* open */
     uint32_t call_count, stream_count;
     size_t request_bytes; /* of `calls` */
+    struct rpc_server_drain drain;
     /* ---- server_unread.c ---- */
     struct list_node unread;
     bool unread_full; /* at the last sweep */
@@ -99,5 +112,8 @@ void rpc_server_announce_renewal(struct rpc_server *server);
 void rpc_server_bound_unread(struct rpc_server *server);
 void rpc_server_free_when_idle(struct rpc_server *server);
 void rpc_server_abandon_calls(struct rpc_server *server);
+/* Whether a drain waits for the calls and streams of methods with this role. */
+bool rpc_server_drain_awaits(enum rpc_role role);
+uint32_t rpc_server_count_awaited_calls(const struct rpc_server *server);
 
 #endif

@@ -354,10 +354,9 @@ static void message_done(struct rpc_tag *tag, bool ok) {
 
 /* ---- the end ---- */
 
-void rpc_stream_vclose(struct rpc_stream *stream, enum rpc_code code, const char *format,
-                       va_list arguments) {
-    char text[512];
-    (void)vsnprintf(text, sizeof(text), format, arguments); /* A long text is cut. */
+/* `flushes`: a server's status follows the queued messages, instead of replacing them. */
+static void close_with(struct rpc_stream *stream, enum rpc_code code, const char *text,
+                       bool flushes) {
     lock(stream);
     if (stream->closing || !stream->call) {
         unlock(stream);
@@ -369,7 +368,7 @@ void rpc_stream_vclose(struct rpc_stream *stream, enum rpc_code code, const char
     bool writable = stream->send_state != RPC_SEND_CLOSED;
     /* A peer that does not read cannot be told why: a status would wait behind what it leaves. */
     bool deaf = stream->queued_bytes > stream->options.queue_bytes_max / 2;
-    if (stream->is_server && writable && code == RPC_OK) {
+    if (stream->is_server && writable && flushes) {
         stream->send_state = RPC_SEND_DRAINING;
         if (!stream->sending) finish_sending_locked(stream);
     } else if (stream->is_server && writable && !deaf) {
@@ -383,6 +382,18 @@ void rpc_stream_vclose(struct rpc_stream *stream, enum rpc_code code, const char
             NULL);
     }
     unlock(stream);
+}
+
+void rpc_stream_vclose(struct rpc_stream *stream, enum rpc_code code, const char *format,
+                       va_list arguments) {
+    char text[512];
+    (void)vsnprintf(text, sizeof(text), format, arguments); /* A long text is cut. */
+    close_with(stream, code, text, code == RPC_OK);
+}
+
+void rpc_stream_end_for_stop(void *ctx, struct rpc_stream *stream) {
+    ASSERT(stream->is_server);
+    close_with(stream, RPC_UNAVAILABLE, "the server is shutting down; ask another", true);
 }
 
 void rpc_stream_close(struct rpc_stream *stream, enum rpc_code code, const char *format, ...) {
@@ -459,7 +470,9 @@ void rpc_stream_abandon(struct rpc_stream *stream, const char *why) {
     if (stream->call) {
         stream->closing = true;
         stop_sending_locked(stream);
-        (void)grpc_call_cancel_with_status(stream->call, GRPC_STATUS_CANCELLED, why, NULL);
+        /* To a client, CANCELLED means that it has given the call up itself. */
+        grpc_status_code told = stream->is_server ? GRPC_STATUS_UNAVAILABLE : GRPC_STATUS_CANCELLED;
+        (void)grpc_call_cancel_with_status(stream->call, told, why, NULL);
     }
     unlock(stream);
     report_close(stream, &status);

@@ -35,6 +35,9 @@ struct rpc_stream_events {
      * former one, so its owner should open another. The server tells of its renewal by an empty
      * message, which must mean nothing else on this stream. NULL: the server is not asked to. */
     void (*on_outdated)(void *ctx, struct rpc_stream *stream);
+    /* Server: it drains (rpc_server_drain). A stream that would not end by itself should finish
+     * what it has begun, and then call rpc_stream_end_for_stop. NULL: the stream goes on. */
+    void (*on_stopping)(void *ctx, struct rpc_stream *stream);
     /* The stream is over; nothing is called after this. Server: the code is the one given
      * to rpc_stream_close, CANCELLED when the client or the connection went away. */
     void (*on_close)(void *ctx, struct rpc_stream *stream, const struct rpc_status *status);
@@ -70,6 +73,9 @@ void rpc_stream_hold(struct rpc_stream *stream, bool held);
  * wins; on_close follows on the loop thread, later. */
 void rpc_stream_close(struct rpc_stream *stream, enum rpc_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Server: sends UNAVAILABLE once the queued messages have left. It fits on_stopping, and ignores
+ * `ctx`. Otherwise as rpc_stream_close. */
+void rpc_stream_end_for_stop(void *ctx, struct rpc_stream *stream);
 /* Client: nothing more will be sent (after what is queued); the server may go on. Any thread. */
 void rpc_stream_half_close(struct rpc_stream *stream);
 

@@ -89,7 +89,8 @@ enum status rpc_stream_send_slice(struct rpc_stream *stream, grpc_slice message)
 void rpc_stream_receive(struct rpc_stream *stream);
 /* A batch came home; the last one ends the stream (on_close, on_over, the core's reference). */
 void rpc_stream_settled(struct rpc_stream *stream);
-/* The owner goes away: on_close now, with CANCELLED, and nothing after it. */
+/* The owner goes away: on_close now, with CANCELLED, and nothing after it. The client of a server's
+ * stream hears UNAVAILABLE. */
 void rpc_stream_abandon(struct rpc_stream *stream, const char *why);
 /* The call is finished as far as the peer is concerned: nothing more is sent. */
 void rpc_stream_mark_finished(struct rpc_stream *stream);

@@ -222,6 +222,7 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
 static const struct rpc_stream_events stream_events = {.on_message = on_message,
                                                        .on_half_close = on_half_close,
                                                        .on_drained = on_drained,
+                                                       .on_stopping = rpc_stream_end_for_stop,
                                                        .on_close = on_close};
 
 static void on_open(void *ctx, struct rpc_stream *stream) {

@@ -1,38 +1,12 @@
 #include "rpc/http/listener.h"
 
 #include <errno.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <stdio.h>
+#include <sys/epoll.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/address.h"
 #include "base/assert.h"
 #include "base/descriptors.h"
-
-/* Returns NULL, or what is wrong. */
-static const char *resolve(const struct address *address, struct addrinfo **ret_found) {
-    char host[ADDRESS_BYTES_MAX + 1] = {0}, port[sizeof("65535")];
-    memcpy(host, address->host.data, address->host.len);
-    (void)snprintf(port, sizeof(port), "%u", address->port); /* It fits. */
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
-    int code = getaddrinfo(host, port, &hints, ret_found);
-    return code == 0 ? NULL : gai_strerror(code);
-}
-
-/* Returns the socket, or a negative errno. */
-static int listen_at(const struct addrinfo *at) {
-    const int on = 1;
-    int fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (fd < 0) return -errno;
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
-        bind(fd, at->ai_addr, at->ai_addrlen) == 0 && listen(fd, SOMAXCONN) == 0)
-        return fd;
-    int cause = errno;
-    (void)close(fd); /* Nothing was written to it. */
-    return -cause;
-}
 
 static uint16_t port_of(int fd) {
     struct sockaddr_in6 address = {0}; /* an IPv4 one has its port in the same place */
@@ -41,36 +15,53 @@ static uint16_t port_of(int fd) {
     return ntohs(address.sin6_port);
 }
 
+/* Returns 0, or an errno. */
+static int add_socket(struct http_listener *listener, const union rpc_socket_address *address) {
+    int fd = rpc_listen_bind(address);
+    if (fd < 0) return -fd;
+    listener->sockets[listener->socket_count++] = fd;
+    listener->port = port_of(fd);
+    struct epoll_event event = {.events = EPOLLIN, .data.fd = fd};
+    if (listen(fd, SOMAXCONN) != 0) return errno;
+    return epoll_ctl(listener->fd, EPOLL_CTL_ADD, fd, &event) == 0 ? 0 : errno;
+}
+
 enum status http_listener_open(const char *listen, struct buf *error,
                                struct http_listener *ret_listener) {
-    struct address address;
-    struct addrinfo *found = NULL;
-    const char *problem = address_parse(slice_from_text(listen), ADDRESS_TO_LISTEN, &address);
-    if (!problem) problem = resolve(&address, &found);
-    if (problem) {
-        buf_printf(error, "cannot listen on '%s': %s; an address looks like 127.0.0.1:7051", listen,
-                   problem);
-        return STATUS_INVALID;
+    struct rpc_listen_addresses addresses;
+    enum status status = rpc_listen_resolve(listen, error, &addresses);
+    if (status != STATUS_OK) return status;
+    struct http_listener listener = {.fd = epoll_create1(EPOLL_CLOEXEC)};
+    if (listener.fd < 0) {
+        buf_printf(error, "cannot listen on %s: %s", listen, strerror(errno));
+        return STATUS_IO;
     }
-    int fd = listen_at(found);
-    freeaddrinfo(found);
-    if (fd < 0) {
-        buf_printf(error, "cannot listen on %s: %s; choose another address or port", listen,
-                   strerror(-fd));
-        return fd == -EADDRINUSE ? STATUS_LOCKED : STATUS_IO;
+    for (uint32_t i = 0; i < addresses.count; i++) {
+        int cause = add_socket(&listener, &addresses.items[i]);
+        if (cause != 0) {
+            http_listener_close(&listener);
+            status = rpc_listen_explain(listen, &addresses.items[i], cause, error);
+            return status == STATUS_LOCKED ? status : STATUS_IO;
+        }
+        rpc_listen_set_port(&addresses, listener.port);
     }
-    *ret_listener = (struct http_listener){fd, port_of(fd)};
+    *ret_listener = listener;
     return STATUS_OK;
 }
 
+/* None of them holds data. */
 void http_listener_close(struct http_listener *listener) {
-    (void)close(listener->fd); /* It holds no data. */
+    for (uint32_t i = 0; i < listener->socket_count; i++)
+        (void)close(listener->sockets[i]);
+    (void)close(listener->fd);
 }
 
 enum status http_listener_accept(const struct http_listener *listener,
                                  struct http_arrival *ret_arrival) {
     struct http_arrival arrival = {.address_len = sizeof(arrival.address)};
-    arrival.fd = (int)syscall(SYS_accept4, listener->fd, &arrival.address, &arrival.address_len,
+    struct epoll_event ready; /* epoll names those that are ready in turn */
+    if (epoll_wait(listener->fd, &ready, 1, 0) != 1) return STATUS_NOT_FOUND;
+    arrival.fd = (int)syscall(SYS_accept4, ready.data.fd, &arrival.address, &arrival.address_len,
                               SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (arrival.fd < 0)
         return errno == EAGAIN || errno == ECONNABORTED ? STATUS_NOT_FOUND : STATUS_BUSY;

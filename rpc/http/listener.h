@@ -1,5 +1,6 @@
-/* The listening socket. It is ours and not libmicrohttpd's, which would call the program's accept4:
- * that one paces gRPC's handshakes on the loop, and must not see other listeners (rpc/accept.c).
+/* The listening sockets, one for each address of the name. They are ours and not libmicrohttpd's,
+ * which would call the program's accept4: that one paces gRPC's handshakes on the loop, and must
+ * not see other listeners (rpc/accept.c).
  *
  * Threads: one at a time. */
 #ifndef FLOTILLA_RPC_HTTP_LISTENER_H
@@ -9,9 +10,12 @@
 
 #include "base/slice.h"
 #include "base/status.h"
+#include "rpc/listen_addresses.h"
 
 struct http_listener {
-    int fd; /* does not block */
+    int fd; /* an epoll set of the sockets: readable while somebody waits at one */
+    int sockets[RPC_LISTEN_ADDRESSES_MAX];
+    uint32_t socket_count;
     uint16_t port;
 };
 

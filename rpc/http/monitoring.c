@@ -38,8 +38,8 @@ static void answer_readyz(void *ctx, struct http_request *request) {
 void http_monitoring_add(struct http_server *server, struct http_monitoring *monitoring) {
     static const struct http_route routes[] = {
         {"/metrics", RPC_ROLE_MONITOR, answer_metrics},
-        {"/healthz", RPC_ROLE_MONITOR, answer_healthz},
-        {"/readyz", RPC_ROLE_MONITOR, answer_readyz},
+        {"/healthz", RPC_ROLE_AUTHENTICATED, answer_healthz},
+        {"/readyz", RPC_ROLE_AUTHENTICATED, answer_readyz},
     };
     http_server_add(server, routes, sizeof(routes) / sizeof(routes[0]), monitoring);
 }

@@ -74,14 +74,15 @@ class Strangers(unittest.TestCase):
 
 
 class Users(unittest.TestCase):
-    def test_the_permission_monitor_is_needed(self):
+    def test_the_permission_monitor_is_needed_except_for_health(self):
         monitor = c.issue("monitor", "user:monitor")
         c.admin("user", "add", "ada")
         ada = c.issue("ada", "user:ada")
         for process in c.processes():
-            for path in ("/metrics", "/healthz", "/readyz"):
-                wait_status(200, lambda: get(process, path, monitor))
-                self.assertIn("permission monitor", wait_status(403, lambda: get(process, path, ada)).text)
+            wait_status(200, lambda: get(process, "/metrics", monitor))
+            self.assertIn("permission monitor", wait_status(403, lambda: get(process, "/metrics", ada)).text)
+            for path in ("/healthz", "/readyz"):
+                wait_status(200, lambda: get(process, path, ada))
         self.assertEqual(get(c.router, "/metrics", c.certs("node1")).status, 403)
 
     def test_another_site_cannot_use_the_certificate_of_a_browser(self):

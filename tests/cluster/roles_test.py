@@ -34,7 +34,7 @@ EVERYONE = KNOWN | {"anonymous", "never-added"}
 # By method, or else by service. A method of the protos that is not found here fails the test.
 ALLOWED = {
     "Auth/Login": EVERYONE,
-    "Health": MONITORS,
+    "Health": KNOWN,
     "KeyValue": USERS,
     "Member/Join": {"placement"},
     "Member/List": KNOWN,
