@@ -207,7 +207,10 @@ static enum outcome lead(struct range_standing_order *standing, struct buf *text
     }
     range_change_look(replica, progress, &known);
     const struct range_replica_progress *its = range_replica_progress_of(&known, to);
-    if (!its || !its->active || range_replica_lag(&known, its) > RANGE_PROMOTE_LAG_MAX) {
+    /* A quiet leader still takes a node for active that has died since; trying costs an election.
+     */
+    if (!its || !its->active || range_liveness_away(replica->worker, node_id) ||
+        range_replica_lag(&known, its) > RANGE_PROMOTE_LAG_MAX) {
         buf_printf(text, "node %" PRIu64 " does not answer, or is behind with the log", node_id);
         listen(replica);
         return HINDERED;
