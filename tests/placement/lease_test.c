@@ -92,10 +92,11 @@ Test(placement_lease, no_recovery_is_advised_for_the_leaders_own_deafness) {
     group.config.settings.paused = 0;
     restart_all(3 * LONG_TICKS);
     (void)time_to_leader_us();
+    for (uint64_t node = 1; node <= 3; node++)
+        group_beat(&group, node);
     for (uint32_t i = 0; i < driver->state.range_count; i++)
         call_as_leader(1, &driver->state.ranges[i].descriptor);
-    for (uint64_t node = 2; node <= 3; node++)
-        group_beat(&group, node);
+    group_run(&group, SECOND_US / 2);
     group.cut[driver->config.member_id] = true;
     for (uint32_t i = 0; i < 50; i++) {
         if (i == 45) group.cut[driver->config.member_id] = false;

@@ -257,3 +257,17 @@ Test(range_orders, load_is_an_average_of_the_last_minute) {
     cr_assert_eq(load_of(cluster).writes + load_of(cluster).reads, 0);
     cluster_free(cluster);
 }
+
+/* Its term can have no lease any more, and every read would cost a quorum round. */
+Test(range_orders, a_leader_whose_transfer_fails_begins_a_new_term) {
+    struct cluster *cluster = cluster_of(cluster_config_default(4));
+    uint64_t leader = cluster_leader(cluster, 1), target = leader % 3 + 1;
+    struct range_status before, after;
+    cr_assert(cluster_status(cluster, leader, 1, &before));
+    cluster_crash(cluster, target);
+    range_store_transfer(cluster_store(cluster, leader), 1, target);
+    cluster_run_us(cluster, 2 * SECOND);
+    cr_assert(cluster_status(cluster, leader, 1, &after));
+    cr_assert(after.leads && after.term == before.term + 1);
+    cluster_free(cluster);
+}

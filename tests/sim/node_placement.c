@@ -60,6 +60,8 @@ static void send_registration(struct sim_node *node) {
 
 static void send_heartbeat(struct sim_node *node) {
     struct sim_body *body = sim_body_new_with_lists();
+    /* The last one got no answer. */
+    if (node->beat_us != 0) node->member = sim_next_member(node->host.sim, node->member);
     body->cluster_id = node->cluster_id;
     body->node_id = node->node_id;
     body->incarnation = incarnation(node);
