@@ -171,8 +171,7 @@ enum status common_make_directory(const char *path, struct buf *error) {
 
 /* ---- data directories ---- */
 
-/* A process of ours keeps its engine there. */
-static bool is_data_directory(const char *path) {
+bool common_is_data_directory(const char *path) {
     struct buf current = {0};
     struct stat found;
     buf_printf(&current, "%s/engine/CURRENT", path);
@@ -205,7 +204,7 @@ static enum status check_inside(const char *path, const char *directory, unsigne
         buf_printf(&child, "%s/%s", directory, entry->d_name);
         const char *child_path = (const char *)child.data;
         if (lstat(child_path, &found) == 0 && S_ISDIR(found.st_mode)) {
-            if (is_data_directory(child_path))
+            if (common_is_data_directory(child_path))
                 status = refuse_nested(path, child_path, path, error);
             else if (depth > 1)
                 status = check_inside(path, child_path, depth - 1, error);
@@ -224,7 +223,7 @@ static enum status check_above(const char *path, struct buf *error) {
     for (char *slash = strrchr(real, '/'); slash && status == STATUS_OK;
          slash = strrchr(real, '/')) {
         *slash = 0;
-        if (is_data_directory(real))
+        if (common_is_data_directory(real))
             status = refuse_nested(path, path, real[0] ? real : "/", error);
     }
     free(real);

@@ -67,6 +67,7 @@ enum status common_make_directory(const char *path, struct buf *error) MUST_CHEC
  * with a sentence that names both; also when every user may write to it. Closes engine/ to other
  * users. */
 enum status common_make_data_directory(const char *path, struct buf *error) MUST_CHECK;
+bool common_is_data_directory(const char *path); /* a process of ours keeps its engine there */
 
 /* One line on standard output; frees the object. */
 void common_print_json_take(cJSON *object);

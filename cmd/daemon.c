@@ -72,10 +72,11 @@ enum status daemon_serve_http(const struct daemon_options *options,
     const char *listen = options->http_listen;
     bool plaintext = !security->certs_dir[0];
     if (!listen[0]) return STATUS_OK;
-    if (plaintext && !security->insecure_listen_anywhere && !rpc_all_loopback(listen)) {
+    bool anywhere = security->insecure && security->insecure_listen_anywhere;
+    if (plaintext && !anywhere && !rpc_all_loopback(listen)) {
         buf_printf(error,
-                   "--insecure with --http-listen %s shows the cluster to the whole network; use "
-                   "TLS (--certs-dir), or add --insecure-listen-anywhere",
+                   "plaintext at --http-listen %s shows the cluster to the whole network; use "
+                   "TLS (--certs-dir), or give both --insecure and --insecure-listen-anywhere",
                    listen);
         return STATUS_INVALID;
     }

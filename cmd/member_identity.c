@@ -103,15 +103,31 @@ enum status member_identity_save(struct storage_engine *engine,
     return status;
 }
 
-enum status member_identity_start(struct storage_engine *engine, struct buf *error,
-                                  struct member_identity *ret_identity) {
+enum status member_identity_past(struct storage_engine *engine, struct buf *error,
+                                 enum security_past *ret_past) {
+    struct member_identity identity;
+    enum status status = load(engine, error, &identity);
+    if (status != STATUS_OK) return status;
+    if (identity.starts > 0 || identity.member_id)
+        return security_past_load(engine, identity.starts, error, ret_past);
+    /* Every program that knows TLS writes an identity before it begins a log. */
+    *ret_past = has_log(engine) ? SECURITY_PAST_BEFORE_TLS : SECURITY_PAST_PLAINTEXT;
+    return STATUS_OK;
+}
+
+enum status member_identity_start(struct storage_engine *engine, enum security_past past,
+                                  struct buf *error, struct member_identity *ret_identity) {
     struct member_identity identity;
     enum status status = load(engine, error, &identity);
     if (status != STATUS_OK) return status;
     /* Kept before it is first told: placement sees the same directory however often a start is cut
      * short, and the others hear only its newest process. */
     identity.starts++;
-    status = member_identity_save(engine, &identity);
+    struct storage_batch *batch = storage_batch_new(engine);
+    member_identity_put(batch, &identity);
+    security_past_put(batch, past, identity.starts);
+    status = storage_write(engine, batch, STORAGE_SYNCED);
+    storage_batch_free(batch);
     identity.fresh = !identity.member_id && !has_log(engine);
     if (status == STATUS_OK)
         *ret_identity = identity;

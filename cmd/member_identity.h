@@ -13,20 +13,26 @@
 #ifndef FLOTILLA_CMD_MEMBER_IDENTITY_H
 #define FLOTILLA_CMD_MEMBER_IDENTITY_H
 
+#include "cmd/security_past.h"
 #include "placement/messages.h"
 #include "storage/engine.h"
 
 struct member_identity {
     uint64_t cluster_id, member_id;
     struct placement_uuid uuid;
-    uint64_t starts; /* this one too */
+    uint64_t starts;          /* this one too */
     uint32_t cluster_version; /* that was finalized last; 0: none */
-    bool fresh;      /* not kept: it belongs to nobody yet */
+    bool fresh;               /* not kept: it belongs to nobody yet */
 };
 
-/* The record, or a new one, with this start counted. Durable on return. MISMATCH: the directory is
- * a node's; CORRUPTION, IO; `error` says what and the way out. */
-enum status member_identity_start(struct storage_engine *engine, struct buf *error,
+/* How the directory has been served. MISMATCH: the directory is a node's; CORRUPTION, IO; `error`
+ * says what and the way out. */
+enum status member_identity_past(struct storage_engine *engine, struct buf *error,
+                                 enum security_past *ret_past) MUST_CHECK;
+/* The record, or a new one, with this start counted and `past` beside it. Durable on return. Errors
+ * as above. */
+enum status member_identity_start(struct storage_engine *engine, enum security_past past,
+                                  struct buf *error,
                                   struct member_identity *ret_identity) MUST_CHECK;
 void member_identity_put(struct storage_batch *batch, const struct member_identity *identity);
 /* Durable on return. */

@@ -26,6 +26,7 @@
 #include "cmd/daemon.h"
 #include "cmd/disk_watch.h"
 #include "cmd/node_identity.h"
+#include "cmd/plaintext.h"
 #include "cmd/roster_file.h"
 #include "cmd/signals.h"
 #include "range/drain.h"
@@ -419,9 +420,23 @@ static enum status open_engine(struct node_process *process, struct buf *error) 
         .write_buffer_bytes = options->write_buffer_bytes,
         .min_free_bytes = options->min_free_bytes,
     };
-    status = rocksdb_engine_open(&config, error, &process->engine);
+    return rocksdb_engine_open(&config, error, &process->engine);
+}
+
+/* A first start that may not speak plaintext leaves no directory behind. */
+static enum status open_directory(struct node_process *process, struct buf *error) {
+    const struct node_options *options = &process->options;
+    const struct plaintext_server server = {.options = &options->common.security,
+                                            .listen = options->listen,
+                                            .placement = options->placement};
+    enum security_past past = SECURITY_PAST_PLAINTEXT;
+    bool exists = common_is_data_directory(options->data_dir);
+    enum status status = exists ? open_engine(process, error) : STATUS_OK;
+    if (status == STATUS_OK && exists) status = node_identity_past(process->engine, error, &past);
+    if (status == STATUS_OK) status = plaintext_admit(&server, &past, error);
+    if (status == STATUS_OK && !exists) status = open_engine(process, error);
     if (status != STATUS_OK) return status;
-    return node_identity_start(process->engine, error, &process->identity);
+    return node_identity_start(process->engine, past, error, &process->identity);
 }
 
 /* The address that others are told: as given, else the listening host with the bound port. */
@@ -611,9 +626,8 @@ static int cmd_node(int argument_count, char **arguments) {
     if (status == STATUS_OK)
         status = daemon_export_traces(&process.options.daemon, "flotilla-node", &error);
     if (status == STATUS_OK)
-        status = security_apply_server(&process.options.common.security, PRINCIPAL_NODE,
-                                       process.options.listen, &error);
-    if (status == STATUS_OK) status = open_engine(&process, &error);
+        status = security_apply_server(&process.options.common.security, PRINCIPAL_NODE, &error);
+    if (status == STATUS_OK) status = open_directory(&process, &error);
     if (status == STATUS_OK) status = open_network(&process, &error);
     if (status == STATUS_OK) status = open_http(&process, &error);
     if (status != STATUS_OK && status != STATUS_SHUTDOWN) {

@@ -29,8 +29,8 @@ static enum status check_empty(struct storage_engine *engine, struct buf *error)
     return status;
 }
 
-enum status node_identity_load(struct storage_engine *engine, struct buf *error,
-                               struct placement_identity *ret_identity) {
+static enum status load(struct storage_engine *engine, struct buf *error,
+                        struct placement_identity *ret_identity, uint8_t *ret_version) {
     struct buf value = {0};
     enum status status = storage_get(engine, NULL, STORAGE_META, identity_key, &value);
     if (status == STATUS_NOT_FOUND) {
@@ -60,13 +60,31 @@ enum status node_identity_load(struct storage_engine *engine, struct buf *error,
     }
     memcpy(identity.uuid.bytes, uuid.data, sizeof(identity.uuid.bytes));
     *ret_identity = identity;
+    *ret_version = version;
 out:
     buf_done(&value);
     return status;
 }
 
-enum status node_identity_save(struct storage_engine *engine,
-                               const struct placement_identity *identity) {
+enum status node_identity_load(struct storage_engine *engine, struct buf *error,
+                               struct placement_identity *ret_identity) {
+    uint8_t version;
+    return load(engine, error, ret_identity, &version);
+}
+
+enum status node_identity_past(struct storage_engine *engine, struct buf *error,
+                               enum security_past *ret_past) {
+    struct placement_identity identity = {0};
+    uint8_t version = 0;
+    enum status status = load(engine, error, &identity, &version);
+    if (status != STATUS_OK && status != STATUS_NOT_FOUND) return status;
+    if (version > 1) return security_past_load(engine, identity.starts, error, ret_past);
+    /* Every program that knows TLS replaces version 1 at its first start. */
+    *ret_past = version == 1 ? SECURITY_PAST_BEFORE_TLS : SECURITY_PAST_PLAINTEXT;
+    return STATUS_OK;
+}
+
+static void put(struct storage_batch *batch, const struct placement_identity *identity) {
     struct buf value = {0};
     encode_u8(&value, IDENTITY_VERSION);
     encode_u64(&value, identity->cluster_id);
@@ -75,16 +93,21 @@ enum status node_identity_save(struct storage_engine *engine,
     encode_u64(&value, identity->starts);
     encode_u64(&value, identity->opened_sequence);
     encode_u64(&value, checksum64(slice_from_buf(&value)));
-    struct storage_batch *batch = storage_batch_new(engine);
     storage_batch_put(batch, STORAGE_META, identity_key, slice_from_buf(&value));
+    buf_done(&value);
+}
+
+enum status node_identity_save(struct storage_engine *engine,
+                               const struct placement_identity *identity) {
+    struct storage_batch *batch = storage_batch_new(engine);
+    put(batch, identity);
     enum status status = storage_write(engine, batch, STORAGE_SYNCED);
     storage_batch_free(batch);
-    buf_done(&value);
     return status;
 }
 
-enum status node_identity_start(struct storage_engine *engine, struct buf *error,
-                                struct placement_identity *ret_identity) {
+enum status node_identity_start(struct storage_engine *engine, enum security_past past,
+                                struct buf *error, struct placement_identity *ret_identity) {
     uint64_t opened_sequence = storage_synced_sequence(engine);
     struct placement_identity identity;
     enum status status = node_identity_load(engine, error, &identity);
@@ -96,7 +119,11 @@ enum status node_identity_start(struct storage_engine *engine, struct buf *error
     /* Kept before it is first sent: however often a start is cut short, placement sees the same
      * directory, and a start that it has seen is never counted again. */
     identity.starts++;
-    status = node_identity_save(engine, &identity);
+    struct storage_batch *batch = storage_batch_new(engine);
+    put(batch, &identity);
+    security_past_put(batch, past, identity.starts);
+    status = storage_write(engine, batch, STORAGE_SYNCED);
+    storage_batch_free(batch);
     if (status == STATUS_OK)
         *ret_identity = identity;
     else

@@ -17,6 +17,7 @@
 #ifndef FLOTILLA_CMD_NODE_IDENTITY_H
 #define FLOTILLA_CMD_NODE_IDENTITY_H
 
+#include "cmd/security_past.h"
 #include "rpc/placement_client.h"
 #include "storage/engine.h"
 
@@ -24,9 +25,13 @@
  * member's, say). CORRUPTION, IO. `error` says what, except for NOT_FOUND. */
 enum status node_identity_load(struct storage_engine *engine, struct buf *error,
                                struct placement_identity *ret_identity) MUST_CHECK;
+/* How the directory has been served. Errors as above, but a fresh directory is none. */
+enum status node_identity_past(struct storage_engine *engine, struct buf *error,
+                               enum security_past *ret_past) MUST_CHECK;
 /* What a start begins with: the record, or a new one for a fresh directory, with this start
- * counted. Durable on return. Errors as above, and those of writing. */
-enum status node_identity_start(struct storage_engine *engine, struct buf *error,
+ * counted and `past` beside it. Durable on return. Errors as above, and those of writing. */
+enum status node_identity_start(struct storage_engine *engine, enum security_past past,
+                                struct buf *error,
                                 struct placement_identity *ret_identity) MUST_CHECK;
 /* Placement has accepted the start. Durable on return. */
 enum status node_identity_accepted(struct storage_engine *engine,

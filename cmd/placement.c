@@ -20,6 +20,7 @@
 #include "cmd/disk_watch.h"
 #include "cmd/placement_backup.h"
 #include "cmd/placement_join.h"
+#include "cmd/plaintext.h"
 #include "cmd/signals.h"
 #include "placement/metrics.h"
 #include "placement/settings.h"
@@ -157,6 +158,7 @@ struct placement_process {
     struct buf engine_path, address;
     struct storage_engine *engine;
     struct member_identity identity;
+    enum security_past past;
     struct rpc_loop *loop;
     struct rpc_server *server;
     struct rpc_health *health;
@@ -200,14 +202,9 @@ static enum status check_options(const struct placement_options *options, struct
                    settings[i].value);
         return STATUS_INVALID;
     }
-    if (!options->split_keys[0] || options->initial_ranges == 0) return STATUS_OK;
-    buf_printf(error,
-               "--split-keys and --initial-ranges are both given, and each says where the ranges "
-               "are cut; leave out --initial-ranges %" PRIu64
-               " (the keys make their own count), or "
-               "--split-keys",
-               options->initial_ranges);
-    return STATUS_INVALID;
+    if (options->split_keys[0] && options->initial_ranges > 0)
+        log_warn("option_ignored", "option=--initial-ranges reason=\"--split-keys decides\"");
+    return STATUS_OK;
 }
 
 static enum status open_engine(struct placement_process *process, struct buf *error) {
@@ -229,10 +226,25 @@ static enum status open_engine(struct placement_process *process, struct buf *er
     return rocksdb_engine_open(&config, error, &process->engine);
 }
 
+/* A first start that may not speak plaintext leaves no directory behind. */
+static enum status open_directory(struct placement_process *process, struct buf *error) {
+    const struct placement_options *options = &process->options;
+    const struct plaintext_server server = {.options = &options->common.security,
+                                            .listen = options->listen,
+                                            .placement = options->join};
+    process->past = SECURITY_PAST_PLAINTEXT;
+    bool exists = common_is_data_directory(options->data_dir);
+    enum status status = exists ? open_engine(process, error) : STATUS_OK;
+    if (!status && exists) status = member_identity_past(process->engine, error, &process->past);
+    if (!status) status = plaintext_admit(&server, &process->past, error);
+    if (!status && !exists) status = open_engine(process, error);
+    return status;
+}
+
 /* Who this directory is. SHUTDOWN: a signal came while it waited to join. */
 static enum status settle_identity(struct placement_process *process, struct buf *error) {
     struct member_identity *identity = &process->identity;
-    enum status status = member_identity_start(process->engine, error, identity);
+    enum status status = member_identity_start(process->engine, process->past, error, identity);
     if (status == STATUS_OK && identity->fresh && process->options.join[0]) {
         status = placement_join_cluster(process->loop, process->options.join, identity, error);
         if (status == STATUS_OK) status = member_identity_save(process->engine, identity);
@@ -423,9 +435,9 @@ static void follow_version(struct rpc_turn_hook *hook) {
 }
 
 static enum status serve(struct placement_process *process, struct buf *error) {
-    enum status status = security_apply_server(&process->options.common.security,
-                                               PRINCIPAL_PLACEMENT, process->options.listen, error);
-    if (!status) status = open_engine(process, error);
+    enum status status =
+        security_apply_server(&process->options.common.security, PRINCIPAL_PLACEMENT, error);
+    if (!status) status = open_directory(process, error);
     if (!status) status = open_all(process, error);
     if (status) return status;
     process->serves = true;

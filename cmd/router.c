@@ -7,6 +7,7 @@
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/daemon.h"
+#include "cmd/plaintext.h"
 #include "cmd/roster_file.h"
 #include "cmd/signals.h"
 #include "range/router/metrics.h"
@@ -128,6 +129,15 @@ static enum status keep_members(struct router_process *process, struct buf *erro
     return STATUS_OK;
 }
 
+static enum status secure(const struct router_options *options, struct buf *error) {
+    const struct plaintext_server server = {.options = &options->common.security,
+                                            .listen = options->listen,
+                                            .placement = options->placement};
+    enum security_past past = SECURITY_PAST_PLAINTEXT;
+    enum status status = security_apply_server(server.options, PRINCIPAL_ROUTER, error);
+    return status == STATUS_OK ? plaintext_admit(&server, &past, error) : status;
+}
+
 static enum status open_router(struct router_process *process, struct buf *error) {
     const struct router_options *options = &process->options;
     process->loop = security_loop_new();
@@ -217,16 +227,14 @@ static int cmd_router(int argument_count, char **arguments) {
     enum status status = daemon_start(&process.options.daemon, &error);
     if (status == STATUS_OK)
         status = daemon_export_traces(&process.options.daemon, "flotilla-router", &error);
-    if (status == STATUS_OK)
-        status = security_apply_server(&process.options.common.security, PRINCIPAL_ROUTER,
-                                       process.options.listen, &error);
+    if (status == STATUS_OK) status = secure(&process.options, &error);
     if (status == STATUS_OK) status = open_router(&process, &error);
     if (status == STATUS_OK) status = open_http(&process, &error);
     if (status == STATUS_OK) status = tell_ready(&process, &error);
-    if (status != STATUS_OK) {
+    if (status != STATUS_OK && status != STATUS_SHUTDOWN) {
         common_complain("router", &error);
         exit_code = common_exit_code(status);
-    } else {
+    } else if (status == STATUS_OK) {
         process.signals = signals_watch(process.loop, signal_caught, &process);
         rpc_loop_run(process.loop);
     }

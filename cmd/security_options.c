@@ -1,10 +1,15 @@
 #include "cmd/security_options.h"
 
-#include "base/log.h"
+#include <stdio.h>
+
+#include "cmd/cluster_age.h"
 #include "cmd/password.h"
 #include "rpc/library/flotilla.h"
 #include "rpc/security/login.h"
 #include "rpc/security/loopback.h"
+
+/* How long a client waits to hear whether a cluster beyond loopback is from before TLS. */
+#define AGE_PATIENCE_US 3000000u
 
 static const char *const mode_names[] = {
     [RPC_TLS_REQUIRE] = "require", [RPC_TLS_PREFER] = "prefer", [RPC_TLS_ALLOW] = "allow"};
@@ -45,17 +50,39 @@ static const char *addresses_of(const struct config_option *option, const void *
     return addresses;
 }
 
+/* Plaintext beyond loopback that nobody has asked for is only for a cluster from before TLS. */
+static enum status check_age(const char *command, const char *option, const char *addresses,
+                             struct buf *error) {
+    struct buf why = {0};
+    enum cluster_age age = cluster_age_ask(addresses, AGE_PATIENCE_US, &why);
+    if (age == CLUSTER_AGE_BEFORE_TLS) {
+        applied.insecure = true;
+        fprintf(stderr,
+                "flotilla %s: WARNING: plaintext to %s, a cluster from before TLS that the whole "
+                "network may read and write; see docs/security.md\n",
+                command, addresses);
+    } else {
+        buf_printf(error,
+                   "--%s %s is beyond loopback: give --certs-dir for TLS, or --insecure for "
+                   "plaintext",
+                   option, addresses);
+    }
+    if (age == CLUSTER_AGE_UNANSWERED)
+        buf_printf(error, ". A cluster from before TLS needs neither, but nobody answers: %.*s",
+                   (int)why.len, (const char *)why.data);
+    buf_done(&why);
+    return age == CLUSTER_AGE_BEFORE_TLS ? STATUS_OK : STATUS_INVALID;
+}
+
+/* A command talks to one cluster, so one answer counts for all its addresses. */
 static enum status check_addresses(const struct config_table *table, const void *values,
                                    struct buf *error) {
     for (size_t i = 0; i < table->option_count; i++) {
         const struct config_option *option = &table->options[i];
         const char *addresses = addresses_of(option, values);
-        if (!addresses || rpc_all_loopback(addresses)) continue;
-        buf_printf(error,
-                   "--%s %s is beyond loopback: give --certs-dir for TLS, or --insecure for "
-                   "plaintext",
-                   option->name, addresses);
-        return STATUS_INVALID;
+        if (strcmp(option->name, "endpoints") == 0) continue; /* the bench's etcd is not ours */
+        if (addresses && !rpc_all_loopback(addresses))
+            return check_age(table->command, option->name, addresses, error);
     }
     return STATUS_OK;
 }
@@ -161,27 +188,8 @@ static enum status check_kind(const char *certs_dir, enum principal_kind kind, s
     return STATUS_INVALID;
 }
 
-static enum status permit_plaintext(const struct security_options *options, const char *listen,
-                                    struct buf *error) {
-    if (!options->insecure) {
-        buf_printf(error, "give --certs-dir for TLS (see `flotilla cert --help`), or --insecure to "
-                          "let in whoever reaches the port");
-        return STATUS_INVALID;
-    }
-    if (!options->insecure_listen_anywhere && !rpc_all_loopback(listen)) {
-        buf_printf(error,
-                   "--insecure with --listen %s lets the whole network read, write and stop the "
-                   "cluster; use TLS alone (--certs-dir), or add --insecure-listen-anywhere",
-                   listen);
-        return STATUS_INVALID;
-    }
-    log_warn("insecure", "listen=%s tls=%s meaning=\"whoever reaches this port may do everything\"",
-             listen, applied.tls ? options->tls_mode : "off");
-    return STATUS_OK;
-}
-
 enum status security_apply_server(const struct security_options *options, enum principal_kind kind,
-                                  const char *listen, struct buf *error) {
+                                  struct buf *error) {
     enum rpc_tls_mode mode = RPC_TLS_REQUIRE;
     enum status status = parse_mode(options, error, &mode);
     const struct rpc_tls_config config = {.directory = options->certs_dir,
@@ -190,9 +198,11 @@ enum status security_apply_server(const struct security_options *options, enum p
                                               (uint32_t)(options->connection_age_s * 1000)};
     if (status == STATUS_OK) status = use(config, error);
     if (status == STATUS_OK && applied.tls) status = check_kind(options->certs_dir, kind, error);
-    if (status == STATUS_OK && rpc_tls_accepts_plaintext(applied.tls))
-        status = permit_plaintext(options, listen, error);
     return status;
+}
+
+bool security_accepts_plaintext(void) {
+    return rpc_tls_accepts_plaintext(applied.tls);
 }
 
 /* ---- connections ---- */

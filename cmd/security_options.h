@@ -53,15 +53,16 @@ struct security_options {
             "with TLS: an older connection takes no new calls, and ends with its last")
 
 /* For a client: reads the certificates. With neither those nor --insecure, every address among the
- * `values` of `table` must be a loopback one. With --user it logs in at those addresses. INVALID,
- * or as rpc_login_new, with a sentence. */
+ * `values` of `table` must be a loopback one, or of a cluster from before TLS. With --user it logs
+ * in at those addresses. INVALID, or as rpc_login_new, with a sentence. */
 enum status security_apply_client(const struct security_options *options,
                                   const struct config_table *table, const void *values,
                                   struct buf *error) MUST_CHECK;
 /* For a server, which calls it itself before it makes its loop: reads the certificates, which must
- * be those of a `kind`, and logs if plaintext is accepted. INVALID with a sentence. */
+ * be those of a `kind`. plaintext_admit must follow. INVALID with a sentence. */
 enum status security_apply_server(const struct security_options *options, enum principal_kind kind,
-                                  const char *listen, struct buf *error) MUST_CHECK;
+                                  struct buf *error) MUST_CHECK;
+bool security_accepts_plaintext(void); /* by what a server has applied */
 /* From now on the process is a client with these certificates. INVALID with a sentence. */
 enum status security_use_directory(const char *certs_dir, struct buf *error) MUST_CHECK;
 

@@ -102,10 +102,6 @@ class CommandLine(unittest.TestCase):
             self.complains(["node", "--data-dir", "/dev/null/x", "--retention-s", seconds],
                            "--retention-s", "at least 600")
 
-    def test_options_that_contradict_each_other(self):
-        self.complains(["placement", "--data-dir", "/nonexistent/x", "--split-keys", "m", "--initial-ranges", "4"],
-                       "--split-keys", "--initial-ranges")
-
     def test_a_data_directory_around_others(self):
         with tempfile.TemporaryDirectory() as directory:
             os.makedirs(directory + "/node1/engine")

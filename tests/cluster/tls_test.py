@@ -9,13 +9,12 @@ import re
 import shutil
 import socket
 import ssl
-import tempfile
 import time
 import unittest
 
 import cluster
 from certificates import Writer, address_of, change_files, distribute, hand_lead_to, principal_of
-from cluster import Cluster, run, wait_until
+from cluster import Cluster, free_port, run, wait_until
 
 DAY_S = 86400
 
@@ -77,17 +76,12 @@ class Tls(unittest.TestCase):
         self.assertIn(words, err)
 
     def test_plaintext_must_be_asked_for(self):
-        with tempfile.TemporaryDirectory() as directory:
-            for server in (["router"], ["node", "--data-dir", directory], ["placement", "--data-dir", directory]):
-                self.refuses([*server, "--listen", "127.0.0.1:0", "--no-insecure"], "--certs-dir")
-            self.assertEqual(os.listdir(directory), [])
-        elsewhere = ["router", "--insecure", "--listen", "192.0.2.1:7000"]
+        """plaintext_test.py has the cases without any option."""
+        elsewhere = ["router", "--insecure", "--listen", "192.0.2.1:7000",
+                     "--placement", f"127.0.0.1:{free_port()}"]
         self.refuses(elsewhere, "--insecure-listen-anywhere")
         self.refuses([*elsewhere, "--insecure-listen-anywhere"], "cannot listen")
         self.refuses(["router", "--tls-mode", "allow"], "--certs-dir and --insecure")
-        for client in (["get", "k", "--router"], ["txn", "--router"], ["admin", "status", "--placement"],
-                       ["placement", "--backup", "b", "--placement"]):
-            self.refuses([*client, "127.0.0.1:1,0.0.0.0:1", "--no-insecure"], "beyond loopback")
 
     def test_plaintext_beside_tls_must_be_asked_for(self):
         c = Cluster(nodes=1, ranges=1, secure=True)  # never started

@@ -115,13 +115,15 @@ Test(node_identity, of_a_refused_start_says_where_the_first_one_began) {
     cr_assert_eq(node_identity_save(engine, &sample), STATUS_OK);
     uint64_t end = storage_synced_sequence(engine);
     for (uint64_t refused = 1; refused <= 3; refused++) {
-        cr_assert_eq(node_identity_start(engine, &error, &identity), STATUS_OK);
+        cr_assert_eq(node_identity_start(engine, SECURITY_PAST_PLAINTEXT, &error, &identity),
+                     STATUS_OK);
         cr_expect_eq(identity.opened_sequence, end);
         cr_expect_eq(identity.starts, sample.starts + refused);
     }
     cr_assert_eq(node_identity_accepted(engine, &identity), STATUS_OK);
     end = storage_synced_sequence(engine);
-    cr_assert_eq(node_identity_start(engine, &error, &identity), STATUS_OK);
+    cr_assert_eq(node_identity_start(engine, SECURITY_PAST_PLAINTEXT, &error, &identity),
+                 STATUS_OK);
     cr_expect_eq(identity.opened_sequence, end, "an accepted one begins anew");
     storage_close(engine);
     buf_done(&error);
@@ -133,4 +135,49 @@ Test(node_identity, failure_to_store_is_told) {
     memory_engine_fail_after(engine, 0, STATUS_NO_SPACE);
     cr_expect_eq(node_identity_save(engine, &sample), STATUS_NO_SPACE);
     storage_close(engine);
+}
+
+static enum security_past past_of(struct storage_engine *engine) {
+    struct buf error = {0};
+    enum security_past past;
+    cr_assert_eq(node_identity_past(engine, &error, &past), STATUS_OK);
+    return past;
+}
+
+/* A start by a program that keeps no record may have used TLS, and cannot undo a use of it. */
+Test(node_identity, forgets_a_plaintext_past_after_a_start_without_a_record) {
+    for (enum security_past past = 0; past < SECURITY_PAST_UNKNOWN; past++) {
+        struct storage_engine *engine = memory_engine_new();
+        struct placement_identity identity;
+        struct buf error = {0};
+        cr_expect_eq(past_of(engine), SECURITY_PAST_PLAINTEXT);
+        cr_assert_eq(node_identity_start(engine, past, &error, &identity), STATUS_OK);
+        cr_assert_eq(node_identity_accepted(engine, &identity), STATUS_OK);
+        cr_expect_eq(past_of(engine), past);
+        identity.starts++;
+        cr_assert_eq(node_identity_save(engine, &identity), STATUS_OK);
+        cr_expect_eq(past_of(engine), past == SECURITY_PAST_TLS ? past : SECURITY_PAST_UNKNOWN);
+        storage_close(engine);
+    }
+}
+
+/* No damage of the record may pass for a directory that has never used TLS. */
+Test(node_identity, knows_nothing_of_the_past_from_a_damaged_record) {
+    struct storage_engine *engine = memory_engine_new();
+    struct placement_identity identity;
+    struct buf error = {0}, record = {0};
+    struct slice key = slice_make("\0s", 2);
+    cr_assert_eq(node_identity_start(engine, SECURITY_PAST_TLS, &error, &identity), STATUS_OK);
+    cr_assert_eq(storage_get(engine, NULL, STORAGE_META, key, &record), STATUS_OK);
+    for (size_t bit = 0; bit < record.len * 8; bit++) {
+        struct storage_batch *batch = storage_batch_new(engine);
+        record.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        storage_batch_put(batch, STORAGE_META, key, slice_from_buf(&record));
+        record.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        cr_assert_eq(storage_write(engine, batch, STORAGE_SYNCED), STATUS_OK);
+        storage_batch_free(batch);
+        cr_expect_eq(past_of(engine), SECURITY_PAST_UNKNOWN, "bit %zu", bit);
+    }
+    storage_close(engine);
+    buf_done(&record);
 }
