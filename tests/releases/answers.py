@@ -1,0 +1,166 @@
+"""What a running cluster answers: the JSON of commands, the HTTP routes, and each server's metrics.
+
+A JSON field is known by its command or route and its path, and has the types that it was seen with.
+"""
+
+import collections
+import json
+import re
+import urllib.error
+import urllib.request
+
+import cluster
+import http_port
+from servers import Servers, has
+
+# In this order, on four nodes. SPARE has no replica of range 1, LEADER leads it, FOLLOWER does not.
+ADMIN = """
+    status; status --node NODE_ADDRESS; nodes; ranges; hot; contention; check; check --range 1
+    replicas --range 1; range show --range 1; members list; unsafe-recover SPARE --dry-run
+    node label SPARE zone=a; node rename SPARE spare; node drain SPARE
+    schedulers list; schedulers resume balance-leaders; schedulers pause all
+    settings set replace-after 30m; settings get; rules set --start r/ --end r0 --replicas 3
+    rules get; rules check; user add ada; role add clerk; role grant clerk read a/
+    user grant ada clerk; user list; role list; user revoke ada clerk; role revoke clerk read a/
+    user password ada --none; user remove ada; role remove clerk
+    transfer --range 1 --to-node FOLLOWER; add-replica --range 1 --node SPARE
+    remove-replica --range 1 --node LEADER; move-replica --range 1 --from SPARE --to LEADER
+    split --key b; merge --key b; operators add split --range 1 --key c; operators list
+    node remove SPARE --no-wait; node undrain SPARE"""
+CLIENTS = """
+    put k v; get k; get absent; scan; scan --count-only; watch k --after VERSION --limit 1
+    write --add n_1; write --add n_1_max_0; delete k; top --once"""
+BENCHES = """
+    hot-issuer --count 50 --issuers 8 --ledger LEDGER; verify --ledger LEDGER
+    put --count 50 --keys 50; get --count 50 --keys 50"""
+VIEWS = ("overview", "nodes", "ranges", "keyspace", "load", "heat-map", "operators", "slow-writes",
+         "events")
+# Numbers of release d9f6cc8c that are strings, because JSON's readers would round them.
+STRINGS = ("json `admin status` .timestamp_next", "json `admin status` .timestamp_bound")
+TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number",
+         float: "number", type(None): "null"}
+
+
+def _lines(text):
+    return [line.strip() for line in re.split(r"[;\n]", text) if line.strip()]
+
+
+class Observer:
+    def __init__(self, servers):
+        self.servers = servers
+        self.found = collections.defaultdict(set)
+        self.words = {}
+
+    def note(self, path, value):
+        self.found[path].add(TYPES[type(value)])
+        if isinstance(value, dict):
+            for name, member in value.items():
+                self.note(f"{path}.{name}", member)
+        elif isinstance(value, list):
+            for member in value:
+                self.note(f"{path}[]", member)
+
+    def command(self, line, *options):
+        """A release that lacks the command prints nothing, and so nothing is noted."""
+        words = [self.words.get(word, word.replace("_", " ")) for word in line.split()]
+        where = (["--placement", self.servers.placement_address] if words[0] in ("admin", "top")
+                 else ["--router", self.servers.router_address])
+        code, out, _ = cluster.run([*words, *options, *where], 120)
+        if code == 2 and words[0] == "admin":  # its work is needed, even without JSON
+            cluster.run([*words, *where], 120)
+        for text in out.splitlines():
+            if text.startswith(("{", "[")):
+                self.note(f"json `{line}` ", json.loads(text))
+        return out
+
+    def choose_words(self):
+        servers = self.servers
+        first = servers.wait_led()["ranges"][0]
+        held = first["nodes"]
+        self.words = {
+            "LEADER": first["leader_node"], "SPARE": min({1, 2, 3, 4} - set(held)),
+            "FOLLOWER": min(set(held) - {first["leader_node"]}), "LEDGER": servers.path("ledger"),
+            "NODE_ADDRESS": f"127.0.0.1:{servers.nodes[0].port}"}
+
+    def commands(self):
+        self.choose_words()
+        for line in _lines(BENCHES):
+            self.command(f"bench {line}")
+        for line in _lines(CLIENTS):
+            out = self.command(line, "--json")
+            if line.startswith("put") and out:
+                self.words["VERSION"] = int(json.loads(out)["version"]) - 1
+        for line in _lines(ADMIN):
+            self.command(f"admin {line}", "--json")
+
+    def metrics(self, role, text):
+        for name, kind in re.findall(r"(?m)^# TYPE (\w+) (\w+)", text):
+            self.found[f"metric {role} {name}"].add(kind)
+        for name, labels in re.findall(r"(?m)^(\w+)\{(.*)\} ", text):
+            for label in set(re.findall(r'(\w+)="', labels)) - {"le"}:
+                self.found[f"label {role} {name} {label}"].add("label")
+
+    def route(self, role, process, path):
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        try:
+            answer = opener.open(f"http://127.0.0.1:{http_port.port_of(process)}{path}", timeout=30)
+        except urllib.error.HTTPError:
+            return
+        with answer:
+            kind, text = answer.headers.get_content_type(), answer.read().decode()
+        self.found[f"route {role} {path}"].add(kind)
+        if kind == "application/json":
+            self.note(f"json {role} {path} ", json.loads(text))
+        elif path == "/metrics":
+            self.metrics(f"{role} /metrics", text)
+
+    def ports(self, with_http):
+        servers = self.servers
+        for role, process in (("placement", servers.placement), ("router", servers.router),
+                              ("node", servers.nodes[servers.index_of(self.words["FOLLOWER"])])):
+            self.metrics(role, cluster.run(
+                ["admin", "metrics", "--address", f"127.0.0.1:{process.port}"])[1])
+            paths = ["/metrics", "/healthz", "/readyz"]
+            if role == "placement":
+                paths += ["/", *(f"/api/v1/{view}" for view in VIEWS)]
+            for path in paths if with_http else ():
+                self.route(role, process, path)
+
+    def certificates(self):
+        servers = self.servers
+        cluster.run(["cert", "create-ca", "--ca-dir", servers.path("ca")])
+        made = ["--ca-dir", servers.path("ca"), "--certs-dir", servers.certs("made")]
+        for command in (["create-client", "ada", *made], ["show", servers.certs("made")]):
+            for text in cluster.run(["cert", *command, "--json"])[1].splitlines():
+                self.note(f"json `cert {command[0]}` ", json.loads(text))
+
+
+def observe():
+    """{"json `admin status` .nodes[].id": ["number"], "route placement /": ["text/html"], ...}"""
+    with_http = has("node", "--http-listen")
+    with Servers(nodes=4, **(http_port.EVERYWHERE if with_http else {})) as servers:
+        observer = Observer(servers)
+        observer.commands()
+        observer.ports(with_http)
+        if has("cert"):
+            observer.certificates()
+    return {key: sorted(types) for key, types in observer.found.items()}
+
+
+def common(observations):
+    """What does not depend on the luck of one run."""
+    return {key: sorted(set().union(*(found[key] for found in observations)))
+            for key in observations[0] if all(key in found for found in observations)}
+
+
+def breaks(old, new):
+    """A field that was null in one of the two runs has shown nothing of its type."""
+    for key, types in old.items():
+        if key not in new:
+            yield f"{key} is gone"
+            continue
+        before, now = set(types) - {"null"}, set(new[key]) - {"null"}
+        if key in STRINGS:
+            before = {"string"}
+        if before and now - before:
+            yield f"{key} is {sorted(now)} instead of {sorted(before)}"

@@ -1,0 +1,26 @@
+"""The recorded releases: a folder each, named after its commit."""
+
+import json
+import pathlib
+
+HERE = pathlib.Path(__file__).resolve().parent
+RELEASES = sorted(path.parent.name for path in HERE.glob("*/cluster.tar.xz"))
+
+
+def load(release, part):
+    return json.loads((HERE / release / f"{part}.json").read_text())
+
+
+def save(release, part, facts):
+    """One fact a line, so that a search shows it whole."""
+    lines = (f"{json.dumps(key)}: {json.dumps(facts[key])}" for key in sorted(facts))
+    (HERE / release / f"{part}.json").write_text("{\n" + ",\n".join(lines) + "\n}\n")
+
+
+def differences(old, new):
+    """Of facts that must stay exactly as they are."""
+    for key, fact in old.items():
+        if key not in new:
+            yield f"{key} is gone"
+        elif new[key] != fact:
+            yield f"{key} is {new[key]} instead of {fact}"

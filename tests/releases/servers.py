@@ -1,0 +1,44 @@
+"""A cluster whose command lines every release understands."""
+
+import os
+
+from cluster import Cluster, run
+
+# In front of a command: it gets no security option, not even from the environment.
+NO_OPTIONS = ["env", "-u", "FLOTILLA_INSECURE", "-u", "FLOTILLA_CERTS_DIR"]
+
+
+def has(*command):
+    """The program has this command, or this option of it."""
+    *words, last = command
+    return last in "".join(run([*words, "--help"])[1:]).split()
+
+
+class Servers(Cluster):
+    """One member of placement, nodes and a router. Its schedulers are paused, if it has any."""
+
+    def __init__(self, **options):
+        super().__init__(**{"secure": False, "issuers": 8, "ranges": 2, **options})
+        if not has("placement", "--paused"):
+            at = self.placement.arguments.index("--paused")
+            del self.placement.arguments[at:at + 2]
+
+    def drop_security_options(self):
+        for process in self.processes():
+            process.wrapper = NO_OPTIONS
+
+    def crash(self):
+        for process in self.processes():
+            process.kill()
+
+    def data_directories(self):
+        names = (process.name for process in self.processes())
+        return [name for name in names if os.path.isdir(self.path(name))]
+
+    def must(self, *arguments):
+        """Runs a command against placement or the router, and returns its output."""
+        where = (["--placement", self.placement_address] if arguments[0] in ("admin", "top")
+                 else ["--router", self.router_address])
+        code, out, err = run([*arguments, *where], 120)
+        assert code == 0, f"{arguments} exited with {code}: {err}"
+        return out

@@ -1,0 +1,216 @@
+"""A stored cluster: how a release fills one, and how it is opened and asked again.
+
+The archive holds the data directories, the ledgers of `flotilla bench`, and contents.json: every
+row, and every request with the answer that the release itself gave to its repetition."""
+
+import contextlib
+import io
+import json
+import os
+import pathlib
+import subprocess
+import tarfile
+import tempfile
+
+import grpc
+
+import catalog
+import cluster
+from servers import Servers, has
+
+PASSWORD = "a password of the stored cluster"
+FOUNDED_MS = 7258118400000  # as in late_clock.c
+TIMESTAMP_COUNTER_BITS = 18
+ANSWER_FIELDS = ("refusal", "replayed", "version", "numbers")
+TRANSACTION = "get a/balance\nadd a/balance -7\nadd z/balance 7\ncommit\n"
+
+
+class Client:
+    """Sends requests as the bytes that were recorded."""
+
+    def __init__(self, servers, user="root"):
+        self.kv, _ = cluster.generated_client(servers.directory)
+        certs = servers.issue(user, f"user:{user}") if servers.secure else None
+        self.channel = cluster.grpc_channel(servers.router_address, certs=certs)
+
+    def call(self, method, request):
+        answer = getattr(self.kv, f"{method}Response")
+        call = self.channel.unary_unary(f"/flotilla.v1.KeyValue/{method}", None, answer.FromString)
+
+        def answered():
+            """A server that has just started may still lack its map or its users."""
+            try:
+                return [call(request, timeout=20, wait_for_ready=True)]
+            except grpc.RpcError as error:
+                if error.code() != grpc.StatusCode.UNAVAILABLE:
+                    raise
+                return []
+        return cluster.wait_until(f"{method} is answered", answered, 60, 0.2)[0]
+
+    def answer(self, method, request):
+        answer = self.call(method, request)
+        return {name: str(getattr(answer, name)) for name in ANSWER_FIELDS if hasattr(answer, name)}
+
+    def rows(self):
+        found, start = [], b""
+        while True:
+            page = self.call("Scan", self.kv.ScanRequest(start=start).SerializeToString())
+            found += [[row.key.hex(), row.value.hex(), row.version] for row in page.rows]
+            if not page.more:
+                return found
+            start = page.rows[-1].key + b"\0"
+
+    def adding(self, request_id, *keys, delta=5, maximum=1000):
+        add = self.kv.Add(delta=delta, maximum=self.kv.Bound(value=maximum))
+        operations = [self.kv.Operation(key=key, add=add) for key in keys]
+        return self.kv.WriteRequest(request_id=request_id, operations=operations)
+
+
+def run_transaction(servers, request_id):
+    subprocess.run([cluster.BIN, "txn", "--request-id", request_id, "--router",
+                    servers.router_address], input=TRANSACTION, text=True, timeout=60, check=True,
+                   env=cluster.environment(), stdout=subprocess.DEVNULL)
+
+
+def answers(servers, requests):
+    clients = {user: Client(servers, user) for user in {request["user"] for request in requests}}
+    return [clients[request["user"]].answer(request["method"], bytes.fromhex(request["bytes"]))
+            for request in requests]
+
+
+@contextlib.contextmanager
+def unpacked(release):
+    """(servers that have not started, contents.json). They get free ports and new certificates."""
+    directory = tempfile.mkdtemp(prefix="flotilla-release-")
+    with tarfile.open(catalog.HERE / release / "cluster.tar.xz") as archive:
+        archive.extractall(directory)
+    contents = json.loads(pathlib.Path(directory, "contents.json").read_text())
+    servers = Servers(directory=directory, secure=contents["secure"])
+    try:
+        yield servers, contents
+    except BaseException:
+        servers.print_tails()
+        raise
+    finally:
+        servers.close()
+
+
+# ---- recording ----
+
+class Recorder:
+    def __init__(self, servers):
+        self.servers, self.client = servers, Client(servers)
+        self.contents = {"secure": servers.secure, "requests": [], "transactions": [],
+                         "ledgers": {}}
+
+    def send(self, message, user="root"):
+        request = {"user": user, "method": type(message).__name__.removesuffix("Request"),
+                   "bytes": message.SerializeToString().hex()}
+        answers(self.servers, [request])
+        self.contents["requests"].append(request)
+
+    def bench(self, workload, tag):
+        name = f"{workload}-{tag}.ledger"
+        out = self.servers.must("bench", workload, "--issuers", 8, "--count", 150, "--limit", 2500,
+                                "--clients", 1, "--in-flight", 4, "--duration-s", 0,
+                                "--ledger", self.servers.path(name))
+        self.contents["ledgers"][name] = json.loads(out.splitlines()[-1])["acked"]
+
+    def write_within_ranges(self, tag):
+        """Each of these would change a row if it were done again."""
+        kv, adding = self.client.kv, self.client.adding
+        for side in (b"a/", b"z/"):
+            key = side + tag.encode() + b"/\x00\xff"
+            self.send(kv.PutRequest(key=key, value=b"first", request_id=b"put " + key))
+            self.send(kv.DeleteRequest(key=key, request_id=b"delete " + key))
+            self.send(kv.PutRequest(key=key, value=bytes(range(256)), request_id=b"again " + key))
+            self.send(adding(b"add " + key, side + b"balance", side + b"total"))
+        self.bench("hot-issuer", tag)
+
+    def write_across_ranges(self, tag):
+        self.send(self.client.adding(f"across {tag}".encode(), b"a/total", b"z/total"))
+        for user in ("root", "ada"):  # each has its own ids
+            self.send(self.client.adding(f"shared {tag}".encode(), b"a/balance"), user)
+        self.send(self.client.adding(f"ada {tag}".encode(), b"a/balance", b"z/balance"), "ada")
+        run_transaction(self.servers, f"transaction-{tag}")
+        self.contents["transactions"].append(f"transaction-{tag}")
+        self.bench("counterparties", tag)
+
+    def add_user(self):
+        servers = self.servers
+        pathlib.Path(servers.path("password")).write_text(PASSWORD + "\n")
+        os.chmod(servers.path("password"), 0o600)
+        servers.admin("user", "add", "ada")
+        servers.admin("user", "password", "ada", "--new-password-file", servers.path("password"))
+        servers.admin("role", "add", "clerk")
+        for prefix in ("a/", "z/"):
+            servers.admin("role", "grant", "clerk", "read,write", prefix)
+        servers.admin("user", "grant", "ada", "clerk")
+        get = ["get", "a/balance", "--router", servers.router_address,
+               "--certs-dir", servers.issue("ada", "user:ada")]
+        cluster.wait_until("the router knows the user", lambda: cluster.run(get)[0] == 0)
+
+    def fill(self):
+        """A crash in between leaves half of it in table files, and half in the write-ahead log."""
+        for tag in ("early", "late"):
+            self.write_within_ranges(tag)
+            if self.servers.secure:
+                if tag == "early":
+                    self.add_user()
+                self.write_across_ranges(tag)
+                self.servers.admin("split", "--key", {"early": "a/f", "late": "z/f"}[tag])
+            if tag == "early":
+                self.servers.crash()
+                self.servers.start()
+
+    def finish(self):
+        contents = self.contents
+        contents["rows"] = self.client.rows()
+        contents["answers"] = answers(self.servers, contents["requests"])
+        contents["starts"] = [r["start"] for r in self.servers.wait_led()["ranges"]]
+        assert all(answer["replayed"] == "True" for answer in contents["answers"])
+        assert self.client.rows() == contents["rows"], "the release itself books twice"
+        assert all(version >> TIMESTAMP_COUNTER_BITS >= FOUNDED_MS
+                   for _, _, version in contents["rows"]), "the request ids would expire"
+        self.servers.crash()
+        pathlib.Path(self.servers.path("contents.json")).write_text(json.dumps(contents))
+        return ["contents.json", *contents["ledgers"], *self.servers.data_directories()]
+
+
+def _found_in_the_future(directory):
+    """Request ids expire by timestamps, and these never go back. So once placement has stored a
+    bound in the year 2200, no id expires before then, whatever the date of a test."""
+    shim = os.path.join(directory, "late_clock.so")
+    subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", shim,
+                    catalog.HERE / "late_clock.c"], check=True)
+    founder = Servers(directory=directory)
+    founder.placement.wrapper = ["env", f"LD_PRELOAD={shim}"]
+    founder.placement.start()
+    cluster.wait_until("a bound is stored", lambda: int(
+        (founder.status() or {}).get("timestamp_bound", 0)) >> TIMESTAMP_COUNTER_BITS >= FOUNDED_MS)
+    assert founder.placement.stop() == 0
+
+
+def _pack(directory, names, path):
+    """Without owners, dates, or RocksDB's logs, which name this machine's paths."""
+    with tarfile.open(path, "w:xz") as archive:
+        for name in names:
+            top = pathlib.Path(directory, name)
+            for file in [top, *sorted(top.rglob("*"))]:
+                if file.name.startswith("LOG"):
+                    continue
+                entry = tarfile.TarInfo(str(file.relative_to(directory)))
+                data = b"" if file.is_dir() else file.read_bytes()
+                assert os.path.basename(directory).encode() not in data, f"{file} names its path"
+                entry.type = tarfile.DIRTYPE if file.is_dir() else tarfile.REGTYPE
+                entry.mode, entry.size = 0o700 if file.is_dir() else 0o600, len(data)
+                archive.addfile(entry, io.BytesIO(data))
+
+
+def record(release):
+    directory = tempfile.mkdtemp(prefix="flotilla-release-")
+    _found_in_the_future(directory)
+    with Servers(directory=directory, secure=has("cert")) as servers:
+        recorder = Recorder(servers)
+        recorder.fill()
+        _pack(directory, recorder.finish(), catalog.HERE / release / "cluster.tar.xz")
