@@ -8,6 +8,7 @@
 
 #include "cmd/admin.h"
 #include "cmd/admin_ask.h"
+#include "rpc/other_protocol.h"
 
 /* What placement notices so soon after an election may be older than its leader: nodes count as
  * alive at first, for three seconds by default, and rounds are up to two seconds apart. */
@@ -141,6 +142,10 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
     const cJSON *leader_ms = admin_item(status, "leader_ms");
     const cJSON *leaderless_ms = admin_number(status, "leader_member") ? NULL : leader_ms;
     const cJSON *node;
+    const cJSON *sentence;
+    cJSON_ArrayForEach(sentence, admin_item(status, "other_protocol")) {
+        find(&verdict, NULL, cJSON_GetStringValue(sentence), NULL, RPC_PROTOCOL_WAY_OUT);
+    }
     if (admin_number(status, "leader_member") != admin_number(status, "member")) {
         find(&verdict, NULL, "no leader of placement answers", leaderless_ms,
              "start a majority of its members: `flotilla admin members list`");

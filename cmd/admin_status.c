@@ -9,6 +9,8 @@
  * conf_version, span_version, joint, nodes: [id], roles: [as of nodes: voter, learner,
  * voter-incoming, voter-outgoing, voter-demoting]}]
  *
+ * other_protocol: [text] names the processes that speak another internal protocol.
+ *
  * With --node placement is not asked: each node says what it knows (admin_status_node.c). */
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,7 +23,9 @@
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "range/replica_goal.h"
+#include "rpc/other_protocol.h"
 #include "rpc/placement_client.h"
+#include "rpc/protocol_probe.h"
 
 /* A node on the loop thread's way answers in milliseconds; a frozen one would take for ever. */
 #define ASK_TIMEOUT_US_MAX 1000000u
@@ -66,6 +70,7 @@ struct asked {
     char *address; /* owned */
     struct rpc_client *client;
     bool answered, ok;
+    uint64_t bare_cluster_id; /* its answer had ids alone, as in the first protocol; else 0 */
     struct buf text, problem;
     const char *state; /* static; NULL: none */
     cJSON *json;       /* what is known of it goes here */
@@ -85,6 +90,25 @@ struct status_command {
 
 /* ---- asking nodes ---- */
 
+static void add_other_protocol(struct status_command *command, struct slice sentence) {
+    cJSON *list = admin_item(command->json, "other_protocol");
+    json_add_escaped(list ? list : json_add_array(command->json, "other_protocol"), NULL, sentence);
+}
+
+static void probe_protocol(struct asked *asked) {
+    const struct rpc_protocol_probe probe = {.cluster_id = asked->bare_cluster_id,
+                                             .addresses = slice_from_text(asked->address),
+                                             .timeout_us = ASK_TIMEOUT_US_MAX};
+    struct buf sentence = {0};
+    if (rpc_protocol_probe_run(asked->command->loop, &probe, &sentence)) {
+        asked->ok = false;
+        asked->state = NULL;
+        buf_assign(&asked->problem, slice_from_buf(&sentence));
+        add_other_protocol(asked->command, slice_from_buf(&sentence));
+    }
+    buf_done(&sentence);
+}
+
 static void node_answered(void *ctx, const struct rpc_status *status,
                           const struct rpc_node_status *node) {
     struct asked *asked = ctx;
@@ -95,6 +119,9 @@ static void node_answered(void *ctx, const struct rpc_status *status,
         return;
     }
     asked->ok = true;
+    if (node->state == RPC_NODE_STARTING && !node->disk_bytes)
+        asked->bare_cluster_id = node->cluster_id;
+    if (node->other_protocol.len) add_other_protocol(asked->command, node->other_protocol);
     admin_security_add(asked->command->json, slice_from_text(asked->address));
     asked->state = admin_node_state(node);
     if (node->state != RPC_NODE_SERVING) buf_printf(&asked->problem, "it is %s", asked->state);
@@ -125,6 +152,8 @@ static void ask_nodes(struct status_command *command) {
     }
     /* The calls' deadlines end the wait. */
     (void)rpc_loop_run_until(command->loop, &command->all_answered, 2 * timeout_us + 1000000);
+    for (uint32_t i = 0; i < command->count; i++)
+        if (command->nodes[i].bare_cluster_id) probe_protocol(&command->nodes[i]);
 }
 
 static void add_answer(const struct asked *asked) {
@@ -196,6 +225,17 @@ static void ranges_came(void *ctx, enum status status, struct slice text,
         add_range(ranges, &map->ranges[i]);
 }
 
+/* Only placement of the first protocol tells a status without the version of ranges. */
+static bool is_of_first_protocol(struct status_command *command) {
+    if (admin_item(command->json, "range_version")) return false;
+    struct buf sentence = {0};
+    buf_printf(&sentence, "placement");
+    rpc_protocol_print(RPC_PROTOCOL_FIRST, &sentence);
+    add_other_protocol(command, slice_from_buf(&sentence));
+    buf_done(&sentence);
+    return true;
+}
+
 /* Placement's answer. False: there is none, and that was said. */
 static bool ask_placement(struct status_command *command) {
     struct placement_client *placement;
@@ -210,12 +250,13 @@ static bool ask_placement(struct status_command *command) {
         placement_client_status(placement, status_came, command);
         /* The client's own attempts end within its time-out at each member. */
         (void)rpc_loop_run_until(command->loop, &command->answered, UINT64_C(600) * 1000000);
-        if (command->json) {
+        bool answers = command->json && !is_of_first_protocol(command);
+        if (answers) {
             command->answered = false;
             placement_client_members(placement, members_came, command);
             (void)rpc_loop_run_until(command->loop, &command->answered, UINT64_C(600) * 1000000);
         }
-        if (command->json && command->options.json) {
+        if (answers && command->options.json) {
             command->answered = false;
             placement_client_all_ranges(placement, ranges_came, command);
             (void)rpc_loop_run_until(command->loop, &command->answered, UINT64_C(600) * 1000000);

@@ -9,6 +9,7 @@
 #include "base/codec.h"
 #include "base/memory.h"
 #include "rpc/kv_messages.h"
+#include "rpc/other_protocol.h"
 #include "rpc/security/kv_access.h"
 #include "rpc/txn_service.h"
 #include "rpc/watch_service.h"
@@ -149,6 +150,16 @@ static void end_of_turn(struct rpc_turn_hook *hook) {
 
 /* ---- through the router ---- */
 
+/* The router knows only that a node cannot be reached. */
+static void add_other_protocol(struct kv_service *service, Flotilla__V1__PipeReply *message) {
+    struct buf text = buf_from_slice(slice_from_text(message->text));
+    if (rpc_protocol_explain_server(service->backend.loop, &text)) {
+        buf_append_byte(&text, 0);
+        message->text = memcpy(arena_alloc(&service->reply_arena, text.len), text.data, text.len);
+    }
+    buf_done(&text);
+}
+
 static void on_done(void *ctx, const struct router_reply *reply) {
     struct pending *pending = ctx;
     struct kv_service *service = pending->service;
@@ -157,6 +168,8 @@ static void on_done(void *ctx, const struct router_reply *reply) {
         Flotilla__V1__PipeReply message;
         arena_reset(&service->reply_arena);
         kv_reply_to_proto(&service->reply_arena, pending->request_case, reply, &message);
+        if (message.code == RPC_UNAVAILABLE || message.code == RPC_DEADLINE_EXCEEDED)
+            add_other_protocol(service, &message);
         message.id = pending->id;
         if (pending->call) {
             answer_unary(pending->call, &message);

@@ -27,6 +27,7 @@
 #include "base/prng.h"
 #include "rpc/client_internal.h"
 #include "rpc/metrics.h"
+#include "rpc/other_protocol.h"
 #include "rpc/unreachable.h"
 
 /* A peer that refuses who we are will go on refusing until someone mends the configuration. */
@@ -192,6 +193,8 @@ static void go_down(struct rpc_link *link, const struct rpc_status *status) {
     link->state = LINK_WAITING;
     link->stream = NULL;
     log_failure(link, status);
+    rpc_protocol_note(link->loop, &rpc_loop_other_protocols(link->loop)->server,
+                      rpc_protocol_of_refusal(status), link->address);
     bool refused = status->code == RPC_FAILED_PRECONDITION || status->code == RPC_UNIMPLEMENTED;
     if (was_up && was_success(link, status))
         link->backoff_us = (uint64_t)RPC_LINK_BACKOFF_MIN_MS * 1000;

@@ -20,6 +20,7 @@
 #include "rpc/core.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
+#include "rpc/other_protocol.h"
 #include "rpc/security/authenticate.h"
 #include "rpc/security/tls_failures.h"
 #include "rpc/security/tls_internal.h"
@@ -44,6 +45,7 @@ struct rpc_loop {
     size_t held;                 /* rpc_loop_hold minus rpc_loop_release */
     bool in_turn;
     struct rpc_tls *tls; /* owned; NULL: plaintext */
+    struct rpc_other_protocols other_protocols;
 };
 
 /* Its address is different in every thread. */
@@ -102,6 +104,10 @@ void rpc_loop_take_tls(struct rpc_loop *loop, struct rpc_tls *tls) {
 
 struct rpc_tls *rpc_loop_tls(const struct rpc_loop *loop) {
     return loop->tls;
+}
+
+struct rpc_other_protocols *rpc_loop_other_protocols(struct rpc_loop *loop) {
+    return &loop->other_protocols;
 }
 
 grpc_completion_queue *rpc_loop_queue(struct rpc_loop *loop) {

@@ -68,6 +68,7 @@ rpc_sources = files(
   'local_session.c', 'message.c', 'message_limits.c', 'metrics.c', 'metrics_service.c', 'node_client.c', 'node_peers.c', 'node_relays.c', 'node_service.c', 'node_sessions.c', 'node_status.c', 'peers.c', 'reflection.c',
   'reflection_index.c', 'relay.c', 'replaced.c',
   'server.c', 'server_call.c', 'server_stream.c', 'status.c', 'stream.c', 'wire.c')
+rpc_sources += files('other_protocol.c', 'protocol_probe.c')
 rpc_sources += files(
   'security/authority.c',
   'security/certificate.c',

@@ -6,6 +6,7 @@
 #include "flotilla/v1/node.pb-c.h"
 #include "rpc/message.h"
 #include "rpc/node_internal.h"
+#include "rpc/other_protocol.h"
 #include "rpc/security/viewer.h"
 
 #define STATUS_METHOD "/flotilla.v1.Node/Status"
@@ -105,6 +106,17 @@ static void add_facts(const struct rpc_node *node, Flotilla__V1__StatusResponse 
     response->disk_free_bytes = facts.disk_free_bytes;
 }
 
+static void add_other_protocol(const struct rpc_node *node, struct arena *arena,
+                               Flotilla__V1__StatusResponse *response) {
+    struct buf text = {0};
+    if (rpc_protocol_explain_caller(node->loop, &text) ||
+        rpc_protocol_explain_server(node->loop, &text)) {
+        buf_append_byte(&text, 0);
+        response->other_protocol = memcpy(arena_alloc(arena, text.len), text.data, text.len);
+    }
+    buf_done(&text);
+}
+
 static void answer_in_full(struct rpc_node *node, struct answer *answer,
                            Flotilla__V1__StatusResponse *response, struct buf *metrics) {
     struct range_store *store = atomic_load(&node->store);
@@ -139,6 +151,7 @@ void rpc_node_answer_status(void *ctx, struct rpc_call *call, struct slice reque
         response.cluster_id = node->identity.cluster_id;
         response.node_id = node->identity.node_id;
         add_facts(node, &response);
+        add_other_protocol(node, &answer.arena, &response);
         if (!((const Flotilla__V1__StatusRequest *)(const void *)message)->brief)
             answer_in_full(node, &answer, &response, &text);
         rpc_call_reply_message(call, &response.base);
@@ -228,6 +241,7 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
             .serves_clients = response->serves_clients,
             .placement_answered_ms =
                 response->placement_answered ? response->placement_answered_ms : UINT64_MAX,
+            .other_protocol = slice_from_text(response->other_protocol),
             .disk_bytes = response->disk_bytes,
             .disk_free_bytes = response->disk_free_bytes};
         read_lists(&arena, response, &node);

@@ -5,6 +5,7 @@
 
 #include "base/address.h"
 #include "base/memory.h"
+#include "rpc/other_protocol.h"
 #include "rpc/placement_client_internal.h"
 #include "rpc/security/tls.h"
 
@@ -108,7 +109,17 @@ static enum placement_verdict hear(struct placement_call *call, const struct rpc
     enum status outcome = status_of(call->client, status->code);
     if (outcome != STATUS_OK && outcome != STATUS_MISMATCH && last && call->told.len > 0)
         return call->answer(call->ctx, STATUS_OK, SLICE_EMPTY, slice_from_buf(&call->told), true);
-    return call->answer(call->ctx, outcome, status->text, response, last);
+    if (status->code != RPC_UNIMPLEMENTED)
+        return call->answer(call->ctx, outcome, status->text, response, last);
+    struct buf text = buf_from_slice(status->text);
+    buf_printf(&text,
+               "; if that is placement, it speaks internal protocol version %u (release "
+               "d9f6cc8c): see docs/upgrading.md",
+               RPC_PROTOCOL_FIRST);
+    enum placement_verdict verdict =
+        call->answer(call->ctx, outcome, slice_from_buf(&text), response, last);
+    buf_done(&text);
+    return verdict;
 }
 
 static void on_response(void *ctx, const struct rpc_status *rpc_status, struct slice response) {

@@ -7,6 +7,7 @@
 #include "placement/admin.h"
 #include "placement/members.h"
 #include "rpc/limits.h"
+#include "rpc/other_protocol.h"
 #include "rpc/placement_messages.h"
 #include "rpc/security/admin_guard.h"
 
@@ -101,6 +102,18 @@ static void registered(void *ctx, const struct placement_register_reply *reply) 
     memory_free(registration);
 }
 
+/* Such a node could send heartbeats and lead ranges, but would get no timestamps. */
+static void refuse_first_protocol(struct late_call *registration) {
+    struct buf text = {0};
+    buf_printf(&text,
+               "this node speaks internal protocol version %u, and placement version %u: start it "
+               "with the new binary (docs/upgrading.md)",
+               RPC_PROTOCOL_FIRST, RPC_PROTOCOL_VERSION);
+    registered(registration, &(struct placement_register_reply){.status = STATUS_MISMATCH,
+                                                                .text = slice_from_buf(&text)});
+    buf_done(&text);
+}
+
 static void serve_register(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_service *service = ctx;
     const Flotilla__V1__RegisterNodeRequest *message =
@@ -114,7 +127,7 @@ static void serve_register(void *ctx, struct rpc_call *call, struct slice bytes)
         .synced_sequence = message->synced_sequence,
         .address = slice_from_text(message->address),
         .version = slice_from_text(message->version),
-        .range_version = message->range_version ? message->range_version : 1,
+        .range_version = message->range_version,
         .name = slice_from_text(message->name),
         .labels = slice_from_text(message->labels),
         .certified = slice_from_text(rpc_call_principal(call)->name),
@@ -124,7 +137,11 @@ static void serve_register(void *ctx, struct rpc_call *call, struct slice bytes)
         memcpy(request.uuid.bytes, message->uuid.data, sizeof(request.uuid.bytes));
     struct late_call *registration = MEMORY_NEW(struct late_call);
     *registration = (struct late_call){service->driver, call};
-    placement_driver_register(service->driver, &request, now_us(service), registered, registration);
+    if (message->range_version == 0 && message->incarnation != 0)
+        refuse_first_protocol(registration);
+    else
+        placement_driver_register(service->driver, &request, now_us(service), registered,
+                                  registration);
 }
 
 /* ---- heartbeats ---- */

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "range/router/record_gc.h"
 #include "rpc/node_client.h"
+#include "rpc/other_protocol.h"
 #include "rpc/placement_client.h"
 #include "rpc/unreachable.h"
 
@@ -248,6 +249,8 @@ bool router_runtime_mapped(const struct router_runtime *runtime) {
 
 enum router_code router_runtime_explain(const struct router_runtime *runtime, enum router_code code,
                                         struct buf *text) {
+    if (code == ROUTER_UNAVAILABLE)
+        (void)rpc_protocol_explain_server(runtime->loop, text); /* if any */
     if (code != ROUTER_UNAVAILABLE || runtime->mapped || runtime->failure.len == 0) return code;
     buf_clear(text);
     router_runtime_explain_unmapped(runtime, text);

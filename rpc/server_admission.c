@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "rpc/other_protocol.h"
 #include "rpc/security/tls.h"
 #include "rpc/server_internal.h"
 
@@ -91,6 +92,13 @@ static enum rpc_code check_caller(struct rpc_server *server, struct rpc_accept *
 }
 
 /* Not each one: any user could fill the disk. */
+static void note_protocol(struct rpc_server *server, const struct rpc_accept *accept) {
+    char *peer = grpc_call_get_peer(accept->call);
+    rpc_protocol_note(server->loop, &rpc_loop_other_protocols(server->loop)->caller,
+                      accept->handshake.protocol, peer);
+    gpr_free(peer);
+}
+
 static void log_refused_handshake(struct rpc_server *server, const struct rpc_accept *accept,
                                   const struct buf *error) {
     if (!rpc_log_throttle_admits(&server->refused_handshakes, rpc_loop_now_us(server->loop)))
@@ -109,6 +117,7 @@ static enum rpc_code check_handshake(struct rpc_server *server, struct rpc_accep
     enum status status =
         rpc_handshake_check_caller(&server->config.identity, &accept->handshake, error);
     if (status != STATUS_OK) {
+        note_protocol(server, accept);
         log_refused_handshake(server, accept, error);
         return rpc_code_from_status(status);
     }

@@ -135,6 +135,7 @@ static enum status check_format(struct rocksdb_engine *engine,
         rocksdb_engine_get(&engine->base, NULL, (enum storage_family)ROCKSDB_OWN_FAMILY,
                            SLICE_LITERAL(FORMAT_KEY), &value);
     const char *text = NULL;
+    bool converts = false;
     if (status == STATUS_OK) {
         struct decoder decoder = decoder_make(slice_from_buf(&value));
         uint32_t version = decode_u32(&decoder);
@@ -149,6 +150,7 @@ static enum status check_format(struct rocksdb_engine *engine,
             text = "its format is unknown to this version";
         }
         *ret_current = version == FORMAT_VERSION;
+        converts = version == FORMAT_WITHOUT_SYNCED;
     } else if (status == STATUS_NOT_FOUND) {
         bool empty = false;
         status = own_family_is_empty(engine, &empty);
@@ -158,7 +160,10 @@ static enum status check_format(struct rocksdb_engine *engine,
         }
     }
     buf_done(&value);
-    if (status != STATUS_OK) explain_failure(engine, config, error, status, text);
+    if (status != STATUS_OK)
+        explain_failure(engine, config, error, status, text);
+    else if (converts && config->before_conversion)
+        status = config->before_conversion(config->conversion_ctx, &engine->base, error);
     return status;
 }
 

@@ -22,6 +22,10 @@ struct rocksdb_engine_config {
     const char *way_out_when_damaged; /* for the error text; NULL: that of a node */
     bool read_only_check; /* for tools: read everything, verify every checksum, change nothing,
                            *close; ret_engine becomes NULL */
+    /* Asked before a directory of release d9f6cc8c is converted, which that release cannot undo. It
+     * may read the engine. Its failure is the open's, with its own `error`. NULL: nobody is. */
+    enum status (*before_conversion)(void *ctx, struct storage_engine *engine, struct buf *error);
+    void *conversion_ctx;
 };
 
 /* Opens, and completes a bulk installation that a crash interrupted.

@@ -3,6 +3,7 @@
  * accepted reads the same after its frames have been written again. */
 #include "base/assert.h"
 #include "rpc/frame.h"
+#include "rpc/other_protocol.h"
 #include "rpc/relay.h"
 #include "rpc/wire.h"
 
@@ -55,6 +56,9 @@ static void name_target(const uint8_t *data, size_t size) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     name_target(data, size);
     walk_fields(data, size);
+    ASSERT_CMP(rpc_protocol_of_refusal(
+                   &(struct rpc_status){RPC_FAILED_PRECONDITION, slice_make(data, size)}),
+               <, 1000000000);
     walk_frames(data, size);
     return 0;
 }
