@@ -9,7 +9,7 @@ cmd_sources = files(
 cmd_sources += files('admin_check.c', 'admin_unsafe_recover.c', 'maintenance.c', 'placement_backup.c', 'admin_join_token.c')
 cmd_sources += files('cluster_metrics.c')
 cmd_sources += files('cluster_age.c', 'plaintext.c', 'security_past.c')
-cmd_sources += files('admin_upgrade.c')
+cmd_sources += files('admin_upgrade.c', 'cold_upgrade.c')
 cmd_sources += files('option_tables.c')
 cmd_sources += files('console/cluster.c', 'console/collector.c', 'console/console.c', 'console/heat_map.c',
   'console/history.c', 'console/http.c', 'console/parameters.c', 'console/views.c') + web_source

@@ -21,6 +21,7 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "cmd/advertise.h"
+#include "cmd/cold_upgrade.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/daemon.h"
@@ -419,6 +420,8 @@ static enum status open_engine(struct node_process *process, struct buf *error) 
         .block_cache_bytes = options->block_cache_bytes,
         .write_buffer_bytes = options->write_buffer_bytes,
         .min_free_bytes = options->min_free_bytes,
+        .before_conversion = cold_upgrade_check_placement,
+        .conversion_ctx = options->placement,
     };
     return rocksdb_engine_open(&config, error, &process->engine);
 }

@@ -13,6 +13,7 @@
 #include "base/prng.h"
 #include "cmd/advertise.h"
 #include "cmd/cluster_metrics.h"
+#include "cmd/cold_upgrade.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/console/console.h"
@@ -218,6 +219,7 @@ static enum status open_engine(struct placement_process *process, struct buf *er
         .block_cache_bytes = BLOCK_CACHE_BYTES,
         .write_buffer_bytes = WRITE_BUFFER_BYTES,
         .min_free_bytes = options->min_free_bytes,
+        .before_conversion = cold_upgrade_check_nodes,
         .way_out_when_damaged =
             "do not repair it and start no empty placement at this address: check the disk, set "
             "the directory aside, and replace this member, or --restore the last backup "
