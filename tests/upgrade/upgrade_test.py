@@ -1,0 +1,364 @@
+#!/usr/bin/python3
+"""Rolls a cluster between the last release and this build under verified load, finalizes it, and
+tries the cold upgrade from the first release. `./dev upgrade-test` is the front end.
+
+The steps of a scenario build on each other, so a scenario ends at its first failure."""
+
+import argparse
+import os
+import random
+import signal
+import subprocess
+import sys
+import time
+import traceback
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(os.path.dirname(HERE), "cluster"))
+
+import cluster  # noqa: E402
+from certificates import hand_lead_to  # noqa: E402
+from cluster import Cluster, Process, run, wait_until  # noqa: E402
+
+RELEASED_VERSION = 4  # the cluster version of the last release
+PATIENCE_S = 120
+NEW = cluster.BIN
+
+
+def ended_with(process, *words):
+    """Starts a process that must stop by itself, and say so."""
+    before = len(process.log())
+    code = process.launch().wait(PATIENCE_S)
+    said = process.log()[before:]
+    assert code == 1 and all(word in said for word in words), f"exit code {code}: {said}"
+
+
+def said_by(*arguments):
+    code, out, err = run(arguments)
+    return code, out + err
+
+
+def caught_up(status):
+    return not status["ranges_without_leader"] and all(
+        node["alive"] and node["behind_entries"] is not None and node["behind_entries"] < 100
+        for node in status["nodes"])
+
+
+class Load:
+    """Reservations by the released command, lists by the new one, and transfers by the released
+    library: once through the router, and once with the coordinator that the library carries."""
+
+    def __init__(self, c, options):
+        self.cluster = c
+        self.reservations = Process("reservations", c.directory, [
+            "bench", "hot-issuer", "--router", c.router_address, "--issuers", c.issuers,
+            *cluster.paced(50), "--duration-s", 3600, "--limit", 10**15, "--clients", 2,
+            "--settle-s", PATIENCE_S], program=options.release).launch()
+        self.lists = c.bench("append", "--duration-s", 3600, "--clients", 2, "--think-ms", 50)
+        program = c.path("transfers")
+        subprocess.run(["gcc", "-O1", "-o", program, os.path.join(HERE, "transfers.c"),
+                        f"-I{options.include}", f"-L{options.library}", "-lflotilla",
+                        f"-Wl,-rpath,{options.library}"], check=True)
+        self.transfers = [
+            Process(f"transfers-{way}", c.directory, [way, addresses, f"counter/{way}"],
+                    program=program).launch()
+            for way, addresses in (("router", c.router_address),
+                                   ("placement", c.placement_address))]
+
+    def processes(self):
+        return [self.reservations, self.lists, *self.transfers]
+
+    def counts(self):
+        for process in self.processes():
+            assert process.running(), f"a client has ended:\n{process.tail()}"
+        return [len(client.log().splitlines()) for client in self.transfers]
+
+    def wait_progress(self):
+        """Until each client of the library has made a transfer of each kind."""
+        before = self.counts()
+        wait_until("the transfers go on", lambda: all(
+            now >= then + 2 for now, then in zip(self.counts(), before)), PATIENCE_S, 0.1)
+
+    def verify(self):
+        self.wait_progress()
+        cluster.wait_served(self.reservations)
+        for process in self.processes():
+            process.child.send_signal(signal.SIGINT)
+        figures = self.cluster.finish_bench(self.reservations, 2 * PATIENCE_S)
+        cluster.expect_clean(figures)
+        assert figures["acked"] and not figures["refused"] and not figures["unknown"], figures
+        # This load does not retry, so it loses the transactions that are open in a restart.
+        history = self.cluster.finish_bench(self.lists, 2 * PATIENCE_S)
+        assert history["strictly_serializable"] and history["committed"], history
+        for client in self.transfers:
+            assert client.wait(PATIENCE_S) == 0, client.tail()
+        made = sum(len(client.log().splitlines()) for client in self.transfers)
+        code, out, err = run(["get", "zone/credited", "--router", self.cluster.router_address])
+        assert code == 0 and int(out) == made, f"{made} transfers were made: {out}{err}"
+        print(f"     {figures['acked']} reservations, {made} transfers, "
+              f"{history['committed']} transactions on lists")
+
+    def close(self):
+        for process in self.processes():
+            if process.child is not None:
+                process.kill()
+
+
+class Rolling:
+    """Three members, three nodes and a router that begin with the release."""
+
+    def __init__(self, options):
+        self.options, self.old = options, options.release
+        self.random = random.Random(options.seed)
+        # A node that restarts misses more than its leaders keep, and needs their snapshots.
+        self.c = Cluster(nodes=3, members=3, issuers=16, secure=False,
+                         split_keys="append/4,issuer/,zone/",
+                         node_options=["--log-entries-kept", 20])
+        for process in self.c.processes():
+            process.program = self.old
+        self.load = None
+        self.splits = 0
+
+    def run(self):
+        c = self.c
+        with c:
+            c.leading_member()
+            self.load = Load(c, self.options)
+            try:
+                self.load.wait_progress()
+                yield from self.roll_forward_and_back()
+                yield from self.finalize()
+                self.load.verify()
+                yield "no client saw an error, and nothing was lost or doubled"
+            finally:
+                self.load.close()
+
+    def upgrade_status(self):
+        return self.c.admin("upgrade", "status", "--timeout-ms", 30000)
+
+    def wait_upgrade(self, what, condition):
+        return wait_until(what, lambda: condition(self.upgrade_status()), PATIENCE_S, 0.2)
+
+    def wait_back(self, process):
+        c = self.c
+        if process in c.members:
+            c.leading_member()
+        elif process in c.nodes:
+            c.wait_status("every node has caught up", caught_up, PATIENCE_S)
+        self.load.wait_progress()
+
+    def restart(self, process, program, crash=False):
+        if crash:
+            process.kill()
+        elif process.running():
+            assert process.stop(PATIENCE_S) == 0, process.tail()
+        process.program = program
+        process.start(PATIENCE_S)
+        self.wait_back(process)
+
+    def roll(self, processes, program, crash=False):
+        for process in processes:
+            self.restart(process, program, crash)
+        assert self.upgrade_status()["cluster_version"] == RELEASED_VERSION
+
+    def split_and_compare(self):
+        """Every replica evaluates a split and a checksum, whichever binary it runs."""
+        self.splits += 1
+        self.c.admin("range", "split", "--key", f"counter/{self.splits}", "--timeout-s", PATIENCE_S)
+        self.c.admin("check", timeout_s=5 * PATIENCE_S)
+
+    def refusal(self):
+        code, text = said_by("admin", "upgrade", "finalize", "--timeout-ms", 30000,
+                             "--placement", self.c.placement_address)
+        assert code == 1 and "not finalized" in text, text
+        return text
+
+    def roll_forward_and_back(self):
+        c, old = self.c, self.old
+        self.roll([*c.nodes, c.router], NEW)
+        status = self.upgrade_status()
+        assert not status["finalized"] and not status["ready"], status
+        assert all(n["newest_version"] > RELEASED_VERSION for n in status["nodes"]), status
+        assert "placement member" in self.refusal()
+        yield "nodes and router go first, and the old placement does not raise the version"
+
+        self.roll(c.members[:1], NEW)
+        hand_lead_to(c, c.members[0])
+        self.roll(c.nodes[:1], NEW)
+        hand_lead_to(c, c.members[1])
+        assert c.status()["range_version"] == RELEASED_VERSION
+        yield "an old member leads after a new one has registered a new node"
+
+        self.roll(c.members[1:], NEW)
+        self.wait_upgrade("the upgrade can be finalized", lambda status: status["ready"])
+        self.split_and_compare()
+        yield "all are new, and nothing finalizes by itself"
+
+        self.roll(c.members, old)
+        self.roll([c.nodes[0]], old)
+        self.split_and_compare()
+        self.roll([*c.nodes[1:], c.router], old)
+        yield "all go back, placement first"
+
+        self.roll([c.router, *c.members, *c.nodes], NEW)
+        yield "all go forward, router and placement first"
+
+        self.roll([*c.nodes, c.router, *c.members], old, crash=True)
+        self.split_and_compare()
+        yield "all go back after being killed, nodes first"
+
+        shuffled = self.random.sample(c.processes(), len(c.processes()))
+        self.roll(shuffled, NEW)
+        yield "all go forward in the order " + ", ".join(process.name for process in shuffled)
+
+    def expect_blocked_by(self, process, kind):
+        def entry(status):
+            return next((p for p in status[kind] if p["address"] == address), None)
+        address = f"127.0.0.1:{process.port}"
+        assert process.stop(PATIENCE_S) == 0, process.tail()
+        self.wait_upgrade("it is missed", lambda status: not entry(status)["heard"])
+        assert f"{address} is not heard" in self.refusal()
+        self.restart(process, self.old)
+        hand_lead_to(self.c, self.c.members[0])
+        self.wait_upgrade("it is known to be old", lambda status: entry(status)["heard"] and
+                          entry(status)["newest_version"] == RELEASED_VERSION)
+        wait_until("it is named", lambda: f"{address} runs an old binary" in self.refusal())
+        self.restart(process, NEW)
+
+    def expect_refused(self, process, *words):
+        assert process.stop(PATIENCE_S) == 0, process.tail()
+        process.program = self.old
+        ended_with(process, *words)
+        self.restart(process, NEW)
+
+    def finalize(self):
+        c = self.c
+        self.expect_blocked_by(c.nodes[1], "nodes")
+        yield "finalize names a node that is unheard or old"
+        self.expect_blocked_by(c.members[2], "members")
+        yield "finalize names a member that is unheard or old"
+
+        finalize = ["admin", "upgrade", "finalize", "--placement", c.placement_address]
+        wait_until("finalize succeeds", lambda: run(finalize)[0] == 0, PATIENCE_S, 0.2)
+        status = c.admin("upgrade", "finalize", "--timeout-ms", 30000)
+        assert status["finalized"] and status["cluster_version"] > RELEASED_VERSION, status
+        self.load.wait_progress()
+        self.split_and_compare()
+        yield "finalize raises the version, and may be repeated"
+
+        self.expect_refused(c.nodes[0], "binary is too old", "finalized")
+        self.expect_refused(c.members[1], "start the newer binary")
+        newcomers = (c.make_node(4), "binary is too old"), (c.make_member(4), "too old")
+        for newcomer, words in newcomers:
+            newcomer.program = self.old
+            ended_with(newcomer, words)
+        yield "the old binary is refused as a node and as a member, and the new one goes on"
+
+        self.restart(c.router, self.old)
+        yield "an old router works in the finalized cluster"
+
+
+def cold(options):
+    """Every way to roll from the first release is told, and leaves the way back open."""
+    old, told = options.first_release, "speaks internal protocol version 1"
+    c = Cluster(nodes=1, ranges=1, secure=False, clock=())
+    paused = c.placement.arguments.index("--paused")  # newer than the release
+    del c.placement.arguments[paused:paused + 2]
+    node, router = c.nodes[0], ["--router", c.router_address]
+
+    def use(program, *processes):
+        for process in processes:
+            if process.running():
+                assert process.stop(PATIENCE_S) == 0, process.tail()
+            process.program = program
+            process.wrapper = ["env", "-u", "FLOTILLA_INSECURE"]
+
+    def wait_told(*command):
+        wait_until(f"{command} names it", lambda: told in said_by(*command)[1], PATIENCE_S)
+
+    def wait_put(value):
+        wait_until("a put is done", lambda: run(["put", "k", value, *router])[0] == 0, PATIENCE_S)
+
+    def start_all():
+        for process in c.processes():
+            process.start(PATIENCE_S)
+
+    status = ["admin", "status", "--placement", c.placement_address]
+    use(old, *c.processes())
+    try:
+        start_all()
+        wait_put("old")
+        wait_told(*status)
+        wait_told("admin", "upgrade", "status", "--placement", c.placement_address)
+        use(NEW, c.router)
+        c.router.start(PATIENCE_S)
+        wait_told("get", "k", *router, "--timeout-ms", 1000)
+        use(old, c.router)
+        c.router.start(PATIENCE_S)
+        yield "commands and a router name the protocol of the first release"
+
+        for process in c.placement, node:
+            use(NEW, process)
+            ended_with(process, told, "not converted")
+            use(old, process)
+            process.start(PATIENCE_S)
+            wait_put(process.name)
+        yield "placement and a node refuse to roll from it, and go back"
+
+        node.pause()  # placement cannot see what it runs
+        use(NEW, c.placement, c.router)
+        c.placement.start(PATIENCE_S)
+        c.router.start(PATIENCE_S)
+        node.resume()
+        wait_told(*status)
+        wait_told("get", "k", *router, "--timeout-ms", 1000)
+        use(old, node, c.router)
+        ended_with(node, told)
+        use(NEW, node)
+        node.start(PATIENCE_S)
+        c.router.start(PATIENCE_S)
+        wait_told(*status)
+        yield "status and clients are told of a node and a router that were left behind"
+
+        use(NEW, c.router)
+        c.router.start(PATIENCE_S)
+        wait_until("the value is read", lambda: run(["get", "k", *router])[1].strip() == node.name)
+        assert c.admin("upgrade", "finalize")["finalized"]
+        wait_put("new")
+        yield "its data is there, and the cluster can be finalized"
+    except BaseException:
+        c.print_tails()
+        raise
+    finally:
+        c.close()
+
+
+SCENARIOS = {"rolling": lambda options: Rolling(options).run(), "cold": cold}
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--release", required=True, help="the last release's binary")
+    parser.add_argument("--library", required=True, help="the directory of its libflotilla.so")
+    parser.add_argument("--include", required=True, help="the directory of its flotilla.h")
+    parser.add_argument("--first-release", required=True, help="the first release's binary")
+    parser.add_argument("--seed", type=int, default=1, help="of the shuffled order")
+    parser.add_argument("--only", choices=SCENARIOS)
+    options = parser.parse_args()
+    passed = failed = 0
+    for name in [options.only] if options.only else SCENARIOS:
+        began = time.monotonic()
+        try:
+            for step in SCENARIOS[name](options):
+                passed += 1
+                print(f"ok   {name}: {step} ({time.monotonic() - began:.0f} s)", flush=True)
+        except (AssertionError, OSError, subprocess.SubprocessError):
+            failed += 1
+            traceback.print_exc(file=sys.stdout)
+            print(f"FAIL {name}", flush=True)
+    print(f"{passed} passed, {failed} failed")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
