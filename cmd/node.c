@@ -64,6 +64,7 @@ struct node_options {
     bool lease_reads, serve_clients, testing_short_retention;
     uint64_t lease_drift_ppm, log_entries_kept, log_bytes_kept, snapshot_bytes_per_s, split_bytes,
         split_operations_per_s, retention_s;
+    uint64_t compare_period_s, compare_bytes_per_s;
     uint64_t block_cache_bytes, write_buffer_bytes, min_free_bytes, reserve_free_bytes;
 };
 
@@ -118,6 +119,11 @@ static const struct config_option node_option_table[] = {
              "the same in bytes; whichever is reached first"),
     NODE_U64("snapshot-bytes-per-s", snapshot_bytes_per_s, "33554432", "bytes/s", 1024,
              UINT64_C(1) << 40, "rate of the snapshots that this node sends"),
+    NODE_U64("compare-period-s", compare_period_s, "86400", "s", 0, 365 * 86400ull,
+             "the replicas of each range that this node leads are compared within so long; 0: "
+             "never"),
+    NODE_U64("compare-bytes-per-s", compare_bytes_per_s, "8388608", "bytes/s", 1024,
+             UINT64_C(1) << 40, "rate at which this node reads its replicas to compare them"),
     NODE_U64("retention-s", retention_s, "600", "s", 0, 100 * 365 * 86400ull,
              "versions are kept for so long after they were replaced or deleted; 0: for ever. "
              "Else at least 600, twice the longest transaction"),
@@ -306,6 +312,8 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .retention_ms = options->retention_s * 1000,
         .log_bytes_kept = options->log_bytes_kept,
         .snapshot_bytes_per_s = options->snapshot_bytes_per_s,
+        .compare_period_ms = options->compare_period_s * 1000,
+        .compare_bytes_per_s = options->compare_bytes_per_s,
         .seed = prng_seed_from_system(),
     };
     return range_store_open(&config, process->engine, rpc_node_transport(process->node),
