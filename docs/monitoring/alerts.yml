@@ -22,6 +22,13 @@ groups:
           summary: "{{ $labels.job }}: {{ $value }} ranges have no leader and take no writes."
           description: "Start the nodes of their replicas: `flotilla admin ranges --problems`."
 
+      - alert: FlotillaRangesDamaged
+        expr: max by (job) (flotilla_cluster_ranges_damaged) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value }} ranges have differing or unreadable replicas."
+          description: "`flotilla admin status` names them, and `flotilla admin check` advises."
+
       - alert: FlotillaDiskAlmostFull
         expr: flotilla_storage_disk_free_bytes / flotilla_storage_disk_bytes < 0.1
         for: 5m
@@ -54,6 +61,18 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: {{ $value }} ranges lack replicas and are not repaired yet."
           description: "`flotilla admin status` says what holds the repair up. Start or add nodes."
+
+      - alert: FlotillaReplicasNotCompared
+        # Three times the default of --compare-period-s. Drop the rule if that is 0.
+        expr: |
+          max by (job) (flotilla_cluster_oldest_comparison_age_seconds) > 3 * 86400
+          or (max by (job) (flotilla_cluster_ranges_never_compared) > 0
+              and max by (job) (flotilla_cluster_ranges_never_compared offset 3d) > 0)
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: the replicas of a range were not compared for three days."
+          description: "Start all nodes, finalize the upgrade, or raise --compare-bytes-per-s."
 
       - alert: FlotillaWritesSlow
         expr: |

@@ -20,6 +20,7 @@ import unittest
 import cluster
 from cluster import Cluster, Process, run, wait_until
 from http_port import EVERYWHERE, get, scrape
+from recovery_test import plant_row
 
 DOCS = pathlib.Path(cluster.ROOT, "docs", "monitoring")
 RULES = (DOCS / "alerts.yml").read_text()
@@ -156,6 +157,21 @@ class Incidents(unittest.TestCase):
         self.assertEqual(get(c.router, "/metrics", c.certs("node1")).status, 403)
         wait_until("the record is lost", lambda: sample(c.router, "flotilla_audit_write_failures_total"), poll_s=0.1)
         self.expect("AuditRecordsLost")
+
+    def test_3_then_a_replica_differs(self):
+        self.assertEqual(c.nodes[0].stop(), 0)
+        plant_row(c.path("node1/engine"), b"zzz")
+        c.nodes[0].start()
+
+        def found():
+            run(["admin", "check", "--placement", c.placement_address], 120)
+            return sample(c.placement, "flotilla_cluster_ranges_damaged")
+        wait_until("it is found", found, 60, poll_s=0.3)
+        self.expect("RangesDamaged", silent=["ReplicasNotCompared"])
+        later = {series: 4 * 86400 if "oldest_comparison_age" in series else value
+                 for series, value in scrape_all().items()}
+        self.provoked.add("FlotillaReplicasNotCompared")
+        expect_firing(self.before, later, ["FlotillaReplicasNotCompared"], "FlotillaReplicasNotCompared")
 
     def test_4_the_disk_fills(self):
         self.provoked.add("FlotillaDiskAlmostFull")

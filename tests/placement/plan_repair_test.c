@@ -33,6 +33,23 @@ Test(plan_repair, a_lost_node_is_replaced_after_a_while) {
         cr_assert_eq(cluster_range(&cluster, i)->replica_count, 3);
 }
 
+/* A new replica is a copy of the leader, which may be the damaged one. */
+Test(plan_repair, a_damaged_range_is_left_to_a_person) {
+    for (uint64_t i = 1; i <= 70; i++)
+        cluster_range(&cluster, i)->damaged = true;
+    cluster_kill(&cluster, 3);
+    run_for(720);
+    cr_assert_eq(cluster.moves, 0);
+    uint32_t count, total;
+    const struct plan_problem *problems = planner_problems(cluster.planner, &count, &total);
+    cr_assert_eq(count, 30);
+    cr_assert_not_null(strstr(problems[0].text, "is damaged"));
+    for (uint64_t i = 1; i <= 70; i++)
+        cluster_range(&cluster, i)->damaged = false;
+    run_for(120);
+    cr_assert_eq(cluster_replicas_on(&cluster, 3), 0);
+}
+
 /* The most expensive mistake: copying a node's data away because it was restarted. */
 Test(plan_repair, a_node_that_restarts_is_waited_for) {
     for (uint32_t i = 0; i < 5; i++) {
