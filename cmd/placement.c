@@ -32,6 +32,7 @@
 #include "rpc/metrics_service.h"
 #include "rpc/placement_service.h"
 #include "rpc/reflection.h"
+#include "rpc/resolver.h"
 #include "rpc/security/join_service.h"
 #include "rpc/security/policy_source.h"
 #include "storage/metrics.h"
@@ -71,7 +72,7 @@ static const struct config_option placement_option_table[] = {
         "data-dir", CONFIG_PATH, data_dir, "",
         "directory of this member's data; created when missing; required but for --backup"),
     PLACEMENT_KIND("listen", CONFIG_LISTEN, listen, "127.0.0.1:7001",
-                   "address to serve on; port 0 takes a free one"),
+                   "address to serve on; port 0 takes a free one; 0.0.0.0 includes IPv6"),
     PLACEMENT_KIND("advertise", CONFIG_ADDRESS, advertise, "",
                    "address at which others reach this member; default: the bound one, unless that "
                    "is a wildcard such as 0.0.0.0"),
@@ -378,15 +379,21 @@ static enum status tell_ready(struct placement_process *process, struct buf *err
     return daemon_ready(process->options.ready_file, address, error);
 }
 
-static void left(void *ctx) {
+static void drained(void *ctx) {
     rpc_loop_stop(((struct placement_process *)ctx)->loop);
 }
 
-/* The second signal does not wait for the hand-over. */
+static void left(void *ctx) {
+    struct placement_process *process = ctx;
+    rpc_server_drain(process->server, RPC_SERVER_DRAIN_US, drained, process);
+}
+
+/* The second signal does not wait for the hand-over, nor for calls in flight. */
 static void signal_caught(void *ctx, uint32_t number) {
     struct placement_process *process = ctx;
     log_info("stopping", "role=placement signals=%u", number);
     process->leaving = true;
+    if (process->health) rpc_health_end(process->health);
     if (process->serves && number == 1)
         member_service_leave(process->members, HAND_OVER_US, left, process);
     else
@@ -488,6 +495,7 @@ static int cmd_placement(int argument_count, char **arguments) {
     storage_metrics_register();
     placement_metrics_register();
     rpc_metrics_register();
+    rpc_resolver_use_system();
     enum status status = check_options(&process.options, &error);
     if (!status) status = daemon_start(&process.options.daemon, &error);
     if (!status) status = run(&process, &error);
