@@ -80,8 +80,8 @@ class Shutdown(unittest.TestCase):
             if server is not self.c.placement:
                 requests, pipe = self.open(store.Pipe)
                 requests.put(self.piped_put(b"k"))
-                interval = self.kv.Interval(start=b"a", end=b"b")
-                streams = [pipe, store.Watch(self.kv.WatchRequest(intervals=[interval]), timeout=60)]
+                watched = self.kv.WatchRequest(intervals=[self.kv.Interval(start=b"a", end=b"b")])
+                streams = [pipe, store.Watch(watched, timeout=60)]
                 for stream in streams:
                     next(stream)
             self.assertEqual(server.stop(), 0)

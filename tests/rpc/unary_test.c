@@ -235,7 +235,7 @@ Test(rpc_unary, a_stopped_peer_is_asked_again_if_that_does_no_harm) {
     ECHO_WAIT(loop, atomic_load(&doomed->hung) == 2);
     echo_server_free(doomed);
     ECHO_WAIT(loop, once.done);
-    cr_assert_eq(once.code, RPC_CANCELLED, "%s", once.text.data);
+    cr_assert_eq(once.code, RPC_UNAVAILABLE, "%s", once.text.data);
 
     struct rpc_server_config config = {.listen = address};
     struct rpc_server *successor = rpc_server_new(loop, &config);
