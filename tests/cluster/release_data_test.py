@@ -1,0 +1,82 @@
+#!/usr/bin/python3
+"""The data of every release opens whole, and its request ids book nothing a second time."""
+
+import json
+import pathlib
+import sys
+import unittest
+
+import cluster
+import zones
+
+sys.path.append(f"{cluster.ROOT}/tests/releases")
+try:
+    import catalog
+    import stored
+except ModuleNotFoundError as missing:
+    cluster.skip(str(missing))
+
+
+class StoredClusters(unittest.TestCase):
+    def expect_unchanged(self, servers, contents):
+        client = stored.Client(servers)
+        self.assertEqual(client.rows(), contents["rows"])
+        self.assertEqual(stored.answers(servers, contents["requests"]), contents["answers"])
+        for request_id in contents["transactions"]:
+            stored.run_transaction(servers, request_id)
+        self.assertEqual(client.rows(), contents["rows"], "a repeated request has written")
+
+    def expect_ledgers(self, servers, contents):
+        for name, acked in contents["ledgers"].items():
+            verdict = json.loads(servers.must("bench", "verify", "--ledger", servers.path(name)))
+            self.assertEqual(verdict["acked"], acked * (2 if "counterparties" in name else 1))
+            cluster.expect_clean(verdict)
+
+    def expect_user(self, servers):
+        """With the stored password, and no more than the stored role allows."""
+        password = pathlib.Path(servers.path("password"))
+        password.write_text(stored.PASSWORD + "\n")
+        password.chmod(0o600)
+        login = ["--router", servers.router_address, "--user", "ada", "--password-file", password]
+        self.assertEqual(cluster.run(["get", "a/balance", *login])[0], 0)
+        self.assertEqual(cluster.run(["get", "issuer/", *login])[0], 5)
+
+    def expect_new_write_once(self, servers):
+        client = stored.Client(servers)
+        before = int(servers.must("get", "a/total"))
+        request = client.adding(b"after the upgrade", b"a/total", b"z/total").SerializeToString()
+        for _ in range(2):
+            self.assertEqual(list(client.call("Write", request).numbers)[0], before + 5)
+        self.assertEqual(int(servers.must("get", "a/total")), before + 5)
+
+    def expect_loss_is_seen(self, servers, contents):
+        ledger = servers.path(next(iter(contents["ledgers"])))
+        run = pathlib.Path(ledger).read_text().split()[2]
+        keys = (bytes.fromhex(key).decode("latin-1") for key, _, _ in contents["rows"])
+        servers.must("delete", next(key for key in keys if f"/R-{run}-" in key))
+        code, out, _ = cluster.run(["bench", "verify", "--ledger", ledger,
+                                    "--router", servers.router_address])
+        self.assertEqual((code, json.loads(out)["lost"]), (1, 1))
+
+    def test_each_release(self):
+        self.assertTrue(catalog.RELEASES)
+        for release in catalog.RELEASES:
+            with self.subTest(release), stored.unpacked(release) as (servers, contents):
+                servers.drop_security_options()
+                starts = [r["start"] for r in servers.start().wait_led()["ranges"]]
+                self.assertEqual(starts, contents["starts"])
+                self.expect_unchanged(servers, contents)
+                self.expect_ledgers(servers, contents)
+                servers.crash()  # what this build has made of the directories opens too
+                self.expect_unchanged(servers.start(), contents)
+                servers.must("admin", "check")
+                if contents["secure"]:
+                    self.expect_user(servers)
+                self.expect_new_write_once(servers)
+                self.expect_loss_is_seen(servers, contents)
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    zones.enter()  # where that is possible: the nodes dial their stored addresses at first
+    unittest.main()
