@@ -10,20 +10,31 @@
 static const struct slice identity_key = {(const uint8_t *)"\0m", 2};
 static const struct slice node_key = {(const uint8_t *)"\0i", 2}; /* cmd/node_identity.h */
 
-static bool is_nodes(struct storage_engine *engine) {
+static enum status check_not_a_node(struct storage_engine *engine, struct buf *error) {
     struct buf value = {0};
     enum status status = storage_get(engine, NULL, STORAGE_META, node_key, &value);
     buf_done(&value);
-    return status == STATUS_OK;
+    if (status == STATUS_NOT_FOUND) return STATUS_OK;
+    if (status != STATUS_OK) {
+        buf_printf(error, "cannot read the data directory: %s", status_text(status));
+        return status;
+    }
+    buf_printf(error, "the data directory belongs to a range store (flotilla node): give "
+                      "placement a directory of its own");
+    return STATUS_MISMATCH;
 }
 
-static bool has_log(struct storage_engine *engine) {
+static enum status find_log(struct storage_engine *engine, struct buf *error, bool *ret_any) {
     struct storage_iterator *iterator =
         storage_iterator_new(engine, NULL, STORAGE_RAFT, SLICE_EMPTY, SLICE_EMPTY);
     storage_iterator_seek_first(iterator);
-    bool any = storage_iterator_valid(iterator);
+    enum status status = storage_iterator_status(iterator);
+    if (status == STATUS_OK)
+        *ret_any = storage_iterator_valid(iterator);
+    else
+        buf_printf(error, "cannot read the member's log: %s", status_text(status));
     storage_iterator_free(iterator);
-    return any;
+    return status;
 }
 
 static enum status decode(struct slice bytes, struct member_identity *ret_identity) {
@@ -69,13 +80,10 @@ static enum status load(struct storage_engine *engine, struct buf *error,
             status = check_cluster_version(ret_identity, error);
     } else if (status != STATUS_NOT_FOUND) {
         buf_printf(error, "cannot read the member's identity: %s", status_text(status));
-    } else if (is_nodes(engine)) {
-        buf_printf(error, "the data directory belongs to a range store (flotilla node): give "
-                          "placement a directory of its own");
-        status = STATUS_MISMATCH;
     } else {
-        *ret_identity = (struct member_identity){.uuid = placement_uuid_new()};
-        status = STATUS_OK;
+        status = check_not_a_node(engine, error);
+        if (status == STATUS_OK)
+            *ret_identity = (struct member_identity){.uuid = placement_uuid_new()};
     }
     buf_done(&value);
     return status;
@@ -111,14 +119,19 @@ enum status member_identity_past(struct storage_engine *engine, struct buf *erro
     if (identity.starts > 0 || identity.member_id)
         return security_past_load(engine, identity.starts, error, ret_past);
     /* Every program that knows TLS writes an identity before it begins a log. */
-    *ret_past = has_log(engine) ? SECURITY_PAST_BEFORE_TLS : SECURITY_PAST_PLAINTEXT;
-    return STATUS_OK;
+    bool has_log = false;
+    status = find_log(engine, error, &has_log);
+    if (status == STATUS_OK)
+        *ret_past = has_log ? SECURITY_PAST_BEFORE_TLS : SECURITY_PAST_PLAINTEXT;
+    return status;
 }
 
 enum status member_identity_start(struct storage_engine *engine, enum security_past past,
                                   struct buf *error, struct member_identity *ret_identity) {
     struct member_identity identity;
+    bool has_log = false;
     enum status status = load(engine, error, &identity);
+    if (status == STATUS_OK && !identity.member_id) status = find_log(engine, error, &has_log);
     if (status != STATUS_OK) return status;
     /* Kept before it is first told: placement sees the same directory however often a start is cut
      * short, and the others hear only its newest process. */
@@ -128,7 +141,7 @@ enum status member_identity_start(struct storage_engine *engine, enum security_p
     security_past_put(batch, past, identity.starts);
     status = storage_write(engine, batch, STORAGE_SYNCED);
     storage_batch_free(batch);
-    identity.fresh = !identity.member_id && !has_log(engine);
+    identity.fresh = !identity.member_id && !has_log;
     if (status == STATUS_OK)
         *ret_identity = identity;
     else

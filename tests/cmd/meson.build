@@ -1,7 +1,7 @@
 test_sources = files('bench_issuers_test.c', 'bench_ledger_test.c', 'bench_load_test.c',
   'bench_raft_test.c', 'bench_roof_test.c', 'bench_stages_test.c', 'bench_verify_test.c', 'bench_zipf_test.c', 'commands_test.c', 'common_test.c',
   'console_test.c', 'disk_watch_test.c', 'help_test.c', 'json_row_test.c', 'shell_words_test.c',
-  'node_identity_test.c', 'write_parts_test.c')
+  'member_identity_test.c', 'node_identity_test.c', 'write_parts_test.c')
 test_sources += files('row_reader_test.c')
 # bench_raft_test.c counts allocations, whoever makes them.
 count_allocations = ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc', '-Wl,--wrap=free']
