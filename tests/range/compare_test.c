@@ -196,6 +196,14 @@ Test(range_compare, damage_follows_its_keys_through_a_split_and_a_merge) {
     cr_assert_neq(compared(1).damaged_ms, 0);
 }
 
+/* The engine refuses while a hash has an iterator open. */
+static void compact(uint64_t node) {
+    for (int i = 0; storage_reclaim(cluster_engine(cluster, node), SLICE_EMPTY, SLICE_EMPTY); i++) {
+        cr_assert_lt(i, 1000);
+        cluster_run_us(cluster, SECOND / 200);
+    }
+}
+
 static void write_some(uint64_t range_id, const char *name) {
     struct buf command = cluster_add(cluster_key(1, name), 1, SLICE_EMPTY);
     for (int i = 0; i < 5; i++) {
@@ -217,12 +225,11 @@ Test(range_compare, splits_merges_locks_and_compactions_raise_no_alarm) {
         for (uint64_t round = 0; round < 4; round++) {
             write_some(1, "z");
             write_some(reshape(RANGE_SPLIT, cluster_key(1, "m")), "z");
-            cluster_lock(cluster, 1, cluster_key(1, "l"));
+            const char locked[] = {'l', (char)('0' + round), 0};
+            cluster_lock(cluster, 1, cluster_key(1, locked));
             write_some(1, "a");
-            cluster_release(cluster, 1, cluster_key(1, "l"), 0);
-            cr_assert_eq(
-                storage_reclaim(cluster_engine(cluster, round % 3 + 1), SLICE_EMPTY, SLICE_EMPTY),
-                STATUS_OK);
+            cluster_release(cluster, 1, cluster_key(1, locked), 0);
+            compact(round % 3 + 1);
             reshape(RANGE_MERGE, cluster_key(1, "m"));
         }
         cr_assert_gt(compared(1).at_ms + 5000, cluster_now_us(cluster) / 1000);
