@@ -55,7 +55,6 @@ static void give_up(struct router_transaction *transaction) {
     for (uint32_t i = 0; i < transaction->part_count; i++)
         transaction->parts[i].stalled = is_silent(&transaction->parts[i]);
     if (call && call->stalls < ROUTER_STALL_DOUBLINGS_MAX) call->stalls++;
-    if (call) leave_queues(call);
     coordinator_withdraw(transaction);
 }
 
@@ -76,6 +75,7 @@ void router_stall_timer(struct router_timer *timer) {
             next_us = due_us(part);
         }
     }
+    if (any_silent && transaction->call) leave_queues(transaction->call);
     if (any_silent && !is_silent(transaction->parts))
         give_up(transaction);
     else

@@ -424,9 +424,12 @@ static void meet_lock(struct hold_part *part, struct slice detail) {
     struct router_transaction *transaction = part->transaction;
     struct txn_lock lock;
     bool for_update = detail.len == 0;
-    if (for_update && transaction->call) router_write_claims_on_refusal(transaction->call);
+    /* A write that is about to wait for a stalled range takes no place ahead of others. */
+    bool lines_up = transaction->call && !transaction->given_up;
+    if (for_update && lines_up) router_write_claims_on_refusal(transaction->call);
     if (txn_lock_decode(detail, &lock) != STATUS_OK || !transaction->call) return;
-    if (transaction->guard_count == txn_command_is_attempt(&transaction->parts->command))
+    if (lines_up &&
+        transaction->guard_count == txn_command_is_attempt(&transaction->parts->command))
         join_queue(part, lock.key);
     bool older = is_older(transaction, &lock);
     if (older || part_of(transaction->call)->pauses >= ROUTER_LOCK_PAUSES_MAX)

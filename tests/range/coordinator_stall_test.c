@@ -133,6 +133,47 @@ Test(router_stall, next_write_waits_for_the_range_without_a_lock) {
     ASKED_SOON(PREWRITES);
 }
 
+static void meet_older_lock(char key, bool for_update) {
+    leader_say_locked(key, (struct txn_lock){.key = slice_make(&key, 1),
+                                             .ts = for_update ? 0 : 7,
+                                             .id = {{9}},
+                                             .anchor = SLICE_LITERAL("r"),
+                                             .part = SLICE_LITERAL("g")});
+}
+
+static void wait_for_the_range_after_a_conflict(bool for_update) {
+    stall_until_released("first");
+    begin("second");
+    ASKED("prewrite a =a");
+    meet_older_lock('a', for_update);
+    ASKED("finish a");
+    leader_say_span('a', TXN_ENDED, "", "g");
+    ASKED("release q");
+}
+
+Test(router_stall, write_that_waits_for_the_range_has_no_turn_at_a_key) {
+    wait_for_the_range_after_a_conflict(false);
+    leader_write("", "=a =h");
+    ASKED("prewrite a =a; prewrite h =h");
+}
+
+Test(router_stall, write_that_waits_for_the_range_claims_no_key) {
+    wait_for_the_range_after_a_conflict(true);
+    CLAIMED("");
+}
+
+Test(router_stall, write_that_waits_for_its_anchor_passes_its_turn_on) {
+    begin("first");
+    ASKED(PREWRITES);
+    meet_older_lock('h', false);
+    leader_say('q', TXN_DONE, 30);
+    leader_write("", "=h =r");
+    ASKED("");
+    leader_pass(STALL_US);
+    leader_pass(ROUTER_LINGER_US);
+    ASKED("prewrite h =h; prewrite r =r");
+}
+
 Test(router_stall, request_that_is_done_hears_so_in_spite_of_the_stall) {
     stall_until_released("first");
     begin("done");
