@@ -178,11 +178,11 @@ build_simulator() {
 
 # For figures that are to be published. Sets $flotilla.
 build_for_comparison() {
-    if [[ ${FLOTILLA_LIBRARIES:-production} == system ]]; then
+    if [[ ${DEV_LIBRARIES:-production} == system ]]; then
         build_release cmd/flotilla
         return
     fi
-    say "Measuring the build that is shipped; FLOTILLA_LIBRARIES=system measures the demo's instead"
+    say "Measuring the build that is shipped; DEV_LIBRARIES=system measures the demo's instead"
     build_production cmd/flotilla
     flotilla=build/production/cmd/flotilla
 }

@@ -2,7 +2,7 @@
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 # Outside the checkout: every clone shares it, and it survives ./dev clean.
-cache=${FLOTILLA_CACHE:-${XDG_CACHE_HOME:-${HOME:-$root/build}/.cache}/flotilla}
+cache=${XDG_CACHE_HOME:-${HOME:-$root/build}/.cache}/flotilla
 
 installed_version() { # package
     dpkg-query -W -f '${source:Version}' "$1"
@@ -18,7 +18,7 @@ cache_entry() { # name, whatever the result depends on...
 fill_cache() ( # entry, function
     entry=$1 log=$1.log
     [[ ! -f $entry/ready ]] || exit 0
-    mkdir -p "$cache" || die "the cache $cache cannot be made; name another place in FLOTILLA_CACHE"
+    mkdir -p "$cache" || die "the cache $cache cannot be made; name another place in XDG_CACHE_HOME"
     exec 9>"$entry.lock"
     flock 9
     [[ ! -f $entry/ready ]] || exit 0

@@ -26,7 +26,7 @@ Every option of the load generator:
                     [--with postgresql] [--tls]
 
 Measures the build that is shipped: the first run compiles its libraries (./dev libraries). With
-FLOTILLA_LIBRARIES=system it measures the demo's build; so do the experiments below. Values do not compress.
+DEV_LIBRARIES=system it measures the demo's build; so do the experiments below. Values do not compress.
 
 Starts a cluster of three etcd members and one of three Flotilla nodes, alternately, each on this disk with
 fsync on, drives both through the same load generator, and writes medians, ratios and charts to

@@ -6,9 +6,9 @@ command_help() {
 ./dev libraries [--build | --path | --remove]
 
 Builds RocksDB and gRPC (with Abseil) for production from Debian's own source packages: without the
-assertions that Debian's binary packages are compiled with. That takes about 25 minutes on two
+assertions that Debian's binary packages are compiled with. That takes about 15 minutes on two
 processors, once for each version and set of flags; ./dev package and ./dev bench compare do it by
-themselves. The result stays in ~/.cache/flotilla, or in $FLOTILLA_CACHE. The demo and the tests use
+themselves. The result stays in ~/.cache/flotilla, or under $XDG_CACHE_HOME. The demo and the tests use
 Debian's binaries, with one file of RocksDB patched. `flotilla version` says which are in use.
 
     --build     also build the program and the C library with them, in build/production/

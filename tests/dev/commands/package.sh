@@ -41,10 +41,10 @@ stamp_tree() { # directory, version
 
 build_packages() { # version
     local tree=build/package/tree
-    local -x FLOTILLA_LIBRARY_PATH
-    FLOTILLA_LIBRARY_PATH=$(production_path) || exit
+    local -x DEV_LIBRARY_PATH
+    DEV_LIBRARY_PATH=$(production_path) || exit
     # meson keeps the options of a directory that it has configured.
-    grep -qsF "$FLOTILLA_LIBRARY_PATH" $tree/build/meson-private/cmd_line.txt || rm -rf $tree/build
+    grep -qsF "$DEV_LIBRARY_PATH" $tree/build/meson-private/cmd_line.txt || rm -rf $tree/build
     copy_tree $tree
     stamp_tree $tree "$1"
     rm -f build/package/*.{deb,changes,buildinfo}
