@@ -119,7 +119,7 @@ class Surface(unittest.TestCase):
 
     def test_a_bad_address_stops_the_start(self):
         for address, words in (("0.0.0.0:0", "--insecure-listen-anywhere"),
-                               (f"127.0.0.1:{port_of(c.router)}", "choose another address or port")):
+                               (f"127.0.0.1:{port_of(c.router)}", "another process listens there")):
             code, _, err = run(["router", "--listen", "127.0.0.1:0", "--http-listen", address], 20)
             self.assertNotEqual(code, 0)
             self.assertIn(words, err)
