@@ -30,7 +30,8 @@ struct source {
 
 struct setting {
     bool given;
-    char *text; /* owned */
+    struct source source; /* of the value that counts */
+    char *text;           /* owned */
     uint64_t whole;
     double real;
     bool truth;
@@ -92,7 +93,22 @@ static bool has_bounds(const struct config_option *option) {
 static bool is_text(enum config_kind kind) {
     return kind == CONFIG_TEXT || kind == CONFIG_LISTEN || kind == CONFIG_ADDRESS ||
            kind == CONFIG_ADDRESSES || kind == CONFIG_PATH || kind == CONFIG_WORDS ||
-           kind == CONFIG_LABELS || kind == CONFIG_DURATION;
+           kind == CONFIG_LABELS || kind == CONFIG_DURATION || kind == CONFIG_CHOICE;
+}
+
+/* Cuts the first word off the words of a choice. */
+static struct slice next_choice(const char **words) {
+    struct slice word = slice_make(*words, strcspn(*words, "|"));
+    *words += word.len + ((*words)[word.len] == '|');
+    return word;
+}
+
+static void append_choices(struct buf *out, const char *words) {
+    while (*words) {
+        struct slice word = next_choice(&words);
+        const char *gap = strchr(words, '|') ? ", " : *words ? " or " : "";
+        buf_printf(out, "%.*s%s", (int)word.len, (const char *)word.data, gap);
+    }
 }
 
 void config_append_allowed(struct buf *out, const struct config_option *option) {
@@ -102,6 +118,9 @@ void config_append_allowed(struct buf *out, const struct config_option *option) 
     case CONFIG_LIST:
     case CONFIG_WORDS:
         buf_printf(out, "text");
+        return;
+    case CONFIG_CHOICE:
+        append_choices(out, option->unit);
         return;
     case CONFIG_PATH:
         buf_printf(out, "a path");
@@ -287,6 +306,7 @@ static const char *tidy_value(const struct config_option *option, const char *te
     case CONFIG_BOOL:
     case CONFIG_LISTEN:
     case CONFIG_ADDRESS:
+    case CONFIG_CHOICE:
         buf_append(out, trimmed);
         break;
     }
@@ -303,6 +323,7 @@ static const char *parse_value(const struct config_option *option, const char *t
     case CONFIG_WORDS:
     case CONFIG_LABELS:
     case CONFIG_DURATION:
+    case CONFIG_CHOICE:
         return NULL;
     case CONFIG_LISTEN:
         return address_parse(slice_from_text(text), ADDRESS_TO_LISTEN, NULL);
@@ -362,13 +383,14 @@ static void keep_text(struct loader *loader, const struct config_option *option,
 
 static enum status set_value(struct loader *loader, const struct config_option *option,
                              const char *text, const struct source *source) {
+    struct setting *setting = &loader->settings[option - loader->table->options];
+    setting->source = *source;
     /* A default is taken as it is: a command must not need HOME for a path that it may not use. */
     bool is_default = option->default_text && strcmp(text, option->default_text) == 0;
     if (is_text(option->kind) && is_default && (!text[0] || source->kind == SOURCE_DEFAULT)) {
         keep_text(loader, option, text);
         return STATUS_OK;
     }
-    struct setting *setting = &loader->settings[option - loader->table->options];
     struct buf tidy = {0};
     const char *problem = tidy_value(option, text, &tidy);
     buf_append_byte(&tidy, 0);
@@ -643,6 +665,30 @@ static enum status check_required(struct loader *loader) {
     return STATUS_OK;
 }
 
+/* Respells `text` as `words` has it. False: it is none of them. */
+static bool choose(const char *words, char *text) {
+    while (*words) {
+        struct slice word = next_choice(&words);
+        if (strlen(text) != word.len || strncasecmp(text, (const char *)word.data, word.len) != 0)
+            continue;
+        memcpy(text, word.data, word.len);
+        return true;
+    }
+    return false;
+}
+
+/* Only the word that counts is judged: commands that share a file or an environment have different
+ * words for one option, and a flag must be able to override another command's. */
+static enum status check_choices(struct loader *loader) {
+    for (size_t i = 0; i < loader->table->option_count; i++) {
+        const struct config_option *option = &loader->table->options[i];
+        struct setting *setting = &loader->settings[i];
+        if (option->kind == CONFIG_CHOICE && setting->text && !choose(option->unit, setting->text))
+            return refuse_value(loader, option, setting->text, &setting->source, "is not known");
+    }
+    return STATUS_OK;
+}
+
 static enum status load_sources(struct loader *loader, int argument_count, char **arguments) {
     load_defaults(loader);
     loader->config_path = getenv("FLOTILLA_CONFIG");
@@ -655,6 +701,8 @@ static enum status load_sources(struct loader *loader, int argument_count, char 
     status = load_environment(loader);
     if (status != STATUS_OK) return status;
     status = walk_arguments(loader, argument_count, arguments, take_flag_value);
+    if (status != STATUS_OK) return status;
+    status = check_choices(loader);
     if (status != STATUS_OK) return status;
     return check_required(loader);
 }
@@ -676,6 +724,7 @@ static void store_setting(const struct config_option *option, struct setting *se
     case CONFIG_WORDS:
     case CONFIG_LABELS:
     case CONFIG_DURATION:
+    case CONFIG_CHOICE:
         memcpy(field, &setting->text, sizeof(setting->text));
         setting->text = NULL;
         return;
@@ -783,6 +832,7 @@ static void append_value(struct buf *out, const struct config_option *option, co
     case CONFIG_WORDS:
     case CONFIG_LABELS:
     case CONFIG_DURATION:
+    case CONFIG_CHOICE:
         memcpy(&value.text, field, sizeof(value.text));
         append_quoted(out, value.text ? value.text : "");
         return;

@@ -28,6 +28,7 @@ enum config_kind {
     CONFIG_WORDS,    /* one word or several, comma-separated; blanks around them are dropped */
     CONFIG_LABELS,   /* words that are KEY=VALUE; in the file also a map */
     CONFIG_DURATION, /* given as 1h30m, stored as a number with m, s or ms: "90m" */
+    CONFIG_CHOICE,   /* one of the words in `unit`, in any case; stored as it stands there */
 };
 
 struct config_list_item {
@@ -46,7 +47,8 @@ struct config_option {
     size_t offset;            /* of the field in the target struct */
     const char *default_text; /* parsed like any other value; NULL: required */
     /* Printed in --help; may be "". A number in "ms" or "s" may also be given as 1h30m, and one in
-     * "bytes" or "bytes/s" as 64MiB (base/quantity.h). */
+     * "bytes" or "bytes/s" as 64MiB (base/quantity.h). Of a choice: its words, as
+     * "low|normal|high". */
     const char *unit;
     uint64_t minimum, maximum; /* CONFIG_U64 only; both 0: no bounds */
     const char *help;          /* one line */

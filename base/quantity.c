@@ -81,7 +81,9 @@ static const char *take_part(struct slice *rest, const struct unit *units, struc
     if (slice_has_prefix(*rest, SLICE_LITERAL(",")))
         return "has a comma (write digits only, or a decimal point)";
     (void)take_while(rest, isblank); /* they mean nothing */
-    part->factor = factor_of(take_while(rest, isalpha), units);
+    struct slice name = take_while(rest, isalpha);
+    /* It may mean months or millions as well as minutes. */
+    if (!slice_equal(name, SLICE_LITERAL("M"))) part->factor = factor_of(name, units);
     (void)take_while(rest, isblank); /* likewise */
     return NULL;
 }

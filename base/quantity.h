@@ -1,8 +1,8 @@
 /* Sizes and durations as people write them: 64MiB, 1.5 GB, 1h30m.
  *
- * Units may be in either case, and a blank may stand before them. A number has digits and perhaps a
- * decimal point. The parsers return NULL, or what is wrong: "has no unit", to be put behind the
- * text. */
+ * Units may be in either case, but M is none. A blank may stand before them. A number has digits
+ * and perhaps a decimal point. The parsers return NULL, or what is wrong: "has no unit", to be put
+ * behind the text. */
 #ifndef FLOTILLA_BASE_QUANTITY_H
 #define FLOTILLA_BASE_QUANTITY_H
 

@@ -24,7 +24,7 @@ struct ranges_options {
     OPTION("node", CONFIG_TEXT, node, "", "", 0, 0,                                             \
            "only those with a replica on this node: its name, address or id"),                  \
         OPTION("leader", CONFIG_TEXT, leader, "", "", 0, 0, "only those that this node leads"), \
-        OPTION("sort", CONFIG_TEXT, sort, sort_default, "", 0, 0,                               \
+        OPTION("sort", CONFIG_CHOICE, sort, sort_default, "key|size|load|problem", 0, 0,        \
                "by key; or by size, load or problem, the greatest first"),                      \
         OPTION("limit", CONFIG_U64, limit, limit_default, "ranges", 0, UINT32_MAX,              \
                "print so many at most; 0: all"),                                                \
@@ -208,11 +208,7 @@ static int list_all(struct listing *listing) {
     int exit_code;
     while (listing->order < ORDERS && strcmp(options->sort, orders[listing->order]) != 0)
         listing->order++;
-    if (listing->order == ORDERS) {
-        common_complain_text(listing->table->command,
-                             "--sort: '%s' is none of key, size, load, problem", options->sort);
-        return CMD_USAGE;
-    }
+    ASSERT(listing->order < ORDERS);
     if (!admin_find_node(&listing->asker, options->node, &listing->node) ||
         !admin_find_node(&listing->asker, options->leader, &listing->leader))
         return CMD_FAILED;

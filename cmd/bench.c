@@ -33,10 +33,6 @@ static void signal_caught(void *ctx, uint32_t number) {
 
 static enum status check_target(const struct load_options *options, struct buf *error) {
     bool etcd = strcmp(options->target, "etcd") == 0;
-    if (!etcd && strcmp(options->target, "flotilla") != 0) {
-        buf_printf(error, "--target: '%s' is neither flotilla nor etcd", options->target);
-        return STATUS_INVALID;
-    }
     if (etcd && options->stages) {
         buf_printf(error, "--stages: etcd does not say where its time goes");
         return STATUS_INVALID;

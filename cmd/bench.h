@@ -19,7 +19,7 @@ struct load_options {
 #define LOAD_ENTRY(type, name, kind, field, fallback, unit, minimum, maximum, help) \
     { name, kind, offsetof(type, load.field), fallback, unit, minimum, maximum, help }
 #define LOAD_OPTIONS(type)                                                                         \
-    LOAD_ENTRY(type, "target", CONFIG_TEXT, target, "flotilla", "", 0, 0,                          \
+    LOAD_ENTRY(type, "target", CONFIG_CHOICE, target, "flotilla", "flotilla|etcd", 0, 0,           \
                "whom to load: flotilla, or etcd to compare with"),                                 \
         LOAD_ENTRY(type, "router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,           \
                    "addresses of routers, or of nodes, comma-separated"),                          \

@@ -300,8 +300,8 @@ struct split_options {
 };
 
 static const struct config_option split_options[] = {
-    {"workload", CONFIG_TEXT, offsetof(struct split_options, workload), "hot-issuer", "", 0, 0,
-     "hot-issuer or put"},
+    {"workload", CONFIG_CHOICE, offsetof(struct split_options, workload), "hot-issuer",
+     "hot-issuer|put", 0, 0, "hot-issuer or put"},
     {"ranges", CONFIG_U64, offsetof(struct split_options, ranges), "16", "", 1, 100000,
      "ranges to cut the key space into"},
     {"issuers", CONFIG_U64, offsetof(struct split_options, issuers), "256", "", 1,
@@ -326,12 +326,8 @@ static int run_split_keys(const struct split_options *options) {
     uint32_t ranges = (uint32_t)options->ranges;
     if (strcmp(options->workload, "hot-issuer") == 0) {
         status = issuer_append_split_keys(&keys, (uint32_t)options->issuers, ranges);
-    } else if (strcmp(options->workload, "put") == 0) {
-        status = key_value_append_split_keys(&keys, (uint32_t)options->keys, ranges);
     } else {
-        common_complain_text("bench split-keys", "--workload: '%s' is neither hot-issuer nor put",
-                             options->workload);
-        return CMD_USAGE;
+        status = key_value_append_split_keys(&keys, (uint32_t)options->keys, ranges);
     }
     if (status != STATUS_OK)
         common_complain_text("bench split-keys", "there are fewer issuers or keys than ranges");

@@ -30,8 +30,8 @@ struct key_value_options {
                       TXN_VALUE_BYTES_MAX, "size of each value"),                                  \
             KV_OPTION("random-values", CONFIG_BOOL, random_values, "false", "", 0, 0,              \
                       "values that do not compress"),                                              \
-            KV_OPTION("distribution", CONFIG_TEXT, distribution, "uniform", "", 0, 0,              \
-                      "which keys: uniform, zipf or sequential"),                                  \
+            KV_OPTION("distribution", CONFIG_CHOICE, distribution, "uniform",                      \
+                      "uniform|zipf|sequential", 0, 0, "which keys: uniform, zipf or sequential"), \
             KV_OPTION("zipf", CONFIG_DOUBLE, zipf, "0.99", "", 0, 0, "skew of zipf"),              \
             KV_OPTION("read-percent", CONFIG_U64, read_percent, default_read_percent, "%", 0, 100, \
                       "share of reads"),                                                           \
@@ -96,16 +96,9 @@ static const struct config_table scan_table = {
     .option_count = OPTION_COUNT(scan_options),
 };
 
-static bool parse_distribution(const char *text, enum key_distribution *ret_distribution) {
-    if (strcmp(text, "uniform") == 0)
-        *ret_distribution = KEYS_UNIFORM;
-    else if (strcmp(text, "zipf") == 0)
-        *ret_distribution = KEYS_ZIPF;
-    else if (strcmp(text, "sequential") == 0)
-        *ret_distribution = KEYS_SEQUENTIAL;
-    else
-        return false;
-    return true;
+static enum key_distribution distribution_named(const char *name) {
+    if (strcmp(name, "zipf") == 0) return KEYS_ZIPF;
+    return strcmp(name, "sequential") == 0 ? KEYS_SEQUENTIAL : KEYS_UNIFORM;
 }
 
 static enum status preload(struct load_run *run, struct key_value *workload, struct buf *error) {
@@ -186,13 +179,7 @@ static int run_key_value(const struct config_table *table, const char *unit,
                          const struct key_value_options *options) {
     struct load_run run;
     struct buf error = {0};
-    enum key_distribution distribution;
-    if (!parse_distribution(options->distribution, &distribution)) {
-        common_complain_text(table->command,
-                             "--distribution: '%s' is none of uniform, zipf, sequential",
-                             options->distribution);
-        return CMD_USAGE;
-    }
+    enum key_distribution distribution = distribution_named(options->distribution);
     if (options->read_modify_write && options->scan_rows > 0) {
         common_complain_text(table->command,
                              "--read-modify-write reads single keys; give --scan-rows 0");

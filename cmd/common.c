@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/config_names.h"
 #include "base/file_advice.h"
 #include "base/secret.h"
@@ -31,19 +32,14 @@ static void prefer_batches(void) {
     (void)sched_setscheduler(0, SCHED_BATCH, &none); /* where it is refused, it only costs time */
 }
 
-static enum status apply_common(const struct common_options *common, const char *command) {
+static void apply_common(const struct common_options *common) {
     enum log_level level;
-    if (!log_level_parse(common->log_level, &level)) {
-        common_complain_text(command, "--log-level: '%s' is none of debug, info, warn, error, none",
-                             common->log_level);
-        return STATUS_INVALID;
-    }
+    ASSERT(log_level_parse(common->log_level, &level));
     log_set_level(level);
     log_set_user_keys(common->log_user_keys);
     const char *certs_dir = common->security.certs_dir;
     if (certs_dir && certs_dir[0] && !common->security.core_dumps) secret_forbid_core_dumps();
     if (common->batch_scheduling) prefer_batches();
-    return STATUS_OK;
 }
 
 /* Its table has SECURITY_OPTIONS, and not those of a server. */
@@ -83,11 +79,9 @@ int common_load(const struct config_table *table, int argument_count, char **arg
     } else if (help) {
         help_print_options(stdout, table);
         result = CMD_OK;
-    } else if (common && apply_common(common, table->command) != STATUS_OK) {
-        config_free_values(table, target);
-        result = CMD_USAGE;
-    } else if (common && is_client(&common->security)) {
-        result = apply_client(&common->security, table, target);
+    } else if (common) {
+        apply_common(common);
+        if (is_client(&common->security)) result = apply_client(&common->security, table, target);
         if (result != COMMON_GO_ON) config_free_values(table, target);
     }
     buf_done(&text);

@@ -17,16 +17,14 @@ struct common_options {
 };
 
 /* Entries for a command's option table. */
+#define LOG_LEVEL_OPTION(offset, fallback, help)                                          \
+    {                                                                                     \
+        "log-level", CONFIG_CHOICE, offset, fallback, "debug|info|warn|error|none", 0, 0, \
+            help ": debug, info, warn, error or none"                                     \
+    }
 #define COMMON_OPTIONS(type)                                                                      \
     SECURITY_OPTIONS(offsetof(type, common.security)),                                            \
-        {"log-level",                                                                             \
-         CONFIG_TEXT,                                                                             \
-         offsetof(type, common.log_level),                                                        \
-         "info",                                                                                  \
-         "",                                                                                      \
-         0,                                                                                       \
-         0,                                                                                       \
-         "what to log: debug, info, warn, error or none"},                                        \
+        LOG_LEVEL_OPTION(offsetof(type, common.log_level), "info", "what to log"),                \
         {"log-user-keys",                                                                         \
          CONFIG_BOOL,                                                                             \
          offsetof(type, common.log_user_keys),                                                    \

@@ -65,7 +65,8 @@ static const struct config_option demo_option_table[] = {
     DEMO_U64("nodes", nodes, "3", "", 1, DEMO_NODES_MAX,
              "nodes; from 3 on every range has 3 replicas"),
     DEMO_U64("ranges", ranges, "16", "", 1, 4096, "ranges that the issuers are spread over"),
-    {"workload", CONFIG_TEXT, offsetof(struct demo_options, workload), "hot-issuer", "", 0, 0,
+    {"workload", CONFIG_CHOICE, offsetof(struct demo_options, workload), "hot-issuer",
+     "hot-issuer|counterparties|bank", 0, 0,
      "hot-issuer; or over two ranges at once: counterparties, bank"},
     {"kill-leader", CONFIG_BOOL, offsetof(struct demo_options, kill_leader), "false", "", 0, 0,
      "kill the node that leads the hottest range in the middle, restart it later"},
@@ -375,11 +376,9 @@ static bool runs(const struct demo *demo, const char *workload) {
 
 /* False: said what is wrong. */
 static bool check_workload(const struct demo *demo) {
-    bool pairs = runs(demo, "counterparties") || runs(demo, "bank");
-    if (runs(demo, "hot-issuer") || (pairs && demo->options.issuers > 1)) return true;
-    common_complain_text("demo", "--workload %s: %s", demo->options.workload,
-                         pairs ? "it needs two --issuers at least"
-                               : "choose hot-issuer, counterparties or bank");
+    if (runs(demo, "hot-issuer") || demo->options.issuers > 1) return true;
+    common_complain_text("demo", "--workload %s: it needs two --issuers at least",
+                         demo->options.workload);
     return false;
 }
 

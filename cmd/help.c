@@ -47,7 +47,8 @@ static void append_usage(struct buf *out, const struct config_option *option) {
         [CONFIG_LIST] = " TEXT",         [CONFIG_LISTEN] = " HOST:PORT",
         [CONFIG_ADDRESS] = " HOST:PORT", [CONFIG_ADDRESSES] = " HOST:PORT,...",
         [CONFIG_PATH] = " TEXT",         [CONFIG_WORDS] = " TEXT",
-        [CONFIG_LABELS] = " TEXT",       [CONFIG_DURATION] = " TEXT"};
+        [CONFIG_LABELS] = " TEXT",       [CONFIG_DURATION] = " TEXT",
+        [CONFIG_CHOICE] = " TEXT"};
     buf_printf(out, "--%s%s%s", option->kind == CONFIG_BOOL ? "[no-]" : "", option->name,
                placeholders[option->kind]);
 }

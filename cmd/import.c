@@ -41,8 +41,8 @@ struct import_options {
 static const struct config_option import_option_table[] = {
     {"from-line", CONFIG_U64, offsetof(struct import_options, from_line), "1", "", 0, 0,
      "skip the lines before this one, to go on after a failure"},
-    {"format", CONFIG_WORDS, offsetof(struct import_options, format), "auto", "", 0, 0,
-     "jsonl, csv or tsv; auto: by the first line and the name of the file"},
+    {"format", CONFIG_CHOICE, offsetof(struct import_options, format), "auto", "auto|jsonl|csv|tsv",
+     0, 0, "jsonl, csv or tsv; auto: by the first line and the name of the file"},
     {"delimiter", CONFIG_TEXT, offsetof(struct import_options, delimiter), "", "", 0, 0,
      "of CSV: one character, or 'tab'; default: the comma, semicolon or tab of the first line"},
     {"key-column", CONFIG_TEXT, offsetof(struct import_options, key_column), "", "", 0, 0,
@@ -269,7 +269,6 @@ static const char *choose_reading(const struct import_options *options, const ch
                   options->value_column[0] ? options->value_column : NULL}};
     bool has_names = csv.names.key || csv.names.value;
     bool is_table = csv.prefers_tab || is(format, "csv");
-    if (!is_auto && !is_table && !is(format, "jsonl")) return "--format is auto, jsonl, csv or tsv";
     if (strlen(delimiter) > 1 || strpbrk(delimiter, "\" \r\n"))
         return "--delimiter is one character other than a quote or a space, or 'tab'";
     if (csv.no_header && has_names)

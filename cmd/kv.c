@@ -293,16 +293,9 @@ static bool page_done(void *ctx, const struct router_reply *reply) {
     return is_answer(read, reply) && read->page(read->ctx, reply);
 }
 
-bool kv_parse_priority(const char *command, const char *text, enum txn_priority *ret_priority) {
-    static const char *const names[] = {
-        [TXN_PRIORITY_NORMAL] = "normal", [TXN_PRIORITY_LOW] = "low", [TXN_PRIORITY_HIGH] = "high"};
-    for (unsigned i = 0; i <= TXN_PRIORITY_HIGH; i++) {
-        if (strcmp(text, names[i]) != 0) continue;
-        *ret_priority = (enum txn_priority)i;
-        return true;
-    }
-    common_complain_text(command, "--priority is low, normal or high, not '%s'", text);
-    return false;
+enum txn_priority kv_priority_named(const char *name) {
+    if (strcmp(name, "low") == 0) return TXN_PRIORITY_LOW;
+    return strcmp(name, "high") == 0 ? TXN_PRIORITY_HIGH : TXN_PRIORITY_NORMAL;
 }
 
 bool kv_parse_at(const struct kv_session *session, uint64_t *ret_at) {

@@ -33,10 +33,8 @@ struct kv_options {
              "addresses of routers, or of nodes, comma-separated; the first that answers"), \
         KV_ENTRY(type, "timeout-ms", CONFIG_U64, timeout_ms, "10000", "ms", 1, 3600000,     \
                  "give up after so long"),                                                  \
-        SECURITY_OPTIONS(offsetof(type, kv.common.security)), {                             \
-        "log-level", CONFIG_TEXT, offsetof(type, kv.common.log_level), "error", "", 0, 0,   \
-            "what to log: debug, info, warn, error or none"                                 \
-    }
+        SECURITY_OPTIONS(offsetof(type, kv.common.security)),                               \
+        LOG_LEVEL_OPTION(offsetof(type, kv.common.log_level), "error", "what to log")
 #define KV_STALE(type)                                                             \
     KV_ENTRY(type, "stale", CONFIG_BOOL, stale, "false", "", 0, 0,                 \
              "what any replica has, however old; answered without a quorum, too"), \
@@ -49,10 +47,10 @@ struct kv_options {
     KV_ENTRY(type, "request-id", CONFIG_TEXT, request_id, "", "", 0, 0, \
              "to settle an earlier attempt, or an id of your own; default: a fresh one")
 
-#define KV_PRIORITY(type)                                                           \
-    {                                                                               \
-        "priority", CONFIG_TEXT, offsetof(type, priority), "normal", "", 0, 0,      \
-            "low, normal or high: in a conflict over locks the lower one gives way" \
+#define KV_PRIORITY(type)                                                                       \
+    {                                                                                           \
+        "priority", CONFIG_CHOICE, offsetof(type, priority), "normal", "low|normal|high", 0, 0, \
+            "low, normal or high: in a conflict over locks the lower one gives way"             \
     }
 
 struct kv_session;
@@ -86,8 +84,8 @@ void kv_print_json_take(struct kv_session *session, cJSON *object); /* on a line
 /* ---- requests ---- */
 /* --at as a timestamp, RANGE_AT_NOW, or 0: none. False: said what is wrong. */
 bool kv_parse_at(const struct kv_session *session, uint64_t *ret_at);
-/* False: said what is wrong. */
-bool kv_parse_priority(const char *command, const char *text, enum txn_priority *ret_priority);
+/* Of a word that KV_PRIORITY has accepted. */
+enum txn_priority kv_priority_named(const char *name);
 /* Sends a read and waits, up to --timeout-ms; `done` gets the answer if it is one. The exit code:
  * OK, or said why. */
 int kv_read(struct kv_session *session, struct router_request *request, router_done_fn *done,

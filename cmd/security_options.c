@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "cmd/cluster_age.h"
 #include "cmd/password.h"
 #include "rpc/library/flotilla.h"
@@ -168,8 +169,7 @@ static enum status parse_mode(const struct security_options *options, struct buf
         *ret_mode = (enum rpc_tls_mode)mode;
         return STATUS_OK;
     }
-    buf_printf(error, "--tls-mode: '%s' is none of require, prefer, allow", options->tls_mode);
-    return STATUS_INVALID;
+    fatal("--tls-mode %s is a choice without a mode", options->tls_mode);
 }
 
 static enum status check_kind(const char *certs_dir, enum principal_kind kind, struct buf *error) {

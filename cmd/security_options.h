@@ -22,6 +22,12 @@ struct security_options {
 
 #define SECURITY_OPTION(at, name, kind, field, fallback, help) \
     { name, kind, (at) + offsetof(struct security_options, field), fallback, "", 0, 0, help }
+#define SECURITY_TLS_MODE(type)                                                         \
+    {                                                                                   \
+        "tls-mode", CONFIG_CHOICE, offsetof(type, common.security.tls_mode), "require", \
+            "require|prefer|allow", 0, 0,                                               \
+            "require; on the way from plaintext, with --insecure: allow, then prefer"   \
+    }
 #define SECURITY_SECONDS(at, name, field, fallback, help)                                    \
     {                                                                                        \
         name, CONFIG_U64, (at) + offsetof(struct security_options, field), fallback, "s", 1, \
@@ -42,14 +48,13 @@ struct security_options {
                         "permit plaintext, in which nobody is authenticated")
 
 /* Beside COMMON_OPTIONS, in the table of a server. */
-#define SECURITY_SERVER_OPTIONS(type)                                                              \
-    SECURITY_OPTION(offsetof(type, common.security), "tls-mode", CONFIG_TEXT, tls_mode, "require", \
-                    "require; on the way from plaintext, with --insecure: allow, then prefer"),    \
-        SECURITY_OPTION(offsetof(type, common.security), "insecure-listen-anywhere", CONFIG_BOOL,  \
-                        insecure_listen_anywhere, "false",                                         \
-                        "with --insecure: accept plaintext beyond loopback too"),                  \
-        SECURITY_SECONDS(                                                                          \
-            offsetof(type, common.security), "connection-age-s", connection_age_s, "3600",         \
+#define SECURITY_SERVER_OPTIONS(type)                                                             \
+    SECURITY_TLS_MODE(type),                                                                      \
+        SECURITY_OPTION(offsetof(type, common.security), "insecure-listen-anywhere", CONFIG_BOOL, \
+                        insecure_listen_anywhere, "false",                                        \
+                        "with --insecure: accept plaintext beyond loopback too"),                 \
+        SECURITY_SECONDS(                                                                         \
+            offsetof(type, common.security), "connection-age-s", connection_age_s, "3600",        \
             "with TLS: an older connection takes no new calls, and ends with its last")
 
 /* For a client: reads the certificates. With neither those nor --insecure, every address among the

@@ -42,8 +42,8 @@ static const struct config_option shell_option_table[] = {
                  "addresses of routers, or of nodes, comma-separated; the first that answers"),
     ADMIN_PLACEMENT(struct shell_options),
     SECURITY_OPTIONS(offsetof(struct shell_options, common.security)),
-    SHELL_OPTION("log-level", CONFIG_TEXT, common.log_level, "error",
-                 "what the shell itself logs: debug, info, warn, error or none"),
+    LOG_LEVEL_OPTION(offsetof(struct shell_options, common.log_level), "error",
+                     "what the shell itself logs"),
 };
 
 static const struct config_table shell_table = {

@@ -51,8 +51,7 @@ static const struct config_option txn_option_table[] = {
     TXN_OPTION("deadline-ms", CONFIG_U64, deadline_ms, "300000", "ms", 1, 300000,
                "for the whole transaction"),
     SECURITY_OPTIONS(offsetof(struct txn_options, common.security)),
-    TXN_OPTION("log-level", CONFIG_TEXT, common.log_level, "error", "", 0, 0,
-               "what to log: debug, info, warn, error or none"),
+    LOG_LEVEL_OPTION(offsetof(struct txn_options, common.log_level), "error", "what to log"),
 };
 
 #define STATEMENTS                                                                             \
@@ -264,8 +263,7 @@ static int run_lines(struct shell *shell, struct line_reader *reader) {
 
 static int run_transaction(struct shell *shell) {
     const struct txn_options *given = shell->options;
-    enum txn_priority priority;
-    if (!kv_parse_priority("txn", given->priority, &priority)) return CMD_USAGE;
+    enum txn_priority priority = kv_priority_named(given->priority);
     int probed = kv_probe_router("txn", given->router);
     if (probed != CMD_OK) return probed;
     const struct flotilla_txn_options options = {.size = sizeof(options),

@@ -51,7 +51,7 @@ static int run(struct kv_session *session, void *target) {
     struct write_parts parts;
     struct buf error = {0}, input = {0};
     int exit_code = CMD_USAGE;
-    if (!kv_parse_priority("write", options->priority, &options->kv.priority)) return CMD_USAGE;
+    options->kv.priority = kv_priority_named(options->priority);
     if (write_parts_parse(&options->parts, options->kv.hex, &parts, &error) != STATUS_OK) {
         common_complain("write", &error);
     } else if (!parts.input || kv_read_value(session, "-", &input)) {

@@ -12,7 +12,7 @@
 #include "base/prng.h"
 
 struct settings {
-    char *dir, *json, *routers, *hosts, *labels, *age, *key;
+    char *dir, *json, *routers, *hosts, *labels, *age, *key, *mode;
     uint64_t bytes, rate, ms, s, count;
     double seconds;
     bool insecure;
@@ -22,13 +22,21 @@ struct settings {
     { #field, kind, offsetof(struct settings, field), fallback, unit, 0, maximum, "" }
 
 static const struct config_option options[] = {
-    OPTION(dir, CONFIG_PATH, "", "", 0),          OPTION(json, CONFIG_PATH, "", "", 0),
-    OPTION(routers, CONFIG_ADDRESSES, "", "", 0), OPTION(hosts, CONFIG_WORDS, "", "", 0),
-    OPTION(labels, CONFIG_LABELS, "", "", 0),     OPTION(age, CONFIG_DURATION, "", "", 0),
-    OPTION(key, CONFIG_TEXT, "", "", 0),          OPTION(bytes, CONFIG_U64, "0", "bytes", 1u << 30),
-    OPTION(rate, CONFIG_U64, "0", "bytes/s", 0),  OPTION(ms, CONFIG_U64, "0", "ms", 0),
-    OPTION(s, CONFIG_U64, "0", "s", 0),           OPTION(count, CONFIG_U64, "0", "rows", 0),
-    OPTION(seconds, CONFIG_DOUBLE, "0", "s", 0),  OPTION(insecure, CONFIG_BOOL, "false", "", 0)};
+    OPTION(dir, CONFIG_PATH, "", "", 0),
+    OPTION(json, CONFIG_PATH, "", "", 0),
+    OPTION(routers, CONFIG_ADDRESSES, "", "", 0),
+    OPTION(hosts, CONFIG_WORDS, "", "", 0),
+    OPTION(labels, CONFIG_LABELS, "", "", 0),
+    OPTION(age, CONFIG_DURATION, "", "", 0),
+    OPTION(key, CONFIG_TEXT, "", "", 0),
+    OPTION(bytes, CONFIG_U64, "0", "bytes", 1u << 30),
+    OPTION(rate, CONFIG_U64, "0", "bytes/s", 0),
+    OPTION(ms, CONFIG_U64, "0", "ms", 0),
+    OPTION(s, CONFIG_U64, "0", "s", 0),
+    OPTION(count, CONFIG_U64, "0", "rows", 0),
+    OPTION(seconds, CONFIG_DOUBLE, "0", "s", 0),
+    OPTION(insecure, CONFIG_BOOL, "false", "", 0),
+    OPTION(mode, CONFIG_CHOICE, "low", "low|normal|high", 0)};
 static const struct config_table table = {
     .command = "get", .options = options, .option_count = sizeof(options) / sizeof(options[0])};
 
@@ -83,6 +91,16 @@ Test(base_config_forms, quantities_are_converted_to_the_unit_of_the_option) {
     refuses("bytes: 250,000", "has a comma");
     refuses("count: 5s", "'5s' is not a whole number");
     refuses("age: 5", "'5' is not a duration");
+}
+
+Test(base_config_forms, a_wrong_word_is_named_with_its_source) {
+    takes("mode: High", "\nmode: \"high\"\n");
+    refuses("key: a\nmode: urgent", "line 2); allowed low, normal or high");
+    refuses("mode: norm", "'norm' is not known");
+    refuses("mode: low|normal", "is not known");
+    refuses("mode: ''", "is not known");
+    check("mode: urgent", "--mode=normal", STATUS_OK, "\nmode: \"normal\"\n");
+    check("mode: high", "--mode=urgent", STATUS_INVALID, "(from the command line)");
 }
 
 Test(base_config_forms, files_are_read_as_editors_save_them) {

@@ -52,6 +52,7 @@ Test(base_quantity, refuses_what_it_would_have_to_guess) {
     refuses(quantity_parse_ms, "", "not a number");
     refuses(quantity_parse_ms, "1h30", "not a duration");
     refuses(quantity_parse_ms, "30m1h", "not a duration");
+    refuses(quantity_parse_ms, "12M", "not a duration"); /* months? */
     refuses(quantity_parse_ms, "5MiB", "not a duration");
     refuses(quantity_parse_ms, "1.s", "decimal point");
     refuses(quantity_parse_ms, "0.5ms", "finer");

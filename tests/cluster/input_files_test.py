@@ -84,6 +84,23 @@ class InputFiles(unittest.TestCase):
         self.assertEqual(refused.returncode, USAGE)
         self.assertIn("router: unknown option (from client.yaml, line 1)", refused.stderr)
 
+    def test_a_wrong_word_is_named_with_file_and_line(self):
+        router = ["--router", self.dev.router]
+        placement = ["--placement", f"127.0.0.1:{self.dev.port + 1}"]
+        server = ["router", "--listen", "127.0.0.1:0", *placement]
+        for option, command in (("log-level", server), ("tls-mode", server),
+                                ("log-level", ["get", "k", *router]),
+                                ("log-level", ["txn", *router]), ("priority", ["txn", *router]),
+                                ("format", ["import", *router]),
+                                ("sort", ["admin", "ranges", *placement]),
+                                ("target", ["bench", "put", *router]),
+                                ("distribution", ["bench", "put", *router]),
+                                ("workload", ["bench", "split-keys"])):
+            self.saved("words.yaml", f"# one word\n{option}: odd\n".encode())
+            refused = self.plain(*command, "--config", "words.yaml", stdin=subprocess.DEVNULL)
+            self.assertEqual(refused.returncode, USAGE, refused.stderr)
+            self.assertIn(f"{option}: 'odd' is not known (from words.yaml, line 2)", refused.stderr)
+
     def test_no_directory_is_named_after_a_placeholder(self):
         for value in "null", "~", "${DATA}/node", "~nobody/node":
             self.saved("server.yaml", f"insecure: True\ndata-dir: {value}\n".encode())
