@@ -67,7 +67,8 @@ static enum status check_width(const struct csv_columns *columns, const struct c
     bool too_many = record->count > columns->fields_max;
     for (size_t i = columns->width; i < record->count && !too_many; i++)
         too_many = csv_record_field(record, i).len > 0;
-    bool too_few = record->count <= columns->key.index || record->count <= columns->value.index;
+    /* The missing field may be one before the value, which would then come from another column. */
+    bool too_few = record->count < columns->width;
     if (!too_many && !too_few) return STATUS_OK;
     buf_printf(error, "it has %zu field%s instead of %zu; %s", record->count,
                record->count == 1 ? "" : "s", columns->width,

@@ -91,6 +91,7 @@ Test(row_reader, takes_the_columns_that_the_user_names) {
     const struct row_reader_options bare = {.format = ROW_FORMAT_TABLE, .csv.no_header = true};
     reads(&named, "Limit,Note,Account\n5,caf\xe9,a\n", "a=5|");
     refuses(&named, "account,limit,note\na,250,000,\n", "line 2:", "4 fields instead of 3");
+    refuses(&named, "account,note,limit,used\na,100,20\n", "line 2:", "3 fields instead of 4");
     refuses(&named, "a,1\n", "line 1:", "\"account\" and \"limit\"");
     reads(&bare, "key,value\na,b\n", "key=value|a=b|");
 }
