@@ -6,6 +6,7 @@
 #include "cmd/kv.h"
 
 #define NAME_SHOWN_BYTES 40u
+#define UNNAMED_MAX 64u /* the bits of csv_columns.unnamed */
 
 enum role { ROLE_KEY, ROLE_VALUE, ROLE_OTHER };
 
@@ -44,6 +45,8 @@ enum status csv_columns_read(const struct csv_record *header, struct csv_names n
     bool seen[ROLE_OTHER + 1] = {false}, hex;
     for (size_t i = 0; i < header->count; i++) {
         struct slice name = csv_record_field(header, i);
+        if (name.len == 0 && i > 0 && i < UNNAMED_MAX && !names.key && !names.value)
+            columns.unnamed |= UINT64_C(1) << i;
         if (name.len == 0) continue;
         columns.width = i + 1;
         enum role role = role_of(name, names, &hex);
@@ -77,6 +80,19 @@ static enum status check_width(const struct csv_columns *columns, const struct c
     return STATUS_INVALID;
 }
 
+static enum status check_unnamed(const struct csv_columns *columns, const struct csv_record *record,
+                                 struct buf *error) {
+    for (size_t i = 0; i < columns->width && i < UNNAMED_MAX; i++) {
+        if (!(columns->unnamed >> i & 1) || csv_record_field(record, i).len == 0) continue;
+        buf_printf(error,
+                   "field %zu has no name and would be dropped; if that is meant, choose the "
+                   "others with --key-column and --value-column",
+                   i + 1);
+        return STATUS_INVALID;
+    }
+    return STATUS_OK;
+}
+
 static enum status take_field(const struct csv_record *record, struct csv_column column,
                               struct buf *bytes, struct buf *error) {
     struct slice text = csv_record_field(record, column.index);
@@ -101,6 +117,7 @@ static enum status take_field(const struct csv_record *record, struct csv_column
 enum status csv_columns_take_row(const struct csv_columns *columns, const struct csv_record *record,
                                  struct json_row *row, struct buf *error) {
     enum status status = check_width(columns, record, error);
+    if (status == STATUS_OK) status = check_unnamed(columns, record, error);
     if (status == STATUS_OK) status = take_field(record, columns->key, &row->key, error);
     if (status == STATUS_OK) status = take_field(record, columns->value, &row->value, error);
     return status == STATUS_OK ? json_row_check(row, error) : status;

@@ -20,6 +20,9 @@ struct csv_columns {
     struct csv_column key, value;
     size_t width;      /* the fields from here on must be empty */
     size_t fields_max; /* of a row; where columns are ignored, one more field may hide a shift */
+    /* A bit for each column without a name, which must be empty. The first column is exempt: data
+     * frames are saved with their row numbers there. */
+    uint64_t unnamed;
 };
 
 #define CSV_COLUMNS_WITHOUT_HEADER \

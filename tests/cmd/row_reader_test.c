@@ -85,6 +85,11 @@ Test(row_reader, leaves_the_text_of_a_field_alone) {
     reads(&any, "key,value\na,\"x,\"\"y\"\"\r\n\n" MARK "z\"\n", "a=x,\"y\"\r\n\n" MARK "z|");
 }
 
+Test(row_reader, drops_no_text_of_a_column_without_a_name_but_row_numbers) {
+    reads(&any, ",key,,value\n0,a,,1\n", "a=1|");
+    refuses(&any, "key,,value\na,250,000\n", "line 2:", "field 2 has no name");
+}
+
 Test(row_reader, takes_the_columns_that_the_user_names) {
     const struct row_reader_options named = {.format = ROW_FORMAT_TABLE,
                                              .csv.names = {"account", "limit"}};
