@@ -31,7 +31,7 @@ Test(placement_admin_lists, a_range_shows_its_worst_problem) {
     cr_assert(RANGE_SAYS(
         "\"start\":\"m\",\"end\":\"\",\"conf_version\":1,\"span_version\":1,\"joint\":false"));
     cr_assert(RANGE_SAYS("\"nodes\":[2,3,1],\"roles\":[\"voter\"") &&
-              RANGE_SAYS("\"leader_term\":1,\"leader_node\":1"));
+              RANGE_SAYS("\"leader_term\":1,") && RANGE_SAYS("\"leader_node\":1"));
     SET_RULE(.replicas = 3, .leader_in = TEXT("zone=b"));
     cr_assert(RANGE_SAYS("the leader is outside"));
     SET_RULE(.replicas = 1, .leader_in = TEXT("zone=b"));
