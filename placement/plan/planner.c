@@ -94,6 +94,23 @@ static void locate(struct planner *planner, const struct plan_view *view) {
     }
 }
 
+/* Damage may be found while a scheduler's operator is under way. It must not go on to remove what
+ * may be the only whole replica. */
+static bool meets_damage(const struct plan_view *view, const struct plan_entry *entry) {
+    const struct plan_operator *operator_ = &entry->operator_;
+    if (operator_->scheduler == PLAN_BY_HAND) return false;
+    if (operator_->scheduler != PLAN_MERGE)
+        return view->ranges[entry->range].damaged &&
+               operator_->steps[operator_->at].kind == PLAN_STEP_MOVE;
+    uint32_t first = entry->range > 0 ? entry->range - 1 : 0;
+    for (uint32_t i = first; i <= entry->range + 1 && i < view->range_count; i++) {
+        const struct plan_range *row = &view->ranges[i];
+        if (row->damaged && (i == entry->range || row->range_id == operator_->neighbour_range_id))
+            return true;
+    }
+    return false;
+}
+
 /* Goes on with the next step, or ends the operator. True: it has ended. */
 static bool judge(struct planner *planner, const struct plan_view *view, struct plan_entry *entry) {
     struct plan_operator *operator_ = &entry->operator_;
@@ -115,6 +132,11 @@ static bool judge(struct planner *planner, const struct plan_view *view, struct 
     }
     if (verdict == PLAN_STEP_POINTLESS) {
         plan_operators_end(planner, entry, PLAN_POINTLESS, why);
+        return true;
+    }
+    if (meets_damage(view, entry)) {
+        plan_operators_end(planner, entry, PLAN_POINTLESS,
+                           "a range is damaged: see `flotilla admin check`");
         return true;
     }
     if (view->now_ms - operator_->began_ms < view->settings.operator_ms) return false;

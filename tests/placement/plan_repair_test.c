@@ -50,6 +50,57 @@ Test(plan_repair, a_damaged_range_is_left_to_a_person) {
     cr_assert_eq(cluster_replicas_on(&cluster, 3), 0);
 }
 
+static void damage_all(void) {
+    for (uint32_t i = 0; i < cluster.view.range_count; i++)
+        cluster.ranges[i].damaged = true;
+}
+
+static void run_until_an_operator_begins(void) {
+    for (uint32_t i = 0; i < 1000 && planner_operator_count(cluster.planner) == 0; i++)
+        cluster_round(&cluster);
+    cr_assert_gt(planner_operator_count(cluster.planner), 0);
+}
+
+/* The replica that is about to go may be the only whole one. */
+Test(plan_repair, damage_ends_the_moves_that_are_under_way) {
+    cluster_node(&cluster, 3)->state = PLAN_NODE_REMOVING;
+    cluster_kill(&cluster, 3);
+    run_until_an_operator_begins();
+    damage_all();
+    run_for(10);
+    cr_assert_eq(cluster.moves, 0);
+    uint64_t cursor = 0;
+    cr_assert_not_null(strstr(planner_ended(cluster.planner, &cursor)->why, "is damaged"));
+}
+
+Test(plan_repair, damage_of_its_neighbour_ends_a_merge) {
+    cluster.view.settings.merge_bytes = UINT64_MAX / 2;
+    cluster.view.settings.merge_after_ms = 0;
+    cluster_range(&cluster, 1)->span_version = cluster_range(&cluster, 2)->span_version = 2;
+    run_until_an_operator_begins();
+    uint64_t cursor = 0;
+    const struct plan_operator *merge = planner_next(cluster.planner, &cursor);
+    uint64_t range_id = merge->range_id;
+    cr_assert_eq(merge->scheduler, PLAN_MERGE);
+    cluster_range(&cluster, merge->neighbour_range_id)->damaged = true;
+    cluster_round(&cluster);
+    merge = planner_operator(cluster.planner, range_id);
+    cr_assert(!merge || merge->operator_id != cursor);
+}
+
+Test(plan_repair, a_person_moves_a_replica_of_a_damaged_range) {
+    const struct plan_step step = {.kind = PLAN_STEP_MOVE, .to = 7, .from = 2};
+    struct buf error = {0};
+    uint64_t operator_id;
+    damage_all();
+    cluster_round(&cluster);
+    cr_assert_eq(planner_add(cluster.planner, &cluster.view, 1, &step, 1, SLICE_EMPTY, false,
+                             &error, &operator_id),
+                 STATUS_OK);
+    run_for(2);
+    cr_assert(cluster_has(&cluster, 1, 7));
+}
+
 /* The most expensive mistake: copying a node's data away because it was restarted. */
 Test(plan_repair, a_node_that_restarts_is_waited_for) {
     for (uint32_t i = 0; i < 5; i++) {
