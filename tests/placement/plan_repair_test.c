@@ -70,7 +70,13 @@ Test(plan_repair, damage_ends_the_moves_that_are_under_way) {
     run_for(10);
     cr_assert_eq(cluster.moves, 0);
     uint64_t cursor = 0;
-    cr_assert_not_null(strstr(planner_ended(cluster.planner, &cursor)->why, "is damaged"));
+    uint32_t moves = 0;
+    for (const struct plan_ended *ended; (ended = planner_ended(cluster.planner, &cursor));) {
+        if (ended->operator_.steps[0].kind != PLAN_STEP_MOVE) continue;
+        cr_assert_not_null(strstr(ended->why, "is damaged"), "%s", ended->why);
+        moves++;
+    }
+    cr_assert_gt(moves, 0);
 }
 
 Test(plan_repair, damage_of_its_neighbour_ends_a_merge) {
