@@ -342,5 +342,6 @@ if __name__ == "__main__":
         for command in ("user add clerk", "user grant clerk monitor", "role add issuer",
                         f"role grant issuer read {HOT_KEY}", "user grant clerk issuer"):
             c.admin(*command.split())
+        c.admin("check")  # so that the ranges have a last comparison
         load = c.steady_load(200)
         assert unittest.main(exit=False).result.wasSuccessful()
