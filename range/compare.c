@@ -230,6 +230,10 @@ void range_compare_tick(struct range_worker *worker) {
 
 /* ---- with the life of the replica ---- */
 
+void range_compare_overtaken(struct range_replica *replica) {
+    end(replica);
+}
+
 void range_compare_move(struct range_replica *replica, struct range_worker *to) {
     struct range_replica_comparing *comparing = &replica->comparing;
     if (comparing->due.slot != 0) {

@@ -7,8 +7,8 @@
  *   3. When every replica has finished or is silent, the leader proposes a VERDICT entry
  *      (verdict.h). It changes range_state.compared, which heartbeats report to placement.
  *
- * A replica has one comparison at a time. A newer CHECKSUM entry ends it, and so does a split or a
- * merge: a verdict counts only for the span that was hashed. */
+ * A replica has one comparison at a time. A newer CHECKSUM entry or a snapshot ends it, and so does
+ * a split or a merge: a verdict counts only for the span that was hashed. */
 #ifndef FLOTILLA_RANGE_COMPARE_H
 #define FLOTILLA_RANGE_COMPARE_H
 
@@ -47,6 +47,8 @@ void range_compare_apply_verdict(struct range_replica *replica, const struct raf
 void range_compare_hear(struct range_replica *replica, uint64_t from_node,
                         const struct range_answer *answer);
 void range_compare_tick(struct range_worker *worker);
+/* A snapshot has replaced the data that was hashed, and may have skipped the verdict. */
+void range_compare_overtaken(struct range_replica *replica);
 /* Before the replica's worker changes. */
 void range_compare_move(struct range_replica *replica, struct range_worker *to);
 void range_compare_detach(struct range_replica *replica);

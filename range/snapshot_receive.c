@@ -460,6 +460,7 @@ static void adopt(struct range_replica *replica, const struct range_snapshot_rec
     replica->applied = receive->state;
     range_effects_forget(replica);
     range_forget_gained(replica);
+    range_compare_overtaken(replica);
     replica->apply.entry_commands = RANGE_ENTRY_APPLIED_UNKNOWN;
     range_descriptor_done(&before);
 }

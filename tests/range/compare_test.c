@@ -138,6 +138,39 @@ Test(range_compare, a_replica_that_cannot_read_is_named) {
     cr_assert_eq(compared(1).unreadable_node, odd);
 }
 
+static bool hashes(void *node) {
+    return range_checksums_paced(&cluster_store(cluster, *(uint64_t *)node)->checksums) > 0;
+}
+
+/* The replica misses the verdict, and its own finding is about data that it has no more. */
+Test(range_compare, a_snapshot_ends_the_comparison_that_it_overtakes) {
+    struct cluster_config config = comparing(10);
+    config.compare_period_ms = 3600000;
+    config.log_entries_kept = 8;
+    config.log_compact_step = 4;
+    start(config);
+    uint64_t odd = follower();
+    cluster_hold_background(cluster, odd, true);
+    cr_assert(cluster_run_until(cluster, 70 * SECOND, hashes, &odd));
+    cluster_isolate(cluster, odd, true);
+    memory_engine_fail(cluster_engine(cluster, odd), MEMORY_ENGINE_READ, 0, STATUS_CORRUPTION);
+    cluster_hold_background(cluster, odd, false);
+    cluster_run_us(cluster, 10 * SECOND);
+    memory_engine_fail(cluster_engine(cluster, odd), MEMORY_ENGINE_READ, 0, STATUS_OK);
+    struct buf command = cluster_add(cluster_key(1, "a"), 1, SLICE_EMPTY);
+    for (int i = 0; i < 50; i++)
+        cr_assert_eq(cluster_write(cluster, 1, slice_from_buf(&command)).result, TXN_DONE);
+    buf_done(&command);
+    cluster_run_us(cluster, 10 * SECOND);
+    cluster_heal(cluster);
+    cr_assert(cluster_converge(cluster, 10 * SECOND));
+    range_store_transfer(cluster_store(cluster, cluster_wait_leader(cluster, 1)), 1, odd);
+    cluster_run_us(cluster, 10 * SECOND);
+    cr_assert_eq(cluster_leader(cluster, 1), odd);
+    cr_assert_neq(compared(1).at_ms, 0);
+    cr_assert_eq(compared(1).damaged_ms, 0);
+}
+
 /* The hash takes five seconds, and no leader lasts for one. */
 Test(range_compare, keeps_its_pace_and_outlives_its_leaders) {
     struct cluster_config config = comparing(5);
