@@ -210,9 +210,10 @@ static const char *advise(const struct attempt *attempt, enum verdict verdict, b
                "damaged replica. Fewer rows suggest a loss, but prove none. Remove no replica yet. "
                "\"Replicas may differ\" in docs/operations.md says how to find out.";
     if (outvoted)
-        return "Keep a copy of the directory of the node that cannot read its data, and check its "
-               "disk. Let another node lead, then replace that replica (flotilla admin "
-               "move-replica).";
+        return "The directory of the node that cannot read its data is lost as a whole: its "
+               "ranges share their files. Stop that node, keep the directory, and check the disk. "
+               "Start a node with an empty directory, and give it the replicas (flotilla admin "
+               "move-replica). \"Replicas may differ\" in docs/operations.md has the steps.";
     for (uint32_t i = 0; i < attempt->descriptor.replica_count; i++)
         if (attempt->answers[i].state == RANGE_CHECKSUM_UNREADABLE)
             return "Too few replicas can be read to do without any. Keep copies of the nodes' "

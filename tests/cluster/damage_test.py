@@ -90,6 +90,15 @@ def test_a_flipped_bit_is_found_behind_the_cache():
         code, out = admin(c, "check", "--json")
         assert code == 1 and json.loads(out)["ranges"][0]["outvoted"] == [c.node_id(0)], out
 
+        # The advice leads out.
+        assert "Start a node with an empty directory" in json.loads(out)["ranges"][0]["advice"]
+        c.nodes[0].kill()
+        c.nodes.append(c.make_node(4, OFTEN).start())
+        c.wait_led(except_node=c.node_id(0))
+        c.admin("move-replica", "--range", 1, "--from", c.node_id(0), "--to", c.node_id(3))
+        wait_until("all replicas agree", lambda: admin(c, "check")[0] == 0)
+        c.wait_status("the alert ends", lambda s: s["ranges_damaged"] == 0)
+
 
 def test_a_busy_cluster_raises_no_alarm():
     options = [*OFTEN, "--retention-s", 2, "--testing-short-retention", "--workers", 2]
