@@ -219,6 +219,8 @@ static void say_how_to_go_on(const struct import *import, int exit_code) {
     bool unknown = exit_code == CMD_UNKNOWN || (follows_an_attempt(import) && !import->refused);
     if (line <= 1 && !unknown && !follows_an_attempt(import))
         common_complain_text("import", "nothing is imported");
+    else if (exit_code == CMD_FAILED && !unknown && !import->refused && import->progress.rows == 0)
+        common_complain_text("import", "nothing is imported by this run");
     else
         common_complain_text("import",
                              "the lines before %" PRIu64 " are imported; go on with --from-line "

@@ -60,6 +60,8 @@ bool line_is_utf16(struct slice line) {
 static enum status check_first_line(struct slice line, bool has_end, struct buf *error) {
     if (line_is_utf16(line))
         buf_printf(error, "the text is UTF-16; convert it with `iconv -f utf-16 -t utf-8`");
+    else if (slice_has_prefix(line, SLICE_LITERAL("\x1f\x8b")))
+        buf_printf(error, "the input is compressed; pipe it through `zcat`");
     else if (!has_end && line.len > 0 && memchr(line.data, '\r', line.len))
         buf_printf(error, "the lines end with CR alone; convert them with `tr '\\r' '\\n'`");
     else

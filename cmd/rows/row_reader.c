@@ -24,7 +24,8 @@ static enum status refuse(struct buf *error, const char *sentence) {
 
 static enum status take_end(struct row_reader *reader, struct export_tally end, struct buf *error) {
     if (reader->state != ROW_IN_EXPORT)
-        return refuse(error, "an export ends here whose header is missing, and perhaps rows too");
+        return refuse(error, "an export ends here whose header is missing, and perhaps rows too; "
+                             "if you have removed the header yourself, remove this line as well");
     if (end.rows != reader->tally.rows) {
         buf_printf(error,
                    "the export was written with %" PRIu64 " rows, but has %" PRIu64
