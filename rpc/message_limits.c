@@ -26,7 +26,7 @@
 /* The most fields of one element, itself included: an add with both bounds, a report without its
  * descriptor, a descriptor, a replica. */
 #define PART_FIELDS 8u
-#define REPORT_FIELDS 16u
+#define REPORT_FIELDS 17u
 #define DESCRIPTOR_FIELDS 12u
 #define REPLICA_FIELDS 6u
 #define ORDER_FIELDS 10u
