@@ -43,9 +43,10 @@ struct kv_options {
 #define KV_AT(type)                                     \
     KV_ENTRY(type, "at", CONFIG_TEXT, at, "", "", 0, 0, \
              "the state as of that version, one consistent cut of all ranges; or 'now'")
-#define KV_REQUEST_ID(type)                                             \
-    KV_ENTRY(type, "request-id", CONFIG_TEXT, request_id, "", "", 0, 0, \
-             "to settle an earlier attempt, or an id of your own; default: a fresh one")
+#define KV_REQUEST_ID(type)                                        \
+    KV_ENTRY(                                                      \
+        type, "request-id", CONFIG_TEXT, request_id, "", "", 0, 0, \
+        "your id for this write; a retry must repeat the write exactly; default: a fresh one")
 
 #define KV_PRIORITY(type)                                                                       \
     {                                                                                           \
