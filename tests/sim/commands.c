@@ -6,11 +6,12 @@
  *
  *   placement has a leader with a lease, every range is led, and clients are served
  *   no range's leader that is awake stays without the right to a lease
- *   placement does not advise an unsafe recovery */
+ *   placement does not advise an unsafe recovery, and no comparison of replicas raises an alarm */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "placement/driver.h"
+#include "range/maintenance.h"
 #include "tests/sim/rules.h"
 
 #define POLL_US 20000u
@@ -146,6 +147,10 @@ static void add_role(struct trial *trial) {
                    .access = {.kind = ACCESS_ROLE_ADD, .role = SLICE_LITERAL("tellers")}});
 }
 
+static void finalize(struct trial *trial) {
+    ask(trial, (struct placement_admin_request){.what = PLACEMENT_ADMIN_UPGRADE_FINALIZE});
+}
+
 /* ---- commands about nodes ---- */
 
 static void set_state(struct trial *trial, const char *state) {
@@ -239,6 +244,21 @@ static void merge(struct trial *trial) {
     if (trial->key.len > 0) ask_router_to_cut(trial, ROUTER_MERGE);
 }
 
+static void check(struct trial *trial) {
+    struct sim_node *leader = sim_rules_leader(trial->sim, trial->range_id);
+    if (!leader || leader->host.paused) return;
+    const struct range_maintenance request = {.kind = RANGE_MAINTAIN_CHECKSUM,
+                                              .range_id = trial->range_id,
+                                              .check_id = prng_next(&trial->sim->prng) | 1};
+    struct buf bytes = {0}, reply = {0};
+    range_maintenance_encode(&bytes, &request);
+    trial->sim->life.commands_taken +=
+        range_store_maintain(leader->store, slice_from_buf(&bytes), &reply) == STATUS_OK;
+    sim_node_wake(leader);
+    buf_done(&reply);
+    buf_done(&bytes);
+}
+
 static const struct command commands[] = {
     {"members transfer-leader", ABOUT_MEMBER, transfer_placement, .insists = true},
     {"members transfer-leader, once", ABOUT_MEMBER, .give = transfer_placement},
@@ -249,6 +269,7 @@ static const struct command commands[] = {
     {"rules set", ABOUT_MEMBER, .give = set_rule},
     {"schedulers resume", ABOUT_MEMBER, .give = resume_schedulers},
     {"roles add", ABOUT_MEMBER, .give = add_role},
+    {"upgrade finalize", ABOUT_MEMBER, .give = finalize},
     {"node drain", ABOUT_HOLDER, .give = drain_node},
     {"node decommission", ABOUT_HOLDER, .give = decommission_node},
     {"move-replica, the source", ABOUT_HOLDER, .give = move_replica},
@@ -260,6 +281,8 @@ static const struct command commands[] = {
     {"transfer-leader", ABOUT_HOLDER, .give = transfer_range},
     {"split", ABOUT_HOLDER, .give = split},
     {"merge", ABOUT_HOLDER, .give = merge},
+    {"check", ABOUT_HOLDER, .give = check},
+    {"check, again and again", ABOUT_HOLDER, check, .insists = true},
 };
 
 /* ---- service ---- */
@@ -314,6 +337,14 @@ static void await(struct sim *sim, bool (*condition)(struct sim *sim), const cha
     }
 }
 
+static void check_verdicts(struct sim *sim) {
+    SIM_EACH_RANGE(sim, slot, range_id) {
+        const struct sim_node *leader = sim_rules_leader(sim, range_id);
+        if (leader && sim_replica_on(leader, range_id)->range_state.compared.damaged_ms)
+            sim_broken(sim, "whole replicas are never called damaged", "range %" PRIu64, range_id);
+    }
+}
+
 /* Clients give up on a request at its deadline, so that it ends proves nothing by itself. */
 static void demand_service(struct sim *sim) {
     await(sim, placement_serves, "placement serves after a command that failed");
@@ -324,6 +355,7 @@ static void demand_service(struct sim *sim) {
     await(sim, requests_ended, "requests end after a command that failed");
     if (sim_clients_decided(sim) == decided)
         sim_broken(sim, "clients are served after a command that failed", "none was");
+    check_verdicts(sim);
     sim_clients_go_on(sim);
 }
 
