@@ -150,7 +150,7 @@ configure_debug() {
     configure debug gcc -Djemalloc=false -Dstatic_grpc=true -Dc_link_args=-fuse-ld=lld
 }
 
-release_options=(--buildtype=release -Doptimization=3 -Ddebug=true -Db_lto=true)
+release_options=(--buildtype=release -Doptimization=3 -Ddebug=true -Db_lto=true "-Db_lto_threads=$(nproc)")
 
 # Optimised, over the system's libraries: quick to make.
 build_release() { # targets...
