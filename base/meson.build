@@ -3,7 +3,7 @@ base_sources = files(
   'address.c', 'arena.c', 'assert.c', 'clock.c', 'codec.c', 'config.c', 'config_names.c', 'config_yaml.c', 'descriptors.c', 'hashmap.c', 'heap.c', 'histogram.c', 'json.c', 'log.c',
   'mailbox.c', 'memory.c', 'metrics.c', 'pace.c', 'payload.c', 'prng.c', 'slice.c', 'status.c')
 base_sources += files('key_counts.c', 'process.c')
-base_sources += files('config_text.c', 'quantity.c')
+base_sources += files('config_print.c', 'config_text.c', 'quantity.c')
 base_sources += files('audit.c', 'file_advice.c', 'rotating_file.c', 'secret.c')
 base_sources += files('prometheus.c', 'prometheus_process.c', 'otlp.c', 'trace.c', 'trace_file.c')
 
