@@ -2,7 +2,7 @@
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 # Outside the checkout: every clone shares it, and it survives ./dev clean.
-cache=${XDG_CACHE_HOME:-${HOME:-$root/build}/.cache}/flotilla
+cache=$(realpath -m "${XDG_CACHE_HOME:-${HOME:-$root/build}/.cache}/flotilla")
 
 installed_version() { # package
     dpkg-query -W -f '${source:Version}' "$1"
@@ -15,9 +15,12 @@ cache_entry() { # name, whatever the result depends on...
 
 # Calls the function in an empty directory, unless the entry is complete. It fills "$entry" and may
 # write to "$log". Another ./dev that wants the same entry waits.
-fill_cache() ( # entry, function
-    entry=$1 log=$1.log
-    [[ ! -f $entry/ready ]] || exit 0
+fill_cache() { # entry, function
+    local entry=$1 log=$1.log
+    [[ -f $entry/ready ]] || (fill_entry "$2")
+}
+
+fill_entry() { # function
     mkdir -p "$cache" || die "the cache $cache cannot be made; name another place in XDG_CACHE_HOME"
     exec 9>"$entry.lock"
     flock 9
@@ -25,10 +28,10 @@ fill_cache() ( # entry, function
     rm -rf "$entry" "$log"
     mkdir -p "$entry/work" "$entry/lib/pkgconfig"
     cd "$entry/work" || exit
-    "$2" || die "making $entry failed; see $log"
+    "$1" || die "making $entry failed; see $log"
     rm -rf "$entry/work"
     touch "$entry/ready"
-)
+}
 
 # The system's own package sources, asked for source packages. The lists are kept apart from the system's.
 source_lists() { # directory
