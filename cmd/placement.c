@@ -238,7 +238,10 @@ static enum status open_directory(struct placement_process *process, struct buf 
     process->past = SECURITY_PAST_PLAINTEXT;
     bool exists = common_is_data_directory(options->data_dir);
     enum status status = exists ? open_engine(process, error) : STATUS_OK;
-    if (!status && exists) status = member_identity_past(process->engine, error, &process->past);
+    if (!status && exists) {
+        status = member_identity_past(process->engine, error, &process->past);
+        if (status) buf_printf(error, " (--data-dir %s)", process->options.data_dir);
+    }
     if (!status) status = plaintext_admit(&server, &process->past, error);
     if (!status && !exists) status = open_engine(process, error);
     return status;
