@@ -199,24 +199,26 @@ class Hostile(Connecting):
         wait_until("it has the policy", lambda: "may not call" in run(metrics)[2])
 
     def served_in_a_row(self, certs, call_bytes):
-        """Of 60 calls that wait on one connection, before one that waits on another. All are
-        refused, so the audit log has their order."""
+        """Of 60 calls that wait on one connection, before a stranger's that waits on another. All
+        are refused, so the audit log has their order."""
         router, audit = self.c.router, pathlib.Path(self.c.path("audit.log"))
         router.stop()
         router.launch(["--audit-log", audit]).wait_ready()
         self.wait_for_policy(router)
-        many, one = self.connect(router, certs), self.connect(router, certs)
+        many, one = self.connect(router, certs), self.connect(router, None)
         for connection in (many, one):
             self.assertTrue(answers(connection, calls("/none", 1), b"grpc-status"))
+        wait_until("the refusal of the probe is written", lambda: "Metrics/Read" in audit.read_text())
         router.pause()
         os.waitpid(router.child.pid, os.WUNTRACED)
+        before = len(audit.read_text())
         for stream in range(3, 123, 2):
-            call = frame(HEADERS, END_HEADERS, stream, headers(HEALTH + "Check"))
+            call = frame(HEADERS, END_HEADERS, stream, headers("/flotilla.v1.Metrics/Read"))
             many.sendall(call + frame(UNKNOWN, payload=bytes(call_bytes - len(call))))
         one.sendall(frame(HEADERS, END_HEADERS, 3, headers(HEALTH + "Watch")))
         router.resume()
         wait_until("the one is refused", lambda: "Health/Watch" in audit.read_text())
-        return audit.read_text().partition("Health/Watch")[0].count("Health/Check")
+        return audit.read_text()[before:].partition("Health/Watch")[0].count("Metrics/Read")
 
     def test_a_stranger_is_read_in_small_bursts(self):
         self.assertLessEqual(self.served_in_a_row(None, 200), 2048 // 200)
