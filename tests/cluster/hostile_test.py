@@ -27,6 +27,7 @@ NEWEST_FIELD = b"\xbe"
 SAME_HEADERS = POST_HTTPS + b"\xc0\xbf\xbe"  # as headers() has made them
 ANONYMOUS_CALLS = 100
 HEALTH = "/grpc.health.v1.Health/"
+METRICS = "/flotilla.v1.Metrics/Read"
 
 
 def frame(kind, flags=0, stream=0, payload=b""):
@@ -126,6 +127,8 @@ class Hostile(Connecting):
         cls.c = cls.enterClassContext(Cluster(nodes=1, ranges=1, secure=True))
         cls.c.admin("user", "add", "nobody")  # who has no role
         cls.nobody = cls.c.issue("nobody", "user:nobody")
+        cls.c.admin("user", "add", "other")
+        cls.other = cls.c.issue("other", "user:other")
 
     def setUp(self):
         """Each test has a new router, with empty logs. Node and placement have one attacker each."""
@@ -199,13 +202,15 @@ class Hostile(Connecting):
         wait_until("it has the policy", lambda: "may not call" in run(metrics)[2])
 
     def served_in_a_row(self, certs, call_bytes):
-        """Of 60 calls that wait on one connection, before a stranger's that waits on another. All
-        are refused, so the audit log has their order."""
+        """Of 60 calls that wait on one connection, before one that waits on another. All are
+        refused, so the audit log has their order. Strangers are paced behind all others, so the one
+        is a stranger's only among strangers."""
         router, audit = self.c.router, pathlib.Path(self.c.path("audit.log"))
         router.stop()
         router.launch(["--audit-log", audit]).wait_ready()
         self.wait_for_policy(router)
-        many, one = self.connect(router, certs), self.connect(router, None)
+        many, one = self.connect(router, certs), self.connect(router, certs and self.other)
+        path, mark = (METRICS, "user:other") if certs else (HEALTH + "Watch", "Health/Watch")
         for connection in (many, one):
             self.assertTrue(answers(connection, calls("/none", 1), b"grpc-status"))
         wait_until("the refusal of the probe is written", lambda: "Metrics/Read" in audit.read_text())
@@ -213,12 +218,12 @@ class Hostile(Connecting):
         os.waitpid(router.child.pid, os.WUNTRACED)
         before = len(audit.read_text())
         for stream in range(3, 123, 2):
-            call = frame(HEADERS, END_HEADERS, stream, headers("/flotilla.v1.Metrics/Read"))
+            call = frame(HEADERS, END_HEADERS, stream, headers(METRICS))
             many.sendall(call + frame(UNKNOWN, payload=bytes(call_bytes - len(call))))
-        one.sendall(frame(HEADERS, END_HEADERS, 3, headers(HEALTH + "Watch")))
+        one.sendall(frame(HEADERS, END_HEADERS, 3, headers(path)))
         router.resume()
-        wait_until("the one is refused", lambda: "Health/Watch" in audit.read_text())
-        return audit.read_text()[before:].partition("Health/Watch")[0].count("Metrics/Read")
+        wait_until("the one is refused", lambda: mark in audit.read_text()[before:])
+        return audit.read_text()[before:].partition(mark)[0].count("Metrics/Read")
 
     def test_a_stranger_is_read_in_small_bursts(self):
         self.assertLessEqual(self.served_in_a_row(None, 200), 2048 // 200)
