@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
+#include "base/containers/list.h"
 #include "base/json.h"
-#include "base/list.h"
 #include "base/memory.h"
 
 #define NOBODY UINT32_MAX

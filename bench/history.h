@@ -6,7 +6,7 @@
 #ifndef FLOTILLA_BENCH_HISTORY_H
 #define FLOTILLA_BENCH_HISTORY_H
 
-#include "base/arena.h"
+#include "base/containers/arena.h"
 
 struct bench_list_op {
     uint64_t list;

@@ -11,8 +11,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/heap.h"
-#include "base/list.h"
+#include "base/containers/heap.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 #include "bench/limits.h"
 

@@ -12,8 +12,8 @@
 #define FLOTILLA_BENCH_LOAD_H
 
 #include "base/clock.h"
-#include "base/histogram.h"
 #include "base/prng.h"
+#include "base/telemetry/histogram.h"
 #include "range/router/router.h"
 
 enum bench_outcome {

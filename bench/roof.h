@@ -10,9 +10,9 @@
 
 #include <sys/types.h>
 
-#include "base/histogram.h"
 #include "base/slice.h"
 #include "base/status.h"
+#include "base/telemetry/histogram.h"
 
 #define ROOF_FIGURES_MAX 32u
 #define ROOF_KEY_BYTES 16u

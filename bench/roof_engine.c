@@ -3,7 +3,7 @@
 #include "base/prng.h"
 #include "bench/roof.h"
 #include "storage/mvcc.h"
-#include "storage/rocksdb_engine.h"
+#include "storage/rocksdb/rocksdb_engine.h"
 
 #define POOL_BYTES 65536u
 

@@ -4,10 +4,10 @@
 #ifndef FLOTILLA_BENCH_STAGES_H
 #define FLOTILLA_BENCH_STAGES_H
 
-#include "base/histogram.h"
 #include "base/json.h"
-#include "base/metrics.h"
 #include "base/slice.h"
+#include "base/telemetry/histogram.h"
+#include "base/telemetry/metrics.h"
 
 /* id, metric, text for people; in the order of a write's way. */
 #define BENCH_STAGES(X)                                                    \

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_CMD_ADMIN_H
 #define FLOTILLA_CMD_ADMIN_H
 
-#include "base/config.h"
+#include "base/config/config.h"
 #include "base/json.h"
 #include "placement/members.h"
 #include "rpc/node_status.h"

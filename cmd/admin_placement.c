@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/config_text.h"
-#include "base/quantity.h"
+#include "base/config/config_text.h"
+#include "base/config/quantity.h"
 #include "cmd/admin.h"
 #include "cmd/admin_ask.h"
 #include "cmd/commands.h"

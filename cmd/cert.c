@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "base/secret.h"
+#include "base/access/secret.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "rpc/security/authority.h"

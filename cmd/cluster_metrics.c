@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "base/prometheus.h"
+#include "base/telemetry/prometheus.h"
 
 static void render_ranges(const struct placement_status *status, struct buf *out) {
     const struct {

@@ -2,8 +2,9 @@
  * this one, and refuses a directory once this one has converted it. So before the conversion a
  * server asks the rest of its cluster, and stops if any of it still runs that release.
  *
- * Both functions are a `before_conversion` of storage/rocksdb_engine.h. They ask in plaintext,
- * which is all that the release speaks. MISMATCH: `error` names the process, and the ways out. */
+ * Both functions are a `before_conversion` of storage/rocksdb/rocksdb_engine.h. They ask in
+ * plaintext, which is all that the release speaks. MISMATCH: `error` names the process, and the
+ * ways out. */
 #ifndef FLOTILLA_CMD_COLD_UPGRADE_H
 #define FLOTILLA_CMD_COLD_UPGRADE_H
 

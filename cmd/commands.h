@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_CMD_COMMANDS_H
 #define FLOTILLA_CMD_COMMANDS_H
 
-#include "base/config.h"
+#include "base/config/config.h"
 
 /* Exit codes. The last three are of the commands that read and write keys: a program that calls
  * them must know whether asking again is worth while, and whether it is safe. */

@@ -10,10 +10,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/access/secret.h"
 #include "base/assert.h"
-#include "base/config_names.h"
+#include "base/config/config_names.h"
 #include "base/file_advice.h"
-#include "base/secret.h"
 #include "cmd/commands.h"
 #include "cmd/help.h"
 #include "cmd/option_tables.h"

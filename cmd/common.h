@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_CMD_COMMON_H
 #define FLOTILLA_CMD_COMMON_H
 
-#include "base/config.h"
+#include "base/config/config.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "cmd/security_options.h"

@@ -3,7 +3,7 @@
 #include <fnmatch.h>
 #include <stdio.h>
 
-#include "base/config_names.h"
+#include "base/config/config_names.h"
 #include "cmd/commands.h"
 
 /* The value of an option is known by its name or its kind, an operand by the command's usage. */

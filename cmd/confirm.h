@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_CMD_CONFIRM_H
 #define FLOTILLA_CMD_CONFIRM_H
 
-#include "base/config.h"
+#include "base/config/config.h"
 
 /* Entry of an option table whose struct has `bool yes`. */
 #define CONFIRM_OPTION(type) \

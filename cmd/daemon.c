@@ -9,9 +9,9 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "base/access/audit.h"
 #include "base/assert.h"
-#include "base/audit.h"
-#include "base/trace_file.h"
+#include "base/telemetry/trace_file.h"
 #include "cmd/common.h"
 #include "rpc/http/metrics.h"
 #include "rpc/replaced.h"

@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_CMD_DAEMON_H
 #define FLOTILLA_CMD_DAEMON_H
 
-#include "base/config.h"
+#include "base/config/config.h"
 #include "cmd/security_options.h"
 #include "rpc/http/monitoring.h"
 

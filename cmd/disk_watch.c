@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/log.h"
 #include "storage/disk_space.h"
 

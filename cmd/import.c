@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/config_text.h"
+#include "base/config/config_text.h"
 #include "base/memory.h"
 #include "cmd/commands.h"
 #include "cmd/kv.h"

@@ -50,7 +50,7 @@
 #include "rpc/security/policy_feed.h"
 #include "storage/disk_space.h"
 #include "storage/metrics.h"
-#include "storage/rocksdb_engine.h"
+#include "storage/rocksdb/rocksdb_engine.h"
 
 #define LEAVE_TIMEOUT_MS 300u
 /* Without an answer to its heartbeats for so long a node is not ready: longer than an election. */

@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "base/codec.h"
-#include "storage/rocksdb_engine.h"
+#include "storage/rocksdb/rocksdb_engine.h"
 
 #define IDENTITY_VERSION 3u
 

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_CMD_OPTION_TABLES_H
 #define FLOTILLA_CMD_OPTION_TABLES_H
 
-#include "base/config.h"
+#include "base/config/config.h"
 
 #define OPTION_TABLES_MAX 256u
 

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_CMD_PASSWORD_H
 #define FLOTILLA_CMD_PASSWORD_H
 
-#include "base/secret.h"
+#include "base/access/secret.h"
 
 /* The first line of `file`, which only its owner may read. With `file` empty it asks at the
  * terminal, without echo. `option` names the file in the sentence that every error has. A byte

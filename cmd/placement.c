@@ -36,7 +36,7 @@
 #include "rpc/security/join_service.h"
 #include "rpc/security/policy_source.h"
 #include "storage/metrics.h"
-#include "storage/rocksdb_engine.h"
+#include "storage/rocksdb/rocksdb_engine.h"
 
 /* The state is small: caches as for a data store would be wasted. */
 #define BLOCK_CACHE_BYTES (8u * 1024u * 1024u)

@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_CMD_SECURITY_OPTIONS_H
 #define FLOTILLA_CMD_SECURITY_OPTIONS_H
 
-#include "base/config.h"
+#include "base/config/config.h"
 #include "rpc/security/tls.h"
 
 struct flotilla;

@@ -8,9 +8,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/arena.h"
 #include "base/assert.h"
-#include "base/config_names.h"
+#include "base/config/config_names.h"
+#include "base/containers/arena.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/signals.h"

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_CMD_SHELL_CHILD_H
 #define FLOTILLA_CMD_SHELL_CHILD_H
 
-#include "base/config.h"
+#include "base/config/config.h"
 
 /* An option of the shell. It goes to each command that has one of that name and default: with
  * another default the name means something else, like a file to write for `bench put --json`. */

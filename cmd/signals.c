@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 
 /* Ends the waiting thread; never sent from outside. */

@@ -1,6 +1,6 @@
 #include "cmd/suggest.h"
 
-#include "base/config_names.h"
+#include "base/config/config_names.h"
 
 #define PREFIX_BYTES_MIN 3u
 /* Two edits make almost anything of a word that is no longer. */

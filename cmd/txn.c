@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/config_text.h"
+#include "base/config/config_text.h"
 #include "cmd/commands.h"
 #include "cmd/kv.h"
 #include "cmd/line_reader.h"

@@ -14,7 +14,7 @@
 #ifndef FLOTILLA_CMD_WRITE_PARTS_H
 #define FLOTILLA_CMD_WRITE_PARTS_H
 
-#include "base/config.h"
+#include "base/config/config.h"
 #include "txn/command.h"
 
 struct write_parts {

@@ -4,7 +4,7 @@
 #ifndef FLOTILLA_PLACEMENT_ADMIN_H
 #define FLOTILLA_PLACEMENT_ADMIN_H
 
-#include "base/access_change.h"
+#include "base/access/access_change.h"
 #include "placement/join_tokens.h"
 #include "placement/options.h"
 

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_PLACEMENT_ADMIN_ACCESS_H
 #define FLOTILLA_PLACEMENT_ADMIN_ACCESS_H
 
-#include "base/access_rows.h"
+#include "base/access/access_rows.h"
 #include "placement/admin_print.h"
 
 /* `kind` USER: {users: [{name, password, roles: [name]}]}

@@ -20,7 +20,7 @@
  *   4: NODE_SET     node id varint ‖ field u8 ‖ state u8, or text (varint length ‖ bytes)
  *   4: SETTING_SET  key, value: varint length ‖ bytes, each
  *   4: RULE_SET     rule (options.h); 5 with followers_only
- *   5: ACCESS       change (base/access_change.h)
+ *   5: ACCESS       change (base/access/access_change.h)
  *   6 and later: FINALIZE   cluster version varint, the one that has this version of commands */
 #include "placement/command.h"
 

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_PLACEMENT_COMMAND_H
 #define FLOTILLA_PLACEMENT_COMMAND_H
 
-#include "base/access_change.h"
+#include "base/access/access_change.h"
 #include "placement/cluster_version.h"
 #include "placement/join_tokens.h"
 #include "placement/members.h"
@@ -78,7 +78,7 @@ struct placement_command {
             uint32_t node_count;
             struct slice nodes; /* (node id varint ‖ synced sequence varint)*, ids ascending */
         } synced;
-        uint32_t range_id_count; /* RANGE_IDS: 1..PLACEMENT_RANGE_IDS_BATCH */
+        uint32_t range_id_count;  /* RANGE_IDS: 1..PLACEMENT_RANGE_IDS_BATCH */
         uint32_t cluster_version; /* FINALIZE */
         struct placement_member_command member;
         struct placement_node_change node;

@@ -8,7 +8,7 @@
 #include "placement/birth.h"
 #include "placement/driver_upgrade.h"
 #include "placement/metrics.h"
-#include "raft/configuration.h"
+#include "raft/membership/configuration.h"
 #include "raft/message_codec.h"
 #include "raft/peer.h"
 

@@ -10,8 +10,8 @@
 #ifndef FLOTILLA_PLACEMENT_DRIVER_H
 #define FLOTILLA_PLACEMENT_DRIVER_H
 
-#include "base/arena.h"
-#include "base/list.h"
+#include "base/containers/arena.h"
+#include "base/containers/list.h"
 #include "base/prng.h"
 #include "placement/admin.h"
 #include "placement/events.h"

@@ -7,8 +7,8 @@
 #include "base/assert.h"
 #include "placement/driver.h"
 #include "placement/member_plan.h"
-#include "raft/configuration.h"
-#include "raft/id_set.h"
+#include "raft/membership/configuration.h"
+#include "raft/membership/id_set.h"
 
 /* How often the leading member looks whether something is to be done. */
 #define LOOK_US 50000u

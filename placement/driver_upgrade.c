@@ -2,8 +2,8 @@
 #include "placement/driver_upgrade.h"
 
 #include "placement/upgrade.h"
-#include "raft/configuration.h"
-#include "raft/id_set.h"
+#include "raft/membership/configuration.h"
+#include "raft/membership/id_set.h"
 
 /* Members answer several heartbeats within this time, even behind a slow sync. */
 #define MEMBER_HEARD_US 1000000u

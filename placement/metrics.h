@@ -1,8 +1,8 @@
-/* What the placement driver counts (base/metrics.h). */
+/* What the placement driver counts (base/telemetry/metrics.h). */
 #ifndef FLOTILLA_PLACEMENT_METRICS_H
 #define FLOTILLA_PLACEMENT_METRICS_H
 
-#include "base/metrics.h"
+#include "base/telemetry/metrics.h"
 
 #define PLACEMENT_METRICS(X)                                                                       \
     X(placement_timestamps_total, COUNTER, "timestamps", "timestamps handed out")                  \

@@ -15,7 +15,7 @@
 #ifndef FLOTILLA_PLACEMENT_PLACEMENT_H
 #define FLOTILLA_PLACEMENT_PLACEMENT_H
 
-#include "base/access.h"
+#include "base/access/access.h"
 #include "base/clock.h"
 #include "placement/messages.h"
 #include "placement/settings.h"

@@ -12,13 +12,13 @@
  *                4: state u8 ‖ name, labels, and what its start said of both: varint length ‖
  *                bytes, each
  *   range        confirmed varint ‖ descriptor (messages.c)
- *   policy       base/access_rows.h
+ *   policy       base/access/access_rows.h
  *   members      members.h
  *   options      command version varint ‖ settings and rules (options.h)
  *   join tokens  join_tokens.h
  *
  *   snapshot     version u8 = 1 ‖ (key, value: varint length ‖ bytes)* */
-#include "base/access_rows.h"
+#include "base/access/access_rows.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "placement/state.h"

@@ -2,7 +2,7 @@
 
 #include "base/address.h"
 #include "base/assert.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 #include "placement/slow.h"
 

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "placement/damage.h"

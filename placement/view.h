@@ -14,7 +14,7 @@
 #ifndef FLOTILLA_PLACEMENT_VIEW_H
 #define FLOTILLA_PLACEMENT_VIEW_H
 
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 #include "placement/spans.h"
 
 struct placement_view_range {

@@ -3,10 +3,10 @@
 #ifndef FLOTILLA_RAFT_INTERNAL_H
 #define FLOTILLA_RAFT_INTERNAL_H
 
-#include "raft/configuration.h"
 #include "raft/limits.h"
 #include "raft/lists.h"
 #include "raft/log.h"
+#include "raft/membership/configuration.h"
 #include "raft/progress.h"
 #include "raft/raft.h"
 

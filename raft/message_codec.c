@@ -18,8 +18,8 @@
  * An empty payload and none are the same thing. */
 #include "raft/message_codec.h"
 
-#include "raft/configuration.h"
 #include "raft/limits.h"
+#include "raft/membership/configuration.h"
 #include "raft/peer.h"
 
 enum {

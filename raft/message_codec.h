@@ -3,8 +3,8 @@
 #ifndef FLOTILLA_RAFT_MESSAGE_CODEC_H
 #define FLOTILLA_RAFT_MESSAGE_CODEC_H
 
-#include "base/arena.h"
 #include "base/codec.h"
+#include "base/containers/arena.h"
 #include "raft/raft.h"
 
 void raft_encode_message(struct buf *out, const struct raft_message *message);

@@ -13,7 +13,7 @@
 #ifndef FLOTILLA_RAFT_PROGRESS_H
 #define FLOTILLA_RAFT_PROGRESS_H
 
-#include "raft/quorum.h"
+#include "raft/membership/quorum.h"
 #include "raft/raft.h"
 
 struct raft_inflight {

@@ -11,7 +11,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "base/key_counts.h"
+#include "base/telemetry/key_counts.h"
 
 struct range_store;
 

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_RANGE_ADMIN_H
 #define FLOTILLA_RANGE_ADMIN_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/status.h"
 #include "range/entry.h"
 

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_APPLY_H
 #define FLOTILLA_RANGE_APPLY_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "raft/raft.h"
 #include "range/positions.h"
 #include "range/record.h"

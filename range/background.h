@@ -13,7 +13,7 @@
 #include <pthread.h>
 #include <stdbool.h>
 
-#include "base/list.h"
+#include "base/containers/list.h"
 
 struct range_store;
 struct range_worker;

@@ -18,7 +18,7 @@
 #ifndef FLOTILLA_RANGE_BALLOT_H
 #define FLOTILLA_RANGE_BALLOT_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "raft/raft.h"
 
 struct range_worker;

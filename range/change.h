@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_CHANGE_H
 #define FLOTILLA_RANGE_CHANGE_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/status.h"
 #include "raft/raft.h"
 

@@ -6,9 +6,9 @@
 #ifndef FLOTILLA_RANGE_CLIENT_H
 #define FLOTILLA_RANGE_CLIENT_H
 
-#include "base/hashmap.h"
-#include "base/heap.h"
-#include "base/list.h"
+#include "base/containers/hashmap.h"
+#include "base/containers/heap.h"
+#include "base/containers/list.h"
 #include "range/inbox.h"
 #include "range/replica.h"
 #include "range/request.h"

@@ -4,7 +4,7 @@
 #define FLOTILLA_RANGE_CLOSED_TS_H
 
 #include "range/request.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 struct range_replica;
 

@@ -12,8 +12,8 @@
 #ifndef FLOTILLA_RANGE_COMPARE_H
 #define FLOTILLA_RANGE_COMPARE_H
 
-#include "base/heap.h"
-#include "base/list.h"
+#include "base/containers/heap.h"
+#include "base/containers/list.h"
 #include "base/slice.h"
 
 struct raft_entry;

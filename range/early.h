@@ -9,8 +9,8 @@
 #ifndef FLOTILLA_RANGE_EARLY_H
 #define FLOTILLA_RANGE_EARLY_H
 
-#include "base/hashmap.h"
-#include "base/list.h"
+#include "base/containers/hashmap.h"
+#include "base/containers/list.h"
 
 struct range_raft_envelope;
 struct range_worker;

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/arena.h"
+#include "base/containers/arena.h"
 #include "txn/command.h"
 
 struct range_replica;

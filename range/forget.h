@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_FORGET_H
 #define FLOTILLA_RANGE_FORGET_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/slice.h"
 #include <stdbool.h>
 #include <stddef.h>

@@ -4,7 +4,7 @@
 #ifndef FLOTILLA_RANGE_INBOX_H
 #define FLOTILLA_RANGE_INBOX_H
 
-#include "base/mailbox.h"
+#include "base/containers/mailbox.h"
 #include "base/slice.h"
 #include "range/store.h"
 

@@ -2,7 +2,7 @@
  * locks of its transaction's other parts, so it waits only for younger transactions; for an older
  * one it is refused, and its coordinator rolls back and tries again, as old as it was (wait-die,
  * Rosenkrantz and others 1978). So no circle closes, and nobody is refused for ever. A higher
- * priority counts as older (txn/priority.h). */
+ * priority counts as older (txn/locks/priority.h). */
 #include "range/lock_wait.h"
 
 #include "base/assert.h"

@@ -1,12 +1,12 @@
-/* Requests that met the lock of a transaction over several ranges (txn/locks.h). They wait until
- * the lock is gone, and are then begun anew: nothing of them was done. Whoever waits too long is
- * told whose lock it is, and its router sees to the transaction (range/router/recovery.c). */
+/* Requests that met the lock of a transaction over several ranges (txn/locks/locks.h). They wait
+ * until the lock is gone, and are then begun anew: nothing of them was done. Whoever waits too long
+ * is told whose lock it is, and its router sees to the transaction (range/router/recovery.c). */
 #ifndef FLOTILLA_RANGE_LOCK_WAIT_H
 #define FLOTILLA_RANGE_LOCK_WAIT_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "range/request.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 struct range_pending;
 struct range_replica;

@@ -1,6 +1,6 @@
 /* The bytes of maintenance.h that come from another process. */
 #include "base/memory.h"
-#include "raft/id_set.h"
+#include "raft/membership/id_set.h"
 #include "range/maintenance.h"
 #include "txn/limits.h"
 

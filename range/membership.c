@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
-#include "raft/configuration.h"
+#include "raft/membership/configuration.h"
 #include "range/record.h"
 
 void range_membership_encode(struct buf *out, const struct range_membership *membership) {

@@ -21,7 +21,7 @@
 #ifndef FLOTILLA_RANGE_MERGE_H
 #define FLOTILLA_RANGE_MERGE_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/slice.h"
 #include "base/status.h"
 

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_METRICS_H
 #define FLOTILLA_RANGE_METRICS_H
 
-#include "base/metrics.h"
+#include "base/telemetry/metrics.h"
 #include "range/limits.h"
 
 #define RANGE_METRICS(X)                                                                           \

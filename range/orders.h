@@ -11,7 +11,7 @@
 #ifndef FLOTILLA_RANGE_ORDERS_H
 #define FLOTILLA_RANGE_ORDERS_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/slice.h"
 #include "range/store.h"
 #include <pthread.h>

@@ -2,8 +2,8 @@
 #ifndef FLOTILLA_RANGE_OUTBOX_H
 #define FLOTILLA_RANGE_OUTBOX_H
 
-#include "base/hashmap.h"
-#include "base/list.h"
+#include "base/containers/hashmap.h"
+#include "base/containers/list.h"
 #include "base/slice.h"
 #include "range/liveness.h"
 

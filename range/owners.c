@@ -1,7 +1,7 @@
 #include "range/owners.h"
 
 #include "base/assert.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 
 struct owner {

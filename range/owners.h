@@ -16,7 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 
 struct range_owners {
     pthread_rwlock_t lock;

@@ -5,8 +5,8 @@
 #ifndef FLOTILLA_RANGE_PERMISSIONS_H
 #define FLOTILLA_RANGE_PERMISSIONS_H
 
-#include "base/access.h"
-#include "base/audit.h"
+#include "base/access/access.h"
+#include "base/access/audit.h"
 #include "range/claim.h"
 #include "txn/command.h"
 

@@ -23,7 +23,7 @@
 #ifndef FLOTILLA_RANGE_POSITIONS_H
 #define FLOTILLA_RANGE_POSITIONS_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "range/limits.h"
 #include "range/record.h"
 #include "storage/engine.h"

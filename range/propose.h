@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_PROPOSE_H
 #define FLOTILLA_RANGE_PROPOSE_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_READ_H
 #define FLOTILLA_RANGE_READ_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "range/limits.h"
 #include <stdbool.h>
 #include <stdint.h>

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_READY_H
 #define FLOTILLA_RANGE_READY_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "raft/raft.h"
 
 struct range_replica;

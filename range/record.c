@@ -1,7 +1,7 @@
 #include "range/record.h"
 
 #include "base/assert.h"
-#include "raft/id_set.h"
+#include "raft/membership/id_set.h"
 #include "raft/message_codec.h"
 
 #define RECORD_VERSION 1u

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_REMOVE_H
 #define FLOTILLA_RANGE_REMOVE_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/slice.h"
 #include "raft/raft.h"
 

@@ -24,8 +24,8 @@
 #ifndef FLOTILLA_RANGE_REPLICA_H
 #define FLOTILLA_RANGE_REPLICA_H
 
-#include "base/hashmap.h"
-#include "base/list.h"
+#include "base/containers/hashmap.h"
+#include "base/containers/list.h"
 #include "base/prng.h"
 #include "raft/host/host.h"
 #include "range/admin.h"

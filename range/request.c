@@ -44,7 +44,7 @@
  * place. */
 #include "range/request.h"
 
-#include "base/access.h"
+#include "base/access/access.h"
 #include "base/assert.h"
 
 #define LENGTH_BYTES 4u

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_SNAPSHOT_RECEIVE_H
 #define FLOTILLA_RANGE_SNAPSHOT_RECEIVE_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "raft/raft.h"
 
 struct range_replica;

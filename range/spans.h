@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 
 struct range_span_hold;
 

@@ -7,7 +7,7 @@
 #ifndef FLOTILLA_RANGE_SPLIT_H
 #define FLOTILLA_RANGE_SPLIT_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/slice.h"
 #include "base/status.h"
 #include "range/descriptor.h"

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/trace.h"
+#include "base/telemetry/trace.h"
 #include "range/metrics.h"
 #include "range/worker.h"
 

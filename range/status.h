@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_STATUS_H
 #define FLOTILLA_RANGE_STATUS_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>

@@ -16,7 +16,7 @@
 #define FLOTILLA_RANGE_STORE_H
 
 #include "base/clock.h"
-#include "base/mailbox.h"
+#include "base/containers/mailbox.h"
 #include "raft/raft.h"
 #include "range/compared.h"
 #include "range/descriptor.h"

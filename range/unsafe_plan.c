@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "raft/id_set.h"
+#include "raft/membership/id_set.h"
 
 /* Replicas that a descriptor lists on surviving nodes, and that are not there. */
 struct missing {

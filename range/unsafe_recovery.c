@@ -2,8 +2,8 @@
 #include "range/unsafe_recovery.h"
 
 #include "base/assert.h"
-#include "raft/force.h"
-#include "raft/id_set.h"
+#include "raft/membership/force.h"
+#include "raft/membership/id_set.h"
 #include "range/freeze.h"
 #include "range/role.h"
 #include "range/worker.h"

@@ -1,5 +1,5 @@
 /* What splits and removals must know of an unsafe recovery. It calls neither of them. */
-#include "raft/force.h"
+#include "raft/membership/force.h"
 #include "range/unsafe_recovery.h"
 #include "range/worker.h"
 

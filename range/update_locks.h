@@ -8,8 +8,8 @@
 #ifndef FLOTILLA_RANGE_UPDATE_LOCKS_H
 #define FLOTILLA_RANGE_UPDATE_LOCKS_H
 
-#include "base/hashmap.h"
-#include "base/list.h"
+#include "base/containers/hashmap.h"
+#include "base/containers/list.h"
 #include "range/request.h"
 
 struct range_pending;

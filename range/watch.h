@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "range/request.h"
 
 struct range_pending;

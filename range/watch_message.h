@@ -11,8 +11,8 @@
 #ifndef FLOTILLA_RANGE_WATCH_MESSAGE_H
 #define FLOTILLA_RANGE_WATCH_MESSAGE_H
 
-#include "base/arena.h"
 #include "base/codec.h"
+#include "base/containers/arena.h"
 
 #define RANGE_EVENTS_MAX 10000u /* in one answer */
 /* As `after`: from here on. The range answers at once where that is. */

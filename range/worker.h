@@ -20,7 +20,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "base/arena.h"
+#include "base/containers/arena.h"
 #include "range/activity.h"
 #include "range/apply.h"
 #include "range/authorize.h"

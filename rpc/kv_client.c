@@ -15,7 +15,7 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 #include "base/memory.h"
 #include "base/pace.h"
 #include "base/prng.h"

@@ -15,8 +15,8 @@
 
 #include <stdatomic.h>
 
-#include "base/heap.h"
-#include "base/list.h"
+#include "base/containers/heap.h"
+#include "base/containers/list.h"
 #include "base/status.h"
 
 struct rpc_loop;

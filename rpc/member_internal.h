@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_RPC_MEMBER_INTERNAL_H
 #define FLOTILLA_RPC_MEMBER_INTERNAL_H
 
-#include "base/arena.h"
+#include "base/containers/arena.h"
 #include "rpc/member_service.h"
 #include "rpc/peers.h"
 #include "rpc/placement_client.h"

@@ -5,7 +5,7 @@
 
 #include <protobuf-c/protobuf-c.h>
 
-#include "base/arena.h"
+#include "base/containers/arena.h"
 #include "rpc/client.h"
 #include "rpc/server.h"
 

@@ -1,7 +1,7 @@
 #include "rpc/message_limits.h"
 
 #include "base/assert.h"
-#include "base/metrics.h"
+#include "base/telemetry/metrics.h"
 #include "flotilla/v1/auth.pb-c.h"
 #include "flotilla/v1/kv.pb-c.h"
 #include "flotilla/v1/member.pb-c.h"

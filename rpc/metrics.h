@@ -1,8 +1,8 @@
-/* What rpc/ counts (rendered by base/metrics.h). */
+/* What rpc/ counts (rendered by base/telemetry/metrics.h). */
 #ifndef FLOTILLA_RPC_METRICS_H
 #define FLOTILLA_RPC_METRICS_H
 
-#include "base/metrics.h"
+#include "base/telemetry/metrics.h"
 
 #define RPC_METRICS(X)                                                                         \
     X(rpc_loop_turns_total, COUNTER, "turns", "turns of the event loop")                       \

@@ -1,7 +1,7 @@
 #include "rpc/metrics_service.h"
 
 #include "base/memory.h"
-#include "base/metrics.h"
+#include "base/telemetry/metrics.h"
 #include "flotilla/v1/metrics.pb-c.h"
 #include "rpc/message.h"
 

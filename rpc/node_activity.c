@@ -1,7 +1,7 @@
 #include "rpc/node_activity.h"
 
 #include "base/memory.h"
-#include "base/process.h"
+#include "base/telemetry/process.h"
 #include "flotilla/v1/node.pb-c.h"
 #include "range/metrics.h"
 #include "rpc/limits.h"

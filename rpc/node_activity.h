@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_RPC_NODE_ACTIVITY_H
 #define FLOTILLA_RPC_NODE_ACTIVITY_H
 
-#include "base/metrics.h"
+#include "base/telemetry/metrics.h"
 #include "range/activity.h"
 #include "rpc/node_service.h"
 

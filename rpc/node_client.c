@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "rpc/frame.h"

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_RPC_NODE_CLIENT_INTERNAL_H
 #define FLOTILLA_RPC_NODE_CLIENT_INTERNAL_H
 
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 #include "rpc/node_client.h"
 
 struct rpc_node_client {

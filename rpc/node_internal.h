@@ -4,8 +4,8 @@
 #ifndef FLOTILLA_RPC_NODE_INTERNAL_H
 #define FLOTILLA_RPC_NODE_INTERNAL_H
 
-#include "base/list.h"
-#include "base/metrics.h"
+#include "base/containers/list.h"
+#include "base/telemetry/metrics.h"
 #include "rpc/node_service.h"
 #include "rpc/peers.h"
 

@@ -2,7 +2,7 @@
 #include "rpc/node_status.h"
 
 #include "base/memory.h"
-#include "base/metrics.h"
+#include "base/telemetry/metrics.h"
 #include "flotilla/v1/node.pb-c.h"
 #include "rpc/message.h"
 #include "rpc/node_internal.h"

@@ -20,8 +20,8 @@
 
 #include <pthread.h>
 
-#include "base/hashmap.h"
-#include "base/metrics.h"
+#include "base/containers/hashmap.h"
+#include "base/telemetry/metrics.h"
 #include "rpc/client.h"
 #include "rpc/server.h"
 

@@ -7,7 +7,7 @@
 
 #include <pthread.h>
 
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 #include "base/prng.h"
 #include "placement/limits.h"
 #include "rpc/client.h"

@@ -2,7 +2,7 @@
 #include "rpc/placement_service.h"
 
 #include "base/assert.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 #include "placement/admin.h"
 #include "placement/members.h"

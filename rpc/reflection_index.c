@@ -10,7 +10,7 @@
 #include "rpc/reflection_index.h"
 
 #include "base/assert.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 #include "rpc/descriptors.h"
 #include "rpc/wire.h"

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RPC_REFLECTION_INDEX_H
 #define FLOTILLA_RPC_REFLECTION_INDEX_H
 
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 #include "base/slice.h"
 
 #define RPC_REFLECTION_FILES_MAX 32u

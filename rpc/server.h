@@ -8,7 +8,7 @@
 #ifndef FLOTILLA_RPC_SERVER_H
 #define FLOTILLA_RPC_SERVER_H
 
-#include "base/audit.h"
+#include "base/access/audit.h"
 #include "rpc/handshake.h"
 #include "rpc/loop.h"
 #include "rpc/security/role.h"

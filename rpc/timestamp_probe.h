@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RPC_TIMESTAMP_PROBE_H
 #define FLOTILLA_RPC_TIMESTAMP_PROBE_H
 
-#include "base/histogram.h"
+#include "base/telemetry/histogram.h"
 #include "rpc/client.h"
 
 struct rpc_timestamp_probe {

@@ -1,7 +1,7 @@
 #include "rpc/watch_client.h"
 
 #include "base/assert.h"
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 #include "base/memory.h"
 #include "rpc/kv_messages.h"
 

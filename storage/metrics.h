@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_STORAGE_METRICS_H
 #define FLOTILLA_STORAGE_METRICS_H
 
-#include "base/metrics.h"
+#include "base/telemetry/metrics.h"
 
 #define STORAGE_METRICS(X)                                                                        \
     X(storage_sync_latency_us, HISTOGRAM, "us", "time of a write that waits for the disk")        \

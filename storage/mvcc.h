@@ -20,7 +20,7 @@
 #ifndef FLOTILLA_STORAGE_MVCC_H
 #define FLOTILLA_STORAGE_MVCC_H
 
-#include "base/arena.h"
+#include "base/containers/arena.h"
 #include "storage/engine.h"
 
 /* A timestamp of the oracle: milliseconds << 18 | counter. 0 is before everything. */
@@ -35,8 +35,8 @@
  * they expire. */
 #define MVCC_TAG_INSERTING 'i'
 #define MVCC_TAG_OTHERS 'r'
-/* Of a transaction's record (txn/transaction.h). Its value begins alike, and its state follows:
- * only one that has ended expires. */
+/* Of a transaction's record (txn/participant/transaction.h). Its value begins alike, and its state
+ * follows: only one that has ended expires. */
 #define MVCC_TAG_TRANSACTION 't'
 #define MVCC_TRANSACTION_ENDED 3u
 

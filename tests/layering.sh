@@ -88,7 +88,7 @@ check_library() { # file folder included
 
 check_purity() { # file folder included
     # All workers of a node share its table of locks, behind a mutex. That starts no thread.
-    [[ "$1 $3" != "txn/locks.c pthread.h" ]] || return 0
+    [[ "$1 $3" != "txn/locks/locks.c pthread.h" ]] || return 0
     if contains "$pure_folders" "$2" && [[ $3 =~ $impure_headers ]]; then
         complain "$1" "$2/ is a deterministic state machine and must not include $3"
     fi

@@ -9,8 +9,8 @@
 #ifndef FLOTILLA_TXN_COMMAND_H
 #define FLOTILLA_TXN_COMMAND_H
 
-#include "base/arena.h"
 #include "base/codec.h"
+#include "base/containers/arena.h"
 #include "base/status.h"
 #include "txn/limits.h"
 

@@ -17,8 +17,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "txn/attempt.h"
-#include "txn/escrow.h"
 #include "txn/evaluation.h"
+#include "txn/locks/escrow.h"
 #include "txn/request_record.h"
 #include "txn/status_probe.h"
 

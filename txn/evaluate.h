@@ -8,7 +8,7 @@
 #ifndef FLOTILLA_TXN_EVALUATE_H
 #define FLOTILLA_TXN_EVALUATE_H
 
-#include "base/arena.h"
+#include "base/containers/arena.h"
 #include "storage/mvcc.h"
 #include "txn/command.h"
 

@@ -3,7 +3,7 @@
 #define FLOTILLA_TXN_EVALUATION_H
 
 #include "txn/evaluate.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 #include "txn/overlay.h"
 
 struct txn_apply {

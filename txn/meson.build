@@ -1,7 +1,7 @@
 txn_sources = files(
-  'attempt.c', 'command.c', 'command_check.c', 'escrow.c', 'evaluate.c', 'lock_rows.c', 'locks.c',
-  'newest_cache.c', 'number.c', 'outcome.c', 'overlay.c', 'request_record.c', 'row_cache.c', 'status_probe.c', 'sweep.c', 'transaction.c',
-  'check.c', 'finish.c', 'open_records.c', 'part_record.c', 'prewrite.c', 'release.c')
+  'attempt.c', 'command.c', 'command_check.c', 'locks/escrow.c', 'evaluate.c', 'locks/lock_rows.c', 'locks/locks.c',
+  'newest_cache.c', 'number.c', 'outcome.c', 'overlay.c', 'request_record.c', 'row_cache.c', 'status_probe.c', 'sweep.c', 'participant/transaction.c',
+  'participant/check.c', 'participant/finish.c', 'participant/open_records.c', 'participant/part_record.c', 'participant/prewrite.c', 'participant/release.c')
 
 txn_lib = static_library('txn', txn_sources,
   implicit_include_directories: false,

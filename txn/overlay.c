@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 #include "txn/request_record.h"
 

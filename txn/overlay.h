@@ -11,8 +11,8 @@
 #ifndef FLOTILLA_TXN_OVERLAY_H
 #define FLOTILLA_TXN_OVERLAY_H
 
-#include "base/arena.h"
-#include "base/hashmap.h"
+#include "base/containers/arena.h"
+#include "base/containers/hashmap.h"
 #include "storage/mvcc.h"
 #include "txn/newest_cache.h"
 #include "txn/number.h"

@@ -1,6 +1,6 @@
 #include "txn/row_cache.h"
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 
 struct row {

@@ -6,7 +6,7 @@
 #ifndef FLOTILLA_TXN_ROW_CACHE_H
 #define FLOTILLA_TXN_ROW_CACHE_H
 
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 
 #define TXN_ROW_CACHE_ROWS_MAX 8192u      /* one more empties it: some may never be removed */
 #define TXN_ROW_CACHE_ROW_BYTES_MAX 1024u /* of key and value; larger ones are not kept */

@@ -1,7 +1,7 @@
 #include "cmd/console/cluster.h"
 
 #include "base/assert.h"
-#include "base/process.h"
+#include "base/telemetry/process.h"
 #include "cmd/admin_ask.h"
 #include "cmd/common.h"
 #include "placement/admin_print.h"

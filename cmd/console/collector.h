@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_CMD_CONSOLE_COLLECTOR_H
 #define FLOTILLA_CMD_CONSOLE_COLLECTOR_H
 
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 #include "cmd/console/history.h"
 #include "placement/placement.h"
 #include "rpc/node_activity.h"

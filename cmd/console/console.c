@@ -1,7 +1,7 @@
 #include "cmd/console/console.h"
 
 #include "base/memory.h"
-#include "base/process.h"
+#include "base/telemetry/process.h"
 #include "cmd/console/budget.h"
 #include "cmd/console/http.h"
 #include "cmd/console/views.h"

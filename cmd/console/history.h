@@ -14,7 +14,7 @@
 #ifndef FLOTILLA_CMD_CONSOLE_HISTORY_H
 #define FLOTILLA_CMD_CONSOLE_HISTORY_H
 
-#include "base/metrics.h"
+#include "base/telemetry/metrics.h"
 #include "range/activity.h"
 
 #define CONSOLE_TIERS 4u

@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-#include "base/config_text.h"
+#include "base/config/config_text.h"
 
 static struct line_reader lines_of(int fd) {
     return (struct line_reader){

@@ -6,8 +6,8 @@
 
 #include <stdbool.h>
 
-#include "base/hashmap.h"
-#include "base/list.h"
+#include "base/containers/hashmap.h"
+#include "base/containers/list.h"
 #include "placement/plan/plan.h"
 
 /* A replica does not return by balancing to a node that it left within this time. */

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_PLACEMENT_PLAN_PLANNER_H
 #define FLOTILLA_PLACEMENT_PLAN_PLANNER_H
 
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 #include "placement/plan/heat.h"
 #include "placement/plan/memory.h"
 #include "placement/plan/plan.h"

@@ -1,6 +1,6 @@
-/* Heartbeats of a coordinator, which renew the time to live of its locks (txn/transaction.h).
- * Most transactions end before their first one. One is under way at a time, so a slow range gets
- * fewer of them. */
+/* Heartbeats of a coordinator, which renew the time to live of its locks
+ * (txn/participant/transaction.h). Most transactions end before their first one. One is under way
+ * at a time, so a slow range gets fewer of them. */
 #include "range/router/internal.h"
 
 struct router_heartbeat {

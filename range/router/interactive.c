@@ -12,7 +12,7 @@
 #include "range/router/interactive.h"
 
 #include "base/assert.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "range/router/lock_set.h"

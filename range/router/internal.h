@@ -26,11 +26,11 @@
 #ifndef FLOTILLA_RANGE_ROUTER_INTERNAL_H
 #define FLOTILLA_RANGE_ROUTER_INTERNAL_H
 
-#include "base/arena.h"
 #include "base/assert.h"
-#include "base/hashmap.h"
-#include "base/heap.h"
-#include "base/list.h"
+#include "base/containers/arena.h"
+#include "base/containers/hashmap.h"
+#include "base/containers/heap.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 #include "base/pace.h"
 #include "base/prng.h"
@@ -189,7 +189,7 @@ struct router_call {
     uint32_t row_limit, byte_limit;
     /* ---- WRITE; SPLIT: the key ---- */
     struct slice command, anchor;
-    uint64_t age;                       /* of all its attempts (txn/priority.h) */
+    uint64_t age;                       /* of all its attempts (txn/locks/priority.h) */
     struct router_key_queue *key_queue; /* NULL: it is in none */
     struct list_node in_key_queue;
     bool gave_way;                            /* to the holder of a lock for update */

@@ -4,7 +4,7 @@
 #ifndef FLOTILLA_RANGE_ROUTER_LOCK_SET_H
 #define FLOTILLA_RANGE_ROUTER_LOCK_SET_H
 
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 #include "range/router/interactive.h"
 
 struct router_lock_set {

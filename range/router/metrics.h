@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_ROUTER_METRICS_H
 #define FLOTILLA_RANGE_ROUTER_METRICS_H
 
-#include "base/metrics.h"
+#include "base/telemetry/metrics.h"
 
 #define ROUTER_METRICS(X)                                                                      \
     X(router_stage_queue_us, HISTOGRAM, "us", "a write from its arrival until first sent")     \

@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "range/router/internal.h"
 #include "storage/mvcc.h"
-#include "txn/open_records.h"
+#include "txn/participant/open_records.h"
 
 #define BATCH_BYTES (1u << 20) /* and what one tick finds */
 #define CLOSING_WAIT_US 10000u /* after which an idle range closes a timestamp of now */

@@ -6,7 +6,7 @@
  * checked, never what the outcome is. */
 #include "range/router/metrics.h"
 #include "range/router/transaction.h"
-#include "txn/transaction.h"
+#include "txn/participant/transaction.h"
 
 /* Another router's transaction: its anchor says what else there is. */
 static void learn_parts(struct router_transaction *transaction,

@@ -1,6 +1,6 @@
 /* What nodes answer, and what it teaches. */
 #include "range/router/internal.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 #define COMPLAINT_BYTES_MAX 256u
 

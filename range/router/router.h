@@ -10,7 +10,7 @@
 #define FLOTILLA_RANGE_ROUTER_H
 
 #include "range/request.h"
-#include "txn/priority.h"
+#include "txn/locks/priority.h"
 
 struct router;
 

@@ -10,7 +10,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "base/trace.h"
+#include "base/telemetry/trace.h"
 #include "range/router/internal.h"
 #include "range/router/metrics.h"
 

@@ -1,5 +1,5 @@
 /* Writes over several ranges, and transactions whose coordinator is gone: two-phase commit as
- * txn/transaction.h has it, here from the side that asks.
+ * txn/participant/transaction.h has it, here from the side that asks.
  *
  *   PREWRITE  every part is asked to lock its keys, all at once. When all have, the transaction is
  *             committed and its client hears so
@@ -20,7 +20,7 @@
 
 #include "base/log.h"
 #include "range/router/metrics.h"
-#include "txn/transaction.h"
+#include "txn/participant/transaction.h"
 
 /* Questions that fail again and again are left to whoever meets the locks. */
 #define FAILURES_MAX 8u

@@ -4,7 +4,7 @@
 #define FLOTILLA_RANGE_ROUTER_TRANSACTION_H
 
 #include "range/router/internal.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 enum phase { PREWRITE, CHECK, FINISH, RELEASE, FORGET };
 

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/log.h"
 #include "range/router/interactive.h"
 #include "txn/number.h"

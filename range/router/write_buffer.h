@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_RANGE_ROUTER_WRITE_BUFFER_H
 #define FLOTILLA_RANGE_ROUTER_WRITE_BUFFER_H
 
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 #include "range/router/router.h"
 
 struct router_buffered {

@@ -2,8 +2,8 @@
 #ifndef FLOTILLA_RPC_ETCD_INTERNAL_H
 #define FLOTILLA_RPC_ETCD_INTERNAL_H
 
-#include "base/hashmap.h"
-#include "base/list.h"
+#include "base/containers/hashmap.h"
+#include "base/containers/list.h"
 #include "rpc/etcd/client.h"
 #include "rpc/etcd/messages.h"
 

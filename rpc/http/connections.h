@@ -12,7 +12,7 @@
 
 #include <microhttpd.h>
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "rpc/http/limits.h"
 #include "rpc/http/tls.h"
 #include "rpc/http/transport.h"

@@ -1,8 +1,9 @@
-/* What the HTTP port counts (base/metrics.h). Refusals count in rpc_access_denied_total. */
+/* What the HTTP port counts (base/telemetry/metrics.h). Refusals count in rpc_access_denied_total.
+ */
 #ifndef FLOTILLA_RPC_HTTP_METRICS_H
 #define FLOTILLA_RPC_HTTP_METRICS_H
 
-#include "base/metrics.h"
+#include "base/telemetry/metrics.h"
 
 #define HTTP_METRICS(X)                                                                   \
     X(http_requests_total, COUNTER, "requests", "HTTP requests that were read")           \

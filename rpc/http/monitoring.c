@@ -1,6 +1,6 @@
 #include "rpc/http/monitoring.h"
 
-#include "base/prometheus.h"
+#include "base/telemetry/prometheus.h"
 
 static void render_metrics(const void *ctx, struct buf *out) {
     const struct http_monitoring *monitoring = ctx;

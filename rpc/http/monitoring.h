@@ -1,6 +1,6 @@
 /* What every server answers, to users with the permission monitor:
  *
- *   /metrics  the Prometheus format (base/prometheus.h)
+ *   /metrics  the Prometheus format (base/telemetry/prometheus.h)
  *   /healthz  200 from the loop, so 503 when the loop does not turn (limits.h)
  *   /readyz   200, or 503 and why the process cannot serve
  *

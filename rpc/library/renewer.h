@@ -4,7 +4,7 @@
 #ifndef FLOTILLA_RPC_LIBRARY_RENEWER_H
 #define FLOTILLA_RPC_LIBRARY_RENEWER_H
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "rpc/library/route.h"
 #include "rpc/security/tls.h"
 

@@ -12,7 +12,7 @@
 /* A request's audit record, until its outcome is known. */
 struct admin_record {
     const char *action; /* NULL: it is not audited */
-    bool delegated;     /* as in base/audit.h */
+    bool delegated;     /* as in base/access/audit.h */
     struct buf detail, key;
 };
 

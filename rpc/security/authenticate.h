@@ -7,7 +7,7 @@
 #ifndef FLOTILLA_RPC_SECURITY_AUTHENTICATE_H
 #define FLOTILLA_RPC_SECURITY_AUTHENTICATE_H
 
-#include "base/hashmap.h"
+#include "base/containers/hashmap.h"
 #include "rpc/security/certificate.h"
 #include "rpc/server.h"
 

@@ -6,7 +6,7 @@
 #ifndef FLOTILLA_RPC_SECURITY_LOGIN_SERVICE_H
 #define FLOTILLA_RPC_SECURITY_LOGIN_SERVICE_H
 
-#include "base/secret.h"
+#include "base/access/secret.h"
 #include "rpc/server.h"
 
 #define LOGIN_METHOD "/flotilla.v1.Auth/Login"

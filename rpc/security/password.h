@@ -7,8 +7,8 @@
 #ifndef FLOTILLA_RPC_SECURITY_PASSWORD_H
 #define FLOTILLA_RPC_SECURITY_PASSWORD_H
 
-#include "base/access_rows.h"
-#include "base/secret.h"
+#include "base/access/access_rows.h"
+#include "base/access/secret.h"
 
 #define PASSWORD_BYTES_MIN 8u
 #define PASSWORD_BYTES_MAX 1024u

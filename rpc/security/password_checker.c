@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
-#include "base/mailbox.h"
+#include "base/containers/mailbox.h"
 #include "base/memory.h"
 #include "flotilla/v1/auth.pb-c.h"
 #include "rpc/security/password.h"

@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/access/secret.h"
 #include "base/assert.h"
-#include "base/secret.h"
 
 #define READ_BYTES 16384u
 

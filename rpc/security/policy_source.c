@@ -1,7 +1,7 @@
 #include "rpc/security/policy_source.h"
 
-#include "base/access_change.h"
-#include "base/access_rows.h"
+#include "base/access/access_change.h"
+#include "base/access/access_rows.h"
 #include "base/memory.h"
 #include "rpc/placement_messages.h"
 #include "rpc/security/password_checker.h"

@@ -6,7 +6,7 @@
 #ifndef FLOTILLA_RPC_SECURITY_PRINCIPAL_H
 #define FLOTILLA_RPC_SECURITY_PRINCIPAL_H
 
-#include "base/access.h"
+#include "base/access/access.h"
 
 enum principal_kind {
     PRINCIPAL_ANONYMOUS, /* TLS, with neither certificate nor token */

@@ -6,7 +6,7 @@
 
 #include <stdatomic.h>
 
-#include "base/secret.h"
+#include "base/access/secret.h"
 #include "rpc/security/trust.h"
 
 struct tls_files {

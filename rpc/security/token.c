@@ -3,7 +3,7 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 
-#include "base/access_rows.h"
+#include "base/access/access_rows.h"
 #include "base/assert.h"
 #include "base/codec.h"
 

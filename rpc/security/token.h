@@ -11,7 +11,7 @@
 
 #include <openssl/types.h>
 
-#include "base/secret.h"
+#include "base/access/secret.h"
 #include "rpc/server.h"
 
 /* Tokens whose signature was verified, which costs more than a call does. */

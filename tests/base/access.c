@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "base/access_rows.h"
+#include "base/access/access_rows.h"
 #include "tests/base/access_policies.h"
 
 #define S slice_from_text

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_TESTS_BASE_ACCESS_POLICIES_H
 #define FLOTILLA_TESTS_BASE_ACCESS_POLICIES_H
 
-#include "base/access_change.h"
+#include "base/access/access_change.h"
 #include "base/assert.h"
 
 static inline enum status policy_change(struct access_policy **policy,

@@ -1,5 +1,5 @@
 /* The step allocator and shared payloads. */
-#include "base/arena.h"
+#include "base/containers/arena.h"
 
 #include <criterion/criterion.h>
 #include <pthread.h>

@@ -1,5 +1,5 @@
 /* The audit log and its rotating files. */
-#include "base/audit.h"
+#include "base/access/audit.h"
 
 #include <criterion/criterion.h>
 #include <ftw.h>
@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "base/rotating_file.h"
+#include "base/telemetry/rotating_file.h"
 
 static char directory[] = "/tmp/flotilla-audit-XXXXXX";
 static struct buf error;

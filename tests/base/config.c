@@ -1,5 +1,5 @@
 /* Configuration: precedence, every way to be wrong, and the texts that tell. */
-#include "base/config.h"
+#include "base/config/config.h"
 
 #include <criterion/criterion.h>
 #include <fcntl.h>

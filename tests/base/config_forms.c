@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/config.h"
-#include "base/config_text.h"
+#include "base/config/config.h"
+#include "base/config/config_text.h"
 #include "base/log.h"
 #include "base/prng.h"
 

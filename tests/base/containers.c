@@ -3,9 +3,9 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "base/hashmap.h"
-#include "base/heap.h"
-#include "base/list.h"
+#include "base/containers/hashmap.h"
+#include "base/containers/heap.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 #include "base/prng.h"
 

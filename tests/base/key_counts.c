@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "base/key_counts.h"
+#include "base/telemetry/key_counts.h"
 
 static void add(struct key_counts *counts, unsigned number, float count) {
     char key[16];

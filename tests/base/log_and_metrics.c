@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "base/metrics.h"
+#include "base/telemetry/metrics.h"
 #include "log_capture.h"
 
 /* Protects the shape that log collectors parse. */

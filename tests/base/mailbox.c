@@ -1,5 +1,5 @@
 /* The bounded queue: order, bounds, wake-ups and closing. */
-#include "base/mailbox.h"
+#include "base/containers/mailbox.h"
 
 #include <criterion/criterion.h>
 #include <pthread.h>
@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 
 #define WAIT_LONG_US (20u * 1000 * 1000)

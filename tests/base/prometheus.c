@@ -1,9 +1,9 @@
 /* Metrics by the conventions of Prometheus: names, units and buckets. */
-#include "base/prometheus.h"
+#include "base/telemetry/prometheus.h"
 
 #include <criterion/criterion.h>
 
-#include "base/metrics.h"
+#include "base/telemetry/metrics.h"
 
 #define OVEN_METRICS(X)                                     \
     X(oven_loaves_total, COUNTER, "loaves", "loaves baked") \

@@ -1,5 +1,5 @@
 /* Sizes and durations: their values, what is refused, and seeded round trips. */
-#include "base/quantity.h"
+#include "base/config/quantity.h"
 
 #include <criterion/criterion.h>
 #include <inttypes.h>

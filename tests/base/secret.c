@@ -1,5 +1,5 @@
 /* Memory and files for keys. */
-#include "base/secret.h"
+#include "base/access/secret.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/histogram.h"
 #include "base/prng.h"
+#include "base/telemetry/histogram.h"
 
 /* Seconds for which this machine is said to have been asleep: what CLOCK_BOOTTIME counts besides.
  */

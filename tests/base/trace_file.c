@@ -1,5 +1,5 @@
 /* The file of traces: what is in it, and that it holds nobody up. */
-#include "base/trace_file.h"
+#include "base/telemetry/trace_file.h"
 
 #include <criterion/criterion.h>
 #include <fcntl.h>

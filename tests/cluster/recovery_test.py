@@ -228,7 +228,7 @@ def test_a_survivor_has_missed_two_moves():
 
 
 def announce_open(directory):
-    """As the engine does before RocksDB replaces its logs (storage/rocksdb_synced.c)."""
+    """As the engine does before RocksDB replaces its logs (storage/rocksdb/rocksdb_synced.c)."""
     checksum = ctypes.CDLL(ctypes.util.find_library("xxhash")).XXH3_64bits
     checksum.restype = ctypes.c_uint64
     with open(os.path.join(directory, "SYNCED"), "r+b") as file:

@@ -123,7 +123,7 @@ class Users(unittest.TestCase):
         wait_monitors(add_user("una", "monitor"))
         calls = [self.as_router(member, "GetPolicy") for member in c.members]
         policy = wait_until("exactly one member tells it", told, 10)
-        user_row = b"\x01\x03una\x00"  # base/access_rows.h; the length of its value follows
+        user_row = b"\x01\x03una\x00"  # base/access/access_rows.h; the length of its value follows
         self.assertEqual(policy.partition(user_row)[2][0], 32, "a public key, without its salt")
 
     def test_logins_from_many_hosts_are_bounded(self):

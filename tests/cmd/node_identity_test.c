@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 
 #include "cmd/node_identity.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 
 static const struct placement_identity sample = {.cluster_id = 0x1111222233334444u,
                                                  .node_id = 3,

@@ -1,6 +1,6 @@
 /* Membership files: `simple`, `enter-joint`, `leave-joint`, on a state that starts empty and
  * carries over from case to case. */
-#include "raft/configuration.h"
+#include "raft/membership/configuration.h"
 #include "tests/conformance/cases.h"
 #include "tests/conformance/describe.h"
 

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_TESTS_CONFORMANCE_DESCRIBE_H
 #define FLOTILLA_TESTS_CONFORMANCE_DESCRIBE_H
 
-#include "raft/configuration.h"
+#include "raft/membership/configuration.h"
 #include "raft/raft.h"
 
 /* Senders and receivers that are not replicas: the storage threads of the asynchronous style. */

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "raft/id_set.h"
-#include "raft/quorum.h"
+#include "raft/membership/id_set.h"
+#include "raft/membership/quorum.h"
 #include "tests/conformance/cases.h"
 
 struct ballot {

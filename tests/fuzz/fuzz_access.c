@@ -1,6 +1,6 @@
 /* Any bytes as a policy, a token, and changes: refused, or safe to use. No token is accepted by
  * chance. */
-#include "base/access_rows.h"
+#include "base/access/access_rows.h"
 #include "rpc/security/token.h"
 #include "tests/base/access_policies.h"
 

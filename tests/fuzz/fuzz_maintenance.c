@@ -6,7 +6,7 @@
 #include "range/fence.h"
 #include "range/unsafe_plan.h"
 #include "range/verdict.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
  * same bytes again when written back, and safe to apply. */
 #include "base/assert.h"
 #include "placement/state.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* A Raft message from any bytes: refused, or decoded and then the same after another round, and
  * safe to step through a replica in any role, which afterwards still holds its invariants. */
-#include "base/arena.h"
 #include "base/assert.h"
+#include "base/containers/arena.h"
 #include "base/log.h"
 #include "raft/message_codec.h"
 

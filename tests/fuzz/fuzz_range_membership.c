@@ -2,7 +2,7 @@
  * from, and whatever it says, a descriptor that takes it is sound, one version on, with the
  * configuration that the Raft core has then; one that does not is untouched. */
 #include "base/assert.h"
-#include "raft/configuration.h"
+#include "raft/membership/configuration.h"
 #include "range/membership.h"
 #include "range/record.h"
 

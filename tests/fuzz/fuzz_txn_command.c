@@ -2,9 +2,9 @@
  * bytes, may be asked about its span and limits, and, when it is sound, is evaluated by two
  * replicas alike. */
 #include "base/assert.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "txn/evaluate.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

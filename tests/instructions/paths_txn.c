@@ -1,7 +1,7 @@
 /* Commands evaluated at apply, and reads of versions: 64 commands per round, as a busy worker has
  * them. The engine is in memory. */
 #include "base/assert.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/instructions/paths.h"
 #include "txn/evaluate.h"

@@ -1,7 +1,7 @@
 /* Users and roles as replicated state. */
 #include <criterion/criterion.h>
 
-#include "base/access_rows.h"
+#include "base/access/access_rows.h"
 #include "tests/placement/calls.h"
 #include "tests/placement/same_state.h"
 

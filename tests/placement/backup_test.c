@@ -4,7 +4,7 @@
 #include <criterion/criterion.h>
 
 #include "placement/driver.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 
 #define TAKEN_MS UINT64_C(1700000000000)
 #define HOUR_MS 3600000u

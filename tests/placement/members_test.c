@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "placement/driver.h"
-#include "raft/id_set.h"
+#include "raft/membership/id_set.h"
 #include "tests/placement/group.h"
 #include "tests/seeds.h"
 

@@ -4,7 +4,7 @@
 
 #include "placement/birth.h"
 #include "placement/state.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 
 static struct storage_engine *engine;
 static struct storage_batch *batch;

@@ -1,6 +1,6 @@
 #include "tests/placement/same_state.h"
 
-#include "base/access_rows.h"
+#include "base/access/access_rows.h"
 #include "base/assert.h"
 
 #define SAME(field) ASSERT(a->field == b->field)

@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "placement/birth.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 
 static struct storage_engine *engine;
 static struct storage_batch *batch;

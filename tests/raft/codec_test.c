@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 
 #include "base/prng.h"
-#include "raft/id_set.h"
+#include "raft/membership/id_set.h"
 #include "raft/message_codec.h"
 
 static struct payload *text(const char *bytes) {

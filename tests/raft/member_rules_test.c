@@ -1,5 +1,5 @@
 /* Who counts: learners, the halves of a joint configuration, changes, and a forced quorum. */
-#include "raft/force.h"
+#include "raft/membership/force.h"
 #include "tests/raft/subject.h"
 
 SUBJECT_SUITE(raft_member_rules);

@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 
-#include "raft/id_set.h"
-#include "raft/quorum.h"
+#include "raft/membership/id_set.h"
+#include "raft/membership/quorum.h"
 
 static struct raft_id_set set_of(uint32_t count, const uint64_t *ids) {
     struct raft_id_set set = {0};

@@ -4,9 +4,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/arena.h"
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/containers/arena.h"
 #include "base/memory.h"
 #include "raft/message_codec.h"
 #include "tests/raft/simulation_world.h"

@@ -1,10 +1,10 @@
 /* What a node writes to the audit log, whose writer is a thread. */
-#include "base/audit.h"
+#include "base/access/audit.h"
 
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/access_change.h"
+#include "base/access/access_change.h"
 #include "tests/range/script.h"
 
 #define S(text) slice_from_text(text)

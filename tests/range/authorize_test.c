@@ -1,5 +1,5 @@
 /* A node checks a user's request itself. Ada may read and write a*, read b*, and write c*. */
-#include "base/access_change.h"
+#include "base/access/access_change.h"
 #include "range/lock_wait.h"
 #include "tests/range/solo.h"
 #include "txn/status_probe.h"

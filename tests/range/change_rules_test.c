@@ -5,7 +5,7 @@
 #include "range/stray.h"
 #include "range/unsafe_recovery.h"
 #include "tests/range/script.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 TestSuite(range_change_rules, .init = script_init, .fini = script_done, .timeout = 60);
 

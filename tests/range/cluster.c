@@ -5,10 +5,10 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/heap.h"
+#include "base/containers/heap.h"
 #include "base/memory.h"
 #include "range/worker.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/cluster_accounts.h"
 #include "tests/seeds.h"

@@ -6,8 +6,8 @@
 #ifndef FLOTILLA_TESTS_RANGE_CLUSTER_H
 #define FLOTILLA_TESTS_RANGE_CLUSTER_H
 
-#include "base/arena.h"
-#include "base/hashmap.h"
+#include "base/containers/arena.h"
+#include "base/containers/hashmap.h"
 #include "base/prng.h"
 #include "range/store.h"
 

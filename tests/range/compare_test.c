@@ -3,7 +3,7 @@
 
 #include "range/verdict.h"
 #include "range/worker.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/cluster.h"
 

@@ -7,7 +7,7 @@
 #define QUESTIONS_MAX 256u
 #define WORDS_MAX 16u
 
-/* Of txn/phases.h, whose private names clash with those of the router. */
+/* Of txn/participant/phases.h, whose private names clash with those of the router. */
 void txn_prewritten_encode(struct buf *out, const struct txn_command *command,
                            const struct txn_outcome *outcome);
 

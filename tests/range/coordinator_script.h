@@ -13,7 +13,7 @@
 #include <criterion/criterion.h>
 
 #include "range/router/internal.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 #define COORDINATOR_SUITE(name) TestSuite(name, .init = leader_init, .fini = leader_done)
 #define LEADER_TIMEOUT_US 5000000u

@@ -6,7 +6,7 @@
 #include "range/safe_point.h"
 #include "range/snapshot_send.h"
 #include "range/worker.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/cluster.h"
 

@@ -8,7 +8,7 @@
 #include "range/limits.h"
 #include "range/metrics.h"
 #include "range/worker.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "tests/range/cluster.h"
 
 #define WORKERS 2u

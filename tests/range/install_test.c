@@ -7,7 +7,7 @@
 #include "range/metrics.h"
 #include "range/snapshot.h"
 #include "range/worker.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/cluster.h"
 

@@ -9,7 +9,7 @@
 #include "range/limits.h"
 #include "range/record.h"
 #include "range/worker.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "tests/range/cluster.h"
 
 #define SECOND 1000000u

@@ -5,7 +5,7 @@
 #include "range/contention.h"
 #include "range/orphans.h"
 #include "tests/range/cluster.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 #define SECOND 1000000u
 #define MOMENT 15000u /* for a request to come to its end, or to its lock */

@@ -4,10 +4,10 @@
 #include "range/absorb.h"
 #include "range/incoming.h"
 #include "storage/limits.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/script.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 TestSuite(range_receive_rules, .init = script_init, .fini = script_done, .timeout = 60);
 

@@ -1,7 +1,7 @@
 /* What a node makes of its disk when it starts: damage and failed reads are never passed over. */
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "tests/range/script.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 #define ID(id) 0, 0, 0, 0, 0, 0, 0, id
 

@@ -1,6 +1,6 @@
 /* A call's life in the router: admission, frames, refusals, and what its client hears. */
 #include "tests/range/router_wire.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 TestSuite(router_calls, .init = wire_start, .fini = wire_done);
 

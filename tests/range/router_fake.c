@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "base/list.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 
 struct event {

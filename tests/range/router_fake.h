@@ -6,12 +6,12 @@
 
 #include <criterion/criterion.h>
 
-#include "base/heap.h"
+#include "base/containers/heap.h"
 #include "base/prng.h"
 #include "range/router/router.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "txn/evaluate.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 #define FAKE_NODES 5 /* ids 1..5; every range has a voter on each */
 #define FAKE_RANGES_MAX 16

@@ -9,7 +9,7 @@
 #include "raft/internal.h"
 #include "raft/message_codec.h"
 #include "range/membership.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/cluster.h"
 #include "tests/range/cluster_accounts.h"

@@ -2,7 +2,7 @@
 #include "raft/internal.h"
 #include "range/safe_point.h"
 #include "range/snapshot_send.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "tests/range/script.h"
 
 #define ROWS 10u

@@ -11,7 +11,7 @@
 
 #include "range/raft_frame.h"
 #include "range/worker.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 
 #define SOLO_SUITE(name) TestSuite(name, .init = solo_init, .fini = solo_done, .timeout = 120)

@@ -4,7 +4,7 @@
 
 #include "base/prng.h"
 #include "range/split_point.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "txn/limits.h"
 

@@ -1,6 +1,6 @@
 /* What a range answers a watch, position by position, and the effects that it answers from. */
 #include "tests/range/solo.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 SOLO_SUITE(range_watching);
 

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_TESTS_RPC_ETCD_FAKE_H
 #define FLOTILLA_TESTS_RPC_ETCD_FAKE_H
 
-#include "base/arena.h"
+#include "base/containers/arena.h"
 #include "rpc/server.h"
 
 #define ETCD_FAKE_KEYS_MAX 32

@@ -8,7 +8,7 @@
 #include "rpc/metrics.h"
 #include "rpc/placement_client.h"
 #include "rpc/placement_service.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "tests/rpc/certified.h"
 #include "tests/rpc/fake_store.h"
 

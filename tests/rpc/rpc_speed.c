@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/histogram.h"
+#include "base/telemetry/histogram.h"
 #include "tests/rpc/echo.h"
 
 #define MESSAGE_BYTES 272u /* a key of 16 and a value of 256 */

@@ -2,7 +2,7 @@
  * moments, now or some time ago, and keeps every version that any replica ever applied. */
 #include <inttypes.h>
 
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/rules.h"

@@ -20,10 +20,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/arena.h"
 #include "base/assert.h"
-#include "base/hashmap.h"
-#include "base/list.h"
+#include "base/containers/arena.h"
+#include "base/containers/hashmap.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 
 /* Of each kind, pending at a time: a bit of a word each. */

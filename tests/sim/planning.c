@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 #include "placement/driver.h"
-#include "raft/id_set.h"
-#include "storage/memory_engine.h"
+#include "raft/membership/id_set.h"
+#include "storage/memory/memory_engine.h"
 #include "tests/sim/rules.h"
 
 #define LOOK_US 200000u

@@ -3,7 +3,7 @@
 #include "range/router/internal.h"
 #include "storage/mvcc.h"
 #include "tests/sim/rules.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 bool sim_rules_routers_rest(struct sim *sim) {
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
@@ -37,7 +37,7 @@ bool sim_rules_unlocked(struct sim *sim) {
     return true;
 }
 
-/* The layout is in txn/transaction.h. */
+/* The layout is in txn/participant/transaction.h. */
 static bool has_open_record(const struct sim_node *node) {
     struct storage_iterator *rows = rows_of(node, STORAGE_META);
     struct buf user_key = {0};

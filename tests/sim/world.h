@@ -9,12 +9,12 @@
 #ifndef FLOTILLA_TESTS_SIM_WORLD_H
 #define FLOTILLA_TESTS_SIM_WORLD_H
 
-#include "base/arena.h"
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/codec.h"
-#include "base/heap.h"
-#include "base/list.h"
+#include "base/containers/arena.h"
+#include "base/containers/heap.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 #include "base/prng.h"
 #include "placement/placement.h"
@@ -23,7 +23,7 @@
 #include "range/orphans.h"
 #include "range/router/router.h"
 #include "range/store.h"
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "tests/sim/sim.h"
 
 #define SIM_NODES_MAX 9u /* ever, dead ones among them */

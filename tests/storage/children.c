@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "storage/rocksdb_engine.h"
+#include "storage/rocksdb/rocksdb_engine.h"
 
 pid_t child_start(child_fn *run, void *ctx) {
     fflush(NULL);

@@ -11,7 +11,7 @@
 
 #include "base/assert.h"
 #include "base/prng.h"
-#include "storage/rocksdb_engine.h"
+#include "storage/rocksdb/rocksdb_engine.h"
 #include "tests/seeds.h"
 #include "tests/storage/children.h"
 #include "tests/storage/harness.h"

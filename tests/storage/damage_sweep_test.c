@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/prng.h"
-#include "storage/rocksdb_internal.h"
+#include "storage/rocksdb/rocksdb_internal.h"
 #include "tests/storage/harness.h"
 
 #define KEYS 800u

@@ -1,5 +1,5 @@
 /* Every reader of versions tells of damage and of failed reads, and keeps to its steps. */
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/storage/harness.h"
 

@@ -3,8 +3,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "storage/rocksdb_internal.h"
-#include "storage/trash.h"
+#include "storage/rocksdb/rocksdb_internal.h"
+#include "storage/rocksdb/trash.h"
 #include "tests/storage/harness.h"
 
 static struct rocksdb_pace pace = {.limited = true};

@@ -7,7 +7,7 @@
 #include "base/prng.h"
 #include "storage/limits.h"
 #include "storage/mvcc.h"
-#include "storage/rocksdb_internal.h"
+#include "storage/rocksdb/rocksdb_internal.h"
 #include "tests/storage/harness.h"
 
 static struct harness harness;

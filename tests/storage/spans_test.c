@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "storage/mvcc.h"
-#include "storage/rocksdb_internal.h"
+#include "storage/rocksdb/rocksdb_internal.h"
 #include "tests/storage/harness.h"
 
 #define ROWS 30000u

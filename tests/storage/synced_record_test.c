@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "storage/rocksdb_internal.h"
+#include "storage/rocksdb/rocksdb_internal.h"
 #include "tests/storage/children.h"
 #include "tests/storage/harness.h"
 

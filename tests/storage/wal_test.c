@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "storage/rocksdb_internal.h"
+#include "storage/rocksdb/rocksdb_internal.h"
 #include "tests/seeds.h"
 #include "tests/storage/children.h"
 #include "tests/storage/harness.h"

@@ -1,7 +1,7 @@
 /* The harness of tests/storage names both engines. A sweep runs only the one in memory. */
 #include <stdlib.h>
 
-#include "storage/rocksdb_engine.h"
+#include "storage/rocksdb/rocksdb_engine.h"
 
 enum status rocksdb_engine_open(const struct rocksdb_engine_config *config, struct buf *error,
                                 struct storage_engine **ret_engine) {

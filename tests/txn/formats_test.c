@@ -1,6 +1,6 @@
 /* Parts, locks, outcomes and records as bytes: what is read back, and what is refused. */
 #include "tests/txn/harness.h"
-#include "txn/phases.h"
+#include "txn/participant/phases.h"
 #include "txn/request_record.h"
 #include "txn/status_probe.h"
 

@@ -4,9 +4,9 @@
 
 #include <criterion/criterion.h>
 
-#include "storage/memory_engine.h"
+#include "storage/memory/memory_engine.h"
 #include "txn/evaluate.h"
-#include "txn/locks.h"
+#include "txn/locks/locks.h"
 
 #define PARTS_MAX 16
 

@@ -1,7 +1,7 @@
 /* The phases of a transaction in their rare orders, at their bounds, and when the engine fails.
  * The anchor is "c". */
 #include "tests/txn/harness.h"
-#include "txn/phases.h"
+#include "txn/participant/phases.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define MS (UINT64_C(1) << MVCC_TS_COUNTER_BITS)

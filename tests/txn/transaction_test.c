@@ -1,6 +1,6 @@
 /* Parts of transactions, one range and one message at a time: what each finds and leaves behind.
  * The two ranges here are two engines; the test is the network and the coordinator. */
-#include "txn/transaction.h"
+#include "txn/participant/transaction.h"
 
 #include "storage/mvcc.h"
 #include "tests/txn/harness.h"

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/codec.h"
-#include "storage/rocksdb_internal.h"
+#include "storage/rocksdb/rocksdb_internal.h"
 
 #define ROWS_PER_BATCH 3u
 #define INSTALL_EVERY 40u

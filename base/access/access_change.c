@@ -1,0 +1,225 @@
+/* Each change puts or deletes one row (base/access/access_rows.h) of a copy. */
+#include "base/access/access_change.h"
+
+#include "base/access/access_rows.h"
+#include "base/assert.h"
+
+#define MONITOR "monitor"
+#define TEXT(slice) (int)(slice).len, (const char *)(slice).data
+
+static const struct {
+    const char *name;
+    enum access_row_kind row;
+    bool removes;
+} kinds[] = {
+    [ACCESS_USER_ADD] = {"user add", ACCESS_ROW_USER, false},
+    [ACCESS_USER_REMOVE] = {"user remove", ACCESS_ROW_USER, true},
+    [ACCESS_USER_PASSWORD] = {"user password", ACCESS_ROW_USER, false},
+    [ACCESS_USER_GRANT] = {"user grant", ACCESS_ROW_MEMBER, false},
+    [ACCESS_USER_REVOKE] = {"user revoke", ACCESS_ROW_MEMBER, true},
+    [ACCESS_ROLE_ADD] = {"role add", ACCESS_ROW_ROLE, false},
+    [ACCESS_ROLE_REMOVE] = {"role remove", ACCESS_ROW_ROLE, true},
+    [ACCESS_ROLE_GRANT] = {"role grant", ACCESS_ROW_GRANT, false},
+    [ACCESS_ROLE_REVOKE] = {"role revoke", ACCESS_ROW_GRANT, true},
+};
+
+static bool is_kind(enum access_change_kind kind) {
+    return kind >= ACCESS_USER_ADD && kind <= ACCESS_ROLE_REVOKE;
+}
+
+const char *access_change_name(enum access_change_kind kind) {
+    return is_kind(kind) ? kinds[kind].name : "unknown";
+}
+
+void access_change_encode(struct buf *out, const struct access_change *change) {
+    encode_u8(out, (uint8_t)change->kind);
+    encode_u8(out, (uint8_t)change->permissions);
+    encode_bytes(out, change->user);
+    encode_bytes(out, change->role);
+    encode_bytes(out, change->prefix);
+    encode_bytes(out, change->verifier);
+}
+
+void access_change_decode(struct decoder *in, struct access_change *ret_change) {
+    ret_change->kind = (enum access_change_kind)decode_u8(in);
+    ret_change->permissions = decode_u8(in);
+    ret_change->user = decode_bytes(in);
+    ret_change->role = decode_bytes(in);
+    ret_change->prefix = decode_bytes(in);
+    ret_change->verifier = decode_bytes(in);
+    if (!is_kind(ret_change->kind)) in->failed = true;
+}
+
+static struct access_policy *policy_take(struct buf *bytes) {
+    struct access_policy *policy = NULL;
+    ASSERT(access_policy_decode(slice_from_buf(bytes), &policy) == STATUS_OK);
+    buf_done(bytes);
+    return policy;
+}
+
+struct access_policy *access_policy_new(void) {
+    const struct slice monitor = SLICE_LITERAL(MONITOR), root = SLICE_LITERAL(ACCESS_ROOT);
+    const struct access_row rows[] = {
+        {.kind = ACCESS_ROW_USER, .name = monitor},
+        {.kind = ACCESS_ROW_USER, .name = root},
+        {.kind = ACCESS_ROW_MEMBER, .name = monitor, .item = monitor},
+        {.kind = ACCESS_ROW_MEMBER, .name = root, .item = root},
+        {.kind = ACCESS_ROW_ROLE, .name = monitor},
+        {.kind = ACCESS_ROW_ROLE, .name = root},
+        {.kind = ACCESS_ROW_GRANT, .name = monitor, .value = {&(uint8_t){ACCESS_MONITOR}, 1}},
+        {.kind = ACCESS_ROW_GRANT, .name = root, .value = {&(uint8_t){ACCESS_ALL}, 1}},
+    };
+    struct buf bytes = {0};
+    encode_u8(&bytes, ACCESS_POLICY_VERSION);
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+        access_row_encode(&bytes, &rows[i]);
+    return policy_take(&bytes);
+}
+
+/* A grant's value is left out: it depends on the old one. */
+static struct access_row row_of(const struct access_change *change) {
+    struct access_row row = {.kind = kinds[change->kind].row};
+    row.name = row.kind <= ACCESS_ROW_MEMBER ? change->user : change->role;
+    if (row.kind == ACCESS_ROW_USER) row.value = change->verifier;
+    if (row.kind == ACCESS_ROW_MEMBER) row.item = change->role;
+    if (row.kind == ACCESS_ROW_GRANT) row.item = change->prefix;
+    return row;
+}
+
+/* ---- checks ---- */
+
+static bool is_built_in(struct slice name) {
+    return slice_equal(name, SLICE_LITERAL(ACCESS_ROOT)) ||
+           slice_equal(name, SLICE_LITERAL(MONITOR));
+}
+
+/* It has no field that its kind would ignore. */
+static bool is_well_formed(const struct access_change *change) {
+    if (!is_kind(change->kind)) return false;
+    enum access_row_kind row = kinds[change->kind].row;
+    if (row == ACCESS_ROW_USER && change->role.len) return false;
+    if (row >= ACCESS_ROW_ROLE && change->user.len) return false;
+    if (change->verifier.len && (change->kind != ACCESS_USER_PASSWORD ||
+                                 change->verifier.len != sizeof(struct access_verifier)))
+        return false;
+    if (row != ACCESS_ROW_GRANT) return !change->permissions && !change->prefix.len;
+    return change->permissions && change->permissions <= ACCESS_ALL;
+}
+
+enum status access_change_check(const struct access_change *change, struct buf *error) {
+    if (!is_well_formed(change)) {
+        buf_printf(error, "this is no change of a user or role; compare the programs' versions");
+        return STATUS_INVALID;
+    }
+    struct access_row row = row_of(change);
+    if (!access_name_valid(row.name) ||
+        (row.kind == ACCESS_ROW_MEMBER && !access_name_valid(row.item)))
+        buf_printf(error, "a name has 1 to %d letters, digits and . - _ @", ACCESS_NAME_BYTES_MAX);
+    else if (is_built_in(row.name) && change->kind != ACCESS_USER_PASSWORD)
+        buf_printf(error, "%.*s is built in and stays as it is: add your own", TEXT(row.name));
+    else if (change->prefix.len > ACCESS_PREFIX_BYTES_MAX)
+        buf_printf(error, "a prefix has at most %u bytes", ACCESS_PREFIX_BYTES_MAX);
+    else if (change->prefix.len && (change->permissions & ACCESS_MONITOR))
+        buf_printf(error, "monitor is about the whole cluster: give it the empty prefix, ''");
+    else
+        return STATUS_OK;
+    return STATUS_INVALID;
+}
+
+/* A user or role that a change names must exist, unless the change adds it. */
+static enum status check_named(const struct access_policy *policy, enum access_row_kind kind,
+                               struct slice name, bool adds, struct buf *error) {
+    const char *noun = kind == ACCESS_ROW_USER ? "user" : "role";
+    bool exists = access_rows_of(policy, kind, name).count > 0;
+    if (!name.len || exists != adds) return STATUS_OK;
+    buf_printf(error, "%s %.*s %s: see `flotilla admin %s list`", noun, TEXT(name),
+               exists ? "exists already" : "does not exist", noun);
+    return exists ? STATUS_EXISTS : STATUS_NOT_FOUND;
+}
+
+static enum status check_room(const struct access_policy *policy, const struct access_row *row,
+                              struct buf *error) {
+    bool roles = row->kind == ACCESS_ROW_MEMBER;
+    size_t count = access_rows_of(policy, row->kind, row->name).count;
+    if (count < (roles ? ACCESS_USER_ROLES_MAX : ACCESS_ROLE_GRANTS_MAX)) return STATUS_OK;
+    buf_printf(error, "%.*s has %zu %s, which is the limit: revoke one first", TEXT(row->name),
+               count, roles ? "roles" : "prefixes");
+    return STATUS_TOO_LARGE;
+}
+
+/* ---- changing ---- */
+
+static const struct access_row *find(const struct access_policy *policy,
+                                     const struct access_row *row) {
+    struct access_rows rows = access_rows_of(policy, row->kind, row->name);
+    for (size_t i = 0; i < rows.count; i++)
+        /* cppcheck-suppress returnDanglingLifetime ; the rows are the policy's */
+        if (slice_equal(rows.items[i].item, row->item)) return &rows.items[i];
+    return NULL;
+}
+
+/* Such rows go with it, so that a later user or role of the same name inherits nothing. */
+static bool refers_to(const struct access_row *row, const struct access_row *deleted) {
+    if (deleted->kind == ACCESS_ROW_USER)
+        return row->kind == ACCESS_ROW_MEMBER && slice_equal(row->name, deleted->name);
+    if (deleted->kind != ACCESS_ROW_ROLE) return false;
+    return (row->kind == ACCESS_ROW_MEMBER && slice_equal(row->item, deleted->name)) ||
+           (row->kind == ACCESS_ROW_GRANT && slice_equal(row->name, deleted->name));
+}
+
+static void encode_without(struct buf *out, struct access_rows rows, const struct access_row *row) {
+    for (size_t i = 0; i < rows.count; i++)
+        if (access_row_compare(&rows.items[i], row) != 0 && !refers_to(&rows.items[i], row))
+            access_row_encode(out, &rows.items[i]);
+}
+
+static void encode_with(struct buf *out, struct access_rows rows, const struct access_row *row) {
+    size_t i = 0;
+    for (; i < rows.count && access_row_compare(&rows.items[i], row) < 0; i++)
+        access_row_encode(out, &rows.items[i]);
+    access_row_encode(out, row);
+    for (; i < rows.count; i++)
+        if (access_row_compare(&rows.items[i], row) > 0) access_row_encode(out, &rows.items[i]);
+}
+
+static enum status encode_changed(struct buf *out, const struct access_policy *policy,
+                                  const struct access_change *change, struct buf *error) {
+    struct access_row row = row_of(change);
+    const struct access_row *old = find(policy, &row);
+    bool removes = kinds[change->kind].removes;
+    uint8_t held = old && row.kind == ACCESS_ROW_GRANT ? old->value.data[0] : 0;
+    uint8_t kept = (uint8_t)(removes ? held & ~change->permissions : held | change->permissions);
+    if (removes && (!old || (held && kept == held))) { /* a typo must not look like success */
+        buf_printf(error, "%.*s was not granted that: see `flotilla admin %s list`", TEXT(row.name),
+                   row.kind == ACCESS_ROW_GRANT ? "role" : "user");
+        return STATUS_NOT_FOUND;
+    }
+    if (!old && check_room(policy, &row, error)) return STATUS_TOO_LARGE;
+    if (kept) row.value = slice_make(&kept, 1);
+    encode_u8(out, ACCESS_POLICY_VERSION);
+    if (removes && !kept)
+        encode_without(out, access_rows_all(policy), &row);
+    else
+        encode_with(out, access_rows_all(policy), &row);
+    if (out->len <= ACCESS_POLICY_BYTES_MAX) return STATUS_OK;
+    buf_printf(error, "users and roles together have at most %u bytes: remove some first",
+               ACCESS_POLICY_BYTES_MAX);
+    return STATUS_TOO_LARGE;
+}
+
+enum status access_policy_change(struct access_policy **policy, const struct access_change *change,
+                                 struct buf *error) {
+    struct buf bytes = {0};
+    bool adds = change->kind == ACCESS_USER_ADD || change->kind == ACCESS_ROLE_ADD;
+    enum status status = access_change_check(change, error);
+    if (!status) status = check_named(*policy, ACCESS_ROW_USER, change->user, adds, error);
+    if (!status) status = check_named(*policy, ACCESS_ROW_ROLE, change->role, adds, error);
+    if (!status) status = encode_changed(&bytes, *policy, change, error);
+    if (status) {
+        buf_done(&bytes);
+        return status;
+    }
+    access_policy_unref(*policy);
+    *policy = policy_take(&bytes);
+    return STATUS_OK;
+}

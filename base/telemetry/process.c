@@ -1,0 +1,34 @@
+#include "base/telemetry/process.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+
+/* The second number of statm, in pages. */
+static uint64_t resident_bytes(void) {
+    char line[256];
+    FILE *file = fopen("/proc/self/statm", "re");
+    if (!file) return 0;
+    const char *second = fgets(line, sizeof(line), file) ? strchr(line, ' ') : NULL;
+    (void)fclose(file); /* it was only read */
+    return second ? strtoull(second, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
+}
+
+static uint64_t used_us(clockid_t clock) {
+    struct timespec used;
+    ASSERT(clock_gettime(clock, &used) == 0);
+    return (uint64_t)used.tv_sec * 1000000 + (uint64_t)used.tv_nsec / 1000;
+}
+
+struct process_usage process_usage(void) {
+    return (struct process_usage){.resident_bytes = resident_bytes(),
+                                  .processor_us = used_us(CLOCK_PROCESS_CPUTIME_ID)};
+}
+
+uint64_t process_thread_us(void) {
+    return used_us(CLOCK_THREAD_CPUTIME_ID);
+}

@@ -1,0 +1,161 @@
+/* Forgetting on the real engine: a compaction filter for the families that hold versions and
+ * request records, and a thread that has spans compacted in which much may go.
+ *
+ * A filter is made for each compaction (and for each part of one that runs in parallel), and sees
+ * the rows of its tables in order. RocksDB keeps a row that a filter drops as a deletion as long as
+ * older tables may hold the same key; it asks no filter about deletions, and none when it writes
+ * out a memtable. */
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "storage/limits.h"
+#include "storage/mvcc.h"
+#include "storage/rocksdb/rocksdb_internal.h"
+
+/* ---- the filter ---- */
+
+struct filter_source {
+    struct rocksdb_engine *engine;
+    enum storage_family family;
+};
+
+struct filter_state {
+    struct storage_forget_judge judge;
+    struct rocksdb_pace *pace;
+    struct rocksdb_bucket bucket;
+};
+
+static unsigned char filter_row(void *state, int level, const char *key, size_t key_len,
+                                const char *value, size_t value_len, char **new_value,
+                                size_t *new_value_len, unsigned char *value_changed) {
+    struct filter_state *own = state;
+    rocksdb_pace_compact(own->pace, &own->bucket, key_len + value_len);
+    return storage_forget_judge_drops(&own->judge, slice_make(key, key_len),
+                                      slice_make(value, value_len));
+}
+
+static void filter_free(void *state) {
+    struct filter_state *own = state;
+    storage_forget_judge_done(&own->judge);
+    memory_free(state);
+}
+
+static const char *filter_name(void *state) {
+    return "flotilla.forget";
+}
+
+static rocksdb_compactionfilter_t *filter_new(void *state, rocksdb_compactionfiltercontext_t *ctx) {
+    const struct filter_source *source = state;
+    struct filter_state *own = MEMORY_NEW(struct filter_state);
+    own->pace = &source->engine->pace;
+    storage_forget_judge_init(&own->judge, &source->engine->forgetting.map, source->family);
+    rocksdb_compactionfilter_t *filter =
+        rocksdb_compactionfilter_create(own, filter_free, filter_row, filter_name);
+    rocksdb_compactionfilter_set_ignore_snapshots(filter, 1); /* it knows no other way */
+    return filter;
+}
+
+void rocksdb_forget_configure(struct rocksdb_engine *engine, enum storage_family family) {
+    struct filter_source *source = MEMORY_NEW(struct filter_source);
+    *source = (struct filter_source){.engine = engine, .family = family};
+    rocksdb_options_set_compaction_filter_factory(
+        engine->family_options[family],
+        rocksdb_compactionfilterfactory_create(source, memory_free, filter_new, filter_name));
+}
+
+void rocksdb_engine_set_safe_point(struct storage_engine *base, struct slice start,
+                                   struct slice end, struct storage_safe_point point) {
+    storage_forget_map_set(&rocksdb_engine_of(base)->forgetting.map, start, end, point);
+}
+
+/* ---- compactions on request ---- */
+
+static void lock(struct rocksdb_forgetting *forgetting) {
+    ASSERT(pthread_mutex_lock(&forgetting->mutex) == 0);
+}
+
+static void unlock(struct rocksdb_forgetting *forgetting) {
+    ASSERT(pthread_mutex_unlock(&forgetting->mutex) == 0);
+}
+
+void rocksdb_forgetting_init(struct rocksdb_forgetting *forgetting) {
+    storage_forget_map_init(&forgetting->map);
+    ASSERT(pthread_mutex_init(&forgetting->mutex, NULL) == 0);
+    ASSERT(pthread_cond_init(&forgetting->changed, NULL) == 0);
+}
+
+static void compact_family(struct rocksdb_engine *engine, enum storage_family family,
+                           const struct rocksdb_reclaim *span) {
+    struct buf begin = {0}, end = {0};
+    mvcc_span_bounds(family, slice_from_buf(&span->start), slice_from_buf(&span->end), &begin,
+                     &end);
+    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
+    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0); /* others go on */
+    /* An empty bound is none, as NULL is. What fails shows as any failed compaction does. */
+    rocksdb_compact_range_cf_opt(engine->db, engine->families[family], options,
+                                 begin.len > 0 ? (const char *)begin.data : NULL, begin.len,
+                                 end.len > 0 ? (const char *)end.data : NULL, end.len);
+    rocksdb_compactoptions_destroy(options);
+    buf_done(&begin);
+    buf_done(&end);
+}
+
+static void *run(void *ctx) {
+    struct rocksdb_engine *engine = ctx;
+    struct rocksdb_forgetting *forgetting = &engine->forgetting;
+    lock(forgetting);
+    while (!forgetting->stopping) {
+        if (forgetting->count == 0) {
+            ASSERT(pthread_cond_wait(&forgetting->changed, &forgetting->mutex) == 0);
+            continue;
+        }
+        struct rocksdb_reclaim span = forgetting->spans[0];
+        forgetting->count--;
+        memmove(&forgetting->spans[0], &forgetting->spans[1], forgetting->count * sizeof(span));
+        unlock(forgetting);
+        compact_family(engine, STORAGE_DATA, &span);
+        compact_family(engine, STORAGE_META, &span);
+        buf_done(&span.start);
+        buf_done(&span.end);
+        lock(forgetting);
+    }
+    unlock(forgetting);
+    return NULL;
+}
+
+void rocksdb_forgetting_done(struct rocksdb_engine *engine) {
+    struct rocksdb_forgetting *forgetting = &engine->forgetting;
+    lock(forgetting);
+    forgetting->stopping = true;
+    unlock(forgetting);
+    if (forgetting->running) {
+        rocksdb_disable_manual_compaction(engine->db); /* ends one that is under way */
+        ASSERT(pthread_cond_signal(&forgetting->changed) == 0);
+        ASSERT(pthread_join(forgetting->thread, NULL) == 0);
+    }
+    for (size_t i = 0; i < forgetting->count; i++) {
+        buf_done(&forgetting->spans[i].start);
+        buf_done(&forgetting->spans[i].end);
+    }
+    ASSERT(pthread_cond_destroy(&forgetting->changed) == 0);
+    ASSERT(pthread_mutex_destroy(&forgetting->mutex) == 0);
+}
+
+enum status rocksdb_engine_reclaim(struct storage_engine *base, struct slice start,
+                                   struct slice end) {
+    struct rocksdb_engine *engine = rocksdb_engine_of(base);
+    struct rocksdb_forgetting *forgetting = &engine->forgetting;
+    enum status status = STATUS_OK;
+    lock(forgetting);
+    if (!forgetting->running)
+        forgetting->running = pthread_create(&forgetting->thread, NULL, run, engine) == 0;
+    if (!forgetting->running || forgetting->count == ROCKSDB_RECLAIMS_MAX)
+        status = STATUS_BUSY;
+    else
+        forgetting->spans[forgetting->count++] =
+            (struct rocksdb_reclaim){.start = buf_from_slice(start), .end = buf_from_slice(end)};
+    ASSERT(pthread_cond_signal(&forgetting->changed) == 0);
+    unlock(forgetting);
+    return status;
+}

@@ -1,0 +1,156 @@
+/* Escrow (O'Neil, "The Escrow Transactional Method", 1986; docs/models/escrow.pml).
+ *
+ *   ESCROW --commit--> ADDED --nothing open below it--> a version
+ *
+ * A command of one range is committed when it is applied, so its add begins as ADDED.
+ *
+ * Invariants, per key:
+ * 1. Every open add keeps its bounds, whichever of the other open ones commit before it.
+ * 2. The lowest of its adds is open, and above its newest version. So versions are written in the
+ *    order of their timestamps and never change, and who waits has a transaction to ask for. */
+#include "txn/locks/escrow.h"
+
+#include <stdlib.h>
+
+#include "txn/locks/lock_rows.h"
+
+/* Sums of TXN_ESCROWS_MAX deltas need more than 64 bits. */
+__extension__ typedef __int128 wide_int;
+
+/* ---- which adds ---- */
+
+static int compare_keys(const void *a, const void *b) {
+    const struct txn_op *const *left = a, *const *right = b;
+    return slice_compare((*left)->key, (*right)->key);
+}
+
+/* Operations on one key see each other, which takes its value. */
+static void exclude_repeated_keys(struct txn_evaluation *eval) {
+    const struct txn_op *ops = eval->command->ops;
+    uint32_t count = eval->command->op_count;
+    const struct txn_op **sorted = ARENA_NEW_ARRAY(eval->arena, const struct txn_op *, count);
+    for (uint32_t i = 0; i < count; i++)
+        sorted[i] = &ops[i];
+    qsort(sorted, count, sizeof(const struct txn_op *), compare_keys);
+    for (uint32_t i = 1; i < count; i++)
+        if (slice_equal(sorted[i - 1]->key, sorted[i]->key))
+            eval->escrows[sorted[i - 1] - ops] = eval->escrows[sorted[i] - ops] = false;
+}
+
+/* A command of one range writes at once, unless others are open. */
+void txn_escrow_choose(struct txn_evaluation *eval) {
+    const struct txn_command *command = eval->command;
+    const struct txn_lock_filter any = {0};
+    struct txn_lock lock;
+    if (!txn_command_has_escrow(command)) return;
+    eval->escrows = ARENA_NEW_ARRAY(eval->arena, bool, command->op_count);
+    for (uint32_t i = 0; i < command->op_count; i++) {
+        const struct txn_op *op = &command->ops[i];
+        eval->escrows[i] =
+            op->escrow && (command->part ||
+                           txn_locks_find(eval->apply->locks, op->key, &any, eval->arena, &lock));
+    }
+    exclude_repeated_keys(eval);
+}
+
+/* ---- accepting ---- */
+
+/* The adds of a key. */
+struct sums {
+    uint32_t count;
+    wide_int committed; /* the newest version and all ADDED */
+    wide_int up, down;  /* of the open ones that are positive, and negative */
+    /* Invariant 1 holds while committed + up <= ceiling and committed + down >= floor. */
+    wide_int ceiling, floor;
+};
+
+static void sum_up(void *ctx, const struct txn_lock *lock) {
+    struct sums *sums = ctx;
+    sums->count++;
+    if (lock->kind == TXN_LOCK_ADDED) {
+        sums->committed += lock->delta;
+        return;
+    }
+    wide_int up = lock->delta > 0 ? lock->delta : 0, down = lock->delta - up;
+    sums->up += up;
+    sums->down += down;
+    if (lock->maximum - down < sums->ceiling) sums->ceiling = lock->maximum - down;
+    if (lock->minimum - up > sums->floor) sums->floor = lock->minimum - up;
+}
+
+enum txn_result txn_escrow_judge(const struct txn_evaluation *eval, const struct txn_op *op,
+                                 int64_t *number) {
+    struct sums sums = {.committed = *number, .ceiling = INT64_MAX, .floor = INT64_MIN};
+    txn_locks_each(eval->apply->locks, op->key, sum_up, &sums);
+    eval->apply->round_steps += sums.count / TXN_ESCROWS_PER_STEP;
+    *number = (int64_t)sums.committed;
+    wide_int sum = sums.committed + op->delta;
+    wide_int least = sum + sums.down, most = sum + sums.up;
+    if (least > op->maximum || most < op->minimum)
+        return sum > INT64_MAX || sum < INT64_MIN ? TXN_REFUSED_OVERFLOW : TXN_REFUSED_BOUND;
+    bool fits = least >= op->minimum && most <= op->maximum;
+    bool others_fit = least >= sums.floor && most <= sums.ceiling;
+    return fits && others_fit && sums.count < TXN_ESCROWS_MAX ? TXN_DONE : TXN_LOCKED;
+}
+
+void txn_escrow_take(const struct txn_evaluation *eval, struct txn_lock lock) {
+    for (uint32_t i = 0; eval->escrows && i < eval->command->op_count; i++) {
+        const struct txn_op *op = &eval->command->ops[i];
+        if (!eval->escrows[i]) continue;
+        lock.key = op->key;
+        lock.delta = op->delta;
+        lock.minimum = op->minimum;
+        lock.maximum = op->maximum;
+        txn_lock_put(eval->apply, &lock);
+    }
+}
+
+/* ---- ending ---- */
+
+static bool find_lowest(const struct txn_evaluation *eval, struct slice key,
+                        struct txn_lock *ret_lock) {
+    const struct txn_lock_filter writes = {.writes_only = true};
+    return txn_locks_find(eval->apply->locks, key, &writes, eval->arena, ret_lock);
+}
+
+/* The sum fits by invariant 1. Under commit timestamps that no router of ours would say it may not:
+ * then it wraps, on every replica alike. */
+static enum status stage_add(struct txn_overlay *overlay, const struct txn_lock *lock) {
+    struct txn_overlay_key *key = txn_overlay_key(overlay, lock->key);
+    struct slice text;
+    int64_t number = 0;
+    enum status status = txn_overlay_load(overlay, key);
+    if (status != STATUS_OK) return status;
+    if (txn_overlay_value(key, &text) && !txn_number_parse(text, &number)) return STATUS_CORRUPTION;
+    txn_overlay_stage_number(overlay, key, (int64_t)((uint64_t)number + (uint64_t)lock->delta));
+    return STATUS_OK;
+}
+
+/* Restores invariant 2. Adds of one timestamp make one version. */
+static enum status fold(struct txn_evaluation *eval, struct slice key) {
+    struct txn_apply *apply = eval->apply;
+    struct txn_lock lock;
+    bool found = find_lowest(eval, key, &lock);
+    while (found && lock.kind == TXN_LOCK_ADDED) {
+        eval->steps++;
+        uint64_t commit_ts = lock.ts;
+        enum status status = stage_add(&apply->overlay, &lock);
+        if (status != STATUS_OK) return status;
+        txn_lock_delete(apply, &lock);
+        found = find_lowest(eval, key, &lock);
+        if (!found || lock.ts > commit_ts)
+            txn_overlay_commit(&apply->overlay, apply->batch, commit_ts);
+    }
+    return STATUS_OK;
+}
+
+enum status txn_escrow_end(struct txn_evaluation *eval, struct txn_lock lock, uint64_t commit_ts) {
+    txn_lock_delete(eval->apply, &lock);
+    if (commit_ts > 0) {
+        lock.kind = TXN_LOCK_ADDED;
+        lock.ts = commit_ts;
+        lock.request = 0; /* its record speaks for it now */
+        txn_lock_put(eval->apply, &lock);
+    }
+    return fold(eval, lock.key);
+}

@@ -1,0 +1,101 @@
+/* FINISH and FORGET: the anchor's range keeps the outcome, until nobody can ask for it. */
+#include "txn/attempt.h"
+#include "txn/participant/phases.h"
+
+/* Writes what the retries of the request shall hear. */
+static enum status remember(struct txn_evaluation *eval, bool plain) {
+    struct decoder in = decoder_make(eval->command->part->outcome);
+    enum status status = txn_outcome_decode(&in, eval->arena, eval->outcome);
+    if (status == STATUS_OK) txn_evaluation_remember(eval, plain);
+    return status;
+}
+
+/* A refusal is told only once it is kept: an earlier attempt that is late must not be done after
+ * that. While one has locked the anchor, its outcome is the request's. */
+static enum status keep_refusal(struct txn_evaluation *eval, bool *ret_kept) {
+    bool replayed = false;
+    *ret_kept = false;
+    enum status status = txn_evaluation_replay(eval, &replayed);
+    if (status != STATUS_OK || replayed) return status;
+    if (txn_evaluation_meet_attempt(eval)) return STATUS_OK;
+    *ret_kept = true;
+    /* Only the coordinator tells of a refusal, and it adds the ANCHOR guard of an attempt. */
+    return remember(eval, txn_marks_record_plain(eval->command));
+}
+
+static enum status roll_back(struct txn_evaluation *eval, enum part_state state) {
+    const struct txn_command *command = eval->command;
+    enum status status = STATUS_OK;
+    if (state == PREWRITTEN || command->part->budgeted) status = txn_remove_locks(eval, 0);
+    if (status == STATUS_OK && state != ENDED) txn_record_end(eval);
+    bool kept = true;
+    if (status == STATUS_OK && command->part->outcome.len > 0 && command->request_id.len > 0)
+        status = keep_refusal(eval, &kept);
+    if (status == STATUS_OK && kept) txn_answer(eval, TXN_ENDED, 0);
+    return status;
+}
+
+/* A router that recovers a transaction does not know whether it is an attempt. Its prewrite did. */
+static enum status remember_commit(struct txn_evaluation *eval, struct slice prewritten_bytes) {
+    struct txn_prewritten prewritten;
+    bool replayed = false;
+    enum status status = txn_prewritten_decode(prewritten_bytes, eval->arena, &prewritten);
+    if (status == STATUS_OK) status = txn_evaluation_replay(eval, &replayed);
+    return status == STATUS_OK && !replayed ? remember(eval, prewritten.plain) : status;
+}
+
+static enum status commit(struct txn_evaluation *eval, const struct part_record *record) {
+    const struct txn_part *part = eval->command->part;
+    enum status status = STATUS_OK;
+    /* Before the locks go: an anchor without versions has no note to be searched for. */
+    if (eval->command->request_id.len > 0 && part->outcome.len > 0)
+        status = remember_commit(eval, record->detail);
+    if (status == STATUS_OK) status = txn_remove_locks(eval, part->commit_ts);
+    if (status != STATUS_OK) return status;
+    txn_record_write(eval, COMMITTED, part->commit_ts, SLICE_EMPTY);
+    txn_answer(eval, TXN_COMMITTED, part->commit_ts);
+    return STATUS_OK;
+}
+
+static enum status decide(struct txn_evaluation *eval) {
+    struct part_record record;
+    enum status status = txn_record_read(eval, &record);
+    if (status != STATUS_OK) return status;
+    if (record.state == COMMITTED) {
+        txn_answer(eval, TXN_COMMITTED, record.ts);
+        /* The answer says that the span is free of them; a merge may have brought some since. */
+        return txn_remove_locks(eval, record.ts);
+    }
+    bool commits = eval->command->part->commit_ts > 0;
+    if (commits && record.state == PREWRITTEN) return commit(eval, &record);
+    if (!commits) return roll_back(eval, record.state);
+    if (record.state == NO_RECORD) txn_record_end(eval);
+    txn_answer(eval, TXN_ENDED, 0); /* somebody was quicker, and found a part missing */
+    return STATUS_OK;
+}
+
+enum status txn_finish(struct txn_evaluation *eval) {
+    enum status status = decide(eval);
+    enum txn_result result = eval->outcome->result;
+    if (status == STATUS_OK && (result == TXN_COMMITTED || result == TXN_ENDED))
+        txn_answer_span(eval);
+    return status;
+}
+
+/* After a merge, the release of one part takes the locks of another one along. */
+static bool is_released(const struct txn_evaluation *eval) {
+    const struct txn_part *part = eval->command->part;
+    struct txn_lock lock;
+    return part->budgeted && !txn_locks_first_of(eval->apply->locks, eval->span->start,
+                                                 eval->span->end, &part->id, eval->arena, &lock);
+}
+
+enum status txn_forget(struct txn_evaluation *eval) {
+    struct part_record record;
+    enum status status = txn_record_read(eval, &record);
+    if (status != STATUS_OK) return status;
+    if (record.state == COMMITTED) txn_record_end(eval);
+    if (record.state == PREWRITTEN && is_released(eval)) txn_record_end(eval);
+    txn_answer(eval, TXN_DONE, 0);
+    return STATUS_OK;
+}

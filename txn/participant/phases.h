@@ -1,0 +1,41 @@
+/* The phases of transaction.h, and what they share. Each sets eval->outcome; any status but OK is a
+ * failure of the engine or of what it holds. Folder-private. */
+#ifndef FLOTILLA_TXN_PHASES_H
+#define FLOTILLA_TXN_PHASES_H
+
+#include "txn/evaluation.h"
+#include "txn/participant/transaction.h"
+
+enum part_state { NO_RECORD = 0, PREWRITTEN = 1, COMMITTED = 2, ENDED = MVCC_TRANSACTION_ENDED };
+
+struct part_record {
+    enum part_state state;
+    uint64_t ts;
+    struct slice detail;
+};
+
+enum status txn_prewrite(struct txn_evaluation *eval) MUST_CHECK;
+enum status txn_check(struct txn_evaluation *eval) MUST_CHECK;
+enum status txn_heartbeat(struct txn_evaluation *eval) MUST_CHECK;
+enum status txn_push(struct txn_evaluation *eval) MUST_CHECK;
+enum status txn_finish(struct txn_evaluation *eval) MUST_CHECK;
+enum status txn_release(struct txn_evaluation *eval) MUST_CHECK;
+enum status txn_forget(struct txn_evaluation *eval) MUST_CHECK;
+
+/* ---- release.c ---- */
+enum status txn_remove_locks(struct txn_evaluation *eval, uint64_t commit_ts) MUST_CHECK;
+
+/* ---- part_record.c: of the command's own part ---- */
+enum status txn_record_read(const struct txn_evaluation *eval,
+                            struct part_record *ret_record) MUST_CHECK;
+enum status txn_heartbeat_read(const struct txn_evaluation *eval,
+                               struct part_record *ret_record) MUST_CHECK;
+void txn_record_write(const struct txn_evaluation *eval, enum part_state state, uint64_t ts,
+                      struct slice detail);
+void txn_record_end(const struct txn_evaluation *eval);
+void txn_prewritten_encode(struct buf *out, const struct txn_command *command,
+                           const struct txn_outcome *outcome);
+void txn_answer(const struct txn_evaluation *eval, enum txn_result result, uint64_t commit_ts);
+void txn_answer_span(const struct txn_evaluation *eval); /* adds it as the detail */
+
+#endif

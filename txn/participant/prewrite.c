@@ -1,0 +1,123 @@
+/* PREWRITE: a part is evaluated, and its keys are locked instead of written. */
+#include <stdlib.h>
+
+#include "txn/locks/escrow.h"
+#include "txn/locks/lock_rows.h"
+#include "txn/participant/phases.h"
+
+static struct txn_lock make_lock(const struct txn_evaluation *eval, enum txn_lock_kind kind,
+                                 struct slice key) {
+    const struct txn_part *part = eval->command->part;
+    return (struct txn_lock){.key = key,
+                             .kind = kind,
+                             .ts = eval->command->commit_ts,
+                             .locked_ts = eval->command->commit_ts,
+                             .id = part->id,
+                             .age = part->age,
+                             .request = txn_evaluation_request(eval),
+                             .anchor = part->anchor,
+                             .part = part->key};
+}
+
+static int compare_guards(const void *a, const void *b) {
+    const struct txn_guard *left = a, *right = b;
+    return slice_compare(left->key, right->key);
+}
+
+/* Each key once, unless it is locked for writing. An anchor that begins an interval is locked by
+ * itself, too: other attempts look for it there. */
+static void lock_points(const struct txn_evaluation *eval, const struct txn_guard *sorted) {
+    struct txn_lock lock = make_lock(eval, TXN_LOCK_READ, SLICE_EMPTY);
+    for (uint32_t i = 0; i < eval->command->guard_count; i++) {
+        struct slice key = sorted[i].key;
+        if (sorted[i].end.len > 0 && !slice_equal(key, lock.anchor)) continue;
+        if (slice_equal(key, lock.key) || txn_overlay_key(&eval->apply->overlay, key)->staged)
+            continue;
+        lock.key = key;
+        txn_lock_put(eval->apply, &lock);
+    }
+}
+
+/* Those that overlap become one, so that no two begin at one key, wherever a split cuts them. */
+static void lock_intervals(const struct txn_evaluation *eval, const struct txn_guard *sorted) {
+    struct txn_lock lock = make_lock(eval, TXN_LOCK_INTERVAL, SLICE_EMPTY);
+    for (uint32_t i = 0; i < eval->command->guard_count; i++) {
+        if (sorted[i].end.len == 0) continue;
+        if (slice_compare(sorted[i].key, lock.end) > 0) {
+            if (lock.end.len > 0) txn_lock_put(eval->apply, &lock);
+            lock.key = sorted[i].key;
+        }
+        if (slice_compare(sorted[i].end, lock.end) > 0) lock.end = sorted[i].end;
+    }
+    if (lock.end.len > 0) txn_lock_put(eval->apply, &lock);
+}
+
+static void lock_guards(const struct txn_evaluation *eval) {
+    uint32_t count = eval->command->guard_count;
+    if (count == 0) return;
+    struct txn_guard *sorted = ARENA_NEW_ARRAY(eval->arena, struct txn_guard, count);
+    memcpy(sorted, eval->command->guards, count * sizeof(*sorted));
+    qsort(sorted, count, sizeof(*sorted), compare_guards);
+    lock_points(eval, sorted);
+    lock_intervals(eval, sorted);
+}
+
+/* What the command has staged is locked with its new value, and what it only looked at as it is. */
+static void lock_keys(struct txn_evaluation *eval) {
+    struct txn_overlay *overlay = &eval->apply->overlay;
+    for (struct txn_overlay_key *key = overlay->staged_first; key; key = key->next_staged) {
+        bool puts = key->staged_kind == MVCC_PUT;
+        struct txn_lock lock =
+            make_lock(eval, puts ? TXN_LOCK_PUT : TXN_LOCK_DELETE, key->node.key);
+        lock.value = key->staged_value;
+        txn_lock_put(eval->apply, &lock);
+    }
+    txn_escrow_take(eval, make_lock(eval, TXN_LOCK_ESCROW, SLICE_EMPTY));
+    lock_guards(eval);
+    txn_overlay_drop(overlay);
+}
+
+/* The answer that the first one got, which may be lost. */
+static enum status tell_prewritten(struct txn_evaluation *eval, const struct part_record *record) {
+    struct txn_prewritten prewritten;
+    enum status status = txn_prewritten_decode(record->detail, eval->arena, &prewritten);
+    if (status == STATUS_OK) *eval->outcome = prewritten.outcome;
+    return status;
+}
+
+enum status txn_prewrite(struct txn_evaluation *eval) {
+    const struct txn_command *command = eval->command;
+    struct txn_outcome *outcome = eval->outcome;
+    struct part_record record;
+    enum status status = txn_record_read(eval, &record);
+    if (status != STATUS_OK) return status;
+    if (record.state == PREWRITTEN) return tell_prewritten(eval, &record);
+    if (record.state != NO_RECORD) {
+        txn_answer(eval, TXN_ENDED, 0);
+        return STATUS_OK;
+    }
+    bool replayed = false;
+    if (command->request_id.len > 0) status = txn_evaluation_replay(eval, &replayed);
+    if (status == STATUS_OK && replayed) txn_record_end(eval);
+    if (status != STATUS_OK || replayed) return status;
+    if (!txn_command_within(command, eval->span->start, eval->span->end)) {
+        txn_answer(eval, TXN_REFUSED_WRONG_RANGE, 0);
+        return STATUS_OK;
+    }
+    txn_evaluation_meet_locks(eval);
+    if (outcome->result == TXN_LOCKED) return STATUS_OK;
+    status = txn_evaluation_stage(eval);
+    if (status != STATUS_OK) return status;
+    if (outcome->result != TXN_DONE) {
+        txn_evaluation_drop(eval);
+        if (outcome->result != TXN_LOCKED) txn_record_end(eval);
+        return STATUS_OK;
+    }
+    outcome->commit_ts = command->commit_ts;
+    lock_keys(eval);
+    struct buf detail = {0};
+    txn_prewritten_encode(&detail, command, outcome);
+    txn_record_write(eval, PREWRITTEN, command->commit_ts, slice_from_buf(&detail));
+    buf_done(&detail);
+    return STATUS_OK;
+}

@@ -1,0 +1,80 @@
+/* RELEASE: the locks of a decided transaction become versions, or go. */
+#include "txn/locks/escrow.h"
+#include "txn/locks/lock_rows.h"
+#include "txn/participant/phases.h"
+
+static enum status write_version(struct txn_apply *apply, struct txn_lock *lock,
+                                 uint64_t commit_ts) {
+    struct txn_overlay *overlay = &apply->overlay;
+    struct txn_overlay_key *key = txn_overlay_key(overlay, lock->key);
+    bool puts = lock->kind == TXN_LOCK_PUT;
+    /* Deleting what is not there leaves no trace, on every replica alike. */
+    enum status status = puts ? txn_lock_read_value(apply, lock) : txn_overlay_load(overlay, key);
+    if (status != STATUS_OK) return status;
+    txn_overlay_stage(overlay, key, puts ? MVCC_PUT : MVCC_DELETE, lock->value);
+    txn_overlay_commit(overlay, apply->batch, commit_ts);
+    return STATUS_OK;
+}
+
+static enum status remove_lock(struct txn_evaluation *eval, struct txn_lock *lock,
+                               uint64_t commit_ts) {
+    if (lock->kind == TXN_LOCK_ESCROW) return txn_escrow_end(eval, *lock, commit_ts);
+    bool writes = commit_ts > 0 && lock->kind < TXN_LOCK_READ;
+    enum status status = writes ? write_version(eval->apply, lock, commit_ts) : STATUS_OK;
+    txn_lock_delete(eval->apply, lock);
+    return status;
+}
+
+/* Whatever the budget says: from now on the request's record speaks for the attempt. */
+static enum status unlock_anchor(struct txn_evaluation *eval, uint64_t commit_ts) {
+    const struct txn_part *part = eval->command->part;
+    struct txn_lock lock;
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK &&
+           txn_locks_first_of(eval->apply->locks, part->anchor, eval->span->end, &part->id,
+                              eval->arena, &lock) &&
+           slice_equal(lock.key, part->anchor) && (commit_ts == 0 || commit_ts >= lock.ts))
+        status = remove_lock(eval, &lock, commit_ts);
+    return status;
+}
+
+static bool is_budget_spent(const struct txn_evaluation *eval) {
+    return eval->command->part->budgeted &&
+           eval->steps > eval->apply->steps_max / TXN_RELEASE_SHARE;
+}
+
+/* The locks that the transaction has in this range become versions of `commit_ts`; 0: they go. In
+ * key order, as far as the budget goes. */
+enum status txn_remove_locks(struct txn_evaluation *eval, uint64_t commit_ts) {
+    const struct txn_span *span = eval->span;
+    struct txn_lock lock;
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK &&
+           txn_locks_first_of(eval->apply->locks, span->start, span->end, &eval->command->part->id,
+                              eval->arena, &lock)) {
+        if (commit_ts > 0 && commit_ts < lock.ts) break; /* no router of ours says so */
+        if (is_budget_spent(eval)) {
+            eval->unreleased = lock.key;
+            return eval->command->part->phase == TXN_FINISH ? unlock_anchor(eval, commit_ts)
+                                                            : STATUS_OK;
+        }
+        status = remove_lock(eval, &lock, commit_ts);
+        eval->steps += 1 + lock.value.len / TXN_STEP_BYTES;
+    }
+    return status;
+}
+
+enum status txn_release(struct txn_evaluation *eval) {
+    const struct txn_part *part = eval->command->part;
+    struct slice end_key = eval->span->end;
+    enum status status = txn_remove_locks(eval, part->commit_ts);
+    if (status != STATUS_OK) return status;
+    /* The record at the anchor is FINISH's and FORGET's. */
+    bool has_record = !slice_equal(part->key, part->anchor) &&
+                      slice_compare(part->key, eval->span->start) >= 0 &&
+                      (end_key.len == 0 || slice_compare(part->key, end_key) < 0);
+    if (has_record) txn_record_end(eval);
+    txn_answer(eval, TXN_DONE, part->commit_ts);
+    txn_answer_span(eval);
+    return STATUS_OK;
+}
