@@ -165,7 +165,7 @@ const struct raft_group_totals *raft_group_totals(const struct raft_group *group
 
 /* ---- life ---- */
 
-/* As range/replica.c has it, without leases' grace: nobody restarts. */
+/* As range/replica/replica.c has it, without leases' grace: nobody restarts. */
 static struct raft_config core_config(uint64_t id) {
     return (struct raft_config){
         .id = id,

@@ -13,7 +13,7 @@
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/refused.h"
-#include "range/replica_goal.h"
+#include "range/admin/replica_goal.h"
 
 /* One request to the range; then the range is looked at again. */
 #define REQUEST_US 10000000u

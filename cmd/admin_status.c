@@ -22,7 +22,7 @@
 #include "cmd/admin_security.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
-#include "range/replica_goal.h"
+#include "range/admin/replica_goal.h"
 #include "rpc/other_protocol.h"
 #include "rpc/placement_client.h"
 #include "rpc/protocol_probe.h"

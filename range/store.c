@@ -2,8 +2,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "range/recover.h"
-#include "range/worker.h"
+#include "range/replica/recover.h"
+#include "range/worker/worker.h"
 
 static enum status check_config(const struct range_store_config *config, struct buf *error) {
     const char *wrong = NULL;

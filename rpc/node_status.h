@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_RPC_NODE_STATUS_H
 #define FLOTILLA_RPC_NODE_STATUS_H
 
-#include "range/contention.h"
+#include "range/locks/contention.h"
 #include "range/store.h"
 #include "rpc/client.h"
 #include "rpc/node_service.h"

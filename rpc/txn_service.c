@@ -1,4 +1,5 @@
-/* A stream is one transaction of range/router/interactive.h, and each of its messages one step.
+/* A stream is one transaction of range/router/interactive/interactive.h, and each of its messages
+ * one step.
  *
  *   NEW ──begin──▶ IDLE ◀──▶ BUSY        the router has a read or the commit; the stream is held
  *                    └─────────┴──▶ OVER  the outcome is sent; the stream ends when that has left
@@ -12,7 +13,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/prng.h"
-#include "range/router/interactive.h"
+#include "range/router/interactive/interactive.h"
 #include "rpc/kv_messages.h"
 #include "rpc/security/kv_access.h"
 

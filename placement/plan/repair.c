@@ -10,7 +10,7 @@
 #include "placement/plan/round.h"
 
 /* A learner that no operator knows of was inherited in a split, or is of a move that an earlier
- * leader of placement ordered. Such an order lapses after five seconds (range/orders.c). */
+ * leader of placement ordered. Such an order lapses after five seconds (range/admin/orders.c). */
 #define LEFTOVER_MS 10000u
 /* Searches in vain per round; the next round goes on. */
 #define SEARCHES_MAX 1000u

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "base/prng.h"
-#include "range/router/linger.h"
+#include "range/router/coordinator/linger.h"
 #include "rpc/kv_client.h"
 #include "rpc/router_runtime.h"
 

@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_RPC_LIBRARY_ROUTE_H
 #define FLOTILLA_RPC_LIBRARY_ROUTE_H
 
-#include "range/router/interactive.h"
+#include "range/router/interactive/interactive.h"
 #include "rpc/loop.h"
 
 struct library_route;

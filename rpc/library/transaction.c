@@ -1,4 +1,4 @@
-/* Transactions: range/router/interactive.h, whose steps are waited for. */
+/* Transactions: range/router/interactive/interactive.h, whose steps are waited for. */
 #include "base/memory.h"
 #include "rpc/library/earlier_runs.h"
 #include "rpc/library/internal.h"

@@ -10,7 +10,7 @@
 #ifndef FLOTILLA_RPC_SECURITY_KV_ACCESS_H
 #define FLOTILLA_RPC_SECURITY_KV_ACCESS_H
 
-#include "range/router/interactive.h"
+#include "range/router/interactive/interactive.h"
 #include "range/router/watch.h"
 #include "rpc/server.h"
 

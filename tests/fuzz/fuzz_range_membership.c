@@ -3,8 +3,8 @@
  * configuration that the Raft core has then; one that does not is untouched. */
 #include "base/assert.h"
 #include "raft/membership/configuration.h"
-#include "range/membership.h"
-#include "range/record.h"
+#include "range/admin/membership.h"
+#include "range/replica/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -50,8 +50,8 @@ static struct raft_config make_config(struct sim_world *world, struct sim_node *
     };
 }
 
-/* As the store does it (range/promise.c): what may have been promised is kept to, and known before
- * more is promised. */
+/* As the store does it (range/node/promise.c): what may have been promised is kept to, and known
+ * before more is promised. */
 static void choose_time_out(struct sim_world *world, struct sim_node *node) {
     node->election_ticks = SIM_ELECTION_TICKS;
     if (world->options.time_outs_differ) {

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
-#include "range/worker.h"
+#include "range/worker/worker.h"
 #include "tests/range/cluster.h"
 
 static void put(struct cluster *cluster, const char *name) {

@@ -1,8 +1,8 @@
 /* Rounds of applying: their bounds, what they refuse, what stops the process, what the log keeps.
  */
-#include "range/apply_queue.h"
-#include "range/compact.h"
-#include "range/entry.h"
+#include "range/gc/compact.h"
+#include "range/write/apply_queue.h"
+#include "range/write/entry.h"
 #include "tests/range/solo.h"
 
 SOLO_SUITE(range_applying);

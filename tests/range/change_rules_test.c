@@ -2,8 +2,8 @@
  * here: no more, or not yet. */
 #include "raft/internal.h"
 #include "raft/message_codec.h"
-#include "range/stray.h"
-#include "range/unsafe_recovery.h"
+#include "range/repair/unsafe_recovery.h"
+#include "range/replica/stray.h"
 #include "tests/range/script.h"
 #include "txn/locks/locks.h"
 

@@ -1,7 +1,7 @@
 /* The consistency check: equal replicas have equal hashes, and others do not. */
 #include <criterion/criterion.h>
 
-#include "range/worker.h"
+#include "range/worker/worker.h"
 #include "storage/mvcc.h"
 #include "tests/range/cluster.h"
 

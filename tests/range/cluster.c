@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/containers/heap.h"
 #include "base/memory.h"
-#include "range/worker.h"
+#include "range/worker/worker.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/cluster_accounts.h"

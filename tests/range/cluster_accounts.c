@@ -1,7 +1,7 @@
 #include "tests/range/cluster_accounts.h"
 
 #include "base/assert.h"
-#include "range/worker.h"
+#include "range/worker/worker.h"
 
 static struct range_pending *pending_at(const struct range_worker *worker, size_t i) {
     return CONTAINER_OF(worker->clients.deadlines.entries[i].node, struct range_pending, deadline);

@@ -1,6 +1,6 @@
 /* The replicas of a simulated cluster as they stand: who leads, and whether all have come to the
  * same state. */
-#include "range/worker.h"
+#include "range/worker/worker.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/cluster.h"

@@ -1,7 +1,7 @@
 /* What a worker has in memory is what a restart would load, and the tables of its store say the
  * same. A forgotten write shows here at once, also in a test that never restarts a node. */
 #include "base/assert.h"
-#include "range/worker.h"
+#include "range/worker/worker.h"
 #include "storage/memory/memory_engine.h"
 #include "tests/range/cluster.h"
 
@@ -48,7 +48,7 @@ static void check_own_apply_state(const struct range_replica *replica) {
     buf_done(&expected);
 }
 
-/* P2 of range/positions.h. */
+/* P2 of range/write/positions.h. */
 static void check_slot(const struct range_worker *worker, uint8_t slot) {
     const uint8_t key[] = {'p', (uint8_t)worker->index, slot};
     struct buf row = peek(worker, STORAGE_RAFT, slice_make(key, sizeof(key)));

@@ -1,8 +1,8 @@
 /* Comparisons in the background: damage is found and stays known; nothing else raises an alarm. */
 #include <criterion/criterion.h>
 
-#include "range/verdict.h"
-#include "range/worker.h"
+#include "range/repair/verdict.h"
+#include "range/worker/worker.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/cluster.h"

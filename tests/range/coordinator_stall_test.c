@@ -1,4 +1,5 @@
-/* A range that does not answer keeps no key of another range locked (range/router/stall.c). */
+/* A range that does not answer keeps no key of another range locked
+ * (range/router/coordinator/stall.c). */
 #include "tests/range/coordinator_script.h"
 
 COORDINATOR_SUITE(router_stall);

@@ -6,8 +6,8 @@
 
 #include "base/log.h"
 #include "range/limits.h"
-#include "range/raft_frame.h"
-#include "range/worker.h"
+#include "range/worker/raft_frame.h"
+#include "range/worker/worker.h"
 #include "tests/range/cluster.h"
 #include "tests/seeds.h"
 

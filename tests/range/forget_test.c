@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "range/safe_point.h"
-#include "range/snapshot_send.h"
-#include "range/worker.h"
+#include "range/gc/safe_point.h"
+#include "range/snapshot/snapshot_send.h"
+#include "range/worker/worker.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/cluster.h"

@@ -1,7 +1,7 @@
 /* Descriptors, records, admin entries and snapshot frames: what is taken, and each thing that is
  * not. The bytes are spelled out, so a format that changes by accident shows as well. */
-#include "range/entry_kinds.h"
-#include "range/membership.h"
+#include "range/admin/membership.h"
+#include "range/write/entry_kinds.h"
 #include "tests/range/script.h"
 
 #define U64(number) number, 0, 0, 0, 0, 0, 0, 0

@@ -1,6 +1,6 @@
 /* When a safe point is raised and to where, what its entry does, and when the engine hears of it.
  */
-#include "range/safe_point.h"
+#include "range/gc/safe_point.h"
 #include "storage/engine_impl.h"
 #include "tests/range/solo.h"
 

@@ -8,9 +8,9 @@
 #include "base/log.h"
 #include "raft/limits.h"
 #include "raft/message_codec.h"
-#include "range/entry.h"
-#include "range/raft_frame.h"
-#include "range/record.h"
+#include "range/replica/record.h"
+#include "range/worker/raft_frame.h"
+#include "range/write/entry.h"
 #include "storage/raft_log.h"
 #include "tests/range/cluster.h"
 

@@ -4,9 +4,9 @@
 
 #include "base/log.h"
 #include "raft/message_codec.h"
-#include "range/metrics.h"
-#include "range/snapshot.h"
-#include "range/worker.h"
+#include "range/snapshot/snapshot.h"
+#include "range/stats/metrics.h"
+#include "range/worker/worker.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/cluster.h"

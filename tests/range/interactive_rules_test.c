@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 #include <inttypes.h>
 
-#include "range/router/interactive.h"
+#include "range/router/interactive/interactive.h"
 #include "txn/status_probe.h"
 
 #define KEYS_MAX 16u

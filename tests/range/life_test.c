@@ -7,8 +7,8 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "range/limits.h"
-#include "range/record.h"
-#include "range/worker.h"
+#include "range/replica/record.h"
+#include "range/worker/worker.h"
 #include "storage/memory/memory_engine.h"
 #include "tests/range/cluster.h"
 

@@ -3,10 +3,10 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
-#include "range/absorb.h"
-#include "range/freeze.h"
-#include "range/safe_point.h"
-#include "range/worker.h"
+#include "range/gc/safe_point.h"
+#include "range/split_merge/absorb.h"
+#include "range/split_merge/freeze.h"
+#include "range/worker/worker.h"
 #include "tests/range/cluster.h"
 #include "tests/seeds.h"
 

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "range/metrics.h"
-#include "range/worker.h"
+#include "range/stats/metrics.h"
+#include "range/worker/worker.h"
 #include "tests/range/cluster.h"
 #include "tests/seeds.h"
 

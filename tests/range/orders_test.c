@@ -3,8 +3,8 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
-#include "range/rates.h"
-#include "range/worker.h"
+#include "range/stats/rates.h"
+#include "range/worker/worker.h"
 #include "tests/range/cluster.h"
 
 #define SECOND 1000000u

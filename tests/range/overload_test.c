@@ -3,8 +3,8 @@
 
 #include "base/log.h"
 #include "range/limits.h"
-#include "range/metrics.h"
-#include "range/worker.h"
+#include "range/stats/metrics.h"
+#include "range/worker/worker.h"
 #include "tests/range/cluster.h"
 
 #define SECOND 1000000u

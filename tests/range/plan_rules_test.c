@@ -1,9 +1,9 @@
 /* The pure planners, by tables: changes of replicas, the steps of a move, unsafe recovery. */
 #include "base/assert.h"
 #include "base/memory.h"
-#include "range/membership.h"
-#include "range/replica_goal.h"
-#include "range/unsafe_plan.h"
+#include "range/admin/membership.h"
+#include "range/admin/replica_goal.h"
+#include "range/repair/unsafe_plan.h"
 #include "tests/range/script.h"
 
 #define FIFTEEN "vvvvvvvvvvvvvvv"

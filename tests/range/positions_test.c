@@ -1,11 +1,12 @@
-/* Apply states that share a row (range/positions.h): none is lost, and none is taken for another's.
+/* Apply states that share a row (range/write/positions.h): none is lost, and none is taken for
+ * another's.
  */
 #include <criterion/criterion.h>
 
 #include "base/codec.h"
 #include "base/log.h"
-#include "range/positions.h"
-#include "range/worker.h"
+#include "range/worker/worker.h"
+#include "range/write/positions.h"
 #include "tests/range/cluster.h"
 
 #define SECOND 1000000u

@@ -1,11 +1,11 @@
-/* What a node has promised to leaders outlives it: range/promise.h. */
-#include "range/promise.h"
+/* What a node has promised to leaders outlives it: range/node/promise.h. */
+#include "range/node/promise.h"
 
 #include <criterion/criterion.h>
 
 #include "base/codec.h"
 #include "base/log.h"
-#include "range/worker.h"
+#include "range/worker/worker.h"
 #include "tests/range/cluster.h"
 
 #define TICK_US 10000u

@@ -5,8 +5,8 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "range/metrics.h"
-#include "range/raft_frame.h"
+#include "range/stats/metrics.h"
+#include "range/worker/raft_frame.h"
 #include "tests/range/cluster.h"
 #include "tests/seeds.h"
 

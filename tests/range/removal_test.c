@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "range/worker.h"
+#include "range/worker/worker.h"
 #include "tests/range/cluster.h"
 
 #define SECOND 1000000u

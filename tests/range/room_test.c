@@ -1,4 +1,4 @@
-/* Nodes whose disks are nearly full (range/room.c). */
+/* Nodes whose disks are nearly full (range/node/room.c). */
 #include <criterion/criterion.h>
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 /* Interactive transactions over a router with the ranges [, g), [g, p) and [p, ). */
-#include "range/router/interactive.h"
+#include "range/router/interactive/interactive.h"
 #include "tests/range/router_fake.h"
 
 static struct fake fake;

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "raft/internal.h"
 #include "raft/message_codec.h"
-#include "range/membership.h"
+#include "range/admin/membership.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/cluster.h"

@@ -9,11 +9,11 @@
 
 #include <criterion/criterion.h>
 
-#include "range/entry.h"
-#include "range/raft_frame.h"
-#include "range/replica_state.h"
-#include "range/snapshot.h"
-#include "range/worker.h"
+#include "range/replica/replica_state.h"
+#include "range/snapshot/snapshot.h"
+#include "range/worker/raft_frame.h"
+#include "range/worker/worker.h"
+#include "range/write/entry.h"
 
 /* No two of these are alike, so that a field which is taken for another one shows. */
 #define REPLICA(node) (UINT64_C(10) + (node)) /* its id */

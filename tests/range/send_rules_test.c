@@ -1,7 +1,7 @@
 /* Each rule of sending a snapshot by itself. The test is the receiver, a learner on node 4. */
 #include "raft/internal.h"
-#include "range/safe_point.h"
-#include "range/snapshot_send.h"
+#include "range/gc/safe_point.h"
+#include "range/snapshot/snapshot_send.h"
 #include "storage/memory/memory_engine.h"
 #include "tests/range/script.h"
 

@@ -5,9 +5,9 @@
 #include "base/log.h"
 #include "raft/message_codec.h"
 #include "range/limits.h"
-#include "range/metrics.h"
-#include "range/snapshot.h"
-#include "range/worker.h"
+#include "range/snapshot/snapshot.h"
+#include "range/stats/metrics.h"
+#include "range/worker/worker.h"
 #include "tests/range/cluster.h"
 #include "tests/seeds.h"
 

@@ -9,8 +9,8 @@
 
 #include <criterion/criterion.h>
 
-#include "range/raft_frame.h"
-#include "range/worker.h"
+#include "range/worker/raft_frame.h"
+#include "range/worker/worker.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 

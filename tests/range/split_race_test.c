@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "range/metrics.h"
-#include "range/worker.h"
+#include "range/stats/metrics.h"
+#include "range/worker/worker.h"
 #include "tests/range/cluster.h"
 
 #define SECOND 1000000u

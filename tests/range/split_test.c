@@ -5,11 +5,11 @@
 
 #include "base/log.h"
 #include "raft/message_codec.h"
-#include "range/metrics.h"
-#include "range/raft_frame.h"
-#include "range/split_point.h"
-#include "range/step.h"
-#include "range/worker.h"
+#include "range/split_merge/split_point.h"
+#include "range/stats/metrics.h"
+#include "range/worker/raft_frame.h"
+#include "range/worker/step.h"
+#include "range/worker/worker.h"
 #include "tests/range/cluster.h"
 
 #define SECOND 1000000u

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "range/metrics.h"
+#include "range/stats/metrics.h"
 #include "tests/range/cluster.h"
 
 static uint64_t count_of(const struct metric *metric) {

@@ -3,8 +3,8 @@
 #include <criterion/criterion.h>
 
 #include "base/memory.h"
-#include "range/unsafe_plan.h"
-#include "range/worker.h"
+#include "range/repair/unsafe_plan.h"
+#include "range/worker/worker.h"
 #include "tests/range/cluster.h"
 #include "tests/seeds.h"
 

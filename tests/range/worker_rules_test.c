@@ -1,6 +1,6 @@
 /* Each rule by itself of which worker has a replica, and of the tables that workers share. */
 #include "raft/internal.h"
-#include "range/incoming.h"
+#include "range/snapshot/incoming.h"
 #include "tests/range/script.h"
 
 TestSuite(range_worker_rules, .init = script_init, .fini = script_done, .timeout = 60);

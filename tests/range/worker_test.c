@@ -1,5 +1,5 @@
 /* A store and its workers: opening, mailboxes, ticks, reports, and what operators ask of them. */
-#include "range/maintenance.h"
+#include "range/repair/maintenance.h"
 #include "tests/range/solo.h"
 
 SOLO_SUITE(range_worker);

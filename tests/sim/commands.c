@@ -11,7 +11,7 @@
 #include <stdio.h>
 
 #include "placement/driver.h"
-#include "range/maintenance.h"
+#include "range/repair/maintenance.h"
 #include "tests/sim/rules.h"
 
 #define POLL_US 20000u

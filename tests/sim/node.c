@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "range/migration.h"
-#include "range/worker.h"
+#include "range/node/migration.h"
+#include "range/worker/worker.h"
 #include "tests/sim/rules.h"
 #include "tests/sim/trace.h"
 

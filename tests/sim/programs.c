@@ -684,7 +684,7 @@ void sim_programs_judge(struct sim *sim) {
     if (programs->count == 0) return;
     programs->hasty_per_mille = 0;
     sim_run_until(sim, sim_rules_routers_rest, "routers end their transactions");
-    /* A frozen range answers BUSY for up to ten election time-outs (range/merge.c). */
+    /* A frozen range answers BUSY for up to ten election time-outs (range/split_merge/merge.c). */
     sim_run_until(sim, sim_rules_none_frozen, "merges end or are rolled back");
     run_to_commit(sim, "read get:abcdefghijkl");
     run_to_commit(sim, "write put:a put:b put:c put:d put:e put:f");

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_TESTS_SIM_RULES_H
 #define FLOTILLA_TESTS_SIM_RULES_H
 
-#include "range/worker.h"
+#include "range/worker/worker.h"
 #include "tests/sim/world.h"
 
 #define LEADERS_KEPT 256u

@@ -14,8 +14,8 @@
  * turn in which it went on to the next one. */
 #include <inttypes.h>
 
-#include "range/absorb.h"
-#include "range/record.h"
+#include "range/replica/record.h"
+#include "range/split_merge/absorb.h"
 #include "tests/sim/rules.h"
 
 /* ---- what is known of a range's versions ---- */
@@ -208,7 +208,7 @@ uint64_t sim_rules_commits(struct sim *sim, const struct range_replica *replica,
                    seen->led_term == raft_term(replica->raft);
     if (demoted) commit = raft_commit_index(replica->raft);
     /* By the rules of the version before, until it has applied the change: of one change at most,
-     * since who has an entry behind a change knows that it is committed (range/ready.c). */
+     * since who has an entry behind a change knows that it is committed (range/worker/ready.c). */
     uint64_t from = seen->version > 0 && seen->version < to ? to - 1 : to;
     for (uint64_t version = from; commit > 0 && version <= to; version++) {
         struct version_rules *known = version_slot(rules, version);

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "range/metrics.h"
+#include "range/stats/metrics.h"
 #include "tests/sim/programs.h"
 #include "tests/sim/trace.h"
 #include "tests/sim/transactions.h"

@@ -4,7 +4,7 @@
 A condition is made true or false, a comparison moves its boundary, a statement is dropped. A later
 run goes on from this one: it tries only what has not been tried. Ends with one line of JSON.
 
-    ./dev sweep range/merge.c
+    ./dev sweep range/split_merge/merge.c
 """
 import argparse
 import collections

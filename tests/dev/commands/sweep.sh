@@ -8,7 +8,7 @@ command_help() {
 Makes every small mutant of files in raft/, txn/, range/ or placement/, and lists those that no test
 notices. It shows where a test is missing: tests/sweep/README.md. Ends with one line of JSON.
 
-    ./dev sweep range/merge.c
+    ./dev sweep range/split_merge/merge.c
 EOF
 }
 

@@ -1,0 +1,315 @@
+/* Forgetting.
+ *
+ * The leader of a range that was written to raises its safe point, in steps, so that the range's
+ * history is a retention long, and a step more. "Now" is what the oracle said: no clock of a node
+ * decides what may be forgotten. When all that was written is older than that, and no deleted key
+ * is left, the range rests: it is in no list.
+ *
+ *   due        nothing is old enough yet
+ *   busy       in turn: an entry that raises the safe point; then a search for deleted keys below
+ *              it, some keys per tick, one range at a time; what is found is removed by an entry
+ *
+ * Every replica tells its own engine, which drops superseded versions when it likes:
+ *
+ *   unsynced   the safe point was applied, but a power cut may undo that, not what engines dropped
+ *   synced     it is durable; but an open snapshot of the engine may still read below it */
+#include "range/gc/forget.h"
+
+#include "base/assert.h"
+#include "range/gc/safe_point.h"
+#include "range/limits.h"
+#include "range/snapshot/snapshot_send.h"
+#include "range/worker/worker.h"
+#include "storage/mvcc.h"
+#include "txn/sweep.h"
+
+/* A safe point is raised so many times in a retention, but not more often than ticks come. */
+#define STEPS_PER_RETENTION 8u
+#define RETRY_US 100000u
+#define SYNC_PATIENCE_US 1000000u
+/* Ranges that are looked after in one tick, until one is searched. */
+#define LOOKS_PER_TICK 8u
+/* So much written to a range that rests is worth a compaction. */
+#define RECLAIM_BYTES (8u << 20)
+
+static uint64_t retention_ts(const struct range_worker *worker) {
+    return worker->store->config.retention_ms << MVCC_TS_COUNTER_BITS;
+}
+
+static uint64_t step_us(const struct range_worker *worker) {
+    return worker->store->config.retention_ms * 1000 / STEPS_PER_RETENTION;
+}
+
+/* ---- what the engine knows ---- */
+
+static void wait_for_sync(struct range_replica *replica) {
+    struct range_worker *worker = replica->worker;
+    if (replica->range_state.safe_point <= replica->forgetting.engine_safe_point) return;
+    /* It may have been durable with an older one. */
+    list_remove(&replica->forgetting.in_publishing);
+    if (list_empty(&worker->forgetting.unsynced))
+        worker->forgetting.unsynced_since_us = worker->now_us;
+    list_push_back(&worker->forgetting.unsynced, &replica->forgetting.in_publishing);
+}
+
+void range_forget_synced(struct range_worker *worker) {
+    struct list_node *node;
+    while ((node = list_pop_front(&worker->forgetting.unsynced)) != NULL)
+        list_push_back(&worker->forgetting.synced, node);
+}
+
+/* False: the engine has to do others first. */
+static bool reclaim(struct range_replica *replica) {
+    const struct range_descriptor *descriptor = &replica->descriptor;
+    bool rests = replica->applied.last_commit_ts <= replica->range_state.safe_point;
+    if (!rests || replica->forgetting.written_bytes < RECLAIM_BYTES) return true;
+    if (storage_reclaim(replica->worker->store->engine, slice_from_buf(&descriptor->start),
+                        slice_from_buf(&descriptor->end)) != STATUS_OK)
+        return false;
+    replica->forgetting.written_bytes = 0;
+    return true;
+}
+
+static void tell_engine(struct range_worker *worker) {
+    LIST_FOR_EACH_SAFE (node, &worker->forgetting.synced) {
+        struct range_replica *replica =
+            CONTAINER_OF(node, struct range_replica, forgetting.in_publishing);
+        const struct range_descriptor *descriptor = &replica->descriptor;
+        if (range_snapshot_reads(worker, descriptor)) continue;
+        if (range_checksums_read(&worker->store->checksums, descriptor)) continue;
+        uint64_t safe_point = replica->range_state.safe_point;
+        storage_set_safe_point(worker->store->engine, slice_from_buf(&descriptor->start),
+                               slice_from_buf(&descriptor->end), txn_safe_point(safe_point));
+        replica->forgetting.engine_safe_point = safe_point;
+        if (reclaim(replica)) list_remove(node);
+    }
+}
+
+/* ---- who has something to forget ---- */
+
+/* They all wait equally long, so the first one is due first. */
+static void enter_due(struct range_replica *replica) {
+    struct range_worker *worker = replica->worker;
+    list_remove(&replica->forgetting.in_due);
+    replica->forgetting.due_us = worker->now_us + step_us(worker);
+    list_push_back(&worker->forgetting.due, &replica->forgetting.in_due);
+}
+
+/* In turn, tick by tick. */
+static void enter_busy(struct range_replica *replica, uint64_t wait_us) {
+    struct range_worker *worker = replica->worker;
+    list_remove(&replica->forgetting.in_due);
+    replica->forgetting.due_us = worker->now_us + wait_us;
+    list_push_back(&worker->forgetting.busy, &replica->forgetting.in_due);
+}
+
+static bool has_deleted_keys(const struct range_replica *replica) {
+    const struct range_state *state = &replica->range_state;
+    return state->safe_point > state->swept && replica->forgetting.last_deletion_ts > state->swept;
+}
+
+static bool has_history(const struct range_replica *replica) {
+    return replica->applied.last_commit_ts > replica->range_state.safe_point ||
+           has_deleted_keys(replica);
+}
+
+void range_forget_written(struct range_replica *replica, size_t bytes, uint64_t deletions) {
+    struct range_replica_forgetting *forgetting = &replica->forgetting;
+    forgetting->written_bytes += bytes;
+    if (deletions > 0) forgetting->last_deletion_ts = replica->apply.state.last_commit_ts;
+    if (!replica->leads || !list_empty(&forgetting->in_due)) return;
+    if (replica->worker->store->config.retention_ms == 0) return;
+    forgetting->since_ts = replica->apply.state.last_commit_ts;
+    enter_due(replica);
+}
+
+void range_forget_follow(struct range_replica *replica) {
+    struct range_replica_forgetting *forgetting = &replica->forgetting;
+    wait_for_sync(replica);
+    if (!replica->leads) {
+        list_remove(&forgetting->in_due);
+        forgetting->sweep_safe_point = 0;
+        forgetting->proposed_index = 0;
+        return;
+    }
+    bool begins = list_empty(&forgetting->in_due) && has_history(replica);
+    if (!begins || replica->worker->store->config.retention_ms == 0) return;
+    forgetting->since_ts = replica->range_state.safe_point;
+    enter_due(replica);
+}
+
+void range_forget_gained(struct range_replica *replica) {
+    replica->forgetting.last_deletion_ts = UINT64_MAX;
+    replica->forgetting.sweep_safe_point = 0;
+    replica->forgetting.engine_safe_point = 0; /* to the engine, for the keys that came */
+}
+
+void range_forget_attach(struct range_replica *replica) {
+    replica->forgetting = (struct range_replica_forgetting){.last_deletion_ts = UINT64_MAX};
+    list_init(&replica->forgetting.in_due);
+    list_init(&replica->forgetting.in_publishing);
+}
+
+/* In turn there, since only those who wait equally long may be among the due. Whether its safe
+ * point is durable is that worker's to find out again. */
+void range_forget_move(struct range_replica *replica, struct range_worker *to) {
+    struct range_replica_forgetting *forgetting = &replica->forgetting;
+    if (!list_empty(&forgetting->in_due)) {
+        list_remove(&forgetting->in_due);
+        list_push_back(&to->forgetting.busy, &forgetting->in_due);
+    }
+    if (list_empty(&forgetting->in_publishing)) return;
+    list_remove(&forgetting->in_publishing);
+    if (list_empty(&to->forgetting.unsynced)) to->forgetting.unsynced_since_us = to->now_us;
+    list_push_back(&to->forgetting.unsynced, &forgetting->in_publishing);
+}
+
+void range_forget_detach(struct range_replica *replica) {
+    list_remove(&replica->forgetting.in_due);
+    list_remove(&replica->forgetting.in_publishing);
+    buf_done(&replica->forgetting.sweep_next);
+    range_forget_attach(replica);
+}
+
+/* ---- raising and searching ---- */
+
+/* False: the range takes nothing now; it hands its leadership over, or stands still for a merge. */
+static bool propose(struct range_replica *replica, const struct range_safe_point *change) {
+    struct raft_log_id id;
+    if (range_safe_point_propose(replica, change, &id) != STATUS_OK) return false;
+    replica->forgetting.proposed_index = id.index;
+    return true;
+}
+
+/* The safe point that the range may have by now; 0: the time has to be asked for first. */
+static uint64_t target_of(const struct range_replica *replica) {
+    struct range_worker *worker = replica->worker;
+    uint64_t retention = retention_ts(worker), now_ts = worker->commands.newest_ts;
+    uint64_t age_us = worker->now_us - worker->commands.newest_us;
+    /* An answer that was asked for here is still good when the range has its turn again. */
+    if (now_ts == 0 || age_us > step_us(worker) + 2 * RETRY_US) {
+        worker->commands.time_wanted = true;
+        return 0;
+    }
+    uint64_t target = now_ts > retention ? now_ts - retention : 0;
+    uint64_t held = atomic_load(&worker->store->history_held);
+    if (target > held) target = held;
+    /* An open transaction may commit as early as at its lowest lock. */
+    uint64_t closed = range_closed_ts(replica);
+    bool locked = closed < replica->applied.last_commit_ts;
+    return locked && target > closed ? closed : target;
+}
+
+/* Worth an entry: a step further, or the last one. */
+static bool is_worth_it(const struct range_replica *replica, uint64_t target) {
+    const struct range_replica_forgetting *forgetting = &replica->forgetting;
+    if (target <= forgetting->since_ts || target <= replica->range_state.safe_point) return false;
+    return target >= replica->applied.last_commit_ts ||
+           target - forgetting->since_ts >= retention_ts(replica->worker) / STEPS_PER_RETENTION;
+}
+
+static bool raise(struct range_replica *replica) {
+    if (replica->applied.last_commit_ts <= replica->range_state.safe_point) return false;
+    uint64_t target = target_of(replica);
+    if (!is_worth_it(replica, target)) return false;
+    bool none_deleted = replica->forgetting.last_deletion_ts <= replica->range_state.swept;
+    struct range_safe_point change = {.safe_point = target, .swept = none_deleted ? target : 0};
+    if (!propose(replica, &change)) return false;
+    replica->forgetting.since_ts = target;
+    return true;
+}
+
+/* A part of the range, from where the search stands. */
+static void search(struct range_replica *replica) {
+    struct range_replica_forgetting *forgetting = &replica->forgetting;
+    const struct range_descriptor *descriptor = &replica->descriptor;
+    struct slice start = slice_from_buf(&forgetting->sweep_next);
+    struct slice end = slice_from_buf(&descriptor->end);
+    if (slice_compare(start, slice_from_buf(&descriptor->start)) < 0)
+        start = slice_from_buf(&descriptor->start);
+    struct txn_sweep found = {0};
+    struct txn_span span = {.start = start, .end = end, .safe_point = forgetting->sweep_safe_point};
+    enum status status = STATUS_OK;
+    if (end.len == 0 || slice_compare(start, end) < 0)
+        status = txn_sweep(replica->worker->store->engine, &span, RANGE_SWEEP_SEARCHED_MAX, NULL,
+                           &found);
+    if (status != STATUS_OK)
+        range_worker_fatal(replica->worker, "search for deleted keys", range_replica_id(replica),
+                           status);
+    buf_assign(&forgetting->sweep_next, slice_from_buf(&found.next));
+    struct range_safe_point change = {.swept =
+                                          found.next.len == 0 ? forgetting->sweep_safe_point : 0};
+    if (found.found > 0) {
+        change.first = slice_from_buf(&found.first);
+        change.last = slice_from_buf(&found.last);
+    }
+    if (found.next.len == 0) forgetting->sweep_safe_point = 0;
+    /* Refused: what was found is still there, so the search begins anew. */
+    if ((found.found > 0 || change.swept > 0) && !propose(replica, &change))
+        forgetting->sweep_safe_point = 0;
+    txn_sweep_done(&found);
+}
+
+static bool begin_search(struct range_replica *replica) {
+    struct range_replica_forgetting *forgetting = &replica->forgetting;
+    if (!has_deleted_keys(replica)) return false;
+    if (forgetting->last_deletion_ts == UINT64_MAX)
+        forgetting->last_deletion_ts = replica->applied.last_commit_ts;
+    forgetting->sweep_safe_point = replica->range_state.safe_point;
+    buf_clear(&forgetting->sweep_next);
+    return true;
+}
+
+/* Does the next thing for the range, and says when to look again. True: it took its time. */
+static bool look_after(struct range_replica *replica) {
+    struct range_replica_forgetting *forgetting = &replica->forgetting;
+    struct range_worker *worker = replica->worker;
+    if (!range_replica_may_propose(replica) ||
+        range_store_version(worker->store) < RANGE_VERSION_LIVING) {
+        enter_busy(replica, RETRY_US);
+    } else if (forgetting->proposed_index > replica->applied.applied.index) {
+        enter_busy(replica, 0);
+    } else if (forgetting->sweep_safe_point > 0 || begin_search(replica)) {
+        search(replica);
+        enter_busy(replica, 0);
+        return true;
+    } else if (raise(replica)) {
+        enter_busy(replica, 0);
+    } else if (worker->commands.time_wanted) {
+        enter_busy(replica, RETRY_US);
+    } else if (has_history(replica)) {
+        enter_due(replica);
+    } else {
+        list_remove(&forgetting->in_due);
+    }
+    return false;
+}
+
+/* NULL: the list is empty. */
+static struct range_replica *first_of(struct list_node *list) {
+    return list_empty(list) ? NULL
+                            : CONTAINER_OF(list->next, struct range_replica, forgetting.in_due);
+}
+
+/* Those who are due queue behind the busy ones, so that none of these keeps them out. */
+static void look_after_some(struct range_worker *worker) {
+    for (uint32_t i = 0; i < LOOKS_PER_TICK; i++) {
+        struct range_replica *replica = first_of(&worker->forgetting.due);
+        if (replica && replica->forgetting.due_us <= worker->now_us) enter_busy(replica, 0);
+        replica = first_of(&worker->forgetting.busy);
+        if (!replica) return;
+        if (replica->forgetting.due_us > worker->now_us) /* to the end */
+            enter_busy(replica, replica->forgetting.due_us - worker->now_us);
+        else if (look_after(replica))
+            return;
+    }
+}
+
+void range_forget_tick(struct range_worker *worker) {
+    struct range_worker_forgetting *forgetting = &worker->forgetting;
+    if (!list_empty(&forgetting->synced)) tell_engine(worker);
+    if (!list_empty(&forgetting->unsynced) &&
+        worker->now_us >= forgetting->unsynced_since_us + SYNC_PATIENCE_US)
+        worker->log_needs_sync = true; /* nothing else has come that is */
+    look_after_some(worker);
+}

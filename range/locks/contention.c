@@ -1,0 +1,75 @@
+/* A worker publishes its waits as bytes, which never leave the process. */
+#include "range/locks/contention.h"
+
+#include "base/assert.h"
+#include "range/worker/worker.h"
+
+static void encode_wait(struct buf *out, const struct range_pending *pending) {
+    struct range_worker *worker = pending->replica->worker;
+    bool reads = pending->state == RANGE_PENDING_LOCKED_READ;
+    struct txn_command command;
+    struct slice waiter = SLICE_EMPTY;
+    arena_reset(&worker->arena);
+    if (pending->state == RANGE_PENDING_CLAIM)
+        waiter = pending->bytes;
+    else if (!reads && txn_command_decode(pending->bytes, &worker->arena, &command) == STATUS_OK &&
+             command.part)
+        waiter = slice_make(command.part->id.bytes, sizeof(command.part->id.bytes));
+    encode_varint(out, range_replica_id(pending->replica));
+    encode_varint(out, worker->now_us - pending->since_us);
+    encode_u8(out, reads);
+    encode_bytes(out, waiter);
+    buf_append(out, range_item_bytes(pending->lock));
+}
+
+static void encode_waits(struct buf *out, const struct list_node *waiting, uint32_t *count) {
+    LIST_FOR_EACH (link, waiting) {
+        if ((*count)++ >= RANGE_CONTENTION_WAITS_MAX) break;
+        encode_wait(out, range_pending_of(link));
+    }
+}
+
+void range_contention_publish(struct range_worker *worker) {
+    struct buf waits = {0};
+    uint32_t count = 0;
+    if (worker->lock_waits.count == 0 && worker->lock_waits.published.len == 0) return;
+    LIST_FOR_EACH (node, &worker->lock_waits.waited) {
+        struct range_replica *replica =
+            CONTAINER_OF(node, struct range_replica, lock_waits.in_waited);
+        encode_waits(&waits, &replica->lock_waits.waiting, &count);
+    }
+    LIST_FOR_EACH (node, &worker->lock_waits.claimed) {
+        struct range_update_locks *locks =
+            CONTAINER_OF(node, struct range_update_locks, in_claimed);
+        encode_waits(&waits, &locks->waiting, &count);
+    }
+    ASSERT(pthread_mutex_lock(&worker->report.lock) == 0);
+    buf_done(&worker->lock_waits.published);
+    worker->lock_waits.published = waits;
+    ASSERT(pthread_mutex_unlock(&worker->report.lock) == 0);
+}
+
+void range_store_contention(struct range_store *store, range_contention_fn *each, void *ctx) {
+    struct buf waits = {0};
+    for (uint32_t i = 0; i < store->worker_count; i++) {
+        struct range_worker *worker = store->workers[i];
+        ASSERT(pthread_mutex_lock(&worker->report.lock) == 0);
+        buf_append(&waits, slice_from_buf(&worker->lock_waits.published));
+        ASSERT(pthread_mutex_unlock(&worker->report.lock) == 0);
+    }
+    struct decoder in = decoder_make(slice_from_buf(&waits));
+    while (decoder_left(&in) > 0) {
+        struct range_contention wait = {.range_id = decode_varint(&in)};
+        struct txn_lock lock;
+        wait.waited_us = decode_varint(&in);
+        wait.reads = decode_u8(&in);
+        wait.waiter = decode_bytes(&in);
+        enum status status = txn_lock_decode_next(&in, &lock);
+        ASSERT(status == STATUS_OK); /* it was encoded here */
+        wait.key = lock.key;
+        wait.holder = slice_make(lock.id.bytes, sizeof(lock.id.bytes));
+        wait.anchor = lock.anchor;
+        each(ctx, &wait);
+    }
+    buf_done(&waits);
+}

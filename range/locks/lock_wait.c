@@ -1,0 +1,280 @@
+/* Deadlocks. A command of one range and a read hold nothing while they wait. A prewrite holds the
+ * locks of its transaction's other parts, so it waits only for younger transactions; for an older
+ * one it is refused, and its coordinator rolls back and tries again, as old as it was (wait-die,
+ * Rosenkrantz and others 1978). So no circle closes, and nobody is refused for ever. A higher
+ * priority counts as older (txn/locks/priority.h). */
+#include "range/locks/lock_wait.h"
+
+#include "base/assert.h"
+#include "range/locks/contention.h"
+#include "range/locks/orphans.h"
+#include "range/read/read_index.h"
+#include "range/stats/metrics.h"
+#include "range/worker/authorize.h"
+#include "range/worker/worker.h"
+#include "storage/mvcc.h"
+
+/* Prewrites that are let go on at a time: each takes the lock that it waited for, most likely. */
+#define PREWRITES_PER_LOOK 16u
+/* Commands that keep prewrites out, of those that have waited longest. */
+#define BARRIERS_MAX 16u
+
+uint64_t range_closed_ts(const struct range_replica *replica) {
+    struct txn_locks *locks = replica->worker->store->locks;
+    uint64_t last = replica->applied.last_commit_ts;
+    if (txn_locks_count(locks) == 0) return last;
+    uint64_t lowest = txn_locks_lowest(locks, slice_from_buf(&replica->descriptor.start),
+                                       slice_from_buf(&replica->descriptor.end));
+    return lowest <= last ? lowest - 1 : last;
+}
+
+void range_lock_reload(struct range_worker *worker, const struct range_descriptor *descriptor) {
+    enum status status =
+        txn_locks_load(worker->store->locks, worker->store->engine,
+                       slice_from_buf(&descriptor->start), slice_from_buf(&descriptor->end));
+    if (status != STATUS_OK)
+        range_worker_fatal(worker, "read of the locks", descriptor->range_id, status);
+}
+
+/* Locks up to this timestamp are old, by the oracle's last answer and the time since. */
+static uint64_t orphans_ts(const struct range_worker *worker) {
+    uint64_t now_ms = (worker->commands.newest_ts >> MVCC_TS_COUNTER_BITS) +
+                      (worker->now_us - worker->commands.newest_us) / 1000;
+    if (worker->commands.newest_ts == 0 || now_ms < RANGE_ORPHAN_AGE_MS) return 0;
+    return (now_ms - RANGE_ORPHAN_AGE_MS) << MVCC_TS_COUNTER_BITS;
+}
+
+void range_lock_refuse(struct range_pending *pending, struct slice detail) {
+    struct range_replica *replica = pending->replica;
+    struct range_worker *worker = replica->worker;
+    uint64_t old_ts = orphans_ts(worker);
+    struct txn_lock met;
+    struct buf text = {0};
+    if (!range_may_see_locks(worker, pending->client)) detail = SLICE_EMPTY;
+    buf_append(&text, detail);
+    if (worker->now_us >= replica->lock_waits.orphans_due_us &&
+        txn_lock_decode(detail, &met) == STATUS_OK && met.ts <= old_ts) {
+        replica->lock_waits.orphans_due_us = worker->now_us + RANGE_ORPHANS_EVERY_US;
+        range_orphans_append(worker->store, &replica->descriptor, old_ts, &text);
+    }
+    metric_add(&metric_range_refused_locked_total, 1);
+    range_pending_refuse_text(pending, RANGE_REPLY_LOCKED, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+/* `detail` outlives the request. */
+static void wait(struct range_pending *pending, struct slice detail,
+                 enum range_pending_state state) {
+    struct range_replica *replica = pending->replica;
+    struct range_worker *worker = replica->worker;
+    pending->state = state;
+    if (!range_pending_begin_wait(pending, detail)) {
+        range_lock_refuse(pending, detail);
+        return;
+    }
+    pending->since_us = worker->now_us;
+    list_push_back(&replica->lock_waits.waiting, &pending->link);
+    metric_add(&metric_range_lock_waits_total, 1);
+    if (list_empty(&replica->lock_waits.in_waited))
+        list_push_back(&worker->lock_waits.waited, &replica->lock_waits.in_waited);
+}
+
+static bool is_older(uint64_t age, const struct txn_id *id, const struct txn_lock *lock) {
+    if (age != lock->age) return age < lock->age;
+    return memcmp(id->bytes, lock->id.bytes, sizeof(id->bytes)) < 0;
+}
+
+static bool may_wait(struct range_worker *worker, struct slice encoded, struct slice detail) {
+    struct txn_command command;
+    struct txn_lock lock;
+    if (txn_command_decode(encoded, &worker->arena, &command) != STATUS_OK ||
+        txn_lock_decode(detail, &lock) != STATUS_OK)
+        return false;
+    if (!command.part || command.part->phase == TXN_FINISH) return true;
+    return is_older(command.part->age, &command.part->id, &lock);
+}
+
+void range_lock_wait_command(struct range_pending *pending, struct slice command,
+                             struct slice detail) {
+    struct range_replica *replica = pending->replica;
+    struct range_worker *worker = replica->worker;
+    bool waits = replica->leads && may_wait(worker, command, detail);
+    struct range_item *item = waits ? range_item_of_call(command) : NULL;
+    if (waits) {
+        struct range_pending *again =
+            range_pending_new(replica, pending->client, item, RANGE_PENDING_LOCKED_COMMAND,
+                              pending->call_id, pending->deadline.key);
+        range_item_unref(item);
+        again->bytes = range_item_bytes(item);
+        again->arrived_us = pending->arrived_us;
+        again->admitted_us = pending->admitted_us;
+        again->has_request_id = pending->has_request_id;
+        wait(again, detail, RANGE_PENDING_LOCKED_COMMAND);
+    }
+    range_stages_answered(pending);
+    range_overload_answer(pending);
+    if (waits)
+        range_pending_free(pending);
+    else
+        range_lock_refuse(pending, detail);
+}
+
+void range_lock_wait_read(struct range_pending *pending, const struct txn_lock *lock) {
+    struct buf detail = {0};
+    txn_lock_encode(&detail, lock);
+    list_remove(&pending->link);
+    wait(pending, slice_from_buf(&detail), RANGE_PENDING_LOCKED_READ);
+    buf_done(&detail);
+}
+
+static bool would_lock(const struct txn_command *command, struct slice key) {
+    for (uint32_t i = 0; i < command->guard_count; i++) {
+        int order = slice_compare(command->guards[i].key, key);
+        if (order == 0 || (order < 0 && slice_compare(key, command->guards[i].end) < 0))
+            return true;
+    }
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (slice_equal(command->ops[i].key, key)) return true;
+    return false;
+}
+
+/* Those that are older than the holder pass: they are few, and their routers would not give way. */
+bool range_lock_wait_bars(struct range_replica *replica, const struct txn_command *command,
+                          struct slice *ret_detail) {
+    const struct txn_part *part = command->part;
+    uint32_t barriers = 0;
+    if (part->phase != TXN_PREWRITE) return false;
+    LIST_FOR_EACH (link, &replica->lock_waits.waiting) {
+        const struct range_pending *pending = range_pending_of(link);
+        if (pending->state != RANGE_PENDING_LOCKED_COMMAND) continue;
+        if (barriers++ == BARRIERS_MAX) break;
+        struct txn_lock lock = range_pending_awaited(pending);
+        if (is_older(part->age, &part->id, &lock) || txn_id_equal(&part->id, &lock.id) ||
+            !would_lock(command, lock.key))
+            continue;
+        metric_add(&metric_range_refused_locked_total, 1);
+        *ret_detail = range_item_bytes(pending->lock);
+        return true;
+    }
+    return false;
+}
+
+/* ---- going on ---- */
+
+static void go_on(struct range_pending *pending) {
+    bool reads = pending->state == RANGE_PENDING_LOCKED_READ;
+    range_pending_end_wait(pending);
+    if (reads) {
+        pending->state = RANGE_PENDING_READ;
+        range_read_again(pending);
+        return;
+    }
+    pending->state = RANGE_PENDING_WAITING;
+    range_propose_enqueue(pending);
+}
+
+/* Prewrites that go on: whoever waits for the same lock would only meet theirs. */
+struct taken {
+    struct txn_lock locks[PREWRITES_PER_LOOK];
+    uint32_t count;
+};
+
+static bool is_taken(const struct taken *taken, struct slice key) {
+    for (uint32_t i = 0; i < taken->count; i++)
+        if (slice_equal(taken->locks[i].key, key)) return true;
+    return taken->count == PREWRITES_PER_LOOK;
+}
+
+static bool is_prewrite(const struct range_pending *pending, struct arena *arena) {
+    struct txn_command command;
+    return pending->state == RANGE_PENDING_LOCKED_COMMAND &&
+           txn_command_decode(pending->bytes, arena, &command) == STATUS_OK && command.part;
+}
+
+/* A read waits for the lock that it met, a command until the key has none. */
+static bool find_holder(const struct range_pending *pending, const struct txn_lock *awaited,
+                        struct txn_lock *ret_lock) {
+    struct range_worker *worker = pending->replica->worker;
+    struct txn_locks *locks = worker->store->locks;
+    struct slice start = slice_from_buf(&pending->replica->descriptor.start);
+    bool reads = pending->state == RANGE_PENDING_LOCKED_READ;
+    const struct txn_lock_filter filter = {.writes_only = reads, .at = reads ? awaited->ts : 0};
+    return txn_locks_find(locks, awaited->key, &filter, &worker->arena, ret_lock) ||
+           (!reads &&
+            txn_locks_covering(locks, start, awaited->key, false, &worker->arena, ret_lock));
+}
+
+/* The key is another transaction's by now: age decides anew, and patience begins anew. */
+static void follow_holder(struct range_pending *pending, const struct txn_lock *holder) {
+    struct range_worker *worker = pending->replica->worker;
+    struct buf detail = {0};
+    txn_lock_encode(&detail, holder);
+    range_item_unref(pending->lock);
+    pending->lock = range_item_of_call(slice_from_buf(&detail));
+    pending->since_us = worker->now_us;
+    if (pending->state == RANGE_PENDING_LOCKED_COMMAND &&
+        !may_wait(worker, pending->bytes, slice_from_buf(&detail)))
+        range_lock_refuse(pending, slice_from_buf(&detail));
+    buf_done(&detail);
+}
+
+void range_lock_wait_look(struct range_replica *replica) {
+    struct range_worker *worker = replica->worker;
+    if (list_empty(&replica->lock_waits.waiting)) return;
+    struct taken taken = {.count = 0};
+    arena_reset(&worker->arena);
+    LIST_FOR_EACH_SAFE (link, &replica->lock_waits.waiting) {
+        struct range_pending *pending = range_pending_of(link);
+        struct txn_lock lock = range_pending_awaited(pending), holder;
+        if (find_holder(pending, &lock, &holder)) {
+            holder.key = lock.key;
+            if (!txn_id_equal(&holder.id, &lock.id)) follow_holder(pending, &holder);
+            continue;
+        }
+        if (pending->state == RANGE_PENDING_LOCKED_COMMAND && is_taken(&taken, lock.key)) continue;
+        if (is_prewrite(pending, &worker->arena)) {
+            lock.key = arena_copy(&worker->arena, lock.key);
+            taken.locks[taken.count++] = lock;
+        }
+        go_on(pending);
+    }
+    if (list_empty(&replica->lock_waits.waiting)) list_remove(&replica->lock_waits.in_waited);
+}
+
+/* A step of a transaction stays: its coordinator would send it again at once. */
+static bool is_out_of_time(const struct range_pending *pending) {
+    return pending->state == RANGE_PENDING_LOCKED_COMMAND && range_pending_near_deadline(pending) &&
+           !is_prewrite(pending, &pending->replica->worker->arena);
+}
+
+/* Who has waited for long says whose lock it is: its owner may be gone. */
+void range_lock_wait_tick(struct range_worker *worker) {
+    LIST_FOR_EACH_SAFE (node, &worker->lock_waits.waited) {
+        struct range_replica *replica =
+            CONTAINER_OF(node, struct range_replica, lock_waits.in_waited);
+        range_lock_wait_look(replica);
+        LIST_FOR_EACH_SAFE (link, &replica->lock_waits.waiting) {
+            struct range_pending *pending = range_pending_of(link);
+            if (worker->now_us < pending->since_us + RANGE_LOCK_PATIENCE_US &&
+                !is_out_of_time(pending))
+                continue;
+            range_lock_refuse(pending, range_item_bytes(pending->lock));
+        }
+        if (list_empty(&replica->lock_waits.waiting)) list_remove(&replica->lock_waits.in_waited);
+    }
+    metric_set(&metric_range_locks, (int64_t)txn_locks_count(worker->store->locks));
+    range_contention_publish(worker);
+}
+
+void range_lock_wait_refuse_all(struct range_replica *replica, enum range_reply_code code) {
+    range_update_locks_drop(replica, code);
+    range_pending_refuse_all(&replica->lock_waits.waiting, code);
+    list_remove(&replica->lock_waits.in_waited);
+}
+
+/* ---- with the life and the role of the replica ---- */
+
+void range_lock_wait_attach(struct range_replica *replica) {
+    list_init(&replica->lock_waits.waiting);
+    list_init(&replica->lock_waits.in_waited);
+}

@@ -1,0 +1,412 @@
+/* Linearizable reads at the leader, and stale ones at any replica.
+ *
+ * A read gets an index that covers every write acknowledged before it arrived, and is served once
+ * that index is applied and written:
+ *   - under a lease, the commit index of now. "Now" is a clock reading taken after the read was
+ *     drained from the mailbox, so it is not older than the read: had another leader been elected
+ *     before the read began, the lease would have been over at that reading;
+ *   - else by ReadIndex: all reads of a range that wait share one context (thesis 6.4).
+ * A read whose index is known stays valid when leadership is lost afterwards.
+ *
+ * A stale read is served at once, at what is applied. One at a timestamp is a linearizable one that
+ * waits for more before it (read_at.c), and sees less. Nothing is served while a snapshot is being
+ * installed: some of the content is old then and some new, and a moment later it is all new.
+ *
+ * What a turn does for reads is bounded (RANGE_READ_STEPS_MAX): one that does much is ended early,
+ * and those that the turn has no steps left for wait for the next one, range after range in turn.
+ *
+ * Reads see the newest version of every key: only this worker writes to the range, and nothing is
+ * served while an apply round is half written, so the engine's latest state is the state at
+ * applied.applied, or some commands further where a round ended in the middle of an entry. */
+#include "range/read/read.h"
+
+#include <inttypes.h>
+
+#include "base/assert.h"
+#include "range/read/closed_ts.h"
+#include "range/read/read_at.h"
+#include "range/read/read_index.h"
+#include "range/stats/metrics.h"
+#include "range/worker/worker.h"
+#include "storage/mvcc.h"
+
+/* ---- serving ---- */
+
+/* A stale read waits for no transaction: it is served below the lowest lock on its keys. Unless
+ * that is too old for it, or below the safe point that a merge has brought: then it waits for the
+ * locks of its own keys, as linearizable ones do. */
+static bool stays_below_locks(const struct range_replica *replica,
+                              const struct range_request *request) {
+    return request->read_mode == RANGE_READ_STALE && request->max_age_ms == 0 &&
+           range_closed_ts(replica) >= replica->range_state.safe_point;
+}
+
+/* `at` is that of a snapshot read, or was given to one of the newest state (wait_for_lock). */
+static uint64_t as_of(const struct range_replica *replica, const struct range_request *request) {
+    if (request->at > 0) return request->at;
+    return stays_below_locks(replica, request) ? range_closed_ts_of(replica, request)
+                                               : replica->applied.last_commit_ts;
+}
+
+/* A reply that is to be filled with rows. */
+static struct range_reply reply_to(const struct range_replica *replica,
+                                   const struct range_request *request) {
+    return (struct range_reply){.call_id = request->call_id,
+                                .code = RANGE_REPLY_OK,
+                                .kind = request->kind,
+                                .dated = request->read_mode >= RANGE_READ_STALE,
+                                .as_of = as_of(replica, request)};
+}
+
+static void answer(struct range_replica *replica, struct range_client *client,
+                   const struct range_reply *reply) {
+    replica->report.reads_total++;
+    metric_add(&metric_range_reads_total, 1);
+    range_client_reply(replica->worker, client, reply);
+}
+
+static void count_read(struct range_replica *replica, struct slice key) {
+    struct range_worker_activity *activity = &replica->worker->activity;
+    if (range_activity_count(activity, RANGE_READS))
+        range_activity_sample(activity, RANGE_READS, key);
+    range_split_load_read(replica, key);
+}
+
+/* Up to which commit timestamp the read sees versions. A stale one leaves out what lies above an
+ * open transaction of its keys: so it never shows what comes behind something that it does not
+ * show. */
+static uint64_t read_ts(const struct range_replica *replica, const struct range_request *request) {
+    if (request->at > 0) return request->at;
+    if (!stays_below_locks(replica, request)) return MVCC_TS_MAX;
+    uint64_t closed = range_closed_ts_of(replica, request);
+    return closed < replica->applied.last_commit_ts ? closed : MVCC_TS_MAX;
+}
+
+/* Ends early when the reply is full or the read's steps are spent; the router asks for the rest of
+ * the keys. */
+static void serve_get(struct range_replica *replica, struct range_client *client,
+                      const struct range_request *request) {
+    struct range_worker *worker = replica->worker;
+    struct mvcc_reader reader = {.engine = worker->store->engine};
+    struct range_row *rows = ARENA_NEW_ARRAY(&worker->arena, struct range_row, request->key_count);
+    uint64_t steps = 0, steps_max = range_read_steps_max(worker), at = read_ts(replica, request);
+    size_t bytes = 0;
+    uint32_t count = 0;
+    while (count < request->key_count && bytes < RANGE_REPLY_BYTES_MAX && steps < steps_max) {
+        struct slice key = request->keys[count];
+        struct range_row *row = &rows[count++];
+        struct mvcc_version version;
+        *row = (struct range_row){0};
+        enum status status = mvcc_get(&reader, key, at, &worker->scratch, &version);
+        if (status != STATUS_OK && status != STATUS_NOT_FOUND)
+            range_worker_fatal(worker, "read", range_replica_id(replica), status);
+        bytes += RANGE_ROW_BYTES;
+        steps += RANGE_GET_STEPS;
+        count_read(replica, key);
+        if (status == STATUS_NOT_FOUND || version.kind == MVCC_DELETE) continue;
+        row->version = version.commit_ts;
+        /* The scratch holds one value; a single one needs no copy. */
+        row->value =
+            request->key_count == 1 ? version.value : arena_copy(&worker->arena, version.value);
+        bytes += version.value.len;
+        steps += version.value.len / MVCC_STEP_BYTES;
+    }
+    worker->reads.steps += steps < steps_max ? steps : steps_max;
+    struct range_reply reply = reply_to(replica, request);
+    reply.rows = rows;
+    reply.row_count = count;
+    answer(replica, client, &reply);
+}
+
+struct scan {
+    struct arena *arena;
+    struct range_row *rows;
+    uint32_t count, cap, row_limit;
+    size_t bytes, byte_limit;
+    bool keys_only, reverse;
+    bool full;           /* a row would have passed a limit: the proof that there is more */
+    struct slice resume; /* full: where to go on */
+};
+
+static void scan_grow(struct scan *scan) {
+    uint32_t cap = scan->cap ? scan->cap * 2 : 32;
+    struct range_row *rows = ARENA_NEW_ARRAY(scan->arena, struct range_row, cap);
+    if (scan->count > 0) memcpy(rows, scan->rows, scan->count * sizeof(*rows));
+    scan->rows = rows;
+    scan->cap = cap;
+}
+
+static bool scan_row(void *ctx, struct slice key, uint64_t commit_ts, struct slice value) {
+    struct scan *scan = ctx;
+    if (scan->keys_only) value = SLICE_EMPTY;
+    size_t bytes = RANGE_ROW_BYTES + key.len + value.len;
+    bool fits = scan->count < scan->row_limit &&
+                (scan->count == 0 || scan->bytes + bytes <= scan->byte_limit);
+    if (!fits) {
+        scan->full = true;
+        scan->resume =
+            scan->reverse ? scan->rows[scan->count - 1].key : arena_copy(scan->arena, key);
+        return false;
+    }
+    if (scan->count == scan->cap) scan_grow(scan);
+    scan->rows[scan->count++] = (struct range_row){.key = arena_copy(scan->arena, key),
+                                                   .value = arena_copy(scan->arena, value),
+                                                   .version = commit_ts};
+    scan->bytes += bytes;
+    return true;
+}
+
+static uint32_t limit_of(uint32_t asked, uint32_t max) {
+    return asked == 0 || asked > max ? max : asked;
+}
+
+/* The part of [start, end) that lies in the range; false when there is none. */
+static bool clamp_span(const struct range_descriptor *descriptor, struct slice *start,
+                       struct slice *end) {
+    struct slice first = slice_from_buf(&descriptor->start);
+    struct slice last = slice_from_buf(&descriptor->end);
+    if (slice_compare(*start, first) < 0) *start = first;
+    if (end->len == 0 || (last.len > 0 && slice_compare(last, *end) < 0)) *end = last;
+    return end->len == 0 || slice_compare(*start, *end) < 0;
+}
+
+/* ---- locks ---- */
+
+/* Those that the read must not pass: a transaction that writes there may be committed already, at a
+ * timestamp that the read would see. */
+static struct txn_lock_filter locks_for(const struct range_request *request) {
+    return (struct txn_lock_filter){.writes_only = true, .at = request->at};
+}
+
+static bool has_locks(const struct range_replica *replica, const struct range_request *request) {
+    return txn_locks_count(replica->worker->store->locks) > 0 &&
+           !stays_below_locks(replica, request);
+}
+
+/* Ends the span before the first lock in the way of the scan. `ret_lock`: that one; false: there is
+ * none. */
+static bool clip_at_lock(const struct range_replica *replica, const struct range_request *request,
+                         struct slice *start, struct slice *end, struct txn_lock *ret_lock) {
+    struct range_worker *worker = replica->worker;
+    struct txn_lock_filter filter = locks_for(request);
+    if (!has_locks(replica, request)) return false;
+    if (!request->reverse) {
+        if (!txn_locks_first(worker->store->locks, *start, *end, &filter, &worker->arena, ret_lock))
+            return false;
+        *end = ret_lock->key;
+        return true;
+    }
+    if (!txn_locks_last(worker->store->locks, *start, *end, &filter, &worker->arena, ret_lock))
+        return false;
+    uint8_t *behind = arena_alloc(&worker->arena, ret_lock->key.len + 1);
+    memcpy(behind, ret_lock->key.data, ret_lock->key.len);
+    behind[ret_lock->key.len] = 0;
+    *start = slice_make(behind, ret_lock->key.len + 1);
+    return true;
+}
+
+/* Whether the read can do nothing at all before a transaction has ended. */
+static bool meets_lock(const struct range_replica *replica, const struct range_request *request,
+                       struct txn_lock *ret_lock) {
+    struct range_worker *worker = replica->worker;
+    if (!has_locks(replica, request)) return false;
+    if (request->kind == RANGE_SCAN) {
+        struct slice start = request->start, end = request->end;
+        return clamp_span(&replica->descriptor, &start, &end) &&
+               clip_at_lock(replica, request, &start, &end, ret_lock) &&
+               slice_compare(start, end) >= 0 && (end.len > 0 || !request->reverse);
+    }
+    struct txn_lock_filter filter = locks_for(request);
+    for (uint32_t i = 0; i < request->key_count; i++)
+        if (txn_locks_find(worker->store->locks, request->keys[i], &filter, &worker->arena,
+                           ret_lock))
+            return true;
+    return false;
+}
+
+/* ---- scans ---- */
+
+static uint64_t scan_steps_max(struct range_worker *worker, const struct range_request *request) {
+    uint64_t steps = range_read_steps_max(worker);
+    if (request->read_mode != RANGE_READ_AT || steps <= RANGE_SCAN_SHARE_STEPS) return steps;
+    if (worker->load.pace.queued > 0)
+        worker->reads.share_until_us = worker->now_us + RANGE_SCAN_SHARE_US;
+    return worker->now_us < worker->reads.share_until_us ? RANGE_SCAN_SHARE_STEPS : steps;
+}
+
+static void serve_scan(struct range_replica *replica, struct range_client *client,
+                       const struct range_request *request) {
+    struct range_worker *worker = replica->worker;
+    struct mvcc_reader reader = {.engine = worker->store->engine};
+    struct scan scan = {.arena = &worker->arena,
+                        .row_limit = limit_of(request->row_limit, RANGE_SCAN_ROWS_MAX),
+                        .byte_limit = limit_of(request->byte_limit, RANGE_REPLY_BYTES_MAX),
+                        .keys_only = request->keys_only,
+                        .reverse = request->reverse};
+    struct slice start = request->start, end = request->end;
+    uint64_t steps_max = scan_steps_max(worker, request);
+    struct mvcc_pace pace = {.steps_left = steps_max};
+    struct slice behind = SLICE_EMPTY; /* where a lock has ended it */
+    count_read(replica, start);
+    if (clamp_span(&replica->descriptor, &start, &end)) {
+        struct txn_lock lock;
+        if (clip_at_lock(replica, request, &start, &end, &lock))
+            behind = request->reverse ? start : end;
+        enum status status = mvcc_scan(&reader, start, end, read_ts(replica, request),
+                                       request->reverse, scan_row, &scan, &pace);
+        if (status != STATUS_OK)
+            range_worker_fatal(worker, "scan", range_replica_id(replica), status);
+    }
+    worker->reads.steps += steps_max - pace.steps_left;
+    struct range_reply reply = reply_to(replica, request);
+    reply.rows = scan.rows;
+    reply.row_count = scan.count;
+    reply.resume = scan.full ? scan.resume : slice_from_buf(&pace.resume);
+    if (reply.resume.len == 0) reply.resume = behind;
+    reply.more = reply.resume.len > 0;
+    answer(replica, client, &reply);
+    buf_done(&pace.resume);
+}
+
+/* What it would see may be gone, here or on the replica that is asked next. */
+static void refuse_too_old(const struct range_replica *replica, struct range_client *client,
+                           const struct range_request *request) {
+    struct buf text = {0};
+    buf_printf(&text,
+               "the read is too old: it asks for the state at %" PRIu64 ", and range %" PRIu64
+               " keeps its history from %" PRIu64
+               " on; begin again at a newer timestamp, or give the nodes a longer --retention-s",
+               request->at, range_replica_id(replica), replica->range_state.safe_point);
+    range_refuse_text(replica->worker, client, request->call_id, RANGE_REPLY_INVALID,
+                      slice_from_buf(&text));
+    buf_done(&text);
+}
+
+static void serve(struct range_replica *replica, struct range_client *client,
+                  const struct range_request *request) {
+    if (read_ts(replica, request) < replica->range_state.safe_point)
+        refuse_too_old(replica, client, request);
+    else if (request->kind == RANGE_GET)
+        serve_get(replica, client, request);
+    else
+        serve_scan(replica, client, request);
+}
+
+/* A hot key may never be without escrows. So a read of the newest state goes on as one at a
+ * timestamp of now, and waits only for those below that. */
+static void wait_for_lock(struct range_pending *pending, const struct txn_lock *lock) {
+    if (lock->kind == TXN_LOCK_ESCROW && pending->at == 0 && pending->index > 0 &&
+        range_replica_may_propose(pending->replica)) {
+        list_remove(&pending->link);
+        range_read_at_enqueue(pending, RANGE_AT_NOW);
+    } else {
+        range_lock_wait_read(pending, lock);
+    }
+}
+
+static void serve_pending(struct range_pending *pending) {
+    struct range_replica *replica = pending->replica;
+    const struct range_epoch *epoch = &replica->descriptor.epoch;
+    struct range_request request;
+    struct txn_lock lock;
+    arena_reset(&replica->worker->arena);
+    enum status status = range_request_decode(pending->bytes, &replica->worker->arena, &request);
+    ASSERT(status == STATUS_OK); /* it was decoded when it was admitted */
+    bool newest = request.kind != RANGE_WATCH && request.read_mode != RANGE_READ_AT;
+    if (newest && pending->at < replica->range_state.safe_point)
+        pending->at = 0; /* never too old */
+    if (pending->at > 0) request.at = pending->at;
+    if (pending->index == 0) request.max_age_ms = 0; /* stale, and found fresh enough */
+    if (request.epoch.span_version != epoch->span_version) {
+        range_refuse_stale_epoch(replica, pending->client, pending->call_id);
+    } else if (request.kind == RANGE_WATCH) {
+        range_watch_closed(pending);
+        return;
+    } else if (meets_lock(replica, &request, &lock)) {
+        wait_for_lock(pending, &lock);
+        return;
+    } else {
+        serve(replica, pending->client, &request);
+    }
+    range_pending_free(pending);
+}
+
+/* ---- when a read is served ---- */
+
+/* Whether a read may be served as it comes in. Not before those of its range that wait for steps,
+ * or these would wait for ever. */
+static bool may_serve_at_once(const struct range_replica *replica) {
+    const struct range_worker *worker = replica->worker;
+    return replica->life == RANGE_ACTIVE && worker->reads.steps < range_read_steps_max(worker) &&
+           (!worker->reads.left || list_empty(&replica->reads.indexed));
+}
+
+bool range_read_try_lease(struct range_replica *replica, struct range_client *client,
+                          const struct range_request *request) {
+    uint64_t index = 0;
+    struct txn_lock lock;
+    if (request->read_mode == RANGE_READ_INDEX || !may_serve_at_once(replica)) return false;
+    raft_set_now(replica->raft, replica->worker->now_us);
+    if (!range_read_lease_index(replica, &index) || index > replica->applied.applied.index)
+        return false;
+    if (meets_lock(replica, request, &lock)) return false; /* it will wait for it */
+    serve(replica, client, request);
+    metric_add(&metric_range_reads_leased_total, 1);
+    return true;
+}
+
+/* Timestamps grow along the log: what was committed up to there is applied here. */
+bool range_read_serve_at(struct range_replica *replica, struct range_client *client,
+                         const struct range_request *request) {
+    struct txn_lock lock;
+    if (request->at > replica->applied.last_commit_ts || !may_serve_at_once(replica) ||
+        meets_lock(replica, request, &lock))
+        return false;
+    serve(replica, client, request);
+    return true;
+}
+
+bool range_read_is_fresh(const struct range_replica *replica, const struct range_request *request) {
+    uint64_t max_age_ms = request->max_age_ms;
+    uint64_t as_of_ms = range_closed_ts_of(replica, request) >> MVCC_TS_COUNTER_BITS;
+    uint64_t now_ms = clock_wall_ms(replica->worker->store->clock);
+    return now_ms <= max_age_ms || as_of_ms >= now_ms - max_age_ms;
+}
+
+bool range_read_try_stale(struct range_replica *replica, struct range_client *client,
+                          const struct range_request *request) {
+    struct txn_lock lock;
+    if (!may_serve_at_once(replica) || meets_lock(replica, request, &lock)) return false;
+    serve(replica, client, request);
+    metric_add(&metric_range_reads_stale_total, 1);
+    return true;
+}
+
+/* False: the turn's steps are spent, and there are more. */
+static bool serve_indexed(struct range_replica *replica) {
+    struct range_worker *worker = replica->worker;
+    uint64_t applied = replica->applied.applied.index;
+    if (replica->life == RANGE_INSTALLING) return true; /* served when it is in */
+    LIST_FOR_EACH_SAFE (link, &replica->reads.indexed) {
+        struct range_pending *pending = range_pending_of(link);
+        if (pending->index > applied) continue;
+        if (worker->reads.steps >= 2 * range_read_steps_max(worker)) return false;
+        serve_pending(pending);
+    }
+    return true;
+}
+
+/* The next turn begins with the range behind the one that this turn ended with. */
+void range_read_serve(struct range_worker *worker) {
+    worker->reads.left = false;
+    LIST_FOR_EACH_SAFE (node, &worker->reads.reading) {
+        struct range_replica *replica = CONTAINER_OF(node, struct range_replica, reads.in_reading);
+        if (!serve_indexed(replica)) {
+            worker->reads.left = true;
+            list_remove(&replica->reads.in_reading);
+            list_push_back(&worker->reads.reading, &replica->reads.in_reading);
+            return;
+        }
+        range_read_follow(replica);
+    }
+}

@@ -1,0 +1,86 @@
+/* Snapshot reads at a timestamp T.
+ *
+ * T has to be one that the oracle has given out. Then whatever is proposed from now on gets a
+ * greater one: timestamps are asked for after the commands came. So these are the writes at or
+ * below T that may not be applied yet:
+ *   - those in the log: the read waits for the last entry that is there now;
+ *   - those whose timestamps are asked for, when T is newer than all that this worker was given:
+ * the read waits for an answer that was asked for after it came, so they are in the log by then.
+ * The same answer shows whether T was given out;
+ *   - those of another leader that this one does not know of: what comes next is a linearizable
+ *     read, so there is none. One that is elected later asks the oracle later.
+ *
+ * A read at RANGE_AT_NOW takes its timestamp from such an answer.
+ *
+ * What was superseded below the safe point may be gone: a read from before it is refused (read.c).
+ */
+#include "range/read/read_at.h"
+
+#include <inttypes.h>
+
+#include "base/assert.h"
+#include "raft/raft.h"
+#include "range/read/read_index.h"
+#include "range/worker/worker.h"
+
+static void fence(struct range_pending *pending) {
+    struct raft_view view;
+    raft_view(pending->replica->raft, &view);
+    pending->index_least = view.last_index;
+    range_read_enqueue(pending);
+}
+
+void range_read_at_enqueue(struct range_pending *pending, uint64_t at) {
+    struct range_worker *worker = pending->replica->worker;
+    pending->at = at;
+    if (at <= worker->commands.newest_ts) {
+        fence(pending);
+        return;
+    }
+    pending->answer = worker->commands.asked + 1;
+    worker->commands.time_wanted = true;
+    list_push_back(&worker->reads.timed, &pending->link);
+}
+
+static void refuse_unknown(struct range_pending *pending, uint64_t newest_ts) {
+    struct buf text = {0};
+    buf_printf(&text,
+               "the timestamp %" PRIu64 " was not given out yet; the newest one is %" PRIu64
+               ": take one that a write or a read has returned",
+               pending->at, newest_ts);
+    range_pending_refuse_text(pending, RANGE_REPLY_INVALID, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+void range_read_at_answered(struct range_worker *worker) {
+    uint64_t newest_ts = worker->commands.newest_ts;
+    LIST_FOR_EACH_SAFE (node, &worker->reads.timed) {
+        struct range_pending *pending = range_pending_of(node);
+        if (pending->answer > worker->commands.answered) return; /* they came in order */
+        list_remove(&pending->link);
+        if (pending->at == RANGE_AT_NOW) pending->at = newest_ts;
+        if (pending->at > newest_ts)
+            refuse_unknown(pending, newest_ts);
+        else
+            fence(pending);
+    }
+}
+
+void range_read_at_move(struct range_replica *replica, struct range_worker *to) {
+    LIST_FOR_EACH_SAFE (node, &replica->worker->reads.timed) {
+        struct range_pending *pending = range_pending_of(node);
+        if (pending->replica != replica) continue;
+        range_pending_move(pending, to);
+        pending->answer = to->commands.asked + 1;
+        to->commands.time_wanted = true;
+        list_remove(node);
+        list_push_back(&to->reads.timed, node);
+    }
+}
+
+void range_read_at_refuse(struct range_replica *replica) {
+    LIST_FOR_EACH_SAFE (node, &replica->worker->reads.timed) {
+        struct range_pending *pending = range_pending_of(node);
+        if (pending->replica == replica) range_pending_refuse(pending, RANGE_REPLY_NOT_LEADER);
+    }
+}

@@ -1,0 +1,193 @@
+#include "range/replica/replica.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "range/read/read_index.h"
+#include "range/replica/role.h"
+#include "range/snapshot/incoming.h"
+#include "range/snapshot/snapshot_send.h"
+#include "range/stats/metrics.h"
+#include "range/worker/work.h"
+#include "range/worker/worker.h"
+#include "range/write/apply_queue.h"
+
+static uint64_t random_below(void *ctx, uint64_t bound) {
+    return prng_below((struct prng *)ctx, bound);
+}
+
+static void attach_parts(struct range_replica *replica) {
+    list_init(&replica->in_all);
+    list_init(&replica->in_touched);
+    list_init(&replica->in_awake);
+    list_init(&replica->removal.in_leaving);
+    range_apply_attach(replica);
+    range_propose_attach(replica);
+    range_read_attach(replica);
+    range_lock_wait_attach(replica);
+    range_update_locks_attach(replica);
+    range_transfer_attach(replica);
+    range_change_attach(replica);
+    range_admin_attach(replica);
+    range_watch_attach(replica);
+    range_merge_attach(replica);
+    range_split_attach(replica);
+    range_liveness_attach(replica);
+    range_status_attach(replica);
+    range_forget_attach(replica);
+}
+
+struct range_replica *range_replica_new(struct range_worker *worker,
+                                        const struct range_replica_record *record) {
+    const struct range_store_config *config = &worker->store->config;
+    struct range_replica *replica = MEMORY_NEW(struct range_replica);
+    uint64_t range_id = record->descriptor.range_id;
+    attach_parts(replica);
+    replica->worker = worker;
+    replica->replica_id = record->replica_id;
+    replica->life = record->tombstone ? RANGE_TOMBSTONE : RANGE_CREATING;
+    replica->conf = record->conf;
+    replica->range_state = record->range_state;
+    replica->removal.committed = record->committed;
+    range_descriptor_copy(&replica->descriptor, &record->descriptor);
+    raft_host_init(&replica->host, worker->store->engine, range_id, &replica->applied.applied,
+                   &replica->applied.truncated);
+    prng_init(&replica->prng, config->seed ^ (config->node_id * UINT64_C(0x9e3779b97f4a7c15)) ^
+                                  (range_id * UINT64_C(0xbf58476d1ce4e5b9)));
+    (void)snprintf(replica->log_prefix, sizeof(replica->log_prefix),
+                   "node=%" PRIu64 " range=%" PRIu64, config->node_id,
+                   range_id); /* cut short when too long: it only serves the log */
+    idmap_put(&worker->ranges, &replica->by_id, range_id);
+    list_push_back(&worker->all, &replica->in_all);
+    metric_add(&metric_range_replicas, record->tombstone ? 0 : 1);
+    return replica;
+}
+
+static void detach_parts(struct range_replica *replica) {
+    range_propose_detach(replica);
+    range_lock_wait_refuse_all(replica, RANGE_REPLY_NOT_LEADER);
+    range_read_detach(replica);
+    range_transfer_detach(replica);
+    range_change_step_down(replica);
+    range_admin_step_down(replica);
+    range_watch_detach(replica);
+    range_merge_detach(replica);
+    range_work_detach(replica);
+    range_apply_detach(replica);
+    range_snapshot_abort_sends(replica);
+    range_snapshot_drop_receive(replica);
+    range_status_detach(replica);
+    range_liveness_detach(replica);
+    range_split_detach(replica);
+    range_split_load_forget(replica);
+    range_forget_detach(replica);
+    range_compare_detach(replica);
+    range_orders_forget(replica);
+}
+
+void range_replica_retire(struct range_replica *replica) {
+    struct range_worker *worker = replica->worker;
+    detach_parts(replica);
+    if (replica->leads) {
+        atomic_fetch_sub(&worker->leader_count, 1);
+        metric_add(&metric_range_leaders, -1);
+        range_stages_follow(replica);
+        range_overload_forget(replica);
+        replica->leads = false;
+    }
+    if (replica->raft && list_empty(&replica->in_awake)) metric_add(&metric_range_quiet, -1);
+    if (range_life_takes_part(replica->life)) metric_add(&metric_range_replicas, -1);
+    raft_free(replica->raft);
+    replica->raft = NULL;
+    replica->unsynced = false;
+    list_remove(&replica->in_awake);
+    list_remove(&replica->in_touched);
+}
+
+void range_replica_free(struct range_replica *replica) {
+    struct range_worker *worker = replica->worker;
+    range_replica_retire(replica);
+    list_remove(&replica->removal.in_leaving);
+    idmap_remove(&worker->ranges, range_replica_id(replica));
+    if (worker->report.sampled == &replica->in_all) worker->report.sampled = replica->in_all.prev;
+    list_remove(&replica->in_all);
+    range_positions_forget(replica);
+    range_descriptor_done(&replica->descriptor);
+    range_descriptor_done(&replica->splits.sibling);
+    memory_free(replica);
+}
+
+static bool is_away(void *ctx, uint64_t replica_id) {
+    const struct range_replica *replica = ctx;
+    uint64_t node_id = range_replica_node_of(replica, replica_id);
+    return node_id && range_liveness_away(replica->worker, node_id);
+}
+
+static struct raft_config raft_config_of(struct range_replica *replica, bool bound) {
+    const struct range_store_config *config = &replica->worker->store->config;
+    return (struct raft_config){
+        .id = replica->replica_id,
+        .election_ticks = config->election_ticks,
+        .heartbeat_ticks = config->heartbeat_ticks,
+        .tick_us = config->tick_us,
+        .pre_vote = true,
+        .check_quorum = true,
+        .read_mode = RAFT_READ_QUORUM, /* leases are asked for read by read: raft_lease_read */
+        .lease_drift_ppm = config->lease_drift_ppm,
+        .restart_grace_us = bound ? replica->worker->store->promise.grace_us : 0,
+        .append_bytes_max =
+            config->append_bytes_max ? config->append_bytes_max : RANGE_APPEND_BYTES_MAX,
+        .apply_bytes_max = RANGE_APPLY_BYTES_MAX,
+        .inflight_messages_max = RANGE_INFLIGHT_MESSAGES_MAX,
+        .inflight_bytes_max = RANGE_INFLIGHT_BYTES_MAX,
+        .catch_up_bytes = config->catch_up_bytes ? config->catch_up_bytes : RANGE_CATCH_UP_BYTES,
+        .uncommitted_bytes_max = RANGE_UNCOMMITTED_BYTES_MAX,
+        .cache_bytes_max = RANGE_CACHE_BYTES_MAX,
+        .cache_applied_bytes_max = RANGE_CACHE_APPLIED_BYTES_MAX,
+        .random = random_below,
+        .random_ctx = &replica->prng,
+        .log_prefix = replica->log_prefix,
+        .coalesce_appends = true,
+        .quiesce_ticks = config->quiesce_ticks,
+        .complain = true, /* a learner may be removed while it is away */
+        .away = is_away,
+        .away_ctx = replica,
+        .lazy_commits = true,
+        .spare_heartbeats = true,
+    };
+}
+
+static enum status cut_snapshot(void *ctx, uint64_t to, struct raft_snapshot *ret_snapshot) {
+    struct range_replica *replica =
+        CONTAINER_OF((struct raft_host *)ctx, struct range_replica, host);
+    return range_snapshot_cut(replica, to, ret_snapshot);
+}
+
+void range_replica_activate(struct range_replica *replica, const struct raft_hard_state *hard_state,
+                            bool bound) {
+    ASSERT(!replica->raft);
+    struct raft_config config = raft_config_of(replica, bound);
+    struct raft_storage storage = raft_host_storage(&replica->host, cut_snapshot);
+    struct raft_hard_state initial = raft_host_start(&replica->host, hard_state);
+    replica->apply.entry_commands = RANGE_ENTRY_APPLIED_UNKNOWN;
+    replica->raft =
+        raft_new(&config, &storage, &initial, &replica->conf, replica->applied.applied.index);
+    range_life_enter(replica, RANGE_ACTIVE);
+    if (replica->worker->declines) raft_decline_leadership(replica->raft);
+    list_push_back(&replica->worker->awake, &replica->in_awake);
+    range_liveness_watch(replica);
+    range_merge_follow(replica);
+    range_replica_touch(replica);
+    if (replica->campaign) {
+        enum status status = raft_campaign(replica->raft);
+        if (status != STATUS_OK) /* then its election time-out does it */
+            log_info("range_campaign_refused", "%s status=%s", replica->log_prefix,
+                     status_name(status));
+    }
+    range_replica_follow_role(replica);
+    range_forget_follow(replica);
+    range_status_publish(replica);
+}

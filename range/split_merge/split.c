@@ -1,0 +1,160 @@
+/* Splits: one entry of the parent's log, applied by every replica of the parent in its own time.
+ *
+ *   parent   keeps [start, key): descriptor and record change in the round of the entry
+ *   right    [key, end) is a range of its own from then on. Its replica here is written in the same
+ *            batch, so both halves or none are there after a crash; it takes part once that is
+ *            durable (create.c). Rows, request records and locks lie where they lay. It inherits
+ * the last commit timestamp and the range state.
+ *
+ * The right half's group is born with the parent's replica ids, in a term in which all have voted
+ * for the parent's leader: that one leads at once, and nobody else can win the term. The others
+ * keep still for as long as they may have promised the parent's leader (L5 in raft/README.md): one
+ * that stands still may go on reading the whole span until then.
+ *
+ * Who sleeps through the split and later gets a snapshot of the parent has no right half: its node
+ * answers that one's leader, and gets a snapshot of it too. While the parent's replica here still
+ * holds the whole span, the registry refuses such a snapshot: the split is on its way (spans.h). An
+ * earlier replica of the right half may have been here and removed: then the span's rows are
+ * deleted instead. (docs/models/splits.pml has all orders.) */
+#include "range/split_merge/split.h"
+
+#include <inttypes.h>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "range/node/ids.h"
+#include "range/repair/unsafe_recovery.h"
+#include "range/split_merge/split_point.h"
+#include "range/stats/metrics.h"
+#include "range/worker/worker.h"
+
+/* ---- asking ---- */
+
+bool range_split_lies_inside(const struct range_descriptor *descriptor, struct slice key) {
+    return slice_compare(key, slice_from_buf(&descriptor->start)) > 0 &&
+           range_descriptor_contains(descriptor, key);
+}
+
+enum status range_split_propose(struct range_replica *replica, struct slice key, struct buf *text,
+                                struct raft_log_id *ret_id) {
+    const struct range_descriptor *descriptor = &replica->descriptor;
+    /* Users choose it: by a command, or as the bound of a scan that is sampled as load. No replica
+     * could apply an entry with a longer one. */
+    if (key.len > TXN_KEY_BYTES_MAX) {
+        buf_printf(text, "range %" PRIu64 " cannot be split at a key of %zu bytes; the limit is %u",
+                   descriptor->range_id, key.len, TXN_KEY_BYTES_MAX);
+        return STATUS_INVALID;
+    }
+    if (!range_split_lies_inside(descriptor, key)) {
+        buf_printf(
+            text, "range %" PRIu64 " cannot be split at %s: the key has to lie behind its start %s",
+            descriptor->range_id, log_key(key), log_key(slice_from_buf(&descriptor->start)));
+        if (descriptor->end.len > 0)
+            buf_printf(text, " and before its end %s", log_key(slice_from_buf(&descriptor->end)));
+        return STATUS_INVALID;
+    }
+    if (range_store_version(replica->worker->store) < RANGE_VERSION_LIVING) {
+        buf_printf(text,
+                   "range %" PRIu64 " cannot be split: a node of the cluster runs a version "
+                   "that knows no splits, or placement has not been heard since this node started",
+                   descriptor->range_id);
+        return STATUS_UNAVAILABLE;
+    }
+    uint64_t right_id;
+    if (!range_replica_may_propose(replica) || descriptor->joint || range_merge_binds(replica))
+        return STATUS_BUSY;
+    /* Unsafe recovery tells by span_version which of two ranges has missed a split. */
+    if (range_unsafe_recovery_pending(replica)) return STATUS_BUSY;
+    if (!range_ids_take(replica->worker->store, &right_id)) return STATUS_BUSY;
+    struct buf body = {0};
+    encode_varint(&body, descriptor->epoch.span_version);
+    encode_varint(&body, descriptor->epoch.conf_version);
+    encode_varint(&body, right_id);
+    encode_varint(&body, replica->replica_id);
+    buf_append(&body, key);
+    enum status status =
+        range_admin_propose(replica, RANGE_ENTRY_SPLIT, slice_from_buf(&body), true, ret_id);
+    buf_done(&body);
+    return status;
+}
+
+/* ---- the entry ---- */
+
+enum status range_split_decode(struct slice body, struct range_split *ret_split) {
+    struct decoder in = decoder_make(body);
+    struct range_split split = {.epoch.span_version = decode_varint(&in)};
+    split.epoch.conf_version = decode_varint(&in);
+    split.right_id = decode_varint(&in);
+    split.leader = decode_varint(&in);
+    split.key = decode_fixed(&in, decoder_left(&in));
+    bool sound = !in.failed && split.right_id != 0 && split.leader != 0 && split.key.len > 0 &&
+                 split.key.len <= TXN_KEY_BYTES_MAX;
+    if (!sound) return STATUS_CORRUPTION;
+    *ret_split = split;
+    return STATUS_OK;
+}
+
+enum status range_split_check(struct slice body, struct buf *why) {
+    struct range_split split;
+    enum status status = range_split_decode(body, &split);
+    if (status != STATUS_OK) buf_printf(why, "its split is malformed");
+    return status;
+}
+
+/* ---- by size ---- */
+
+#define GROWN_DIVISOR 16u /* of what a range may hold: then it is measured out of turn */
+#define RETRY_US 1000000u
+#define INSEPARABLE_RETRY_US 60000000u
+#define WARN_AGAIN_US 600000000u
+
+void range_split_grown(struct range_replica *replica, size_t bytes) {
+    uint64_t most = replica->worker->store->config.split_bytes;
+    replica->splits.written_bytes += bytes;
+    if (most > 0 && replica->leads && replica->splits.written_bytes >= most / GROWN_DIVISOR &&
+        list_empty(&replica->splits.in_grown))
+        list_push_back(&replica->worker->splits.grown, &replica->splits.in_grown);
+}
+
+static void tell_inseparable(struct range_replica *replica) {
+    replica->splits.retry_us = replica->worker->now_us + INSEPARABLE_RETRY_US;
+    if (replica->worker->now_us < replica->splits.warn_us) return;
+    replica->splits.warn_us = replica->worker->now_us + WARN_AGAIN_US;
+    log_warn("range_inseparable",
+             "%s bytes=%" PRIu64
+             " hint=\"no cut was found that divides its bytes; keys that begin alike up to their "
+             "second slash stay together; flotilla admin split --key cuts anywhere\"",
+             replica->log_prefix, replica->report.approximate_bytes);
+}
+
+void range_split_when_large(struct range_replica *replica) {
+    const struct range_worker *worker = replica->worker;
+    uint64_t most = worker->store->config.split_bytes;
+    if (most == 0 || !replica->leads || replica->report.approximate_bytes < most ||
+        worker->now_us < replica->splits.retry_us || !range_replica_may_propose(replica) ||
+        range_store_version(worker->store) < RANGE_VERSION_LIVING)
+        return;
+    struct buf key = {0}, text = {0};
+    struct raft_log_id id;
+    enum status status =
+        range_split_point_by_size(worker->store->engine, &replica->descriptor, most, &key);
+    replica->splits.retry_us = worker->now_us + RETRY_US;
+    if (status == STATUS_NOT_FOUND)
+        tell_inseparable(replica);
+    else if (status != STATUS_OK)
+        range_worker_fatal(worker, "search for the middle", range_replica_id(replica), status);
+    else if (range_split_propose(replica, slice_from_buf(&key), &text, &id) != STATUS_OK)
+        log_info("range_split_later", "%s", replica->log_prefix);
+    buf_done(&key);
+    buf_done(&text);
+}
+
+/* ---- with the life and the role of the replica ---- */
+
+void range_split_attach(struct range_replica *replica) {
+    list_init(&replica->splits.in_grown);
+}
+
+void range_split_detach(struct range_replica *replica) {
+    list_remove(&replica->splits.in_grown);
+}

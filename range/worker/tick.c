@@ -1,0 +1,128 @@
+#include "range/worker/tick.h"
+
+#include "range/replica/role.h"
+#include "range/snapshot/incoming.h"
+#include "range/stats/metrics.h"
+#include "range/worker/worker.h"
+#include "storage/mvcc.h"
+
+/* Every so many ticks one range is looked after: its size, and whether it still is one. */
+#define SAMPLE_TICKS 10u
+
+static void expire_requests(struct range_worker *worker) {
+    for (;;) {
+        struct heap_node *first = heap_min(&worker->clients.deadlines);
+        if (!first || first->key > worker->now_us) return;
+        struct range_pending *pending = CONTAINER_OF(first, struct range_pending, deadline);
+        if (pending->state == RANGE_PENDING_WATCH) { /* it waited for what need not happen */
+            range_watch_expire(pending);
+            continue;
+        }
+        metric_add(&metric_range_expired_total, 1);
+        range_stages_expired(pending);
+        range_pending_refuse(pending, range_pending_in_log(pending) ? RANGE_REPLY_UNKNOWN
+                                                                    : RANGE_REPLY_TIMEOUT);
+    }
+}
+
+/* One range per call, in turn: the engine's answer costs more than a range's share of a tick. */
+static void sample_size(struct range_worker *worker) {
+    if (list_empty(&worker->all)) return;
+    worker->report.sampled = worker->report.sampled->next;
+    if (worker->report.sampled == &worker->all) worker->report.sampled = worker->all.next;
+    struct range_replica *replica =
+        CONTAINER_OF(worker->report.sampled, struct range_replica, in_all);
+    struct list_node *grown = list_pop_front(&worker->splits.grown); /* comes out of its turn */
+    if (grown) replica = CONTAINER_OF(grown, struct range_replica, splits.in_grown);
+    if (!replica->raft) return;
+    struct buf begin = {0}, end = {0};
+    mvcc_span_bounds(STORAGE_DATA, slice_from_buf(&replica->descriptor.start),
+                     slice_from_buf(&replica->descriptor.end), &begin, &end);
+    struct storage_span span = {
+        .family = STORAGE_DATA, .begin = slice_from_buf(&begin), .end = slice_from_buf(&end)};
+    replica->report.approximate_bytes = storage_approximate_bytes(worker->store->engine, &span);
+    buf_done(&begin);
+    buf_done(&end);
+    replica->splits.written_bytes = 0;
+    range_split_when_large(replica);
+    range_status_publish(replica);
+}
+
+/* Quiet ranges cost nothing here. One that goes quiet now leaves the list with its ready work, or
+ * without any: a range of one replica tells nobody. */
+static void tick_ranges(struct range_worker *worker, uint32_t missed_ticks) {
+    LIST_FOR_EACH (node, &worker->awake) {
+        struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_awake);
+        if (replica->life == RANGE_INSTALLING) continue; /* what it would hear waits, too */
+        raft_set_now(replica->raft, worker->now_us);
+        if (missed_ticks > 0) raft_miss_ticks(replica->raft, missed_ticks);
+        raft_tick(replica->raft);
+        range_transfer_regain_lease(replica);
+        range_replica_follow_role(replica);
+        range_change_tick(replica);
+        if (raft_has_ready(replica->raft) || raft_quiet(replica->raft))
+            range_replica_touch(replica);
+    }
+}
+
+static void look_after_one(struct range_worker *worker) {
+    if (list_empty(&worker->all)) return;
+    sample_size(worker);
+    struct range_replica *replica =
+        CONTAINER_OF(worker->report.sampled, struct range_replica, in_all);
+    if (replica->life == RANGE_TOMBSTONE)
+        range_tombstone_look(replica);
+    else
+        range_remove_ask_membership(replica);
+}
+
+static void look_at_load(struct range_worker *worker) {
+    if (!range_rates_due(worker)) return;
+    LIST_FOR_EACH (node, &worker->awake) {
+        struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_awake);
+        range_rates_look(replica);
+        range_split_load_look(replica);
+    }
+    range_balance_look(worker);
+}
+
+/* Takes the ticks that are due, RANGE_LATE_TICKS_MAX at most; the others are missed. */
+static uint32_t take_ticks(struct range_worker *worker, uint32_t *ret_missed) {
+    uint64_t tick_us = worker->store->config.tick_us;
+    uint64_t due = 0;
+    if (worker->next_tick_us <= worker->now_us)
+        due = (worker->now_us - worker->next_tick_us) / tick_us + 1;
+    uint64_t missed = due > RANGE_LATE_TICKS_MAX ? due - RANGE_LATE_TICKS_MAX : 0;
+    worker->next_tick_us = missed ? worker->now_us + tick_us : worker->next_tick_us + due * tick_us;
+    *ret_missed = missed > UINT16_MAX ? UINT16_MAX : (uint32_t)missed;
+    return (uint32_t)(due - missed);
+}
+
+/* After a pause (a stopped process, a slow disk, a long turn) most ticks are missed: delivered at
+ * once they would let a follower believe that its leader was silent all the time, while the
+ * leader's messages are waiting in the mailbox behind them. But what this node owes to others goes
+ * by all of them: a node whose turns are long must not look as if it were gone. */
+void range_tick(struct range_worker *worker) {
+    uint32_t missed;
+    uint32_t due = take_ticks(worker, &missed);
+    if (due == 0) return;
+    worker->liveness.beat_elapsed += missed;
+    for (uint32_t i = 0; i < due; i++) {
+        worker->ticks++;
+        range_liveness_tick(worker);
+        range_promise_tick(worker);
+        tick_ranges(worker, i == 0 ? missed : 0);
+    }
+    expire_requests(worker);
+    range_update_locks_tick(worker);
+    range_lock_wait_tick(worker);
+    look_at_load(worker);
+    range_snapshot_expire_receives(worker);
+    range_early_tick(worker);
+    range_merge_tick(worker);
+    range_orders_tick(worker);
+    range_forget_tick(worker);
+    range_compare_tick(worker);
+    if (worker->draining || worker->room.room != RANGE_ROOM_ROOMY) range_transfer_drain(worker);
+    if (worker->ticks % SAMPLE_TICKS == 0) look_after_one(worker);
+}
