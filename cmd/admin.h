@@ -4,7 +4,7 @@
 
 #include "base/config/config.h"
 #include "base/json.h"
-#include "placement/members.h"
+#include "placement/state/members.h"
 #include "rpc/node_status.h"
 #include "rpc/router_runtime.h"
 

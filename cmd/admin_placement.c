@@ -12,7 +12,7 @@
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/confirm.h"
-#include "placement/settings.h"
+#include "placement/state/settings.h"
 
 #define LOOK_US 300000u
 

@@ -1,5 +1,6 @@
 /* `flotilla admin ranges`, `hot` and `rules check`: three views of the pages of ranges that
- * placement gives (placement/admin_ranges.c). As JSON: {ranges: [as there], total (unfiltered)}. */
+ * placement gives (placement/report/admin_ranges.c). As JSON: {ranges: [as there], total
+ * (unfiltered)}. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* `flotilla admin upgrade status | finalize`. Placement makes the answers (placement/upgrade.h),
- * unless a member that is older than these commands leads it. */
+/* `flotilla admin upgrade status | finalize`. Placement makes the answers
+ * (placement/report/upgrade.h), unless a member that is older than these commands leads it. */
 #include <stdio.h>
 
 #include "base/memory.h"
@@ -7,7 +7,7 @@
 #include "cmd/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
-#include "placement/upgrade.h"
+#include "placement/report/upgrade.h"
 
 #define RETRY_PAUSE_US 100000u
 /* How release 747247ff refuses an admin request that it does not know. */

@@ -2,7 +2,7 @@
 #include "cmd/cold_upgrade.h"
 
 #include "cmd/node_identity.h"
-#include "placement/state.h"
+#include "placement/state/state.h"
 #include "rpc/other_protocol.h"
 #include "rpc/protocol_probe.h"
 

@@ -1,7 +1,7 @@
 #include "cmd/member_identity.h"
 
 #include "base/codec.h"
-#include "placement/cluster_version.h"
+#include "placement/state/cluster_version.h"
 #include "rpc/placement_client.h"
 
 #define IDENTITY_VERSION 2u

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_CMD_PLACEMENT_BACKUP_H
 #define FLOTILLA_CMD_PLACEMENT_BACKUP_H
 
-#include "placement/backup.h"
+#include "placement/state/backup.h"
 
 /* Asks the members at `addresses`. Replaces the file atomically; durable on return. */
 enum status placement_backup_save(const char *addresses, const char *path, bool json,

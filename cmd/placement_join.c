@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "placement/command.h"
+#include "placement/state/command.h"
 #include "rpc/placement_client.h"
 
 struct join {

@@ -5,8 +5,8 @@
 #define FLOTILLA_PLACEMENT_ADMIN_H
 
 #include "base/access/access_change.h"
-#include "placement/join_tokens.h"
-#include "placement/options.h"
+#include "placement/state/join_tokens.h"
+#include "placement/state/options.h"
 
 struct placement_driver;
 

@@ -18,7 +18,7 @@
 #include "base/access/access.h"
 #include "base/clock.h"
 #include "placement/messages.h"
-#include "placement/settings.h"
+#include "placement/state/settings.h"
 #include "storage/engine.h"
 
 struct placement_driver;
@@ -39,7 +39,7 @@ struct placement_config {
      * are what was replicated then. */
     uint32_t replication_factor; /* 1, 3, 5, ... */
     uint32_t birth_nodes;        /* nodes that must be alive at birth; 0: replication factor */
-    uint32_t initial_ranges;     /* evenly spread (placement/birth.h); ignored with split keys */
+    uint32_t initial_ranges; /* evenly spread (placement/state/birth.h); ignored with split keys */
     /* Comma-separated keys at which the key space is cut, in ascending order: "f,m,t" makes four
      * ranges. \xHH stands for a byte, \\ for a backslash, \, for a comma. Empty or NULL: none. */
     const char *split_keys;

@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "placement/command.h"
+#include "placement/state/command.h"
 #include "rpc/member_internal.h"
 #include "rpc/metrics.h"
 

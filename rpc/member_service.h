@@ -11,8 +11,8 @@
 #ifndef FLOTILLA_RPC_MEMBER_SERVICE_H
 #define FLOTILLA_RPC_MEMBER_SERVICE_H
 
-#include "placement/members.h"
 #include "placement/placement.h"
+#include "placement/state/members.h"
 #include "rpc/server.h"
 
 struct member_service;

@@ -9,7 +9,7 @@
 #define FLOTILLA_RPC_PLACEMENT_CLIENT_H
 
 #include "placement/admin.h"
-#include "placement/members.h"
+#include "placement/state/members.h"
 #include "range/router/router.h"
 #include "range/store.h"
 

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "placement/state.h"
+#include "placement/state/state.h"
 #include "rpc/placement_client_internal.h"
 #include "rpc/security/tls.h"
 

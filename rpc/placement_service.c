@@ -5,7 +5,7 @@
 #include "base/containers/list.h"
 #include "base/memory.h"
 #include "placement/admin.h"
-#include "placement/members.h"
+#include "placement/state/members.h"
 #include "rpc/limits.h"
 #include "rpc/other_protocol.h"
 #include "rpc/placement_messages.h"

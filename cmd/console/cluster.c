@@ -4,8 +4,8 @@
 #include "base/telemetry/process.h"
 #include "cmd/admin_ask.h"
 #include "cmd/common.h"
-#include "placement/admin_print.h"
-#include "placement/members.h"
+#include "placement/report/admin_print.h"
+#include "placement/state/members.h"
 #include "rpc/metrics.h"
 
 /* A status serves for so many times as long as it took to make, and for half a second at least. */

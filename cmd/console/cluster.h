@@ -5,7 +5,7 @@
 
 #include "cmd/admin.h"
 #include "cmd/console/collector.h"
-#include "placement/inspect.h"
+#include "placement/report/inspect.h"
 
 /* A status walks all ranges, so one serves for a while. Zeroed: there is none. */
 struct console_status {

@@ -5,7 +5,7 @@
 #include "cmd/console/budget.h"
 #include "cmd/console/http.h"
 #include "cmd/console/views.h"
-#include "placement/members.h"
+#include "placement/state/members.h"
 
 #define FORWARD_TIMEOUT_US 2000000u
 #define FORWARDS_MAX 64u

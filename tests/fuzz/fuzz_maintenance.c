@@ -2,7 +2,7 @@
  * fence, as an answer or a verdict of a comparison, and as a backup of placement. */
 #include "base/assert.h"
 #include "base/memory.h"
-#include "placement/backup.h"
+#include "placement/state/backup.h"
 #include "range/repair/fence.h"
 #include "range/repair/unsafe_plan.h"
 #include "range/repair/verdict.h"

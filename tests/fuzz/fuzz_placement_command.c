@@ -1,7 +1,7 @@
 /* Any bytes as an entry of placement's log, and as a snapshot of its state: either refused, or the
  * same bytes again when written back, and safe to apply. */
 #include "base/assert.h"
-#include "placement/state.h"
+#include "placement/state/state.h"
 #include "storage/memory/memory_engine.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

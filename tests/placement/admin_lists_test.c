@@ -1,7 +1,7 @@
 /* The answers by which people and their programs decide, and what scattering may choose. */
 #include <stdlib.h>
 
-#include "placement/admin_ranges.h"
+#include "placement/report/admin_ranges.h"
 #include "tests/placement/calls.h"
 
 #define SAYS(part, what_, ...)                                                                  \

@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "placement/admin.h"
-#include "placement/admin_ranges.h"
+#include "placement/report/admin_ranges.h"
 #include "tests/placement/group.h"
 
 static struct group group;

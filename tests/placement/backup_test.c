@@ -1,9 +1,9 @@
 /* Backups: damage is refused, and a restore hands out nothing twice. */
-#include "placement/backup.h"
+#include "placement/state/backup.h"
 
 #include <criterion/criterion.h>
 
-#include "placement/driver.h"
+#include "placement/driver/driver.h"
 #include "storage/memory/memory_engine.h"
 
 #define TAKEN_MS UINT64_C(1700000000000)

@@ -1,5 +1,5 @@
 /* Commands and records: every field comes back, every limit holds, older formats are read. */
-#include "placement/state.h"
+#include "placement/state/state.h"
 #include "tests/placement/tables.h"
 
 #define U64 "\1\0\0\0\0\0\0\0"

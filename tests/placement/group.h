@@ -4,8 +4,8 @@
 #define FLOTILLA_TESTS_PLACEMENT_GROUP_H
 
 #include "base/prng.h"
-#include "placement/members.h"
 #include "placement/placement.h"
+#include "placement/state/members.h"
 #include "storage/memory/memory_engine.h"
 
 #define GROUP_STEP_US 2000u

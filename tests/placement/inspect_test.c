@@ -1,8 +1,8 @@
 /* What the console reads of placement: events, and ranges by search. */
 #include <stdio.h>
 
-#include "placement/admin_ranges.h"
-#include "placement/inspect.h"
+#include "placement/report/admin_ranges.h"
+#include "placement/report/inspect.h"
 #include "tests/placement/calls.h"
 
 TestSuite(placement_inspect, .init = calls_begin, .fini = calls_end);

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "placement/member_plan.h"
+#include "placement/state/member_plan.h"
 
 static struct placement_member_look looks[9];
 static uint32_t look_count;

@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "placement/birth.h"
-#include "placement/state.h"
+#include "placement/state/birth.h"
+#include "placement/state/state.h"
 #include "storage/memory/memory_engine.h"
 
 static struct storage_engine *engine;

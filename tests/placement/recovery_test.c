@@ -1,5 +1,5 @@
 /* Opening a member: configurations, damaged directories, failing disks, restores. */
-#include "placement/backup.h"
+#include "placement/state/backup.h"
 #include "tests/placement/calls.h"
 #include "tests/placement/same_state.h"
 

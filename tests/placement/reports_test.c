@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "placement/view.h"
+#include "placement/view/view.h"
 #include "tests/placement/tables.h"
 
 #define BEAT(...) beat((struct placement_heartbeat_request){__VA_ARGS__})

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_TESTS_PLACEMENT_SAME_STATE_H
 #define FLOTILLA_TESTS_PLACEMENT_SAME_STATE_H
 
-#include "placement/state.h"
+#include "placement/state/state.h"
 
 void assert_same_state(const struct placement_state *a, const struct placement_state *b);
 /* The engine's records give this state back, and so does its snapshot. */

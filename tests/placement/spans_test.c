@@ -1,11 +1,11 @@
 /* The map of a cluster whose ranges split and merge, from reports in any order. */
-#include "placement/spans.h"
+#include "placement/view/spans.h"
 
 #include <criterion/criterion.h>
 
 #include "base/log.h"
 #include "base/prng.h"
-#include "placement/view.h"
+#include "placement/view/view.h"
 
 #define KEYS 64u /* single letters from 0x40 on; ranges begin and end at them */
 #define RANGES_MAX 512u

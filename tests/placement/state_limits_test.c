@@ -1,7 +1,7 @@
 /* The replicated state at its limits and with unusual commands. After each command the records
  * must give the state back. */
-#include "placement/birth.h"
-#include "placement/settings.h"
+#include "placement/state/birth.h"
+#include "placement/state/settings.h"
 #include "tests/placement/group.h"
 #include "tests/placement/same_state.h"
 #include "tests/placement/tables.h"

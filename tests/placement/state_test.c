@@ -1,8 +1,8 @@
-#include "placement/state.h"
+#include "placement/state/state.h"
 
 #include <criterion/criterion.h>
 
-#include "placement/birth.h"
+#include "placement/state/birth.h"
 #include "storage/memory/memory_engine.h"
 
 static struct storage_engine *engine;

@@ -1,5 +1,5 @@
 /* What the planner is told of the cluster. */
-#include "placement/survey.h"
+#include "placement/view/survey.h"
 
 #include "base/log.h"
 #include "tests/placement/tables.h"

@@ -1,4 +1,4 @@
-#include "placement/timestamps.h"
+#include "placement/oracle/timestamps.h"
 
 #include <criterion/criterion.h>
 

@@ -1,4 +1,4 @@
-#include "placement/view.h"
+#include "placement/view/view.h"
 
 #include <criterion/criterion.h>
 

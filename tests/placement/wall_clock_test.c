@@ -1,10 +1,10 @@
-#include "placement/wall_clock.h"
+#include "placement/oracle/wall_clock.h"
 
 #include <criterion/criterion.h>
 
 #include "base/log.h"
 #include "base/prng.h"
-#include "placement/timestamps.h"
+#include "placement/oracle/timestamps.h"
 #include "tests/placement/group.h"
 
 #define HOUR_MS UINT64_C(3600000)

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "placement/cluster_version.h"
+#include "placement/state/cluster_version.h"
 #include "tests/sim/world.h"
 
 /* Who waits for a callback of the driver. */

@@ -1,0 +1,276 @@
+/* The object behind placement.h, and what its files ask of each other. Inside placement/ only.
+ *
+ * States of a member, and which function moves it:
+ *   follows                 no input but messages is served
+ *   leads, not yet serving  elected, but an entry of its own term is not applied: what earlier
+ *                           leaders committed may be missing
+ *   serves                  placement_driver_begin_serving; ends with placement_driver_end_serving
+ *                           when the role or the term changes
+ * Even while serving, each answer needs the lease (placement_driver_may_answer). */
+#ifndef FLOTILLA_PLACEMENT_DRIVER_H
+#define FLOTILLA_PLACEMENT_DRIVER_H
+
+#include "base/containers/arena.h"
+#include "base/containers/list.h"
+#include "base/prng.h"
+#include "placement/admin.h"
+#include "placement/driver/promise.h"
+#include "placement/oracle/timestamps.h"
+#include "placement/oracle/wall_clock.h"
+#include "placement/placement.h"
+#include "placement/state/state.h"
+#include "placement/view/events.h"
+#include "placement/view/survey.h"
+#include "placement/view/view.h"
+#include "raft/host/host.h"
+
+/* Ready works taken in one turn; what is left waits for the next. */
+#define PLACEMENT_WORKS_MAX 8u
+/* How soon a node comes back while something is waiting for it: well below an election time-out, so
+ * that the replicas of a range come into being together. */
+#define PLACEMENT_EAGER_HEARTBEAT_MS 20u
+/* A frame between members: version u8 ‖ sender's wall clock in ms u64 ‖ Raft message
+ * (raft/message_codec.h). */
+#define PLACEMENT_FRAME_VERSION 2u
+/* Range ids are positive, so the group of placement never meets a range's in a shared engine. */
+#define PLACEMENT_RAFT_GROUP 0u
+
+/* One ready work between raft_ready and the end of the turn. Pointers borrow from the core. */
+struct placement_work {
+    struct raft_append append;
+    const struct raft_message *after_append;
+    uint32_t after_append_count;
+    const struct raft_entry *committed;
+    uint32_t committed_count;
+};
+
+/* A registration on its way through the log. */
+struct placement_waiter {
+    struct list_node in_waiters; /* ascending by id.index */
+    struct raft_log_id id;
+    struct placement_uuid uuid;
+    uint64_t incarnation;
+    placement_register_fn *done;
+    void *ctx;
+};
+
+/* A request for timestamps that waits for the bound or the lease. */
+struct placement_timestamp_wait {
+    uint32_t count;
+    placement_timestamps_fn *done;
+    void *ctx;
+};
+
+/* Ids that were taken through the log in this leadership and that no node has yet. What is left at
+ * its end is never used. */
+struct placement_range_ids {
+    uint64_t next, end;
+    uint64_t asked_index; /* of the RANGE_IDS on its way, until it is applied */
+};
+
+/* A directory that waits for its record (placement_driver_join). */
+struct placement_join_wait {
+    struct raft_log_id id;
+    placement_join_fn *done;
+    void *ctx;
+};
+
+/* Joins on their way through the log: few, since members are. */
+#define PLACEMENT_JOINS_MAX 16u
+
+/* When a member was heard last, and what its clock showed. */
+struct placement_member_clock {
+    uint64_t member_id; /* 0: free */
+    struct placement_heard_clock heard;
+};
+
+/* The members themselves (driver_members.c). */
+struct placement_membership {
+    uint64_t version;     /* placement_driver_members_version */
+    uint64_t leader;      /* as the version has it */
+    uint64_t leader_us;   /* since when this member knows that leader, or none */
+    uint64_t next_us;     /* when the leading member looks again what is to be done */
+    uint64_t asked_index; /* of the MEMBER on its way, until it is applied */
+    uint32_t join_count;
+    struct placement_join_wait joins[PLACEMENT_JOINS_MAX]; /* ascending by id.index */
+    struct placement_member_clock clocks[RAFT_REPLICAS_MAX];
+};
+
+/* Somebody who waits for what he wants to be durable (driver_admin.c). */
+struct placement_admin_wait {
+    struct raft_log_id id;
+    enum placement_admin_what what;
+    placement_admin_fn *done;
+    void *ctx;
+};
+
+struct placement_admin_waits {
+    uint32_t count;
+    struct placement_admin_wait items[PLACEMENT_ADMIN_WAITS_MAX]; /* ascending by id.index */
+    /* The last proposal that sets which schedulers are paused, and what it sets. */
+    struct raft_log_id paused_id;
+    uint32_t paused;
+};
+
+/* What the leading member plans (driver_plan.c). */
+struct placement_planning {
+    struct planner *planner; /* NULL: this member does not serve */
+    struct placement_survey survey;
+    uint64_t next_us;                     /* of the next round */
+    uint64_t listened_us;                 /* the last turn in which heartbeats could be taken */
+    uint64_t logged_begun, logged_ended;  /* operator id, and number of the last that was logged */
+    uint64_t alarms_us[PLACEMENT_ALARMS]; /* since when (alarms.c); 0: it does not hold */
+};
+
+struct placement_driver {
+    struct placement_config config; /* split_keys: not kept */
+    struct buf split_keys;          /* as FORM carries them */
+    uint32_t split_key_count;
+    struct storage_engine *engine;
+    struct placement_transport transport;
+    const struct clock *clock;
+    struct prng prng;
+
+    struct raft *raft;
+    struct raft_host host;        /* log and hard state */
+    struct raft_log_id log_base;  /* last compacted entry */
+    struct raft_conf_state conf;  /* as applied */
+    struct raft_log_id applied;   /* last applied entry */
+    struct placement_state state; /* as applied */
+    struct placement_promise promise;
+
+    uint64_t now_us; /* of the latest call */
+    uint64_t next_tick_us;
+    struct storage_batch *batch;   /* log and hard state of this turn, to be synced */
+    struct storage_batch *effects; /* of applied entries: buffered, the log is the durable copy */
+    struct placement_work works[PLACEMENT_WORKS_MAX];
+    uint32_t work_count;
+    bool sync_needed; /* `batch` promises something */
+    bool wakened;     /* an input came that a turn must look at */
+
+    uint64_t serving_term;       /* 0: not serving */
+    uint64_t housekeeping_index; /* FORM or BIRTH on its way, until it is applied */
+    uint64_t note_synced_us;     /* when SYNCED may be proposed next */
+    struct placement_timestamps timestamps;
+    struct placement_wall wall;
+    uint64_t confirm_us; /* when the others' clocks are looked at next */
+    bool clock_refused;  /* and said */
+    struct placement_membership membership;
+    struct placement_view view;
+    struct placement_planning planning;
+    struct placement_events events;
+    struct placement_admin_waits admin_waits;
+    struct placement_range_ids range_ids;
+    struct list_node waiters;
+    uint32_t waiter_count;
+    struct placement_timestamp_wait *queue; /* ring of PLACEMENT_TIMESTAMP_QUEUE_MAX */
+    uint32_t queue_head, queue_count;
+    uint64_t queued_timestamps;
+
+    struct arena arena;  /* decoded messages of one call */
+    struct buf scratch;  /* bytes of one call */
+    struct buf text;     /* borrowed by the last answer */
+    struct arena answer; /* likewise: its arrays */
+};
+
+/* driver.c */
+/* The nodes that would be born with ranges now; their ids go to `node_ids` (may be NULL). */
+uint32_t placement_driver_living(const struct placement_driver *driver, struct buf *node_ids);
+enum status placement_driver_propose(struct placement_driver *driver,
+                                     const struct placement_command *command,
+                                     struct raft_log_id *ret_id) MUST_CHECK;
+/* The time of an input: the core must know it before anything is answered from its lease. */
+void placement_driver_set_now(struct placement_driver *driver, uint64_t now_us);
+bool placement_driver_may_answer(const struct placement_driver *driver);
+void placement_driver_follow_leadership(struct placement_driver *driver);
+
+/* At the next turn instead of with the others: a node says good-bye. */
+void placement_driver_note_synced_soon(struct placement_driver *driver);
+
+/* driver_clock.c */
+/* The time of the next timestamp: what is believed of the wall clock. */
+uint64_t placement_driver_wall_ms(struct placement_driver *driver);
+void placement_driver_begin_clock(struct placement_driver *driver);
+void placement_driver_follow_clock(struct placement_driver *driver);
+
+/* driver_raft.c */
+enum status placement_driver_recover(struct placement_driver *driver,
+                                     struct raft_hard_state *ret_hard_state,
+                                     struct buf *error) MUST_CHECK;
+/* The log as the Raft core sees it. */
+struct raft_storage placement_driver_storage(struct placement_driver *driver);
+void placement_driver_collect(struct placement_driver *driver);
+void placement_driver_finish_works(struct placement_driver *driver);
+
+/* driver_apply.c */
+/* Whether an entry can be applied, as far as its bytes tell: asked before it enters the log. */
+enum status placement_driver_check_entry(const struct raft_entry *entry,
+                                         struct buf *why) MUST_CHECK;
+void placement_driver_apply(struct placement_driver *driver, const struct raft_entry *entries,
+                            uint32_t count);
+void placement_driver_put_apply_state(const struct placement_driver *driver,
+                                      struct storage_batch *batch);
+enum status placement_driver_read_apply_state(struct placement_driver *driver, struct slice bytes,
+                                              uint64_t *ret_member_id) MUST_CHECK;
+
+/* driver_members.c */
+/* Whether every member understands commands of this version: else they must not enter the log. */
+bool placement_driver_understood(const struct placement_driver *driver, uint32_t version);
+/* The leading member's next step towards what the members' records say. */
+void placement_driver_follow_members(struct placement_driver *driver);
+/* Who leads, or where members are, may have changed. */
+void placement_driver_note_leader(struct placement_driver *driver);
+void placement_driver_note_members(struct placement_driver *driver);
+void placement_driver_hear_member(struct placement_driver *driver, uint64_t member_id,
+                                  uint64_t wall_ms);
+const struct placement_heard_clock *
+placement_driver_member_clock(const struct placement_driver *driver, uint64_t member_id);
+bool placement_driver_misses_member(const struct placement_driver *driver); /* one is silent */
+/* Whether its frames are to be taken: members, and those that this one may not have heard of yet.
+ */
+bool placement_driver_knows_member(const struct placement_driver *driver, uint64_t member_id);
+void placement_driver_answer_join(struct placement_driver *driver, struct raft_log_id applied,
+                                  const struct placement_outcome *outcome);
+void placement_driver_fail_joins(struct placement_driver *driver, enum status status);
+
+/* driver_register.c */
+void placement_driver_answer_waiter(struct placement_driver *driver, struct raft_log_id applied,
+                                    const struct placement_outcome *outcome);
+void placement_driver_fail_waiters(struct placement_driver *driver, enum status status);
+
+/* driver_status.c: every node that is not gone, in the memory of the answer under way. */
+const struct placement_node_address *placement_driver_addresses(struct placement_driver *driver,
+                                                                uint32_t *ret_count);
+/* The time that a timestamp would have now. */
+uint64_t placement_driver_timestamp_ms(const struct placement_driver *driver);
+
+/* driver_admin.c */
+void placement_driver_answer_admin(struct placement_driver *driver, struct raft_log_id applied,
+                                   const struct placement_command *command,
+                                   const struct placement_outcome *outcome);
+void placement_driver_fail_admin(struct placement_driver *driver, enum status status);
+
+/* driver_plan.c */
+void placement_driver_begin_planning(struct placement_driver *driver);
+void placement_driver_end_planning(struct placement_driver *driver);
+/* A round, when it is time for one. */
+void placement_driver_plan(struct placement_driver *driver);
+/* What the node is to do with the ranges that it leads, in the memory of the answer under way. */
+void placement_driver_add_orders(struct placement_driver *driver, uint64_t node_id,
+                                 struct placement_heartbeat_reply *reply);
+void placement_driver_take_refusals(struct placement_driver *driver,
+                                    const struct placement_heartbeat_request *request);
+
+/* driver_range_ids.c */
+/* Gives `wanted` ids, or what is there. False: none, but more are on their way. */
+bool placement_driver_give_range_ids(struct placement_driver *driver, uint32_t wanted,
+                                     struct placement_heartbeat_reply *reply);
+void placement_driver_range_ids_taken(struct placement_driver *driver, uint64_t first,
+                                      uint32_t count);
+
+/* driver_timestamps.c */
+void placement_driver_extend_bound(struct placement_driver *driver);
+void placement_driver_serve_timestamps(struct placement_driver *driver);
+void placement_driver_fail_timestamps(struct placement_driver *driver, enum status status);
+
+#endif

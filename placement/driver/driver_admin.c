@@ -1,0 +1,632 @@
+/* What people ask of the leading member. Questions are answered at once; what changes something
+ * goes through the log, and is answered when it is applied. */
+#include "placement/admin.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "placement/driver/driver.h"
+#include "placement/driver/driver_upgrade.h"
+#include "placement/report/admin_access.h"
+#include "placement/report/admin_print.h"
+#include "placement/report/admin_ranges.h"
+#include "placement/state/backup.h"
+
+struct admin_call {
+    struct placement_driver *driver;
+    const struct placement_admin_request *request;
+    placement_admin_fn *done;
+    void *ctx;
+};
+
+static void refuse(const struct admin_call *call, enum status status) {
+    struct buf *text = &call->driver->text;
+    if (!text->len) buf_printf(text, "%s", status_text(status));
+    call->done(call->ctx,
+               &(struct placement_admin_reply){.status = status, .text = slice_from_buf(text)});
+}
+
+/* ---- answers ---- */
+
+/* The state of things after `what`, which has an answer of the list's form. */
+static void tell(struct placement_driver *driver, enum placement_admin_what what, struct slice only,
+                 uint64_t operator_id, placement_admin_fn *done, void *ctx) {
+    struct buf lines = {0}, json = {0};
+    struct placement_answer answer = {.lines = &lines, .json = json_object()};
+    switch (what) {
+    case PLACEMENT_ADMIN_NODES:
+    case PLACEMENT_ADMIN_NODE_SET:
+        placement_answer_nodes(driver, only, &answer);
+        break;
+    case PLACEMENT_ADMIN_OPERATORS:
+    case PLACEMENT_ADMIN_OPERATOR_CANCEL:
+    case PLACEMENT_ADMIN_OPERATOR_ADD:
+        placement_answer_operators(driver, operator_id, &answer);
+        break;
+    case PLACEMENT_ADMIN_SCHEDULERS:
+    case PLACEMENT_ADMIN_SCHEDULER_SET:
+        placement_answer_schedulers(driver, &answer);
+        break;
+    case PLACEMENT_ADMIN_SETTINGS:
+    case PLACEMENT_ADMIN_SETTING_SET:
+        placement_answer_settings(driver, only, &answer);
+        break;
+    case PLACEMENT_ADMIN_RANGES:
+        placement_answer_ranges(driver, only, &answer);
+        break;
+    case PLACEMENT_ADMIN_RULES:
+    case PLACEMENT_ADMIN_RULE_SET:
+        placement_answer_rules(driver, &answer);
+        break;
+    case PLACEMENT_ADMIN_USERS:
+        placement_answer_access(driver, ACCESS_ROW_USER, only, &answer);
+        break;
+    case PLACEMENT_ADMIN_ROLES:
+        placement_answer_access(driver, ACCESS_ROW_ROLE, only, &answer);
+        break;
+    case PLACEMENT_ADMIN_UPGRADE:
+    case PLACEMENT_ADMIN_UPGRADE_FINALIZE:
+        placement_answer_upgrade(driver, &answer);
+        break;
+    case PLACEMENT_ADMIN_ACCESS_CHANGE: /* tell_changed */
+    case PLACEMENT_ADMIN_BACKUP:        /* tell_backup */
+        break;
+    }
+    json_print_take(&json, answer.json);
+    struct placement_admin_reply reply = {.text = slice_from_buf(&lines),
+                                          .json = slice_from_buf(&json)};
+    if (!lines.len) {
+        reply.status = STATUS_NOT_FOUND;
+        reply.text = SLICE_LITERAL("there is none of that name or id");
+    }
+    done(ctx, &reply);
+    buf_done(&lines);
+    buf_done(&json);
+}
+
+static void tell_changed(struct placement_driver *driver, const struct access_change *change,
+                         const struct placement_admin_wait *wait) {
+    bool removed = change->kind == ACCESS_USER_REMOVE || change->kind == ACCESS_ROLE_REMOVE;
+    struct slice name = change->user.len ? change->user : change->role;
+    tell(driver, change->user.len ? PLACEMENT_ADMIN_USERS : PLACEMENT_ADMIN_ROLES,
+         removed ? SLICE_EMPTY : name, 0, wait->done, wait->ctx);
+}
+
+/* One from before the birth would bear the ranges a second time. */
+static void tell_backup(const struct admin_call *call) {
+    struct placement_driver *driver = call->driver;
+    const struct placement_backup backup = {.term = driver->serving_term,
+                                            .wall_ms = placement_driver_wall_ms(driver),
+                                            .state = driver->state};
+    struct buf bytes = {0}, json = {0};
+    placement_backup_encode(&backup, &bytes);
+    if (!driver->state.born) {
+        buf_printf(&driver->text, "the cluster has no ranges yet: start its nodes first");
+        refuse(call, STATUS_INVALID);
+    } else if (bytes.len > PLACEMENT_BACKUP_BYTES_MAX) {
+        buf_printf(&driver->text, "its state is too large: copy a stopped member's directory");
+        refuse(call, STATUS_TOO_LARGE);
+    } else {
+        cJSON *object = json_object();
+        json_add_hex(object, "backup", slice_from_buf(&bytes));
+        json_print_take(&json, object);
+        call->done(call->ctx, &(struct placement_admin_reply){.json = slice_from_buf(&json)});
+    }
+    buf_done(&bytes);
+    buf_done(&json);
+}
+
+/* ---- what changes something ---- */
+
+static void note_paused(struct placement_driver *driver, const struct placement_command *command,
+                        struct raft_log_id id) {
+    struct placement_admin_waits *waits = &driver->admin_waits;
+    if (command->kind != PLACEMENT_SETTING_SET ||
+        !slice_equal(command->setting.key, SLICE_LITERAL("paused")))
+        return;
+    waits->paused_id = id;
+    waits->paused = driver->config.settings.paused;
+    if (command->setting.value.len) /* it was checked */
+        (void)placement_parse_schedulers(command->setting.value, &waits->paused);
+}
+
+static void propose_unchecked(const struct admin_call *call,
+                              const struct placement_command *command) {
+    struct placement_driver *driver = call->driver;
+    struct placement_admin_waits *waits = &driver->admin_waits;
+    struct raft_log_id id;
+    if (waits->count == PLACEMENT_ADMIN_WAITS_MAX) {
+        refuse(call, STATUS_BUSY);
+    } else if (placement_driver_propose(driver, command, &id) != STATUS_OK) {
+        refuse(call, STATUS_UNAVAILABLE);
+    } else {
+        note_paused(driver, command, id);
+        waits->items[waits->count++] = (struct placement_admin_wait){
+            .id = id, .what = call->request->what, .done = call->done, .ctx = call->ctx};
+    }
+}
+
+static void propose(const struct admin_call *call, const struct placement_command *command) {
+    struct placement_driver *driver = call->driver;
+    uint32_t version = placement_command_version(command);
+    if (placement_driver_understood(driver, version)) {
+        propose_unchecked(call, command);
+        return;
+    }
+    if (version > PLACEMENT_COMMAND_VERSION_AUTOMATIC)
+        buf_printf(&driver->text,
+                   "this needs cluster version %u: `flotilla admin upgrade finalize`",
+                   PLACEMENT_CLUSTER_VERSION_OF(version));
+    else
+        buf_printf(&driver->text, "a member of placement runs an older program, which does not "
+                                  "understand this: upgrade it first");
+    refuse(call, STATUS_INVALID);
+}
+
+static void finalize_upgrade(const struct admin_call *call) {
+    struct placement_command command;
+    enum status status = placement_driver_prepare_finalize(call->driver, &command);
+    if (status == STATUS_OK)
+        propose_unchecked(call, &command);
+    else if (status == STATUS_EXISTS)
+        tell(call->driver, call->request->what, SLICE_EMPTY, 0, call->done, call->ctx);
+    else
+        refuse(call, status);
+}
+
+/* False: `text` says what it may be. */
+static bool read_state(struct slice value, enum placement_node_state *ret_state, struct buf *text) {
+    for (int i = PLACEMENT_NODE_UP; i <= PLACEMENT_NODE_GONE; i++) {
+        *ret_state = (enum placement_node_state)i;
+        if (slice_equal(value, slice_from_text(placement_node_state_name(*ret_state)))) return true;
+    }
+    buf_printf(text, "a node's state is up, draining, removing or forgotten");
+    return false;
+}
+
+/* Leaders tell descriptors. Of a range that has none, this member may know an old one only. */
+static enum status check_described(struct placement_driver *driver,
+                                   const struct placement_status *status) {
+    for (uint32_t i = 0; i < status->range_count; i++) {
+        const struct placement_range_entry *range = &status->ranges[i];
+        uint64_t range_id = range->descriptor->range_id;
+        if (range->leader_node ||
+            (range->leader_term && !placement_view_wants(&driver->view, range_id)))
+            continue;
+        buf_printf(&driver->text,
+                   "range %" PRIu64
+                   " has no leader to tell where its replicas are, and may need this node: start "
+                   "the nodes that are down, or see `flotilla admin unsafe-recover`",
+                   range_id);
+        return STATUS_UNAVAILABLE;
+    }
+    return STATUS_OK;
+}
+
+/* Only what holds nothing is forgotten: its id never returns. One that still runs must be
+ * one that is being removed, so that nothing is sent to it; its next heartbeat ends it. */
+static enum status check_forgotten(struct placement_driver *driver,
+                                   const struct placement_node *node, bool force) {
+    bool may_run = force && node->state == PLACEMENT_NODE_REMOVING;
+    struct placement_status status;
+    uint64_t node_id = node->node_id;
+    if (!driver->planning.survey.view.complete) {
+        buf_printf(&driver->text, "placement does not know yet who has what; ask again");
+        return STATUS_UNAVAILABLE;
+    }
+    placement_driver_status(driver, driver->now_us, &status);
+    for (uint32_t i = 0; i < status.node_count; i++) {
+        const struct placement_node_status *seen = &status.nodes[i];
+        if (seen->node_id != node_id) continue;
+        if (seen->replicas > 0)
+            buf_printf(&driver->text,
+                       "node %" PRIu64 " has %u replicas: `flotilla admin node remove %" PRIu64
+                       "` moves them away",
+                       node_id, seen->replicas, node_id);
+        else if (!may_run && !seen->down && seen->seen_ms_ago != UINT64_MAX)
+            buf_printf(&driver->text, "node %" PRIu64 " is running: stop it first", node_id);
+        else
+            continue;
+        return STATUS_INVALID;
+    }
+    return check_described(driver, &status);
+}
+
+static enum status check_lost(struct placement_driver *driver, uint64_t node_id) {
+    if (!placement_view_alive(&driver->view, node_id, driver->now_us,
+                              driver->config.silence_ms * 1000))
+        return STATUS_OK;
+    buf_printf(&driver->text,
+               "node %" PRIu64 " is not known to be down: stop it, and ask again in a moment",
+               node_id);
+    return STATUS_INVALID;
+}
+
+static enum status check_node_change(struct placement_driver *driver,
+                                     const struct placement_node *node,
+                                     const struct placement_admin_request *request,
+                                     struct placement_node_change *change) {
+    struct buf *text = &driver->text;
+    if (slice_equal(request->key, SLICE_LITERAL("name"))) {
+        change->field = PLACEMENT_NODE_NAME;
+        return placement_check_name(request->value, text);
+    }
+    if (slice_equal(request->key, SLICE_LITERAL("labels"))) {
+        change->field = PLACEMENT_NODE_LABELS;
+        return placement_check_labels(request->value, text);
+    }
+    change->field = PLACEMENT_NODE_STATE;
+    if (!read_state(request->value, &change->state, text)) return STATUS_INVALID;
+    return change->state == PLACEMENT_NODE_GONE ? check_forgotten(driver, node, request->force)
+                                                : STATUS_OK;
+}
+
+/* For unsafe recovery, which may ask again. `node`: NULL for an id that a restore has skipped. */
+static void give_up(const struct admin_call *call, const struct placement_node *node,
+                    uint64_t node_id) {
+    const struct placement_command command = {
+        .kind = PLACEMENT_NODE_SET,
+        .node = {.node_id = node_id, .field = PLACEMENT_NODE_STATE, .state = PLACEMENT_NODE_GONE}};
+    if (node && node->state == PLACEMENT_NODE_GONE)
+        tell(call->driver, call->request->what, call->request->node, 0, call->done, call->ctx);
+    else if (check_lost(call->driver, node_id) != STATUS_OK)
+        refuse(call, STATUS_INVALID);
+    else
+        propose(call, &command);
+}
+
+static void set_node(const struct admin_call *call) {
+    struct placement_driver *driver = call->driver;
+    const struct placement_admin_request *request = call->request;
+    const struct placement_node *node = placement_state_find_node(&driver->state, request->node);
+    struct placement_command command = {.kind = PLACEMENT_NODE_SET};
+    uint64_t node_id =
+        node ? node->node_id : placement_state_find_skipped(&driver->state, request->node);
+    if (node_id && slice_equal(request->key, SLICE_LITERAL("state")) &&
+        slice_equal(request->value, SLICE_LITERAL("lost"))) {
+        give_up(call, node, node_id);
+        return;
+    }
+    if (!node) {
+        buf_printf(&driver->text,
+                   "there is no node %.*s: `flotilla admin nodes` lists names, addresses and ids",
+                   (int)request->node.len, (const char *)request->node.data);
+        refuse(call, STATUS_NOT_FOUND);
+        return;
+    }
+    command.node = (struct placement_node_change){.node_id = node->node_id, .text = request->value};
+    enum status status = check_node_change(driver, node, request, &command.node);
+    if (status)
+        refuse(call, status);
+    else
+        propose(call, &command);
+}
+
+static void set_setting(const struct admin_call *call, struct slice key, struct slice value) {
+    struct placement_command command = {.kind = PLACEMENT_SETTING_SET};
+    command.setting.key = key;
+    command.setting.value = value;
+    enum status status = placement_settings_check(key, value, &call->driver->text);
+    if (status)
+        refuse(call, status);
+    else
+        propose(call, &command);
+}
+
+static void change_access(const struct admin_call *call) {
+    const struct placement_command command = {.kind = PLACEMENT_ACCESS,
+                                              .access = call->request->access};
+    if (access_change_check(&command.access, &call->driver->text) == STATUS_OK)
+        propose(call, &command);
+    else
+        refuse(call, STATUS_INVALID);
+}
+
+/* Pausing is a setting like others; this changes one name of its list. */
+static void set_scheduler(const struct admin_call *call) {
+    struct placement_driver *driver = call->driver;
+    const struct placement_admin_request *request = call->request;
+    bool pause = slice_equal(request->value, SLICE_LITERAL("paused"));
+    struct placement_settings settings;
+    struct buf names = {0};
+    uint32_t chosen;
+    if (!placement_parse_schedulers(request->key, &chosen) || !chosen) {
+        placement_settings_say(SLICE_LITERAL("paused"), &driver->text);
+        refuse(call, STATUS_INVALID);
+        return;
+    }
+    placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
+    /* What this leader has proposed before is applied before, or neither is. */
+    if (driver->admin_waits.paused_id.term == driver->serving_term)
+        settings.plan.paused = driver->admin_waits.paused;
+    uint32_t paused = pause ? settings.plan.paused | chosen : settings.plan.paused & ~chosen;
+    placement_schedulers_print(paused, &names);
+    set_setting(call, SLICE_LITERAL("paused"), slice_from_buf(&names));
+    buf_done(&names);
+}
+
+static bool is_level(const struct placement_settings *settings, struct slice name) {
+    for (uint32_t i = 0; i < settings->level_count; i++)
+        if (slice_equal(settings->levels[i], name)) return true;
+    return name.len == 0;
+}
+
+static bool is_list(struct slice labels) {
+    return labels.len > 0 && memchr(labels.data, ',', labels.len);
+}
+
+static bool leads_elsewhere(const struct placement_settings *settings,
+                            const struct placement_rule *rule) {
+    uint32_t level, place, leader_level, leader_place;
+    return placement_survey_place(settings, rule->replicas_in, &level, &place) &&
+           placement_survey_place(settings, rule->leader_in, &leader_level, &leader_place) &&
+           level == leader_level && place != leader_place;
+}
+
+static void set_rule(const struct admin_call *call) {
+    struct placement_driver *driver = call->driver;
+    struct placement_command command = {.kind = PLACEMENT_RULE_SET, .rule = call->request->rule};
+    const struct placement_rule *rule = &command.rule;
+    struct placement_settings settings;
+    uint32_t level, place;
+    placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
+    if (rule->start.len > PLACEMENT_KEY_BYTES_MAX || rule->end.len > PLACEMENT_KEY_BYTES_MAX ||
+        (rule->end.len && slice_compare(rule->start, rule->end) >= 0))
+        buf_printf(&driver->text, "the keys from --start to --end are none");
+    else if (rule->replicas >= PLACEMENT_REPLICAS_MAX ||
+             (rule->replicas && rule->replicas % 2 == 0))
+        buf_printf(&driver->text, "%u replicas: must be odd, 1 to %u", rule->replicas,
+                   PLACEMENT_REPLICAS_MAX - 1);
+    else if (rule->replicas_in.len > PLACEMENT_LABELS_BYTES_MAX ||
+             rule->leader_in.len > PLACEMENT_LABELS_BYTES_MAX)
+        buf_printf(&driver->text, "a label has at most %u bytes", PLACEMENT_LABELS_BYTES_MAX);
+    else if (!is_level(&settings, rule->spread_over) ||
+             (rule->replicas_in.len &&
+              !placement_survey_place(&settings, rule->replicas_in, &level, &place)) ||
+             (rule->leader_in.len &&
+              !placement_survey_place(&settings, rule->leader_in, &level, &place)))
+        buf_printf(&driver->text, "a rule names one of the levels that the setting `levels` has, "
+                                  "as in --spread-over zone, --replicas-in region=eu");
+    else if (is_list(rule->replicas_in) || is_list(rule->leader_in))
+        buf_printf(&driver->text,
+                   "--replicas-in, --followers-in and --leader-in take one label each");
+    else if (rule->followers_only && !rule->leader_in.len)
+        buf_printf(&driver->text, "--followers-in needs --leader-in; --replicas-in pins them all");
+    else if (!rule->followers_only && leads_elsewhere(&settings, rule))
+        buf_printf(&driver->text, "the leader is a replica: --leader-in must be in --replicas-in; "
+                                  "--followers-in pins only the others");
+    if (driver->text.len)
+        refuse(call, STATUS_INVALID);
+    else
+        propose(call, &command);
+}
+
+static void cancel_operator(const struct admin_call *call) {
+    struct placement_driver *driver = call->driver;
+    uint64_t operator_id = call->request->operator_id;
+    if (planner_end(driver->planning.planner, operator_id, PLAN_CANCELLED,
+                    SLICE_LITERAL("a person has cancelled it")) != STATUS_OK) {
+        buf_printf(&driver->text,
+                   "no operator %" PRIu64 " is under way: `flotilla admin operators list`",
+                   operator_id);
+        refuse(call, STATUS_NOT_FOUND);
+        return;
+    }
+    tell(driver, call->request->what, SLICE_EMPTY, operator_id, call->done, call->ctx);
+}
+
+static bool is_kind(const struct placement_admin_request *request, const char *kind) {
+    return slice_equal(request->key, slice_from_text(kind));
+}
+
+/* 0: `driver->text` says why there are none. */
+static uint32_t steps_of(struct placement_driver *driver, const struct plan_range *range,
+                         const struct placement_admin_request *request,
+                         struct plan_step steps[PLAN_STEPS_MAX]) {
+    uint64_t to = request->to_node, from = request->from_node;
+    const struct placement_node *target = to ? placement_state_node(&driver->state, to) : NULL;
+    steps[0] = (struct plan_step){.to = to, .from = from};
+    if (is_kind(request, "scatter") && !to && !from) {
+        uint32_t count =
+            placement_scatter(&driver->planning.survey.view, range, driver->now_us, steps);
+        if (!count) buf_printf(&driver->text, "no node may lead it: `flotilla admin rules check`");
+        return count;
+    }
+    if (target && target->state == PLACEMENT_NODE_REMOVING)
+        buf_printf(&driver->text, "node %" PRIu64 " is being removed: undrain it first", to);
+    else if (request->value.len > PLACEMENT_KEY_BYTES_MAX)
+        buf_printf(&driver->text, "a key has at most %u bytes", PLACEMENT_KEY_BYTES_MAX);
+    else if (is_kind(request, "move") && to != from)
+        steps[0].kind = PLAN_STEP_MOVE;
+    else if (is_kind(request, "lead") && to && !from)
+        steps[0].kind = PLAN_STEP_LEAD;
+    else if (is_kind(request, "split") && !to && !from)
+        steps[0].kind = PLAN_STEP_SPLIT;
+    else if (is_kind(request, "merge") && !to && !from)
+        steps[0].kind = PLAN_STEP_MERGE;
+    else
+        buf_printf(&driver->text, "an operator is move (--from one node, --to another, or both), "
+                                  "lead (--to), split, merge or scatter");
+    return driver->text.len ? 0 : 1;
+}
+
+static bool is_same(const struct plan_operator *operator_, const struct plan_step *step,
+                    const struct placement_admin_request *request) {
+    return operator_->scheduler == PLAN_BY_HAND && operator_->step_count == 1 &&
+           operator_->steps[0].kind == step->kind && operator_->steps[0].to == step->to &&
+           operator_->steps[0].from == step->from && operator_->force == request->force &&
+           slice_equal(slice_from_buf(&operator_->key), request->value);
+}
+
+static enum status begin_operator(struct placement_driver *driver,
+                                  const struct placement_admin_request *request, uint64_t *ret_id) {
+    struct planner *planner = driver->planning.planner;
+    const struct plan_view *view = &driver->planning.survey.view;
+    struct plan_step steps[PLAN_STEPS_MAX];
+    uint32_t at = 0;
+    while (at < view->range_count && view->ranges[at].range_id != request->range_id)
+        at++;
+    if (at == view->range_count) {
+        buf_printf(&driver->text, "placement knows no range %" PRIu64 ": `flotilla admin ranges`",
+                   request->range_id);
+        return STATUS_NOT_FOUND;
+    }
+    uint32_t count = steps_of(driver, &view->ranges[at], request, steps);
+    if (!count) return STATUS_INVALID;
+    const struct plan_operator *earlier = planner_operator(planner, request->range_id);
+    if (earlier && count == 1 && is_same(earlier, &steps[0], request)) {
+        *ret_id = earlier->operator_id;
+        return STATUS_OK;
+    }
+    enum status status = planner_add(planner, view, request->range_id, steps, count, request->value,
+                                     request->force, &driver->text, ret_id);
+    if (status == STATUS_EXISTS && earlier)
+        buf_printf(&driver->text, ": wait, or `flotilla admin operators cancel %" PRIu64 "`",
+                   earlier->operator_id);
+    return status;
+}
+
+static void add_operator(const struct admin_call *call) {
+    uint64_t operator_id = 0;
+    /* The node or the range may be newer than the last round. */
+    call->driver->planning.next_us = 0;
+    placement_driver_plan(call->driver);
+    enum status status = begin_operator(call->driver, call->request, &operator_id);
+    if (status)
+        refuse(call, status);
+    else
+        tell(call->driver, call->request->what, SLICE_EMPTY, operator_id, call->done, call->ctx);
+}
+
+/* False: this member cannot answer, and has said so. */
+static bool begin(const struct admin_call *call, uint64_t now_us) {
+    struct placement_driver *driver = call->driver;
+    placement_driver_set_now(driver, now_us);
+    buf_clear(&driver->text);
+    if (!placement_driver_may_answer(driver)) {
+        placement_driver_not_leader_text(driver);
+        refuse(call, STATUS_NOT_LEADER);
+        return false;
+    }
+    if (!driver->state.cluster_id) {
+        buf_printf(&driver->text, "the cluster is being formed");
+        refuse(call, STATUS_UNAVAILABLE);
+        return false;
+    }
+    return true;
+}
+
+void placement_driver_admin(struct placement_driver *driver,
+                            const struct placement_admin_request *request, uint64_t now_us,
+                            placement_admin_fn *done, void *ctx) {
+    const struct admin_call call = {driver, request, done, ctx};
+    if (!begin(&call, now_us)) return;
+    switch (request->what) {
+    case PLACEMENT_ADMIN_NODE_SET:
+        set_node(&call);
+        return;
+    case PLACEMENT_ADMIN_OPERATOR_CANCEL:
+        cancel_operator(&call);
+        return;
+    case PLACEMENT_ADMIN_OPERATOR_ADD:
+        add_operator(&call);
+        return;
+    case PLACEMENT_ADMIN_SCHEDULER_SET:
+        set_scheduler(&call);
+        return;
+    case PLACEMENT_ADMIN_SETTING_SET:
+        set_setting(&call, request->key, request->value);
+        return;
+    case PLACEMENT_ADMIN_RULE_SET:
+        set_rule(&call);
+        return;
+    case PLACEMENT_ADMIN_ACCESS_CHANGE:
+        change_access(&call);
+        return;
+    case PLACEMENT_ADMIN_UPGRADE_FINALIZE:
+        finalize_upgrade(&call);
+        return;
+    case PLACEMENT_ADMIN_RANGES:
+        tell(driver, request->what, request->start, 0, done, ctx);
+        return;
+    case PLACEMENT_ADMIN_BACKUP:
+        tell_backup(&call);
+        return;
+    case PLACEMENT_ADMIN_NODES:
+        tell(driver, request->what, request->node, 0, done, ctx);
+        return;
+    case PLACEMENT_ADMIN_OPERATORS:
+    case PLACEMENT_ADMIN_SCHEDULERS:
+    case PLACEMENT_ADMIN_SETTINGS:
+    case PLACEMENT_ADMIN_USERS:
+    case PLACEMENT_ADMIN_ROLES:
+    case PLACEMENT_ADMIN_RULES:
+    case PLACEMENT_ADMIN_UPGRADE:
+        tell(driver, request->what, request->key, request->operator_id, done, ctx);
+        return;
+    }
+    buf_printf(&driver->text, "this version of flotilla does not know what is asked for");
+    refuse(&call, STATUS_INVALID);
+}
+
+void placement_driver_join_token(struct placement_driver *driver,
+                                 const struct placement_join_token *token, uint64_t now_us,
+                                 placement_admin_fn *done, void *ctx) {
+    const struct admin_call call = {driver, &(struct placement_admin_request){0}, done, ctx};
+    const struct placement_command command = {.kind = PLACEMENT_JOIN_TOKEN,
+                                              .join_token = {clock_wall_ms(driver->clock), *token}};
+    if (!begin(&call, now_us)) return;
+    enum status refusal =
+        placement_join_tokens_check(&driver->state.join_tokens, &command.join_token, &driver->text);
+    if (refusal)
+        refuse(&call, refusal);
+    else
+        propose(&call, &command);
+}
+
+/* ---- waiting ---- */
+
+static struct placement_admin_wait take_first(struct placement_admin_waits *waits) {
+    struct placement_admin_wait wait = waits->items[0];
+    waits->count--;
+    memmove(&waits->items[0], &waits->items[1], waits->count * sizeof(wait));
+    return wait;
+}
+
+void placement_driver_answer_admin(struct placement_driver *driver, struct raft_log_id applied,
+                                   const struct placement_command *command,
+                                   const struct placement_outcome *outcome) {
+    const struct placement_admin_wait *first = &driver->admin_waits.items[0];
+    if (driver->admin_waits.count == 0 || first->id.index != applied.index ||
+        first->id.term != applied.term)
+        return;
+    struct placement_admin_wait wait = take_first(&driver->admin_waits);
+    struct slice only = SLICE_EMPTY;
+    char node_id[24];
+    if (outcome->status || command->kind == PLACEMENT_JOIN_TOKEN) {
+        wait.done(wait.ctx, &(struct placement_admin_reply){.status = outcome->status,
+                                                            .text = slice_from_buf(outcome->text)});
+        return;
+    }
+    if (command->kind == PLACEMENT_ACCESS) {
+        tell_changed(driver, &command->access, &wait);
+        return;
+    }
+    if (command->kind == PLACEMENT_SETTING_SET) only = command->setting.key;
+    if (command->kind == PLACEMENT_NODE_SET) {
+        (void)snprintf(node_id, sizeof(node_id), "%" PRIu64, outcome->node_id);
+        only = slice_from_text(node_id);
+    }
+    tell(driver, wait.what, only, 0, wait.done, wait.ctx);
+}
+
+void placement_driver_fail_admin(struct placement_driver *driver, enum status status) {
+    const struct placement_admin_reply reply = {
+        .status = status,
+        .text = SLICE_LITERAL("this placement member no longer leads; ask again")};
+    while (driver->admin_waits.count > 0) {
+        struct placement_admin_wait wait = take_first(&driver->admin_waits);
+        wait.done(wait.ctx, &reply);
+    }
+}

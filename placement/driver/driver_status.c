@@ -1,0 +1,283 @@
+/* Reports: the range map for routers, the status for the operator. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "placement/driver/driver.h"
+#include "placement/view/alarms.h"
+#include "placement/view/damage.h"
+
+struct slice placement_driver_leader_address(const struct placement_driver *driver) {
+    const struct placement_members *members = &driver->state.members;
+    uint64_t leader = raft_leader(driver->raft);
+    for (uint32_t i = 0; i < members->count; i++)
+        if (members->items[i].member_id == leader)
+            return slice_from_text(members->items[i].address);
+    return SLICE_EMPTY;
+}
+
+uint64_t placement_driver_roster(const struct placement_driver *driver, struct buf *addresses,
+                                 bool *ret_current) {
+    const struct placement_members *members = &driver->state.members;
+    const char *separator = "";
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (!members->items[i].address[0]) continue;
+        buf_printf(addresses, "%s%s", separator, members->items[i].address);
+        separator = ",";
+    }
+    *ret_current = placement_driver_may_answer(driver);
+    return driver->state.cluster_id;
+}
+
+struct slice placement_driver_not_leader_text(struct placement_driver *driver) {
+    uint64_t leader = raft_leader(driver->raft);
+    struct slice address = placement_driver_leader_address(driver);
+    buf_clear(&driver->text);
+    if (leader && leader != driver->config.member_id)
+        buf_printf(&driver->text,
+                   "placement member %" PRIu64 " is not the leader, member %" PRIu64 " is%s%.*s",
+                   driver->config.member_id, leader, address.len > 0 ? ", at " : "",
+                   (int)address.len, (const char *)address.data);
+    else if (leader)
+        buf_printf(&driver->text,
+                   "placement member %" PRIu64 " has only begun to lead, or has "
+                   "lost contact with the other members",
+                   driver->config.member_id);
+    else
+        buf_printf(&driver->text, "placement member %" PRIu64 " knows no leader",
+                   driver->config.member_id);
+    return slice_from_buf(&driver->text);
+}
+
+const struct placement_node_address *placement_driver_addresses(struct placement_driver *driver,
+                                                                uint32_t *ret_count) {
+    const struct placement_state *state = &driver->state;
+    struct placement_node_address *nodes =
+        ARENA_NEW_ARRAY(&driver->answer, struct placement_node_address, state->node_count);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < state->node_count; i++) {
+        if (state->nodes[i].state == PLACEMENT_NODE_GONE) continue;
+        nodes[count++] = (struct placement_node_address){
+            .node_id = state->nodes[i].node_id,
+            .incarnation = state->nodes[i].incarnation,
+            .address = slice_from_buf(&state->nodes[i].address),
+            .name = slice_from_buf(&state->nodes[i].said_name),
+        };
+    }
+    *ret_count = count;
+    return nodes;
+}
+
+/* Versions of one leadership have its term in front: each leader makes its view anew. */
+#define VERSION_BITS 40u
+
+static uint64_t first_version(const struct placement_driver *driver) {
+    return driver->serving_term << VERSION_BITS;
+}
+
+enum status placement_driver_ranges(struct placement_driver *driver, uint64_t now_us,
+                                    const struct placement_ranges_query *query,
+                                    struct placement_range_map *ret_map) {
+    placement_driver_set_now(driver, now_us);
+    if (!placement_driver_may_answer(driver)) return STATUS_NOT_LEADER;
+    arena_reset(&driver->answer);
+    struct placement_range_map map = {
+        .cluster_id = driver->state.cluster_id,
+        .version = first_version(driver) + driver->view.version,
+        .born = driver->state.born,
+    };
+    map.nodes = placement_driver_addresses(driver, &map.node_count);
+    struct placement_ranges_query own = *query;
+    uint64_t first = first_version(driver);
+    own.since = query->since >> VERSION_BITS == first >> VERSION_BITS ? query->since - first : 0;
+    placement_view_page(&driver->view, &own, now_us, driver->config.silence_ms * 1000, &map);
+    *ret_map = map;
+    return STATUS_OK;
+}
+
+/* UINT64_MAX: not reported. */
+static uint64_t applied_on(const struct placement_range_entry *entry, uint64_t node_id) {
+    for (uint32_t i = 0; i < entry->applied_count; i++)
+        if (entry->applied[i].node_id == node_id) return entry->applied[i].index;
+    return UINT64_MAX;
+}
+
+/* A follower that reported after its leader did may be ahead of what is known of the leader. */
+static uint64_t behind_leader(const struct placement_range_entry *entry, uint64_t node_id) {
+    uint64_t leader = applied_on(entry, entry->leader_node), own = applied_on(entry, node_id);
+    if (leader == UINT64_MAX || own == UINT64_MAX) return UINT64_MAX;
+    return leader > own ? leader - own : 0;
+}
+
+static void count_replica(struct placement_node_status *node,
+                          const struct placement_range_entry *entry) {
+    node->replicas++;
+    if (entry->leader_node == node->node_id) node->leaders++;
+    /* What was reported last says nothing about a node that may have lost its log since. */
+    if (!node->alive) node->behind_entries = UINT64_MAX;
+    if (!entry->leader_node) return;
+    uint64_t behind = behind_leader(entry, node->node_id);
+    if (behind > node->behind_entries) node->behind_entries = behind;
+}
+
+static int compare_node_id(const void *id, const void *node) {
+    uint64_t wanted = *(const uint64_t *)id;
+    uint64_t found = ((const struct placement_node_status *)node)->node_id;
+    return (wanted > found) - (wanted < found);
+}
+
+/* `nodes` ascend by id. NULL: it is gone, or none. */
+static struct placement_node_status *find_node(struct placement_node_status *nodes,
+                                               uint32_t node_count, uint64_t node_id) {
+    if (node_count == 0) return NULL;
+    return bsearch(&node_id, nodes, node_count, sizeof(nodes[0]), compare_node_id);
+}
+
+static void count_replicas(struct placement_node_status *nodes, uint32_t node_count,
+                           const struct placement_view *view,
+                           const struct placement_range_entry *entry) {
+    const struct placement_view_range *range =
+        placement_view_range(view, entry->descriptor->range_id);
+    struct placement_node_status *leader = find_node(nodes, node_count, entry->leader_node);
+    if (leader) {
+        leader->writes_per_s += range->writes_per_s;
+        leader->reads_per_s += range->reads_per_s;
+    }
+    for (uint32_t i = 0; i < entry->descriptor->replica_count; i++) {
+        struct placement_node_status *node =
+            find_node(nodes, node_count, entry->descriptor->replicas[i].node_id);
+        if (node) count_replica(node, entry);
+    }
+}
+
+/* Birth orders a replica until it was made, but no longer once its range has changed: whoever
+ * replaced a node that never came up does not wait for it. */
+static uint32_t count_unconfirmed(const struct placement_driver *driver) {
+    uint32_t count = driver->state.unconfirmed;
+    for (uint32_t i = 0; count > 0 && i < driver->state.range_count; i++) {
+        const struct placement_birth_range *range = &driver->state.ranges[i];
+        if (!placement_view_changed_since(&driver->view, &range->descriptor)) continue;
+        count -= range->descriptor.replica_count - (uint32_t)__builtin_popcount(range->confirmed);
+    }
+    return count;
+}
+
+static void count_range(const struct placement_driver *driver,
+                        const struct placement_range_entry *entry,
+                        struct placement_status *status) {
+    const struct placement_descriptor *descriptor = entry->descriptor;
+    uint32_t voters = 0, learners = 0;
+    for (uint32_t i = 0; i < descriptor->replica_count; i++) {
+        const struct placement_replica *replica = &descriptor->replicas[i];
+        bool stays = replica->role == PLACEMENT_VOTER || replica->role == PLACEMENT_VOTER_INCOMING;
+        if (replica->role == PLACEMENT_LEARNER) learners++;
+        if (stays && placement_view_alive(&driver->view, replica->node_id, driver->now_us,
+                                          driver->config.silence_ms * 1000))
+            voters++;
+    }
+    if (!entry->leader_node) status->ranges_without_leader++;
+    const struct placement_rule *rule =
+        placement_options_rule(&driver->state.options, slice_from_buf(&descriptor->start));
+    if (voters < (rule ? rule->replicas : driver->state.replication_factor))
+        status->ranges_under_replicated++;
+    if (learners > 0) status->ranges_with_learners++;
+    if (descriptor->joint) status->ranges_joint++;
+}
+
+static void node_status(const struct placement_driver *driver, const struct placement_node *node,
+                        struct placement_node_status *ret) {
+    *ret = (struct placement_node_status){
+        .node_id = node->node_id,
+        .address = slice_from_buf(&node->address),
+        .version = placement_node_program(node).version,
+        .name = placement_node_name(node),
+        .labels = slice_from_buf(&node->labels),
+        .state = node->state,
+        .range_version = placement_node_program(node).cluster_version,
+        .seen_ms_ago = UINT64_MAX,
+        /* Also one that died before this member began to lead. */
+        .down = !placement_view_alive(&driver->view, node->node_id, driver->now_us,
+                                      driver->config.silence_ms * 1000),
+    };
+    const struct idmap_node *found = idmap_get(&driver->view.nodes, node->node_id);
+    if (!found) return;
+    const struct placement_view_node *seen =
+        CONTAINER_OF(found, const struct placement_view_node, by_id);
+    ret->set_back = seen->set_back;
+    ret->set_back_ms = placement_alarm_ms(driver, seen->set_back_us);
+    ret->disk_full_ms = placement_alarm_ms(driver, seen->disk_full_us);
+    if (!seen->seen) return;
+    ret->seen_ms_ago = (driver->now_us - seen->seen_us) / 1000;
+    ret->alive = !ret->down && ret->seen_ms_ago <= 2 * driver->config.node_heartbeat_ms;
+    ret->figures = seen->figures;
+}
+
+uint64_t placement_driver_timestamp_ms(const struct placement_driver *driver) {
+    struct placement_wall wall = driver->wall; /* a copy, because reading moves it */
+    uint64_t wall_ms = placement_wall_read(&wall, driver->now_us, clock_wall_ms(driver->clock));
+    uint64_t given_ms = driver->timestamps.next >> PLACEMENT_TIMESTAMP_COUNTER_BITS;
+    return wall_ms > given_ms ? wall_ms : given_ms;
+}
+
+void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
+                             struct placement_status *ret_status) {
+    placement_driver_set_now(driver, now_us);
+    arena_reset(&driver->answer);
+    const struct placement_state *state = &driver->state;
+    struct placement_status status = {
+        .cluster_id = state->cluster_id,
+        .member_id = driver->config.member_id,
+        .leader_member = raft_leader(driver->raft),
+        .leader_ms = raft_leader(driver->raft) == driver->membership.leader
+                         ? (now_us - driver->membership.leader_us) / 1000
+                         : 0,
+        .serves = placement_driver_may_answer(driver),
+        .born = state->born,
+        .registered_nodes = placement_state_present(state),
+        .birth_nodes = state->birth_nodes,
+        .replication_factor = state->replication_factor,
+        .range_version = state->range_version,
+        .replicas_unconfirmed = count_unconfirmed(driver),
+        .timestamp_next = driver->serving_term ? driver->timestamps.next : 0,
+        .timestamp_bound = state->timestamp_bound,
+        .clock_ahead_ms = driver->serving_term ? driver->wall.refused_ms : 0,
+        .applied_index = driver->applied.index,
+        .log_first_index = driver->host.log.first_index,
+    };
+    if (!state->born) status.nodes_waiting = placement_driver_living(driver, NULL);
+    struct placement_node_status *nodes =
+        ARENA_NEW_ARRAY(&driver->answer, struct placement_node_status, state->node_count);
+    for (uint32_t i = 0; i < state->node_count; i++) {
+        if (state->nodes[i].state != PLACEMENT_NODE_GONE)
+            node_status(driver, &state->nodes[i], &nodes[status.node_count++]);
+    }
+    const struct placement_range_entry *ranges = placement_view_entries(
+        &driver->view, now_us, driver->config.silence_ms * 1000, &status.range_count);
+    uint64_t now_ms = placement_driver_timestamp_ms(driver);
+    for (uint32_t i = 0; i < status.range_count; i++) {
+        uint64_t range_id = ranges[i].descriptor->range_id;
+        placement_damage_count(&status.damage, range_id,
+                               &placement_view_range(&driver->view, range_id)->compared, now_ms);
+        count_range(driver, &ranges[i], &status);
+        count_replicas(nodes, status.node_count, &driver->view, &ranges[i]);
+    }
+    status.nodes = nodes;
+    status.ranges = ranges;
+    for (uint32_t i = 0; i < PLACEMENT_ALARMS; i++)
+        status.alarms_ms[i] = placement_alarm_ms(driver, driver->planning.alarms_us[i]);
+    if (driver->planning.planner) {
+        status.operator_count = planner_operator_count(driver->planning.planner);
+        status.problems = planner_problems(driver->planning.planner, &status.problem_count,
+                                           &status.problem_total);
+        status.unreported_node = driver->planning.survey.missing_node;
+    }
+    *ret_status = status;
+}
+
+struct access_policy *placement_driver_policy(const struct placement_driver *driver) {
+    return driver->state.policy;
+}
+
+bool placement_driver_is_current(struct placement_driver *driver, uint64_t now_us) {
+    placement_driver_set_now(driver, now_us);
+    return placement_driver_may_answer(driver);
+}

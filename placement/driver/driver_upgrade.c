@@ -1,0 +1,111 @@
+/* The leading member's view of an upgrade, and its decision to finalize. */
+#include "placement/driver/driver_upgrade.h"
+
+#include "placement/report/upgrade.h"
+#include "raft/membership/configuration.h"
+#include "raft/membership/id_set.h"
+
+/* Members answer several heartbeats within this time, even behind a slow sync. */
+#define MEMBER_HEARD_US 1000000u
+
+static const struct placement_command finalize = {
+    .kind = PLACEMENT_FINALIZE, .cluster_version = PLACEMENT_CLUSTER_VERSION_NEWEST};
+
+uint32_t placement_driver_cluster_version(const struct placement_driver *driver) {
+    return driver->state.range_version;
+}
+
+static struct placement_upgrade_process member_process(struct placement_driver *driver,
+                                                       uint64_t member_id) {
+    const struct placement_member *record = placement_member_of(&driver->state.members, member_id);
+    const struct placement_heard_clock *clock = placement_driver_member_clock(driver, member_id);
+    struct placement_upgrade_process process = {
+        .member = true,
+        .id = member_id,
+        .heard = clock && driver->now_us - clock->heard_us < MEMBER_HEARD_US,
+    };
+    if (record) {
+        process.name = slice_from_text(record->name);
+        process.address = slice_from_text(record->address);
+        if (record->command_version)
+            process.program.cluster_version = PLACEMENT_CLUSTER_VERSION_OF(record->command_version);
+    }
+    if (member_id == driver->config.member_id) {
+        process.program.cluster_version = PLACEMENT_CLUSTER_VERSION_NEWEST;
+        process.heard = true;
+    }
+    return process;
+}
+
+/* The result borrows from the driver until its next answer. */
+static struct placement_upgrade survey_upgrade(struct placement_driver *driver) {
+    struct placement_status status;
+    struct raft_id_set members;
+    placement_driver_status(driver, driver->now_us, &status);
+    raft_conf_state_members(&driver->conf, &members);
+    for (uint32_t i = 0; i < driver->state.members.count; i++)
+        if (!raft_id_set_add(&members, driver->state.members.items[i].member_id)) break;
+    struct placement_upgrade_process *processes = ARENA_NEW_ARRAY(
+        &driver->answer, struct placement_upgrade_process, members.count + status.node_count);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < members.count; i++)
+        processes[count++] = member_process(driver, members.ids[i]);
+    for (uint32_t i = 0; i < status.node_count; i++) {
+        const struct placement_node_status *node = &status.nodes[i];
+        processes[count++] = (struct placement_upgrade_process){
+            .id = node->node_id,
+            .name = node->name,
+            .address = node->address,
+            .program = {node->version, node->range_version},
+            .heard = node->alive,
+        };
+    }
+    return (struct placement_upgrade){.cluster_version = status.range_version,
+                                      .newest_version = PLACEMENT_CLUSTER_VERSION_NEWEST,
+                                      .count = count,
+                                      .processes = processes};
+}
+
+void placement_answer_upgrade(struct placement_driver *driver, struct placement_answer *answer) {
+    const struct placement_upgrade upgrade = survey_upgrade(driver);
+    placement_upgrade_print(&upgrade, answer->lines);
+    placement_upgrade_add_json(&upgrade, answer->json);
+}
+
+static bool some_process_starts(const struct placement_driver *driver) {
+    return driver->waiter_count > 0 || driver->membership.join_count > 0;
+}
+
+enum status placement_driver_prepare_finalize(struct placement_driver *driver,
+                                              struct placement_command *ret_command) {
+    const struct placement_upgrade upgrade = survey_upgrade(driver);
+    if (upgrade.cluster_version == placement_upgrade_target(&upgrade)) return STATUS_EXISTS;
+    if (placement_upgrade_refuses(&upgrade, &driver->text)) return STATUS_INVALID;
+    if (some_process_starts(driver)) {
+        buf_printf(&driver->text, "a node or a placement member is starting; ask again");
+        return STATUS_BUSY;
+    }
+    *ret_command = finalize;
+    return STATUS_OK;
+}
+
+/* Silence does not count here: nothing is written yet, and whoever comes back older is refused. */
+static bool has_older_program(const struct placement_state *state) {
+    for (uint32_t i = 0; i < state->members.count; i++)
+        if (state->members.items[i].command_version < PLACEMENT_COMMAND_VERSION) return true;
+    for (uint32_t i = 0; i < state->node_count; i++) {
+        const struct placement_node *node = &state->nodes[i];
+        if (node->state != PLACEMENT_NODE_GONE &&
+            placement_node_program(node).cluster_version < PLACEMENT_CLUSTER_VERSION_NEWEST)
+            return true;
+    }
+    return false;
+}
+
+bool placement_driver_finalize_before_birth(struct placement_driver *driver) {
+    if (driver->state.range_version >= PLACEMENT_CLUSTER_VERSION_NEWEST ||
+        has_older_program(&driver->state))
+        return true;
+    return !some_process_starts(driver) &&
+           placement_driver_propose(driver, &finalize, NULL) == STATUS_OK;
+}

@@ -1,0 +1,54 @@
+#include "placement/report/admin_access.h"
+
+#include "placement/driver/driver.h"
+
+static void add_user(const struct access_policy *policy, const struct access_row *user,
+                     cJSON *object, struct buf *lines) {
+    struct access_rows roles = access_rows_of(policy, ACCESS_ROW_MEMBER, user->name);
+    json_add_bool(object, "password", user->value.len > 0);
+    cJSON *names = json_add_array(object, "roles");
+    buf_printf(lines, "  %-11s  roles:%s", user->value.len ? "password" : "no password",
+               roles.count ? "" : " none");
+    for (size_t i = 0; i < roles.count; i++) {
+        json_add_escaped(names, NULL, roles.items[i].item);
+        buf_append_byte(lines, ' ');
+        buf_append(lines, roles.items[i].item);
+    }
+}
+
+static void add_role(const struct access_policy *policy, const struct access_row *role,
+                     cJSON *object, struct buf *lines) {
+    struct access_rows grants = access_rows_of(policy, ACCESS_ROW_GRANT, role->name);
+    cJSON *array = json_add_array(object, "grants");
+    if (!grants.count) buf_printf(lines, "  nothing");
+    for (size_t i = 0; i < grants.count; i++) {
+        struct buf permissions = {0};
+        cJSON *grant = json_add_object(array, NULL);
+        access_permissions_print(&permissions, grants.items[i].value.data[0]);
+        json_add_bytes(grant, "prefix", grants.items[i].item, false);
+        json_add_escaped(grant, "permissions", slice_from_buf(&permissions));
+        buf_printf(lines, "%s %.*s on '", i ? ";" : " ", (int)permissions.len,
+                   (const char *)permissions.data);
+        json_append_escaped(lines, grants.items[i].item);
+        buf_append_byte(lines, '\'');
+        buf_done(&permissions);
+    }
+}
+
+void placement_answer_access(const struct placement_driver *driver, enum access_row_kind kind,
+                             struct slice only, struct placement_answer *answer) {
+    struct access_policy *policy = placement_state_policy(&driver->state);
+    struct access_rows rows =
+        only.len ? access_rows_of(policy, kind, only) : access_rows_all(policy);
+    cJSON *array = json_add_array(answer->json, kind == ACCESS_ROW_USER ? "users" : "roles");
+    for (size_t i = 0; i < rows.count; i++) {
+        const struct access_row *row = &rows.items[i];
+        if (row->kind != kind) continue;
+        cJSON *object = json_add_object(array, NULL);
+        json_add_escaped(object, "name", row->name);
+        buf_printf(answer->lines, "%-16.*s", (int)row->name.len, (const char *)row->name.data);
+        (kind == ACCESS_ROW_USER ? add_user : add_role)(policy, row, object, answer->lines);
+        buf_append_byte(answer->lines, '\n');
+    }
+    access_policy_unref(policy);
+}

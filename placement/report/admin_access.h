@@ -1,0 +1,14 @@
+/* Answers about users and roles. They never hold a password's verifier. Inside placement/ only. */
+#ifndef FLOTILLA_PLACEMENT_ADMIN_ACCESS_H
+#define FLOTILLA_PLACEMENT_ADMIN_ACCESS_H
+
+#include "base/access/access_rows.h"
+#include "placement/report/admin_print.h"
+
+/* `kind` USER: {users: [{name, password, roles: [name]}]}
+ * `kind` ROLE: {roles: [{name, grants: [{prefix, permissions}]}]}
+ * `only`: a name; empty: all. */
+void placement_answer_access(const struct placement_driver *driver, enum access_row_kind kind,
+                             struct slice only, struct placement_answer *answer);
+
+#endif

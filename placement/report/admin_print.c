@@ -1,0 +1,254 @@
+/* What `flotilla admin` prints, but for status (status_print.c). The JSON of each:
+ *
+ *   nodes       {nodes: [as in status], complete (the counts are: every node has reported)};
+ *               a forgotten one has id, name, state only; of one node also quorum_needs and
+ *               isolation_needs (ranges)
+ *   operators   {operators: [{id, range, scheduler, reason, step, steps: [{kind, to_node, from_node
+ *               (0: none)}], ms, outcome (null: under way), why}], total}
+ *   schedulers  {schedulers: [{name, paused}]}
+ *   settings    {settings: [{key, value (null: not set), default, help}]}
+ *   rules       {rules: [{start, end, replicas, spread_over, replicas_in, followers_in,
+ *               leader_in}]}
+ *
+ * Keys of ranges are text in which any byte but printable ASCII, and the backslash, is \xHH. */
+#include "placement/report/admin_print.h"
+
+#include <inttypes.h>
+
+#include "placement/driver/driver.h"
+#include "placement/report/admin_ranges.h"
+#include "placement/report/inspect.h"
+
+/* Of those that ended, when all are asked for. */
+#define ENDED_SHOWN 20u
+
+const char *placement_node_state_name(enum placement_node_state state) {
+    static const char *const names[] = {
+        [PLACEMENT_NODE_UP] = "up",
+        [PLACEMENT_NODE_DRAINING] = "draining",
+        [PLACEMENT_NODE_REMOVING] = "removing",
+        [PLACEMENT_NODE_GONE] = "forgotten",
+    };
+    return names[state];
+}
+
+/* ---- nodes ---- */
+
+static void answer_forgotten(const struct placement_node *node, cJSON *nodes, struct buf *lines) {
+    cJSON *object = json_add_object(nodes, NULL);
+    json_add_u64(object, "id", node->node_id);
+    json_add_escaped(object, "name", placement_node_name(node));
+    json_add_text(object, "state", placement_node_state_name(node->state));
+    buf_printf(lines, "node %" PRIu64 " is forgotten: neither it nor its data directory returns\n",
+               node->node_id);
+}
+
+static void answer_skipped(uint64_t node_id, cJSON *nodes, struct buf *lines) {
+    cJSON *object = json_add_object(nodes, NULL);
+    json_add_u64(object, "id", node_id);
+    json_add_text(object, "name", "");
+    json_add_text(object, "state", "unknown");
+    buf_printf(lines, "no node %" PRIu64 " has registered since placement was restored\n", node_id);
+}
+
+/* Ranges that have a quorum only with this node, because others are away. */
+static uint32_t count_dependent(const struct plan_view *view, uint64_t node_id) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < view->range_count; i++) {
+        const struct plan_range *range = &view->ranges[i];
+        uint32_t voters = 0, live = 0;
+        bool here = false;
+        for (uint32_t j = 0; j < range->replica_count; j++) {
+            uint32_t node = range->replicas[j].node;
+            if (range->replicas[j].role == PLAN_LEARNER) continue;
+            voters++;
+            if (node == PLAN_NOWHERE || !view->nodes[node].alive) continue;
+            live++;
+            here = here || view->nodes[node].node_id == node_id;
+        }
+        count += here && live < voters && live == voters / 2 + 1;
+    }
+    return count;
+}
+
+void placement_answer_nodes(struct placement_driver *driver, struct slice only,
+                            struct placement_answer *answer) {
+    struct placement_status status;
+    cJSON *nodes = json_add_array(answer->json, "nodes");
+    const struct placement_node *node = placement_state_find_node(&driver->state, only);
+    json_add_bool(answer->json, "complete", driver->planning.survey.view.complete);
+    if (node)
+        json_add_u64(answer->json, "quorum_needs",
+                     count_dependent(&driver->planning.survey.view, node->node_id));
+    if (node)
+        json_add_u64(answer->json, "isolation_needs",
+                     placement_count_isolated_by(driver, node->node_id));
+    if (node && node->state == PLACEMENT_NODE_GONE) answer_forgotten(node, nodes, answer->lines);
+    uint64_t skipped = placement_state_find_skipped(&driver->state, only);
+    if (skipped) answer_skipped(skipped, nodes, answer->lines);
+    placement_driver_status(driver, driver->now_us, &status);
+    for (uint32_t i = 0; i < status.node_count; i++) {
+        if (only.len && (!node || status.nodes[i].node_id != node->node_id)) continue;
+        placement_status_print_node(&status, &status.nodes[i], answer->lines);
+        placement_status_add_node(&status, &status.nodes[i], nodes);
+    }
+}
+
+/* ---- operators ---- */
+
+static const char *const kinds[] = {
+    [PLAN_STEP_MOVE] = "move",
+    [PLAN_STEP_LEAD] = "lead",
+    [PLAN_STEP_SPLIT] = "split",
+    [PLAN_STEP_MERGE] = "merge",
+};
+
+static void print_step(const struct plan_step *step, struct buf *lines) {
+    buf_printf(lines, "%s", kinds[step->kind]);
+    if (step->from) buf_printf(lines, " from node %" PRIu64, step->from);
+    if (step->to) buf_printf(lines, " %s node %" PRIu64, step->from ? "to" : "on", step->to);
+}
+
+static void answer_operator(const struct placement_driver *driver,
+                            const struct plan_operator *operator_, const struct plan_ended *ended,
+                            cJSON *list, struct buf *lines) {
+    uint64_t now_ms = ended ? ended->ended_ms : driver->now_us / 1000;
+    uint64_t ms = now_ms > operator_->began_ms ? now_ms - operator_->began_ms : 0;
+    cJSON *object = json_add_object(list, NULL);
+    json_add_u64(object, "id", operator_->operator_id);
+    json_add_u64(object, "range", operator_->range_id);
+    json_add_text(object, "scheduler", plan_scheduler_name(operator_->scheduler));
+    json_add_text(object, "reason", operator_->reason);
+    json_add_u64(object, "step", operator_->at + 1);
+    cJSON *steps = json_add_array(object, "steps");
+    buf_printf(lines, "%" PRIu64 "  range %" PRIu64 ": ", operator_->operator_id,
+               operator_->range_id);
+    for (uint32_t i = 0; i < operator_->step_count; i++) {
+        cJSON *step = json_add_object(steps, NULL);
+        json_add_text(step, "kind", kinds[operator_->steps[i].kind]);
+        json_add_u64(step, "to_node", operator_->steps[i].to);
+        json_add_u64(step, "from_node", operator_->steps[i].from);
+        if (i) buf_printf(lines, ", then ");
+        print_step(&operator_->steps[i], lines);
+    }
+    json_add_u64(object, "ms", ms);
+    buf_printf(lines, "; %s: %s; ", plan_scheduler_name(operator_->scheduler), operator_->reason);
+    if (ended) {
+        json_add_text(object, "outcome", plan_end_name(ended->end));
+        json_add_text(object, "why", ended->why);
+        buf_printf(lines, "%s after %" PRIu64 ".%01" PRIu64 " s%s%s\n", plan_end_name(ended->end),
+                   ms / 1000, ms % 1000 / 100, ended->why[0] ? ": " : "", ended->why);
+    } else {
+        json_add_null(object, "outcome");
+        json_add_null(object, "why");
+        buf_printf(lines, "step %u of %u, for %" PRIu64 ".%01" PRIu64 " s\n", operator_->at + 1,
+                   operator_->step_count, ms / 1000, ms % 1000 / 100);
+    }
+}
+
+void placement_answer_operators(struct placement_driver *driver, uint64_t operator_id,
+                                struct placement_answer *answer) {
+    const struct planner *planner = driver->planning.planner;
+    const struct plan_operator *operator_;
+    const struct plan_ended *ended;
+    uint64_t cursor = 0;
+    cJSON *list = json_add_array(answer->json, "operators");
+    json_add_u64(answer->json, "total", planner_operator_count(planner));
+    if (!operator_id) buf_printf(answer->lines, "%u under way\n", planner_operator_count(planner));
+    while ((operator_ = planner_next(planner, &cursor)))
+        if (!operator_id || operator_->operator_id == operator_id)
+            answer_operator(driver, operator_, NULL, list, answer->lines);
+    cursor = 0;
+    while ((ended = planner_ended(planner, &cursor)))
+        if (operator_id ? ended->operator_.operator_id == operator_id : cursor <= ENDED_SHOWN)
+            answer_operator(driver, &ended->operator_, ended, list, answer->lines);
+}
+
+void placement_inspect_operators(const struct placement_driver *driver, struct placement_page page,
+                                 cJSON *object) {
+    const struct planner *planner = driver->planning.planner;
+    const struct plan_operator *operator_;
+    const struct plan_ended *ended;
+    struct buf lines = {0};
+    uint64_t count = 0;
+    cJSON *list = json_add_array(object, "operators");
+    for (uint64_t cursor = 0; (operator_ = planner_next(planner, &cursor)); count++)
+        if (placement_page_has(page, count)) answer_operator(driver, operator_, NULL, list, &lines);
+    json_add_u64(object, "under_way", count);
+    for (uint64_t cursor = 0; (ended = planner_ended(planner, &cursor)); count++)
+        if (placement_page_has(page, count))
+            answer_operator(driver, &ended->operator_, ended, list, &lines);
+    json_add_u64(object, "total", count);
+    buf_done(&lines);
+}
+
+/* ---- schedulers and settings ---- */
+
+void placement_answer_schedulers(struct placement_driver *driver, struct placement_answer *answer) {
+    struct placement_settings settings;
+    cJSON *list = json_add_array(answer->json, "schedulers");
+    placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
+    for (int i = PLAN_BY_HAND + 1; i < PLAN_SCHEDULERS; i++) {
+        bool paused = settings.plan.paused >> i & 1;
+        const char *name = plan_scheduler_name((enum plan_scheduler)i);
+        cJSON *object = json_add_object(list, NULL);
+        json_add_text(object, "name", name);
+        json_add_bool(object, "paused", paused);
+        buf_printf(answer->lines, "%-17s %s\n", name, paused ? "paused" : "running");
+    }
+}
+
+void placement_answer_settings(struct placement_driver *driver, struct slice only,
+                               struct placement_answer *answer) {
+    struct placement_setting_row row;
+    cJSON *list = json_add_array(answer->json, "settings");
+    for (uint32_t i = 0; placement_settings_row(&driver->state.options, i, &row); i++) {
+        if (only.len && !slice_equal(only, slice_from_text(row.key))) continue;
+        cJSON *object = json_add_object(list, NULL);
+        json_add_text(object, "key", row.key);
+        if (row.value.len)
+            json_add_escaped(object, "value", row.value);
+        else
+            json_add_null(object, "value");
+        json_add_text(object, "default", row.fallback);
+        json_add_text(object, "help", row.help);
+        buf_printf(answer->lines, "%-17s %.*s%s%s  %s\n", row.key, (int)row.value.len,
+                   (const char *)row.value.data, row.value.len ? "" : row.fallback,
+                   row.value.len ? "" : " (default)", row.help);
+    }
+}
+
+/* ---- rules ---- */
+
+static void print_word(const char *name, struct slice value, struct buf *lines) {
+    if (value.len) buf_printf(lines, ", %s %.*s", name, (int)value.len, (const char *)value.data);
+}
+
+void placement_answer_rules(struct placement_driver *driver, struct placement_answer *answer) {
+    const struct placement_option_set *options = &driver->state.options;
+    cJSON *list = json_add_array(answer->json, "rules");
+    for (uint32_t i = 0; i < options->rule_count; i++) {
+        const struct placement_rule *rule = &options->rules[i].rule;
+        cJSON *object = json_add_object(list, NULL);
+        json_add_escaped(object, "start", rule->start);
+        json_add_escaped(object, "end", rule->end);
+        json_add_u64(object, "replicas", rule->replicas);
+        json_add_escaped(object, "spread_over", rule->spread_over);
+        json_add_escaped(object, "replicas_in",
+                         rule->followers_only ? SLICE_EMPTY : rule->replicas_in);
+        json_add_escaped(object, "followers_in",
+                         rule->followers_only ? rule->replicas_in : SLICE_EMPTY);
+        json_add_escaped(object, "leader_in", rule->leader_in);
+        buf_printf(answer->lines, "[");
+        json_append_escaped(answer->lines, rule->start);
+        buf_printf(answer->lines, ", ");
+        json_append_escaped(answer->lines, rule->end);
+        buf_printf(answer->lines, "): %u replicas", rule->replicas);
+        print_word("spread over", rule->spread_over, answer->lines);
+        print_word(rule->followers_only ? "followers in" : "all in", rule->replicas_in,
+                   answer->lines);
+        print_word("led in", rule->leader_in, answer->lines);
+        buf_printf(answer->lines, "\n");
+    }
+    buf_printf(answer->lines, "everything else: %u replicas\n", driver->state.replication_factor);
+}

@@ -1,0 +1,157 @@
+/* Searching and sorting ranges, and the map of the key space. events.c and admin_print.c have
+ * the other two. */
+#include "placement/report/inspect.h"
+
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "placement/driver/driver.h"
+#include "placement/report/admin_ranges.h"
+
+/* What the map shows of a key, and what a search reads of it: users choose how long keys are. */
+#define KEY_HEAD_BYTES 128u
+
+struct match {
+    uint64_t rank; /* the lowest comes first */
+    uint32_t at;   /* among the pieces */
+};
+
+static const struct placement_descriptor *descriptor_at(const struct placement_driver *driver,
+                                                        uint32_t at) {
+    return &driver->view.spans.pieces[at]->descriptor;
+}
+
+static struct slice shortened(const struct buf *key) {
+    return slice_make(key->data, key->len < KEY_HEAD_BYTES ? key->len : KEY_HEAD_BYTES);
+}
+
+/* ---- searching ---- */
+
+static bool contains(struct slice key, struct slice text) {
+    return key.len >= text.len && memmem(key.data, key.len, text.data, text.len);
+}
+
+/* 0: the text is no id. */
+static uint64_t id_in(struct slice text) {
+    uint64_t id = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        unsigned digit = text.data[i] - (unsigned)'0';
+        if (digit > 9 || id > (UINT64_MAX - digit) / 10) return 0;
+        id = id * 10 + digit;
+    }
+    return id;
+}
+
+/* What a range without a leader reported last is not shown, and so does not count. */
+static uint64_t weight_of(const struct plan_view *view, const struct plan_range *row,
+                          enum placement_range_order order) {
+    if (order == PLACEMENT_BY_ID) return row->range_id;
+    if (row->leader == PLAN_NOWHERE) return 0;
+    if (order == PLACEMENT_BY_LEADER) return view->nodes[row->leader].node_id;
+    if (order == PLACEMENT_BY_SIZE) return row->bytes;
+    uint64_t writes = order == PLACEMENT_BY_READS ? 0 : row->writes_per_s;
+    return writes + (order == PLACEMENT_BY_WRITES ? 0 : row->reads_per_s);
+}
+
+static uint64_t rank_of(struct placement_driver *driver, const struct placement_survey *survey,
+                        const struct placement_range_search *search, uint32_t at) {
+    uint64_t weight = at;
+    if (search->order != PLACEMENT_BY_KEY) {
+        struct plan_range row = placement_range_row(driver, survey, descriptor_at(driver, at));
+        weight = search->order == PLACEMENT_BY_PROBLEM
+                     ? placement_range_severity(&survey->view, &row, driver->view.spans.count)
+                     : weight_of(&survey->view, &row, search->order);
+    }
+    return search->descending ? UINT64_MAX - weight : weight;
+}
+
+static int compare_matches(const void *left, const void *right) {
+    const struct match *a = left, *b = right;
+    if (a->rank != b->rank) return a->rank < b->rank ? -1 : 1;
+    return (a->at > b->at) - (a->at < b->at);
+}
+
+/* Returns how many there are; `ret_matches` has room for all pieces. */
+static uint32_t find(struct placement_driver *driver, const struct placement_survey *survey,
+                     const struct placement_range_search *search, struct match *ret_matches) {
+    uint32_t holder = placement_spans_at(&driver->view.spans, search->text), count = 0;
+    uint64_t id = id_in(search->text);
+    for (uint32_t at = 0; at < driver->view.spans.count; at++) {
+        const struct placement_descriptor *descriptor = descriptor_at(driver, at);
+        if (search->node_id && !placement_descriptor_on_node(descriptor, search->node_id)) continue;
+        if (search->text.len == 0 || at == holder || descriptor->range_id == id ||
+            contains(shortened(&descriptor->start), search->text))
+            ret_matches[count++] = (struct match){rank_of(driver, survey, search, at), at};
+    }
+    qsort(ret_matches, count, sizeof(ret_matches[0]), compare_matches);
+    return count;
+}
+
+void placement_inspect_ranges(struct placement_driver *driver,
+                              const struct placement_range_search *search, cJSON *object) {
+    struct placement_survey survey = placement_ranges_survey(driver);
+    struct match *matches = memory_alloc((driver->view.spans.count + 1) * sizeof(matches[0]));
+    uint32_t count = find(driver, &survey, search, matches);
+    struct placement_page page = search->page;
+    cJSON *list = json_add_array(object, "ranges");
+    size_t key_bytes = 0;
+    json_add_u64(object, "total", count);
+    for (uint64_t i = page.offset; i < count && i - page.offset < page.limit; i++) {
+        const struct placement_descriptor *descriptor = descriptor_at(driver, matches[i].at);
+        placement_add_range(driver, &survey, descriptor, list);
+        key_bytes += descriptor->start.len + descriptor->end.len;
+        if (key_bytes >= PLACEMENT_PAGE_KEY_BYTES) break;
+    }
+    memory_free(matches);
+    placement_survey_done(&survey);
+}
+
+/* ---- the map ---- */
+
+struct segment {
+    uint32_t first, end; /* among the pieces */
+    uint64_t bytes;
+    uint32_t unled;
+    uint64_t leader_node, largest_bytes; /* of the largest range that has a leader */
+};
+
+static void measure(struct placement_driver *driver, struct segment *segment) {
+    for (uint32_t at = segment->first; at < segment->end; at++) {
+        const struct placement_view_range *range =
+            placement_view_range(&driver->view, descriptor_at(driver, at)->range_id);
+        segment->bytes += range->data_bytes;
+        if (!range->leader_node ||
+            !placement_view_alive(&driver->view, range->leader_node, driver->now_us,
+                                  driver->config.silence_ms * 1000)) {
+            segment->unled++;
+        } else if (!segment->leader_node || range->data_bytes > segment->largest_bytes) {
+            segment->leader_node = range->leader_node;
+            segment->largest_bytes = range->data_bytes;
+        }
+    }
+}
+
+static void add_segment(const struct placement_driver *driver, const struct segment *segment,
+                        cJSON *list) {
+    const struct placement_descriptor *first = descriptor_at(driver, segment->first);
+    cJSON *object = json_add_object(list, NULL);
+    json_add_escaped(object, "start", shortened(&first->start));
+    json_add_escaped(object, "end", shortened(&descriptor_at(driver, segment->end - 1)->end));
+    json_add_u64(object, "first_range", first->range_id);
+    json_add_u64(object, "ranges", segment->end - segment->first);
+    json_add_u64(object, "ranges_without_leader", segment->unled);
+    json_add_u64(object, "bytes", segment->bytes);
+    json_add_u64(object, "leader_node", segment->leader_node);
+}
+
+void placement_inspect_keyspace(struct placement_driver *driver, uint32_t segments_max,
+                                cJSON *object) {
+    uint32_t count = driver->view.spans.count, each = (count + segments_max - 1) / segments_max;
+    cJSON *list = json_add_array(object, "segments");
+    for (uint32_t first = 0; first < count; first += each) {
+        struct segment segment = {.first = first,
+                                  .end = count - first < each ? count : first + each};
+        measure(driver, &segment);
+        add_segment(driver, &segment, list);
+    }
+}

@@ -1,0 +1,273 @@
+/* The status of placement for people and for programs.
+ *
+ * JSON, one object on one line:
+ *   cluster_id (16 hex digits), member, leader_member, born, replication_factor, birth_nodes,
+ *   registered_nodes, ranges_without_leader, ranges_under_replicated, ranges_with_learners,
+ *   ranges_joint, replicas_unconfirmed, timestamp_next, timestamp_bound, clock_ahead_ms,
+ *   range_version (that every node understands), operators (under way), problems_total,
+ *   problems: [{range (0: none in particular), text}], of no node in particular,
+ *   nodes:  [{id, name, labels, state (up, draining, removing), address, version, range_version,
+ * alive, down (neither: late, may be either), set_back, seen_ms_ago (null: never), replicas,
+ * leaders, behind_entries, data_bytes, disk_free_bytes, disk_bytes, writes_per_s, reads_per_s
+ * (null: not known), set_back_ms, disk_full_ms (for how long), problems}],
+ *   leader_ms (for how long leader_member has been what it is),
+ *   serves (this member leads and holds its lease),
+ *   alarms_ms: {name of a count: for how long it has been above 0}
+ *   and the fields of placement/view/damage.h.
+ * Not the ranges: there may be any number of them, and placement tells them in pages.
+ * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
+ * above 2^53, as the timestamps are, are strings (base/json.h). */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "placement/placement.h"
+#include "placement/report/admin_print.h"
+#include "placement/state/cluster_version.h"
+#include "placement/view/damage.h"
+
+static const char *node_state(const struct placement_node_status *node) {
+    if (node->seen_ms_ago == UINT64_MAX) return "unheard";
+    if (node->down) return "DOWN";
+    return node->alive ? "alive" : "LATE";
+}
+
+static bool sizes_known(const struct placement_node_status *node) {
+    return node->alive && node->figures.capacity_bytes > 0;
+}
+
+/* "1.5 GB"; whole bytes matter to programs only. */
+static void print_bytes(uint64_t bytes, struct buf *out) {
+    static const char *const units[] = {"kB", "MB", "GB", "TB", "PB", "EB"};
+    uint64_t unit = 1000;
+    size_t i = 0;
+    while (i + 1 < sizeof(units) / sizeof(units[0]) && bytes / unit >= 1000) {
+        unit *= 1000;
+        i++;
+    }
+    buf_printf(out, "%" PRIu64 ".%01" PRIu64 " %s", bytes / unit, bytes % unit / (unit / 10),
+               units[i]);
+}
+
+/* Sizes come from table files. Before the first flush of a memtable, "0 B" would read as no data.
+ */
+static void print_data(uint64_t bytes, struct buf *out) {
+    if (bytes == 0) {
+        buf_printf(out, ", no data flushed yet, ");
+        return;
+    }
+    buf_printf(out, ", about ");
+    print_bytes(bytes, out);
+    buf_printf(out, " of data, ");
+}
+
+static void print_sizes(const struct placement_node_status *node, struct buf *out) {
+    if (!sizes_known(node)) {
+        buf_printf(out, ", sizes not known");
+        return;
+    }
+    print_data(node->figures.data_bytes, out);
+    print_bytes(node->figures.available_bytes, out);
+    buf_printf(out, " of ");
+    print_bytes(node->figures.capacity_bytes, out);
+    buf_printf(out, " free, leads %" PRIu64 " writes/s and %" PRIu64 " reads/s", node->writes_per_s,
+               node->reads_per_s);
+}
+
+/* What stands in the way of the node's ranges: a drain, or a repair. */
+static void print_problems(const struct placement_status *status, uint64_t node_id,
+                           struct buf *out) {
+    for (uint32_t i = 0; i < status->problem_count; i++) {
+        const struct plan_problem *problem = &status->problems[i];
+        if (problem->node_id != node_id) continue;
+        buf_printf(out, "%s", node_id ? "  " : "PROBLEM: ");
+        if (problem->range_id) buf_printf(out, "range %" PRIu64 ": ", problem->range_id);
+        buf_printf(out, "%s\n", problem->text);
+    }
+}
+
+void placement_status_print_node(const struct placement_status *status,
+                                 const struct placement_node_status *node, struct buf *out) {
+    buf_printf(out, "node %" PRIu64, node->node_id);
+    if (!slice_equal(node->name, node->address))
+        buf_printf(out, " %.*s", (int)node->name.len, (const char *)node->name.data);
+    buf_printf(out, " at %.*s (%.*s): ", (int)node->address.len, (const char *)node->address.data,
+               (int)node->version.len, (const char *)node->version.data);
+    if (node->state != PLACEMENT_NODE_UP)
+        buf_printf(out, "%s, ", placement_node_state_name(node->state));
+    if (node->set_back)
+        buf_printf(out, "REFUSED, its data directory was set back in time: replace it; ");
+    if (node->seen_ms_ago == UINT64_MAX)
+        buf_printf(out, "not heard from yet");
+    else
+        buf_printf(out, "%s, heard from %" PRIu64 ".%01" PRIu64 " s ago", node_state(node),
+                   node->seen_ms_ago / 1000, node->seen_ms_ago % 1000 / 100);
+    buf_printf(out, ", %u replicas, leads %u", node->replicas, node->leaders);
+    if (node->behind_entries == UINT64_MAX)
+        buf_printf(out, ", not known how far behind");
+    else
+        buf_printf(out, ", at most %" PRIu64 " entries behind", node->behind_entries);
+    print_sizes(node, out);
+    if (node->labels.len)
+        buf_printf(out, ", %.*s", (int)node->labels.len, (const char *)node->labels.data);
+    buf_printf(out, "\n");
+    print_problems(status, node->node_id, out);
+}
+
+/* Why the cluster doesn't use what the newest of its programs can do. */
+static void print_held_back(const struct placement_status *status, struct buf *out) {
+    bool newer = false;
+    for (uint32_t i = 0; i < status->node_count; i++)
+        if (status->nodes[i].range_version > status->range_version) newer = true;
+    if (!status->born || !newer) return;
+    if (status->range_version >= PLACEMENT_CLUSTER_VERSION_AUTOMATIC) {
+        buf_printf(
+            out,
+            "cluster version %u; an upgrade is not finalized: `flotilla admin upgrade status`\n",
+            status->range_version);
+        return;
+    }
+    buf_printf(out, "ranges are of version %u until these nodes run a newer program:",
+               status->range_version);
+    for (uint32_t i = 0; i < status->node_count; i++)
+        if (status->nodes[i].range_version == status->range_version)
+            buf_printf(out, " %" PRIu64, status->nodes[i].node_id);
+    buf_printf(out, "\n");
+}
+
+void placement_status_print(const struct placement_status *status, struct buf *out) {
+    if (!status->cluster_id) {
+        buf_printf(out,
+                   "cluster not formed yet (placement member %" PRIu64 ", leader %" PRIu64 ")\n",
+                   status->member_id, status->leader_member);
+        return;
+    }
+    buf_printf(out, "cluster %016" PRIx64 ", replication factor %u\n", status->cluster_id,
+               status->replication_factor);
+    buf_printf(out, "placement member %" PRIu64 ", leader %" PRIu64 ", applied index %" PRIu64 "\n",
+               status->member_id, status->leader_member, status->applied_index);
+    if (status->leader_member == status->member_id && !status->serves)
+        buf_printf(out, "NO LEASE: this member leads, but serves nothing and hears no node; what "
+                        "follows may be out of date\n");
+    if (status->born)
+        buf_printf(out,
+                   "ranges %u, without leader %u, replicas not made yet %u\n"
+                   "under-replicated %u, with learners %u, in a joint step %u\n",
+                   status->range_count, status->ranges_without_leader, status->replicas_unconfirmed,
+                   status->ranges_under_replicated, status->ranges_with_learners,
+                   status->ranges_joint);
+    else
+        buf_printf(out, "not born yet: %u of %u nodes are alive, %u have registered\n",
+                   status->nodes_waiting, status->birth_nodes, status->registered_nodes);
+    if (status->born && status->problems) {
+        placement_damage_print(status, out);
+        buf_printf(out, "operators under way %u, problems %u\n", status->operator_count,
+                   status->problem_total);
+        print_problems(status, 0, out);
+    }
+    if (status->born && status->unreported_node)
+        buf_printf(out, "node %" PRIu64 " has yet to report all that it has\n",
+                   status->unreported_node);
+    print_held_back(status, out);
+    buf_printf(out, "timestamps: next %" PRIu64 ", bound %" PRIu64 "\n", status->timestamp_next,
+               status->timestamp_bound);
+    if (status->clock_ahead_ms)
+        buf_printf(out,
+                   "CLOCK REFUSED: placement's clock is %" PRIu64 " s ahead of the time that has "
+                   "passed as far as is known; timestamps go on without it\n",
+                   status->clock_ahead_ms / 1000);
+    for (uint32_t i = 0; i < status->node_count; i++)
+        placement_status_print_node(status, &status->nodes[i], out);
+}
+
+/* ---- JSON ---- */
+
+void placement_add_known(cJSON *object, const char *name, uint64_t value) {
+    if (value == UINT64_MAX)
+        json_add_null(object, name);
+    else
+        json_add_u64(object, name, value);
+}
+
+static void add_problems(const struct placement_status *status, uint64_t node_id, cJSON *list) {
+    for (uint32_t i = 0; i < status->problem_count; i++) {
+        const struct plan_problem *problem = &status->problems[i];
+        if (problem->node_id != node_id) continue;
+        cJSON *object = json_add_object(list, NULL);
+        json_add_u64(object, "range", problem->range_id);
+        json_add_text(object, "text", problem->text);
+    }
+}
+
+void placement_status_add_node(const struct placement_status *status,
+                               const struct placement_node_status *node, cJSON *nodes) {
+    cJSON *object = json_add_object(nodes, NULL);
+    json_add_u64(object, "id", node->node_id);
+    json_add_escaped(object, "name", node->name);
+    json_add_escaped(object, "labels", node->labels);
+    json_add_text(object, "state", placement_node_state_name(node->state));
+    json_add_escaped(object, "address", node->address);
+    json_add_escaped(object, "version", node->version);
+    json_add_u64(object, "range_version", node->range_version);
+    json_add_bool(object, "alive", node->alive);
+    json_add_bool(object, "down", node->down);
+    json_add_bool(object, "set_back", node->set_back);
+    placement_add_known(object, "seen_ms_ago", node->seen_ms_ago);
+    json_add_u64(object, "replicas", node->replicas);
+    json_add_u64(object, "leaders", node->leaders);
+    placement_add_known(object, "behind_entries", node->behind_entries);
+    bool known = sizes_known(node);
+    placement_add_known(object, "data_bytes", known ? node->figures.data_bytes : UINT64_MAX);
+    placement_add_known(object, "disk_free_bytes",
+                        known ? node->figures.available_bytes : UINT64_MAX);
+    placement_add_known(object, "disk_bytes", known ? node->figures.capacity_bytes : UINT64_MAX);
+    placement_add_known(object, "writes_per_s", node->alive ? node->writes_per_s : UINT64_MAX);
+    placement_add_known(object, "reads_per_s", node->alive ? node->reads_per_s : UINT64_MAX);
+    json_add_u64(object, "set_back_ms", node->set_back_ms);
+    json_add_u64(object, "disk_full_ms", node->disk_full_ms);
+    add_problems(status, node->node_id, json_add_array(object, "problems"));
+}
+
+static void add_alarms(const struct placement_status *status, cJSON *object) {
+    static const char *const names[PLACEMENT_ALARMS] = {
+        [PLACEMENT_ALARM_NO_LEADER] = "ranges_without_leader",
+        [PLACEMENT_ALARM_UNDER_REPLICATED] = "ranges_under_replicated",
+        [PLACEMENT_ALARM_PROBLEMS] = "problems_total",
+        [PLACEMENT_ALARM_CLOCK] = "clock_ahead_ms",
+        [PLACEMENT_ALARM_MEMBER] = "members_silent",
+    };
+    for (uint32_t i = 0; i < PLACEMENT_ALARMS; i++)
+        json_add_u64(object, names[i], status->alarms_ms[i]);
+}
+
+void placement_status_print_json(const struct placement_status *status, struct buf *out) {
+    char cluster_id[24];
+    cJSON *object = json_object();
+    snprintf(cluster_id, sizeof(cluster_id), "%016" PRIx64, status->cluster_id);
+    json_add_text(object, "cluster_id", cluster_id);
+    json_add_u64(object, "member", status->member_id);
+    json_add_u64(object, "leader_member", status->leader_member);
+    json_add_bool(object, "serves", status->serves);
+    json_add_bool(object, "born", status->born);
+    json_add_u64(object, "replication_factor", status->replication_factor);
+    json_add_u64(object, "birth_nodes", status->birth_nodes);
+    json_add_u64(object, "registered_nodes", status->registered_nodes);
+    json_add_u64(object, "ranges_without_leader", status->ranges_without_leader);
+    json_add_u64(object, "ranges_under_replicated", status->ranges_under_replicated);
+    json_add_u64(object, "ranges_with_learners", status->ranges_with_learners);
+    json_add_u64(object, "ranges_joint", status->ranges_joint);
+    json_add_u64(object, "replicas_unconfirmed", status->replicas_unconfirmed);
+    json_add_u64(object, "timestamp_next", status->timestamp_next);
+    json_add_u64(object, "timestamp_bound", status->timestamp_bound);
+    json_add_u64(object, "clock_ahead_ms", status->clock_ahead_ms);
+    json_add_u64(object, "range_version", status->range_version);
+    json_add_u64(object, "operators", status->operator_count);
+    json_add_u64(object, "problems_total", status->problem_total);
+    json_add_u64(object, "leader_ms", status->leader_ms);
+    placement_damage_add_json(&status->damage, object);
+    add_alarms(status, json_add_object(object, "alarms_ms"));
+    add_problems(status, 0, json_add_array(object, "problems"));
+    cJSON *nodes = json_add_array(object, "nodes");
+    for (uint32_t i = 0; i < status->node_count; i++)
+        placement_status_add_node(status, &status->nodes[i], nodes);
+    json_print_take(out, object);
+}

@@ -1,0 +1,113 @@
+/* Judging and printing how far an upgrade has come. */
+#include "placement/report/upgrade.h"
+
+#include <inttypes.h>
+
+/* A refusal travels in one message, and people read it. */
+#define BLOCKERS_NAMED_MAX 20u
+
+uint32_t placement_upgrade_target(const struct placement_upgrade *upgrade) {
+    uint32_t target = upgrade->newest_version;
+    for (uint32_t i = 0; i < upgrade->count; i++)
+        if (upgrade->processes[i].program.cluster_version > target)
+            target = upgrade->processes[i].program.cluster_version;
+    return target;
+}
+
+static bool is_finalized(const struct placement_upgrade *upgrade) {
+    return upgrade->cluster_version == placement_upgrade_target(upgrade);
+}
+
+/* Why the process stands in the way; NULL: it does not. */
+static const char *obstacle(const struct placement_upgrade_process *process, uint32_t target) {
+    if (process->program.cluster_version == 0) return "has not announced its version";
+    if (process->program.cluster_version >= target) return process->heard ? NULL : "is not heard";
+    return process->heard ? "runs an old binary" : "is not heard, and last ran an old binary";
+}
+
+static void print_name(const struct placement_upgrade_process *process, struct buf *out) {
+    buf_printf(out, "%s %" PRIu64, process->member ? "placement member" : "node", process->id);
+    if (process->name.len && !slice_equal(process->name, process->address))
+        buf_printf(out, " %.*s", (int)process->name.len, (const char *)process->name.data);
+    if (process->address.len)
+        buf_printf(out, " at %.*s", (int)process->address.len, (const char *)process->address.data);
+}
+
+bool placement_upgrade_refuses(const struct placement_upgrade *upgrade, struct buf *out) {
+    uint32_t target = placement_upgrade_target(upgrade), count = 0;
+    for (uint32_t i = 0; i < upgrade->count; i++) {
+        const char *why = obstacle(&upgrade->processes[i], target);
+        if (!why || ++count > BLOCKERS_NAMED_MAX) continue;
+        if (count > 1) buf_printf(out, "; ");
+        print_name(&upgrade->processes[i], out);
+        buf_printf(out, " %s", why);
+    }
+    if (count > BLOCKERS_NAMED_MAX) buf_printf(out, "; and %u more", count - BLOCKERS_NAMED_MAX);
+    if (count > 0)
+        buf_printf(out, ". The upgrade is not finalized: start each of these with the new binary, "
+                        "or remove it (`flotilla admin node decommission`, `flotilla admin "
+                        "members remove`)");
+    return count > 0;
+}
+
+static bool is_ready(const struct placement_upgrade *upgrade) {
+    uint32_t target = placement_upgrade_target(upgrade);
+    for (uint32_t i = 0; i < upgrade->count; i++)
+        if (obstacle(&upgrade->processes[i], target)) return false;
+    return !is_finalized(upgrade);
+}
+
+static void print_process(const struct placement_upgrade_process *process, uint32_t target,
+                          struct buf *out) {
+    const struct placement_program *program = &process->program;
+    const char *why = obstacle(process, target);
+    print_name(process, out);
+    if (program->version.len)
+        buf_printf(out, " (%.*s)", (int)program->version.len, (const char *)program->version.data);
+    buf_printf(out, ": %s", why ? why : "is up to date");
+    if (program->cluster_version) buf_printf(out, ", knows version %u", program->cluster_version);
+    buf_printf(out, "\n");
+}
+
+void placement_upgrade_print(const struct placement_upgrade *upgrade, struct buf *lines) {
+    uint32_t target = placement_upgrade_target(upgrade);
+    if (is_finalized(upgrade))
+        buf_printf(lines, "cluster version %u, finalized\n", target);
+    else
+        buf_printf(lines, "cluster version %u; the upgrade to version %u is not finalized\n",
+                   upgrade->cluster_version, target);
+    for (uint32_t i = 0; i < upgrade->count; i++)
+        print_process(&upgrade->processes[i], target, lines);
+    if (is_ready(upgrade))
+        buf_printf(lines, "ready for `flotilla admin upgrade finalize`; until then, every process "
+                          "can go back to the old binary\n");
+    else if (!is_finalized(upgrade))
+        buf_printf(lines,
+                   "not ready: every node and member must run the new binary and be heard\n");
+}
+
+static void add_process(const struct placement_upgrade_process *process, cJSON *list) {
+    cJSON *object = json_add_object(list, NULL);
+    json_add_u64(object, "id", process->id);
+    json_add_escaped(object, "name", process->name.len ? process->name : process->address);
+    json_add_escaped(object, "address", process->address);
+    if (process->program.version.len)
+        json_add_escaped(object, "program", process->program.version);
+    else
+        json_add_null(object, "program");
+    if (process->program.cluster_version)
+        json_add_u64(object, "newest_version", process->program.cluster_version);
+    else
+        json_add_null(object, "newest_version");
+    json_add_bool(object, "heard", process->heard);
+}
+
+void placement_upgrade_add_json(const struct placement_upgrade *upgrade, cJSON *object) {
+    json_add_bool(object, "finalized", is_finalized(upgrade));
+    json_add_bool(object, "ready", is_ready(upgrade));
+    json_add_u64(object, "cluster_version", upgrade->cluster_version);
+    json_add_u64(object, "newest_version", placement_upgrade_target(upgrade));
+    cJSON *members = json_add_array(object, "members"), *nodes = json_add_array(object, "nodes");
+    for (uint32_t i = 0; i < upgrade->count; i++)
+        add_process(&upgrade->processes[i], upgrade->processes[i].member ? members : nodes);
+}

@@ -1,0 +1,41 @@
+/* How far an upgrade has come: the answer to `flotilla admin upgrade`.
+ *
+ * JSON, one object:
+ *   finalized (no process understands more than the cluster uses), ready (finalizing would
+ * succeed), cluster_version, newest_version (that any process understands), members, nodes: [{id,
+ * name, address, program (null: not known), newest_version, heard}] */
+#ifndef FLOTILLA_PLACEMENT_UPGRADE_H
+#define FLOTILLA_PLACEMENT_UPGRADE_H
+
+#include "base/json.h"
+#include "placement/state/cluster_version.h"
+
+struct placement_upgrade_process {
+    bool member; /* of placement; else a node */
+    uint64_t id;
+    struct slice name, address;
+    struct placement_program program; /* cluster version 0: it has not said */
+    bool heard;                       /* by the leading member, just now */
+};
+
+struct placement_upgrade {
+    uint32_t cluster_version;
+    uint32_t newest_version; /* of the program that judges */
+    uint32_t count;
+    const struct placement_upgrade_process *processes; /* borrowed */
+};
+
+struct placement_driver;
+
+/* As far as this member has applied the log. */
+uint32_t placement_driver_cluster_version(const struct placement_driver *driver);
+
+/* The version that finalizing leads to: the newest that any process understands. */
+uint32_t placement_upgrade_target(const struct placement_upgrade *upgrade);
+/* Whether a process is older than the target, or unheard. Then `out` gets their names and the way
+ * out. */
+bool placement_upgrade_refuses(const struct placement_upgrade *upgrade, struct buf *out);
+void placement_upgrade_print(const struct placement_upgrade *upgrade, struct buf *lines);
+void placement_upgrade_add_json(const struct placement_upgrade *upgrade, cJSON *object);
+
+#endif

@@ -1,0 +1,50 @@
+#include "placement/view/alarms.h"
+
+#include "placement/driver/driver.h"
+
+static void follow(uint64_t *since_us, bool holds, uint64_t now_us) {
+    if (!holds)
+        *since_us = 0;
+    else if (*since_us == 0)
+        *since_us = now_us;
+}
+
+static bool is_under_replicated(const struct plan_view *view, const struct plan_range *range) {
+    uint32_t live = 0;
+    for (uint32_t i = 0; i < range->replica_count; i++) {
+        const struct plan_replica *replica = &range->replicas[i];
+        live += replica->role != PLAN_LEARNER && replica->node != PLAN_NOWHERE &&
+                view->nodes[replica->node].alive;
+    }
+    return live < view->rules[range->rule].replicas;
+}
+
+static void follow_node(struct placement_driver *driver, const struct plan_node *node) {
+    struct placement_view_node *seen = placement_view_node(&driver->view, node->node_id);
+    uint64_t least_bytes = node->capacity_bytes / 100 * PLACEMENT_DISK_FREE_PERCENT_MIN;
+    follow(&seen->set_back_us, node->unfit, driver->now_us);
+    follow(&seen->disk_full_us, node->available_bytes < least_bytes, driver->now_us);
+}
+
+void placement_alarms_follow(struct placement_driver *driver) {
+    const struct plan_view *view = &driver->planning.survey.view;
+    uint32_t told, problems;
+    (void)planner_problems(driver->planning.planner, &told, &problems); /* only their number */
+    bool holds[PLACEMENT_ALARMS] = {
+        [PLACEMENT_ALARM_PROBLEMS] = problems > 0,
+        [PLACEMENT_ALARM_CLOCK] = driver->wall.refused_ms > 0,
+        [PLACEMENT_ALARM_MEMBER] = placement_driver_misses_member(driver),
+    };
+    for (uint32_t i = 0; i < view->range_count; i++) {
+        holds[PLACEMENT_ALARM_NO_LEADER] |= view->ranges[i].leader == PLAN_NOWHERE;
+        holds[PLACEMENT_ALARM_UNDER_REPLICATED] |= is_under_replicated(view, &view->ranges[i]);
+    }
+    for (uint32_t i = 0; i < PLACEMENT_ALARMS; i++)
+        follow(&driver->planning.alarms_us[i], holds[i], driver->now_us);
+    for (uint32_t i = 0; i < view->node_count; i++)
+        follow_node(driver, &view->nodes[i]);
+}
+
+uint64_t placement_alarm_ms(const struct placement_driver *driver, uint64_t since_us) {
+    return since_us ? (driver->now_us - since_us) / 1000 : 0;
+}

@@ -1,0 +1,192 @@
+#include "placement/view/events.h"
+
+#include <inttypes.h>
+
+#include "base/memory.h"
+#include "placement/driver/driver.h"
+#include "placement/report/inspect.h"
+#include "placement/view/alarms.h"
+
+#define KEY_BYTES_SHOWN 64u
+/* An election or a split leaves a range without a known leader for a moment: that is no event. */
+#define ALARM_MS_MIN 1500u
+
+void placement_events_done(struct placement_events *events) {
+    for (uint32_t i = 0; events->ring && i < PLACEMENT_EVENTS_MAX; i++)
+        buf_done(&events->ring[i].text);
+    memory_free(events->ring);
+}
+
+/* Takes the place of the oldest. The caller prints its text into the result. */
+static struct buf *add(struct placement_driver *driver, struct placement_event event) {
+    struct placement_events *events = &driver->events;
+    if (!events->ring) events->ring = memory_zalloc(PLACEMENT_EVENTS_MAX * sizeof(event));
+    struct placement_event *slot = &events->ring[events->count++ % PLACEMENT_EVENTS_MAX];
+    buf_done(&slot->text);
+    *slot = event;
+    slot->at_us = driver->now_us;
+    return &slot->text;
+}
+
+void placement_event_leader(struct placement_driver *driver, uint64_t member_id) {
+    struct buf *text =
+        add(driver, (struct placement_event){.kind = "placement_leader", .warning = !member_id});
+    if (member_id)
+        buf_printf(text, "member %" PRIu64 " leads placement", member_id);
+    else
+        buf_printf(text, "member %" PRIu64 " knows no leader of placement",
+                   driver->config.member_id);
+}
+
+void placement_event_operator(struct placement_driver *driver,
+                              const struct plan_operator *operator_,
+                              const struct plan_ended *ended) {
+    struct buf *text =
+        add(driver, (struct placement_event){
+                        .kind = ended ? "operator_ended" : "operator_begun",
+                        .warning = ended && (ended->end == PLAN_LATE || ended->end == PLAN_REFUSED),
+                        .range_id = operator_->range_id,
+                    });
+    buf_printf(text, "operator %" PRIu64 " (%s) on range %" PRIu64, operator_->operator_id,
+               plan_scheduler_name(operator_->scheduler), operator_->range_id);
+    if (ended)
+        buf_printf(text, ": %s%s%s", plan_end_name(ended->end), ended->why[0] ? ", " : "",
+                   ended->why);
+    else
+        buf_printf(text, " began: %s", operator_->reason);
+}
+
+/* ---- ranges ---- */
+
+static void tell_split(struct placement_driver *driver, uint64_t range_id,
+                       const struct placement_descriptor *right) {
+    struct buf *text = add(driver, (struct placement_event){.kind = "split", .range_id = range_id});
+    bool cut = right->start.len > KEY_BYTES_SHOWN;
+    buf_printf(text, "range %" PRIu64 " was split off range %" PRIu64 " at ", right->range_id,
+               range_id);
+    json_append_escaped(text,
+                        slice_make(right->start.data, cut ? KEY_BYTES_SHOWN : right->start.len));
+    if (cut) buf_printf(text, "...");
+}
+
+static bool ends_later(const struct buf *end, const struct buf *other) {
+    return other->len > 0 &&
+           (end->len == 0 || slice_compare(slice_from_buf(end), slice_from_buf(other)) > 0);
+}
+
+/* A new range that begins within another was split off it; one that has grown has absorbed. */
+static void compare_with_map(struct placement_driver *driver,
+                             const struct placement_descriptor *told) {
+    const struct placement_spans *spans = &driver->view.spans;
+    uint32_t at = placement_spans_at(spans, slice_from_buf(&told->start));
+    if (at == spans->count) return;
+    const struct placement_descriptor *known = &spans->pieces[at]->descriptor;
+    if (told->epoch.span_version <= known->epoch.span_version) return;
+    if (told->range_id != known->range_id)
+        tell_split(driver, known->range_id, told);
+    else if (ends_later(&told->end, &known->end) && at + 1 < spans->count)
+        buf_printf(
+            add(driver, (struct placement_event){.kind = "merge", .range_id = told->range_id}),
+            "range %" PRIu64 " was merged into range %" PRIu64,
+            spans->pieces[at + 1]->descriptor.range_id, told->range_id);
+}
+
+/* A new leader begins with the map of the cluster's birth: what it learns at first is old. */
+void placement_events_of_heartbeat(struct placement_driver *driver,
+                                   const struct placement_heartbeat_request *request) {
+    for (uint32_t i = 0; driver->planning.survey.settled && i < request->report_count; i++)
+        if (request->reports[i].descriptor)
+            compare_with_map(driver, request->reports[i].descriptor);
+}
+
+/* ---- nodes and alarms ---- */
+
+static void tell_node(struct placement_driver *driver, struct placement_event event,
+                      const char *what) {
+    struct slice name = placement_node_name(placement_state_node(&driver->state, event.node_id));
+    struct buf *text = add(driver, event);
+    buf_printf(text, "node %" PRIu64 " (", event.node_id);
+    json_append_escaped(text, name);
+    buf_printf(text, ") %s", what);
+}
+
+void placement_event_node_started(struct placement_driver *driver, uint64_t node_id) {
+    placement_view_node(&driver->view, node_id)->told_down = false;
+    tell_node(driver, (struct placement_event){.kind = "node_up", .node_id = node_id},
+              "has started");
+}
+
+static void follow_node(struct placement_driver *driver, const struct plan_node *node) {
+    static const char *const states[] = {[PLAN_NODE_UP] = "is in service again",
+                                         [PLAN_NODE_DRAINING] = "is being drained",
+                                         [PLAN_NODE_REMOVING] = "is being removed"};
+    struct placement_view_node *seen = placement_view_node(&driver->view, node->node_id);
+    struct placement_event down = {.kind = "node_down", .warning = true, .node_id = node->node_id};
+    struct placement_event up = {.kind = "node_up", .node_id = node->node_id};
+    struct placement_event state = {.kind = "node_state", .node_id = node->node_id};
+    if (!node->alive && !seen->told_down)
+        tell_node(driver, down, seen->left ? "has stopped" : "is silent");
+    if (node->alive && seen->told_down) tell_node(driver, up, "is heard again");
+    if (node->state != seen->told_state) tell_node(driver, state, states[node->state]);
+    seen->told_down = !node->alive;
+    seen->told_state = (uint8_t)node->state;
+}
+
+static void follow_alarm(struct placement_driver *driver, enum placement_alarm alarm) {
+    static const char *const texts[PLACEMENT_ALARMS][2] = {
+        [PLACEMENT_ALARM_NO_LEADER] = {"every range has a leader again",
+                                       "ranges have no known leader"},
+        [PLACEMENT_ALARM_UNDER_REPLICATED] = {"no range is under-replicated any more",
+                                              "ranges are under-replicated"},
+        [PLACEMENT_ALARM_PROBLEMS] = {"nothing holds placement up any more",
+                                      "problems hold placement up"},
+        [PLACEMENT_ALARM_CLOCK] = {"placement's clock is believed again",
+                                   "placement's clock is ahead"},
+        [PLACEMENT_ALARM_MEMBER] = {"every member of placement is heard again",
+                                    "a member of placement is silent"},
+    };
+    uint64_t since_us = driver->planning.alarms_us[alarm];
+    bool holds = since_us != 0;
+    if (holds == driver->events.alarms[alarm]) return;
+    if (holds && placement_alarm_ms(driver, since_us) < ALARM_MS_MIN) return;
+    driver->events.alarms[alarm] = holds;
+    struct placement_event event = {.kind = holds ? "alarm" : "alarm_over", .warning = holds};
+    buf_printf(add(driver, event), "%s", texts[alarm][holds]);
+}
+
+void placement_events_of_round(struct placement_driver *driver) {
+    const struct plan_view *view = &driver->planning.survey.view;
+    for (uint32_t i = 0; i < view->node_count; i++)
+        follow_node(driver, &view->nodes[i]);
+    for (int alarm = 0; alarm < PLACEMENT_ALARMS; alarm++)
+        follow_alarm(driver, (enum placement_alarm)alarm);
+}
+
+/* ---- reading ---- */
+
+static void add_text(cJSON *item, const struct buf *text) {
+    struct buf ended = buf_from_slice(slice_from_buf(text));
+    buf_append_byte(&ended, 0);
+    json_add_text(item, "text", (const char *)ended.data);
+    buf_done(&ended);
+}
+
+void placement_inspect_events(const struct placement_driver *driver, struct placement_page page,
+                              uint64_t wall_offset_ms, cJSON *object) {
+    const struct placement_events *events = &driver->events;
+    uint64_t kept = events->count < PLACEMENT_EVENTS_MAX ? events->count : PLACEMENT_EVENTS_MAX;
+    cJSON *list = json_add_array(object, "events");
+    json_add_u64(object, "total", kept);
+    for (uint64_t i = page.offset; i < kept && i - page.offset < page.limit; i++) {
+        uint64_t number = events->count - i;
+        const struct placement_event *event = &events->ring[(number - 1) % PLACEMENT_EVENTS_MAX];
+        cJSON *item = json_add_object(list, NULL);
+        json_add_u64(item, "number", number);
+        json_add_u64(item, "at_ms", wall_offset_ms + event->at_us / 1000);
+        json_add_text(item, "kind", event->kind);
+        json_add_bool(item, "warning", event->warning);
+        json_add_u64(item, "node", event->node_id);
+        json_add_u64(item, "range", event->range_id);
+        add_text(item, &event->text);
+    }
+}

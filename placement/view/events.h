@@ -1,0 +1,40 @@
+/* What has happened to the cluster of late, for people: a ring of PLACEMENT_EVENTS_MAX. Volatile,
+ * and of one member: it sees who leads placement at any time, and all else while it leads. Nothing
+ * is decided by it. Inside placement/ only; placement/report/inspect.h reads it. */
+#ifndef FLOTILLA_PLACEMENT_EVENTS_H
+#define FLOTILLA_PLACEMENT_EVENTS_H
+
+#include "placement/messages.h"
+#include "placement/plan/plan.h"
+
+struct placement_driver;
+
+struct placement_event {
+    uint64_t at_us;
+    const char *kind; /* static; docs/console.md has the list */
+    bool warning;
+    uint64_t node_id, range_id; /* 0: of none in particular */
+    struct buf text;            /* a sentence */
+};
+
+struct placement_events {
+    uint64_t count;                /* ever; event n, from 1 on, is at (n - 1) modulo the size */
+    struct placement_event *ring;  /* NULL before the first */
+    bool alarms[PLACEMENT_ALARMS]; /* those whose last event says that they hold */
+};
+
+void placement_events_done(struct placement_events *events);
+
+void placement_event_leader(struct placement_driver *driver, uint64_t member_id); /* 0: none */
+void placement_event_node_started(struct placement_driver *driver, uint64_t node_id);
+/* `ended` NULL: it has begun. */
+void placement_event_operator(struct placement_driver *driver,
+                              const struct plan_operator *operator_,
+                              const struct plan_ended *ended);
+/* Splits and merges that the heartbeat tells of: before the view learns of them. */
+void placement_events_of_heartbeat(struct placement_driver *driver,
+                                   const struct placement_heartbeat_request *request);
+/* Nodes and alarms that have changed: after each round of planning, behind alarms.h. */
+void placement_events_of_round(struct placement_driver *driver);
+
+#endif

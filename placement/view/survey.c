@@ -1,0 +1,264 @@
+#include "placement/view/survey.h"
+
+#include "base/address.h"
+#include "base/assert.h"
+#include "base/containers/list.h"
+#include "base/memory.h"
+#include "placement/view/slow.h"
+
+/* A range that nobody has led for so long has lost its majority, or will not find its leader by
+ * being waited for. */
+#define UNLED_US 10000000u
+
+_Static_assert(PLAN_REPLICAS_MAX == PLACEMENT_REPLICAS_MAX, "a range fits into the planner's");
+
+void placement_survey_done(struct placement_survey *survey) {
+    memory_free(survey->nodes);
+    memory_free(survey->ranges);
+    memory_free(survey->rules);
+    *survey = (struct placement_survey){0};
+}
+
+/* ---- places ---- */
+
+/* The planner only asks whether two are the same: a fingerprint of the name needs no table. 0 is
+ * kept for what is not said. */
+static uint32_t place_of(struct slice name) {
+    return name.len ? (uint32_t)checksum64(name) | 1 : 0;
+}
+
+/* Who says nothing of its host is on the one that its address names. */
+static struct slice label_of(const struct placement_node *node, struct slice level) {
+    struct slice value = placement_label(slice_from_buf(&node->labels), level);
+    struct address address;
+    if (value.len || !slice_equal(level, SLICE_LITERAL("host")) ||
+        address_parse(slice_from_buf(&node->address), ADDRESS_TO_DIAL, &address))
+        return value;
+    return address.host;
+}
+
+bool placement_survey_place(const struct placement_settings *settings, struct slice label,
+                            uint32_t *ret_level, uint32_t *ret_place) {
+    for (uint32_t i = 0; i < settings->level_count; i++) {
+        struct slice place = placement_label(label, settings->levels[i]);
+        if (!place.len) continue;
+        *ret_level = i + 1;
+        *ret_place = place_of(place);
+        return true;
+    }
+    return false;
+}
+
+/* ---- nodes ---- */
+
+static void take_node(struct placement_survey *survey, const struct placement_node *node,
+                      const struct placement_view_node *seen,
+                      const struct placement_settings *settings, uint64_t now_us,
+                      uint64_t silence_us) {
+    struct plan_node *row = &survey->nodes[survey->view.node_count++];
+    *row = (struct plan_node){
+        .node_id = node->node_id,
+        .state = node->state == PLACEMENT_NODE_DRAINING   ? PLAN_NODE_DRAINING
+                 : node->state == PLACEMENT_NODE_REMOVING ? PLAN_NODE_REMOVING
+                                                          : PLAN_NODE_UP,
+        .alive = !seen->left && now_us < seen->seen_us + silence_us,
+        .unfit = seen->set_back,
+        .silent_ms = (now_us - seen->seen_us) / 1000,
+        .capacity_bytes = seen->figures.capacity_bytes,
+        .available_bytes = seen->figures.available_bytes,
+        .started_ms_ago = seen->started_us ? (now_us - seen->started_us) / 1000 : UINT64_MAX,
+    };
+    for (uint32_t i = 0; i < settings->level_count; i++)
+        row->places[i] = place_of(label_of(node, settings->levels[i]));
+    if (row->alive && !seen->complete) survey->missing_node = node->node_id;
+}
+
+static void take_nodes(struct placement_survey *survey, const struct placement_state *state,
+                       struct placement_view *view, const struct placement_settings *settings,
+                       uint64_t now_us, uint64_t silence_us) {
+    if (survey->node_cap < state->node_count) {
+        survey->node_cap = 2 * state->node_count;
+        survey->nodes = memory_realloc(survey->nodes, survey->node_cap * sizeof(survey->nodes[0]));
+    }
+    survey->view.node_count = 0;
+    survey->missing_node = 0;
+    for (uint32_t i = 0; i < state->node_count; i++) {
+        const struct placement_node *node = &state->nodes[i];
+        if (node->state != PLACEMENT_NODE_GONE)
+            take_node(survey, node, placement_view_node(view, node->node_id), settings, now_us,
+                      silence_us);
+        else if (survey->orphans)
+            survey->nodes[survey->view.node_count++] =
+                (struct plan_node){.node_id = node->node_id, .state = PLAN_NODE_REMOVING};
+    }
+}
+
+static uint32_t index_of(const struct placement_survey *survey, uint64_t node_id) {
+    uint32_t low = 0, high = survey->view.node_count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (survey->nodes[middle].node_id < node_id)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    bool found = low < survey->view.node_count && survey->nodes[low].node_id == node_id;
+    return found ? low : PLAN_NOWHERE;
+}
+
+/* ---- rules ---- */
+
+/* Levels from 1 on; all of them when it names none. */
+static uint32_t level_named(const struct placement_settings *settings, struct slice name) {
+    for (uint32_t i = 0; i < settings->level_count; i++)
+        if (slice_equal(settings->levels[i], name)) return i + 1;
+    return settings->level_count;
+}
+
+static void take_rules(struct placement_survey *survey, const struct placement_state *state,
+                       const struct placement_settings *settings) {
+    const struct placement_option_set *options = &state->options;
+    uint32_t count = options->rule_count + 1;
+    survey->rules = memory_realloc(survey->rules, count * sizeof(survey->rules[0]));
+    survey->rules[0] = (struct plan_rule){.replicas = state->replication_factor,
+                                          .spread_over = settings->level_count};
+    for (uint32_t i = 0; i < options->rule_count; i++) {
+        const struct placement_rule *rule = &options->rules[i].rule;
+        struct plan_rule *row = &survey->rules[i + 1];
+        *row = (struct plan_rule){.replicas = rule->replicas,
+                                  .spread_over = level_named(settings, rule->spread_over)};
+        /* A level that is not in use any more asks for nothing. */
+        (void)placement_survey_place(settings, rule->replicas_in, &row->replicas_level,
+                                     &row->replicas_place);
+        (void)placement_survey_place(settings, rule->leader_in, &row->leader_level,
+                                     &row->leader_place);
+        row->followers_only = rule->followers_only && row->leader_level != 0;
+    }
+    survey->view.rule_count = count;
+}
+
+static uint32_t rule_of(const struct placement_option_set *options, struct slice start) {
+    const struct placement_rule *rule = placement_options_rule(options, start);
+    if (!rule) return 0;
+    return (uint32_t)(CONTAINER_OF(rule, const struct placement_kept_rule, rule) - options->rules) +
+           1;
+}
+
+/* ---- ranges ---- */
+
+static enum plan_role role_of(const struct placement_replica *replica, bool known) {
+    if (!known) return PLAN_CHANGING;
+    if (replica->role == PLACEMENT_VOTER) return PLAN_VOTER;
+    return replica->role == PLACEMENT_LEARNER ? PLAN_LEARNER : PLAN_CHANGING;
+}
+
+bool placement_survey_range(const struct placement_survey *survey,
+                            const struct placement_state *state,
+                            const struct placement_view_range *range,
+                            const struct placement_descriptor *descriptor, struct plan_range *row) {
+    bool known = !placement_epoch_newer(range->newest_epoch, range->epoch);
+    uint32_t leader = range->leader_node ? index_of(survey, range->leader_node) : PLAN_NOWHERE;
+    if (leader != PLAN_NOWHERE && !survey->nodes[leader].alive) leader = PLAN_NOWHERE;
+    *row = (struct plan_range){
+        .range_id = descriptor->range_id,
+        .conf_version = descriptor->epoch.conf_version,
+        .span_version = descriptor->epoch.span_version,
+        .bytes = range->data_bytes,
+        .log_bytes = range->log_bytes,
+        .writes_per_s = range->writes_per_s,
+        .reads_per_s = range->reads_per_s,
+        .hot_key = range->hot_key,
+        .damaged = range->compared.damaged_ms != 0,
+        .rule = rule_of(&state->options, slice_from_buf(&descriptor->start)),
+        .border = placement_options_border(&state->options, slice_from_buf(&descriptor->start),
+                                           slice_from_buf(&descriptor->end)),
+        .leader = leader,
+        .replica_count = descriptor->replica_count,
+    };
+    for (uint32_t i = 0; i < descriptor->replica_count; i++)
+        row->replicas[i] = (struct plan_replica){
+            .node = index_of(survey, descriptor->replicas[i].node_id),
+            .role = role_of(&descriptor->replicas[i], known && !descriptor->joint),
+        };
+    return known && leader != PLAN_NOWHERE;
+}
+
+/* A range whose right half was split off and is yet to be told of may have several pieces. */
+static bool take_ranges(struct placement_survey *survey, const struct placement_state *state,
+                        const struct placement_view *view) {
+    const struct placement_spans *spans = &view->spans;
+    bool all_known = true;
+    if (survey->range_cap < spans->count) {
+        survey->range_cap = 2 * spans->count;
+        survey->ranges =
+            memory_realloc(survey->ranges, survey->range_cap * sizeof(survey->ranges[0]));
+    }
+    survey->view.range_count = 0;
+    for (uint32_t i = 0; i < spans->count; i++) {
+        const struct placement_descriptor *descriptor = &spans->pieces[i]->descriptor;
+        struct placement_view_range *range = placement_view_range(view, descriptor->range_id);
+        ASSERT(range);
+        if (range->surveyed == survey->number) continue;
+        range->surveyed = survey->number;
+        struct plan_range *row = &survey->ranges[survey->view.range_count++];
+        if (!placement_survey_range(survey, state, range, descriptor, row)) all_known = false;
+    }
+    return all_known;
+}
+
+static bool has_orphans(const struct placement_survey *survey,
+                        const struct placement_state *state) {
+    for (uint32_t i = 0; i < survey->view.range_count; i++)
+        for (uint32_t j = 0; j < survey->ranges[i].replica_count; j++) {
+            uint32_t at = survey->ranges[i].replicas[j].node;
+            /* After orphans were seen, the survey has all nodes of the state, in the same order. */
+            if (at == PLAN_NOWHERE ||
+                (survey->orphans && state->nodes[at].state == PLACEMENT_NODE_GONE))
+                return true;
+        }
+    return false;
+}
+
+/* By counting: the view has forgotten who holds replicas of ranges that were merged away. */
+static bool are_all_current(const struct placement_survey *survey, struct placement_view *view,
+                            uint64_t now_us, uint64_t silence_us) {
+    if (survey->orphans) return false; /* after a restore their node may still come back */
+    uint64_t replicas = 0;
+    for (uint32_t i = 0; i < survey->view.node_count; i++) {
+        if (!survey->nodes[i].alive) return false;
+        replicas += placement_view_node(view, survey->nodes[i].node_id)->figures.replica_count;
+    }
+    return replicas == placement_view_count_current(view, now_us, silence_us);
+}
+
+void placement_survey_nodes(struct placement_survey *survey, const struct placement_state *state,
+                            struct placement_view *view, const struct placement_settings *settings,
+                            uint64_t now_us, uint64_t silence_us) {
+    take_nodes(survey, state, view, settings, now_us, silence_us);
+    take_rules(survey, state, settings);
+    survey->view.nodes = survey->nodes;
+    survey->view.rules = survey->rules;
+}
+
+void placement_survey_take(struct placement_survey *survey, const struct placement_state *state,
+                           struct placement_view *view, const struct placement_settings *settings,
+                           uint64_t now_us, uint64_t silence_us) {
+    uint64_t elapsed_ms = now_us / 1000 - survey->view.now_ms;
+    survey->number++;
+    survey->view.now_ms = now_us / 1000;
+    survey->view.settings = settings->plan;
+    placement_survey_nodes(survey, state, view, settings, now_us, silence_us);
+    placement_slow_judge(survey->nodes, survey->view.node_count, view, elapsed_ms);
+    bool all_known = take_ranges(survey, state, view);
+    bool reported = state->born && !survey->missing_node;
+    if (!reported)
+        survey->reported_us = 0;
+    else if (!survey->reported_us)
+        survey->reported_us = now_us;
+    if (reported && (all_known || now_us - survey->reported_us >= UNLED_US)) survey->settled = true;
+    survey->view.complete = reported && survey->settled;
+    survey->orphans = has_orphans(survey, state);
+    survey->all_current =
+        reported && all_known && are_all_current(survey, view, now_us, silence_us);
+    survey->view.ranges = survey->ranges;
+}
