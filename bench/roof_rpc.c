@@ -1,6 +1,6 @@
 /* gRPC through rpc/, as the product uses it: entries of a put's size one way, short answers the
  * other. A peer answers each entry of a message with ROOF_ANSWER_BYTES, so that merged messages
- * (rpc/stream.h) can be counted on both sides. */
+ * (rpc/grpc/stream.h) can be counted on both sides. */
 #include <stdio.h>
 #include <unistd.h>
 
@@ -8,8 +8,8 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "bench/roof.h"
-#include "rpc/client.h"
-#include "rpc/server.h"
+#include "rpc/grpc/client.h"
+#include "rpc/grpc/server/server.h"
 
 #define METHOD_UNARY "/flotilla.bench.Roof/Unary"
 #define METHOD_STREAM "/flotilla.bench.Roof/Stream"

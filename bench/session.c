@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "bench/limits.h"
 #include "rpc/etcd/client.h"
-#include "rpc/kv_client.h"
+#include "rpc/kv/kv_client.h"
 
 /* Longer than any run: run_until is given it where only an event ends the wait. */
 #define FOREVER_US (1000ull * 365 * 24 * 3600 * 1000000)

@@ -7,7 +7,7 @@
 #define FLOTILLA_BENCH_SESSION_H
 
 #include "bench/load.h"
-#include "rpc/loop.h"
+#include "rpc/grpc/loop.h"
 
 struct bench_session;
 

@@ -7,7 +7,7 @@
 #include "cmd/admin.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
-#include "rpc/metrics_service.h"
+#include "rpc/standard/metrics_service.h"
 
 struct admin_options {
     struct common_options common;
@@ -129,33 +129,16 @@ static const struct command *const range_parts[] = {
 static const struct command command_admin_range = {
     .name = "range", .help = "look at one range, or change it", .parts = range_parts};
 
-static const struct command *const admin_parts[] = {&command_admin_status,
-                                                    &command_admin_nodes,
-                                                    &command_admin_node,
-                                                    &command_admin_join_token,
-                                                    &command_admin_ranges,
-                                                    &command_admin_range,
-                                                    &command_admin_hot,
-                                                    &command_admin_operators,
-                                                    &command_admin_schedulers,
-                                                    &command_admin_settings,
-                                                    &command_admin_rules,
-                                                    &command_admin_user,
-                                                    &command_admin_role,
-                                                    &command_admin_metrics,
-                                                    &command_admin_transfer,
-                                                    &command_admin_replicas,
-                                                    &command_admin_add_replica,
-                                                    &command_admin_remove_replica,
-                                                    &command_admin_move_replica,
-                                                    &command_admin_split,
-                                                    &command_admin_merge,
-                                                    &command_admin_members,
-                                                    &command_admin_upgrade,
-                                                    &command_admin_check,
-                                                    &command_admin_contention,
-                                                    &command_admin_unsafe_recover,
-                                                    NULL};
+static const struct command *const admin_parts[] = {
+    &command_admin_status,       &command_admin_nodes,          &command_admin_node,
+    &command_admin_join_token,   &command_admin_ranges,         &command_admin_range,
+    &command_admin_hot,          &command_admin_operators,      &command_admin_schedulers,
+    &command_admin_settings,     &command_admin_rules,          &command_admin_user,
+    &command_admin_role,         &command_admin_metrics,        &command_admin_transfer,
+    &command_admin_replicas,     &command_admin_add_replica,    &command_admin_remove_replica,
+    &command_admin_move_replica, &command_admin_split,          &command_admin_merge,
+    &command_admin_members,      &command_admin_upgrade,        &command_admin_check,
+    &command_admin_contention,   &command_admin_unsafe_recover, NULL};
 
 const struct command command_admin = {
     .name = "admin",

@@ -5,8 +5,8 @@
 #include "base/config/config.h"
 #include "base/json.h"
 #include "placement/state/members.h"
-#include "rpc/node_status.h"
-#include "rpc/router_runtime.h"
+#include "rpc/node/node_status.h"
+#include "rpc/router/router_runtime.h"
 
 /* Entries of option tables whose struct has the fields `placement` and `common`. */
 #define ADMIN_OPTION(type, name, kind, field, fallback, unit, minimum, maximum, help) \

@@ -4,8 +4,8 @@
 #define FLOTILLA_CMD_ADMIN_ASK_H
 
 #include "base/json.h"
-#include "rpc/loop.h"
-#include "rpc/placement_client.h"
+#include "rpc/grpc/loop.h"
+#include "rpc/placement/placement_client.h"
 
 /* A connection to placement, and its last answer. */
 struct admin_asker {

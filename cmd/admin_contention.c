@@ -9,7 +9,7 @@
 #include "cmd/admin.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
-#include "rpc/placement_client.h"
+#include "rpc/placement/placement_client.h"
 
 #define ID_BYTES_SHOWN 8u
 

@@ -8,7 +8,7 @@
 
 #include "cmd/admin.h"
 #include "cmd/admin_ask.h"
-#include "rpc/other_protocol.h"
+#include "rpc/link/other_protocol.h"
 
 /* What placement notices so soon after an election may be older than its leader: nodes count as
  * alive at first, for three seconds by default, and rounds are up to two seconds apart. */

@@ -5,8 +5,8 @@
 #include "cmd/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
-#include "rpc/security/join_client.h"
-#include "rpc/security/join_token.h"
+#include "rpc/security/login/join_client.h"
+#include "rpc/security/login/join_token.h"
 
 #define ELECTION_PAUSE_US 100000u
 

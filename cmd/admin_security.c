@@ -7,8 +7,8 @@
 #include "base/memory.h"
 #include "cmd/admin_ask.h"
 #include "rpc/metrics.h"
-#include "rpc/metrics_service.h"
-#include "rpc/security/tls.h"
+#include "rpc/security/tls/tls.h"
+#include "rpc/standard/metrics_service.h"
 
 #define DAY_S 86400
 #define RENEW_DAYS 30

@@ -8,7 +8,7 @@
 #define FLOTILLA_CMD_ADMIN_SECURITY_H
 
 #include "base/json.h"
-#include "rpc/loop.h"
+#include "rpc/grpc/loop.h"
 
 /* Notes in `status` a server that is to be asked. */
 void admin_security_add(cJSON *status, struct slice address);

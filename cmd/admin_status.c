@@ -23,9 +23,9 @@
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "range/admin/replica_goal.h"
-#include "rpc/other_protocol.h"
-#include "rpc/placement_client.h"
-#include "rpc/protocol_probe.h"
+#include "rpc/link/other_protocol.h"
+#include "rpc/link/protocol_probe.h"
+#include "rpc/placement/placement_client.h"
 
 /* A node on the loop thread's way answers in milliseconds; a frozen one would take for ever. */
 #define ASK_TIMEOUT_US_MAX 1000000u

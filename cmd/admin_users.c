@@ -8,7 +8,7 @@
 #include "cmd/common.h"
 #include "cmd/kv.h"
 #include "cmd/password.h"
-#include "rpc/security/password.h"
+#include "rpc/security/login/password.h"
 
 struct user_options {
     struct common_options common;

@@ -9,7 +9,7 @@
 #include "cmd/common.h"
 #include "cmd/kv.h"
 #include "cmd/signals.h"
-#include "rpc/kv_client.h"
+#include "rpc/kv/kv_client.h"
 
 #define HISTORY_MAX 1000000u /* transactions: the run ends there */
 #define RETRY_US 20000u

@@ -10,8 +10,8 @@
 #include "cmd/commands.h"
 #include "cmd/signals.h"
 #include "range/limits.h"
-#include "rpc/metrics_service.h"
-#include "rpc/placement_client.h"
+#include "rpc/placement/placement_client.h"
+#include "rpc/standard/metrics_service.h"
 
 #define ANSWER_TIMEOUT_US 5000000u
 

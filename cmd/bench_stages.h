@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "bench/stages.h"
-#include "rpc/loop.h"
+#include "rpc/grpc/loop.h"
 
 struct stages_source {
     struct rpc_loop *loop; /* not running; turned while waiting */

@@ -3,7 +3,7 @@
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "placement/limits.h"
-#include "rpc/timestamp_probe.h"
+#include "rpc/placement/timestamp_probe.h"
 
 struct timestamps_options {
     struct common_options common;

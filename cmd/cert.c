@@ -7,8 +7,8 @@
 #include "base/access/secret.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
-#include "rpc/security/authority.h"
-#include "rpc/security/pem.h"
+#include "rpc/security/tls/authority.h"
+#include "rpc/security/tls/pem.h"
 
 #define LIFETIME_S_MAX (UINT64_C(100) * 365 * 86400)
 #define DATE_BYTES 32

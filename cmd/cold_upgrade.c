@@ -3,8 +3,8 @@
 
 #include "cmd/node_identity.h"
 #include "placement/state/state.h"
-#include "rpc/other_protocol.h"
-#include "rpc/protocol_probe.h"
+#include "rpc/link/other_protocol.h"
+#include "rpc/link/protocol_probe.h"
 
 /* Only a machine that is switched off, or a frozen process, makes the start wait so long. */
 #define PROBE_TIMEOUT_US 3000000u

@@ -28,7 +28,7 @@
 #include "cmd/demo_cluster.h"
 #include "cmd/signals.h"
 #include "cmd/terminal.h"
-#include "rpc/placement_client.h"
+#include "rpc/placement/placement_client.h"
 
 #define MAP_POLL_US 200000u /* between looks at the range map */
 #define MAP_RETRY_US 20000u /* while something waits for a leader */

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "cmd/common.h"
-#include "rpc/security/authority.h"
-#include "rpc/security/pem.h"
+#include "rpc/security/tls/authority.h"
+#include "rpc/security/tls/pem.h"
 
 #define LIFETIME_S (10 * 365 * 86400)
 

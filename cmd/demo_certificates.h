@@ -10,7 +10,7 @@
 #define DEMO_CERTS_DIR "certs"
 
 /* Makes the authority unless it is there, and all certificates anew. Errors as in
- * rpc/security/authority.h. */
+ * rpc/security/tls/authority.h. */
 enum status demo_certificates_make(const char *root, uint32_t nodes, struct buf *error) MUST_CHECK;
 
 #endif

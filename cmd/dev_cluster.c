@@ -18,7 +18,7 @@
 #include "cmd/demo_certificates.h"
 #include "cmd/demo_cluster.h"
 #include "cmd/signals.h"
-#include "rpc/kv_client.h"
+#include "rpc/kv/kv_client.h"
 
 #define SERVE_TIMEOUT_US 30000000u
 #define HEALTH_INTERVAL_US 200000u

@@ -4,7 +4,7 @@
 #define FLOTILLA_CMD_DISK_WATCH_H
 
 #include "range/store.h"
-#include "rpc/loop.h"
+#include "rpc/grpc/loop.h"
 
 #define DISK_WATCH_POLL_US 100000u /* a fast disk takes 100 MB meanwhile */
 /* While there is little room the ranges are told again, so that they look for other leaders anew.

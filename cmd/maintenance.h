@@ -5,8 +5,8 @@
 #define FLOTILLA_CMD_MAINTENANCE_H
 
 #include "base/json.h"
-#include "rpc/node_maintenance.h"
-#include "rpc/placement_client.h"
+#include "rpc/node/node_maintenance.h"
+#include "rpc/placement/placement_client.h"
 
 struct maintenance_node {
     uint64_t node_id;

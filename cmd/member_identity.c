@@ -2,7 +2,7 @@
 
 #include "base/codec.h"
 #include "placement/state/cluster_version.h"
-#include "rpc/placement_client.h"
+#include "rpc/placement/placement_client.h"
 
 #define IDENTITY_VERSION 2u
 #define IDENTITY_VERSION_AUTOMATIC 1u /* without a cluster version; release 747247ff reads it */

@@ -18,7 +18,7 @@
 #define FLOTILLA_CMD_NODE_IDENTITY_H
 
 #include "cmd/security_past.h"
-#include "rpc/placement_client.h"
+#include "rpc/placement/placement_client.h"
 #include "storage/engine.h"
 
 /* NOT_FOUND: a fresh directory. MISMATCH: it holds data, but a node's it is not (a placement

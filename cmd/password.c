@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "cmd/line_reader.h"
-#include "rpc/security/password.h"
+#include "rpc/security/login/password.h"
 
 /* Without one, OpenSSL would take what is meant for the command from standard input. */
 static bool has_terminal(void) {

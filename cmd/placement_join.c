@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "placement/state/command.h"
-#include "rpc/placement_client.h"
+#include "rpc/placement/placement_client.h"
 
 struct join {
     struct rpc_loop *loop;
@@ -34,7 +34,8 @@ enum status placement_join_cluster(struct rpc_loop *loop, const char *contacts,
     const struct placement_client_config config = {.loop = loop, .addresses = contacts};
     enum status status = placement_client_new(&config, error, &client);
     if (status != STATUS_OK) return status;
-    /* Its address is told once it listens there (rpc/member_service.c): nobody dials it before. */
+    /* Its address is told once it listens there (rpc/placement/member_service.c): nobody dials it
+     * before. */
     const struct placement_join_request request = {.uuid = identity->uuid,
                                                    .command_version = PLACEMENT_COMMAND_VERSION};
     placement_client_join(client, &request, joined, &join);

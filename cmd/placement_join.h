@@ -3,7 +3,7 @@
 #define FLOTILLA_CMD_PLACEMENT_JOIN_H
 
 #include "cmd/member_identity.h"
-#include "rpc/loop.h"
+#include "rpc/grpc/loop.h"
 
 /* Asks the members at `contacts` (host:port, comma-separated) for an id, for as long as it takes,
  * and fills in `identity`, which is not written. Runs the loop meanwhile. SHUTDOWN: somebody has

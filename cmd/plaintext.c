@@ -4,7 +4,7 @@
 #include "cmd/cluster_age.h"
 #include "cmd/signals.h"
 #include "rpc/metrics.h"
-#include "rpc/security/loopback.h"
+#include "rpc/security/tls/loopback.h"
 
 #define WAITING_LOG_PAUSE_US 10000000u
 

@@ -2,7 +2,7 @@
 #include "cmd/roster_file.h"
 
 #include "base/log.h"
-#include "rpc/security/pem.h"
+#include "rpc/security/tls/pem.h"
 
 #define FILE_NAME "placement-members"
 

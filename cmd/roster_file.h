@@ -1,12 +1,12 @@
 /* The file placement-members in a node's or router's directory: where placement's members were when
  * the process last heard of them. It only adds to --placement, so it may be deleted at any time.
- * Its one line is laid out in rpc/placement_roster.c.
+ * Its one line is laid out in rpc/placement/placement_roster.c.
  *
  * Threads: the loop thread, which a change of the members holds up for one synced write. */
 #ifndef FLOTILLA_CMD_ROSTER_FILE_H
 #define FLOTILLA_CMD_ROSTER_FILE_H
 
-#include "rpc/placement_client.h"
+#include "rpc/placement/placement_client.h"
 #include "rpc/security/policy_feed.h"
 
 struct roster_file {

@@ -11,14 +11,14 @@
 #include "cmd/roster_file.h"
 #include "cmd/signals.h"
 #include "range/router/metrics.h"
-#include "rpc/health.h"
-#include "rpc/kv_service.h"
+#include "rpc/grpc/resolver.h"
+#include "rpc/kv/kv_service.h"
 #include "rpc/metrics.h"
-#include "rpc/metrics_service.h"
-#include "rpc/reflection.h"
-#include "rpc/resolver.h"
-#include "rpc/router_runtime.h"
+#include "rpc/router/router_runtime.h"
 #include "rpc/security/policy_feed.h"
+#include "rpc/standard/health.h"
+#include "rpc/standard/metrics_service.h"
+#include "rpc/standard/reflection.h"
 
 struct router_options {
     struct common_options common;

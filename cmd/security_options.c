@@ -6,8 +6,8 @@
 #include "cmd/cluster_age.h"
 #include "cmd/password.h"
 #include "rpc/library/flotilla.h"
-#include "rpc/security/login.h"
-#include "rpc/security/loopback.h"
+#include "rpc/security/login/login.h"
+#include "rpc/security/tls/loopback.h"
 
 /* How long a client waits to hear whether a cluster beyond loopback is from before TLS. */
 #define AGE_PATIENCE_US 3000000u

@@ -6,7 +6,7 @@
 #define FLOTILLA_CMD_SECURITY_OPTIONS_H
 
 #include "base/config/config.h"
-#include "rpc/security/tls.h"
+#include "rpc/security/tls/tls.h"
 
 struct flotilla;
 

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "rpc/loop.h"
+#include "rpc/grpc/loop.h"
 
 struct signals;
 

@@ -15,7 +15,7 @@
 #include "cmd/signals.h"
 #include "cmd/terminal.h"
 #include "cmd/top_frame.h"
-#include "rpc/console_service.h"
+#include "rpc/placement/console_service.h"
 
 #define KEY_POLL_US 50000u
 /* Of a screen: what the nodes leave to the other parts. */

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "cmd/commands.h"
 #include "cmd/kv.h"
-#include "rpc/watch_client.h"
+#include "rpc/kv/watch_client.h"
 
 struct watch_options {
     struct kv_options kv;

@@ -21,8 +21,9 @@
 #define RPC_STREAM_QUEUE_BYTES_DEFAULT (64u * 1024u * 1024u)
 /* What a waiting message counts beyond its own bytes, so that many tiny ones are bounded too. */
 #define RPC_STREAM_MESSAGE_OVERHEAD_BYTES 64u
-/* Messages that wait together are merged (rpc/stream.h) up to this size: large enough to make the
- * cost of a message vanish, small enough that the receiver need not gather far-apart buffers. */
+/* Messages that wait together are merged (rpc/grpc/stream.h) up to this size: large enough to make
+ * the cost of a message vanish, small enough that the receiver need not gather far-apart buffers.
+ */
 #define RPC_STREAM_MERGE_BYTES_MAX (256u * 1024u)
 #define RPC_STREAM_MERGE_COUNT_MAX 256u
 
@@ -70,8 +71,8 @@
 /* What a router is told to wait before it asks an overloaded node again. */
 #define RPC_NODE_RETRY_AFTER_US 5000u
 
-/* Relays (rpc/relay.h, node_relays.c). A node takes so many, each with a connection of its own to
- * the node that it leads to; */
+/* Relays (rpc/router/relay.h, node_relays.c). A node takes so many, each with a connection of its
+ * own to the node that it leads to; */
 #define RPC_NODE_RELAYS_MAX 64u
 /* with so much waiting for either side: nothing more is received from one while a quarter of that
  * waits for the other. */
@@ -116,7 +117,7 @@
  * resets it on its own, shorter schedule). */
 #define RPC_CHANNEL_BACKOFF_MIN_MS 100
 #define RPC_CHANNEL_BACKOFF_MAX_MS 500
-/* Back-off of a link (rpc/client.h). */
+/* Back-off of a link (rpc/grpc/client.h). */
 #define RPC_LINK_BACKOFF_MIN_MS 20u
 #define RPC_LINK_BACKOFF_MAX_MS 500u
 /* A stream that lasted so long was a success, however it ended. */

@@ -24,7 +24,7 @@
 
 #define ACCESS_PUBLIC_KEY_BYTES 32u
 
-/* What is kept of a password (rpc/security/password.h). */
+/* What is kept of a password (rpc/security/login/password.h). */
 struct access_verifier {
     uint8_t public_key[ACCESS_PUBLIC_KEY_BYTES];
     uint8_t salt[16]; /* stays in placement: without it no guess can be tested */

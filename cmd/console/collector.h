@@ -1,14 +1,14 @@
-/* While this member leads placement, it asks every node what it has done (rpc/node_activity.h).
- * That happens in rounds, a second apart, and each round makes one column of the history. A large
- * cluster is asked a few nodes at a time, so its rounds take longer and no turn of the loop does.
- * Threads: the loop thread. */
+/* While this member leads placement, it asks every node what it has done
+ * (rpc/node/node_activity.h). That happens in rounds, a second apart, and each round makes one
+ * column of the history. A large cluster is asked a few nodes at a time, so its rounds take longer
+ * and no turn of the loop does. Threads: the loop thread. */
 #ifndef FLOTILLA_CMD_CONSOLE_COLLECTOR_H
 #define FLOTILLA_CMD_CONSOLE_COLLECTOR_H
 
 #include "base/containers/hashmap.h"
 #include "cmd/console/history.h"
 #include "placement/placement.h"
-#include "rpc/node_activity.h"
+#include "rpc/node/node_activity.h"
 
 #define CONSOLE_SLOW_WRITES_MAX 256u
 

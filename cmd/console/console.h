@@ -10,8 +10,8 @@
 #define FLOTILLA_CMD_CONSOLE_CONSOLE_H
 
 #include "placement/placement.h"
-#include "rpc/console_service.h"
 #include "rpc/http/server.h"
+#include "rpc/placement/console_service.h"
 
 struct console;
 

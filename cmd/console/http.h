@@ -2,8 +2,8 @@
 #ifndef FLOTILLA_CMD_CONSOLE_HTTP_H
 #define FLOTILLA_CMD_CONSOLE_HTTP_H
 
-#include "rpc/console_service.h"
 #include "rpc/http/server.h"
+#include "rpc/placement/console_service.h"
 
 struct console_http {
     const struct rpc_console_service *service;

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_CMD_CONSOLE_PARAMETERS_H
 #define FLOTILLA_CMD_CONSOLE_PARAMETERS_H
 
-#include "rpc/console_service.h"
+#include "rpc/placement/console_service.h"
 
 struct console_parameters {
     const struct rpc_console_query *query;

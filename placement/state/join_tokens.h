@@ -1,5 +1,5 @@
 /* Join tokens, as part of the replicated state. A token entitles one new node to a certificate.
- * Placement knows only digests, which rpc/security/join_service.c makes.
+ * Placement knows only digests, which rpc/security/login/join_service.c makes.
  *
  * Invariants:
  * 1. A token is spent on one request. That request may come again, for a lost answer; no other.

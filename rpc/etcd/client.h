@@ -18,7 +18,7 @@
 #define FLOTILLA_RPC_ETCD_CLIENT_H
 
 #include "range/router/router.h"
-#include "rpc/loop.h"
+#include "rpc/grpc/loop.h"
 
 struct etcd_client;
 

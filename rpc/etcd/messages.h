@@ -5,7 +5,7 @@
 
 #include "etcd/kv.pb-c.h"
 #include "range/router/router.h"
-#include "rpc/message.h"
+#include "rpc/grpc/message.h"
 
 #define ETCD_RANGE "/etcdserverpb.KV/Range"
 #define ETCD_PUT "/etcdserverpb.KV/Put"

@@ -1,6 +1,6 @@
 #include "rpc/http/admission.h"
 
-#include "rpc/security/loopback.h"
+#include "rpc/security/tls/loopback.h"
 
 /* Only programs send no Host, and those are not led here by a web page. */
 static enum rpc_code check_host(const struct http_admission *admission,

@@ -13,10 +13,10 @@
 #include <microhttpd.h>
 
 #include "base/containers/list.h"
+#include "rpc/grpc/log_throttle.h"
 #include "rpc/http/limits.h"
 #include "rpc/http/tls.h"
 #include "rpc/http/transport.h"
-#include "rpc/log_throttle.h"
 
 enum http_connection_state {
     HTTP_READING,  /* or writing the last answer */

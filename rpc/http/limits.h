@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_RPC_HTTP_LIMITS_H
 #define FLOTILLA_RPC_HTTP_LIMITS_H
 
-#include "rpc/security/certificate.h"
+#include "rpc/security/tls/certificate.h"
 
 /* Beyond, a connection ends to make room (connections.h). A browser opens six. */
 #define HTTP_CONNECTIONS_MAX 64u

@@ -1,6 +1,6 @@
 /* The listening sockets, one for each address of the name. They are ours and not libmicrohttpd's,
  * which would call the program's accept4: that one paces gRPC's handshakes on the loop, and must
- * not see other listeners (rpc/accept.c).
+ * not see other listeners (rpc/replaced_functions/accept.c).
  *
  * Threads: one at a time. */
 #ifndef FLOTILLA_RPC_HTTP_LISTENER_H
@@ -10,7 +10,7 @@
 
 #include "base/slice.h"
 #include "base/status.h"
-#include "rpc/listen_addresses.h"
+#include "rpc/grpc/server/listen_addresses.h"
 
 struct http_listener {
     int fd; /* an epoll set of the sockets: readable while somebody waits at one */

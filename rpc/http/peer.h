@@ -4,7 +4,7 @@
 
 #include <netinet/in.h>
 
-#include "rpc/security/certificate.h"
+#include "rpc/security/tls/certificate.h"
 
 #define HTTP_HOST_BYTES (sizeof("ipv6:[]") + INET6_ADDRSTRLEN)
 

@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "rpc/http/admission.h"
 #include "rpc/http/thread.h"
-#include "rpc/security/loopback.h"
-#include "rpc/security/tls.h"
+#include "rpc/security/tls/loopback.h"
+#include "rpc/security/tls/tls.h"
 
 struct bound_route {
     const struct http_route *route;

@@ -10,7 +10,7 @@
 #define FLOTILLA_RPC_HTTP_SERVER_H
 
 #include "base/json.h"
-#include "rpc/server.h"
+#include "rpc/grpc/server/server.h"
 
 struct http_server;
 struct http_request; /* valid until it is answered */

@@ -13,7 +13,7 @@
 #include "rpc/http/listener.h"
 #include "rpc/http/message.h"
 #include "rpc/http/metrics.h"
-#include "rpc/security/tls.h"
+#include "rpc/security/tls/tls.h"
 
 METRICS_DEFINE(http, HTTP_METRICS)
 

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "rpc/http/chain_limit.h"
 #include "rpc/http/limits.h"
-#include "rpc/security/tls_internal.h"
+#include "rpc/security/tls/tls_internal.h"
 
 struct http_tls_credentials {
     uint32_t refs;

@@ -1,5 +1,5 @@
 /* The process's certificates for GnuTLS, which libmicrohttpd speaks. Each connection gets the files
- * that are in use when it arrives (rpc/security/tls.h), so a reload needs no restart.
+ * that are in use when it arrives (rpc/security/tls/tls.h), so a reload needs no restart.
  *
  * Threads: one at a time. */
 #ifndef FLOTILLA_RPC_HTTP_TLS_H
@@ -8,7 +8,7 @@
 #include <gnutls/gnutls.h>
 
 #include "rpc/http/peer.h"
-#include "rpc/security/tls_files.h"
+#include "rpc/security/tls/tls_files.h"
 
 #define HTTP_TLS_PRIORITIES "NORMAL:-VERS-ALL:+VERS-TLS1.3"
 

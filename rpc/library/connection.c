@@ -8,8 +8,8 @@
 #include "base/memory.h"
 #include "rpc/library/internal.h"
 #include "rpc/library/renewer.h"
-#include "rpc/security/login.h"
-#include "rpc/security/loopback.h"
+#include "rpc/security/login/login.h"
+#include "rpc/security/tls/loopback.h"
 
 #define FIRST_MAP_US 10000000u
 #define FIRST_MAP_LOOK_US 50000u

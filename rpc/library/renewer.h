@@ -6,7 +6,7 @@
 
 #include "base/containers/list.h"
 #include "rpc/library/route.h"
-#include "rpc/security/tls.h"
+#include "rpc/security/tls/tls.h"
 
 struct library_renewer;
 

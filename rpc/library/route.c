@@ -3,8 +3,8 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "range/router/coordinator/linger.h"
-#include "rpc/kv_client.h"
-#include "rpc/router_runtime.h"
+#include "rpc/kv/kv_client.h"
+#include "rpc/router/router_runtime.h"
 
 struct library_route {
     struct rpc_loop *loop;

@@ -6,7 +6,7 @@
 #define FLOTILLA_RPC_LIBRARY_ROUTE_H
 
 #include "range/router/interactive/interactive.h"
-#include "rpc/loop.h"
+#include "rpc/grpc/loop.h"
 
 struct library_route;
 

@@ -7,7 +7,7 @@
 #define FLOTILLA_RPC_SECURITY_ADMIN_GUARD_H
 
 #include "placement/admin.h"
-#include "rpc/server.h"
+#include "rpc/grpc/server/server.h"
 
 /* A request's audit record, until its outcome is known. */
 struct admin_record {

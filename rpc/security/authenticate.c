@@ -7,8 +7,8 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "rpc/metrics.h"
-#include "rpc/security/tls.h"
-#include "rpc/security/trust.h"
+#include "rpc/security/tls/tls.h"
+#include "rpc/security/tls/trust.h"
 
 /* All calls of a connection share its auth context. The reference that is held here keeps its
  * address from becoming that of another connection. */

@@ -8,8 +8,8 @@
 #define FLOTILLA_RPC_SECURITY_AUTHENTICATE_H
 
 #include "base/containers/hashmap.h"
-#include "rpc/security/certificate.h"
-#include "rpc/server.h"
+#include "rpc/grpc/server/server.h"
+#include "rpc/security/tls/certificate.h"
 
 struct grpc_call;
 

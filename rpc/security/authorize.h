@@ -4,7 +4,7 @@
 #ifndef FLOTILLA_RPC_SECURITY_AUTHORIZE_H
 #define FLOTILLA_RPC_SECURITY_AUTHORIZE_H
 
-#include "rpc/log_throttle.h"
+#include "rpc/grpc/log_throttle.h"
 #include "rpc/security/authenticate.h"
 
 /* One per server. */

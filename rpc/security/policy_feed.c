@@ -3,9 +3,9 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "rpc/metrics.h"
-#include "rpc/placement_client_internal.h"
-#include "rpc/security/login_service.h"
-#include "rpc/security/tls.h"
+#include "rpc/placement/placement_client_internal.h"
+#include "rpc/security/login/login_service.h"
+#include "rpc/security/tls/tls.h"
 
 #define POLL_US 200000u
 #define STALE_WARNING_US (10u * 1000u * 1000u)

@@ -6,7 +6,7 @@
 #ifndef FLOTILLA_RPC_SECURITY_POLICY_FEED_H
 #define FLOTILLA_RPC_SECURITY_POLICY_FEED_H
 
-#include "rpc/server.h"
+#include "rpc/grpc/server/server.h"
 
 struct placement_client;
 struct policy_feed;

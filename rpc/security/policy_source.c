@@ -3,9 +3,9 @@
 #include "base/access/access_change.h"
 #include "base/access/access_rows.h"
 #include "base/memory.h"
-#include "rpc/placement_messages.h"
-#include "rpc/security/password_checker.h"
-#include "rpc/security/tls.h"
+#include "rpc/placement/placement_messages.h"
+#include "rpc/security/login/password_checker.h"
+#include "rpc/security/tls/tls.h"
 
 struct policy_source {
     struct rpc_loop *loop;

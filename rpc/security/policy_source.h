@@ -6,7 +6,7 @@
 #define FLOTILLA_RPC_SECURITY_POLICY_SOURCE_H
 
 #include "placement/placement.h"
-#include "rpc/server.h"
+#include "rpc/grpc/server/server.h"
 
 struct policy_source;
 

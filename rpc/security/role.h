@@ -1,5 +1,6 @@
-/* Who may call a method. Each method has one role (RPC_METHOD in rpc/server.h); authorize.c checks
- * it before the request is read. A permission that is named here is one on the whole cluster. */
+/* Who may call a method. Each method has one role (RPC_METHOD in rpc/grpc/server/server.h);
+ * authorize.c checks it before the request is read. A permission that is named here is one on the
+ * whole cluster. */
 #ifndef FLOTILLA_RPC_SECURITY_ROLE_H
 #define FLOTILLA_RPC_SECURITY_ROLE_H
 

@@ -1,7 +1,7 @@
 /* Any bytes as a policy, a token, and changes: refused, or safe to use. No token is accepted by
  * chance. */
 #include "base/access/access_rows.h"
-#include "rpc/security/token.h"
+#include "rpc/security/login/token.h"
 #include "tests/base/access_policies.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -4,9 +4,9 @@
 #include <openssl/err.h>
 
 #include "base/assert.h"
-#include "rpc/security/certificate.h"
-#include "rpc/security/pem.h"
-#include "rpc/security/trust.h"
+#include "rpc/security/tls/certificate.h"
+#include "rpc/security/tls/pem.h"
+#include "rpc/security/tls/trust.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "rpc/security/loopback.h"
+#include "rpc/security/tls/loopback.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
 
 #include "base/address.h"
 #include "base/assert.h"
-#include "rpc/placement_client_internal.h"
+#include "rpc/placement/placement_client_internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

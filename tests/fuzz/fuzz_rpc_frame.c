@@ -2,10 +2,10 @@
  * read by hand: whatever is yielded lies inside the input, the walk ends, and a message that was
  * accepted reads the same after its frames have been written again. */
 #include "base/assert.h"
-#include "rpc/frame.h"
-#include "rpc/other_protocol.h"
-#include "rpc/relay.h"
-#include "rpc/wire.h"
+#include "rpc/grpc/wire.h"
+#include "rpc/link/frame.h"
+#include "rpc/link/other_protocol.h"
+#include "rpc/router/relay.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

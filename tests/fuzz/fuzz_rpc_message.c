@@ -2,8 +2,8 @@
  * a budget of memory. No type can be unpacked without a row of limits, so the rows are all types.
  */
 #include "base/assert.h"
-#include "rpc/message.h"
-#include "rpc/message_limits.h"
+#include "rpc/grpc/message.h"
+#include "rpc/grpc/message_limits.h"
 
 /* What the unpacker may take for one field: the struct of the largest message, its place in a list
  * (which grows by doubling in an arena that frees nothing), and its notes while it works. */

@@ -1,6 +1,6 @@
 /* The public API's messages through protobuf-c, at the client and at the router: a unary put. */
 #include "base/assert.h"
-#include "rpc/kv_messages.h"
+#include "rpc/kv/kv_messages.h"
 #include "tests/instructions/paths.h"
 
 struct proto_load {

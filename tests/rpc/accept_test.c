@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/descriptors.h"
-#include "rpc/accept.h"
+#include "rpc/replaced_functions/accept.h"
 #include "tests/rpc/echo.h"
 
 TestSuite(rpc_accept, .timeout = 60);

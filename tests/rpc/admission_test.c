@@ -5,9 +5,9 @@
 #include <time.h>
 
 #include "base/log.h"
+#include "rpc/grpc/server/server_internal.h"
 #include "rpc/metrics.h"
 #include "rpc/security/authorize.h"
-#include "rpc/server_internal.h"
 #include "tests/base/access_policies.h"
 #include "tests/rpc/certified.h"
 #include "tests/rpc/echo.h"

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "rpc/security/authority.h"
-#include "rpc/security/pem.h"
+#include "rpc/security/tls/authority.h"
+#include "rpc/security/tls/pem.h"
 
 static char root[] = "/tmp/flotilla-pki-XXXXXX";
 static struct authority *ours, *theirs;

@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "rpc/security/authenticate.h"
-#include "rpc/security/authority.h"
+#include "rpc/security/tls/authority.h"
 
 #define YEAR_S (365 * 86400L)
 #define NODES 16

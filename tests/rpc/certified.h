@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_TESTS_RPC_CERTIFIED_H
 #define FLOTILLA_TESTS_RPC_CERTIFIED_H
 
-#include "rpc/security/tls.h"
+#include "rpc/security/tls/tls.h"
 
 /* Every loop takes it for each of the first nodes: suites run several on one loop. */
 #define CERTIFIED_NODE "node:any"

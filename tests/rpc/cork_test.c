@@ -5,7 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "rpc/cork.h"
+#include "rpc/grpc/cork.h"
 
 static struct rpc_loop *loop;
 static struct rpc_cork cork;

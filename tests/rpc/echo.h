@@ -7,10 +7,10 @@
 
 #include <sys/types.h>
 
-#include "rpc/client.h"
-#include "rpc/health.h"
-#include "rpc/reflection.h"
-#include "rpc/server.h"
+#include "rpc/grpc/client.h"
+#include "rpc/grpc/server/server.h"
+#include "rpc/standard/health.h"
+#include "rpc/standard/reflection.h"
 
 #define ECHO_UNARY "/test.Echo/Unary"
 #define ECHO_HANG "/test.Echo/Hang"         /* never answers until the server goes */

@@ -4,7 +4,7 @@
 #define FLOTILLA_TESTS_RPC_ETCD_FAKE_H
 
 #include "base/containers/arena.h"
-#include "rpc/server.h"
+#include "rpc/grpc/server/server.h"
 
 #define ETCD_FAKE_KEYS_MAX 32
 

@@ -2,9 +2,9 @@
 #include <criterion/criterion.h>
 #include <unistd.h>
 
-#include "rpc/client_internal.h"
-#include "rpc/failover.h"
-#include "rpc/unreachable.h"
+#include "rpc/grpc/client_internal.h"
+#include "rpc/grpc/unreachable.h"
+#include "rpc/link/failover.h"
 
 #define A "127.0.0.1:1"
 #define B "127.0.0.1:2"

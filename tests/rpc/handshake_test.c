@@ -1,8 +1,8 @@
 /* Who may speak to whom, each side for itself: on a stream the two checks hide each other. */
 #include <criterion/criterion.h>
 
-#include "rpc/handshake.h"
-#include "rpc/other_protocol.h"
+#include "rpc/link/handshake.h"
+#include "rpc/link/other_protocol.h"
 
 static const struct rpc_identity self = {.cluster_id = 77, .node_id = 2};
 

@@ -3,7 +3,7 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "rpc/local_session.h"
+#include "rpc/router/local_session.h"
 #include "tests/rpc/echo.h"
 
 static struct rpc_loop *loop;

@@ -2,9 +2,9 @@
 #include <criterion/criterion.h>
 
 #include "base/codec.h"
-#include "rpc/security/login_throttle.h"
-#include "rpc/security/password.h"
-#include "rpc/security/token.h"
+#include "rpc/security/login/login_throttle.h"
+#include "rpc/security/login/password.h"
+#include "rpc/security/login/token.h"
 #include "tests/base/access_policies.h"
 
 #define ADA SLICE_LITERAL("ada")

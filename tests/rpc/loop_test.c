@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <pthread.h>
 
-#include "rpc/loop.h"
+#include "rpc/grpc/loop.h"
 #include "tests/rpc/echo.h"
 
 static struct rpc_loop *loop;

@@ -55,7 +55,7 @@ test('rpc_http', executable('test_rpc_http', 'http_test.c', dependencies: [crite
 # A method compiles with a role, and in no way without one.
 foreach row, good : {'RPC_METHOD("/a/b", RPC_ROLE_NODE)': true, 'RPC_METHOD("/a/b")': false,
                      '.path_by_rpc_method = "/a/b"': false}
-  code = '#include "rpc/server.h"\nstruct rpc_method method = {' + row + '};'
+  code = '#include "rpc/grpc/server/server.h"\nstruct rpc_method method = {' + row + '};'
   assert(meson.get_compiler('c').compiles(code, include_directories: root_inc) == good, row)
 endforeach
 # A server must notice when the linker has hidden the functions that it replaces.

@@ -7,9 +7,9 @@
 #include "flotilla/v1/kv.pb-c.h"
 #include "flotilla/v1/placement.pb-c.h"
 #include "placement/limits.h"
-#include "rpc/kv_client.h"
-#include "rpc/message.h"
-#include "rpc/wire.h"
+#include "rpc/grpc/message.h"
+#include "rpc/grpc/wire.h"
+#include "rpc/kv/kv_client.h"
 #include "tests/rpc/certified.h"
 
 #define WAIT_US 10000000u

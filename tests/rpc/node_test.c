@@ -6,10 +6,10 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "rpc/frame.h"
+#include "rpc/link/frame.h"
 #include "rpc/metrics.h"
-#include "rpc/node_client.h"
-#include "rpc/node_status.h"
+#include "rpc/node/node_status.h"
+#include "rpc/router/node_client.h"
 #include "rpc/security/authenticate.h"
 #include "tests/rpc/certified.h"
 #include "tests/rpc/nodes.h"

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_TESTS_RPC_NODES_H
 #define FLOTILLA_TESTS_RPC_NODES_H
 
-#include "rpc/node_service.h"
+#include "rpc/node/node_service.h"
 #include "tests/rpc/echo.h"
 #include "tests/rpc/fake_range.h"
 

@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "base/prng.h"
-#include "rpc/placement_client_internal.h"
+#include "rpc/placement/placement_client_internal.h"
 
 #define CLUSTER 0xc1U
 #define A "127.0.0.1:1"

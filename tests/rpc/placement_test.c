@@ -4,10 +4,10 @@
 
 #include "base/log.h"
 #include "placement/placement.h"
-#include "rpc/loop.h"
+#include "rpc/grpc/loop.h"
 #include "rpc/metrics.h"
-#include "rpc/placement_client.h"
-#include "rpc/placement_service.h"
+#include "rpc/placement/placement_client.h"
+#include "rpc/placement/placement_service.h"
 #include "storage/memory/memory_engine.h"
 #include "tests/rpc/certified.h"
 #include "tests/rpc/fake_store.h"

@@ -5,8 +5,8 @@
 
 #include "base/log.h"
 #include "rpc/metrics.h"
-#include "rpc/node_client.h"
-#include "rpc/node_internal.h"
+#include "rpc/node/node_internal.h"
+#include "rpc/router/node_client.h"
 #include "tests/rpc/certified.h"
 #include "tests/rpc/nodes.h"
 

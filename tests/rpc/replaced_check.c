@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "rpc/replaced.h"
-#include "rpc/server.h"
+#include "rpc/grpc/server/server.h"
+#include "rpc/replaced_functions/replaced.h"
 
 /* A server brings the four functions along. */
 __attribute__((used)) static void (*volatile const server)(struct rpc_server *) = rpc_server_free;

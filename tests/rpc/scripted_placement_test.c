@@ -5,9 +5,9 @@
 
 #include "base/log.h"
 #include "flotilla/v1/placement.pb-c.h"
-#include "rpc/loop.h"
-#include "rpc/message.h"
-#include "rpc/placement_client_internal.h"
+#include "rpc/grpc/loop.h"
+#include "rpc/grpc/message.h"
+#include "rpc/placement/placement_client_internal.h"
 #include "tests/rpc/certified.h"
 #include "tests/rpc/fake_store.h"
 

@@ -10,10 +10,10 @@
 
 #include "base/log.h"
 #include "rpc/metrics.h"
-#include "rpc/security/authority.h"
-#include "rpc/security/loopback.h"
-#include "rpc/security/pem.h"
-#include "rpc/security/tls_internal.h"
+#include "rpc/security/tls/authority.h"
+#include "rpc/security/tls/loopback.h"
+#include "rpc/security/tls/pem.h"
+#include "rpc/security/tls/tls_internal.h"
 #include "tests/rpc/echo.h"
 
 #define HOUR_S 3600

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "rpc/client_internal.h"
+#include "rpc/grpc/client_internal.h"
 #include "tests/rpc/certified.h"
 #include "tests/rpc/echo.h"
 #include "tests/rpc/slow_port.h"

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "rpc/limits.h"
-#include "rpc/security/pacing.h"
-#include "rpc/security/unauthenticated.h"
+#include "rpc/replaced_functions/pacing.h"
+#include "rpc/replaced_functions/unauthenticated.h"
 
 TestSuite(rpc_unauthenticated, .timeout = 60);
 

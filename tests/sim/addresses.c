@@ -1,6 +1,6 @@
 /* Where nodes are to be found. A process listens at one address; nodes and routers know of each
  * other what placement has told them (a book), and of two nodes the one with the lower id dials, as
- * in rpc/peers.c. Who dials where nobody listens, or somebody else does, has no connection:
+ * in rpc/link/peers.c. Who dials where nobody listens, or somebody else does, has no connection:
  * the handshake names the node that is meant.
  *
  * A node that moves comes back at an address of which only placement hears, perhaps one where

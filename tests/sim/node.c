@@ -10,7 +10,7 @@
 /* A worker sleeps at least so long between turns, so that messages gather as they do in a process
  * that has other things to do. */
 #define TURN_US 30u
-#define DROP_REPORT_US 100000u /* as in rpc/peers.c */
+#define DROP_REPORT_US 100000u /* as in rpc/link/peers.c */
 
 /* The stream between a router's process and a node's process. */
 struct sim_session {

@@ -1,0 +1,252 @@
+/* Admission: what a call has to pass before its method hears of it, and while it lasts.
+ *
+ * In this order: credentials, the method's role, the handshake, and that the certificate is of whom
+ * the handshake claims. All that needs the metadata only. With TLS the request of a unary call is
+ * read afterwards, so that a refused caller has nothing buffered. */
+#include <grpc/support/alloc.h>
+
+#include "base/log.h"
+#include "base/memory.h"
+#include "rpc/grpc/server/server_internal.h"
+#include "rpc/link/other_protocol.h"
+#include "rpc/security/tls/tls.h"
+
+/* Which methods there are is not told to anonymous callers. */
+static const struct rpc_method unknown_method = {
+    RPC_METHOD("unknown method", RPC_ROLE_AUTHENTICATED)};
+
+struct rpc_authorizer *rpc_server_authorizer(struct rpc_server *server) {
+    return &server->authorizer;
+}
+
+void rpc_server_set_policy(struct rpc_server *server, struct access_policy *policy) {
+    struct access_policy *before = server->authorizer.policy;
+    server->authorizer.policy = access_policy_ref(policy);
+    access_policy_unref(before);
+}
+
+struct access_policy *rpc_server_policy(const struct rpc_server *server) {
+    return server->authorizer.policy;
+}
+
+void rpc_server_set_token_verifier(struct rpc_server *server,
+                                   const struct rpc_token_verifier *verifier) {
+    server->authorizer.tokens = verifier ? *verifier : (struct rpc_token_verifier){0};
+}
+
+size_t rpc_server_share(const struct rpc_credentials *credentials, size_t bound) {
+    enum principal_kind kind = rpc_credentials_principal(credentials)->kind;
+    size_t reserve = bound / RPC_SERVER_RESERVE_DIVISOR;
+    if (kind == PRINCIPAL_ANONYMOUS) return bound - 2 * reserve;
+    return kind == PRINCIPAL_USER ? bound - reserve : bound;
+}
+
+/* ---- at arrival ---- */
+
+static const struct rpc_method *method_of(const struct rpc_accept *accept) {
+    return accept->method->method ? accept->method->method : &unknown_method;
+}
+
+static enum rpc_code read_token(const struct rpc_server *server, struct rpc_accept *accept,
+                                struct buf *error) {
+    /* Who logs in again may still send the token that has ended. */
+    if (method_of(accept)->role == RPC_ROLE_ANYONE) return RPC_OK;
+    for (size_t i = 0; i < accept->metadata.count; i++) {
+        const grpc_metadata *item = &accept->metadata.metadata[i];
+        if (slice_equal(rpc_slice_view(&item->key), SLICE_LITERAL("authorization")))
+            return rpc_verify_token(&server->authorizer, rpc_slice_view(&item->value), error,
+                                    &accept->credentials.token);
+    }
+    return RPC_OK;
+}
+
+static bool is_anonymous(const struct rpc_accept *accept) {
+    return rpc_credentials_principal(&accept->credentials)->kind == PRINCIPAL_ANONYMOUS;
+}
+
+static void note_authenticated(struct rpc_server *server, struct rpc_tls_session *session,
+                               grpc_call *call) {
+    if (session->authenticated || !server->unauthenticated) return;
+    session->authenticated = true;
+    char *peer = grpc_call_get_peer(call);
+    rpc_unauthenticated_remove(server->unauthenticated, peer);
+    gpr_free(peer);
+}
+
+static enum rpc_code check_caller(struct rpc_server *server, struct rpc_accept *accept,
+                                  struct buf *error) {
+    struct rpc_credentials *credentials = &accept->credentials;
+    struct rpc_tls_session *session = rpc_tls_session_of(server->loop, accept->call);
+    *credentials = (struct rpc_credentials){0};
+    if (!session && rpc_tls_accepts_plaintext(rpc_loop_tls(server->loop))) {
+        credentials->certificate.principal.kind = PRINCIPAL_INSECURE;
+        return RPC_OK;
+    }
+    if (session) credentials->certificate = session->certificate;
+    enum rpc_code code = read_token(server, accept, error);
+    if (code != RPC_OK) return code;
+    code = rpc_authorize(&server->authorizer, credentials, method_of(accept)->role, error);
+    if (session && code != RPC_UNAUTHENTICATED && !is_anonymous(accept))
+        note_authenticated(server, session, accept->call);
+    return code;
+}
+
+/* Not each one: any user could fill the disk. */
+static void note_protocol(struct rpc_server *server, const struct rpc_accept *accept) {
+    char *peer = grpc_call_get_peer(accept->call);
+    rpc_protocol_note(server->loop, &rpc_loop_other_protocols(server->loop)->caller,
+                      accept->handshake.protocol, peer);
+    gpr_free(peer);
+}
+
+static void log_refused_handshake(struct rpc_server *server, const struct rpc_accept *accept,
+                                  const struct buf *error) {
+    if (!rpc_log_throttle_admits(&server->refused_handshakes, rpc_loop_now_us(server->loop)))
+        return;
+    char *peer = grpc_call_get_peer(accept->call);
+    log_warn("rpc_handshake_refused", "method=%s peer=%s reason=\"%.*s\"",
+             rpc_method_path(method_of(accept)), peer, (int)error->len, (const char *)error->data);
+    gpr_free(peer);
+}
+
+static enum rpc_code check_handshake(struct rpc_server *server, struct rpc_accept *accept,
+                                     struct buf *error) {
+    const struct rpc_method *method = method_of(accept);
+    rpc_handshake_read(&accept->metadata, &accept->handshake);
+    if (!method->handshake) return RPC_OK;
+    enum status status =
+        rpc_handshake_check_caller(&server->config.identity, &accept->handshake, error);
+    if (status != STATUS_OK) {
+        note_protocol(server, accept);
+        log_refused_handshake(server, accept, error);
+        return rpc_code_from_status(status);
+    }
+    const struct principal *principal = rpc_credentials_principal(&accept->credentials);
+    if (method->role == RPC_ROLE_NODE || method->role == RPC_ROLE_PLACEMENT)
+        return rpc_check_claim(server->loop, principal, &accept->handshake, error);
+    /* No other method depends on which node calls, and none is told an id that is not proved. */
+    accept->handshake.node_id = 0;
+    return RPC_OK;
+}
+
+static enum rpc_code check_room(const struct rpc_server *server, const struct rpc_accept *accept,
+                                struct buf *error) {
+    if (server->drain.done && !method_of(accept)->during_drain) {
+        buf_printf(error, "the server is shutting down; this attempt changed nothing");
+        return RPC_UNAVAILABLE;
+    }
+    if (!server->unread_full ||
+        rpc_credentials_principal(&accept->credentials)->kind != PRINCIPAL_USER)
+        return RPC_OK;
+    buf_printf(error, "busy: clients leave too many answers unread; retry after a pause");
+    return RPC_RESOURCE_EXHAUSTED;
+}
+
+/* Refuses unless the code is OK. Consumes `error`. */
+static bool conclude(struct rpc_server *server, struct rpc_accept *accept, enum rpc_code code,
+                     struct buf *error) {
+    if (code == RPC_UNAUTHENTICATED || code == RPC_PERMISSION_DENIED)
+        rpc_audit(&server->authorizer, accept->call, &accept->credentials,
+                  rpc_method_path(method_of(accept)),
+                  &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(error)});
+    if (code != RPC_OK) rpc_server_refuse(server, accept, code, slice_from_buf(error));
+    buf_done(error);
+    return code == RPC_OK;
+}
+
+bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept) {
+    struct buf error = {0};
+    enum rpc_code code = check_caller(server, accept, &error);
+    if (code == RPC_OK) code = check_handshake(server, accept, &error);
+    if (code == RPC_OK) code = check_room(server, accept, &error);
+    return conclude(server, accept, code, &error);
+}
+
+/* ---- the request of an admitted call ---- */
+
+struct awaited_request {
+    struct rpc_accept accept;      /* without metadata */
+    struct list_node in_anonymous; /* of the server; alone unless it is counted there */
+};
+
+static void unlist(struct rpc_server *server, struct awaited_request *awaited) {
+    if (list_empty(&awaited->in_anonymous)) return;
+    list_remove(&awaited->in_anonymous);
+    server->anonymous_count--;
+}
+
+/* The oldest makes room: calls that never send their request must not keep others from logging in.
+ */
+static void list_anonymous(struct rpc_server *server, struct awaited_request *awaited) {
+    list_push_back(&server->anonymous, &awaited->in_anonymous);
+    if (++server->anonymous_count <= RPC_ANONYMOUS_REQUESTS_MAX) return;
+    struct awaited_request *oldest =
+        CONTAINER_OF(server->anonymous.next, struct awaited_request, in_anonymous);
+    unlist(server, oldest);
+    /* Cannot fail for a call that is not over. */
+    (void)grpc_call_cancel_with_status(oldest->accept.call, GRPC_STATUS_RESOURCE_EXHAUSTED,
+                                       "busy: too many anonymous calls; retry after a pause", NULL);
+}
+
+static void request_done(struct rpc_tag *tag, bool ok) {
+    struct awaited_request *awaited = CONTAINER_OF(tag, struct awaited_request, accept.tag);
+    struct rpc_accept *accept = &awaited->accept;
+    struct rpc_server *server = accept->method->server;
+    unlist(server, awaited);
+    if (ok && !server->freed) {
+        /* Again: the caller decides how much later its request comes. */
+        struct buf error = {0};
+        enum rpc_code code = rpc_authorize(&server->authorizer, &accept->credentials,
+                                           method_of(accept)->role, &error);
+        if (code == RPC_OK) code = check_room(server, accept, &error);
+        if (conclude(server, accept, code, &error)) rpc_server_take_unary(server, accept);
+    } else {
+        grpc_call_unref(accept->call);
+    }
+    if (accept->payload) grpc_byte_buffer_destroy(accept->payload);
+    memory_free(awaited);
+    server->accepts_open--;
+    rpc_server_free_when_idle(server);
+}
+
+void rpc_server_await_request(struct rpc_server *server, struct rpc_accept *accept) {
+    struct awaited_request *awaited = MEMORY_NEW(struct awaited_request);
+    awaited->accept = *accept;
+    awaited->accept.tag.done = request_done;
+    grpc_metadata_array_init(&awaited->accept.metadata);
+    accept->call = NULL;
+    list_init(&awaited->in_anonymous);
+    if (is_anonymous(accept)) list_anonymous(server, awaited);
+    server->accepts_open++;
+    grpc_op op = {.op = GRPC_OP_RECV_MESSAGE};
+    op.data.recv_message.recv_message = &awaited->accept.payload;
+    rpc_start_batch(awaited->accept.call, &op, 1, &awaited->accept.tag);
+}
+
+/* ---- while calls last ---- */
+
+static void sweep(struct rpc_timer *timer) {
+    struct rpc_server *server = CONTAINER_OF(timer, struct rpc_server, sweep_timer);
+    rpc_server_reauthorize_calls(server);
+    rpc_server_reauthorize_streams(server);
+    rpc_server_bound_unread(server);
+    if (server->unauthenticated) rpc_unauthenticated_sweep(server->unauthenticated);
+    rpc_server_announce_renewal(server);
+    rpc_timer_start(server->loop, timer,
+                    rpc_loop_now_us(server->loop) + RPC_REAUTHORIZE_INTERVAL_US);
+}
+
+void rpc_server_admission_start(struct rpc_server *server) {
+    const struct rpc_tls *tls = rpc_loop_tls(server->loop);
+    if (!tls) return;
+    if (!rpc_tls_accepts_plaintext(tls))
+        server->unauthenticated = rpc_unauthenticated_new(server->port);
+    server->sweep_timer.fire = sweep;
+    sweep(&server->sweep_timer);
+}
+
+void rpc_server_admission_stop(struct rpc_server *server) {
+    rpc_timer_stop(server->loop, &server->sweep_timer);
+    rpc_unauthenticated_free(server->unauthenticated);
+    server->unauthenticated = NULL;
+}

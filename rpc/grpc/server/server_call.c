@@ -1,0 +1,243 @@
+/* Unary calls: one batch answers (metadata, message, status) and learns of the end. */
+#include <grpc/support/alloc.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "rpc/grpc/message.h"
+#include "rpc/grpc/server/server_internal.h"
+#include "rpc/metrics.h"
+
+struct rpc_call {
+    struct rpc_tag tag;
+    struct rpc_server *server; /* NULL: the server is gone, the answer goes nowhere */
+    struct rpc_loop *loop;
+    struct list_node node; /* in the server's `calls`, then in its `answered` */
+    grpc_call *call;
+    gpr_timespec deadline;
+    struct rpc_handshake handshake;
+    struct rpc_credentials credentials;
+    const char *path;   /* the method's */
+    enum rpc_role role; /* likewise */
+    bool unauthorized;  /* cancelled for that; its handler has yet to answer */
+    size_t request_bytes;
+    grpc_byte_buffer *response;
+    struct rpc_unread_answer unread;
+    int cancelled; /* written by the core */
+};
+
+static void refuse_text(struct rpc_server *server, struct rpc_accept *accept, enum rpc_code code,
+                        const char *format, ...) __attribute__((format(printf, 4, 5)));
+
+static void refuse_text(struct rpc_server *server, struct rpc_accept *accept, enum rpc_code code,
+                        const char *format, ...) {
+    char text[256];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments); /* A long text is cut. */
+    va_end(arguments);
+    rpc_server_refuse(server, accept, code, slice_from_text(text));
+}
+
+void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept) {
+    if (!accept->payload) {
+        refuse_text(server, accept, RPC_INVALID_ARGUMENT, "%s takes one message, none came",
+                    rpc_method_path(accept->method->method));
+        return;
+    }
+    size_t bytes = grpc_byte_buffer_length(accept->payload);
+    uint32_t bytes_max = accept->method->method->bytes_max;
+    if (bytes_max && bytes > bytes_max) {
+        refuse_text(server, accept, RPC_INVALID_ARGUMENT, "%s takes at most %u bytes; %zu came",
+                    rpc_method_path(accept->method->method), bytes_max, bytes);
+        return;
+    }
+    size_t calls_max = rpc_server_share(&accept->credentials, server->config.calls_max);
+    size_t all_bytes_max = rpc_server_share(&accept->credentials, server->config.request_bytes_max);
+    if (server->call_count >= calls_max || server->request_bytes + bytes > all_bytes_max) {
+        refuse_text(server, accept, RPC_RESOURCE_EXHAUSTED,
+                    "busy: %u calls of %zu bytes are being served, at most %zu of %zu bytes; "
+                    "retry after a pause",
+                    server->call_count, server->request_bytes, calls_max, all_bytes_max);
+        return;
+    }
+    struct rpc_call *call = MEMORY_NEW(struct rpc_call);
+    call->server = server;
+    call->loop = server->loop;
+    call->call = accept->call;
+    call->deadline = accept->deadline;
+    call->handshake = accept->handshake;
+    call->credentials = accept->credentials;
+    call->path = rpc_method_path(accept->method->method);
+    call->role = accept->method->method->role;
+    call->request_bytes = bytes;
+    accept->call = NULL;
+    list_push_back(&server->calls, &call->node);
+    server->call_count++;
+    server->request_bytes += bytes;
+    rpc_loop_hold(server->loop);
+    metric_add(&metric_rpc_server_calls_total, 1);
+    metric_add(&metric_rpc_server_calls_open, 1);
+    struct rpc_bytes request;
+    rpc_bytes_open(&request, accept->payload);
+    accept->method->method->unary(accept->method->ctx, call, request.view);
+    rpc_bytes_close(&request);
+}
+
+/* The call leaves the server's books: it is being answered, or the server goes away. */
+static void unlink_call(struct rpc_call *call) {
+    ASSERT(call->server); /* each call leaves once */
+    list_remove(&call->node);
+    call->server->call_count--;
+    call->server->request_bytes -= call->request_bytes;
+    call->server = NULL;
+    metric_add(&metric_rpc_server_calls_open, -1);
+}
+
+void rpc_server_abandon_calls(struct rpc_server *server) {
+    while (!list_empty(&server->unread))
+        list_remove(server->unread.next);
+    while (!list_empty(&server->answered))
+        list_remove(server->answered.next);
+    while (!list_empty(&server->calls)) {
+        struct rpc_call *call = CONTAINER_OF(server->calls.next, struct rpc_call, node);
+        unlink_call(call);
+        /* Cannot fail for a call that is not over. */
+        (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_UNAVAILABLE, RPC_SERVER_CUT_OFF,
+                                           NULL);
+        grpc_call_unref(call->call);
+        call->call = NULL;
+        rpc_loop_release(call->loop);
+    }
+}
+
+uint32_t rpc_server_count_awaited_calls(const struct rpc_server *server) {
+    uint32_t count = 0;
+    LIST_FOR_EACH (at, &server->calls)
+        count += rpc_server_drain_awaits(CONTAINER_OF(at, struct rpc_call, node)->role);
+    LIST_FOR_EACH (at, &server->answered)
+        count += rpc_server_drain_awaits(CONTAINER_OF(at, struct rpc_call, node)->role);
+    return count;
+}
+
+static void answered(struct rpc_tag *tag, bool ok) {
+    /* Whether the answer arrived is for the client to find out: it may ask again. */
+    struct rpc_call *call = CONTAINER_OF(tag, struct rpc_call, tag);
+    list_remove(&call->node);
+    list_remove(&call->unread.node);
+    grpc_byte_buffer_destroy(call->response);
+    grpc_call_unref(call->call);
+    rpc_loop_release(call->loop);
+    memory_free(call);
+}
+
+static void list_unread(struct rpc_call *call, grpc_byte_buffer *response) {
+    list_init(&call->unread.node);
+    if (!response || rpc_call_principal(call)->kind != PRINCIPAL_USER) return;
+    call->unread.call = call->call;
+    call->unread.bytes = grpc_byte_buffer_length(response);
+    list_push_back(&call->server->unread, &call->unread.node);
+}
+
+static void answer(struct rpc_call *call, grpc_byte_buffer *response, enum rpc_code code,
+                   const char *text) {
+    ASSERT(rpc_loop_on_thread(call->loop));
+    if (!call->server) {
+        grpc_byte_buffer_destroy(response);
+        memory_free(call);
+        return;
+    }
+    struct rpc_server *server = call->server;
+    list_unread(call, response);
+    unlink_call(call);
+    list_push_back(&server->answered, &call->node);
+    call->response = response;
+    call->tag.done = answered;
+    grpc_slice details = grpc_slice_from_copied_string(text);
+    grpc_op ops[4] = {{.op = GRPC_OP_SEND_INITIAL_METADATA},
+                      {.op = GRPC_OP_RECV_CLOSE_ON_SERVER},
+                      {.op = GRPC_OP_SEND_STATUS_FROM_SERVER},
+                      {.op = GRPC_OP_SEND_MESSAGE}};
+    ops[1].data.recv_close_on_server.cancelled = &call->cancelled;
+    ops[2].data.send_status_from_server.status = (grpc_status_code)code;
+    ops[2].data.send_status_from_server.status_details = &details;
+    ops[3].data.send_message.send_message = response;
+    rpc_cork_before_write(&server->cork);
+    rpc_start_batch(call->call, ops, response ? 4 : 3, &call->tag);
+    grpc_slice_unref(details);
+}
+
+void rpc_call_reply_slice(struct rpc_call *call, grpc_slice response) {
+    size_t len = GRPC_SLICE_LENGTH(response);
+    if (len > RPC_MESSAGE_BYTES_MAX) {
+        rpc_call_fail(call, RPC_RESOURCE_EXHAUSTED,
+                      "the answer has %zu bytes; at most %u are allowed: ask for less at once", len,
+                      RPC_MESSAGE_BYTES_MAX);
+    } else {
+        answer(call, grpc_raw_byte_buffer_create(&response, 1), RPC_OK, "");
+    }
+    grpc_slice_unref(response);
+}
+
+void rpc_call_reply_message(struct rpc_call *call, const ProtobufCMessage *message) {
+    rpc_call_reply_slice(call, rpc_slice_pack(message));
+}
+
+void rpc_call_reply(struct rpc_call *call, struct slice response) {
+    rpc_call_reply_slice(call, rpc_slice_join(&response, 1, response.len));
+}
+
+void rpc_call_fail(struct rpc_call *call, enum rpc_code code, const char *format, ...) {
+    char text[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments); /* A long text is cut. */
+    va_end(arguments);
+    ASSERT(code != RPC_OK);
+    answer(call, NULL, code, text);
+}
+
+uint64_t rpc_call_timeout_us(const struct rpc_call *call) {
+    return rpc_timeout_from_deadline(call->deadline);
+}
+
+const struct rpc_handshake *rpc_call_handshake(const struct rpc_call *call) {
+    return &call->handshake;
+}
+
+/* ---- who calls ---- */
+
+const struct principal *rpc_call_principal(const struct rpc_call *call) {
+    return rpc_credentials_principal(&call->credentials);
+}
+
+void rpc_call_address(const struct rpc_call *call, struct buf *out) {
+    if (!call->call) return;
+    char *peer = grpc_call_get_peer(call->call);
+    buf_append(out, slice_from_text(peer));
+    gpr_free(peer);
+}
+
+void rpc_call_audit(const struct rpc_call *call, const struct audit_event *event) {
+    rpc_audit(call->server ? &call->server->authorizer : NULL, call->call, &call->credentials,
+              call->path, event);
+}
+
+void rpc_server_reauthorize_calls(struct rpc_server *server) {
+    LIST_FOR_EACH (at, &server->calls) {
+        struct rpc_call *call = CONTAINER_OF(at, struct rpc_call, node);
+        struct buf why = {0};
+        if (call->unauthorized ||
+            rpc_authorize(&server->authorizer, &call->credentials, call->role, &why) == RPC_OK)
+            continue;
+        call->unauthorized = true;
+        rpc_call_audit(
+            call, &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(&why)});
+        buf_append_byte(&why, 0);
+        /* Not with the code of a refusal: the handler may still do it. This cannot fail. */
+        (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_CANCELLED,
+                                           (const char *)why.data, NULL);
+        buf_done(&why);
+    }
+}

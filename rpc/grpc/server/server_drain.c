@@ -1,0 +1,49 @@
+/* The drain before a server stops: no call begins, and clients' calls in flight may finish.
+ *
+ * It does not wait for what servers ask of each other. Those streams and polls never end by
+ * themselves, clients' calls may need them, and their callers ask again elsewhere. */
+#include "base/assert.h"
+#include "base/log.h"
+#include "rpc/grpc/server/server_internal.h"
+
+#define POLL_US 2000u
+
+bool rpc_server_drain_awaits(enum rpc_role role) {
+    return role == RPC_ROLE_ANYONE || role == RPC_ROLE_AUTHENTICATED || role == RPC_ROLE_USER ||
+           role == RPC_ROLE_MONITOR || role == RPC_ROLE_ADMIN;
+}
+
+static uint32_t count_awaited_streams(const struct rpc_server *server) {
+    uint32_t count = 0;
+    LIST_FOR_EACH (at, &server->streams)
+        count += rpc_server_drain_awaits(CONTAINER_OF(at, struct rpc_stream, owner_node)->role);
+    return count;
+}
+
+static void look(struct rpc_timer *timer) {
+    struct rpc_server *server = CONTAINER_OF(timer, struct rpc_server, drain.timer);
+    uint64_t now_us = rpc_loop_now_us(server->loop);
+    uint32_t streams = count_awaited_streams(server);
+    uint32_t calls = rpc_server_count_awaited_calls(server);
+    if (streams + calls > 0 && now_us < server->drain.deadline_us) {
+        rpc_timer_start(server->loop, timer, now_us + POLL_US);
+        return;
+    }
+    if (streams + calls > 0)
+        log_warn("rpc_drain_incomplete", "calls_left=%u streams_left=%u", calls, streams);
+    server->drain.done(server->drain.ctx);
+}
+
+void rpc_server_drain(struct rpc_server *server, uint64_t timeout_us, void (*done)(void *ctx),
+                      void *ctx) {
+    ASSERT(rpc_loop_on_thread(server->loop) && !server->drain.done);
+    uint64_t now_us = rpc_loop_now_us(server->loop);
+    server->drain = (struct rpc_server_drain){
+        .done = done, .ctx = ctx, .deadline_us = now_us + timeout_us, .timer.fire = look};
+    LIST_FOR_EACH (at, &server->streams) {
+        struct rpc_stream *stream = CONTAINER_OF(at, struct rpc_stream, owner_node);
+        const struct rpc_stream_events *events = stream->events;
+        if (events && events->on_stopping) events->on_stopping(stream->ctx, stream);
+    }
+    rpc_timer_start(server->loop, &server->drain.timer, now_us);
+}

@@ -1,0 +1,119 @@
+/* What the server's files share: server.c (life, arrivals), server_call.c (unary calls),
+ * server_stream.c (streams and refusals), server_admission.c (who is let in), server_drain.c. */
+#ifndef FLOTILLA_RPC_SERVER_INTERNAL_H
+#define FLOTILLA_RPC_SERVER_INTERNAL_H
+
+#include "rpc/grpc/core.h"
+#include "rpc/grpc/cork.h"
+#include "rpc/grpc/log_throttle.h"
+#include "rpc/grpc/server/server.h"
+#include "rpc/grpc/stream_internal.h"
+#include "rpc/limits.h"
+#include "rpc/replaced_functions/unauthenticated.h"
+#include "rpc/security/authorize.h"
+#include "rpc/security/tls/listener.h"
+
+/* To calls that a handler may have acted on. It must not say that nothing has changed. */
+#define RPC_SERVER_CUT_OFF \
+    "the server is shutting down; the outcome of what was under way is unknown"
+
+struct rpc_server;
+
+struct rpc_server_drain {
+    void (*done)(void *ctx); /* NULL: the drain has not begun */
+    void *ctx;
+    uint64_t deadline_us;
+    struct rpc_timer timer;
+};
+
+struct rpc_server_method {
+    struct rpc_server *server;
+    const struct rpc_method *method; /* NULL: the catch-all for methods that nobody registered */
+    void *ctx;
+    void *registered; /* the core's handle */
+};
+
+/* A posted request for the next arrival at one method. Reused for arrival after arrival. */
+struct rpc_accept {
+    struct rpc_tag tag;
+    struct rpc_server_method *method;
+    grpc_call *call;
+    gpr_timespec deadline;
+    grpc_metadata_array metadata;
+    grpc_byte_buffer *payload;          /* unary: the request; NULL when the client sent none */
+    grpc_call_details details;          /* catch-all only */
+    struct rpc_credentials credentials; /* from rpc_server_admit on */
+    struct rpc_handshake handshake;     /* likewise */
+};
+
+/* A unary answer to a user, until the core has sent it. */
+struct rpc_unread_answer {
+    struct list_node node;
+    grpc_call *call;
+    size_t bytes;
+};
+
+struct rpc_server {
+    struct rpc_loop *loop;
+    struct rpc_server_config config; /* `listen` is owned; bounds are filled in */
+    char *listen;
+    grpc_server *core;
+    struct rpc_listener listener;
+    uint16_t port;
+    struct rpc_cork cork; /* of the answers to unary calls */
+    bool started;
+    bool freed;            /* rpc_server_free was called: nothing is reported any more */
+    bool shut_down;        /* the core has said so */
+    bool *gone;            /* set when the struct is freed; NULL: nobody waits */
+    uint32_t accepts_open; /* posted requests that have not come home */
+    size_t method_count;
+    struct rpc_server_method methods[RPC_SERVER_METHODS_MAX];
+    struct rpc_server_method unknown;
+    struct rpc_tag shutdown_tag;
+    struct rpc_timer disconnect_timer; /* runs while the core shuts down */
+    struct list_node calls;            /* unary calls to be answered */
+    struct list_node answered;         /* unary calls whose answer the core has yet to send */
+    struct list_node streams;          /* open */
+    uint32_t call_count, stream_count;
+    size_t request_bytes; /* of `calls` */
+    struct rpc_server_drain drain;
+    /* ---- server_unread.c ---- */
+    struct list_node unread;
+    bool unread_full; /* at the last sweep */
+    /* ---- server_admission.c ---- */
+    struct rpc_authorizer authorizer;
+    struct rpc_timer sweep_timer;                /* runs with TLS only */
+    struct rpc_unauthenticated *unauthenticated; /* NULL: plaintext is accepted */
+    struct list_node anonymous;                  /* such calls, while their request is awaited */
+    uint32_t anonymous_count;
+    struct rpc_log_throttle refused_handshakes;
+};
+
+/* All take the call out of `accept` (call, payload). */
+void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept);
+void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept);
+/* Answers with a status alone. */
+void rpc_server_refuse(struct rpc_server *server, struct rpc_accept *accept, enum rpc_code code,
+                       struct slice text);
+/* True when the caller may speak to this method; else it has been refused. */
+bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept);
+/* Reads the request of a unary call; rpc_server_take_unary follows. */
+void rpc_server_await_request(struct rpc_server *server, struct rpc_accept *accept);
+
+/* How much of one of the server's bounds may be in use when this caller is still served. */
+size_t rpc_server_share(const struct rpc_credentials *credentials, size_t bound);
+void rpc_server_admission_start(struct rpc_server *server); /* once the port is bound */
+void rpc_server_admission_stop(struct rpc_server *server);
+/* Both end those that would not be admitted now. */
+void rpc_server_reauthorize_calls(struct rpc_server *server);
+void rpc_server_reauthorize_streams(struct rpc_server *server);
+/* Tells the streams that have asked for it when the server's certificate is a new one. */
+void rpc_server_announce_renewal(struct rpc_server *server);
+void rpc_server_bound_unread(struct rpc_server *server);
+void rpc_server_free_when_idle(struct rpc_server *server);
+void rpc_server_abandon_calls(struct rpc_server *server);
+/* Whether a drain waits for the calls and streams of methods with this role. */
+bool rpc_server_drain_awaits(enum rpc_role role);
+uint32_t rpc_server_count_awaited_calls(const struct rpc_server *server);
+
+#endif

@@ -1,0 +1,181 @@
+/* Streams at the server: opening, refusals. */
+#include "base/assert.h"
+#include "base/memory.h"
+#include "rpc/grpc/server/server_internal.h"
+#include "rpc/metrics.h"
+#include "rpc/security/tls/tls.h"
+
+/* ---- a status as the only answer ---- */
+
+struct refusal {
+    struct rpc_tag tag;
+    struct rpc_loop *loop;
+    grpc_call *call;
+    int cancelled; /* written by the core */
+};
+
+static void refusal_done(struct rpc_tag *tag, bool ok) {
+    /* A refusal that does not arrive is a call that failed: the same to the client. */
+    struct refusal *refusal = CONTAINER_OF(tag, struct refusal, tag);
+    grpc_call_unref(refusal->call);
+    rpc_loop_release(refusal->loop);
+    memory_free(refusal);
+}
+
+static void refuse_call(struct rpc_loop *loop, grpc_call *call, enum rpc_code code,
+                        struct slice text) {
+    struct refusal *refusal = MEMORY_NEW(struct refusal);
+    refusal->tag.done = refusal_done;
+    refusal->loop = loop;
+    refusal->call = call;
+    rpc_loop_hold(loop);
+    metric_add(&metric_rpc_server_refused_total, 1);
+    grpc_slice details = grpc_slice_from_copied_buffer((const char *)text.data, text.len);
+    grpc_op ops[3] = {{.op = GRPC_OP_SEND_INITIAL_METADATA},
+                      {.op = GRPC_OP_RECV_CLOSE_ON_SERVER},
+                      {.op = GRPC_OP_SEND_STATUS_FROM_SERVER}};
+    ops[1].data.recv_close_on_server.cancelled = &refusal->cancelled;
+    ops[2].data.send_status_from_server.status = (grpc_status_code)code;
+    ops[2].data.send_status_from_server.status_details = &details;
+    rpc_start_batch(call, ops, 3, &refusal->tag);
+    grpc_slice_unref(details);
+}
+
+void rpc_server_refuse(struct rpc_server *server, struct rpc_accept *accept, enum rpc_code code,
+                       struct slice text) {
+    refuse_call(server->loop, accept->call, code, text);
+    accept->call = NULL;
+}
+
+/* ---- open streams ---- */
+
+static void stream_over(struct rpc_stream *stream) {
+    struct rpc_server *server = stream->owner;
+    list_remove(&stream->owner_node);
+    server->stream_count--;
+    metric_add(&metric_rpc_server_streams_open, -1);
+}
+
+static void close_done(struct rpc_tag *tag, bool ok) {
+    struct rpc_stream *stream = CONTAINER_OF(tag, struct rpc_stream, close_tag);
+    rpc_stream_mark_finished(stream);
+    rpc_stream_settled(stream);
+}
+
+static void metadata_done(struct rpc_tag *tag, bool ok) {
+    /* When it could not be sent, close_tag reports the end. */
+    rpc_stream_settled(CONTAINER_OF(tag, struct rpc_stream, open_tag));
+}
+
+void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept) {
+    const struct rpc_method *method = accept->method->method;
+    if (server->stream_count >=
+        rpc_server_share(&accept->credentials, server->config.streams_max)) {
+        struct buf text = {0};
+        buf_printf(&text, "busy: %u streams are open, as many as are allowed; retry after a pause",
+                   server->stream_count);
+        rpc_server_refuse(server, accept, RPC_RESOURCE_EXHAUSTED, slice_from_buf(&text));
+        buf_done(&text);
+        return;
+    }
+    struct rpc_stream *stream =
+        rpc_stream_new(server->loop, true, accept->call, accept->deadline, &method->stream);
+    accept->call = NULL;
+    stream->handshake = accept->handshake;
+    stream->credentials = accept->credentials;
+    stream->path = rpc_method_path(method);
+    stream->role = method->role;
+    stream->owner = server;
+    stream->open_tag.done = metadata_done;
+    stream->close_tag.done = close_done;
+    rpc_stream_ref(stream);
+    method->open(accept->method->ctx, stream);
+    /* Refused streams have lost their call already; others were accepted. */
+    if (stream->events) rpc_stream_receive(stream);
+    rpc_stream_unref(stream);
+}
+
+/* 0: the client has not asked. */
+static uint64_t certificate_to_announce(const struct rpc_stream *stream) {
+    const struct rpc_tls *tls = rpc_loop_tls(stream->loop);
+    return tls && stream->handshake.certificate ? rpc_tls_certificate(tls)->digest : 0;
+}
+
+void rpc_server_announce_renewal(struct rpc_server *server) {
+    LIST_FOR_EACH (at, &server->streams) {
+        struct rpc_stream *stream = CONTAINER_OF(at, struct rpc_stream, owner_node);
+        uint64_t digest = certificate_to_announce(stream);
+        if (digest != stream->announced_certificate &&
+            rpc_stream_send(stream, SLICE_EMPTY) == STATUS_OK)
+            stream->announced_certificate = digest;
+    }
+}
+
+void rpc_stream_accept(struct rpc_stream *stream, const struct rpc_stream_events *events,
+                       void *ctx) {
+    struct rpc_server *server = stream->owner;
+    ASSERT(stream->is_server && stream->pending == 0 && stream->call);
+    stream->events = events;
+    stream->ctx = ctx;
+    stream->on_over = stream_over;
+    list_push_back(&server->streams, &stream->owner_node);
+    server->stream_count++;
+    metric_add(&metric_rpc_server_streams_total, 1);
+    metric_add(&metric_rpc_server_streams_open, 1);
+    grpc_op close_op = {.op = GRPC_OP_RECV_CLOSE_ON_SERVER};
+    close_op.data.recv_close_on_server.cancelled = &stream->was_cancelled;
+    rpc_stream_start(stream, &close_op, 1, &stream->close_tag);
+    /* At once, not with the first message: the client waits for it to know that it was taken. */
+    struct rpc_handshake_metadata metadata;
+    rpc_handshake_write(&metadata, &server->config.identity, NULL);
+    stream->announced_certificate = certificate_to_announce(stream);
+    rpc_handshake_write_renewal(&metadata, stream->announced_certificate, false);
+    grpc_op open_op = {.op = GRPC_OP_SEND_INITIAL_METADATA};
+    open_op.data.send_initial_metadata.count = metadata.count;
+    open_op.data.send_initial_metadata.metadata = metadata.items;
+    rpc_stream_start(stream, &open_op, 1, &stream->open_tag);
+    rpc_handshake_metadata_done(&metadata);
+}
+
+void rpc_stream_refuse(struct rpc_stream *stream, enum rpc_code code, const char *format, ...) {
+    ASSERT(stream->is_server && stream->pending == 0 && stream->call);
+    char text[512];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments); /* A long text is cut. */
+    va_end(arguments);
+    refuse_call(stream->loop, stream->call, code, slice_from_text(text));
+    stream->call = NULL;
+    rpc_loop_release(stream->loop);
+    rpc_stream_unref(stream); /* the core's reference, which it has no use for */
+}
+
+/* ---- who calls ---- */
+
+void rpc_stream_audit(const struct rpc_stream *stream, const struct audit_event *event) {
+    ASSERT(stream->is_server && rpc_loop_on_thread(stream->loop));
+    /* A stream that is not open may have outlived its server. */
+    struct rpc_server *server = stream->events ? stream->owner : NULL;
+    rpc_audit(server ? &server->authorizer : NULL, stream->call, &stream->credentials, stream->path,
+              event);
+}
+
+void rpc_server_reauthorize_streams(struct rpc_server *server) {
+    LIST_FOR_EACH (at, &server->streams) {
+        struct rpc_stream *stream = CONTAINER_OF(at, struct rpc_stream, owner_node);
+        if (stream->unauthorized) {
+            /* Its status waits behind what the peer does not read. This cannot fail. */
+            (void)grpc_call_cancel(stream->call, NULL);
+            continue;
+        }
+        struct buf why = {0};
+        enum rpc_code code =
+            rpc_authorize(&server->authorizer, &stream->credentials, stream->role, &why);
+        if (code == RPC_OK) continue;
+        stream->unauthorized = true;
+        rpc_stream_audit(
+            stream, &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(&why)});
+        rpc_stream_close(stream, code, "%.*s", (int)why.len, (const char *)why.data);
+        buf_done(&why);
+    }
+}

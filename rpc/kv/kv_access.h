@@ -1,0 +1,51 @@
+/* Access control of flotilla.v1.KeyValue. Every read and write of a client reaches the router
+ * through kv_access_submit, which checks it, and names the user for the node's check.
+ *
+ * It also gives each user a namespace of request ids: inside the cluster an id is its first 48
+ * bytes, followed by 16 bytes of SHA-256(user ‖ 0 ‖ id). An interactive transaction's anchor is its
+ * id, so that becomes a key which nobody else uses, near to the one that the client chose. Stored
+ * request records depend on this form. The ids of root and of insecure clients stay as they are.
+ *
+ * Threads: the loop thread. */
+#ifndef FLOTILLA_RPC_SECURITY_KV_ACCESS_H
+#define FLOTILLA_RPC_SECURITY_KV_ACCESS_H
+
+#include "range/router/interactive/interactive.h"
+#include "range/router/watch.h"
+#include "rpc/grpc/server/server.h"
+
+/* What the parts of the service work with. */
+struct kv_backend {
+    struct rpc_loop *loop;
+    struct rpc_server *server;
+    struct router *router;
+};
+
+/* Valid until the call is answered, or the stream's on_close has returned. */
+struct kv_caller {
+    const struct kv_backend *backend;
+    struct rpc_call *call;     /* either this */
+    struct rpc_stream *stream; /* or this */
+    struct slice user;         /* empty: root or insecure, who may do everything */
+    /* Of a call, which may outlive its server: the policy at its arrival. Who keeps the caller
+     * beyond the handler takes a reference. Streams follow the server's policy. */
+    struct access_policy *policy;
+};
+
+/* Of methods with RPC_ROLE_USER. */
+struct kv_caller kv_caller_of_call(const struct kv_backend *backend, struct rpc_call *call);
+struct kv_caller kv_caller_of_stream(const struct kv_backend *backend, struct rpc_stream *stream);
+
+/* As router_submit, for GET, SCAN and WRITE. The caller is borrowed until this returns.
+ * ROUTER_DENIED: a permission is missing, which is audited. ROUTER_UNAVAILABLE: also while no
+ * policy is known. */
+void kv_access_submit(const struct kv_caller *caller, const struct router_request *request,
+                      router_done_fn *done, void *ctx);
+/* The same as a port, which borrows the caller for as long as it is used. */
+struct router_port kv_access_port(struct kv_caller *caller);
+/* OK, or one of those two codes with a sentence in `error`. */
+enum router_code kv_access_check_watch(const struct kv_caller *caller,
+                                       const struct router_interval *intervals, uint32_t count,
+                                       struct buf *error);
+
+#endif

@@ -1,0 +1,366 @@
+/* A stream is one transaction of range/router/interactive/interactive.h, and each of its messages
+ * one step.
+ *
+ *   NEW ──begin──▶ IDLE ◀──▶ BUSY        the router has a read or the commit; the stream is held
+ *                    └─────────┴──▶ OVER  the outcome is sent; the stream ends when that has left
+ *
+ * A timer ends every state but BUSY, which the router's deadline ends. */
+#include "rpc/kv/txn_service.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "base/prng.h"
+#include "range/router/interactive/interactive.h"
+#include "rpc/kv/kv_access.h"
+#include "rpc/kv/kv_messages.h"
+
+/* For a client to begin, and to read its outcome. */
+#define PATIENCE_US 30000000u
+#define QUEUE_BYTES_MAX (8u << 20)
+#define STEP(name) FLOTILLA__V1__TRANSACT_REQUEST__STEP_##name
+#define SAME(name) ((int)FLOTILLA__V1__OUTCOME__STATE__##name == (int)ROUTER_TXN_##name)
+
+_Static_assert(SAME(OPEN) && SAME(COMMITTED) && SAME(UNKNOWN) && SAME(CONFLICT) &&
+                   SAME(UNAVAILABLE) && SAME(ABORTED) && SAME(REFUSED) && SAME(DEADLINE) &&
+                   SAME(TOO_LARGE) && SAME(INVALID) && SAME(DENIED),
+               "outcomes have the same numbers inside and outside");
+
+struct txn_service {
+    struct kv_backend backend;
+    struct rpc_method methods[2];
+    struct arena request_arena, reply_arena;
+    bool ready;
+    uint32_t count; /* of sessions */
+    size_t bytes;   /* that they are charged */
+};
+
+struct session {
+    struct txn_service *service;
+    struct rpc_stream *stream; /* open as long as this lives */
+    struct kv_caller caller;
+    struct router_port port; /* of the caller */
+    enum { NEW, IDLE, BUSY, OVER } state;
+    struct router_txn *txn; /* IDLE, BUSY */
+    struct rpc_timer timer;
+    struct rpc_timer renewal; /* runs from its first lock on */
+    bool locks;
+    kv_request_case read_case;
+    size_t bytes;
+};
+
+/* ---- answers ---- */
+
+static void recharge(struct session *session) {
+    session->service->bytes -= session->bytes;
+    session->bytes = rpc_stream_queued_bytes(session->stream);
+    if (session->txn) session->bytes += router_txn_view(session->txn).memory_bytes;
+    session->service->bytes += session->bytes;
+}
+
+static Flotilla__V1__Outcome *write_outcome(struct arena *arena,
+                                            const struct router_txn_outcome *outcome) {
+    Flotilla__V1__Outcome *message = KV_NEW(arena, Flotilla__V1__Outcome, flotilla__v1__outcome);
+    message->state = (Flotilla__V1__Outcome__State)outcome->state;
+    message->version = outcome->commit_ts;
+    message->replayed = outcome->replayed;
+    message->refusal = (Flotilla__V1__Refusal)outcome->refusal;
+    message->key = rpc_bytes_from_slice(outcome->key);
+    message->text = kv_printable(arena, outcome->text);
+    return message;
+}
+
+static void wait_for_client(struct session *session) {
+    struct rpc_loop *loop = session->service->backend.loop;
+    rpc_timer_start(loop, &session->timer,
+                    session->txn ? router_txn_view(session->txn).deadline_us
+                                 : rpc_loop_now_us(loop) + PATIENCE_US);
+}
+
+/* `outcome` NULL: the transaction's own. `read` NULL: the step was none. */
+static void answer(struct session *session, const struct router_txn_outcome *outcome,
+                   const struct router_reply *read) {
+    struct arena *arena = &session->service->reply_arena;
+    struct router_txn_view view = {0};
+    Flotilla__V1__TransactResponse response = FLOTILLA__V1__TRANSACT_RESPONSE__INIT;
+    Flotilla__V1__PipeReply reply;
+    if (session->txn) view = router_txn_view(session->txn);
+    if (!outcome) outcome = &view.outcome;
+    arena_reset(arena);
+    response.outcome = write_outcome(arena, outcome);
+    response.request_id = rpc_bytes_from_slice(view.request_id);
+    response.anchor = rpc_bytes_from_slice(view.anchor);
+    response.savepoint = view.savepoint;
+    if (read) {
+        kv_reply_to_proto(arena, session->read_case, read, &reply);
+        response.read = &reply;
+    }
+    bool sent = rpc_stream_send_message(session->stream, &response.base) == STATUS_OK;
+    if (!sent) /* or the stream is over already */
+        rpc_stream_close(session->stream, RPC_CANCELLED, "the client does not read its answers");
+    session->state = sent && outcome->state == ROUTER_TXN_OPEN ? IDLE : OVER;
+    if (session->state == OVER) {
+        router_txn_free(session->txn);
+        session->txn = NULL;
+    }
+    recharge(session);
+    wait_for_client(session);
+    rpc_stream_hold(session->stream, false);
+}
+
+static void end(struct session *session, enum router_txn_state state, struct slice text) {
+    ASSERT(session->state == NEW || session->state == IDLE); /* so no commit was sent */
+    const struct router_txn_outcome outcome = {.state = state, .text = text};
+    answer(session, &outcome, NULL);
+}
+
+static void on_read(void *ctx, const struct router_reply *reply) {
+    answer(ctx, NULL, reply);
+}
+
+static void on_committed(void *ctx, const struct router_txn_outcome *outcome) {
+    answer(ctx, outcome, NULL);
+}
+
+/* ---- steps ---- */
+
+static void wait_for_router(struct session *session) {
+    session->state = BUSY;
+    rpc_timer_stop(session->service->backend.loop, &session->timer);
+    rpc_stream_hold(session->stream, true);
+}
+
+static void begin(struct session *session, const Flotilla__V1__Begin *message) {
+    char fresh[33];
+    struct router_txn_options options = {.request_id = rpc_slice_from_bytes(message->request_id),
+                                         .timeout_us = message->timeout_us,
+                                         .call_timeout_us = message->step_timeout_us,
+                                         .snapshot_isolation = message->snapshot_isolation,
+                                         .priority = (enum txn_priority)message->priority,
+                                         .read_only = message->read_only,
+                                         .at = message->at};
+    if (options.request_id.len == 0) {
+        snprintf(fresh, sizeof(fresh), "%016" PRIx64 "%016" PRIx64, prng_seed_from_system(),
+                 prng_seed_from_system());
+        options.request_id = slice_from_text(fresh);
+        options.fresh_id = true;
+    }
+    session->txn = router_txn_new(&session->port, &options);
+    answer(session, NULL, NULL);
+}
+
+/* A read or write as it would come through a pipe. */
+static Flotilla__V1__PipeCall call_of(const Flotilla__V1__TransactRequest *step) {
+    Flotilla__V1__PipeCall call = FLOTILLA__V1__PIPE_CALL__INIT;
+    call.get = step->get; /* whichever it is */
+    if (step->step_case == STEP(GET)) call.request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_GET;
+    if (step->step_case == STEP(SCAN)) call.request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_SCAN;
+    if (step->step_case == STEP(WRITE)) call.request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE;
+    if (step->step_case == STEP(BATCH_GET))
+        call.request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_BATCH_GET;
+    return call;
+}
+
+static void renew_later(struct session *session) {
+    struct rpc_loop *loop = session->service->backend.loop;
+    session->locks = true;
+    rpc_timer_start(loop, &session->renewal, rpc_loop_now_us(loop) + RANGE_CLAIM_RENEW_US);
+}
+
+static void on_renewal(struct rpc_timer *timer) {
+    struct session *session = CONTAINER_OF(timer, struct session, renewal);
+    if (!session->txn) return;
+    renew_later(session);
+    router_txn_notify(&session->port, router_txn_renewal(session->txn));
+}
+
+static void read_or_write(struct session *session, const Flotilla__V1__TransactRequest *step,
+                          struct buf *error) {
+    Flotilla__V1__PipeCall call = call_of(step);
+    struct router_request request;
+    if (kv_request_from_proto(&session->service->request_arena, &call, &request, error) !=
+        STATUS_OK)
+        return;
+    const struct txn_command *command = request.command;
+    if (request.op == ROUTER_SCAN && step->scan->page_token.len > 0)
+        request.read_mode = RANGE_READ_LINEARIZABLE; /* the token names the snapshot */
+    if (request.read_mode != RANGE_READ_LINEARIZABLE || request.per_range || request.claim) {
+        buf_printf(error,
+                   "a transaction reads its snapshot: leave out mode, at, per_range and claim");
+    } else if (request.op != ROUTER_WRITE) {
+        session->read_case = call.request_case;
+        wait_for_router(session);
+        if (step->for_update && request.op == ROUTER_GET) {
+            if (!session->locks) renew_later(session);
+            router_txn_lock(session->txn, &request, on_read, session);
+        } else {
+            router_txn_read(session->txn, &request, step->for_update, on_read, session);
+        }
+        recharge(session);
+    } else if (command->guard_count > 0 || command->request_id.len > 0 || step->for_update) {
+        buf_printf(error,
+                   "a write in a transaction has operations alone: read instead of guarding");
+    } else {
+        for (uint32_t i = 0; i < command->op_count; i++)
+            router_txn_write(session->txn, &command->ops[i]);
+        answer(session, NULL, NULL);
+    }
+}
+
+/* It is answered, now or later, unless `error` is written to. */
+static void take_step(struct session *session, const Flotilla__V1__TransactRequest *step,
+                      struct buf *error) {
+    if ((session->state == NEW) != (step->step_case == STEP(BEGIN))) {
+        buf_printf(error, "the first step of a transaction is begin, and no other is");
+    } else if (step->step_case == STEP(BEGIN)) {
+        begin(session, step->begin);
+    } else if (step->step_case == STEP(COMMIT)) {
+        wait_for_router(session);
+        router_txn_commit(session->txn, on_committed, session);
+    } else if (step->step_case == STEP(ROLL_BACK_TO)) {
+        router_txn_roll_back_to(session->txn, step->roll_back_to);
+        answer(session, NULL, NULL);
+    } else if (session->service->bytes >= TXN_SERVICE_BYTES_MAX) {
+        end(session, ROUTER_TXN_UNAVAILABLE,
+            SLICE_LITERAL("this router's open transactions hold too much memory; run the "
+                          "transaction again under the same request id, after a pause or through "
+                          "another router"));
+    } else {
+        read_or_write(session, step, error);
+    }
+}
+
+/* ---- the stream ---- */
+
+static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes) {
+    struct session *session = ctx;
+    struct arena *arena = &session->service->request_arena;
+    struct buf error = {0};
+    ProtobufCMessage *message = NULL;
+    ASSERT(session->state != BUSY);
+    if (session->state == OVER) return;
+    arena_reset(arena);
+    if (rpc_message_unpack_request(arena, &flotilla__v1__transact_request__descriptor, bytes,
+                                   &error, &message) == STATUS_OK)
+        take_step(session, (const Flotilla__V1__TransactRequest *)(void *)message, &error);
+    if (error.len > 0) end(session, ROUTER_TXN_INVALID, slice_from_buf(&error));
+    buf_done(&error);
+}
+
+static void on_half_close(void *ctx, struct rpc_stream *stream) {
+    struct session *session = ctx;
+    if (session->state != OVER) end(session, ROUTER_TXN_ABORTED, SLICE_LITERAL("rolled back"));
+}
+
+static void on_drained(void *ctx, struct rpc_stream *stream) {
+    struct session *session = ctx;
+    recharge(session);
+    if (session->state == OVER && session->bytes == 0) rpc_stream_close(stream, RPC_OK, "%s", "");
+}
+
+static void on_timer(struct rpc_timer *timer) {
+    struct session *session = CONTAINER_OF(timer, struct session, timer);
+    if (session->state == OVER)
+        rpc_stream_close(session->stream, RPC_CANCELLED, "the client does not read its answers");
+    else
+        end(session, ROUTER_TXN_DEADLINE,
+            SLICE_LITERAL("the transaction's deadline passed; begin may give it up to 5 minutes"));
+}
+
+static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
+    struct session *session = ctx;
+    rpc_timer_stop(session->service->backend.loop, &session->timer);
+    rpc_timer_stop(session->service->backend.loop, &session->renewal);
+    router_txn_free(session->txn);
+    session->service->count--;
+    session->service->bytes -= session->bytes;
+    memory_free(session);
+}
+
+static void on_open(void *ctx, struct rpc_stream *stream) {
+    static const struct rpc_stream_events events = {.on_message = on_message,
+                                                    .on_half_close = on_half_close,
+                                                    .on_drained = on_drained,
+                                                    .on_close = on_close};
+    struct txn_service *service = ctx;
+    if (!service->ready) {
+        rpc_stream_refuse(stream, RPC_UNAVAILABLE, "%s", KV_NOT_READY);
+        return;
+    }
+    if (service->count >= TXN_SERVICE_STREAMS_MAX) {
+        rpc_stream_refuse(stream, RPC_RESOURCE_EXHAUSTED,
+                          "this router has %u open transactions; ask another, or after a pause",
+                          TXN_SERVICE_STREAMS_MAX);
+        return;
+    }
+    struct session *session = MEMORY_NEW(struct session);
+    *session = (struct session){
+        .service = service, .stream = stream, .timer.fire = on_timer, .renewal.fire = on_renewal};
+    session->caller = kv_caller_of_stream(&service->backend, stream);
+    session->port = kv_access_port(&session->caller);
+    service->count++;
+    wait_for_client(session);
+    rpc_stream_accept(stream, &events, session);
+}
+
+/* ---- Status ---- */
+
+static void on_settled(void *ctx, const struct router_txn_outcome *outcome) {
+    struct kv_caller *caller = ctx;
+    struct arena arena = {0};
+    rpc_call_reply_message(caller->call, &write_outcome(&arena, outcome)->base);
+    arena_done(&arena);
+    access_policy_unref(caller->policy);
+    memory_free(caller);
+}
+
+static void on_status(void *ctx, struct rpc_call *call, struct slice bytes) {
+    struct txn_service *service = ctx;
+    struct buf error = {0};
+    ProtobufCMessage *message = NULL;
+    arena_reset(&service->request_arena);
+    if (!service->ready) {
+        rpc_call_fail(call, RPC_UNAVAILABLE, "%s", KV_NOT_READY);
+    } else if (rpc_message_unpack_request(&service->request_arena,
+                                          &flotilla__v1__outcome_request__descriptor, bytes, &error,
+                                          &message) != STATUS_OK) {
+        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len, (const char *)error.data);
+    } else {
+        const Flotilla__V1__OutcomeRequest *request = (const void *)message;
+        struct kv_caller *caller = MEMORY_NEW(struct kv_caller);
+        *caller = kv_caller_of_call(&service->backend, call);
+        access_policy_ref(caller->policy);
+        const struct router_port port = kv_access_port(caller);
+        router_txn_status(&port, rpc_slice_from_bytes(request->request_id),
+                          rpc_slice_from_bytes(request->anchor), 0, on_settled, caller);
+    }
+    buf_done(&error);
+}
+
+/* ---- the service ---- */
+
+struct txn_service *txn_service_new(struct rpc_loop *loop, struct rpc_server *server,
+                                    struct router *router) {
+    struct txn_service *service = MEMORY_NEW(struct txn_service);
+    *service = (struct txn_service){
+        .backend = {loop, server, router},
+        .ready = true,
+        .methods = {{RPC_METHOD(KV_METHOD("Transact"), RPC_ROLE_USER), .open = on_open,
+                     .stream = {.queue_bytes_max = QUEUE_BYTES_MAX}},
+                    {RPC_METHOD(KV_METHOD("Status"), RPC_ROLE_USER), .unary = on_status}}};
+    rpc_server_add(server, service->methods, 2, service);
+    return service;
+}
+
+void txn_service_set_ready(struct txn_service *service, bool ready) {
+    service->ready = ready;
+}
+
+void txn_service_free(struct txn_service *service) {
+    ASSERT_CMP(service->count, ==, 0); /* the server was freed first */
+    arena_done(&service->request_arena);
+    arena_done(&service->reply_arena);
+    memory_free(service);
+}

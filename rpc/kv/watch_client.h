@@ -1,0 +1,31 @@
+/* A client of KeyValue.Watch that goes on over lost connections: each event comes once, also those
+ * that a new call tells once more.
+ *
+ * Threads: the loop thread. */
+#ifndef FLOTILLA_RPC_WATCH_CLIENT_H
+#define FLOTILLA_RPC_WATCH_CLIENT_H
+
+#include "range/router/watch.h"
+#include "rpc/link/failover.h"
+
+struct watch_client;
+
+struct watch_client_events {
+    void (*changed)(void *ctx, const struct range_event *event);
+    void (*progress)(void *ctx, uint64_t version);
+    /* Nothing more comes. As router_watch_events.over; or the server refused, and why. */
+    void (*over)(void *ctx, uint64_t compacted, struct slice why);
+    /* A permission is missing, or the credentials hold no more. Nothing more comes either. */
+    void (*denied)(void *ctx, struct slice why);
+    /* No server has it at present, and it dials again. May be NULL. */
+    void (*lost)(void *ctx, enum rpc_failover_verdict verdict, struct slice why);
+};
+
+/* `after`: RANGE_WATCH_FROM_NOW, or a version. The address as kv_client_config's. */
+struct watch_client *watch_client_new(struct rpc_loop *loop, const char *address,
+                                      const struct router_interval *intervals, uint32_t count,
+                                      uint64_t after, bool previous_values,
+                                      const struct watch_client_events *events, void *ctx);
+void watch_client_free(struct watch_client *client); /* not within its events */
+
+#endif

@@ -1,0 +1,267 @@
+#include "rpc/kv/watch_service.h"
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "range/router/watch.h"
+#include "rpc/kv/kv_access.h"
+#include "rpc/kv/kv_messages.h"
+#include "rpc/kv/kv_service.h"
+
+/* Events wait here for a client, and no more are taken. One answer of a range comes on top. */
+#define QUEUE_BYTES_MAX (8u << 20)
+/* So often a user's watch looks for a new policy. */
+#define POLICY_INTERVAL_US 250000u
+#define INTERVALS_BLOCK_BYTES 256u
+
+struct watch_service {
+    struct kv_backend backend;
+    struct rpc_method method;
+    struct arena arena;
+    const char *refusal; /* of new watches; NULL: none */
+    uint32_t count;
+};
+
+struct watcher {
+    struct watch_service *service;
+    struct rpc_stream *stream;  /* open as long as this lives */
+    struct router_watch *watch; /* NULL: the client has not said what it wants */
+    struct rpc_timer timer;     /* of the watch's next turn */
+    /* ---- permissions ---- */
+    struct kv_caller caller;
+    struct arena arena; /* of the intervals */
+    struct router_interval *intervals;
+    uint32_t interval_count;
+    struct access_policy *policy; /* counted: the last that has allowed them */
+    struct rpc_timer policy_timer;
+};
+
+/* ---- events ---- */
+
+static void send(struct watcher *watcher, const Flotilla__V1__WatchResponse *response) {
+    /* What fails otherwise fails because the stream is over: on_close follows. */
+    if (rpc_stream_send_message(watcher->stream, &response->base) == STATUS_BUSY)
+        rpc_stream_close(watcher->stream, RPC_RESOURCE_EXHAUSTED,
+                         "the client does not read its events");
+}
+
+static Flotilla__V1__Event *write_event(struct arena *arena, const struct range_event *event) {
+    Flotilla__V1__Event *message = KV_NEW(arena, Flotilla__V1__Event, flotilla__v1__event);
+    message->key = rpc_bytes_from_slice(event->key);
+    message->version = event->version;
+    message->deleted = event->deleted;
+    message->value = rpc_bytes_from_slice(event->value);
+    message->previous_version = event->previous_version;
+    message->previous_value = rpc_bytes_from_slice(event->previous_value);
+    return message;
+}
+
+static bool on_changed(void *ctx, const struct range_event *events, uint32_t count) {
+    struct watcher *watcher = ctx;
+    struct arena *arena = &watcher->service->arena;
+    Flotilla__V1__WatchResponse response = FLOTILLA__V1__WATCH_RESPONSE__INIT;
+    if (rpc_stream_queued_bytes(watcher->stream) >= QUEUE_BYTES_MAX / 2) return false;
+    arena_reset(arena);
+    response.n_events = count;
+    response.events = ARENA_NEW_ARRAY(arena, Flotilla__V1__Event *, count);
+    for (uint32_t i = 0; i < count; i++)
+        response.events[i] = write_event(arena, &events[i]);
+    send(watcher, &response);
+    return true;
+}
+
+static void on_progress(void *ctx, uint64_t version) {
+    Flotilla__V1__WatchResponse response = FLOTILLA__V1__WATCH_RESPONSE__INIT;
+    response.progress = version;
+    send(ctx, &response);
+}
+
+static void on_over(void *ctx, uint64_t compacted, struct slice why) {
+    struct watcher *watcher = ctx;
+    if (compacted == 0) {
+        rpc_stream_close(watcher->stream, RPC_INVALID_ARGUMENT, "%.*s", (int)why.len,
+                         (const char *)why.data);
+        return;
+    }
+    Flotilla__V1__WatchResponse response = FLOTILLA__V1__WATCH_RESPONSE__INIT;
+    response.compacted = compacted;
+    send(watcher, &response);
+    rpc_stream_close(watcher->stream, RPC_OK, "%s", "");
+}
+
+static void on_wake_at(void *ctx, uint64_t at_us) {
+    struct watcher *watcher = ctx;
+    rpc_timer_start(watcher->service->backend.loop, &watcher->timer, at_us);
+}
+
+static void on_timer(struct rpc_timer *timer) {
+    struct watcher *watcher = CONTAINER_OF(timer, struct watcher, timer);
+    router_watch_turn(watcher->watch, rpc_loop_now_us(watcher->service->backend.loop));
+}
+
+/* ---- permissions ---- */
+
+static void on_denied(void *ctx, struct slice why) {
+    struct watcher *watcher = ctx;
+    rpc_stream_close(watcher->stream, RPC_PERMISSION_DENIED, "%.*s", (int)why.len,
+                     (const char *)why.data);
+}
+
+/* Now, and again whenever the policy changes. False: the stream is closed. */
+static bool authorize(struct watcher *watcher) {
+    if (watcher->caller.user.len == 0) return true;
+    const struct kv_backend *backend = &watcher->service->backend;
+    struct access_policy *policy = rpc_server_policy(backend->server);
+    if (!policy || policy != watcher->policy) {
+        struct buf error = {0};
+        enum router_code code = kv_access_check_watch(&watcher->caller, watcher->intervals,
+                                                      watcher->interval_count, &error);
+        if (code != ROUTER_OK) {
+            rpc_stream_close(watcher->stream, kv_code_from_router(code), "%.*s", (int)error.len,
+                             (const char *)error.data);
+            buf_done(&error);
+            return false;
+        }
+        access_policy_unref(watcher->policy);
+        watcher->policy = access_policy_ref(policy);
+    }
+    rpc_timer_start(backend->loop, &watcher->policy_timer,
+                    rpc_loop_now_us(backend->loop) + POLICY_INTERVAL_US);
+    return true;
+}
+
+static void on_policy_timer(struct rpc_timer *timer) {
+    (void)authorize(CONTAINER_OF(timer, struct watcher, policy_timer)); /* on_close follows */
+}
+
+/* ---- the stream ---- */
+
+static const char *check(const Flotilla__V1__WatchRequest *request) {
+    if (request->n_intervals == 0) return "a watch needs an interval of keys";
+    if (request->n_intervals > ROUTER_WATCH_INTERVALS_MAX)
+        return "a watch has 1000 intervals at most";
+    for (size_t i = 0; i < request->n_intervals; i++) {
+        const struct router_interval interval = {rpc_slice_from_bytes(request->intervals[i]->start),
+                                                 rpc_slice_from_bytes(request->intervals[i]->end)};
+        const char *problem = router_interval_problem(&interval);
+        if (problem) return problem;
+    }
+    return NULL;
+}
+
+static void keep_intervals(struct watcher *watcher, const Flotilla__V1__WatchRequest *request) {
+    struct arena *arena = &watcher->arena;
+    watcher->interval_count = (uint32_t)request->n_intervals;
+    watcher->intervals = ARENA_NEW_ARRAY(arena, struct router_interval, request->n_intervals);
+    for (size_t i = 0; i < request->n_intervals; i++)
+        watcher->intervals[i] = (struct router_interval){
+            arena_copy(arena, rpc_slice_from_bytes(request->intervals[i]->start)),
+            arena_copy(arena, rpc_slice_from_bytes(request->intervals[i]->end))};
+}
+
+static void begin(struct watcher *watcher, const Flotilla__V1__WatchRequest *request) {
+    static const struct router_watch_events events = {.changed = on_changed,
+                                                      .progress = on_progress,
+                                                      .over = on_over,
+                                                      .denied = on_denied,
+                                                      .wake_at = on_wake_at};
+    struct watch_service *service = watcher->service;
+    const char *wrong = check(request);
+    if (wrong || watcher->intervals) {
+        rpc_stream_close(watcher->stream, RPC_INVALID_ARGUMENT, "%s",
+                         wrong ? wrong : "a call has one watch");
+        return;
+    }
+    keep_intervals(watcher, request);
+    if (!authorize(watcher)) return;
+    watcher->watch =
+        router_watch_new(service->backend.router, watcher->intervals, watcher->interval_count,
+                         request->after > 0 ? request->after : RANGE_WATCH_FROM_NOW,
+                         request->previous_values, &events, watcher);
+    router_watch_set_user(watcher->watch, watcher->caller.user);
+    router_watch_turn(watcher->watch, rpc_loop_now_us(service->backend.loop));
+}
+
+static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes) {
+    struct watcher *watcher = ctx;
+    struct watch_service *service = watcher->service;
+    struct buf error = {0};
+    ProtobufCMessage *message = NULL;
+    arena_reset(&service->arena);
+    if (rpc_message_unpack_request(&service->arena, &flotilla__v1__watch_request__descriptor, bytes,
+                                   &error, &message) == STATUS_OK)
+        begin(watcher, (const Flotilla__V1__WatchRequest *)(void *)message);
+    else
+        rpc_stream_close(stream, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len,
+                         (const char *)error.data);
+    buf_done(&error);
+}
+
+/* Nothing more is to be said; the watch goes on. */
+static void on_half_close(void *ctx, struct rpc_stream *stream) {
+    const struct watcher *watcher = ctx;
+    if (!watcher->watch)
+        rpc_stream_close(stream, RPC_INVALID_ARGUMENT, "a watch begins with a request");
+}
+
+static void on_drained(void *ctx, struct rpc_stream *stream) {
+    const struct watcher *watcher = ctx;
+    if (watcher->watch) router_watch_hold(watcher->watch, false);
+}
+
+static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
+    struct watcher *watcher = ctx;
+    rpc_timer_stop(watcher->service->backend.loop, &watcher->timer);
+    rpc_timer_stop(watcher->service->backend.loop, &watcher->policy_timer);
+    router_watch_free(watcher->watch);
+    access_policy_unref(watcher->policy);
+    arena_done(&watcher->arena);
+    watcher->service->count--;
+    memory_free(watcher);
+}
+
+static const struct rpc_stream_events stream_events = {.on_message = on_message,
+                                                       .on_half_close = on_half_close,
+                                                       .on_drained = on_drained,
+                                                       .on_stopping = rpc_stream_end_for_stop,
+                                                       .on_close = on_close};
+
+static void on_open(void *ctx, struct rpc_stream *stream) {
+    struct watch_service *service = ctx;
+    if (service->refusal) {
+        rpc_stream_refuse(stream, RPC_UNAVAILABLE, "%s", service->refusal);
+        return;
+    }
+    struct watcher *watcher = MEMORY_NEW(struct watcher);
+    watcher->service = service;
+    watcher->stream = stream;
+    watcher->timer.fire = on_timer;
+    watcher->caller = kv_caller_of_stream(&service->backend, stream);
+    watcher->policy_timer.fire = on_policy_timer;
+    arena_init(&watcher->arena, INTERVALS_BLOCK_BYTES);
+    service->count++;
+    rpc_stream_accept(stream, &stream_events, watcher);
+}
+
+/* ---- the service ---- */
+
+struct watch_service *watch_service_new(struct rpc_loop *loop, struct rpc_server *server,
+                                        struct router *router) {
+    struct watch_service *service = MEMORY_NEW(struct watch_service);
+    service->backend = (struct kv_backend){loop, server, router};
+    service->method =
+        (struct rpc_method){RPC_METHOD(KV_WATCH, RPC_ROLE_USER), .open = on_open,
+                            .stream = {.merge = true, .queue_bytes_max = 2 * QUEUE_BYTES_MAX}};
+    arena_init(&service->arena, 0);
+    rpc_server_add(server, &service->method, 1, service);
+    return service;
+}
+
+void watch_service_refuse(struct watch_service *service, const char *why) {
+    service->refusal = why;
+}
+
+void watch_service_free(struct watch_service *service) {
+    ASSERT_CMP(service->count, ==, 0); /* the server was freed first */
+    arena_done(&service->arena);
+    memory_free(service);
+}

@@ -1,0 +1,61 @@
+/* Recognizing, remembering and naming peers of another internal protocol. */
+#include "rpc/link/other_protocol.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#include "rpc/link/handshake.h"
+
+/* A link that is refused dials again every two seconds, so a peer that stays is met again. */
+#define RECENT_US 10000000u
+#define DIGITS_MAX 9u /* so many always fit into 32 bits */
+
+/* Takes `prefix` and the number behind it off the text. 0: the text does not begin so. */
+static uint32_t take_number(struct slice *text, struct slice prefix) {
+    if (!slice_has_prefix(*text, prefix)) return 0;
+    uint32_t number = 0;
+    size_t at = prefix.len;
+    for (; at < text->len && at - prefix.len < DIGITS_MAX && isdigit(text->data[at]); at++)
+        number = number * 10 + (uint32_t)(text->data[at] - '0');
+    *text = slice_make(text->data + at, text->len - at);
+    return number;
+}
+
+/* A refusal has no metadata, but every release words it as rpc/link/handshake.c does. */
+uint32_t rpc_protocol_of_refusal(const struct rpc_status *status) {
+    struct slice text = status->text;
+    if (status->code != RPC_FAILED_PRECONDITION) return 0;
+    if (take_number(&text, SLICE_LITERAL("the caller speaks internal protocol ")))
+        return take_number(&text, SLICE_LITERAL(", this process "));
+    return take_number(&text, SLICE_LITERAL("the server speaks internal protocol "));
+}
+
+void rpc_protocol_note(struct rpc_loop *loop, struct rpc_protocol_meeting *meeting,
+                       uint32_t protocol, const char *address) {
+    if (protocol == 0 || protocol == RPC_PROTOCOL_VERSION) return;
+    meeting->protocol = protocol;
+    meeting->at_us = rpc_loop_now_us(loop);
+    (void)snprintf(meeting->address, sizeof(meeting->address), "%s", address); /* may be cut */
+}
+
+void rpc_protocol_print(uint32_t protocol, struct buf *out) {
+    buf_printf(out, " speaks internal protocol version %u%s, and this binary version %u", protocol,
+               protocol == RPC_PROTOCOL_FIRST ? " (release d9f6cc8c)" : "", RPC_PROTOCOL_VERSION);
+}
+
+static bool explain(struct rpc_loop *loop, const struct rpc_protocol_meeting *meeting,
+                    const char *who, struct buf *out) {
+    if (!meeting->protocol || rpc_loop_now_us(loop) - meeting->at_us > RECENT_US) return false;
+    buf_printf(out, "%s%s %s", out->len ? "; " : "", who, meeting->address);
+    rpc_protocol_print(meeting->protocol, out);
+    return true;
+}
+
+bool rpc_protocol_explain_server(struct rpc_loop *loop, struct buf *out) {
+    return explain(loop, &rpc_loop_other_protocols(loop)->server, "the server at", out);
+}
+
+bool rpc_protocol_explain_caller(struct rpc_loop *loop, struct buf *out) {
+    return explain(loop, &rpc_loop_other_protocols(loop)->caller, "the router or node calling from",
+                   out);
+}

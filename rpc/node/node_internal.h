@@ -1,0 +1,48 @@
+/* What the node service's files share: node_service.c (life, transport), node_status.c (what it
+ * knows), node_peers.c (the streams to other nodes), node_sessions.c (the streams of routers),
+ * node_relays.c (those that go on to another node). */
+#ifndef FLOTILLA_RPC_NODE_INTERNAL_H
+#define FLOTILLA_RPC_NODE_INTERNAL_H
+
+#include "base/containers/list.h"
+#include "base/telemetry/metrics.h"
+#include "rpc/link/peers.h"
+#include "rpc/node/node_service.h"
+
+/* Totals as of the last TakeActivity (node_activity.c). */
+struct rpc_node_told {
+    uint64_t at_us, processor_us;
+    uint64_t write_latency[METRIC_HISTOGRAM_BUCKETS];
+};
+
+struct rpc_node {
+    struct rpc_loop *loop;
+    struct rpc_server *server;
+    struct range_transport transport;
+    /* NULL before start and after stop. Senders on worker threads may use it: they stop before the
+     * store is freed. */
+    _Atomic(struct range_store *) store;
+    struct rpc_identity identity;
+    struct rpc_turn_hook hook; /* the loop thread takes turns of the store, from start to stop */
+    struct rpc_turn_hook policy_hook;   /* from start to stop */
+    const struct access_policy *policy; /* that the store has a reference to */
+    bool stopped;
+    rpc_node_facts_fn *facts; /* NULL: none */
+    void *facts_ctx;
+    struct rpc_peers peers;
+    struct list_node sessions; /* struct node_session, open; loop thread */
+    struct list_node relays;   /* struct node_relay; loop thread */
+    uint32_t relay_count;
+    struct rpc_node_told told;
+};
+
+void rpc_node_peers_init(struct rpc_node *node);
+void rpc_node_answer_status(void *ctx, struct rpc_call *call, struct slice request);
+rpc_open_fn rpc_node_open_raft, rpc_node_open_snapshot, rpc_node_open_requests, rpc_node_open_relay;
+void rpc_node_sessions_stop(struct rpc_node *node);
+void rpc_node_relays_stop(struct rpc_node *node);
+
+/* False (and the stream refused): not started yet, or stopped. */
+bool rpc_node_serving(struct rpc_node *node, struct rpc_stream *stream);
+
+#endif

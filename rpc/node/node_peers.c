@@ -1,0 +1,47 @@
+/* The streams to the other nodes: Raft, and snapshots on a connection of their own, so that a
+ * snapshot never delays an append (rpc/link/peers.h). Frames go to the range store. */
+#include "rpc/metrics.h"
+#include "rpc/node/node_internal.h"
+
+static enum status take_frame(void *ctx, uint64_t from, enum rpc_channel_kind kind,
+                              struct slice frame) {
+    struct rpc_node *node = ctx;
+    struct range_store *store = atomic_load(&node->store);
+    if (!store) return STATUS_OK;
+    return kind == RPC_CHANNEL_RAFT ? range_store_raft_frame(store, from, frame)
+                                    : range_store_snapshot_frame(store, from, frame);
+}
+
+static void unreachable(void *ctx, uint64_t peer) {
+    struct rpc_node *node = ctx;
+    struct range_store *store = atomic_load(&node->store);
+    if (store) range_store_unreachable(store, peer);
+}
+
+void rpc_node_peers_init(struct rpc_node *node) {
+    const struct rpc_peers_config config = {
+        .loop = node->loop,
+        .noun = "node",
+        .methods = {"/flotilla.v1.Node/Raft", "/flotilla.v1.Node/Snapshot"},
+        .dropped = {&metric_rpc_node_raft_frames_dropped_total,
+                    &metric_rpc_node_snapshot_frames_dropped_total},
+        .frame = take_frame,
+        .unreachable = unreachable,
+        .ctx = node,
+    };
+    rpc_peers_init(&node->peers, &config);
+}
+
+void rpc_node_open_raft(void *ctx, struct rpc_stream *stream) {
+    struct rpc_node *node = ctx;
+    if (rpc_node_serving(node, stream)) rpc_peers_open(&node->peers, RPC_CHANNEL_RAFT, stream);
+}
+
+void rpc_node_open_snapshot(void *ctx, struct rpc_stream *stream) {
+    struct rpc_node *node = ctx;
+    if (rpc_node_serving(node, stream)) rpc_peers_open(&node->peers, RPC_CHANNEL_SNAPSHOT, stream);
+}
+
+void rpc_node_end_book(struct rpc_node *node) {
+    rpc_peers_end_book(&node->peers);
+}

@@ -1,0 +1,229 @@
+/* Talking to placement: its members, and who of them leads. */
+#include "rpc/placement/placement_client.h"
+
+#include <stdlib.h>
+
+#include "base/address.h"
+#include "base/memory.h"
+#include "rpc/link/other_protocol.h"
+#include "rpc/placement/placement_client_internal.h"
+#include "rpc/security/tls/tls.h"
+
+#define TIMEOUT_MS_DEFAULT 1000u
+#define BACKOFF_MS_MAX_DEFAULT 500u
+
+/* ---- members ---- */
+
+static enum status add_member(struct placement_client *client, struct slice address,
+                              struct buf *error) {
+    const char *problem = address_parse(address, ADDRESS_TO_DIAL, NULL);
+    if (problem) {
+        buf_printf(error, "placement address '%.*s' %s", (int)address.len,
+                   (const char *)address.data, problem);
+        return STATUS_INVALID;
+    }
+    if (client->member_count == PLACEMENT_MEMBERS_MAX) {
+        buf_printf(error, "placement has at most %u members; more addresses are given",
+                   PLACEMENT_MEMBERS_MAX);
+        return STATUS_INVALID;
+    }
+    placement_client_add(client, address);
+    client->roster.given_count++;
+    return STATUS_OK;
+}
+
+static enum status add_members(struct placement_client *client, const char *addresses,
+                               struct buf *error) {
+    enum status status = STATUS_OK;
+    while (!status) {
+        size_t len = strcspn(addresses, ",");
+        status = add_member(client, slice_make(addresses, len), error);
+        if (!addresses[len]) break;
+        addresses += len + 1;
+    }
+    return status;
+}
+
+enum status placement_client_new_for_queries(const struct placement_client_config *config,
+                                             struct buf *error,
+                                             struct placement_client **ret_client) {
+    struct placement_client *client = MEMORY_NEW(struct placement_client);
+    client->loop = config->loop;
+    client->timeout_ms = config->timeout_ms ? config->timeout_ms : TIMEOUT_MS_DEFAULT;
+    client->backoff_ms_max =
+        config->backoff_ms_max ? config->backoff_ms_max : BACKOFF_MS_MAX_DEFAULT;
+    prng_init(&client->prng, prng_seed_from_system());
+    placement_joining_init(client);
+    client->cursor.named = PLACEMENT_CLIENT_MEMBERS_MAX;
+    enum status status = add_members(client, config->addresses ? config->addresses : "", error);
+    if (status)
+        placement_client_free(client);
+    else
+        *ret_client = client;
+    return status;
+}
+
+void placement_client_free(struct placement_client *client) {
+    if (!client) return;
+    client->closing = true;
+    placement_joining_done(client);
+    for (uint32_t i = 0; i < client->member_count; i++)
+        rpc_client_free(client->members[i]);
+    if (client->node_done) client->node_done(client);
+    memory_free(client);
+}
+
+/* ---- calls that find the leader ---- */
+
+struct placement_call {
+    struct placement_client *client;
+    const char *method;
+    struct buf request;
+    uint32_t tried;  /* members */
+    uint32_t asked;  /* the last of them */
+    struct buf told; /* by a member that was not the one to ask: better than no answer at the end */
+    placement_answer_fn *answer;
+    void (*freed)(void *ctx);
+    void *ctx;
+};
+
+static void call_member(struct placement_call *call);
+
+static void call_done(struct placement_call *call) {
+    buf_done(&call->request);
+    buf_done(&call->told);
+    memory_free(call);
+}
+
+/* For a user a refusal is final. A server asks again: its certificate may be renewed meanwhile. */
+static enum status status_of(const struct placement_client *client, enum rpc_code code) {
+    const struct rpc_tls *tls = rpc_loop_tls(client->loop);
+    const struct certificate *own = tls ? rpc_tls_certificate(tls) : NULL;
+    bool user = tls && (!own || own->principal.kind == PRINCIPAL_USER);
+    bool refused = code == RPC_PERMISSION_DENIED || code == RPC_UNAUTHENTICATED;
+    return user && refused ? STATUS_MISMATCH : rpc_code_to_status(code);
+}
+
+static enum placement_verdict hear(struct placement_call *call, const struct rpc_status *status,
+                                   struct slice response, bool last) {
+    enum status outcome = status_of(call->client, status->code);
+    if (outcome != STATUS_OK && outcome != STATUS_MISMATCH && last && call->told.len > 0)
+        return call->answer(call->ctx, STATUS_OK, SLICE_EMPTY, slice_from_buf(&call->told), true);
+    if (status->code != RPC_UNIMPLEMENTED)
+        return call->answer(call->ctx, outcome, status->text, response, last);
+    struct buf text = buf_from_slice(status->text);
+    buf_printf(&text,
+               "; if that is placement, it speaks internal protocol version %u (release "
+               "d9f6cc8c): see docs/upgrading.md",
+               RPC_PROTOCOL_FIRST);
+    enum placement_verdict verdict =
+        call->answer(call->ctx, outcome, slice_from_buf(&text), response, last);
+    buf_done(&text);
+    return verdict;
+}
+
+static void on_response(void *ctx, const struct rpc_status *rpc_status, struct slice response) {
+    static const char stranger_text[] = "a placement of another cluster answers at this address";
+    const struct rpc_status stranger = {.code = RPC_UNAVAILABLE,
+                                        .text = slice_from_text(stranger_text)};
+    struct placement_call *call = ctx;
+    struct placement_client *client = call->client;
+    if (client->closing) {
+        if (call->freed) call->freed(call->ctx);
+        call_done(call);
+        return;
+    }
+    if (rpc_status->code == RPC_OK &&
+        !placement_client_hear_response(client, call->asked, response))
+        rpc_status = &stranger;
+    client->roster.calls[call->asked]--;
+    bool answered = rpc_status->code == RPC_OK;
+    if (answered) client->cursor.failed_us[call->asked] = 0;
+    bool last = call->tried >= placement_client_choices(client);
+    if (hear(call, rpc_status, response, last) == PLACEMENT_DONE) {
+        call_done(call);
+        return;
+    }
+    if (answered) buf_assign(&call->told, response);
+    placement_client_move_on(client, &client->cursor, call->asked, !answered);
+    if (last)
+        call_done(call);
+    else
+        call_member(call);
+}
+
+static void call_member(struct placement_call *call) {
+    struct placement_client *client = call->client;
+    call->tried++;
+    bool nobody_else = call->tried >= placement_client_choices(client) && call->told.len == 0;
+    const struct rpc_call_options options = {.timeout_us = (uint64_t)client->timeout_ms * 1000,
+                                             .retry_slow_connect = nobody_else};
+    call->asked = client->cursor.at;
+    client->roster.calls[call->asked]++;
+    rpc_client_call(client->members[call->asked], call->method, slice_from_buf(&call->request),
+                    &options, on_response, call);
+}
+
+void placement_client_call_packed(struct placement_client *client, const char *method,
+                                  struct slice request, placement_answer_fn *answer,
+                                  void (*freed)(void *ctx), void *ctx) {
+    struct placement_call *call = MEMORY_NEW(struct placement_call);
+    *call = (struct placement_call){
+        .client = client, .method = method, .answer = answer, .freed = freed, .ctx = ctx};
+    buf_append(&call->request, request);
+    call_member(call);
+}
+
+void placement_client_call(struct placement_client *client, const char *method,
+                           const ProtobufCMessage *request, placement_answer_fn *answer,
+                           void (*freed)(void *ctx), void *ctx) {
+    struct buf packed = {0};
+    placement_client_pack(&packed, request);
+    placement_client_call_packed(client, method, slice_from_buf(&packed), answer, freed, ctx);
+    buf_done(&packed);
+}
+
+void placement_client_pack(struct buf *out, const ProtobufCMessage *message) {
+    buf_reserve(out, protobuf_c_message_get_packed_size(message) + 1);
+    out->len = protobuf_c_message_pack(message, out->data);
+}
+
+enum status placement_client_read(struct arena *arena, const ProtobufCMessageDescriptor *type,
+                                  struct slice bytes, size_t outcome_offset,
+                                  ProtobufCMessage **ret_message, struct slice *ret_text) {
+    struct buf error = {0};
+    enum status status = rpc_message_unpack_response(arena, type, bytes, &error, ret_message);
+    if (status) {
+        *ret_text = arena_copy(arena, slice_from_buf(&error));
+        buf_done(&error);
+        return STATUS_CORRUPTION;
+    }
+    const Flotilla__V1__PlacementOutcome *outcome =
+        *(Flotilla__V1__PlacementOutcome *const *)(const void *)((const char *)*ret_message +
+                                                                 outcome_offset);
+    *ret_text = outcome ? slice_from_text(outcome->text) : SLICE_EMPTY;
+    return outcome ? placement_status_from_code(outcome->code) : STATUS_OK;
+}
+
+bool placement_ask_elsewhere(enum status status) {
+    switch (status) {
+    case STATUS_NOT_LEADER:
+    case STATUS_UNAVAILABLE:
+    case STATUS_TIMEOUT:
+    case STATUS_BUSY:
+    case STATUS_SHUTDOWN:
+    case STATUS_IO:
+        return true;
+    default:
+        return false;
+    }
+}
+
+uint64_t placement_backoff_us(struct placement_client *client, struct placement_backoff *backoff) {
+    if (backoff->next_ms < PLACEMENT_CLIENT_BACKOFF_MIN_MS)
+        backoff->next_ms = PLACEMENT_CLIENT_BACKOFF_MIN_MS;
+    if (backoff->next_ms > client->backoff_ms_max) backoff->next_ms = client->backoff_ms_max;
+    uint64_t pause_us = (uint64_t)backoff->next_ms * 1000;
+    backoff->next_ms *= 2;
+    return pause_us / 2 + prng_below(&client->prng, pause_us / 2 + 1);
+}

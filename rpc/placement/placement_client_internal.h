@@ -1,0 +1,209 @@
+/* The object behind placement_client.h, shared by its files: members (placement_client.c,
+ * placement_roster.c, placement_cursor.c), joins and changes of the members (placement_members.c),
+ * registration (placement_node.c), heartbeats (placement_heartbeat.c), timestamps
+ * (placement_oracle.c), range map and status (placement_queries.c). */
+#ifndef FLOTILLA_RPC_PLACEMENT_CLIENT_INTERNAL_H
+#define FLOTILLA_RPC_PLACEMENT_CLIENT_INTERNAL_H
+
+#include <pthread.h>
+
+#include "base/containers/hashmap.h"
+#include "base/prng.h"
+#include "placement/limits.h"
+#include "rpc/grpc/client.h"
+#include "rpc/placement/placement_client.h"
+#include "rpc/placement/placement_messages.h"
+
+#define PLACEMENT_CLIENT_BACKOFF_MIN_MS 20u
+/* Workers of one store that may ask for timestamps (RANGE_WORKERS_MAX; asserted at each ask). */
+#define PLACEMENT_CLIENT_WORKERS_MAX 64u
+/* Addresses: those that it was given, and those that it has heard of since. */
+#define PLACEMENT_CLIENT_MEMBERS_MAX (4u * PLACEMENT_MEMBERS_MAX)
+/* How long the same complaint is not repeated in the log. */
+#define PLACEMENT_CLIENT_LOG_PAUSE_US (10u * 1000u * 1000u)
+
+/* Doubling pauses with jitter, so that many clients do not come back at once. */
+struct placement_backoff {
+    uint32_t next_ms; /* 0: begins anew */
+};
+
+/* A heartbeat's view of one replica, as placement has it. */
+struct placement_told {
+    struct idmap_node by_id;
+    uint64_t replica_id, term, applied_index;
+    struct range_epoch epoch;
+    struct range_epoch described; /* of the descriptor that was sent last */
+    bool leads, wanted;           /* placement asked for the descriptor */
+    uint64_t heard;               /* number of the walk that met it last */
+    uint64_t reported;            /* of the walk that reported it last */
+};
+
+struct placement_heartbeats {
+    bool started, in_flight, again, left, fenced;
+    struct placement_client_node node;
+    struct range_syncs
+        syncs; /* as last read with news, when, and the mean of those that were new */
+    uint64_t syncs_read_us;
+    uint32_t sync_mean_us;
+    char *data_directory;
+    struct rpc_timer timer;
+    struct rpc_task beat; /* placement_client_beat, from any thread */
+    uint64_t next_us;     /* when the next regular one is due */
+    uint64_t answered_us; /* when the last one was; 0: none was */
+    uint64_t address_book_version;
+    uint32_t leaders_told;   /* to notice changes between beats */
+    uint64_t orders_ended;   /* likewise: range_store_orders_ended */
+    uint32_t until_complete; /* partial heartbeats left before the next complete one */
+    bool want_complete;
+    /* A round tells each replica once, in as many heartbeats as it takes. */
+    uint64_t round;      /* number of its first walk; 0: none is under way */
+    bool round_complete; /* it tells all replicas, not only those that changed */
+    bool round_describes;
+    bool more; /* it goes on with the next heartbeat */
+    uint32_t part;
+    uint64_t walks;
+    uint64_t logged_us; /* last complaint; 0: nothing to complain about */
+    struct idmap told;
+    struct placement_backoff backoff;
+    struct rpc_timer leave_timer;
+    void (*leave_done)(void *ctx);
+    void *leave_ctx;
+};
+
+/* One worker's request for timestamps. */
+struct placement_ask {
+    uint32_t count;  /* 0: none outstanding */
+    uint64_t number; /* grows with each sending; answers to older ones are ignored */
+};
+
+/* Which member is asked for one purpose. One may answer heartbeats and still keep timestamps. */
+struct placement_cursor {
+    uint32_t at;    /* who is asked: where the last answer came from */
+    uint32_t named; /* who leads, as the last refusal said; not below member_count: it did not */
+    uint64_t failed_us[PLACEMENT_CLIENT_MEMBERS_MAX]; /* when each did not answer; 0: it did */
+};
+
+struct placement_oracle {
+    struct placement_cursor cursor; /* of the loop's thread */
+    pthread_mutex_t mutex;          /* guards asks, number and stream: workers ask directly */
+    struct placement_ask asks[PLACEMENT_CLIENT_WORKERS_MAX + 1]; /* and the probe */
+    uint64_t number;
+    struct rpc_stream *stream; /* NULL: down */
+    uint32_t member;           /* whom it leads to */
+    bool silent;               /* it was closed because no answer came */
+    /* The newest ask at the last look that found none older, and when that was. */
+    uint64_t seen_number, seen_us;
+    struct rpc_timer timer; /* reopens, or asks again after a refusal */
+    struct rpc_timer look;  /* for asks that wait for too long */
+    struct placement_backoff backoff;
+    struct arena arena; /* of incoming grants */
+    bool started;
+    uint64_t logged_us;
+};
+
+/* A data directory of placement that asks for its record (placement_client_join). */
+struct placement_joining {
+    struct buf request; /* packed */
+    struct rpc_timer timer;
+    struct placement_backoff backoff;
+    uint64_t logged_us;
+    placement_join_fn *done; /* NULL: nobody joins */
+    void *ctx;
+};
+
+/* What is known of the members beside their addresses; arrays go by the place in `members`. */
+struct placement_roster {
+    uint32_t given_count;                         /* the first ones, which the user gave */
+    bool retired[PLACEMENT_CLIENT_MEMBERS_MAX];   /* it has left, and is passed over */
+    uint32_t calls[PLACEMENT_CLIENT_MEMBERS_MAX]; /* under way */
+    uint64_t cluster_id;                          /* that the members belong to; 0: not known */
+    bool confirmed;                               /* by an answer to this process */
+    placement_roster_fn *changed;                 /* NULL: nobody keeps the roster */
+    void *ctx;
+};
+
+struct placement_client {
+    struct rpc_loop *loop;
+    struct rpc_client *members[PLACEMENT_CLIENT_MEMBERS_MAX];
+    uint32_t member_count;
+    struct placement_roster roster;
+    struct placement_cursor cursor; /* of calls; timestamps have their own */
+    uint32_t timeout_ms, backoff_ms_max;
+    struct prng prng;
+    bool closing;
+
+    /* Frees registration, heartbeats and oracle, when the members are gone. NULL: it has none. */
+    void (*node_done)(struct placement_client *client);
+    struct placement_identity identity;
+    uint64_t incarnation;
+    char *advertise, *version, *name, *labels;
+    placement_registered_fn *registered;
+    void *registered_ctx;
+    struct rpc_timer register_timer;
+    struct placement_backoff register_backoff;
+    uint64_t register_logged_us, register_exists_us; /* when EXISTS was answered first; 0: not */
+
+    struct placement_heartbeats heartbeats;
+    struct placement_oracle oracle;
+    struct placement_joining joining;
+};
+
+/* What a call's owner makes of an answer: DONE, or NEXT: ask the next member. */
+enum placement_verdict { PLACEMENT_DONE, PLACEMENT_NEXT };
+
+/* `status` is OK with a response, else the transport's error and its text. NEXT after the last
+ * member makes no further call: `last` tells. Not called when the client is being freed. */
+typedef enum placement_verdict placement_answer_fn(void *ctx, enum status status, struct slice text,
+                                                   struct slice response, bool last);
+/* `freed` instead of `answer` when the client is freed meanwhile; NULL: nothing to do. */
+void placement_client_call(struct placement_client *client, const char *method,
+                           const ProtobufCMessage *request, placement_answer_fn *answer,
+                           void (*freed)(void *ctx), void *ctx);
+/* The same with a request that is packed already. */
+void placement_client_call_packed(struct placement_client *client, const char *method,
+                                  struct slice request, placement_answer_fn *answer,
+                                  void (*freed)(void *ctx), void *ctx);
+void placement_client_pack(struct buf *out, const ProtobufCMessage *message); /* out is empty */
+/* Unpacks and reads the outcome. A response that cannot be read is CORRUPTION. Text borrows from
+ * the arena or is static. */
+enum status placement_client_read(struct arena *arena, const ProtobufCMessageDescriptor *type,
+                                  struct slice bytes, size_t outcome_offset,
+                                  ProtobufCMessage **ret_message, struct slice *ret_text);
+bool placement_ask_elsewhere(enum status status); /* NOT_LEADER and its like */
+uint64_t placement_backoff_us(struct placement_client *client, struct placement_backoff *backoff);
+
+/* placement_roster.c */
+void placement_client_add(struct placement_client *client, struct slice address); /* is one */
+/* Its place in `members`; PLACEMENT_CLIENT_MEMBERS_MAX: it has none. */
+uint32_t placement_client_find(const struct placement_client *client, struct slice address);
+uint32_t placement_client_choices(const struct placement_client *client); /* not retired */
+/* Learns from the answer of the member at `asked`. False: it is another cluster's, and must be
+ * passed over. Where only given addresses are known, the caller gets even that one, to explain. */
+bool placement_client_hear_response(struct placement_client *client, uint32_t asked,
+                                    struct slice response);
+/* False: the text is no roster. The addresses borrow from it. */
+bool placement_roster_parse(struct slice text, uint64_t *ret_cluster_id,
+                            struct slice *ret_addresses);
+
+/* placement_cursor.c */
+/* A refusal names the member that leads; empty: it does not. */
+void placement_client_hear_leader(struct placement_client *client, struct placement_cursor *cursor,
+                                  struct slice address);
+/* The member at `asked` has refused, or has `failed` to answer: the cursor goes to the next. */
+void placement_client_move_on(struct placement_client *client, struct placement_cursor *cursor,
+                              uint32_t asked, bool failed);
+
+/* placement_members.c, placement_heartbeat.c, placement_oracle.c */
+void placement_joining_init(struct placement_client *client);
+void placement_joining_done(struct placement_client *client);
+void placement_heartbeats_init(struct placement_client *client);
+void placement_heartbeats_done(struct placement_client *client);
+void placement_oracle_init(struct placement_client *client);
+void placement_oracle_start(struct placement_client *client); /* registered: knows the cluster */
+void placement_oracle_done(struct placement_client *client);
+
+/* As the same process, unless that is under way. `done` gets the client as its ctx. */
+void placement_client_register_again(struct placement_client *client,
+                                     placement_registered_fn *done);
+
+#endif

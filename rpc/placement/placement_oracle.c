@@ -1,0 +1,291 @@
+/* Timestamps for a node's workers: one stream to the leading member, kept up.
+ *
+ * A worker's ask goes out on the worker's own thread: no detour over the loop. Asks that meet a
+ * busy stream are joined by it into one message (rpc/grpc/stream.h, "merging"). Each worker has at
+ * most one ask outstanding; when the stream breaks, or the member refuses, it is asked again under
+ * a new number, and an answer to the old number is ignored: it was for timestamps that nobody used.
+ */
+#include <inttypes.h>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "rpc/placement/placement_client_internal.h"
+
+/* A member that keeps an ask for so long may be frozen: by then the others have elected. Seen at
+ * the latest one look later. */
+#define SILENT_US 300000u
+#define LOOK_US 100000u
+/* The longest pause while there are members to choose from: one of them will lead in a moment. */
+#define ELECTION_PAUSE_MS 100u
+
+/* An ask's id: number ‖ worker. */
+#define WORKER_BITS 8u
+#define PROBE PLACEMENT_CLIENT_WORKERS_MAX /* in the place of a worker */
+_Static_assert(PROBE < 1u << WORKER_BITS, "the worker fits in the id");
+
+/* The mutex is held. A stream that takes nothing is about to close, and everything is asked again
+ * on the next one. */
+static void send_ask(struct placement_oracle *oracle, uint32_t worker) {
+    struct placement_ask *ask = &oracle->asks[worker];
+    if (!oracle->stream) return;
+    ask->number = ++oracle->number;
+    Flotilla__V1__TimestampAsk message = FLOTILLA__V1__TIMESTAMP_ASK__INIT;
+    message.id = ask->number << WORKER_BITS | worker;
+    message.count = ask->count;
+    Flotilla__V1__TimestampAsk *asks[1] = {&message};
+    Flotilla__V1__TimestampRequest request = FLOTILLA__V1__TIMESTAMP_REQUEST__INIT;
+    request.n_asks = 1;
+    request.asks = asks;
+    if (rpc_stream_send_message(oracle->stream, &request.base))
+        rpc_stream_close(oracle->stream, RPC_CANCELLED, "the stream takes no more asks");
+}
+
+/* Any thread. */
+static void request_timestamps(void *ctx, uint32_t worker, uint32_t count) {
+    struct placement_oracle *oracle = &((struct placement_client *)ctx)->oracle;
+    ASSERT_CMP(worker, <, PLACEMENT_CLIENT_WORKERS_MAX);
+    ASSERT_CMP(count, >, 0);
+    pthread_mutex_lock(&oracle->mutex);
+    ASSERT_CMP(oracle->asks[worker].count, ==, 0);
+    /* The store asks again for what did not fit. */
+    oracle->asks[worker].count =
+        count < PLACEMENT_TIMESTAMPS_MAX ? count : PLACEMENT_TIMESTAMPS_MAX;
+    send_ask(oracle, worker);
+    pthread_mutex_unlock(&oracle->mutex);
+}
+
+struct range_oracle placement_client_oracle(struct placement_client *client) {
+    return (struct range_oracle){.ctx = client, .request = request_timestamps};
+}
+
+/* ---- the stream: loop thread ---- */
+
+static void ask_later(struct placement_client *client) {
+    struct placement_oracle *oracle = &client->oracle;
+    if (client->closing) return;
+    if (placement_client_choices(client) > 1 && oracle->backoff.next_ms > ELECTION_PAUSE_MS)
+        oracle->backoff.next_ms = ELECTION_PAUSE_MS;
+    rpc_timer_start(client->loop, &oracle->timer,
+                    rpc_loop_now_us(client->loop) + placement_backoff_us(client, &oracle->backoff));
+}
+
+/* Whether this grant is the worker's ask's; takes the ask off when it is what was asked for. */
+static bool take_ask(struct placement_oracle *oracle, uint32_t worker, uint64_t number,
+                     const Flotilla__V1__TimestampGrant *grant, bool *ret_sound) {
+    bool current = false;
+    if (worker > PROBE) return false;
+    pthread_mutex_lock(&oracle->mutex);
+    struct placement_ask *ask = &oracle->asks[worker];
+    if (ask->count && ask->number == number) {
+        current = true;
+        *ret_sound = grant->count == ask->count && grant->first != 0 &&
+                     grant->first <= UINT64_MAX - grant->count;
+        if (*ret_sound) ask->count = 0;
+    }
+    pthread_mutex_unlock(&oracle->mutex);
+    return current;
+}
+
+/* Told at the first failure and then every ten seconds, until timestamps come again. */
+static void complain(struct placement_client *client, const char *code, struct slice reason) {
+    struct placement_oracle *oracle = &client->oracle;
+    uint64_t now_us = rpc_loop_now_us(client->loop);
+    if (oracle->logged_us && now_us - oracle->logged_us < PLACEMENT_CLIENT_LOG_PAUSE_US) return;
+    oracle->logged_us = now_us;
+    log_warn("placement_waiting", "what=timestamps member=%s code=%s reason=\"%.*s\"",
+             rpc_client_address(client->members[client->oracle.cursor.at]), code, (int)reason.len,
+             (const char *)reason.data);
+}
+
+static void on_refused(struct placement_client *client, struct rpc_stream *stream,
+                       enum status status) {
+    complain(client, status_name(status), slice_from_text(status_text(status)));
+    if (status == STATUS_BUSY || placement_client_choices(client) == 1) {
+        ask_later(client);
+        return;
+    }
+    /* on_close opens the next stream, at the next member. */
+    placement_client_move_on(client, &client->oracle.cursor, client->oracle.member, false);
+    rpc_stream_close(stream, RPC_CANCELLED, "another member leads");
+}
+
+/* Who grants timestamps leads: calls need not find that out by waiting for a frozen member. */
+static void note_return(struct placement_client *client) {
+    log_info("placement_back", "what=timestamps");
+    client->oracle.logged_us = 0;
+    client->cursor.at = client->oracle.member;
+}
+
+static void on_grants(void *ctx, struct rpc_stream *stream, struct slice bytes) {
+    struct placement_client *client = ctx;
+    struct placement_oracle *oracle = &client->oracle;
+    struct buf error = {0};
+    ProtobufCMessage *message;
+    arena_reset(&oracle->arena);
+    if (rpc_message_unpack_response(&oracle->arena, &flotilla__v1__timestamp_response__descriptor,
+                                    bytes, &error, &message)) {
+        log_error("placement_timestamps", "error=\"%.*s\"", (int)error.len,
+                  (const char *)error.data);
+        buf_done(&error);
+        rpc_stream_close(stream, RPC_CANCELLED, "unreadable grants");
+        return;
+    }
+    const Flotilla__V1__TimestampResponse *response =
+        (const Flotilla__V1__TimestampResponse *)(const void *)message;
+    struct range_store *store = client->heartbeats.node.store;
+    const Flotilla__V1__TimestampGrant *refusal = NULL;
+    if (!store) return; /* nobody has asked */
+    for (size_t i = 0; i < response->n_grants; i++) {
+        const Flotilla__V1__TimestampGrant *grant = response->grants[i];
+        if (!grant->count) {
+            refusal = grant;
+            continue;
+        }
+        uint32_t worker = (uint32_t)(grant->id & ((1u << WORKER_BITS) - 1));
+        bool sound = false;
+        if (!take_ask(oracle, worker, grant->id >> WORKER_BITS, grant, &sound)) continue;
+        if (!sound) {
+            complain(client, "INVALID", SLICE_LITERAL("placement granted what was not asked for"));
+            ask_later(client);
+            continue;
+        }
+        oracle->backoff = (struct placement_backoff){0};
+        if (oracle->logged_us) note_return(client);
+        if (worker != PROBE) range_store_timestamps(store, worker, grant->first, grant->count);
+    }
+    /* Once, however many workers' asks were refused: with as many of them as members, the next one
+     * to be asked would be the same for ever. */
+    if (refusal)
+        placement_client_hear_leader(client, &client->oracle.cursor,
+                                     slice_from_text(response->leader));
+    if (refusal) on_refused(client, stream, placement_status_from_code(refusal->code));
+}
+
+static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
+    struct placement_client *client = ctx;
+    struct placement_oracle *oracle = &client->oracle;
+    if (oracle->stream != stream) return; /* on_outdated has replaced it */
+    pthread_mutex_lock(&oracle->mutex);
+    oracle->stream = NULL;
+    pthread_mutex_unlock(&oracle->mutex);
+    if (client->closing) return;
+    complain(client, rpc_code_name(status->code), status->text);
+    bool stranger = status->code == rpc_code_from_status(STATUS_MISMATCH); /* of another cluster */
+    if (status->code == RPC_UNAVAILABLE || stranger || oracle->silent)
+        placement_client_move_on(client, &client->oracle.cursor, oracle->member, true);
+    oracle->silent = false;
+    ask_later(client);
+}
+
+static void ask_all(struct placement_client *client) {
+    struct placement_oracle *oracle = &client->oracle;
+    pthread_mutex_lock(&oracle->mutex);
+    for (uint32_t worker = 0; worker <= PROBE; worker++) {
+        if (oracle->asks[worker].count) send_ask(oracle, worker);
+    }
+    pthread_mutex_unlock(&oracle->mutex);
+}
+
+static void open_stream(struct placement_client *client);
+
+static void on_outdated(void *ctx, struct rpc_stream *stream) {
+    struct placement_client *client = ctx;
+    if (client->oracle.stream != stream || client->oracle.silent) return;
+    rpc_stream_close(stream, RPC_CANCELLED, "there is a newer certificate");
+    open_stream(client);
+    ask_all(client);
+}
+
+static void open_stream(struct placement_client *client) {
+    static const struct rpc_stream_events events = {
+        .on_message = on_grants, .on_outdated = on_outdated, .on_close = on_close};
+    struct placement_oracle *oracle = &client->oracle;
+    const struct rpc_identity identity = {.cluster_id = client->identity.cluster_id,
+                                          .node_id = client->identity.node_id,
+                                          .incarnation = client->incarnation};
+    const struct rpc_open_options options = {
+        .stream = {.merge = true, .queue_bytes_max = 1024 * 1024},
+        .identity = &identity,
+    };
+    struct rpc_stream *stream =
+        rpc_client_open(client->members[client->oracle.cursor.at], PLACEMENT_METHOD("Timestamps"),
+                        &options, &events, client);
+    oracle->member = client->oracle.cursor.at;
+    pthread_mutex_lock(&oracle->mutex);
+    oracle->stream = stream;
+    pthread_mutex_unlock(&oracle->mutex);
+}
+
+static void fire(struct rpc_timer *timer) {
+    struct placement_client *client = CONTAINER_OF(timer, struct placement_client, oracle.timer);
+    if (!client->oracle.stream) open_stream(client);
+    ask_all(client);
+}
+
+/* ---- a member that takes asks and does not answer ---- */
+
+/* An ask of the last look or earlier is still there; else the next look compares with this one. */
+static bool has_old_ask(struct placement_oracle *oracle, uint64_t now_us) {
+    uint64_t oldest = UINT64_MAX;
+    pthread_mutex_lock(&oracle->mutex);
+    for (uint32_t worker = 0; worker <= PROBE; worker++) {
+        const struct placement_ask *ask = &oracle->asks[worker];
+        if (ask->count && ask->number < oldest) oldest = ask->number;
+    }
+    bool old = oracle->stream && oldest <= oracle->seen_number;
+    if (!old) {
+        oracle->seen_number = oracle->number;
+        oracle->seen_us = now_us;
+    }
+    pthread_mutex_unlock(&oracle->mutex);
+    return old;
+}
+
+/* A timestamp that nobody uses. A node that has begun to lead reports at once, and the cut that
+ * made it lead may have taken placement's leader too. A heartbeat without an answer lets it find
+ * that out before the first write comes. */
+static void probe(struct placement_client *client) {
+    struct placement_oracle *oracle = &client->oracle;
+    pthread_mutex_lock(&oracle->mutex);
+    if (placement_client_choices(client) > 1 && oracle->asks[PROBE].count == 0) {
+        oracle->asks[PROBE].count = 1;
+        send_ask(oracle, PROBE);
+    }
+    pthread_mutex_unlock(&oracle->mutex);
+}
+
+/* A stream to a frozen process stays open until its keepalive fails: seconds. */
+static void look(struct rpc_timer *timer) {
+    struct placement_client *client = CONTAINER_OF(timer, struct placement_client, oracle.look);
+    struct placement_oracle *oracle = &client->oracle;
+    uint64_t now_us = rpc_loop_now_us(client->loop);
+    if (client->heartbeats.in_flight) probe(client);
+    if (has_old_ask(oracle, now_us) && placement_client_choices(client) > 1 && !oracle->silent &&
+        now_us - oracle->seen_us >= SILENT_US) {
+        oracle->silent = true;
+        rpc_stream_close(oracle->stream, RPC_CANCELLED, "the member does not answer");
+    }
+    rpc_timer_start(client->loop, timer, now_us + LOOK_US);
+}
+
+void placement_oracle_init(struct placement_client *client) {
+    pthread_mutex_init(&client->oracle.mutex, NULL);
+    client->oracle.timer.fire = fire;
+    client->oracle.look.fire = look;
+}
+
+void placement_oracle_start(struct placement_client *client) {
+    if (client->oracle.started) return;
+    client->oracle.started = true;
+    client->oracle.cursor = client->cursor;
+    open_stream(client);
+    ask_all(client);
+    look(&client->oracle.look);
+}
+
+void placement_oracle_done(struct placement_client *client) {
+    rpc_timer_stop(client->loop, &client->oracle.timer);
+    rpc_timer_stop(client->loop, &client->oracle.look);
+    pthread_mutex_destroy(&client->oracle.mutex);
+    arena_done(&client->oracle.arena);
+}

@@ -1,0 +1,257 @@
+/* Asking placement for the range map and for its status. */
+#include "base/memory.h"
+#include "rpc/link/other_protocol.h"
+#include "rpc/placement/placement_client_internal.h"
+#include "rpc/security/authenticate.h"
+
+struct query {
+    struct placement_client *client;
+    struct arena arena;
+    uint64_t range_id; /* asked for */
+    /* ---- of a query for all pages: those that came ---- */
+    bool all;
+    struct router_range *ranges;
+    size_t range_count, range_cap;
+    placement_map_fn *map_done;
+    placement_status_fn *status_done;
+    void *ctx;
+};
+
+static void query_free(void *ctx) {
+    struct query *query = ctx;
+    arena_done(&query->arena);
+    memory_free(query);
+}
+
+static struct query *query_new(struct placement_client *client, void *ctx) {
+    struct query *query = MEMORY_NEW(struct query);
+    query->client = client;
+    arena_init(&query->arena, 0);
+    query->ctx = ctx;
+    return query;
+}
+
+/* ---- range map ---- */
+
+static enum status read_map(struct query *query, const Flotilla__V1__GetRangesResponse *response,
+                            struct placement_client_map *map) {
+    struct router_range *ranges =
+        ARENA_NEW_ARRAY(&query->arena, struct router_range, response->n_ranges);
+    for (size_t i = 0; i < response->n_ranges; i++) {
+        enum status status = placement_range_descriptor_from_proto(response->ranges[i]->descriptor,
+                                                                   &ranges[i].descriptor);
+        if (status) return STATUS_CORRUPTION;
+        ranges[i].leader_node = response->ranges[i]->leader_node;
+        ranges[i].leader_term = response->ranges[i]->leader_term;
+    }
+    struct placement_node_address *nodes =
+        ARENA_NEW_ARRAY(&query->arena, struct placement_node_address, response->n_nodes);
+    uint32_t node_count = 0;
+    for (size_t i = 0; i < response->n_nodes; i++)
+        if (!placement_address_from_proto(response->nodes[i], &nodes[node_count])) node_count++;
+    for (uint32_t i = 0; i < node_count; i++)
+        rpc_bind_node_name(query->client->loop, nodes[i].node_id, nodes[i].name);
+    *map = (struct placement_client_map){
+        .cluster_id = response->cluster_id,
+        .version = response->version,
+        .asked_range = query->range_id,
+        .born = response->born,
+        .more = response->more,
+        .next = rpc_slice_from_bytes(response->next),
+        .range_count = response->n_ranges,
+        .ranges = ranges,
+        .node_count = node_count,
+        .nodes = nodes,
+    };
+    return STATUS_OK;
+}
+
+/* Only placement of the first protocol tells a map without its version. */
+static enum status check_protocol(struct query *query,
+                                  const Flotilla__V1__GetRangesResponse *response,
+                                  struct slice *ret_text) {
+    if (response->version != 0) return STATUS_OK;
+    struct buf text = {0};
+    buf_printf(&text, "placement");
+    rpc_protocol_print(RPC_PROTOCOL_FIRST, &text);
+    buf_printf(&text, ": use the old binary, or " RPC_PROTOCOL_WAY_OUT);
+    *ret_text = arena_copy(&query->arena, slice_from_buf(&text));
+    buf_done(&text);
+    return STATUS_UNSUPPORTED;
+}
+
+static void ask_page(struct query *query, const struct placement_ranges_query *page);
+
+/* What the pages so far have, and this one. */
+static void add_page(struct query *query, struct placement_client_map *map) {
+    size_t count = query->range_count + map->range_count;
+    if (count > query->range_cap) {
+        query->range_cap = 2 * count;
+        struct router_range *ranges =
+            ARENA_NEW_ARRAY(&query->arena, struct router_range, query->range_cap);
+        if (query->range_count)
+            memcpy(ranges, query->ranges, query->range_count * sizeof(ranges[0]));
+        query->ranges = ranges;
+    }
+    if (map->range_count)
+        memcpy(&query->ranges[query->range_count], map->ranges,
+               map->range_count * sizeof(map->ranges[0]));
+    map->ranges = query->ranges;
+    map->range_count = query->range_count = count;
+}
+
+static enum placement_verdict on_ranges(void *ctx, enum status status, struct slice text,
+                                        struct slice response, bool last) {
+    struct query *query = ctx;
+    struct placement_client_map map = {0};
+    ProtobufCMessage *message = NULL;
+    if (!query->all) arena_reset(&query->arena);
+    if (!status)
+        status = placement_client_read(
+            &query->arena, &flotilla__v1__get_ranges_response__descriptor, response,
+            offsetof(Flotilla__V1__GetRangesResponse, outcome), &message, &text);
+    if (!status) status = check_protocol(query, (const void *)message, &text);
+    if (!status)
+        status =
+            read_map(query, (const Flotilla__V1__GetRangesResponse *)(const void *)message, &map);
+    if (placement_ask_elsewhere(status) && !last) return PLACEMENT_NEXT;
+    enum placement_verdict verdict =
+        placement_ask_elsewhere(status) ? PLACEMENT_NEXT : PLACEMENT_DONE;
+    if (!status && query->all) {
+        add_page(query, &map);
+        if (map.more) {
+            ask_page(query, &(struct placement_ranges_query){.start = map.next});
+            return PLACEMENT_DONE;
+        }
+    }
+    query->map_done(query->ctx, status, text, &map);
+    query_free(query);
+    return verdict;
+}
+
+static void ask_page(struct query *query, const struct placement_ranges_query *page) {
+    Flotilla__V1__GetRangesRequest request = FLOTILLA__V1__GET_RANGES_REQUEST__INIT;
+    request.start = rpc_bytes_from_slice(page->start);
+    request.before = page->before;
+    request.range_id = page->range_id;
+    request.since = page->since;
+    request.limit = page->limit;
+    placement_client_call(query->client, PLACEMENT_METHOD("GetRanges"), &request.base, on_ranges,
+                          query_free, query);
+}
+
+void placement_client_ranges(struct placement_client *client,
+                             const struct placement_ranges_query *page, placement_map_fn *done,
+                             void *ctx) {
+    struct query *query = query_new(client, ctx);
+    query->map_done = done;
+    query->range_id = page->range_id;
+    ask_page(query, page);
+}
+
+void placement_client_all_ranges(struct placement_client *client, placement_map_fn *done,
+                                 void *ctx) {
+    struct query *query = query_new(client, ctx);
+    query->map_done = done;
+    query->all = true;
+    ask_page(query, &(struct placement_ranges_query){0});
+}
+
+/* ---- status, and what people want ---- */
+
+/* Both answers are lines for people, and JSON. */
+static enum placement_verdict read_answer(struct query *query, enum status status,
+                                          struct slice text, ProtobufCMessage *message,
+                                          const char *lines, const char *json, bool last) {
+    bool elsewhere = placement_ask_elsewhere(status);
+    if (elsewhere && !last) return PLACEMENT_NEXT;
+    query->status_done(query->ctx, status, message ? slice_from_text(lines) : text,
+                       message ? slice_from_text(json) : SLICE_EMPTY);
+    query_free(query);
+    return elsewhere ? PLACEMENT_NEXT : PLACEMENT_DONE;
+}
+
+static enum placement_verdict on_status(void *ctx, enum status status, struct slice text,
+                                        struct slice response, bool last) {
+    struct query *query = ctx;
+    ProtobufCMessage *message = NULL;
+    arena_reset(&query->arena);
+    if (!status)
+        status = placement_client_read(
+            &query->arena, &flotilla__v1__placement_status_response__descriptor, response,
+            offsetof(Flotilla__V1__PlacementStatusResponse, outcome), &message, &text);
+    const Flotilla__V1__PlacementStatusResponse *answer =
+        (const Flotilla__V1__PlacementStatusResponse *)(const void *)message;
+    bool knows_better = !status && answer->outcome && answer->outcome->leader[0]; /* another */
+    if (knows_better && !last) return PLACEMENT_NEXT;
+    if (status) return read_answer(query, status, text, NULL, NULL, NULL, last);
+    return read_answer(query, status, text, message, answer->text, answer->json, last);
+}
+
+void placement_client_status(struct placement_client *client, placement_status_fn *done,
+                             void *ctx) {
+    struct query *query = query_new(client, ctx);
+    query->status_done = done;
+    Flotilla__V1__PlacementStatusRequest request = FLOTILLA__V1__PLACEMENT_STATUS_REQUEST__INIT;
+    placement_client_call(client, PLACEMENT_METHOD("Status"), &request.base, on_status, query_free,
+                          query);
+}
+
+static enum placement_verdict on_admin(void *ctx, enum status status, struct slice text,
+                                       struct slice response, bool last) {
+    struct query *query = ctx;
+    ProtobufCMessage *message = NULL;
+    arena_reset(&query->arena);
+    if (!status)
+        status = placement_client_read(&query->arena, &flotilla__v1__admin_response__descriptor,
+                                       response, offsetof(Flotilla__V1__AdminResponse, outcome),
+                                       &message, &text);
+    const Flotilla__V1__AdminResponse *answer =
+        (const Flotilla__V1__AdminResponse *)(const void *)message;
+    if (status) return read_answer(query, status, text, NULL, NULL, NULL, last);
+    return read_answer(query, status, text, message, answer->text, answer->json, last);
+}
+
+static Flotilla__V1__AccessChange *change_to_proto(struct arena *arena,
+                                                   const struct access_change *from) {
+    Flotilla__V1__AccessChange *to = arena_alloc(arena, sizeof(*to));
+    flotilla__v1__access_change__init(to);
+    to->kind = from->kind;
+    to->user = placement_text(arena, from->user);
+    to->role = placement_text(arena, from->role);
+    to->prefix = rpc_bytes_from_slice(from->prefix);
+    to->permissions = from->permissions;
+    to->verifier = rpc_bytes_from_slice(from->verifier);
+    return to;
+}
+
+void placement_client_admin(struct placement_client *client,
+                            const struct placement_admin_request *asked, placement_status_fn *done,
+                            void *ctx) {
+    struct query *query = query_new(client, ctx);
+    query->status_done = done;
+    struct arena *arena = &query->arena;
+    Flotilla__V1__PlacementRule rule = FLOTILLA__V1__PLACEMENT_RULE__INIT;
+    Flotilla__V1__AdminRequest request = FLOTILLA__V1__ADMIN_REQUEST__INIT;
+    request.what = (Flotilla__V1__AdminRequest__What)asked->what;
+    request.node = placement_text(arena, asked->node);
+    request.key = placement_text(arena, asked->key);
+    request.value = placement_text(arena, asked->value);
+    request.operator_id = asked->operator_id;
+    request.range_id = asked->range_id;
+    request.to_node = asked->to_node;
+    request.from_node = asked->from_node;
+    request.start = rpc_bytes_from_slice(asked->start);
+    request.force = asked->force;
+    if (asked->access.kind) request.access = change_to_proto(arena, &asked->access);
+    rule.start = rpc_bytes_from_slice(asked->rule.start);
+    rule.end = rpc_bytes_from_slice(asked->rule.end);
+    rule.replicas = asked->rule.replicas;
+    rule.spread_over = placement_text(arena, asked->rule.spread_over);
+    rule.replicas_in = placement_text(arena, asked->rule.replicas_in);
+    rule.leader_in = placement_text(arena, asked->rule.leader_in);
+    rule.followers_only = asked->rule.followers_only;
+    if (asked->what == PLACEMENT_ADMIN_RULE_SET) request.rule = &rule;
+    placement_client_call(client, PLACEMENT_METHOD("Admin"), &request.base, on_admin, query_free,
+                          query);
+}

@@ -1,0 +1,218 @@
+/* Which addresses a client of placement knows: those that it was given, and those that answers
+ * have named since.
+ *
+ * Given addresses stay for good. Any answer adds members; only the leading member's retires those
+ * that have left. An address that was learned may come to belong to another cluster, so answers
+ * count only if they carry the cluster id that came with the addresses.
+ *
+ * As text, for a restart:  cluster id in 16 hexadecimal digits ‖ ' ' ‖ addresses, comma-separated
+ */
+#include <inttypes.h>
+
+#include "base/address.h"
+#include "base/assert.h"
+#include "rpc/grpc/wire.h"
+#include "rpc/placement/placement_client_internal.h"
+
+#define OUTCOME 1U /* field of every response */
+/* Fields of an outcome. */
+#define LEADER 4U
+#define MEMBERS 5U
+#define MEMBERS_CURRENT 6U
+#define CLUSTER_ID 7U
+
+#define CLUSTER_DIGITS 16U
+
+/* ---- the table ---- */
+
+static struct slice address_at(const struct placement_client *client, uint32_t at) {
+    return slice_from_text(rpc_client_address(client->members[at]));
+}
+
+uint32_t placement_client_find(const struct placement_client *client, struct slice address) {
+    for (uint32_t at = 0; at < client->member_count; at++)
+        if (slice_equal(address_at(client, at), address)) return at;
+    return PLACEMENT_CLIENT_MEMBERS_MAX;
+}
+
+uint32_t placement_client_choices(const struct placement_client *client) {
+    uint32_t count = 0;
+    for (uint32_t at = 0; at < client->member_count; at++)
+        count += !client->roster.retired[at];
+    return count;
+}
+
+/* A new place, or else that of a retired member which nobody asks. */
+static uint32_t free_place(const struct placement_client *client) {
+    if (client->member_count < PLACEMENT_CLIENT_MEMBERS_MAX) return client->member_count;
+    for (uint32_t at = 0; at < client->member_count; at++) {
+        bool asked = client->roster.calls[at] > 0 || at == client->cursor.at ||
+                     at == client->oracle.cursor.at || at == client->oracle.member;
+        if (client->roster.retired[at] && !asked) return at;
+    }
+    return PLACEMENT_CLIENT_MEMBERS_MAX;
+}
+
+void placement_client_add(struct placement_client *client, struct slice address) {
+    char text[ADDRESS_BYTES_MAX + 1];
+    uint32_t at = free_place(client);
+    ASSERT(address.len < sizeof(text));
+    if (at == PLACEMENT_CLIENT_MEMBERS_MAX) return;
+    memcpy(text, address.data, address.len);
+    text[address.len] = '\0';
+    struct rpc_client *former = client->members[at];
+    client->members[at] = rpc_client_new(client->loop, text);
+    rpc_client_expect(client->members[at], "placement");
+    client->roster.retired[at] = false;
+    client->cursor.failed_us[at] = client->oracle.cursor.failed_us[at] = 0;
+    if (at == client->member_count) client->member_count++;
+    rpc_client_free(former);
+}
+
+void placement_client_learn(struct placement_client *client, struct slice address) {
+    if (address_parse(address, ADDRESS_TO_DIAL, NULL)) return;
+    uint32_t at = placement_client_find(client, address);
+    if (at < client->member_count)
+        client->roster.retired[at] = false;
+    else
+        placement_client_add(client, address);
+}
+
+/* ---- lists of addresses ---- */
+
+/* Takes the first address off the list. False: there is none. */
+static bool next_address(struct slice *list, struct slice *ret_address) {
+    if (list->len == 0) return false;
+    const uint8_t *comma = memchr(list->data, ',', list->len);
+    size_t len = comma ? (size_t)(comma - list->data) : list->len;
+    size_t taken = comma ? len + 1 : len;
+    *ret_address = slice_make(list->data, len);
+    *list = slice_make(list->data + taken, list->len - taken);
+    return true;
+}
+
+static bool lists(struct slice list, struct slice wanted) {
+    for (struct slice address; next_address(&list, &address);)
+        if (slice_equal(address, wanted)) return true;
+    return false;
+}
+
+static void learn_all(struct placement_client *client, struct slice list) {
+    for (struct slice address; next_address(&list, &address);)
+        placement_client_learn(client, address);
+}
+
+static void retire_all_but(struct placement_client *client, struct slice list) {
+    for (uint32_t at = client->roster.given_count; at < client->member_count; at++)
+        client->roster.retired[at] = !lists(list, address_at(client, at));
+}
+
+/* ---- as text ---- */
+
+static void report(struct placement_client *client) {
+    struct placement_roster *roster = &client->roster;
+    if (!roster->changed) return;
+    struct buf text = {0};
+    buf_printf(&text, "%016" PRIx64, roster->cluster_id);
+    for (uint32_t at = 0; at < client->member_count; at++)
+        if (!roster->retired[at])
+            buf_printf(&text, "%c%s", at == 0 ? ' ' : ',', rpc_client_address(client->members[at]));
+    roster->changed(roster->ctx, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+void placement_client_report_roster(struct placement_client *client, placement_roster_fn *changed,
+                                    void *ctx) {
+    client->roster.changed = changed;
+    client->roster.ctx = ctx;
+}
+
+bool placement_roster_parse(struct slice text, uint64_t *ret_cluster_id,
+                            struct slice *ret_addresses) {
+    static const char digits[] = "0123456789abcdef";
+    uint64_t cluster_id = 0;
+    if (text.len <= CLUSTER_DIGITS || text.data[CLUSTER_DIGITS] != ' ') return false;
+    for (uint32_t i = 0; i < CLUSTER_DIGITS; i++) {
+        const char *digit = memchr(digits, text.data[i], sizeof(digits) - 1);
+        if (!digit) return false;
+        cluster_id = cluster_id << 4 | (uint64_t)(digit - digits);
+    }
+    struct slice addresses =
+        slice_make(text.data + CLUSTER_DIGITS + 1, text.len - CLUSTER_DIGITS - 1);
+    if (cluster_id == 0 || address_list_problem(addresses)) return false;
+    *ret_cluster_id = cluster_id;
+    *ret_addresses = addresses;
+    return true;
+}
+
+enum status placement_client_recall(struct placement_client *client, struct slice text) {
+    uint64_t cluster_id;
+    struct slice addresses;
+    if (!placement_roster_parse(text, &cluster_id, &addresses)) return STATUS_CORRUPTION;
+    for (uint32_t at = 0; at < client->roster.given_count; at++) {
+        if (!lists(addresses, address_at(client, at))) continue;
+        client->roster.cluster_id = cluster_id;
+        learn_all(client, addresses);
+        return STATUS_OK;
+    }
+    return STATUS_MISMATCH;
+}
+
+/* ---- answers ---- */
+
+struct news {
+    struct slice leader, members;
+    bool current;
+    uint64_t cluster_id; /* 0: not formed yet, or an older program */
+};
+
+static struct news read_news(struct slice response) {
+    struct decoder in = decoder_make(response);
+    struct rpc_wire_field field;
+    struct slice outcome = SLICE_EMPTY;
+    struct news news = {0};
+    while (outcome.len == 0 && rpc_wire_next(&in, &field))
+        if (field.number == OUTCOME && field.type == RPC_WIRE_BYTES) outcome = field.bytes;
+    for (in = decoder_make(outcome); rpc_wire_next(&in, &field);) {
+        if (field.type == RPC_WIRE_BYTES) {
+            if (field.number == LEADER) news.leader = field.bytes;
+            if (field.number == MEMBERS) news.members = field.bytes;
+        } else {
+            if (field.number == MEMBERS_CURRENT) news.current = field.value != 0;
+            if (field.number == CLUSTER_ID) news.cluster_id = field.value;
+        }
+    }
+    return news;
+}
+
+/* What was only recalled counts less than the answer from an address that the user gave. */
+static bool take_cluster_id(struct placement_client *client, uint32_t asked, uint64_t cluster_id) {
+    struct placement_roster *roster = &client->roster;
+    if (roster->cluster_id && roster->cluster_id != cluster_id) {
+        if (roster->confirmed || asked >= roster->given_count) return false;
+        retire_all_but(client, SLICE_EMPTY);
+    }
+    roster->cluster_id = cluster_id;
+    roster->confirmed = true;
+    return true;
+}
+
+static void take_members(struct placement_client *client, uint32_t asked, const struct news *news) {
+    /* A lone member is the one that has just answered, under whatever name. */
+    if (memchr(news->members.data, ',', news->members.len)) learn_all(client, news->members);
+    if (!news->current) return;
+    retire_all_but(client, news->members);
+    client->roster.retired[asked] = false;
+    report(client);
+}
+
+bool placement_client_hear_response(struct placement_client *client, uint32_t asked,
+                                    struct slice response) {
+    const struct news news = read_news(response);
+    if (news.cluster_id && !take_cluster_id(client, asked, news.cluster_id))
+        return asked < client->roster.given_count &&
+               placement_client_choices(client) == client->roster.given_count;
+    if (news.cluster_id && news.members.len > 0) take_members(client, asked, &news);
+    placement_client_hear_leader(client, &client->cursor, news.leader);
+    return true;
+}

@@ -1,0 +1,37 @@
+/* The object behind router_runtime.h: the range map (router_runtime.c), and its chores beside a
+ * store (router_runtime_store.c), which only a node links. */
+#ifndef FLOTILLA_RPC_ROUTER_RUNTIME_INTERNAL_H
+#define FLOTILLA_RPC_ROUTER_RUNTIME_INTERNAL_H
+
+#include "range/locks/orphans.h"
+#include "rpc/router/router_runtime.h"
+
+struct router_runtime {
+    struct rpc_loop *loop;
+    struct router_runtime_config config;
+    struct placement_client *placement;
+    bool owns_placement;
+    struct rpc_node_client *nodes;
+    struct router *router;
+    uint64_t complained_us;
+    bool mapped;                  /* a map with ranges has been seen */
+    struct rpc_timer first_timer; /* asks for the first map again */
+    uint64_t first_pause_us;
+    struct rpc_timer members_timer; /* asks placement, only to hear who its members are */
+    struct buf failure;             /* why the last request for the map failed; empty: it did not */
+    bool denied;                    /* that failure was placement's refusal of this user */
+    /* Everything that the router knows is at least as new as this version of the map. 0: none. */
+    uint64_t known_version;
+    bool news_asked;
+    uint64_t news_version; /* that the news under way lead to; 0: no page of them came yet */
+    /* ---- beside a store ---- */
+    struct range_store *store;
+    struct range_orphan_sweep sweep;
+    struct rpc_timer sweep_timer;
+    struct router_record_gc *record_gc;
+};
+
+/* Asks again and again until there is one. */
+void router_runtime_ask_first_map(struct router_runtime *runtime);
+
+#endif

@@ -1,0 +1,169 @@
+#include "rpc/security/login/login_service.h"
+
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "base/prng.h"
+#include "flotilla/v1/auth.pb-c.h"
+#include "rpc/metrics.h"
+#include "rpc/placement/placement_messages.h"
+#include "rpc/security/login/login_throttle.h"
+#include "rpc/security/login/password.h"
+#include "rpc/security/login/token.h"
+
+#define REQUEST_BYTES_MAX (2u * PASSWORD_BYTES_MAX)
+
+_Static_assert(LOGIN_THROTTLE_BURST < LOGIN_ATTEMPTS_MAX, "one host leaves room for others");
+
+struct login_service {
+    struct rpc_loop *loop;
+    struct rpc_server *server;
+    login_check_fn *check;
+    void *ctx;
+    uint32_t attempts;  /* under way */
+    struct arena arena; /* of the request at hand */
+    struct login_throttle throttle;
+    struct token_cache tokens;
+};
+
+/* ---- answers ---- */
+
+static void audit(const struct login_attempt *attempt, enum rpc_code code) {
+    struct buf detail = {0};
+    bool checked = code == RPC_OK || code == RPC_UNAUTHENTICATED;
+    buf_printf(&detail, "user=%s client=%s outcome=%s", attempt->user, attempt->address,
+               rpc_code_name(code));
+    rpc_call_audit(attempt->call,
+                   &(struct audit_event){.kind = checked ? AUDIT_LOGIN : AUDIT_REFUSAL,
+                                         .action = "login",
+                                         .detail = slice_from_buf(&detail),
+                                         .succeeded = code == RPC_OK});
+    metric_add(code == RPC_OK ? &metric_rpc_logins_total : &metric_rpc_logins_failed_total, 1);
+    buf_done(&detail);
+}
+
+static void attempt_free(struct login_attempt *attempt) {
+    attempt->service->attempts--;
+    secret_done(&attempt->password);
+    memory_free(attempt);
+}
+
+void login_accept(struct login_attempt *attempt, struct slice response) {
+    login_throttle_refund(&attempt->service->throttle, attempt->address);
+    audit(attempt, RPC_OK);
+    rpc_call_reply(attempt->call, response);
+    attempt_free(attempt);
+}
+
+void login_refuse(struct login_attempt *attempt, enum rpc_code code) {
+    const char *text = "placement cannot check the password now; try again";
+    if (code == RPC_UNAUTHENTICATED) text = LOGIN_WRONG;
+    if (code == RPC_RESOURCE_EXHAUSTED) text = "too many logins; try again in a second";
+    /* It was no guess: an outage must not be told as too many logins. */
+    if (code == RPC_UNAVAILABLE)
+        login_throttle_refund(&attempt->service->throttle, attempt->address);
+    audit(attempt, code);
+    rpc_call_fail(attempt->call, code, "%s", text);
+    attempt_free(attempt);
+}
+
+/* ---- requests ---- */
+
+/* Wipes the request's password. */
+static void begin(struct login_service *service, struct rpc_call *call, const char *user,
+                  ProtobufCBinaryData password, const char *address) {
+    struct login_attempt *attempt = MEMORY_NEW(struct login_attempt);
+    *attempt = (struct login_attempt){.service = service, .call = call};
+    /* What is no name stays empty: no user has that, and nothing odd reaches the audit log. */
+    if (access_name_valid(slice_from_text(user))) memcpy(attempt->user, user, strlen(user));
+    (void)snprintf(attempt->address, sizeof(attempt->address), "%s", address); /* may be cut */
+    service->attempts++;
+    if (service->attempts > LOGIN_ATTEMPTS_MAX ||
+        !login_throttle_take(&service->throttle, attempt->address,
+                             rpc_loop_now_us(service->loop))) {
+        login_refuse(attempt, RPC_RESOURCE_EXHAUSTED);
+    } else if (password.len > PASSWORD_BYTES_MAX) {
+        login_refuse(attempt, RPC_UNAUTHENTICATED);
+    } else {
+        attempt->password = secret_from_slice(rpc_slice_from_bytes(password));
+        service->check(service->ctx, attempt);
+    }
+    if (password.len) explicit_bzero(password.data, password.len);
+}
+
+/* NULL: the call has been answered. */
+static const void *unpack(struct login_service *service, struct rpc_call *call,
+                          const ProtobufCMessageDescriptor *type, struct slice bytes) {
+    struct buf error = {0};
+    ProtobufCMessage *message = NULL;
+    arena_reset(&service->arena);
+    if (rpc_message_unpack_request(&service->arena, type, bytes, &error, &message))
+        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len, (const char *)error.data);
+    buf_done(&error);
+    return message;
+}
+
+static void serve_login(void *ctx, struct rpc_call *call, struct slice bytes) {
+    const Flotilla__V1__LoginRequest *request =
+        unpack(ctx, call, &flotilla__v1__login_request__descriptor, bytes);
+    struct buf address = {0};
+    if (!request) return;
+    rpc_call_address(call, &address);
+    buf_append_byte(&address, 0);
+    begin(ctx, call, request->user, request->password, (const char *)address.data);
+    buf_done(&address);
+}
+
+static void serve_forwarded(void *ctx, struct rpc_call *call, struct slice bytes) {
+    const Flotilla__V1__ForwardLoginRequest *request =
+        unpack(ctx, call, &flotilla__v1__forward_login_request__descriptor, bytes);
+    if (request) begin(ctx, call, request->user, request->password, request->address);
+}
+
+/* ---- tokens ---- */
+
+static enum status verify(void *ctx, struct slice token, struct rpc_token_claims *ret_claims) {
+    struct login_service *service = ctx;
+    const struct access_policy *policy = rpc_server_policy(service->server);
+    if (!policy) return STATUS_UNAVAILABLE;
+    return token_verify(&service->tokens, policy, token, ret_claims) ? STATUS_OK : STATUS_INVALID;
+}
+
+static bool holds(void *ctx, const struct rpc_token_claims *claims) {
+    const struct login_service *service = ctx;
+    return token_holds(rpc_server_policy(service->server), claims);
+}
+
+/* ---- the service ---- */
+
+struct login_service *login_service_new(struct rpc_loop *loop, struct rpc_server *server,
+                                        login_check_fn *check, void *ctx) {
+    static const struct rpc_method method = {RPC_METHOD(LOGIN_METHOD, RPC_ROLE_ANYONE),
+                                             .unary = serve_login, .bytes_max = REQUEST_BYTES_MAX};
+    struct login_service *service = MEMORY_NEW(struct login_service);
+    service->loop = loop;
+    service->server = server;
+    service->check = check;
+    service->ctx = ctx;
+    service->throttle.seed = prng_seed_from_system();
+    token_cache_init(&service->tokens);
+    rpc_server_add(server, &method, 1, service);
+    rpc_server_set_token_verifier(server, &(struct rpc_token_verifier){verify, holds, service});
+    return service;
+}
+
+void login_service_serve_forwarded(struct login_service *service) {
+    static const struct rpc_method method = {
+        RPC_METHOD(PLACEMENT_METHOD("ForwardLogin"), RPC_ROLE_ROUTER), .unary = serve_forwarded,
+        .bytes_max = REQUEST_BYTES_MAX};
+    rpc_server_add(service->server, &method, 1, service);
+}
+
+void login_service_free(struct login_service *service) {
+    ASSERT_CMP(service->attempts, ==, 0);
+    rpc_server_set_token_verifier(service->server, NULL);
+    token_cache_done(&service->tokens);
+    arena_done(&service->arena);
+    memory_free(service);
+}

@@ -1,0 +1,46 @@
+/* The service flotilla.v1.Auth: it throttles, audits and answers logins, and lets the server accept
+ * their tokens. Its owner checks the passwords: placement itself (policy_source.h), others by
+ * asking placement (policy_feed.h).
+ *
+ * Threads: the loop thread. */
+#ifndef FLOTILLA_RPC_SECURITY_LOGIN_SERVICE_H
+#define FLOTILLA_RPC_SECURITY_LOGIN_SERVICE_H
+
+#include "base/access/secret.h"
+#include "rpc/grpc/server/server.h"
+
+#define LOGIN_METHOD "/flotilla.v1.Auth/Login"
+/* Part of the protocol: by this text a router tells placement's verdict on a password from a
+ * refusal of its own certificate. Both are UNAUTHENTICATED. */
+#define LOGIN_WRONG "the name or the password is wrong"
+#define LOGIN_TIMEOUT_US (5u * 1000u * 1000u) /* of one attempt */
+/* Under way at one server; more are refused. */
+#define LOGIN_ATTEMPTS_MAX 8u
+
+struct login_service;
+
+struct login_attempt {
+    struct login_service *service;
+    struct rpc_call *call;
+    char user[ACCESS_NAME_BYTES_MAX + 1];
+    char address[96]; /* of the client */
+    struct secret password;
+};
+
+/* Must end the attempt, now or later, by login_accept or login_refuse. */
+typedef void login_check_fn(void *ctx, struct login_attempt *attempt);
+
+/* Before the server starts. */
+struct login_service *login_service_new(struct rpc_loop *loop, struct rpc_server *server,
+                                        login_check_fn *check, void *ctx);
+/* At placement: it also serves the logins that routers and nodes forward. */
+void login_service_serve_forwarded(struct login_service *service);
+/* When every attempt has ended, and immediately before rpc_server_free. */
+void login_service_free(struct login_service *service);
+
+/* Both free the attempt. `response`: a packed LoginResponse. `code`: UNAUTHENTICATED for a wrong
+ * name or password; the client may try again after any other. */
+void login_accept(struct login_attempt *attempt, struct slice response);
+void login_refuse(struct login_attempt *attempt, enum rpc_code code);
+
+#endif

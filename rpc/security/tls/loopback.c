@@ -1,0 +1,34 @@
+#include "rpc/security/tls/loopback.h"
+
+#include <arpa/inet.h>
+
+#include "base/address.h"
+
+static bool is_loopback(struct slice text) {
+    struct address address;
+    char host[ADDRESS_BYTES_MAX + 1] = {0};
+    struct in_addr v4;
+    struct in6_addr v6;
+    if (address_parse(text, ADDRESS_TO_LISTEN, &address)) return false;
+    memcpy(host, address.host.data, address.host.len);
+    if (inet_pton(AF_INET, host, &v4) == 1) return ntohl(v4.s_addr) >> 24 == IN_LOOPBACKNET;
+    if (inet_pton(AF_INET6, host, &v6) == 1) return IN6_IS_ADDR_LOOPBACK(&v6);
+    return strcmp(host, "localhost") == 0;
+}
+
+bool rpc_all_loopback(const char *addresses) {
+    while (*addresses) {
+        size_t len = strcspn(addresses, ",");
+        if (!is_loopback(slice_make(addresses, len))) return false;
+        addresses += len + (addresses[len] == ',');
+    }
+    return true;
+}
+
+bool rpc_host_is_loopback(const char *host) {
+    struct buf with_port = {0};
+    buf_printf(&with_port, "%s:80", host);
+    bool loopback = is_loopback(slice_from_text(host)) || is_loopback(slice_from_buf(&with_port));
+    buf_done(&with_port);
+    return loopback;
+}

@@ -1,0 +1,182 @@
+/* The certificates of a loop: which are in use, their reload, and the warnings of their expiry. */
+#include "rpc/security/tls/tls_internal.h"
+
+#include <inttypes.h>
+#include <openssl/crypto.h>
+#include <pthread.h>
+#include <time.h>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "rpc/limits.h"
+#include "rpc/metrics.h"
+
+#define DAY_S INT64_C(86400)
+
+/* A warning is logged when so much time is left. */
+static const int64_t warning_before_s[] = {30 * DAY_S, 7 * DAY_S, 0};
+
+struct rpc_tls {
+    struct rpc_tls_config config; /* its directory points into `directory` */
+    struct buf directory;
+    pthread_mutex_t lock;    /* to write `files`, and for other threads to read it */
+    struct tls_files *files; /* counted */
+    struct rpc_loop *loop;   /* NULL until one has taken it */
+    struct rpc_login *login; /* borrowed; NULL: none */
+    struct rpc_timer timer;
+    struct buf problem; /* of the last reload */
+    size_t warnings;    /* that were due at the last look */
+};
+
+static struct rpc_tls *new_take(const struct rpc_tls_config *config, struct tls_files *files) {
+    struct rpc_tls *tls = MEMORY_NEW(struct rpc_tls);
+    buf_printf(&tls->directory, "%s", config->directory);
+    tls->config = *config;
+    tls->config.directory = (const char *)tls->directory.data;
+    tls->files = files;
+    ASSERT(pthread_mutex_init(&tls->lock, NULL) == 0);
+    return tls;
+}
+
+enum status rpc_tls_new(const struct rpc_tls_config *config, struct buf *error,
+                        struct rpc_tls **ret_tls) {
+    struct buf problem = {0};
+    struct tls_files *files = tls_files_read(config->directory, NULL, &problem);
+    if (files)
+        *ret_tls = new_take(config, files);
+    else
+        buf_printf(error, "the certificates in %s cannot be used: %s; see `flotilla cert --help`",
+                   config->directory, (const char *)problem.data);
+    buf_done(&problem);
+    return files ? STATUS_OK : STATUS_INVALID;
+}
+
+struct rpc_tls *rpc_tls_copy(const struct rpc_tls *tls) {
+    if (!tls) return NULL;
+    struct rpc_tls *copy = new_take(&tls->config, tls_files_ref(tls->files));
+    copy->login = tls->login;
+    return copy;
+}
+
+void rpc_tls_set_login(struct rpc_tls *tls, struct rpc_login *login) {
+    tls->login = login;
+}
+
+struct rpc_login *rpc_loop_login(const struct rpc_loop *loop) {
+    const struct rpc_tls *tls = rpc_loop_tls(loop);
+    return tls ? tls->login : NULL;
+}
+
+void rpc_tls_free(struct rpc_tls *tls) {
+    if (!tls) return;
+    if (tls->loop) rpc_timer_stop(tls->loop, &tls->timer);
+    ASSERT(pthread_mutex_destroy(&tls->lock) == 0);
+    tls_files_unref(tls->files);
+    buf_done(&tls->directory);
+    buf_done(&tls->problem);
+    memory_free(tls);
+}
+
+/* ---- questions ---- */
+
+bool rpc_tls_accepts_plaintext(const struct rpc_tls *tls) {
+    return !tls || tls->config.mode != RPC_TLS_REQUIRE;
+}
+
+bool rpc_tls_dials_plaintext(const struct rpc_tls *tls) {
+    return !tls || tls->config.mode == RPC_TLS_ALLOW;
+}
+
+uint32_t rpc_tls_connection_age_ms_max(const struct rpc_tls *tls) {
+    uint32_t given_ms = tls->config.connection_age_ms_max;
+    return given_ms ? given_ms : RPC_TLS_CONNECTION_AGE_MS_DEFAULT;
+}
+
+const struct trust_store *rpc_tls_trust(const struct rpc_tls *tls) {
+    return tls->files->trust;
+}
+
+const struct revocation_list *rpc_tls_revocations(const struct rpc_tls *tls) {
+    return tls->files->revocations;
+}
+
+const struct certificate *rpc_tls_certificate(const struct rpc_tls *tls) {
+    return tls->files->chain.len > 0 ? &tls->files->own : NULL;
+}
+
+bool rpc_tls_uses(const struct rpc_tls *tls, const struct tls_files *files) {
+    return tls->files == files;
+}
+
+struct tls_files *rpc_tls_files(struct rpc_tls *tls) {
+    ASSERT(pthread_mutex_lock(&tls->lock) == 0);
+    struct tls_files *files = tls_files_ref(tls->files);
+    ASSERT(pthread_mutex_unlock(&tls->lock) == 0);
+    return files;
+}
+
+/* ---- every second ---- */
+
+static void reload(struct rpc_tls *tls) {
+    struct buf problem = {0};
+    struct tls_files *before = tls->files;
+    struct tls_files *files = tls_files_read(tls->config.directory, before, &problem);
+    ASSERT(pthread_mutex_lock(&tls->lock) == 0);
+    tls->files = files;
+    ASSERT(pthread_mutex_unlock(&tls->lock) == 0);
+    if (files != before) {
+        metric_add(&metric_rpc_tls_reloads_total, 1);
+        log_info("tls_reloaded", "directory=%s serial=%s", tls->config.directory,
+                 files->own.serial);
+    }
+    tls_files_unref(before);
+    if (problem.len > 0) metric_add(&metric_rpc_tls_reload_failures_total, 1);
+    if (problem.len > 0 && !slice_equal(slice_from_buf(&problem), slice_from_buf(&tls->problem)))
+        log_warn("tls_reload_failed", "directory=%s problem=\"%s\" serial_in_use=%s",
+                 tls->config.directory, (const char *)problem.data, files->own.serial);
+    buf_done(&tls->problem);
+    tls->problem = problem;
+}
+
+static void report_expiry(struct rpc_tls *tls) {
+    if (!rpc_tls_certificate(tls)) return;
+    metric_set(&metric_rpc_tls_certificate_expiry_s, tls->files->expiry_s);
+    int64_t left_s = tls->files->expiry_s - time(NULL);
+    size_t due = 0;
+    for (size_t i = 0; i < sizeof(warning_before_s) / sizeof(warning_before_s[0]); i++)
+        due += left_s <= warning_before_s[i];
+    if (due > tls->warnings)
+        log_warn(left_s > 0 ? "tls_certificate_expires" : "tls_certificate_expired",
+                 "directory=%s days_left=%" PRId64
+                 " way_out=\"renew %s there; no restart is needed\"",
+                 tls->config.directory, left_s / DAY_S,
+                 tls->files->expiry_s < tls->files->own.not_after_s ? "its CA" : "it");
+    tls->warnings = due;
+}
+
+static void start_timer(struct rpc_tls *tls) {
+    rpc_timer_start(tls->loop, &tls->timer, rpc_loop_now_us(tls->loop) + RPC_TLS_RELOAD_US);
+}
+
+static void timer_fired(struct rpc_timer *timer) {
+    struct rpc_tls *tls = CONTAINER_OF(timer, struct rpc_tls, timer);
+    reload(tls);
+    report_expiry(tls);
+    start_timer(tls);
+}
+
+void rpc_tls_watch(struct rpc_tls *tls, struct rpc_loop *loop) {
+    ASSERT(!tls->loop);
+    tls->loop = loop;
+    tls->timer.fire = timer_fired;
+    report_expiry(tls);
+    start_timer(tls);
+}
+
+/* gRPC's threads may outlive main(). OpenSSL's exit handler would free what they still use, and
+ * lose their thread-local state. It can be declined only before OpenSSL's first use. */
+__attribute__((constructor)) static void keep_openssl_at_exit(void) {
+    if (!OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL))
+        fatal("OpenSSL cannot be initialised; check the installation of libssl3");
+}

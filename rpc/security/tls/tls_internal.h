@@ -1,0 +1,15 @@
+/* What the loop, its channels and its listeners need of TLS. Threads: the loop's, unless said. */
+#ifndef FLOTILLA_RPC_SECURITY_TLS_INTERNAL_H
+#define FLOTILLA_RPC_SECURITY_TLS_INTERNAL_H
+
+#include "rpc/security/tls/tls.h"
+#include "rpc/security/tls/tls_files.h"
+
+/* From now until rpc_tls_free, the loop reloads the files and warns of their expiry. */
+void rpc_tls_watch(struct rpc_tls *tls, struct rpc_loop *loop);
+/* A reference to the files in use. Any thread. */
+struct tls_files *rpc_tls_files(struct rpc_tls *tls);
+bool rpc_tls_uses(const struct rpc_tls *tls, const struct tls_files *files);
+uint32_t rpc_tls_connection_age_ms_max(const struct rpc_tls *tls);
+
+#endif
