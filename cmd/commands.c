@@ -3,11 +3,11 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "cmd/cli/help.h"
+#include "cmd/cli/option_tables.h"
+#include "cmd/cli/suggest.h"
 #include "cmd/common.h"
-#include "cmd/help.h"
-#include "cmd/option_tables.h"
 #include "cmd/signals.h"
-#include "cmd/suggest.h"
 
 static int run_version(int argument_count, char **arguments);
 static int run_help(int argument_count, char **arguments);

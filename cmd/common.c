@@ -14,9 +14,9 @@
 #include "base/assert.h"
 #include "base/config/config_names.h"
 #include "base/file_advice.h"
+#include "cmd/cli/help.h"
+#include "cmd/cli/option_tables.h"
 #include "cmd/commands.h"
-#include "cmd/help.h"
-#include "cmd/option_tables.h"
 
 #define NESTING_LOOKED_AT 2u
 

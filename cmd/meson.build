@@ -1,24 +1,26 @@
+subdir('console/web')
+
 cmd_sources = files(
-  'admin.c', 'admin_ask.c', 'admin_health.c', 'admin_security.c',
-  'admin_members.c', 'admin_placement.c', 'admin_contention.c', 'admin_ranges.c', 'advertise.c', 'admin_replicas.c', 'admin_split.c', 'admin_status.c', 'admin_status_node.c', 'bench.c', 'bench_hot_issuer.c', 'bench_key_value.c',
-  'bench_limits.c', 'bench_overload.c', 'bench_raft.c', 'bench_stages.c', 'bench_timestamps.c',
-  'cert.c', 'child.c', 'cluster_root.c', 'commands.c', 'common.c', 'confirm.c', 'daemon.c', 'delete.c',
-  'demo.c', 'demo_certificates.c', 'demo_cluster.c', 'dev_cluster.c', 'disk_watch.c', 'get.c', 'kv.c', 'member_identity.c', 'node.c', 'node_identity.c',
-  'placement.c', 'placement_join.c', 'put.c', 'roster_file.c', 'router.c', 'scan.c', 'security_options.c', 'signals.c', 'suggest.c', 'watch.c',
-  'write.c', 'write_parts.c')
-cmd_sources += files('admin_check.c', 'admin_unsafe_recover.c', 'maintenance.c', 'placement_backup.c', 'admin_join_token.c')
-cmd_sources += files('cluster_metrics.c')
-cmd_sources += files('cluster_age.c', 'plaintext.c', 'security_past.c')
-cmd_sources += files('admin_upgrade.c', 'cold_upgrade.c')
-cmd_sources += files('option_tables.c')
+  'admin/admin.c', 'admin/admin_ask.c', 'admin/admin_health.c', 'admin/admin_security.c',
+  'admin/admin_members.c', 'admin/admin_placement.c', 'admin/admin_contention.c', 'admin/admin_ranges.c', 'server/advertise.c', 'admin/admin_replicas.c', 'admin/admin_split.c', 'admin/admin_status.c', 'admin/admin_status_node.c', 'bench/bench.c', 'bench/bench_hot_issuer.c', 'bench/bench_key_value.c',
+  'bench/bench_limits.c', 'bench/bench_overload.c', 'bench/bench_raft.c', 'bench/bench_stages.c', 'bench/bench_timestamps.c',
+  'admin/cert.c', 'local/child.c', 'local/cluster_root.c', 'commands.c', 'common.c', 'admin/confirm.c', 'server/daemon.c', 'kv/delete.c',
+  'local/demo.c', 'local/demo_certificates.c', 'local/demo_cluster.c', 'local/dev_cluster.c', 'server/disk_watch.c', 'kv/get.c', 'kv/kv.c', 'server/member_identity.c', 'server/node.c', 'server/node_identity.c',
+  'server/placement.c', 'server/placement_join.c', 'kv/put.c', 'server/roster_file.c', 'server/router.c', 'kv/scan.c', 'security_options.c', 'signals.c', 'cli/suggest.c', 'kv/watch.c',
+  'kv/write.c', 'kv/write_parts.c')
+cmd_sources += files('admin/admin_check.c', 'admin/admin_unsafe_recover.c', 'admin/maintenance.c', 'server/placement_backup.c', 'admin/admin_join_token.c')
+cmd_sources += files('server/cluster_metrics.c')
+cmd_sources += files('server/cluster_age.c', 'server/plaintext.c', 'server/security_past.c')
+cmd_sources += files('admin/admin_upgrade.c', 'server/cold_upgrade.c')
+cmd_sources += files('cli/option_tables.c')
 cmd_sources += files('console/cluster.c', 'console/collector.c', 'console/console.c', 'console/heat_map.c',
   'console/history.c', 'console/http.c', 'console/parameters.c', 'console/views.c') + web_source
-cmd_sources += files('screen.c', 'top.c', 'top_frame.c')
-cmd_sources += files('admin_users.c', 'password.c')
-cmd_sources += files('bench_append.c', 'bench_increment.c', 'txn.c')
-cmd_sources += files('complete.c', 'completion.c', 'help.c', 'manual.c', 'terminal.c')
-cmd_sources += files('shell.c', 'shell_child.c', 'shell_complete.c', 'shell_editor.c', 'shell_words.c')
-cmd_sources += files('export.c', 'import.c', 'json_row.c', 'line_reader.c', 'progress.c', 'refused.c', 'span.c')
+cmd_sources += files('top/screen.c', 'top/top.c', 'top/top_frame.c')
+cmd_sources += files('admin/admin_users.c', 'cli/password.c')
+cmd_sources += files('bench/bench_append.c', 'bench/bench_increment.c', 'kv/txn.c')
+cmd_sources += files('cli/complete.c', 'cli/completion.c', 'cli/help.c', 'cli/manual.c', 'cli/terminal.c')
+cmd_sources += files('shell/shell.c', 'shell/shell_child.c', 'shell/shell_complete.c', 'shell/shell_editor.c', 'shell/shell_words.c')
+cmd_sources += files('kv/export.c', 'kv/import.c', 'rows/json_row.c', 'rows/line_reader.c', 'cli/progress.c', 'admin/refused.c', 'kv/span.c')
 cmd_sources += files('rows/csv_columns.c', 'rows/csv_record.c', 'rows/csv_table.c', 'rows/export_check.c',
   'rows/export_frame.c', 'rows/row_reader.c', 'rows/whole_file.c')
 

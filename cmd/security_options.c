@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "cmd/cluster_age.h"
-#include "cmd/password.h"
+#include "cmd/cli/password.h"
+#include "cmd/server/cluster_age.h"
 #include "rpc/library/flotilla.h"
 #include "rpc/security/login/login.h"
 #include "rpc/security/tls/loopback.h"

@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 #include "base/telemetry/process.h"
-#include "cmd/admin_ask.h"
+#include "cmd/admin/admin_ask.h"
 #include "cmd/common.h"
 #include "placement/report/admin_print.h"
 #include "placement/state/members.h"

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_CMD_CONSOLE_CLUSTER_H
 #define FLOTILLA_CMD_CONSOLE_CLUSTER_H
 
-#include "cmd/admin.h"
+#include "cmd/admin/admin.h"
 #include "cmd/console/collector.h"
 #include "placement/report/inspect.h"
 

@@ -1,7 +1,7 @@
 #include "cmd/console/collector.h"
 
 #include "base/memory.h"
-#include "cmd/admin.h"
+#include "cmd/admin/admin.h"
 
 #define ROUND_US 1000000u
 #define ASK_TIMEOUT_US 1000000u /* as `flotilla admin status` waits */

@@ -1,4 +1,4 @@
-/* The files of web/, which web/embed.sh puts into the binary. */
+/* The files of web/, which cmd/console/web/embed.sh puts into the binary. */
 #ifndef FLOTILLA_CMD_CONSOLE_FILES_H
 #define FLOTILLA_CMD_CONSOLE_FILES_H
 

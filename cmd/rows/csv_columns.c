@@ -3,7 +3,7 @@
 #include <strings.h>
 
 #include "base/json.h"
-#include "cmd/kv.h"
+#include "cmd/kv/kv.h"
 
 #define NAME_SHOWN_BYTES 40u
 #define UNNAMED_MAX 64u /* the bits of csv_columns.unnamed */

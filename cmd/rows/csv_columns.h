@@ -2,8 +2,8 @@
 #ifndef FLOTILLA_CMD_ROWS_CSV_COLUMNS_H
 #define FLOTILLA_CMD_ROWS_CSV_COLUMNS_H
 
-#include "cmd/json_row.h"
 #include "cmd/rows/csv_record.h"
+#include "cmd/rows/json_row.h"
 
 /* What the user has called the columns. NULL: key or key_hex, and value or value_hex. Names are
  * compared without regard to case. */

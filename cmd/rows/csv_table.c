@@ -2,7 +2,7 @@
 
 #include <ctype.h>
 
-#include "cmd/line_reader.h"
+#include "cmd/rows/line_reader.h"
 
 #define DELIMITERS "\t;,"
 

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "cmd/kv.h"
+#include "cmd/kv/kv.h"
 #include "cmd/rows/row_reader.h"
 
 /* A zeroed one is valid. */

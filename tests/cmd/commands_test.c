@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cmd/suggest.h"
+#include "cmd/cli/suggest.h"
 
 static unsigned count;
 

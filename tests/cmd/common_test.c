@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "cmd/common.h"
-#include "cmd/kv.h"
+#include "cmd/kv/kv.h"
 
 static void text_of(struct buf *buf) {
     buf_append_byte(buf, 0);

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "cmd/admin_ask.h"
+#include "cmd/admin/admin_ask.h"
 #include "cmd/console/budget.h"
 #include "cmd/console/cluster.h"
 #include "cmd/console/heat_map.h"

@@ -1,10 +1,10 @@
-#include "cmd/help.h"
+#include "cmd/cli/help.h"
 
 #include <criterion/criterion.h>
 #include <fcntl.h>
 #include <stdlib.h>
 
-#include "cmd/terminal.h"
+#include "cmd/cli/terminal.h"
 
 static void check_width(void *ctx, const char *path, const struct command *command) {
     char *text, *rest;

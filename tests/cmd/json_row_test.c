@@ -1,4 +1,4 @@
-#include "cmd/json_row.h"
+#include "cmd/rows/json_row.h"
 
 #include <criterion/criterion.h>
 

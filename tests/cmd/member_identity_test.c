@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "cmd/member_identity.h"
+#include "cmd/server/member_identity.h"
 #include "storage/memory/memory_engine.h"
 
 /* A directory that cannot be read must not pass for a fresh one, which may found a cluster. */

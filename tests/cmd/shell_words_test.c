@@ -1,4 +1,4 @@
-#include "cmd/shell_words.h"
+#include "cmd/shell/shell_words.h"
 
 #include <criterion/criterion.h>
 

@@ -1,4 +1,4 @@
-#include "cmd/write_parts.h"
+#include "cmd/kv/write_parts.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

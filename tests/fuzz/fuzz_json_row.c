@@ -1,7 +1,7 @@
 /* Any bytes as a line of `flotilla import`: they are refused with a sentence, or give a row within
  * the limits. And any bytes as a key and a value survive being written and read. */
 #include "base/assert.h"
-#include "cmd/json_row.h"
+#include "cmd/rows/json_row.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

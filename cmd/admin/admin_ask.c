@@ -1,0 +1,110 @@
+#include "cmd/admin/admin_ask.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/common.h"
+
+#define WATCH_US 1000000u
+#define ELECTION_PAUSE_US 100000u
+
+bool admin_asker_init(struct admin_asker *asker, const char *command, const char *placement,
+                      uint64_t timeout_ms) {
+    /* The answer speaks for itself; connections coming and going do not matter here. */
+    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
+    *asker = (struct admin_asker){
+        .command = command, .loop = security_loop_new(), .timeout_us = timeout_ms * 1000};
+    const struct placement_client_config config = {
+        .loop = asker->loop, .addresses = placement, .timeout_ms = (uint32_t)timeout_ms};
+    if (placement_client_new(&config, &asker->text, &asker->client) == STATUS_OK) return true;
+    common_complain(command, &asker->text);
+    return false;
+}
+
+void admin_asker_done(struct admin_asker *asker) {
+    placement_client_free(asker->client);
+    rpc_loop_free(asker->loop);
+    buf_done(&asker->text);
+    cJSON_Delete(asker->json);
+}
+
+static void answered(void *ctx, enum status status, struct slice text, struct slice json) {
+    struct admin_asker *asker = ctx;
+    asker->answered = true;
+    asker->status = status;
+    buf_assign(&asker->text, text);
+    cJSON_Delete(asker->json);
+    asker->json = status ? NULL : cJSON_ParseWithLength((const char *)json.data, json.len);
+    if (status || asker->json) return;
+    asker->status = STATUS_CORRUPTION;
+    buf_assign(&asker->text, SLICE_LITERAL("placement's answer is no JSON; compare the versions"));
+}
+
+static void ask_members(struct admin_asker *asker, const struct placement_admin_request *request) {
+    asker->answered = false;
+    placement_client_admin(asker->client, request, answered, asker);
+    /* The client's own attempts end within its time-out at each member. */
+    while (!asker->answered)
+        (void)rpc_loop_run_until(asker->loop, &asker->answered, WATCH_US);
+}
+
+/* Members that answer and do not lead are probably electing: that is waited for. */
+bool admin_ask(struct admin_asker *asker, const struct placement_admin_request *request) {
+    uint64_t deadline_us = rpc_loop_now_us(asker->loop) + asker->timeout_us;
+    ask_members(asker, request);
+    while (asker->status == STATUS_NOT_LEADER && rpc_loop_now_us(asker->loop) < deadline_us) {
+        admin_pause(asker->loop, ELECTION_PAUSE_US);
+        ask_members(asker, request);
+    }
+    if (asker->status == STATUS_NOT_LEADER)
+        buf_printf(&asker->text, "; does a majority of the members run?");
+    return asker->status == STATUS_OK;
+}
+
+bool admin_find_node(struct admin_asker *asker, const char *name, uint64_t *ret_id) {
+    const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_NODES,
+                                                    .node = slice_from_text(name)};
+    if (!name[0] || admin_ask(asker, &request)) {
+        *ret_id = name[0] ? admin_number(admin_first(asker->json, "nodes"), "id") : 0;
+        return true;
+    }
+    if (asker->status == STATUS_NOT_FOUND)
+        common_complain_text(
+            asker->command,
+            "node %s is not known to placement (flotilla admin status lists the nodes)", name);
+    else
+        common_complain(asker->command, &asker->text);
+    return false;
+}
+
+void admin_pause(struct rpc_loop *loop, uint64_t pause_us) {
+    static const bool never = false;
+    (void)rpc_loop_run_until(loop, &never, pause_us); /* always false */
+}
+
+bool admin_watch_again(struct rpc_loop *loop, bool watch, bool json) {
+    if (!watch || fflush(stdout) != 0) return false;
+    admin_pause(loop, WATCH_US);
+    if (!json) printf("\n");
+    return true;
+}
+
+cJSON *admin_item(const cJSON *object, const char *name) {
+    cJSON *item = cJSON_GetObjectItemCaseSensitive(object, name);
+    return cJSON_IsNull(item) ? NULL : item;
+}
+
+cJSON *admin_first(const cJSON *object, const char *array_name) {
+    return cJSON_GetArrayItem(admin_item(object, array_name), 0);
+}
+
+uint64_t admin_number(const cJSON *object, const char *name) {
+    const cJSON *item = admin_item(object, name);
+    if (cJSON_IsRaw(item)) return strtoull(item->valuestring, NULL, 10); /* of json_add_u64 */
+    return cJSON_IsNumber(item) ? (uint64_t)item->valuedouble : 0;
+}
+
+const char *admin_text(const cJSON *object, const char *name) {
+    const char *text = cJSON_GetStringValue(admin_item(object, name));
+    return text ? text : "";
+}

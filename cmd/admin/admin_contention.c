@@ -1,0 +1,194 @@
+/* `flotilla admin contention`: who waits for whose lock, on all nodes.
+ *
+ * JSON: waits: [{node, range, key, kind (read, write, transaction), waiter (null: no transaction),
+ *                holder, anchor, waited_ms}] */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "cmd/admin/admin.h"
+#include "cmd/commands.h"
+#include "cmd/common.h"
+#include "rpc/placement/placement_client.h"
+
+#define ID_BYTES_SHOWN 8u
+
+struct contention_options {
+    struct common_options common;
+    char *placement;
+    uint64_t timeout_ms;
+    bool json;
+};
+
+#define OPTION(name, kind, field, fallback, unit, minimum, maximum, help)                        \
+    ADMIN_OPTION(struct contention_options, name, kind, field, fallback, unit, minimum, maximum, \
+                 help)
+
+static const struct config_option option_list[] = {
+    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "one line of JSON instead of text"),
+    OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000, "give up after so long"),
+    ADMIN_PLACEMENT(struct contention_options),
+    COMMON_OPTIONS(struct contention_options),
+};
+
+static const struct config_table contention_table = {
+    .command = "admin contention",
+    .synopsis = "Prints the requests that wait for a lock at this moment: the key, and the "
+                "transaction that holds it. Keys that you may not read are redacted. Exit code 0 "
+                "only if every node has answered.",
+    .examples = "  flotilla admin contention\n"
+                "  flotilla admin contention --json\n",
+    .options = option_list,
+    .option_count = OPTION_COUNT(option_list),
+};
+
+struct asked {
+    struct contention *command;
+    uint64_t node_id;
+    struct rpc_client *client;
+};
+
+struct contention {
+    struct contention_options options;
+    struct rpc_loop *loop;
+    struct asked *nodes;
+    size_t count, answered;
+    bool over;
+    int exit_code;
+    struct buf text;
+    cJSON *waits;
+};
+
+struct id_text {
+    char text[2 * ID_BYTES_SHOWN + 1];
+};
+
+static struct id_text id_text(struct slice id) {
+    struct id_text hex = {""};
+    for (size_t i = 0; i < id.len && i < ID_BYTES_SHOWN; i++)
+        (void)snprintf(hex.text + 2 * i, 3, "%02x", id.data[i]); /* it fits */
+    return hex;
+}
+
+static void add_wait(const struct asked *asked, const struct range_contention *wait) {
+    struct buf *out = &asked->command->text;
+    struct id_text waiter = id_text(wait->waiter), holder = id_text(wait->holder);
+    const char *kind = wait->reads ? "read" : wait->waiter.len > 0 ? "transaction" : "write";
+    buf_printf(out, "node %" PRIu64 ", range %" PRIu64 ", key ", asked->node_id, wait->range_id);
+    json_append_escaped(out, wait->key);
+    buf_printf(out, ": %s%s%s has waited %" PRIu64 " ms for transaction %s, anchor ", kind,
+               wait->waiter.len > 0 ? " " : "", waiter.text, wait->waited_us / 1000, holder.text);
+    json_append_escaped(out, wait->anchor);
+    buf_append_byte(out, '\n');
+    cJSON *object = json_add_object(asked->command->waits, NULL);
+    json_add_u64(object, "node", asked->node_id);
+    json_add_u64(object, "range", wait->range_id);
+    json_add_escaped(object, "key", wait->key);
+    json_add_text(object, "kind", kind);
+    if (wait->waiter.len > 0)
+        json_add_text(object, "waiter", waiter.text);
+    else
+        json_add_null(object, "waiter");
+    json_add_text(object, "holder", holder.text);
+    json_add_escaped(object, "anchor", wait->anchor);
+    json_add_u64(object, "waited_ms", wait->waited_us / 1000);
+}
+
+static void node_answered(void *ctx, const struct rpc_status *status,
+                          const struct rpc_node_status *node) {
+    struct asked *asked = ctx;
+    struct contention *command = asked->command;
+    command->over = ++command->answered == command->count;
+    if (!node) {
+        common_complain_text(contention_table.command,
+                             "node %" PRIu64 " did not answer: %.*s; see `flotilla admin status`",
+                             asked->node_id, (int)status->text.len,
+                             (const char *)status->text.data);
+        command->exit_code = CMD_FAILED;
+        return;
+    }
+    for (uint32_t i = 0; i < node->lock_wait_count; i++)
+        add_wait(asked, &node->lock_waits[i]);
+}
+
+static void map_came(void *ctx, enum status status, struct slice text,
+                     const struct placement_client_map *map) {
+    struct contention *command = ctx;
+    if (status != STATUS_OK) {
+        common_complain_text(contention_table.command, "%.*s", (int)text.len,
+                             (const char *)text.data);
+        command->exit_code = CMD_FAILED;
+    }
+    command->over = status != STATUS_OK || map->node_count == 0;
+    if (command->over) return;
+    command->count = map->node_count;
+    command->nodes = memory_alloc(command->count * sizeof(*command->nodes));
+    for (size_t i = 0; i < command->count; i++) {
+        struct asked *asked = &command->nodes[i];
+        struct buf address = {0};
+        buf_append(&address, map->nodes[i].address);
+        buf_append_byte(&address, 0);
+        *asked =
+            (struct asked){.command = command,
+                           .node_id = map->nodes[i].node_id,
+                           .client = rpc_client_new(command->loop, (const char *)address.data)};
+        rpc_node_status_ask(asked->client, false, command->options.timeout_ms * 1000, node_answered,
+                            asked);
+        buf_done(&address);
+    }
+}
+
+static void ask_all(struct contention *command) {
+    struct placement_client *placement = NULL;
+    struct buf error = {0};
+    command->loop = security_loop_new();
+    const struct placement_client_config config = {.loop = command->loop,
+                                                   .addresses = command->options.placement,
+                                                   .timeout_ms =
+                                                       (uint32_t)command->options.timeout_ms};
+    if (placement_client_new(&config, &error, &placement) != STATUS_OK) {
+        common_complain(contention_table.command, &error);
+        command->exit_code = CMD_USAGE;
+    } else {
+        placement_client_all_ranges(placement, map_came, command);
+        /* The deadlines of the calls end the wait. */
+        (void)rpc_loop_run_until(command->loop, &command->over, UINT64_MAX / 2);
+    }
+    for (size_t i = 0; i < command->count; i++)
+        rpc_client_free(command->nodes[i].client);
+    memory_free(command->nodes);
+    placement_client_free(placement);
+    rpc_loop_free(command->loop);
+    buf_done(&error);
+}
+
+static int run_contention(int argument_count, char **arguments) {
+    struct contention command = {0};
+    int loaded = common_load(&contention_table, argument_count, arguments, &command.options,
+                             &command.options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
+    /* The answer speaks for itself; connections coming and going do not matter here. */
+    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
+    cJSON *json = json_object();
+    command.waits = json_add_array(json, "waits");
+    ask_all(&command);
+    if (command.options.json) {
+        common_print_json_take(json);
+    } else {
+        cJSON_Delete(json);
+        if (command.text.len > 0)
+            printf("%.*s", (int)command.text.len, (const char *)command.text.data);
+        else if (command.exit_code == CMD_OK)
+            printf("nobody waits for a lock\n");
+    }
+    buf_done(&command.text);
+    config_free_values(&contention_table, &command.options);
+    return command.exit_code;
+}
+
+const struct command command_admin_contention = {
+    .name = "contention",
+    .help = "who waits for whose lock",
+    .run = run_contention,
+    .table = &contention_table,
+};

@@ -1,0 +1,174 @@
+/* The verdict of `flotilla admin status`: what is wrong, where, since when, and what to do.
+ *
+ * In JSON: healthy, findings: [{node (0: none in particular), what, since_ms_ago, since_at_least
+ * (it may have begun earlier, when nobody was looking), advice}]. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cmd/admin/admin.h"
+#include "cmd/admin/admin_ask.h"
+#include "rpc/link/other_protocol.h"
+
+/* What placement notices so soon after an election may be older than its leader: nodes count as
+ * alive at first, for three seconds by default, and rounds are up to two seconds apart. */
+#define INHERITED_MS 5000u
+
+struct verdict {
+    cJSON *findings;
+    struct buf *lines;
+    const cJSON *status;
+    const struct admin_last_look *last;
+    uint64_t now_ms;
+};
+
+/* For how long this command has seen the finding without a break. */
+static uint64_t watched_ms(const struct verdict *verdict, uint64_t node_id, const char *what) {
+    const cJSON *before;
+    cJSON_ArrayForEach(before, verdict->last->findings) {
+        if (admin_number(before, "node") == node_id &&
+            strcmp(admin_text(before, "what"), what) == 0)
+            return admin_number(before, "since_ms_ago") + verdict->now_ms - verdict->last->at_ms;
+    }
+    return 0;
+}
+
+/* `node` may be NULL; `since_ms_ago` too, when placement does not know. */
+static void find(struct verdict *verdict, const cJSON *node, const char *what,
+                 const cJSON *since_ms_ago, const char *advice) {
+    cJSON *object = json_add_object(verdict->findings, NULL);
+    json_add_u64(object, "node", admin_number(node, "id"));
+    json_add_text(object, "what", what);
+    json_add_text(object, "advice", advice);
+    buf_printf(verdict->lines, "NOT HEALTHY: ");
+    if (node)
+        buf_printf(verdict->lines, "node %" PRIu64 " (%s) ", admin_number(node, "id"),
+                   admin_text(node, "name"));
+    buf_printf(verdict->lines, "%s", what);
+    uint64_t ms = since_ms_ago ? (uint64_t)since_ms_ago->valuedouble
+                               : watched_ms(verdict, admin_number(node, "id"), what);
+    bool at_least =
+        !since_ms_ago || ms + INHERITED_MS >= admin_number(verdict->status, "leader_ms");
+    json_add_u64(object, "since_ms_ago", ms);
+    json_add_bool(object, "since_at_least", at_least);
+    if (since_ms_ago || ms > 0)
+        buf_printf(verdict->lines, ", for %s%.1f s", at_least ? "at least " : "",
+                   (double)ms / 1000);
+    else
+        buf_printf(verdict->lines, ", not known since when (--watch counts from now)");
+    buf_printf(verdict->lines, "\n  what to do: %s\n", advice);
+}
+
+static void judge_node(struct verdict *verdict, const cJSON *node) {
+    const cJSON *seen = admin_item(node, "seen_ms_ago");
+    if (!seen) seen = admin_item(verdict->status, "leader_ms");
+    bool alive = cJSON_IsTrue(admin_item(node, "alive"));
+    if (cJSON_IsTrue(admin_item(node, "set_back")))
+        find(verdict, node, "has a data directory that was set back in time",
+             admin_item(node, "set_back_ms"),
+             "`flotilla admin node decommission` it, and start it with an empty directory");
+    else if (!alive && cJSON_IsTrue(admin_item(node, "answers")))
+        find(verdict, node, "runs, but placement does not hear it", seen,
+             "check its --placement and the network between them");
+    else if (!alive)
+        find(verdict, node, "is silent", seen,
+             "start it; if it is gone for good, `flotilla admin node decommission` it");
+    else if (admin_item(node, "problem"))
+        find(verdict, node, "does not serve clients", NULL,
+             "read its log; check its --advertise and the network to it");
+    if (admin_number(node, "disk_free_bytes") <
+        admin_number(node, "disk_bytes") / 100 * PLACEMENT_DISK_FREE_PERCENT_MIN)
+        find(verdict, node, "has a disk that is nearly full", admin_item(node, "disk_full_ms"),
+             "free space, or add a node");
+}
+
+/* Only the leading member knows. */
+static const cJSON *since(const cJSON *status, const char *alarm) {
+    if (admin_number(status, "leader_member") != admin_number(status, "member")) return NULL;
+    return admin_item(admin_item(status, "alarms_ms"), alarm);
+}
+
+static void judge_counts(struct verdict *verdict, const cJSON *status) {
+    static const struct {
+        const char *name, *what, *advice;
+    } counts[] = {
+        {"ranges_without_leader", "ranges have no known leader",
+         "start the nodes of their replicas: `flotilla admin ranges --problems`"},
+        {"ranges_under_replicated", "ranges are under-replicated",
+         "start or add nodes, or wait for repair: `flotilla admin ranges --problems`"},
+        {"problems_total", "problems hold placement up",
+         "read their reasons, at the nodes and under `problems`"},
+        {"clock_ahead_ms", "ms is how far placement's clock is ahead",
+         "set the clock of the leading member's machine"},
+    };
+    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
+        char what[96];
+        uint64_t count = admin_number(status, counts[i].name);
+        (void)snprintf(what, sizeof(what), "%" PRIu64 " %s", count, counts[i].what); /* it fits */
+        if (count) find(verdict, NULL, what, since(status, counts[i].name), counts[i].advice);
+    }
+}
+
+static void judge_damage(struct verdict *verdict, const cJSON *status) {
+    const cJSON *range;
+    uint64_t unnamed = admin_number(status, "ranges_damaged");
+    char what[96], advice[128]; /* all texts fit */
+    cJSON_ArrayForEach(range, admin_item(status, "damaged")) {
+        uint64_t id = admin_number(range, "range"), node = admin_number(range, "unreadable_node");
+        if (node)
+            (void)snprintf(what, sizeof(what),
+                           "node %" PRIu64 " cannot read its replica of range %" PRIu64, node, id);
+        else
+            (void)snprintf(what, sizeof(what), "the replicas of range %" PRIu64 " differ", id);
+        (void)snprintf(advice, sizeof(advice),
+                       "run `flotilla admin check --range %" PRIu64 "`, and follow its advice", id);
+        find(verdict, NULL, what, admin_item(range, "since_ms_ago"), advice);
+        unnamed--;
+    }
+    (void)snprintf(what, sizeof(what), "%" PRIu64 " more ranges are damaged", unnamed);
+    if (unnamed) find(verdict, NULL, what, NULL, "`flotilla admin ranges --problems` lists them");
+}
+
+void admin_count_silent_members(cJSON *status, const struct placement_member_list *list) {
+    uint32_t silent = list && list->serves ? 0 : 1; /* else the leading one is */
+    for (uint32_t i = 0; list && list->serves && i < list->count; i++)
+        silent += !list->members[i].alive;
+    json_add_u64(status, "members_silent", silent);
+}
+
+void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *last,
+                        struct buf *lines) {
+    struct verdict verdict = {json_add_array(status, "findings"), lines, status, last, now_ms};
+    const cJSON *leader_ms = admin_item(status, "leader_ms");
+    const cJSON *leaderless_ms = admin_number(status, "leader_member") ? NULL : leader_ms;
+    const cJSON *node;
+    const cJSON *sentence;
+    cJSON_ArrayForEach(sentence, admin_item(status, "other_protocol")) {
+        find(&verdict, NULL, cJSON_GetStringValue(sentence), NULL, RPC_PROTOCOL_WAY_OUT);
+    }
+    if (admin_number(status, "leader_member") != admin_number(status, "member")) {
+        find(&verdict, NULL, "no leader of placement answers", leaderless_ms,
+             "start a majority of its members: `flotilla admin members list`");
+    } else if (cJSON_IsFalse(admin_item(status, "serves"))) {
+        find(&verdict, NULL, "placement's leader holds no lease", NULL,
+             "if it lasts, the members answer each other too slowly: check their disks and the "
+             "network, or raise their --election-timeout-ms");
+    } else if (!cJSON_IsTrue(admin_item(status, "born"))) {
+        find(&verdict, NULL, "the cluster is not born yet", leader_ms, "start the missing nodes");
+    } else {
+        cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
+            judge_node(&verdict, node);
+        }
+        judge_counts(&verdict, status);
+        judge_damage(&verdict, status);
+    }
+    if (admin_number(status, "members_silent"))
+        find(&verdict, NULL, "a member of placement is silent",
+             leaderless_ms ? leaderless_ms : since(status, "members_silent"),
+             "start or replace it: `flotilla admin members list`");
+    bool healthy = cJSON_GetArraySize(verdict.findings) == 0;
+    json_add_bool(status, "healthy", healthy);
+    if (healthy) buf_printf(lines, "healthy\n");
+    cJSON_Delete(last->findings);
+    *last = (struct admin_last_look){cJSON_Duplicate(verdict.findings, true), now_ms};
+}

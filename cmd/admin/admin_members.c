@@ -1,0 +1,426 @@
+/* `flotilla admin members`: who placement's members are, and changing them.
+ *
+ * As JSON: {cluster, leader (0: none is known), serves (the answer is the leading member's),
+ * members: [{id, address, name, role (voter, learner, none), leads, alive, leaving, behind_entries
+ * (null: not known)}]} */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/admin/admin.h"
+#include "cmd/admin/admin_ask.h"
+#include "cmd/admin/confirm.h"
+#include "cmd/commands.h"
+#include "cmd/common.h"
+
+#define PAUSE_US 50000u
+
+struct members_options {
+    struct common_options common;
+    char *placement, *member;
+    uint64_t timeout_s;
+    bool json, force, watch, yes;
+};
+
+#define MEMBERS_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
+    ADMIN_OPTION(struct members_options, name, kind, field, fallback, unit, minimum, maximum, help)
+#define MEMBERS_SHARED(timeout)                                                      \
+    MEMBERS_OPTION("timeout-s", CONFIG_U64, timeout_s, timeout, "s", 1, 86400,       \
+                   "give up after so long; what was begun goes on"),                 \
+        ADMIN_JSON(struct members_options), ADMIN_PLACEMENT(struct members_options), \
+        COMMON_OPTIONS(struct members_options)
+#define MEMBERS_MEMBER(help) MEMBERS_OPTION("member", CONFIG_TEXT, member, NULL, "", 0, 0, help)
+
+static const struct config_option list_options[] = {
+    ADMIN_WATCH(struct members_options),
+    MEMBERS_SHARED("30"),
+};
+
+static const struct config_table list_table = {
+    .command = "admin members list",
+    .synopsis = "Prints placement's members: where they are, who votes and who leads, whether they "
+                "are heard, and how much of the log they lack.",
+    .examples = "  flotilla admin members list\n",
+    .options = list_options,
+    .option_count = OPTION_COUNT(list_options),
+};
+
+static const struct config_option add_options[] = {
+    MEMBERS_OPTION("address", CONFIG_ADDRESS, member, NULL, "", 0, 0,
+                   "where the new member serves"),
+    MEMBERS_SHARED("600"),
+};
+
+static const struct config_table add_table = {
+    .command = "admin members add",
+    .synopsis =
+        "Says how to start a new member, and tells how far it is until it has joined, has the "
+        "whole log, and votes. One that would make the number of voters even stands by.",
+    .examples = "  flotilla admin members add --address db4.example:7001\n",
+    .options = add_options,
+    .option_count = OPTION_COUNT(add_options),
+};
+
+static const struct config_option remove_options[] = {
+    MEMBERS_MEMBER("id, name or address of the member that is to go"),
+    CONFIRM_OPTION(struct members_options),
+    MEMBERS_OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
+                   "although fewer than a majority of the others is there"),
+    MEMBERS_SHARED("30"),
+};
+
+static const struct config_table remove_table = {
+    .command = "admin members remove",
+    .synopsis = "Removes a member of placement, and waits until it is gone. A member that stands "
+                "by takes its place; one that leads hands over first. Its process ends, and its "
+                "directory is of no use afterwards.",
+    .examples = "  flotilla admin members remove --member 3\n",
+    .options = remove_options,
+    .option_count = OPTION_COUNT(remove_options),
+};
+
+static const struct config_option transfer_options[] = {
+    MEMBERS_MEMBER("id, name or address of the member that is to lead"),
+    MEMBERS_SHARED("30"),
+};
+
+static const struct config_table transfer_table = {
+    .command = "admin members transfer-leader",
+    .synopsis = "Makes a member of placement lead, and waits until it does.",
+    .examples = "  flotilla admin members transfer-leader --member 2\n",
+    .options = transfer_options,
+    .option_count = OPTION_COUNT(transfer_options),
+};
+
+struct members_command {
+    const struct config_table *table;
+    struct members_options options;
+    struct rpc_loop *loop;
+    struct placement_client *client;
+    uint64_t deadline_us;
+    bool answered;
+    enum status status;
+    struct buf text; /* what the last answer that was no success said */
+    uint64_t member; /* the id of the one that is meant; 0: not known yet */
+    /* Of the last list: */
+    bool caught_up;      /* a member at the address is heard, has the log and its role */
+    bool serves, there;  /* the member that is meant is in it */
+    bool vote_due;       /* learners are about to be promoted */
+    struct buf progress; /* the line of the member that is meant */
+    uint64_t leader;
+    struct buf lines;
+    cJSON *json;
+};
+
+static void note_answer(struct members_command *command, enum status status, struct slice text) {
+    command->answered = true;
+    command->status = status;
+    buf_assign(&command->text, text);
+    if (status != STATUS_OK && text.len == 0) buf_printf(&command->text, "%s", status_text(status));
+}
+
+static void wait_answer(struct members_command *command) {
+    command->answered = false;
+    /* The client's own attempts end within its time-out at each member. */
+    while (!command->answered)
+        (void)rpc_loop_run_until(command->loop, &command->answered, 1000000);
+}
+
+/* False: the time is over. */
+static bool pause_ends_in_time(struct members_command *command) {
+    static const bool never = false;
+    if (rpc_loop_now_us(command->loop) + PAUSE_US >= command->deadline_us) return false;
+    (void)rpc_loop_run_until(command->loop, &never, PAUSE_US);
+    return true;
+}
+
+/* ---- the list ---- */
+
+static void print_member(struct buf *out, const struct placement_member_status *member,
+                         bool serves) {
+    buf_printf(out, "member %" PRIu64 "%s%.*s: %s", member->member_id,
+               member->address.len > 0 ? " at " : "", (int)member->address.len,
+               (const char *)member->address.data,
+               member->voter     ? "votes"
+               : member->learner ? "listens"
+                                 : "takes no part");
+    if (member->leads) buf_printf(out, ", leads");
+    if (member->fate != PLACEMENT_MEMBER_STAYS) buf_printf(out, ", is to leave");
+    if (serves && !member->alive) buf_printf(out, ", SILENT");
+    if (serves && member->behind_entries != UINT64_MAX)
+        buf_printf(out, ", %" PRIu64 " entries behind", member->behind_entries);
+    buf_append_byte(out, '\n');
+}
+
+static void add_member(cJSON *list, const struct placement_member_status *member) {
+    cJSON *object = json_add_object(list, NULL);
+    json_add_u64(object, "id", member->member_id);
+    json_add_escaped(object, "address", member->address);
+    json_add_escaped(object, "name", member->name);
+    json_add_text(object, "role", member->voter ? "voter" : member->learner ? "learner" : "none");
+    json_add_bool(object, "leads", member->leads);
+    json_add_bool(object, "alive", member->alive);
+    json_add_bool(object, "leaving", member->fate != PLACEMENT_MEMBER_STAYS);
+    if (member->behind_entries == UINT64_MAX)
+        json_add_null(object, "behind_entries");
+    else
+        json_add_u64(object, "behind_entries", member->behind_entries);
+}
+
+static void match_name(struct members_command *command,
+                       const struct placement_member_status *member) {
+    struct slice name = slice_from_text(command->options.member);
+    if (!name.len || !(slice_equal(name, member->address) || slice_equal(name, member->name)))
+        return;
+    if (!command->member) command->member = member->member_id;
+    print_member(&command->progress, member, command->serves);
+    if (command->serves && member->alive && member->behind_entries == 0 && !command->vote_due &&
+        member->fate == PLACEMENT_MEMBER_STAYS)
+        command->caught_up = true;
+}
+
+/* While one is silent the others may have to wait for it, for any length of time. */
+static bool is_vote_due(const struct placement_member_list *list) {
+    uint32_t voters = 0;
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (!list->members[i].alive) return false;
+        voters += list->members[i].voter;
+    }
+    return voters % 2 == 0 || (voters < PLACEMENT_MEMBERS_MAX && voters + 2 <= list->count);
+}
+
+static void listed(void *ctx, enum status status, struct slice text,
+                   const struct placement_member_list *list) {
+    struct members_command *command = ctx;
+    note_answer(command, status, text);
+    if (!list) return;
+    char cluster[17];
+    snprintf(cluster, sizeof(cluster), "%016" PRIx64, list->cluster_id);
+    command->serves = list->serves;
+    command->leader = list->leader;
+    command->there = command->caught_up = false;
+    command->vote_due = is_vote_due(list);
+    buf_clear(&command->progress);
+    buf_clear(&command->lines);
+    if (!list->serves)
+        buf_printf(&command->lines, "no member leads: this is what member %" PRIu64 " knows\n",
+                   list->self);
+    cJSON_Delete(command->json);
+    command->json = json_object();
+    json_add_text(command->json, "cluster", cluster);
+    json_add_u64(command->json, "leader", list->leader);
+    json_add_bool(command->json, "serves", list->serves);
+    cJSON *members = json_add_array(command->json, "members");
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (command->options.member) match_name(command, &list->members[i]);
+        if (list->members[i].member_id == command->member) command->there = true;
+        print_member(&command->lines, &list->members[i], list->serves);
+        add_member(members, &list->members[i]);
+    }
+}
+
+static enum status read_list(struct members_command *command) {
+    placement_client_members(command->client, listed, command);
+    wait_answer(command);
+    return command->status;
+}
+
+static int complain(const struct members_command *command) {
+    common_complain(command->table->command, &command->text);
+    return CMD_FAILED;
+}
+
+static int print_list(struct members_command *command) {
+    if (command->options.json) {
+        common_print_json_take(command->json);
+        command->json = NULL;
+    } else {
+        printf("%.*s", (int)command->lines.len, (const char *)command->lines.data);
+    }
+    return CMD_OK;
+}
+
+static int run_list(struct members_command *command) {
+    int exit_code;
+    do {
+        exit_code = read_list(command) == STATUS_OK ? print_list(command) : complain(command);
+    } while (admin_watch_again(command->loop, command->options.watch, command->options.json));
+    return exit_code;
+}
+
+/* ---- changes ---- */
+
+static int run_add(struct members_command *command) {
+    const struct members_options *options = &command->options;
+    if (read_list(command) != STATUS_OK) return complain(command);
+    struct buf told = {0};
+    if (!command->caught_up)
+        fprintf(stderr,
+                "waiting for it; on its machine, with an empty directory:\n"
+                "  flotilla placement --data-dir DIR --listen %s --join %s %s\n",
+                options->member, options->placement,
+                options->common.security.certs_dir[0] ? "--certs-dir CERTS_DIR" : "--insecure");
+    while (!command->caught_up && pause_ends_in_time(command)) {
+        if (read_list(command) != STATUS_OK) continue; /* the next may be answered */
+        struct slice line = slice_from_buf(&command->progress);
+        if (line.len == 0 || slice_equal(line, slice_from_buf(&told))) continue;
+        fprintf(stderr, "%.*s", (int)line.len, (const char *)line.data);
+        buf_assign(&told, line);
+    }
+    buf_done(&told);
+    if (command->caught_up) return print_list(command);
+    common_complain_text(add_table.command,
+                         "no member at %s has caught up within %" PRIu64
+                         " s: start it, or read its log",
+                         options->member, options->timeout_s);
+    return CMD_FAILED;
+}
+
+/* False: `text` says why not. */
+static bool find_member(struct members_command *command) {
+    const char *name = command->options.member;
+    if (!name[strspn(name, "0123456789")]) command->member = strtoull(name, NULL, 10);
+    if (command->member) return true;
+    if (read_list(command) == STATUS_OK && !command->member)
+        buf_printf(&command->text, "there is no placement member %s: `flotilla admin members list`",
+                   name);
+    return command->member != 0;
+}
+
+static void changed(void *ctx, enum status status, struct slice text) {
+    note_answer(ctx, status, text);
+}
+
+static void ask_to_remove(struct members_command *command) {
+    placement_client_remove_member(command->client, command->member, command->options.force,
+                                   changed, command);
+}
+
+static void ask_to_transfer(struct members_command *command) {
+    placement_client_transfer_lead(command->client, command->member, changed, command);
+}
+
+static bool is_removed(const struct members_command *command) {
+    return !command->there;
+}
+
+static bool is_led(const struct members_command *command) {
+    return command->leader == command->member;
+}
+
+/* Asks again until the leading member's list shows it: a new leader may not have heard of it. */
+static int change(struct members_command *command, void (*ask)(struct members_command *command),
+                  bool (*done)(const struct members_command *command)) {
+    for (bool asked = false;; asked = true) {
+        if (read_list(command) == STATUS_OK && command->serves && done(command) &&
+            (asked || ask == ask_to_transfer))
+            return print_list(command);
+        ask(command);
+        wait_answer(command);
+        bool passes = command->status == STATUS_OK || command->status == STATUS_NOT_LEADER ||
+                      command->status == STATUS_UNAVAILABLE || command->status == STATUS_BUSY ||
+                      command->status == STATUS_TIMEOUT;
+        if (!passes && !(asked && command->status == STATUS_NOT_FOUND)) return complain(command);
+        if (!pause_ends_in_time(command)) {
+            if (command->status == STATUS_OK)
+                buf_printf(&command->text, "it was begun and is not done yet");
+            return complain(command);
+        }
+    }
+}
+
+static int run_remove(struct members_command *command) {
+    if (!find_member(command)) return complain(command);
+    if (!confirm(remove_table.command, command->options.yes,
+                 "member %" PRIu64 " and its data directory will never return", command->member))
+        return CMD_FAILED;
+    return change(command, ask_to_remove, is_removed);
+}
+
+static int run_transfer(struct members_command *command) {
+    if (!find_member(command)) return complain(command);
+    return change(command, ask_to_transfer, is_led);
+}
+
+/* ---- the commands ---- */
+
+static int run(const struct config_table *table, int (*part)(struct members_command *command),
+               int argument_count, char **arguments) {
+    struct members_command command = {.table = table};
+    struct buf error = {0};
+    int exit_code = CMD_USAGE;
+    int loaded =
+        common_load(table, argument_count, arguments, &command.options, &command.options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
+    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
+    command.loop = security_loop_new();
+    command.deadline_us = rpc_loop_now_us(command.loop) + command.options.timeout_s * 1000000;
+    const struct placement_client_config config = {.loop = command.loop,
+                                                   .addresses = command.options.placement};
+    if (placement_client_new(&config, &error, &command.client) != STATUS_OK)
+        common_complain(table->command, &error);
+    else
+        exit_code = part(&command);
+    placement_client_free(command.client);
+    rpc_loop_free(command.loop);
+    buf_done(&error);
+    buf_done(&command.text);
+    buf_done(&command.lines);
+    buf_done(&command.progress);
+    cJSON_Delete(command.json);
+    config_free_values(table, &command.options);
+    return exit_code;
+}
+
+static int members_list(int argument_count, char **arguments) {
+    return run(&list_table, run_list, argument_count, arguments);
+}
+
+static int members_remove(int argument_count, char **arguments) {
+    return run(&remove_table, run_remove, argument_count, arguments);
+}
+
+static int members_transfer(int argument_count, char **arguments) {
+    return run(&transfer_table, run_transfer, argument_count, arguments);
+}
+
+static int members_add(int argument_count, char **arguments) {
+    return run(&add_table, run_add, argument_count, arguments);
+}
+
+static const struct command command_add = {
+    .name = "add",
+    .help = "say how to start one more, and wait for it",
+    .run = members_add,
+    .table = &add_table,
+};
+
+static const struct command command_list = {
+    .name = "list",
+    .help = "where they are, who votes and leads",
+    .run = members_list,
+    .table = &list_table,
+};
+
+static const struct command command_remove = {
+    .name = "remove",
+    .help = "let one go for good",
+    .run = members_remove,
+    .table = &remove_table,
+};
+
+static const struct command command_transfer = {
+    .name = "transfer-leader",
+    .help = "let another lead",
+    .run = members_transfer,
+    .table = &transfer_table,
+};
+
+static const struct command *const members_parts[] = {&command_list, &command_add, &command_remove,
+                                                      &command_transfer, NULL};
+
+const struct command command_admin_members = {
+    .name = "members",
+    .help = "the members of placement",
+    .parts = members_parts,
+};

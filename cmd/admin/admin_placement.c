@@ -1,0 +1,648 @@
+/* `flotilla admin nodes | node … | operators … | schedulers … | settings … | rules …`: what
+ * placement is asked and told (placement/admin.h). It makes the answers, as lines and as JSON; this
+ * only passes operands on, and waits where a command takes its time. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/config/config_text.h"
+#include "base/config/quantity.h"
+#include "cmd/admin/admin.h"
+#include "cmd/admin/admin_ask.h"
+#include "cmd/admin/confirm.h"
+#include "cmd/commands.h"
+#include "cmd/common.h"
+#include "placement/state/settings.h"
+
+#define LOOK_US 300000u
+
+struct ask_options {
+    struct common_options common;
+    char *placement, *start, *end, *spread_over, *to, *from, *key;
+    char *replicas_in, *followers_in, *leader_in;
+    uint64_t timeout_ms, timeout_s, replicas, range;
+    bool json, wait, watch, yes, force;
+    struct config_list operands;
+};
+
+#define OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
+    ADMIN_OPTION(struct ask_options, name, kind, field, fallback, unit, minimum, maximum, help)
+#define SHARED                                                                                \
+    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "one line of JSON instead of text"), \
+        OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,                 \
+               "give placement so long to answer"),                                           \
+        ADMIN_PLACEMENT(struct ask_options), COMMON_OPTIONS(struct ask_options)
+#define TIMEOUT \
+    OPTION("timeout-s", CONFIG_U64, timeout_s, "3600", "s", 1, 604800, "stay for so long")
+#define WAIT                                                                                  \
+    OPTION("wait", CONFIG_BOOL, wait, "true", "", 0, 0,                                       \
+           "stay until it is done, and tell how far it is; --no-wait: it goes on by itself"), \
+        TIMEOUT
+#define RANGE OPTION("range", CONFIG_U64, range, NULL, "", 1, UINT64_MAX, "the range's id")
+#define FORCE                                              \
+    OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0, \
+           "also when a range then stands still as soon as one more node fails")
+
+#define FORCE_CROWDING                                     \
+    OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0, \
+           "also when replicas then share a place: it is the last node of its zone, say")
+
+static const struct config_option plain_options[] = {SHARED};
+static const struct config_option watch_options[] = {ADMIN_WATCH(struct ask_options), SHARED};
+static const struct config_option remove_options[] = {FORCE_CROWDING, WAIT, SHARED};
+static const struct config_option drain_options[] = {
+    OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
+           "succeed although ranges lose their quorum when it is stopped"),
+    WAIT, SHARED};
+static const struct config_option forget_options[] = {CONFIRM_OPTION(struct ask_options), SHARED};
+static const struct config_option decommission_options[] = {CONFIRM_OPTION(struct ask_options),
+                                                            FORCE_CROWDING, TIMEOUT, SHARED};
+static const struct config_option scatter_options[] = {RANGE, WAIT, SHARED};
+
+static const struct config_option operator_options[] = {
+    RANGE,
+    OPTION("to", CONFIG_TEXT, to, "", "", 0, 0, "the node that gets a replica, or the leadership"),
+    OPTION("from", CONFIG_TEXT, from, "", "", 0, 0, "the node that loses its replica"),
+    OPTION("key", CONFIG_TEXT, key, "", "", 0, 0, "where to split; none: in the middle"),
+    FORCE,
+    WAIT,
+    SHARED,
+};
+
+static const struct config_option rule_options[] = {
+    OPTION("start", CONFIG_TEXT, start, "", "", 0, 0, "the first key"),
+    OPTION("end", CONFIG_TEXT, end, "", "", 0, 0, "the key after the last; none: to the end"),
+    OPTION("replicas", CONFIG_U64, replicas, "3", "replicas", 0, 15,
+           "voters of each range, odd; 0: the rule that begins at --start ends"),
+    OPTION("spread-over", CONFIG_WORDS, spread_over, "", "", 0, 0,
+           "level down to which replicas are in different places, such as zone; none: all levels"),
+    OPTION("replicas-in", CONFIG_WORDS, replicas_in, "", "", 0, 0,
+           "where all of them are, such as region=eu"),
+    OPTION("followers-in", CONFIG_WORDS, followers_in, "", "", 0, 0,
+           "instead: where all but the leader's are; needs --leader-in"),
+    OPTION("leader-in", CONFIG_WORDS, leader_in, "", "", 0, 0,
+           "where the range is led, such as zone=a"),
+    FORCE,
+    SHARED,
+};
+
+/* Where an operand goes. */
+enum slot { NOWHERE, TO_NODE, TO_KEY, TO_VALUE, TO_OPERATOR };
+/* What a command waits for. */
+enum goal { NOTHING, LEADS_NOTHING, HAS_NOTHING, FORGOTTEN, OPERATOR_ENDED };
+
+struct ask {
+    struct config_table table;
+    enum placement_admin_what what;
+    enum slot slots[2];
+    const char *key, *value; /* static; NULL: an operand's, or none */
+    enum goal goal;
+};
+
+#define TABLE(command_, options_, synopsis_, examples_)                                     \
+    .command = command_, .synopsis = synopsis_, .examples = examples_, .options = options_, \
+    .option_count = OPTION_COUNT(options_)
+#define OPERANDS(names, minimum, maximum)                                         \
+    .operands = names, .operands_offset = offsetof(struct ask_options, operands), \
+    .operands_min = minimum, .operands_max = maximum
+
+/* ---- asking ---- */
+
+struct session {
+    const struct ask *ask;
+    struct ask_options options;
+    struct admin_asker asker;
+    uint64_t began_us;
+    char node_id[24]; /* of the operand NODE: its name may change or go */
+    struct buf told;  /* the last line of progress */
+    struct buf value; /* of the request, if it was respelled */
+};
+
+static struct placement_admin_request request_of(const struct session *session) {
+    const struct ask_options *options = &session->options;
+    const struct ask *asked = session->ask;
+    struct placement_admin_request request = {
+        .what = asked->what, .range_id = options->range, .force = options->force};
+    if (options->key) request.value = slice_from_text(options->key);
+    if (asked->key) request.key = slice_from_text(asked->key);
+    if (asked->value) request.value = slice_from_text(asked->value);
+    for (size_t i = 0; i < options->operands.count; i++) {
+        const char *text = options->operands.items[i].text;
+        if (asked->slots[i] == TO_NODE) request.node = slice_from_text(text);
+        if (asked->slots[i] == TO_KEY) request.key = slice_from_text(text);
+        if (asked->slots[i] == TO_VALUE) request.value = slice_from_text(text);
+        if (asked->slots[i] == TO_OPERATOR) request.operator_id = strtoull(text, NULL, 10);
+    }
+    if (asked->what == PLACEMENT_ADMIN_RULE_SET)
+        request.rule = (struct placement_rule){.start = slice_from_text(options->start),
+                                               .end = slice_from_text(options->end),
+                                               .replicas = (uint32_t)options->replicas,
+                                               .spread_over = slice_from_text(options->spread_over),
+                                               .replicas_in = slice_from_text(options->replicas_in),
+                                               .leader_in = slice_from_text(options->leader_in)};
+    request.rule.followers_only = options->followers_in && options->followers_in[0];
+    if (request.rule.followers_only)
+        request.rule.replicas_in = slice_from_text(options->followers_in);
+    return request;
+}
+
+/* ---- waiting ---- */
+
+enum progress { UNDER_WAY, REACHED, FAILED };
+
+/* "node 2 leads 3 ranges, has 7 replicas", and a line for each range that is stuck. */
+static enum progress judge_node(const cJSON *node, enum goal goal, struct buf *out) {
+    const cJSON *problem;
+    const char *state = admin_text(node, "state");
+    uint64_t leaders = admin_number(node, "leaders"), replicas = admin_number(node, "replicas");
+    buf_printf(out, "node %" PRIu64 " leads %" PRIu64 " ranges, has %" PRIu64 " replicas",
+               admin_number(node, "id"), leaders, replicas);
+    cJSON_ArrayForEach(problem, admin_item(node, "problems")) {
+        uint64_t range_id = admin_number(problem, "range");
+        buf_printf(out, "\n            ");
+        if (range_id) buf_printf(out, "range %" PRIu64 " ", range_id);
+        buf_printf(out, "%s", admin_text(problem, "text"));
+    }
+    if (strcmp(state, "up") == 0) {
+        buf_printf(out, "; somebody has undrained it: run the command again to go on");
+        return FAILED;
+    }
+    if (goal == FORGOTTEN) return strcmp(state, "forgotten") == 0 ? REACHED : UNDER_WAY;
+    return leaders == 0 && (goal == LEADS_NOTHING || replicas == 0) ? REACHED : UNDER_WAY;
+}
+
+/* Who drains a node stops it next. */
+static enum progress judge_quorum(const cJSON *json, struct buf *out) {
+    uint64_t ranges = admin_number(json, "quorum_needs");
+    if (ranges == 0) return REACHED;
+    buf_printf(out,
+               "\n            %" PRIu64
+               " ranges stand still without it: start the nodes that are away, or give --force",
+               ranges);
+    return UNDER_WAY;
+}
+
+static enum progress judge_operator(const cJSON *operator_, struct buf *out) {
+    const char *outcome = admin_text(operator_, "outcome");
+    buf_printf(out, "operator %" PRIu64 ": step %" PRIu64 " of %d", admin_number(operator_, "id"),
+               admin_number(operator_, "step"), cJSON_GetArraySize(admin_item(operator_, "steps")));
+    if (!outcome[0]) return UNDER_WAY;
+    if (strcmp(outcome, "finished") == 0) return REACHED;
+    buf_printf(out, ", %s: %s", outcome, admin_text(operator_, "why"));
+    return FAILED;
+}
+
+/* What the last answer says of the goal; printed when it is new. */
+static enum progress judge(struct session *session) {
+    const cJSON *json = session->asker.json;
+    enum goal goal = session->ask->goal;
+    struct buf line = {0};
+    enum progress progress = UNDER_WAY;
+    if (session->asker.status == STATUS_NOT_FOUND) {
+        buf_printf(&line, "placement's leader has changed and does not know of it: look at "
+                          "`flotilla admin ranges`, and ask again");
+        progress = FAILED;
+    } else if (!json) { /* placement is away for a moment */
+        buf_assign(&line, slice_from_buf(&session->asker.text));
+    } else if (goal == OPERATOR_ENDED) {
+        progress = judge_operator(admin_first(json, "operators"), &line);
+    } else if (cJSON_IsFalse(admin_item(json, "complete"))) {
+        buf_printf(&line, "placement does not know yet who has what");
+    } else {
+        progress = judge_node(admin_first(json, "nodes"), goal, &line);
+        if (progress == REACHED && goal == LEADS_NOTHING && !session->options.force)
+            progress = judge_quorum(json, &line);
+    }
+    if (!session->options.json &&
+        !slice_equal(slice_from_buf(&line), slice_from_buf(&session->told))) {
+        uint64_t ms = (rpc_loop_now_us(session->asker.loop) - session->began_us) / 1000;
+        printf("%4" PRIu64 ".%03" PRIu64 " s  %.*s\n", ms / 1000, ms % 1000, (int)line.len,
+               (const char *)line.data);
+        (void)fflush(stdout); /* for whoever watches */
+    }
+    buf_done(&session->told);
+    session->told = line;
+    return progress;
+}
+
+static int wait_for_goal(struct session *session) {
+    struct admin_asker *asker = &session->asker;
+    enum goal goal = session->ask->goal;
+    const struct placement_admin_request look = {
+        .what = goal == OPERATOR_ENDED ? PLACEMENT_ADMIN_OPERATORS : PLACEMENT_ADMIN_NODES,
+        .node = slice_from_text(session->node_id),
+        .operator_id = admin_number(admin_first(asker->json, "operators"), "id")};
+    const struct placement_admin_request forget = {.what = PLACEMENT_ADMIN_NODE_SET,
+                                                   .node = look.node,
+                                                   .key = SLICE_LITERAL("state"),
+                                                   .value = SLICE_LITERAL("forgotten"),
+                                                   .force = true};
+    uint64_t deadline_us = session->began_us + session->options.timeout_s * 1000000;
+    enum progress progress;
+    bool answered = true;
+    while ((progress = judge(session)) == UNDER_WAY && rpc_loop_now_us(asker->loop) < deadline_us) {
+        bool empty = answered && admin_number(admin_first(asker->json, "nodes"), "replicas") == 0;
+        admin_pause(asker->loop, LOOK_US);
+        answered = admin_ask(asker, goal == FORGOTTEN && empty ? &forget : &look);
+    }
+    if (progress == FAILED) common_complain(asker->command, &session->told);
+    if (progress == UNDER_WAY)
+        common_complain_text(
+            asker->command, "not done within %" PRIu64 " s: %.*s; it goes on by itself%s",
+            session->options.timeout_s, (int)session->told.len, (const char *)session->told.data,
+            goal == FORGOTTEN ? ": run the command again to finish" : "");
+    return progress == REACHED ? CMD_OK : CMD_FAILED;
+}
+
+/* ---- running ---- */
+
+static int print(struct session *session) {
+    struct admin_asker *asker = &session->asker;
+    if (session->options.json) {
+        common_print_json_take(asker->json);
+        asker->json = NULL;
+    } else {
+        printf("%.*s", (int)asker->text.len, (const char *)asker->text.data);
+    }
+    return CMD_OK;
+}
+
+/* Operators have numbers, other things have names. */
+static bool check_operands(const struct session *session) {
+    const struct config_list *operands = &session->options.operands;
+    for (size_t i = 0; i < operands->count; i++) {
+        const char *text = operands->items[i].text;
+        if (session->ask->slots[i] != TO_OPERATOR || (text[0] && !text[strspn(text, "0123456789")]))
+            continue;
+        common_complain_text(session->ask->table.command, "'%s' is no operator's id, a number",
+                             text);
+        return false;
+    }
+    return true;
+}
+
+static bool find_nodes(struct session *session, struct placement_admin_request *request) {
+    const struct ask_options *options = &session->options;
+    uint64_t node_id;
+    if (options->to)
+        return admin_find_node(&session->asker, options->to, &request->to_node) &&
+               admin_find_node(&session->asker, options->from, &request->from_node);
+    if (request->what != PLACEMENT_ADMIN_NODE_SET) return true;
+    if (!admin_find_node(&session->asker, options->operands.items[0].text, &node_id)) return false;
+    (void)snprintf(session->node_id, sizeof(session->node_id), "%" PRIu64, node_id); /* it fits */
+    request->node = slice_from_text(session->node_id);
+    return true;
+}
+
+/* By the answer about the node. A removal that was begun is resumed without a second warning. */
+static bool may_remove(const struct session *session) {
+    const cJSON *json = session->asker.json, *node = admin_first(json, "nodes");
+    uint64_t ranges = admin_number(json, "isolation_needs");
+    if (ranges == 0 || session->options.force || strcmp(admin_text(node, "state"), "removing") == 0)
+        return true;
+    common_complain_text(session->asker.command,
+                         "no other node can stand in for node %s (%s): %" PRIu64
+                         " ranges would have replicas that share a place and fail together; add a "
+                         "node there first, or give --force",
+                         session->node_id, admin_text(node, "labels"), ranges);
+    return false;
+}
+
+/* Placement stores values as text, which members of every release must be able to read. So the
+ * command turns 1h30m into 90m, and drops the blanks of a list. */
+static void respell_value(struct session *session, struct placement_admin_request *request) {
+    struct buf why = {0};
+    uint64_t amount;
+    bool is_setting = request->what == PLACEMENT_ADMIN_SETTING_SET;
+    bool respell = is_setting ? placement_settings_check(request->key, request->value, &why) ||
+                                    slice_equal(request->key, SLICE_LITERAL("levels"))
+                              : slice_equal(request->key, SLICE_LITERAL("labels"));
+    buf_done(&why);
+    if (!respell) return;
+    buf_clear(&session->value);
+    if (!quantity_parse_ms(request->value, &amount))
+        quantity_append_ms(&session->value, amount);
+    else if (!quantity_parse_bytes(request->value, &amount))
+        quantity_append_bytes(&session->value, amount);
+    else
+        config_text_words(request->value, &session->value);
+    request->value = slice_from_buf(&session->value);
+}
+
+static int carry_out(struct session *session) {
+    const struct ask_options *options = &session->options;
+    const struct ask *asked = session->ask;
+    struct admin_asker *asker = &session->asker;
+    struct placement_admin_request request = request_of(session);
+    respell_value(session, &request);
+    if (!find_nodes(session, &request)) return CMD_FAILED;
+    if ((asked->goal == FORGOTTEN || asked->goal == HAS_NOTHING) && !may_remove(session))
+        return CMD_FAILED;
+    if (asked->goal == FORGOTTEN || asked->table.options == forget_options) {
+        const cJSON *node = admin_first(asker->json, "nodes");
+        if (strcmp(admin_text(node, "state"), "forgotten") == 0) return print(session);
+        if (!confirm(asker->command, options->yes,
+                     "node %s (%s) and its data directory will never return", session->node_id,
+                     admin_text(node, "name")))
+            return CMD_FAILED;
+    }
+    if (request.rule.followers_only && options->replicas_in[0]) {
+        common_complain_text(asker->command, "give --replicas-in or --followers-in, not both");
+        return CMD_USAGE;
+    }
+    if (request.rule.replicas == 1 && !options->force) {
+        common_complain_text(
+            asker->command,
+            "a range of one replica is lost with its node; --force sets the rule all the same");
+        return CMD_FAILED;
+    }
+    if (!admin_ask(asker, &request)) {
+        common_complain(asker->command, &asker->text);
+        return CMD_FAILED;
+    }
+    session->began_us = rpc_loop_now_us(asker->loop);
+    if ((asked->goal == FORGOTTEN || options->wait) && wait_for_goal(session) != CMD_OK)
+        return CMD_FAILED;
+    return print(session);
+}
+
+static int run(const struct ask *asked, int argument_count, char **arguments) {
+    struct session session = {.ask = asked};
+    struct ask_options *options = &session.options;
+    int exit_code = CMD_USAGE;
+    int load = common_load(&asked->table, argument_count, arguments, options, &options->common);
+    if (load != COMMON_GO_ON) return load;
+    if (admin_asker_init(&session.asker, asked->table.command, options->placement,
+                         options->timeout_ms) &&
+        check_operands(&session)) {
+        do {
+            exit_code = carry_out(&session);
+        } while (admin_watch_again(session.asker.loop, options->watch, options->json));
+    }
+    admin_asker_done(&session.asker);
+    buf_done(&session.told);
+    buf_done(&session.value);
+    config_free_values(&asked->table, options);
+    return exit_code;
+}
+
+/* A command of the name, which asks `ask_<symbol>`. */
+#define COMMAND(symbol, name_, help_)                               \
+    static int run_##symbol(int argument_count, char **arguments) { \
+        return run(&ask_##symbol, argument_count, arguments);       \
+    }                                                               \
+    static const struct command command_##symbol = {                \
+        .name = name_, .help = help_, .run = run_##symbol, .table = &ask_##symbol.table}
+
+/* ---- nodes ---- */
+
+static const struct ask ask_nodes = {
+    .table = {TABLE("admin nodes", watch_options,
+                    "Prints the nodes: name, state, whether they are heard, what they hold, where "
+                    "they are, and what stands in the way of a drain or a repair.",
+                    "  flotilla admin nodes\n"
+                    "  flotilla admin nodes db3 --json\n"),
+              OPERANDS("[NODE]", 0, 1)},
+    .what = PLACEMENT_ADMIN_NODES,
+    .slots = {TO_NODE},
+};
+
+static int run_nodes(int argument_count, char **arguments) {
+    return run(&ask_nodes, argument_count, arguments);
+}
+
+const struct command command_admin_nodes = {
+    .name = "nodes",
+    .help = "the nodes, and what stands in their way",
+    .run = run_nodes,
+    .table = &ask_nodes.table,
+};
+
+#define NODE_STATE(command_, options_, value_, goal_, synopsis_, examples_)                    \
+    {                                                                                          \
+        .table = {TABLE(command_, options_, synopsis_, examples_), OPERANDS("NODE", 1, 1)},    \
+        .what = PLACEMENT_ADMIN_NODE_SET, .slots = {TO_NODE}, .key = "state", .value = value_, \
+        .goal = goal_                                                                          \
+    }
+
+static const struct ask ask_drain = NODE_STATE(
+    "admin node drain", drain_options, "draining", LEADS_NOTHING,
+    "Moves the leaderships of a node away, and gives it none: before it is restarted or looked at. "
+    "Its replicas stay. NODE is its name, address or id.",
+    "  flotilla admin node drain db3\n"
+    "  flotilla admin node drain 3 --no-wait\n");
+static const struct ask ask_undrain =
+    NODE_STATE("admin node undrain", plain_options, "up", NOTHING,
+               "The node leads ranges again, and has its share of replicas; ends a drain and a "
+               "removal that is under way.",
+               "  flotilla admin node undrain db3\n");
+static const struct ask ask_remove = NODE_STATE(
+    "admin node remove", remove_options, "removing", HAS_NOTHING,
+    "Moves everything away from a node that is to go. It may be stopped, and forgotten, when that "
+    "is done. One that is away is replaced at once, without waiting for --replace-after.",
+    "  flotilla admin node remove db3\n"
+    "  flotilla admin node remove 3 --timeout-s 60\n");
+static const struct ask ask_forget =
+    NODE_STATE("admin node forget", forget_options, "forgotten", NOTHING,
+               "Takes a node off the list that has no replicas and does not run. Its id and its "
+               "data directory never return: one that shall come back begins with an empty "
+               "--data-dir, as a new node.",
+               "  flotilla admin node forget db3\n");
+static const struct ask ask_decommission = NODE_STATE(
+    "admin node decommission", decommission_options, "removing", FORGOTTEN,
+    "Moves everything away from a node, and forgets it; its process ends then. Tells what is left, "
+    "what is stuck and why. After an interruption the same command goes on.",
+    "  flotilla admin node decommission db3 --yes\n");
+
+static const struct ask ask_label = {
+    .table = {TABLE("admin node label", plain_options,
+                    "Says where a node is: labels, comma-separated, in place of those it has. "
+                    "Replicas are spread over the places that the setting `levels` names.",
+                    "  flotilla admin node label db3 region=eu,zone=b,rack=7\n"),
+              OPERANDS("NODE LABELS", 2, 2)},
+    .what = PLACEMENT_ADMIN_NODE_SET,
+    .slots = {TO_NODE, TO_VALUE},
+    .key = "labels",
+};
+static const struct ask ask_rename = {
+    .table = {TABLE("admin node rename", plain_options,
+                    "Gives a node another name. It stays over restarts, until the node's --name "
+                    "changes.",
+                    "  flotilla admin node rename 127.0.0.1:7103 db3\n"),
+              OPERANDS("NODE NAME", 2, 2)},
+    .what = PLACEMENT_ADMIN_NODE_SET,
+    .slots = {TO_NODE, TO_VALUE},
+    .key = "name",
+};
+
+COMMAND(drain, "drain", "let it lead nothing: it is about to be restarted");
+COMMAND(undrain, "undrain", "end a drain or a removal");
+COMMAND(remove, "remove", "move everything away from it");
+COMMAND(forget, "forget", "take it off the list, for good");
+COMMAND(decommission, "decommission", "remove and forget, in one");
+COMMAND(label, "label", "say where it is");
+COMMAND(rename, "rename", "give it another name");
+
+static const struct command *const node_parts[] = {
+    &command_drain,        &command_undrain, &command_remove, &command_forget,
+    &command_decommission, &command_label,   &command_rename, NULL};
+const struct command command_admin_node = {
+    .name = "node", .help = "what a node shall do", .parts = node_parts};
+
+/* ---- operators ---- */
+
+static const struct ask ask_operators = {
+    .table = {TABLE(
+        "admin operators list", watch_options,
+        "Prints what placement does: moves, transfers, splits and merges under way, each "
+        "with its reason, and the last that ended.",
+        "  flotilla admin operators list\n")},
+    .what = PLACEMENT_ADMIN_OPERATORS,
+};
+static const struct ask ask_operator = {
+    .table = {TABLE("admin operators show", watch_options, "Prints one operator.",
+                    "  flotilla admin operators show 10000017 --json\n"),
+              OPERANDS("ID", 1, 1)},
+    .what = PLACEMENT_ADMIN_OPERATORS,
+    .slots = {TO_OPERATOR},
+};
+static const struct ask ask_cancel = {
+    .table = {TABLE("admin operators cancel", plain_options,
+                    "Ends an operator. What is done of it stays; its scheduler may begin another: "
+                    "`flotilla admin schedulers pause` keeps it from that.",
+                    "  flotilla admin operators cancel 10000017\n"),
+              OPERANDS("ID", 1, 1)},
+    .what = PLACEMENT_ADMIN_OPERATOR_CANCEL,
+    .slots = {TO_OPERATOR},
+};
+static const struct ask ask_add = {
+    .table =
+        {TABLE(
+             "admin operators add", operator_options,
+             "Has placement change a range. KIND is move (--from, --to or both), lead (--to), "
+             "split, merge (with the range behind it) or scatter. Nodes go by name, address or id.",
+             "  flotilla admin operators add move --range 3 --from db1 --to db4 --no-wait\n"
+             "  flotilla admin operators add split --range 3\n"),
+         OPERANDS("KIND", 1, 1)},
+    .what = PLACEMENT_ADMIN_OPERATOR_ADD,
+    .slots = {TO_KEY},
+    .goal = OPERATOR_ENDED,
+};
+static const struct ask ask_scatter = {
+    .table = {TABLE("admin range scatter", scatter_options,
+                    "Puts the replicas and the leader of a range on random nodes, within its rule: "
+                    "for ranges that were split ahead of a load.",
+                    "  flotilla admin range scatter --range 3\n")},
+    .what = PLACEMENT_ADMIN_OPERATOR_ADD,
+    .key = "scatter",
+    .goal = OPERATOR_ENDED,
+};
+
+static int run_scatter(int argument_count, char **arguments) {
+    return run(&ask_scatter, argument_count, arguments);
+}
+
+const struct command command_range_scatter = {
+    .name = "scatter",
+    .help = "put it on random nodes",
+    .run = run_scatter,
+    .table = &ask_scatter.table,
+};
+
+COMMAND(add, "add", "begin one");
+COMMAND(operators, "list", "what is under way, and why");
+COMMAND(operator, "show", "one of them");
+COMMAND(cancel, "cancel", "end one");
+
+static const struct command *const operator_parts[] = {&command_operators, &command_operator,
+                                                       &command_cancel, &command_add, NULL};
+const struct command command_admin_operators = {
+    .name = "operators", .help = "what placement does", .parts = operator_parts};
+
+/* ---- schedulers ---- */
+
+static const struct ask ask_schedulers = {
+    .table = {TABLE("admin schedulers list", plain_options,
+                    "Prints the parts of placement that begin operators, and which are paused.",
+                    "  flotilla admin schedulers list\n")},
+    .what = PLACEMENT_ADMIN_SCHEDULERS,
+};
+#define SCHEDULER(command_, value_, synopsis_, examples_)                                        \
+    {                                                                                            \
+        .table = {TABLE(command_, plain_options, synopsis_, examples_), OPERANDS("NAME", 1, 1)}, \
+        .what = PLACEMENT_ADMIN_SCHEDULER_SET, .slots = {TO_KEY}, .value = value_                \
+    }
+static const struct ask ask_pause =
+    SCHEDULER("admin schedulers pause", "paused",
+              "Keeps a scheduler, or all, from beginning operators; those under way go on.",
+              "  flotilla admin schedulers pause balance-replicas\n"
+              "  flotilla admin schedulers pause all\n");
+static const struct ask ask_resume =
+    SCHEDULER("admin schedulers resume", "running", "Lets a scheduler, or all, go on.",
+              "  flotilla admin schedulers resume all\n");
+
+COMMAND(schedulers, "list", "who begins operators, and who is paused");
+COMMAND(pause, "pause", "let one, or all, begin nothing");
+COMMAND(resume, "resume", "let one, or all, go on");
+
+static const struct command *const scheduler_parts[] = {&command_schedulers, &command_pause,
+                                                        &command_resume, NULL};
+const struct command command_admin_schedulers = {
+    .name = "schedulers", .help = "who begins what placement does", .parts = scheduler_parts};
+
+/* ---- settings ---- */
+
+static const struct ask ask_settings = {
+    .table = {TABLE("admin settings get", plain_options,
+                    "Prints what the cluster is set to, and what each setting means.",
+                    "  flotilla admin settings get\n"
+                    "  flotilla admin settings get replace-after --json\n"),
+              OPERANDS("[KEY]", 0, 1)},
+    .what = PLACEMENT_ADMIN_SETTINGS,
+    .slots = {TO_KEY},
+};
+static const struct ask ask_set = {
+    .table = {TABLE("admin settings set", plain_options,
+                    "Changes a setting, at once and for all members of placement. An empty VALUE: "
+                    "the default counts again.",
+                    "  flotilla admin settings set replace-after 30m\n"
+                    "  flotilla admin settings set node-moves ''\n"),
+              OPERANDS("KEY VALUE", 2, 2)},
+    .what = PLACEMENT_ADMIN_SETTING_SET,
+    .slots = {TO_KEY, TO_VALUE},
+};
+
+COMMAND(settings, "get", "what the cluster is set to");
+COMMAND(set, "set", "change a setting, at once");
+
+static const struct command *const setting_parts[] = {&command_settings, &command_set, NULL};
+const struct command command_admin_settings = {
+    .name = "settings", .help = "what can be changed while it runs", .parts = setting_parts};
+
+/* ---- rules ---- */
+
+static const struct ask ask_rules = {
+    .table = {TABLE("admin rules get", plain_options,
+                    "Prints where which ranges are to have how many replicas.",
+                    "  flotilla admin rules get\n")},
+    .what = PLACEMENT_ADMIN_RULES,
+};
+static const struct ask ask_rule = {
+    .table = {TABLE(
+        "admin rules set", rule_options,
+        "Says how many replicas the ranges that begin between two keys have, and where. "
+        "It takes the place of the rule that begins at the same key.",
+        "  flotilla admin rules set --start issuer/ --end issuer0 --replicas 5\n"
+        "  flotilla admin rules set --start eu/ --end eu0 --replicas-in region=eu\n"
+        "  flotilla admin rules set --leader-in zone=a --followers-in zone=b\n"
+        "  flotilla admin rules set --start eu/ --replicas 0\n")},
+    .what = PLACEMENT_ADMIN_RULE_SET,
+};
+
+COMMAND(rules, "get", "the rules that are set");
+COMMAND(rule, "set", "set one, or end one");
+
+static const struct command *const rule_parts[] = {&command_rules, &command_rule,
+                                                   &command_admin_rules_check, NULL};
+const struct command command_admin_rules = {
+    .name = "rules", .help = "how many replicas, and where, by key", .parts = rule_parts};

@@ -1,0 +1,267 @@
+/* `flotilla admin ranges`, `hot` and `rules check`: three views of the pages of ranges that
+ * placement gives (placement/report/admin_ranges.c). As JSON: {ranges: [as there], total
+ * (unfiltered)}. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "cmd/admin/admin.h"
+#include "cmd/admin/admin_ask.h"
+#include "cmd/commands.h"
+#include "cmd/common.h"
+
+struct ranges_options {
+    struct common_options common;
+    char *placement, *node, *leader, *sort;
+    uint64_t timeout_ms, limit;
+    bool json, watch, problems;
+};
+
+#define OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
+    ADMIN_OPTION(struct ranges_options, name, kind, field, fallback, unit, minimum, maximum, help)
+#define SHARED(sort_default, limit_default)                                                     \
+    OPTION("node", CONFIG_TEXT, node, "", "", 0, 0,                                             \
+           "only those with a replica on this node: its name, address or id"),                  \
+        OPTION("leader", CONFIG_TEXT, leader, "", "", 0, 0, "only those that this node leads"), \
+        OPTION("sort", CONFIG_CHOICE, sort, sort_default, "key|size|load|problem", 0, 0,        \
+               "by key; or by size, load or problem, the greatest first"),                      \
+        OPTION("limit", CONFIG_U64, limit, limit_default, "ranges", 0, UINT32_MAX,              \
+               "print so many at most; 0: all"),                                                \
+        OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,                   \
+               "give up after so long"),                                                        \
+        ADMIN_JSON(struct ranges_options), ADMIN_WATCH(struct ranges_options),                  \
+        ADMIN_PLACEMENT(struct ranges_options), COMMON_OPTIONS(struct ranges_options)
+
+static const struct config_option list_options[] = {
+    OPTION("problems", CONFIG_BOOL, problems, "false", "", 0, 0, "only those with a problem"),
+    SHARED("key", "0"),
+};
+static const struct config_option hot_options[] = {SHARED("load", "10")};
+static const struct config_option check_options[] = {SHARED("problem", "0")};
+
+static const struct config_table list_table = {
+    .command = "admin ranges",
+    .synopsis = "Prints the ranges: keys, leader, the nodes of the replicas, size, load, problem.",
+    .examples = "  flotilla admin ranges --sort size --limit 10\n"
+                "  flotilla admin ranges --node db3 --problems --json\n",
+    .options = list_options,
+    .option_count = OPTION_COUNT(list_options),
+};
+
+static const struct config_table hot_table = {
+    .command = "admin hot",
+    .synopsis = "Prints the ranges with the most reads and writes, and whether one key has nearly "
+                "all of them: then no split helps.",
+    .examples = "  flotilla admin hot --watch\n",
+    .options = hot_options,
+    .option_count = OPTION_COUNT(hot_options),
+};
+
+static const struct config_table check_table = {
+    .command = "admin rules check",
+    .synopsis = "Prints the ranges that are not as their rule wants them: the number of live "
+                "voters, their places, the leader's place. Exit code 0 only if there is none.",
+    .examples = "  flotilla admin rules check\n",
+    .options = check_options,
+    .option_count = OPTION_COUNT(check_options),
+};
+
+enum order { BY_KEY, BY_SIZE, BY_LOAD, BY_PROBLEM, ORDERS };
+
+struct row {
+    cJSON *range;    /* owned */
+    uint64_t weight; /* what is sorted by */
+    size_t position; /* in key order */
+};
+
+struct listing {
+    const struct config_table *table;
+    struct ranges_options options;
+    struct admin_asker asker;
+    enum order order;
+    uint64_t node, leader; /* 0: any */
+    struct row *rows;
+    size_t count, total;
+};
+
+static uint64_t weight_of(const cJSON *range, enum order order) {
+    if (order == BY_SIZE) return admin_number(range, "bytes");
+    if (order == BY_LOAD)
+        return admin_number(range, "writes_per_s") + admin_number(range, "reads_per_s");
+    return order == BY_PROBLEM ? admin_number(range, "severity") : 0;
+}
+
+static int compare_rows(const void *left, const void *right) {
+    const struct row *a = left, *b = right;
+    if (a->weight != b->weight) return a->weight > b->weight ? -1 : 1;
+    return (a->position > b->position) - (a->position < b->position);
+}
+
+static bool is_wanted(const struct listing *listing, const cJSON *range) {
+    const cJSON *node;
+    bool only_problems = listing->options.problems || listing->table == &check_table;
+    if (only_problems && !weight_of(range, BY_PROBLEM)) return false;
+    if (listing->table == &hot_table && !weight_of(range, BY_LOAD)) return false;
+    if (listing->leader && admin_number(range, "leader_node") != listing->leader) return false;
+    cJSON_ArrayForEach(node, admin_item(range, "nodes")) {
+        if ((uint64_t)node->valuedouble == listing->node) return true;
+    }
+    return listing->node == 0;
+}
+
+static void take_page(struct listing *listing, cJSON *page) {
+    size_t cap = listing->count + (size_t)cJSON_GetArraySize(page) + 1;
+    listing->rows = memory_realloc(listing->rows, cap * sizeof(listing->rows[0]));
+    for (cJSON *range; (range = cJSON_DetachItemFromArray(page, 0)); listing->total++) {
+        if (is_wanted(listing, range))
+            listing->rows[listing->count++] =
+                (struct row){range, weight_of(range, listing->order), listing->total};
+        else
+            cJSON_Delete(range);
+    }
+}
+
+static bool read_pages(struct listing *listing) {
+    struct placement_admin_request request = {.what = PLACEMENT_ADMIN_RANGES};
+    struct buf next = {0};
+    while (admin_ask(&listing->asker, &request)) {
+        take_page(listing, admin_item(listing->asker.json, "ranges"));
+        buf_clear(&next);
+        for (const char *hex = admin_text(listing->asker.json, "next"); hex[0] && hex[1]; hex += 2)
+            buf_append_byte(&next, (uint8_t)strtoul((char[]){hex[0], hex[1], 0}, NULL, 16));
+        if (next.len == 0) break;
+        request.start = slice_from_buf(&next);
+    }
+    buf_done(&next);
+    return listing->asker.status == STATUS_OK;
+}
+
+static void print_range(const cJSON *range) {
+    const cJSON *node = admin_first(range, "nodes"), *role = admin_first(range, "roles");
+    uint64_t leader = admin_number(range, "leader_node");
+    printf("range %" PRIu64 " [%s, %s): ", admin_number(range, "id"), admin_text(range, "start"),
+           admin_text(range, "end"));
+    if (leader)
+        printf("led by node %" PRIu64 ", on nodes", leader);
+    else
+        printf("NOT LED, on nodes");
+    for (; node && cJSON_IsString(role); node = node->next, role = role->next) {
+        printf(" %.0f", node->valuedouble);
+        if (strcmp(role->valuestring, "voter") != 0) printf(" (%s)", role->valuestring);
+        if (node->next) printf(",");
+    }
+    if (leader)
+        printf("; %.1f MB, %" PRIu64 " writes/s, %" PRIu64 " reads/s",
+               (double)admin_number(range, "bytes") / 1e6, admin_number(range, "writes_per_s"),
+               admin_number(range, "reads_per_s"));
+    if (cJSON_IsTrue(admin_item(range, "hot_key"))) printf(", nearly all on one key");
+    if (admin_item(range, "compared_ms_ago"))
+        printf("; compared %" PRIu64 " s ago", admin_number(range, "compared_ms_ago") / 1000);
+    if (admin_item(range, "problem")) printf("; PROBLEM: %s", admin_text(range, "problem"));
+    printf("\n");
+}
+
+static void print_rows(const struct listing *listing) {
+    const struct ranges_options *options = &listing->options;
+    size_t shown =
+        options->limit && options->limit < listing->count ? options->limit : listing->count;
+    if (!options->json) {
+        for (size_t i = 0; i < shown; i++)
+            print_range(listing->rows[i].range);
+        if (listing->table == &check_table && shown == 0)
+            printf("no range violates its rule\n");
+        else if (shown < listing->total)
+            printf("%zu of %zu ranges\n", shown, listing->total);
+        return;
+    }
+    cJSON *json = json_object(), *list = json_add_array(json, "ranges");
+    for (size_t i = 0; i < shown; i++)
+        ASSERT(cJSON_AddItemReferenceToArray(list, listing->rows[i].range));
+    json_add_u64(json, "total", listing->total);
+    common_print_json_take(json);
+}
+
+static int list_once(struct listing *listing) {
+    bool read = read_pages(listing);
+    bool violated = read && listing->table == &check_table && listing->count > 0;
+    if (read) {
+        qsort(listing->rows, listing->count, sizeof(listing->rows[0]), compare_rows);
+        print_rows(listing);
+    } else {
+        common_complain(listing->table->command, &listing->asker.text);
+    }
+    if (violated)
+        common_complain_text(
+            check_table.command,
+            "%zu ranges violate their rule; `flotilla admin status` says what holds placement up",
+            listing->count);
+    for (size_t i = 0; i < listing->count; i++)
+        cJSON_Delete(listing->rows[i].range);
+    listing->count = listing->total = 0;
+    return read && !violated ? CMD_OK : CMD_FAILED;
+}
+
+static int list_all(struct listing *listing) {
+    static const char *const orders[ORDERS] = {"key", "size", "load", "problem"};
+    const struct ranges_options *options = &listing->options;
+    int exit_code;
+    while (listing->order < ORDERS && strcmp(options->sort, orders[listing->order]) != 0)
+        listing->order++;
+    ASSERT(listing->order < ORDERS);
+    if (!admin_find_node(&listing->asker, options->node, &listing->node) ||
+        !admin_find_node(&listing->asker, options->leader, &listing->leader))
+        return CMD_FAILED;
+    do {
+        exit_code = list_once(listing);
+    } while (admin_watch_again(listing->asker.loop, options->watch, options->json));
+    return exit_code;
+}
+
+static int run(const struct config_table *table, int argument_count, char **arguments) {
+    struct listing listing = {.table = table};
+    struct ranges_options *options = &listing.options;
+    int exit_code = CMD_USAGE;
+    int load = common_load(table, argument_count, arguments, options, &options->common);
+    if (load != COMMON_GO_ON) return load;
+    if (admin_asker_init(&listing.asker, table->command, options->placement, options->timeout_ms))
+        exit_code = list_all(&listing);
+    admin_asker_done(&listing.asker);
+    memory_free(listing.rows);
+    config_free_values(table, options);
+    return exit_code;
+}
+
+static int run_list(int argument_count, char **arguments) {
+    return run(&list_table, argument_count, arguments);
+}
+
+const struct command command_admin_ranges = {
+    .name = "ranges",
+    .help = "every range, who leads it, and where it is",
+    .run = run_list,
+    .table = &list_table,
+};
+
+static int run_hot(int argument_count, char **arguments) {
+    return run(&hot_table, argument_count, arguments);
+}
+
+const struct command command_admin_hot = {
+    .name = "hot",
+    .help = "the ranges with the most load",
+    .run = run_hot,
+    .table = &hot_table,
+};
+
+static int run_check(int argument_count, char **arguments) {
+    return run(&check_table, argument_count, arguments);
+}
+
+const struct command command_admin_rules_check = {
+    .name = "check",
+    .help = "the ranges that violate their rule",
+    .run = run_check,
+    .table = &check_table,
+};

@@ -1,0 +1,644 @@
+/* `flotilla admin range show`, `transfer-leader`, `add-replica`, `remove-replica`, `move-replica`.
+ *
+ * A change of replicas is an operator of placement, and goes on without this process. The command
+ * asks the range's leader how far it is, until the goal is reached, refused, or the time is over.
+ * It adds the operator again when a new leader of placement does not know it. */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/json.h"
+#include "cmd/admin/admin.h"
+#include "cmd/admin/admin_ask.h"
+#include "cmd/admin/refused.h"
+#include "cmd/commands.h"
+#include "cmd/common.h"
+#include "range/admin/replica_goal.h"
+
+/* One request to the range; then the range is looked at again. */
+#define REQUEST_US 10000000u
+/* A transfer is answered when the other node leads: soon, or it has failed. */
+#define TRANSFER_US 2000000u
+#define PAUSE_US_MIN 10000u
+#define PAUSE_US_MAX 500000u
+/* Between looks at a range that changes, and at its operator. */
+#define LOOK_US 20000u
+#define OPERATOR_LOOK_US 500000u
+/* A step that others' absence makes unsafe is refused when they stay away for so long: a leader
+ * that was just elected has heard from nobody yet. */
+#define UNSAFE_US 3000000u
+
+struct replicas_options {
+    struct common_options common;
+    char *placement;
+    char *from, *to; /* nodes; NULL: the command has none such */
+    uint64_t range;
+    uint64_t timeout_s, timeout_ms; /* the one that is not 0 counts */
+    bool json, force, watch;
+};
+
+#define REPLICAS_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
+    ADMIN_OPTION(struct replicas_options, name, kind, field, fallback, unit, minimum, maximum, help)
+#define REPLICAS_RANGE \
+    REPLICAS_OPTION("range", CONFIG_U64, range, NULL, "", 1, UINT64_MAX, "the range's id")
+#define REPLICAS_SHARED(timeout_s_default)                                                \
+    REPLICAS_OPTION("timeout-s", CONFIG_U64, timeout_s, timeout_s_default, "s", 1, 86400, \
+                    "give up after so long; what was begun goes on"),                     \
+        ADMIN_JSON(struct replicas_options), ADMIN_PLACEMENT(struct replicas_options),    \
+        COMMON_OPTIONS(struct replicas_options)
+
+static const struct config_option list_options[] = {
+    REPLICAS_RANGE,
+    ADMIN_WATCH(struct replicas_options),
+    REPLICAS_SHARED("5"),
+};
+
+static const struct config_option add_options[] = {
+    REPLICAS_RANGE,
+    REPLICAS_OPTION("node", CONFIG_TEXT, to, NULL, "", 0, 0,
+                    "name or id of the node that shall have a replica"),
+    REPLICAS_SHARED("60"),
+};
+
+static const struct config_option remove_options[] = {
+    REPLICAS_RANGE,
+    REPLICAS_OPTION("node", CONFIG_TEXT, from, NULL, "", 0, 0,
+                    "name or id of the node that shall have none; it may be down"),
+    REPLICAS_OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
+                    "also when the range then stands still as soon as one more node fails"),
+    REPLICAS_SHARED("60"),
+};
+
+static const struct config_option move_options[] = {
+    REPLICAS_RANGE,
+    REPLICAS_OPTION("from", CONFIG_TEXT, from, NULL, "", 0, 0,
+                    "name or id of the node that shall lose its replica; it may be down"),
+    REPLICAS_OPTION("to", CONFIG_TEXT, to, NULL, "", 0, 0,
+                    "name or id of the node that shall have it"),
+    REPLICAS_SHARED("60"),
+};
+
+static const struct config_option transfer_options[] = {
+    REPLICAS_RANGE,
+    REPLICAS_OPTION("to-node", CONFIG_TEXT, to, NULL, "", 0, 0,
+                    "name or id of the node that shall lead it"),
+    REPLICAS_OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
+                    "give up after so long"),
+    ADMIN_JSON(struct replicas_options),
+    ADMIN_PLACEMENT(struct replicas_options),
+    COMMON_OPTIONS(struct replicas_options),
+};
+
+static const struct config_table list_table = {
+    .command = "admin replicas",
+    .synopsis = "Prints a range's replicas as its leader knows them: on which nodes, who votes, "
+                "how far each is.",
+    .examples = "  flotilla admin range show --range 3\n"
+                "  flotilla admin replicas --range 3 --json\n",
+    .options = list_options,
+    .option_count = OPTION_COUNT(list_options),
+};
+
+static const struct config_table add_table = {
+    .command = "admin add-replica",
+    .synopsis = "Gives a range one more replica: a learner is added, gets the data, and votes once "
+                "it has caught up. May be run again at any time.",
+    .examples = "  flotilla admin range add-replica --range 3 --node 4\n",
+    .options = add_options,
+    .option_count = OPTION_COUNT(add_options),
+};
+
+static const struct config_table remove_table = {
+    .command = "admin remove-replica",
+    .synopsis = "Takes a range's replica away from a node, which deletes its data. A leader hands "
+                "over first. May be run again at any time.",
+    .examples = "  flotilla admin range remove-replica --range 3 --node 2\n",
+    .options = remove_options,
+    .option_count = OPTION_COUNT(remove_options),
+};
+
+static const struct config_table move_table = {
+    .command = "admin move-replica",
+    .synopsis = "Moves a range's replica from one node to another: the new one gets the data and "
+                "catches up, then it votes and the old one goes in one step, so that there is no "
+                "moment with fewer voters. May be run again at any time.",
+    .examples = "  flotilla admin range move-replica --range 3 --from 2 --to 4\n",
+    .options = move_options,
+    .option_count = OPTION_COUNT(move_options),
+};
+
+static const struct config_table transfer_table = {
+    .command = "admin transfer",
+    .synopsis =
+        "Moves the leadership of a range to another of its replicas' nodes, and waits until "
+        "that node leads. May be run again at any time.",
+    .examples = "  flotilla admin range transfer-leader --range 3 --to-node db2\n",
+    .options = transfer_options,
+    .option_count = OPTION_COUNT(transfer_options),
+};
+
+/* ---- a command under way ---- */
+
+struct session {
+    const struct config_table *table;
+    struct replicas_options options;
+    struct admin_asker asker;
+    struct range_replica_goal goal;
+    struct router_runtime *runtime;
+    uint64_t began_us, deadline_us;
+    /* ---- of the request under way ---- */
+    const struct router_request *request;
+    bool answered;
+    enum router_code code;
+    struct buf text; /* what the last request that failed was told */
+    /* ---- the range as last seen ---- */
+    struct range_replicas now;
+    struct range_descriptor descriptor;
+    struct range_replica_progress progress[RANGE_REPLICAS_MAX];
+    /* ---- progress ---- */
+    char told[256];
+    uint32_t steps;
+    uint64_t pause_us;
+    uint64_t unsafe_since_us;  /* 0: the last look was not */
+    uint64_t operator_id;      /* under which placement knows of it; 0: it does not */
+    uint64_t operator_look_us; /* when placement is asked about it next */
+};
+
+static uint64_t time_left_us(const struct session *session) {
+    uint64_t now_us = rpc_loop_now_us(session->asker.loop);
+    return session->deadline_us > now_us ? session->deadline_us - now_us : 0;
+}
+
+static void pause_for(struct session *session, uint64_t pause_us) {
+    static const bool never = false;
+    uint64_t left_us = time_left_us(session);
+    (void)rpc_loop_run_until(session->asker.loop, &never, pause_us < left_us ? pause_us : left_us);
+}
+
+/* Longer each time, until a step succeeds. */
+static void pause_longer(struct session *session) {
+    pause_for(session, session->pause_us);
+    session->pause_us *= 2;
+    if (session->pause_us > PAUSE_US_MAX) session->pause_us = PAUSE_US_MAX;
+}
+
+/* A line of progress, once for as long as nothing else happens. */
+static void tell(struct session *session, const char *text) {
+    if (session->options.json || strcmp(session->told, text) == 0) return;
+    (void)snprintf(session->told, sizeof(session->told), "%s", text);
+    uint64_t ms = (rpc_loop_now_us(session->asker.loop) - session->began_us) / 1000;
+    printf("%4" PRIu64 ".%03" PRIu64 " s  range %" PRIu64 ": %s\n", ms / 1000, ms % 1000,
+           session->options.range, text);
+    (void)fflush(stdout); /* nobody to tell when stdout is gone */
+}
+
+/* ---- requests ---- */
+
+static void keep_replicas(struct session *session, const struct range_replicas *replicas) {
+    range_descriptor_copy(&session->descriptor, replicas->descriptor);
+    session->now = *replicas;
+    session->now.descriptor = &session->descriptor;
+    session->now.progress = session->progress;
+    for (uint32_t i = 0; i < replicas->progress_count; i++)
+        session->progress[i] = replicas->progress[i];
+}
+
+static void request_done(void *ctx, const struct router_reply *reply) {
+    struct session *session = ctx;
+    session->answered = true;
+    session->code = reply->code;
+    if (reply->code == ROUTER_OK && reply->replicas) keep_replicas(session, reply->replicas);
+    buf_clear(&session->text);
+    if (reply->code == ROUTER_OK) return;
+    buf_assign(&session->text, reply->text);
+    if (reply->text.len == 0) buf_printf(&session->text, "it did not answer in time");
+}
+
+/* In a turn of the loop, at whose end the router's frames leave. */
+static void submit(void *ctx) {
+    struct session *session = ctx;
+    router_submit(router_runtime_router(session->runtime), session->request,
+                  rpc_loop_now_us(session->asker.loop), request_done, session);
+}
+
+/* The router answers by the request's deadline at the latest. */
+static enum router_code ask(struct session *session, struct router_request *request) {
+    uint64_t limit_us = request->op == ROUTER_TRANSFER ? TRANSFER_US : REQUEST_US;
+    uint64_t now_us = rpc_loop_now_us(session->asker.loop);
+    uint64_t left_us = time_left_us(session);
+    request->range_id = session->options.range;
+    request->deadline_us = now_us + (left_us < limit_us ? left_us : limit_us);
+    session->answered = false;
+    session->request = request;
+    rpc_loop_call(session->asker.loop, submit, session);
+    while (!session->answered)
+        (void)rpc_loop_run_until(session->asker.loop, &session->answered, REQUEST_US);
+    session->code = router_runtime_explain(session->runtime, session->code, &session->text);
+    return session->code;
+}
+
+/* False: the range's leader was not found within the time, or there is no such range. */
+static bool look(struct session *session) {
+    struct router_request request = {.op = ROUTER_DESCRIBE};
+    for (;;) {
+        enum router_code code = ask(session, &request);
+        if (code == ROUTER_OK) return true;
+        if (code == ROUTER_INVALID || code == ROUTER_DENIED || time_left_us(session) == 0)
+            return false;
+        pause_longer(session);
+    }
+}
+
+/* ---- what is printed ---- */
+
+static const char *last_text(struct session *session) {
+    buf_append_byte(&session->text, 0);
+    session->text.len--;
+    return (const char *)session->text.data;
+}
+
+static void add_replica(const struct session *session, uint32_t index, cJSON *replicas) {
+    const struct range_replica_ref *replica = &session->descriptor.replicas[index];
+    const struct range_replica_progress *progress =
+        range_replica_progress_of(&session->now, replica);
+    cJSON *object = json_add_object(replicas, NULL);
+    json_add_u64(object, "replica", replica->replica_id);
+    json_add_u64(object, "node", replica->node_id);
+    json_add_text(object, "role", range_replica_role_name(replica->role));
+    json_add_bool(object, "leads", replica->node_id == session->now.leader_node);
+    if (!progress) {
+        json_add_null(object, "match");
+        json_add_null(object, "behind_entries");
+        json_add_null(object, "active");
+        return;
+    }
+    json_add_u64(object, "match", progress->match);
+    json_add_u64(object, "behind_entries", range_replica_lag(&session->now, progress));
+    json_add_bool(object, "active", progress->active);
+    json_add_bool(object, "gets_snapshot", progress->gets_snapshot);
+    json_add_bool(object, "log_lost", progress->log_lost);
+}
+
+static void add_range(const struct session *session, cJSON *object) {
+    const struct range_descriptor *descriptor = &session->descriptor;
+    json_add_u64(object, "range", descriptor->range_id);
+    json_add_u64(object, "leader_node", session->now.leader_node);
+    json_add_u64(object, "term", session->now.term);
+    json_add_u64(object, "commit_index", session->now.commit_index);
+    json_add_u64(object, "conf_version", descriptor->epoch.conf_version);
+    json_add_u64(object, "span_version", descriptor->epoch.span_version);
+    json_add_bool(object, "joint", descriptor->joint);
+    cJSON *replicas = json_add_array(object, "replicas");
+    for (uint32_t i = 0; i < descriptor->replica_count; i++)
+        add_replica(session, i, replicas);
+}
+
+static void print_replica(const struct session *session, const struct range_replica_ref *replica,
+                          struct buf *out) {
+    const struct range_replica_progress *progress =
+        range_replica_progress_of(&session->now, replica);
+    buf_printf(out, "replica %" PRIu64 " on node %" PRIu64 ": %s", replica->replica_id,
+               replica->node_id, range_replica_role_name(replica->role));
+    if (replica->node_id == session->now.leader_node)
+        buf_printf(out, ", leads\n");
+    else if (!progress)
+        buf_printf(out, "\n");
+    else if (progress->log_lost)
+        buf_printf(out, ", HAS LOST ITS LOG: counts for nothing, replace it\n");
+    else if (!progress->active)
+        buf_printf(out, ", does not answer\n");
+    else if (progress->gets_snapshot)
+        buf_printf(out, ", gets a snapshot\n");
+    else
+        buf_printf(out, ", %" PRIu64 " entries behind\n",
+                   range_replica_lag(&session->now, progress));
+}
+
+static void print_range(const struct session *session, struct buf *out) {
+    const struct range_descriptor *descriptor = &session->descriptor;
+    buf_printf(out,
+               "range %" PRIu64 ", conf_version %" PRIu64 ", span_version %" PRIu64
+               ", term %" PRIu64 ", commit index %" PRIu64 "%s\n",
+               descriptor->range_id, descriptor->epoch.conf_version, descriptor->epoch.span_version,
+               session->now.term, session->now.commit_index,
+               descriptor->joint ? ", joint: a change is under way" : "");
+    for (uint32_t i = 0; i < descriptor->replica_count; i++)
+        print_replica(session, &descriptor->replicas[i], out);
+}
+
+/* "1, 2 and 4 (learner)": where the range stands, in one sentence of a complaint. */
+static void print_state(const struct session *session, struct buf *out) {
+    const struct range_descriptor *descriptor = &session->descriptor;
+    buf_printf(out, "it has replicas on nodes ");
+    for (uint32_t i = 0; i < descriptor->replica_count; i++) {
+        const struct range_replica_ref *replica = &descriptor->replicas[i];
+        buf_printf(out, "%s%" PRIu64, i > 0 ? ", " : "", replica->node_id);
+        if (replica->role != RANGE_VOTER)
+            buf_printf(out, " (%s)", range_replica_role_name(replica->role));
+    }
+}
+
+/* ---- ends ---- */
+
+/* The line for programs; every end has it, once the range was seen. */
+static void print_result(const struct session *session, bool done) {
+    cJSON *object = json_object();
+    json_add_bool(object, "done", done);
+    json_add_u64(object, "steps", session->steps);
+    json_add_u64(object, "elapsed_ms",
+                 (rpc_loop_now_us(session->asker.loop) - session->began_us) / 1000);
+    add_range(session, object);
+    common_print_json_take(object);
+}
+
+static int fail(const struct session *session, const char *why, bool again) {
+    struct buf text = {0};
+    /* The router's own sentences begin with the range. */
+    if (strncmp(why, "range ", strlen("range ")) != 0)
+        buf_printf(&text, "range %" PRIu64 ": ", session->options.range);
+    buf_printf(&text, "%s; ", why);
+    print_state(session, &text);
+    if (again && session->operator_id)
+        buf_printf(&text, "; operator %" PRIu64 " goes on by itself", session->operator_id);
+    else if (again)
+        buf_printf(&text, "; running the command again goes on from there");
+    print_result(session, false);
+    (void)fflush(stdout); /* the complaint comes last */
+    common_complain(session->table->command, &text);
+    buf_done(&text);
+    return CMD_FAILED;
+}
+
+/* What it was at, and what the last request that failed was told. */
+static int fail_late(struct session *session, const char *step) {
+    char why[768];
+    const char *told = last_text(session);
+    (void)snprintf(why, sizeof(why), "not done within %" PRIu64 " s: %s%s%s%s",
+                   session->options.timeout_s, step, *told ? " (" : "", told, *told ? ")" : "");
+    return fail(session, why, true);
+}
+
+static int finish(struct session *session) {
+    tell(session, session->steps > 0 ? "done" : "nothing to do: it is as asked for");
+    print_result(session, true);
+    return CMD_OK;
+}
+
+/* ---- towards a goal ---- */
+
+/* True: it stays so, refuse. */
+static bool stays_unsafe(struct session *session) {
+    uint64_t now_us = rpc_loop_now_us(session->asker.loop);
+    if (session->unsafe_since_us == 0) session->unsafe_since_us = now_us;
+    return now_us - session->unsafe_since_us >= UNSAFE_US;
+}
+
+/* Sees to it that placement has the operator. False: it will not; `session->text` says why. */
+static bool keep_operator(struct session *session) {
+    struct admin_asker *asker = &session->asker;
+    const struct placement_admin_request request = {
+        .what = session->operator_id ? PLACEMENT_ADMIN_OPERATORS : PLACEMENT_ADMIN_OPERATOR_ADD,
+        .operator_id = session->operator_id,
+        .key = SLICE_LITERAL("move"),
+        .range_id = session->options.range,
+        .to_node = session->goal.to,
+        .from_node = session->goal.from,
+        .force = session->goal.force};
+    if (rpc_loop_now_us(asker->loop) < session->operator_look_us) return true;
+    session->operator_look_us = rpc_loop_now_us(asker->loop) + OPERATOR_LOOK_US;
+    if (!admin_ask(asker, &request)) {
+        if (asker->status == STATUS_NOT_FOUND) session->operator_id = 0;
+        buf_assign(&session->text, slice_from_buf(&asker->text));
+        if (asker->status == STATUS_INVALID) return false;
+        tell(session, last_text(session));
+        return true;
+    }
+    const cJSON *operator_ = admin_first(asker->json, "operators");
+    const char *outcome = admin_text(operator_, "outcome");
+    session->operator_id = outcome[0] ? 0 : admin_number(operator_, "id");
+    buf_assign(&session->text, slice_from_text(admin_text(operator_, "why")));
+    return strcmp(outcome, "refused") != 0 && strcmp(outcome, "cancelled") != 0;
+}
+
+static int run_change(struct session *session) {
+    struct range_replica_step step = {0};
+    if (session->goal.to == session->goal.from) {
+        common_complain_text(session->table->command, "--from and --to name the same node");
+        return CMD_USAGE;
+    }
+    if (!look(session)) {
+        common_complain_text(session->table->command, "%s; nothing was begun", last_text(session));
+        return CMD_FAILED;
+    }
+    uint64_t first_version = session->descriptor.epoch.conf_version;
+    do {
+        session->steps = (uint32_t)(session->descriptor.epoch.conf_version - first_version);
+        range_replica_goal_next(&session->goal, &session->now, &step);
+        bool unsafe = step.kind == RANGE_STEP_UNSAFE;
+        if (!unsafe) session->unsafe_since_us = 0;
+        if (step.kind == RANGE_STEP_DONE) return finish(session);
+        /* Once there is an operator, its outcome counts. */
+        if (!session->operator_id &&
+            (step.kind == RANGE_STEP_REFUSED || (unsafe && stays_unsafe(session))))
+            return fail(session, step.text, false);
+        if ((session->operator_id || !unsafe) && !keep_operator(session))
+            return fail(session, last_text(session), false);
+        if (session->operator_id && session->asker.status == STATUS_OK) tell(session, step.text);
+        pause_for(session, LOOK_US);
+    } while (time_left_us(session) > 0 && look(session));
+    if (session->asker.status) buf_assign(&session->text, slice_from_buf(&session->asker.text));
+    return fail_late(session, step.text);
+}
+
+static int run_list(struct session *session) {
+    struct buf out = {0};
+    if (!look(session)) {
+        common_complain_text(session->table->command, "%s", last_text(session));
+        return CMD_FAILED;
+    }
+    if (session->options.json) {
+        cJSON *object = json_object();
+        add_range(session, object);
+        json_print_take(&out, object);
+        buf_append_byte(&out, '\n');
+    } else {
+        print_range(session, &out);
+    }
+    (void)fwrite(out.data, 1, out.len, stdout); /* nobody to tell when stdout is gone */
+    buf_done(&out);
+    return CMD_OK;
+}
+
+/* ---- the leadership ---- */
+
+/* Why the node cannot lead, or has not come to. */
+static int fail_transfer(const struct session *session, const char *told) {
+    uint64_t to_node = session->goal.to;
+    const struct range_replica_ref *to = range_descriptor_on_node(&session->descriptor, to_node);
+    const struct range_replica_progress *progress =
+        to ? range_replica_progress_of(&session->now, to) : NULL;
+    char why[512];
+    if (!to || to->role != RANGE_VOTER)
+        (void)snprintf(why, sizeof(why),
+                       "node %" PRIu64 " has no replica that votes, so it cannot lead", to_node);
+    else
+        (void)snprintf(why, sizeof(why), "node %" PRIu64 " still leads: node %" PRIu64 " %s%s%s%s",
+                       session->now.leader_node, to_node,
+                       progress && !progress->active ? "does not answer it"
+                                                     : "did not take over in time",
+                       *told ? " (" : "", told, *told ? ")" : "");
+    return fail(session, why, false);
+}
+
+/* Asks until the node leads: what counts is what the range says afterwards, not the answer. */
+static int run_transfer(struct session *session) {
+    struct router_request request = {.op = ROUTER_TRANSFER, .to_node = session->goal.to};
+    bool asked = false;
+    while (look(session)) {
+        const struct range_replica_ref *to =
+            range_descriptor_on_node(&session->descriptor, session->goal.to);
+        if (session->now.leader_node == session->goal.to) {
+            if (!session->options.json)
+                printf("range %" PRIu64 ": node %" PRIu64 " leads, in term %" PRIu64 "\n",
+                       session->options.range, session->now.leader_node, session->now.term);
+            print_result(session, true);
+            return CMD_OK;
+        }
+        if (!to || to->role != RANGE_VOTER) return fail_transfer(session, "");
+        if (time_left_us(session) == 0) return fail_transfer(session, last_text(session));
+        /* Each attempt holds writes up. The first one wakes a quiet leader, which hears nobody. */
+        const struct range_replica_progress *progress =
+            range_replica_progress_of(&session->now, to);
+        if (asked && progress && !progress->active) {
+            pause_longer(session);
+            continue;
+        }
+        asked = true;
+        enum router_code code = ask(session, &request);
+        if (code == ROUTER_INVALID || code == ROUTER_DENIED)
+            return fail_transfer(session, last_text(session));
+        if (code == ROUTER_OK || code == ROUTER_UNKNOWN) session->steps++;
+        if (code != ROUTER_OK) pause_longer(session);
+    }
+    if (session->descriptor.range_id) return fail_transfer(session, last_text(session));
+    common_complain_text(session->table->command, "%s", last_text(session));
+    return CMD_FAILED;
+}
+
+/* ---- life ---- */
+
+static int run_session(struct session *session, int (*command)(struct session *session)) {
+    const struct replicas_options *options = &session->options;
+    struct admin_asker *asker = &session->asker;
+    int exit_code;
+    if ((options->to && !options->to[0]) || (options->from && !options->from[0])) {
+        common_complain_text(asker->command, "a node is empty: give its name, address or id");
+        return CMD_USAGE;
+    }
+    if (refused_by_placement(options->placement, &session->text)) {
+        common_complain(asker->command, &session->text);
+        return CMD_FAILED;
+    }
+    if (admin_router_new(asker->loop, options->placement, asker->client, REQUEST_US, &session->text,
+                         &session->runtime) != STATUS_OK) {
+        common_complain(asker->command, &session->text);
+        return CMD_USAGE;
+    }
+    session->goal.force = options->force;
+    if ((options->to && !admin_find_node(asker, options->to, &session->goal.to)) ||
+        (options->from && !admin_find_node(asker, options->from, &session->goal.from)))
+        return CMD_FAILED;
+    do {
+        session->began_us = rpc_loop_now_us(asker->loop);
+        session->deadline_us =
+            session->began_us + options->timeout_s * 1000000 + options->timeout_ms * 1000;
+        exit_code = command(session);
+    } while (admin_watch_again(asker->loop, options->watch, options->json));
+    return exit_code;
+}
+
+static int run(const struct config_table *table, int (*command)(struct session *session),
+               int argument_count, char **arguments) {
+    struct session session = {.table = table, .pause_us = PAUSE_US_MIN};
+    struct replicas_options *options = &session.options;
+    int exit_code = CMD_USAGE;
+    int load = common_load(table, argument_count, arguments, options, &options->common);
+    if (load != COMMON_GO_ON) return load;
+    if (admin_asker_init(&session.asker, table->command, options->placement, 0))
+        exit_code = run_session(&session, command);
+    router_runtime_free(session.runtime);
+    admin_asker_done(&session.asker);
+    range_descriptor_done(&session.descriptor);
+    buf_done(&session.text);
+    config_free_values(table, options);
+    return exit_code;
+}
+
+static int admin_replicas(int argument_count, char **arguments) {
+    return run(&list_table, run_list, argument_count, arguments);
+}
+
+static int admin_transfer(int argument_count, char **arguments) {
+    return run(&transfer_table, run_transfer, argument_count, arguments);
+}
+
+static int admin_add_replica(int argument_count, char **arguments) {
+    return run(&add_table, run_change, argument_count, arguments);
+}
+
+static int admin_remove_replica(int argument_count, char **arguments) {
+    return run(&remove_table, run_change, argument_count, arguments);
+}
+
+static int admin_move_replica(int argument_count, char **arguments) {
+    return run(&move_table, run_change, argument_count, arguments);
+}
+
+const struct command command_admin_replicas = {
+    .name = "replicas",
+    .help = "a range's replicas as its leader sees them",
+    .run = admin_replicas,
+    .table = &list_table,
+};
+
+const struct command command_admin_add_replica = {
+    .name = "add-replica",
+    .help = "give a node a replica of a range",
+    .run = admin_add_replica,
+    .table = &add_table,
+};
+
+const struct command command_admin_remove_replica = {
+    .name = "remove-replica",
+    .help = "take a replica away from a node",
+    .run = admin_remove_replica,
+    .table = &remove_table,
+};
+
+const struct command command_admin_move_replica = {
+    .name = "move-replica",
+    .help = "both, without a moment of fewer voters",
+    .run = admin_move_replica,
+    .table = &move_table,
+};
+
+const struct command command_admin_transfer = {
+    .name = "transfer",
+    .help = "move a range's leadership",
+    .run = admin_transfer,
+    .table = &transfer_table,
+};
+
+const struct command command_range_show = {
+    .name = "show",
+    .help = "a range's replicas as its leader sees them",
+    .run = admin_replicas,
+    .table = &list_table,
+};
+
+const struct command command_range_transfer_leader = {
+    .name = "transfer-leader",
+    .help = "move a range's leadership",
+    .run = admin_transfer,
+    .table = &transfer_table,
+};

@@ -1,0 +1,185 @@
+/* `flotilla admin split` and `merge`: a range begins at a key from now on, or none does. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cmd/admin/admin.h"
+#include "cmd/admin/refused.h"
+#include "cmd/commands.h"
+#include "cmd/common.h"
+
+#define REQUEST_US 2000000u
+#define PAUSE_US 50000u
+
+struct split_options {
+    struct common_options common;
+    char *placement, *key;
+    uint64_t timeout_s;
+    bool json; /* taken as by every command: the answer is JSON anyway */
+};
+
+#define SPLIT_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
+    ADMIN_OPTION(struct split_options, name, kind, field, fallback, unit, minimum, maximum, help)
+
+static const struct config_option split_options[] = {
+    SPLIT_OPTION(
+        "key", CONFIG_TEXT, key, NULL, "", 0, 0,
+        "the first key of the new range; the range that holds it now keeps what is before"),
+    SPLIT_OPTION("timeout-s", CONFIG_U64, timeout_s, "10", "s", 1, 86400, "give up after so long"),
+    ADMIN_JSON(struct split_options),
+    ADMIN_PLACEMENT(struct split_options),
+    COMMON_OPTIONS(struct split_options),
+};
+
+static const struct config_table split_table = {
+    .command = "admin split",
+    .synopsis =
+        "Splits the range that holds a key before that key. No data moves, and nobody notices: "
+        "both halves are led where the range was led. May be run again at any time.",
+    .examples = "  flotilla admin range split --key issuer/MUNI-77/\n",
+    .options = split_options,
+    .option_count = OPTION_COUNT(split_options),
+};
+
+static const struct config_option merge_options[] = {
+    SPLIT_OPTION("key", CONFIG_TEXT, key, NULL, "", 0, 0,
+                 "the first key of a range; the range before it has its keys from then on"),
+    SPLIT_OPTION("timeout-s", CONFIG_U64, timeout_s, "30", "s", 1, 86400, "give up after so long"),
+    ADMIN_JSON(struct split_options),
+    ADMIN_PLACEMENT(struct split_options),
+    COMMON_OPTIONS(struct split_options),
+};
+
+static const struct config_table merge_table = {
+    .command = "admin merge",
+    .synopsis = "Merges the range that begins at a key into the one before it. No data moves. Both "
+                "must have their replicas on the same nodes, and all of these must answer; writes "
+                "to the absorbed range wait for some ten milliseconds. May be run again at any "
+                "time.",
+    .examples = "  flotilla admin range merge --key issuer/MUNI-77/\n",
+    .options = merge_options,
+    .option_count = OPTION_COUNT(merge_options),
+};
+
+struct split {
+    const struct config_table *table;
+    enum router_op op;
+    struct split_options options;
+    struct rpc_loop *loop;
+    struct router_runtime *runtime;
+    uint64_t deadline_us;
+    bool reading, answered; /* of the last request */
+    enum router_code code;
+    uint64_t range_id, span_version;
+    struct buf start; /* of the range that has the key now */
+    struct buf text;  /* what the last request that failed was told */
+};
+
+static void on_reply(void *ctx, const struct router_reply *reply) {
+    struct split *split = ctx;
+    split->answered = true;
+    split->code = reply->code;
+    if (reply->code != ROUTER_OK) {
+        buf_assign(&split->text, reply->text);
+    } else if (!split->reading) {
+        split->range_id = reply->right->range_id;
+        buf_assign(&split->start, slice_from_buf(&reply->right->start));
+        split->span_version = reply->right->epoch.span_version;
+    }
+}
+
+static void submit(void *ctx) {
+    struct split *split = ctx;
+    uint64_t now_us = rpc_loop_now_us(split->loop);
+    uint64_t deadline_us = now_us + REQUEST_US;
+    const struct slice key = slice_from_text(split->options.key);
+    /* A scan without values needs no permission to read. It ends behind the zero of the text. */
+    struct router_request request = {
+        .op = split->reading ? ROUTER_SCAN : split->op,
+        .start = key,
+        .end = slice_make(key.data, key.len + 1),
+        .keys_only = true,
+        .per_range = true,
+        .split_key = key,
+        .deadline_us = deadline_us < split->deadline_us ? deadline_us : split->deadline_us};
+    router_submit(router_runtime_router(split->runtime), &request, now_us, on_reply, split);
+}
+
+static bool ask(struct split *split, bool reading) {
+    split->reading = reading;
+    split->answered = false;
+    rpc_loop_call(split->loop, submit, split);
+    while (!split->answered)
+        (void)rpc_loop_run_until(split->loop, &split->answered, REQUEST_US);
+    split->code = router_runtime_explain(split->runtime, split->code, &split->text);
+    return split->code == ROUTER_OK;
+}
+
+/* Asking again is safe: what is so already is what was wanted. The router judges that by its cache,
+ * and placement's map may be a heartbeat old. A linearizable read of the key corrects it first. */
+static int ask_until_done(struct split *split) {
+    static const bool never = false;
+    for (;;) {
+        if (ask(split, true) && ask(split, false)) break;
+        uint64_t now_us = rpc_loop_now_us(split->loop);
+        if (split->code == ROUTER_INVALID || split->code == ROUTER_DENIED ||
+            now_us + PAUSE_US >= split->deadline_us) {
+            common_complain(split->table->command, &split->text);
+            return CMD_FAILED;
+        }
+        (void)rpc_loop_run_until(split->loop, &never, PAUSE_US);
+    }
+    cJSON *object = json_object();
+    json_add_u64(object, "range", split->range_id);
+    json_add_escaped(object, "start", slice_from_buf(&split->start));
+    json_add_u64(object, "span_version", split->span_version);
+    common_print_json_take(object);
+    return CMD_OK;
+}
+
+static int run(const struct config_table *table, enum router_op op, int argument_count,
+               char **arguments) {
+    struct split split = {.table = table, .op = op};
+    struct buf error = {0};
+    int exit_code = CMD_USAGE;
+    int loaded =
+        common_load(table, argument_count, arguments, &split.options, &split.options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
+    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
+    split.loop = security_loop_new();
+    split.deadline_us = rpc_loop_now_us(split.loop) + split.options.timeout_s * 1000000;
+    if (refused_by_placement(split.options.placement, &error))
+        exit_code = CMD_FAILED;
+    else if (admin_router_new(split.loop, split.options.placement, NULL, REQUEST_US, &error,
+                              &split.runtime) == STATUS_OK)
+        exit_code = ask_until_done(&split);
+    if (error.len > 0) common_complain(table->command, &error);
+    router_runtime_free(split.runtime);
+    rpc_loop_free(split.loop);
+    buf_done(&error);
+    buf_done(&split.text);
+    buf_done(&split.start);
+    config_free_values(table, &split.options);
+    return exit_code;
+}
+
+static int admin_split(int argument_count, char **arguments) {
+    return run(&split_table, ROUTER_SPLIT, argument_count, arguments);
+}
+
+static int admin_merge(int argument_count, char **arguments) {
+    return run(&merge_table, ROUTER_MERGE, argument_count, arguments);
+}
+
+const struct command command_admin_split = {
+    .name = "split",
+    .help = "make a range begin at a key",
+    .run = admin_split,
+    .table = &split_table,
+};
+
+const struct command command_admin_merge = {
+    .name = "merge",
+    .help = "make no range begin at a key",
+    .run = admin_merge,
+    .table = &merge_table,
+};

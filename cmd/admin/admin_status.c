@@ -1,0 +1,416 @@
+/* `flotilla admin status`: the cluster as placement sees it, and whether its nodes answer.
+ *
+ * Placement hears heartbeats, which a node sends even when nobody can reach it. So every node is
+ * asked at its clients' port as well, all at once and for a second at most; one that does not
+ * answer there is not healthy, whatever its heartbeats say. In JSON each of `nodes` has, beside
+ * what placement says: answers (at its port), state (its own word; null: no answer), wanted_state
+ * (up, draining, removing), healthy, problem (null: none). What it says of ranges comes in pages,
+ * however many there are: ranges: [{id, start, end, leader_node (0: unknown), leader_term,
+ * conf_version, span_version, joint, nodes: [id], roles: [as of nodes: voter, learner,
+ * voter-incoming, voter-outgoing, voter-demoting]}]
+ *
+ * other_protocol: [text] names the processes that speak another internal protocol.
+ *
+ * With --node placement is not asked: each node says what it knows (admin_status_node.c). */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/address.h"
+#include "base/memory.h"
+#include "cmd/admin/admin.h"
+#include "cmd/admin/admin_ask.h"
+#include "cmd/admin/admin_security.h"
+#include "cmd/commands.h"
+#include "cmd/common.h"
+#include "range/admin/replica_goal.h"
+#include "rpc/link/other_protocol.h"
+#include "rpc/link/protocol_probe.h"
+#include "rpc/placement/placement_client.h"
+
+/* A node on the loop thread's way answers in milliseconds; a frozen one would take for ever. */
+#define ASK_TIMEOUT_US_MAX 1000000u
+
+struct status_options {
+    struct common_options common;
+    char *placement, *node;
+    uint64_t timeout_ms;
+    bool json, watch;
+};
+
+#define OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
+    ADMIN_OPTION(struct status_options, name, kind, field, fallback, unit, minimum, maximum, help)
+
+static const struct config_option option_list[] = {
+    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "one line of JSON instead of text"),
+    OPTION("node", CONFIG_ADDRESSES, node, "", "", 0, 0,
+           "ask these nodes what they know, and not placement: also while it is away"),
+    OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000, "give up after so long"),
+    ADMIN_WATCH(struct status_options),
+    ADMIN_PLACEMENT(struct status_options),
+    COMMON_OPTIONS(struct status_options),
+};
+
+static const struct config_table status_table = {
+    .command = "admin status",
+    .synopsis =
+        "Prints the cluster as placement sees it (members, nodes, ranges, leaders, clock), and "
+        "whether each node answers; or what single nodes know.",
+    .examples = "  flotilla admin status\n"
+                "  flotilla admin status --placement 127.0.0.1:7001 --json\n"
+                "  flotilla admin status --node 127.0.0.1:7101,127.0.0.1:7102\n",
+    .options = option_list,
+    .option_count = OPTION_COUNT(option_list),
+};
+
+struct status_command;
+
+/* A node that is asked. */
+struct asked {
+    struct status_command *command;
+    char *address; /* owned */
+    struct rpc_client *client;
+    bool answered, ok;
+    uint64_t bare_cluster_id; /* its answer had ids alone, as in the first protocol; else 0 */
+    struct buf text, problem;
+    const char *state; /* static; NULL: none */
+    cJSON *json;       /* what is known of it goes here */
+};
+
+struct status_command {
+    struct status_options options;
+    struct rpc_loop *loop;
+    int exit_code;
+    bool answered; /* placement has */
+    struct buf text;
+    cJSON *json;
+    struct asked *nodes;
+    uint32_t count, waiting;
+    bool all_answered;
+};
+
+/* ---- asking nodes ---- */
+
+static void add_other_protocol(struct status_command *command, struct slice sentence) {
+    cJSON *list = admin_item(command->json, "other_protocol");
+    json_add_escaped(list ? list : json_add_array(command->json, "other_protocol"), NULL, sentence);
+}
+
+static void probe_protocol(struct asked *asked) {
+    const struct rpc_protocol_probe probe = {.cluster_id = asked->bare_cluster_id,
+                                             .addresses = slice_from_text(asked->address),
+                                             .timeout_us = ASK_TIMEOUT_US_MAX};
+    struct buf sentence = {0};
+    if (rpc_protocol_probe_run(asked->command->loop, &probe, &sentence)) {
+        asked->ok = false;
+        asked->state = NULL;
+        buf_assign(&asked->problem, slice_from_buf(&sentence));
+        add_other_protocol(asked->command, slice_from_buf(&sentence));
+    }
+    buf_done(&sentence);
+}
+
+static void node_answered(void *ctx, const struct rpc_status *status,
+                          const struct rpc_node_status *node) {
+    struct asked *asked = ctx;
+    asked->answered = true;
+    if (--asked->command->waiting == 0) asked->command->all_answered = true;
+    if (!node) {
+        buf_printf(&asked->problem, "%.*s", (int)status->text.len, (const char *)status->text.data);
+        return;
+    }
+    asked->ok = true;
+    if (node->state == RPC_NODE_STARTING && !node->disk_bytes)
+        asked->bare_cluster_id = node->cluster_id;
+    if (node->other_protocol.len) add_other_protocol(asked->command, node->other_protocol);
+    admin_security_add(asked->command->json, slice_from_text(asked->address));
+    asked->state = admin_node_state(node);
+    if (node->state != RPC_NODE_SERVING) buf_printf(&asked->problem, "it is %s", asked->state);
+    if (!asked->command->options.node[0]) return;
+    admin_print_node(node, asked->address, &asked->text);
+    admin_add_node(asked->json, node);
+}
+
+static void add_asked(struct status_command *command, struct slice address, cJSON *json) {
+    command->nodes = memory_realloc(command->nodes, (command->count + 1) * sizeof(*command->nodes));
+    struct asked *asked = &command->nodes[command->count++];
+    *asked = (struct asked){.command = command, .json = json};
+    asked->address = memory_zalloc(address.len + 1);
+    memcpy(asked->address, address.data, address.len);
+}
+
+/* All at once; `command->nodes` does not move any more. */
+static void ask_nodes(struct status_command *command) {
+    uint64_t timeout_us = command->options.timeout_ms * 1000;
+    bool brief = !command->options.node[0];
+    if (brief && timeout_us > ASK_TIMEOUT_US_MAX) timeout_us = ASK_TIMEOUT_US_MAX;
+    command->waiting = command->count;
+    command->all_answered = command->count == 0;
+    for (uint32_t i = 0; i < command->count; i++) {
+        struct asked *asked = &command->nodes[i];
+        asked->client = rpc_client_new(command->loop, asked->address);
+        rpc_node_status_ask(asked->client, brief, timeout_us, node_answered, asked);
+    }
+    /* The calls' deadlines end the wait. */
+    (void)rpc_loop_run_until(command->loop, &command->all_answered, 2 * timeout_us + 1000000);
+    for (uint32_t i = 0; i < command->count; i++)
+        if (command->nodes[i].bare_cluster_id) probe_protocol(&command->nodes[i]);
+}
+
+static void add_answer(const struct asked *asked) {
+    json_add_bool(asked->json, "answers", asked->ok);
+    if (asked->problem.len > 0)
+        json_add_escaped(asked->json, "problem", slice_from_buf(&asked->problem));
+    else
+        json_add_null(asked->json, "problem");
+}
+
+/* ---- with placement ---- */
+
+static void status_came(void *ctx, enum status status, struct slice text, struct slice json) {
+    struct status_command *command = ctx;
+    command->answered = true;
+    if (status == STATUS_OK) {
+        buf_append(&command->text, text);
+        command->json = cJSON_ParseWithLength((const char *)json.data, json.len);
+        if (command->json) return;
+        text = SLICE_LITERAL("its JSON cannot be read; is it of another version?");
+    }
+    if (status == STATUS_MISMATCH)
+        common_complain_text(status_table.command, "placement at %s refuses: %.*s",
+                             command->options.placement, (int)text.len, (const char *)text.data);
+    else
+        common_complain_text(status_table.command,
+                             "%.*s (check --placement; --node HOST:PORT asks a single node)",
+                             (int)text.len, (const char *)text.data);
+    command->exit_code = CMD_FAILED;
+}
+
+static void add_range(cJSON *ranges, const struct router_range *range) {
+    const struct range_descriptor *descriptor = &range->descriptor;
+    cJSON *object = json_add_object(ranges, NULL);
+    json_add_u64(object, "id", descriptor->range_id);
+    json_add_escaped(object, "start", slice_from_buf(&descriptor->start));
+    json_add_escaped(object, "end", slice_from_buf(&descriptor->end));
+    json_add_u64(object, "leader_node", range->leader_node);
+    json_add_u64(object, "leader_term", range->leader_term);
+    json_add_u64(object, "conf_version", descriptor->epoch.conf_version);
+    json_add_u64(object, "span_version", descriptor->epoch.span_version);
+    json_add_bool(object, "joint", descriptor->joint);
+    cJSON *nodes = json_add_array(object, "nodes"), *roles = json_add_array(object, "roles");
+    for (uint32_t i = 0; i < descriptor->replica_count; i++) {
+        json_add_u64(nodes, NULL, descriptor->replicas[i].node_id);
+        json_add_text(roles, NULL, range_replica_role_name(descriptor->replicas[i].role));
+    }
+}
+
+static void members_came(void *ctx, enum status status, struct slice text,
+                         const struct placement_member_list *list) {
+    struct status_command *command = ctx;
+    command->answered = true;
+    admin_count_silent_members(command->json, list);
+    for (uint32_t i = 0; list && i < list->count; i++) {
+        const struct placement_member_status *member = &list->members[i];
+        if (member->alive || member->member_id == list->self)
+            admin_security_add(command->json, member->address);
+    }
+}
+
+/* A member that does not lead tells what it knows, and has no map. */
+static void ranges_came(void *ctx, enum status status, struct slice text,
+                        const struct placement_client_map *map) {
+    struct status_command *command = ctx;
+    command->answered = true;
+    cJSON *ranges = json_add_array(command->json, "ranges");
+    for (size_t i = 0; status == STATUS_OK && i < map->range_count; i++)
+        add_range(ranges, &map->ranges[i]);
+}
+
+/* Only placement of the first protocol tells a status without the version of ranges. */
+static bool is_of_first_protocol(struct status_command *command) {
+    if (admin_item(command->json, "range_version")) return false;
+    struct buf sentence = {0};
+    buf_printf(&sentence, "placement");
+    rpc_protocol_print(RPC_PROTOCOL_FIRST, &sentence);
+    add_other_protocol(command, slice_from_buf(&sentence));
+    buf_done(&sentence);
+    return true;
+}
+
+/* Placement's answer. False: there is none, and that was said. */
+static bool ask_placement(struct status_command *command) {
+    struct placement_client *placement;
+    struct buf error = {0};
+    struct placement_client_config config = {.loop = command->loop,
+                                             .addresses = command->options.placement,
+                                             .timeout_ms = (uint32_t)command->options.timeout_ms};
+    if (placement_client_new(&config, &error, &placement) != STATUS_OK) {
+        common_complain(status_table.command, &error);
+        command->exit_code = CMD_USAGE;
+    } else {
+        placement_client_status(placement, status_came, command);
+        /* The client's own attempts end within its time-out at each member. */
+        (void)rpc_loop_run_until(command->loop, &command->answered, UINT64_C(600) * 1000000);
+        bool answers = command->json && !is_of_first_protocol(command);
+        if (answers) {
+            command->answered = false;
+            placement_client_members(placement, members_came, command);
+            (void)rpc_loop_run_until(command->loop, &command->answered, UINT64_C(600) * 1000000);
+        }
+        if (answers && command->options.json) {
+            command->answered = false;
+            placement_client_all_ranges(placement, ranges_came, command);
+            (void)rpc_loop_run_until(command->loop, &command->answered, UINT64_C(600) * 1000000);
+        }
+        placement_client_free(placement);
+    }
+    buf_done(&error);
+    return command->json != NULL;
+}
+
+static bool is_true(const cJSON *object, const char *name) {
+    return cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(object, name));
+}
+
+static void print_with_answers(struct status_command *command) {
+    struct buf out = {0};
+    buf_append(&out, slice_from_buf(&command->text));
+    if (out.len > 0 && out.data[out.len - 1] != '\n') buf_append_byte(&out, '\n');
+    uint32_t answering = 0;
+    for (uint32_t i = 0; i < command->count; i++) {
+        const struct asked *asked = &command->nodes[i];
+        const cJSON *id = cJSON_GetObjectItemCaseSensitive(asked->json, "id");
+        if (asked->ok && asked->problem.len == 0)
+            answering++;
+        else
+            buf_printf(&out, "node %.0f at %s DOES NOT SERVE: %.*s\n",
+                       cJSON_IsNumber(id) ? id->valuedouble : 0, asked->address,
+                       (int)asked->problem.len, (const char *)asked->problem.data);
+    }
+    buf_printf(&out, "answer at their address and serve: %u of %u nodes\n", answering,
+               command->count);
+    printf("%.*s", (int)out.len, (const char *)out.data);
+    buf_done(&out);
+}
+
+static void print_json(struct status_command *command) {
+    struct buf out = {0};
+    json_print_take(&out, command->json);
+    command->json = NULL;
+    printf("%.*s\n", (int)out.len, (const char *)out.data);
+    buf_done(&out);
+}
+
+static void run_cluster(struct status_command *command, struct admin_last_look *last) {
+    if (!ask_placement(command)) {
+        cJSON_Delete(last->findings);
+        last->findings = NULL;
+        return;
+    }
+    cJSON *node;
+    cJSON_ArrayForEach(node, cJSON_GetObjectItemCaseSensitive(command->json, "nodes")) {
+        const cJSON *address = cJSON_GetObjectItemCaseSensitive(node, "address");
+        if (cJSON_IsString(address))
+            add_asked(command, slice_from_text(address->valuestring), node);
+    }
+    ask_nodes(command);
+    for (uint32_t i = 0; i < command->count; i++) {
+        const struct asked *asked = &command->nodes[i];
+        add_answer(asked);
+        json_add_text(asked->json, "wanted_state", admin_text(asked->json, "state"));
+        cJSON_DeleteItemFromObjectCaseSensitive(asked->json, "state");
+        if (asked->state)
+            json_add_text(asked->json, "state", asked->state);
+        else
+            json_add_null(asked->json, "state");
+        json_add_bool(asked->json, "healthy",
+                      is_true(asked->json, "alive") && !is_true(asked->json, "set_back") &&
+                          asked->ok && asked->problem.len == 0);
+    }
+    struct buf verdict = {0};
+    admin_security_report(command->loop, ASK_TIMEOUT_US_MAX, command->json, &verdict);
+    admin_judge_health(command->json, rpc_loop_now_us(command->loop) / 1000, last, &verdict);
+    if (command->options.json) {
+        print_json(command);
+    } else {
+        print_with_answers(command);
+        printf("%.*s", (int)verdict.len, (const char *)verdict.data);
+    }
+    buf_done(&verdict);
+}
+
+/* ---- without ---- */
+
+static void run_nodes(struct status_command *command) {
+    command->json = json_object();
+    cJSON *list = json_add_array(command->json, "nodes");
+    const char *at = command->options.node;
+    while (*at) {
+        size_t len = strcspn(at, ",");
+        cJSON *object = json_add_object(list, NULL);
+        json_add_escaped(object, "address", slice_make((const uint8_t *)at, len));
+        add_asked(command, slice_make((const uint8_t *)at, len), object);
+        at += len + (at[len] == ',');
+    }
+    ask_nodes(command);
+    for (uint32_t i = 0; i < command->count; i++) {
+        const struct asked *asked = &command->nodes[i];
+        add_answer(asked);
+        if (!asked->ok) command->exit_code = CMD_FAILED;
+        if (command->options.json) continue;
+        if (asked->ok)
+            printf("%.*s", (int)asked->text.len, (const char *)asked->text.data);
+        else
+            printf("node at %s does NOT ANSWER: %.*s\n", asked->address, (int)asked->problem.len,
+                   (const char *)asked->problem.data);
+    }
+    admin_security_report(command->loop, ASK_TIMEOUT_US_MAX, command->json, &command->text);
+    if (command->options.json)
+        print_json(command);
+    else if (command->text.len > 0)
+        printf("%.*s", (int)command->text.len, (const char *)command->text.data);
+}
+
+/* ---- the command ---- */
+
+static void command_done(struct status_command *command) {
+    for (uint32_t i = 0; i < command->count; i++) {
+        struct asked *asked = &command->nodes[i];
+        rpc_client_free(asked->client);
+        memory_free(asked->address);
+        buf_done(&asked->text);
+        buf_done(&asked->problem);
+    }
+    memory_free(command->nodes);
+    cJSON_Delete(command->json);
+    buf_done(&command->text);
+}
+
+static int run_status(int argument_count, char **arguments) {
+    struct status_command command = {0};
+    struct admin_last_look last = {0};
+    int loaded = common_load(&status_table, argument_count, arguments, &command.options,
+                             &command.options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
+    /* The answer speaks for itself; connections coming and going do not matter here. */
+    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
+    command.loop = security_loop_new();
+    do {
+        command = (struct status_command){.options = command.options, .loop = command.loop};
+        if (command.options.node[0])
+            run_nodes(&command);
+        else
+            run_cluster(&command, &last);
+        command_done(&command);
+    } while (admin_watch_again(command.loop, command.options.watch, command.options.json));
+    cJSON_Delete(last.findings);
+    rpc_loop_free(command.loop);
+    config_free_values(&status_table, &command.options);
+    return command.exit_code;
+}
+
+const struct command command_admin_status = {
+    .name = "status",
+    .help = "the cluster as placement sees it, and whether its nodes answer",
+    .run = run_status,
+    .table = &status_table,
+};

@@ -1,0 +1,175 @@
+/* `flotilla admin upgrade status | finalize`. Placement makes the answers
+ * (placement/report/upgrade.h), unless a member that is older than these commands leads it. */
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "cmd/admin/admin.h"
+#include "cmd/admin/admin_ask.h"
+#include "cmd/commands.h"
+#include "cmd/common.h"
+#include "placement/report/upgrade.h"
+
+#define RETRY_PAUSE_US 100000u
+/* How release 747247ff refuses an admin request that it does not know. */
+#define UNKNOWN_REQUEST "this version of flotilla does not know what is asked for"
+
+struct upgrade_options {
+    struct common_options common;
+    char *placement;
+    uint64_t timeout_ms;
+    bool json;
+};
+
+static const struct config_option option_list[] = {
+    ADMIN_JSON(struct upgrade_options),
+    ADMIN_OPTION(struct upgrade_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1,
+                 600000, "give placement so long to answer"),
+    ADMIN_PLACEMENT(struct upgrade_options),
+    COMMON_OPTIONS(struct upgrade_options),
+};
+
+static const struct config_table status_table = {
+    .command = "admin upgrade status",
+    .synopsis = "Prints the cluster version, the newest version that each node and placement "
+                "member knows, and whether the upgrade can be finalized.",
+    .examples = "  flotilla admin upgrade status\n"
+                "  flotilla admin upgrade status --json\n",
+    .options = option_list,
+    .option_count = OPTION_COUNT(option_list),
+};
+
+static const struct config_table finalize_table = {
+    .command = "admin upgrade finalize",
+    .synopsis = "Lets the cluster use the formats of the new binary. This cannot be undone: "
+                "afterwards no node or placement member starts with the old binary. It is refused "
+                "while one of them is old or unheard.",
+    .examples = "  flotilla admin upgrade finalize\n",
+    .options = option_list,
+    .option_count = OPTION_COUNT(option_list),
+};
+
+/* ---- while an old member leads ---- */
+
+static struct placement_upgrade_process node_process(const cJSON *node) {
+    return (struct placement_upgrade_process){
+        .id = admin_number(node, "id"),
+        .name = slice_from_text(admin_text(node, "name")),
+        .address = slice_from_text(admin_text(node, "address")),
+        .program = placement_program_of(slice_from_text(admin_text(node, "version")),
+                                        (uint32_t)admin_number(node, "range_version")),
+        .heard = cJSON_IsTrue(admin_item(node, "alive")),
+    };
+}
+
+/* Makes the answer from the old member's status, which says nothing about the other members. */
+static void answer_from_status(struct admin_asker *asker, const cJSON *status, bool finalizes) {
+    const cJSON *nodes = admin_item(status, "nodes"), *node;
+    struct placement_upgrade_process *processes =
+        memory_zalloc(((size_t)cJSON_GetArraySize(nodes) + 1) * sizeof(*processes));
+    struct placement_upgrade upgrade = {
+        .cluster_version = (uint32_t)admin_number(status, "range_version"),
+        .newest_version = PLACEMENT_CLUSTER_VERSION_NEWEST,
+        .processes = processes,
+    };
+    processes[upgrade.count++] = (struct placement_upgrade_process){
+        .member = true,
+        .id = admin_number(status, "leader_member"),
+        .program.cluster_version = PLACEMENT_CLUSTER_VERSION_AUTOMATIC,
+        .heard = true,
+    };
+    cJSON_ArrayForEach(node, nodes) {
+        processes[upgrade.count++] = node_process(node);
+    }
+    buf_clear(&asker->text);
+    if (finalizes) {
+        (void)placement_upgrade_refuses(&upgrade, &asker->text); /* the leader at least is old */
+    } else {
+        asker->status = STATUS_OK;
+        asker->json = json_object();
+        placement_upgrade_add_json(&upgrade, asker->json);
+        placement_upgrade_print(&upgrade, &asker->text);
+        buf_printf(&asker->text, "other members are listed once a new one leads\n");
+    }
+    memory_free(processes);
+}
+
+struct status_answer {
+    bool answered;
+    cJSON *json; /* owned; NULL: there is none */
+};
+
+static void status_came(void *ctx, enum status status, struct slice text, struct slice json) {
+    struct status_answer *answer = ctx;
+    answer->answered = true;
+    if (!status) answer->json = cJSON_ParseWithLength((const char *)json.data, json.len);
+}
+
+static void ask_old_leader(struct admin_asker *asker, bool finalizes) {
+    struct status_answer answer = {0};
+    placement_client_status(asker->client, status_came, &answer);
+    while (!answer.answered) /* the client's attempts end within its time-out at each member */
+        (void)rpc_loop_run_until(asker->loop, &answer.answered, asker->timeout_us);
+    if (admin_number(answer.json, "leader_member"))
+        answer_from_status(asker, answer.json, finalizes);
+    else
+        buf_assign(&asker->text, SLICE_LITERAL("the leading member of placement runs an old "
+                                               "binary: the upgrade is not finalized"));
+    cJSON_Delete(answer.json);
+}
+
+/* ---- the commands ---- */
+
+static int ask(struct admin_asker *asker, enum placement_admin_what what, bool json) {
+    const struct placement_admin_request request = {.what = what};
+    uint64_t deadline_us = rpc_loop_now_us(asker->loop) + asker->timeout_us;
+    while (!admin_ask(asker, &request) && asker->status == STATUS_BUSY &&
+           rpc_loop_now_us(asker->loop) < deadline_us)
+        admin_pause(asker->loop, RETRY_PAUSE_US);
+    if (slice_equal(slice_from_buf(&asker->text), SLICE_LITERAL(UNKNOWN_REQUEST)))
+        ask_old_leader(asker, what == PLACEMENT_ADMIN_UPGRADE_FINALIZE);
+    if (asker->status != STATUS_OK) {
+        common_complain(asker->command, &asker->text);
+        return CMD_FAILED;
+    }
+    if (json) {
+        buf_clear(&asker->text);
+        json_print_take(&asker->text, asker->json);
+        asker->json = NULL;
+        buf_append_byte(&asker->text, '\n');
+    }
+    printf("%.*s", (int)asker->text.len, (const char *)asker->text.data);
+    return CMD_OK;
+}
+
+static int run(const struct config_table *table, enum placement_admin_what what, int argument_count,
+               char **arguments) {
+    struct upgrade_options options = {0};
+    struct admin_asker asker;
+    int exit_code = common_load(table, argument_count, arguments, &options, &options.common);
+    if (exit_code != COMMON_GO_ON) return exit_code;
+    exit_code = admin_asker_init(&asker, table->command, options.placement, options.timeout_ms)
+                    ? ask(&asker, what, options.json)
+                    : CMD_USAGE;
+    admin_asker_done(&asker);
+    config_free_values(table, &options);
+    return exit_code;
+}
+
+static int run_status(int argument_count, char **arguments) {
+    return run(&status_table, PLACEMENT_ADMIN_UPGRADE, argument_count, arguments);
+}
+
+static int run_finalize(int argument_count, char **arguments) {
+    return run(&finalize_table, PLACEMENT_ADMIN_UPGRADE_FINALIZE, argument_count, arguments);
+}
+
+static const struct command command_status = {
+    .name = "status", .help = "how far an upgrade is", .run = run_status, .table = &status_table};
+static const struct command command_finalize = {.name = "finalize",
+                                                .help = "end an upgrade; there is no way back",
+                                                .run = run_finalize,
+                                                .table = &finalize_table};
+
+static const struct command *const parts[] = {&command_status, &command_finalize, NULL};
+const struct command command_admin_upgrade = {
+    .name = "upgrade", .help = "follow and finalize a rolling upgrade", .parts = parts};

@@ -1,0 +1,216 @@
+/* `flotilla admin user … | role …`. Placement checks the changes and makes the answers. A new
+ * password is hashed here, and only its verifier is sent. */
+#include <stdio.h>
+
+#include "cmd/admin/admin.h"
+#include "cmd/admin/admin_ask.h"
+#include "cmd/cli/password.h"
+#include "cmd/commands.h"
+#include "cmd/common.h"
+#include "cmd/kv/kv.h"
+#include "rpc/security/login/password.h"
+
+struct user_options {
+    struct common_options common;
+    char *placement, *new_password_file;
+    uint64_t timeout_ms;
+    bool json, hex, none;
+    struct config_list operands;
+};
+
+#define OPTION(name, kind, field, fallback, help) \
+    ADMIN_OPTION(struct user_options, name, kind, field, fallback, "", 0, 0, help)
+#define SHARED                                                                                   \
+    ADMIN_JSON(struct user_options),                                                             \
+        ADMIN_OPTION(struct user_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, \
+                     600000, "give placement so long to answer"),                                \
+        ADMIN_PLACEMENT(struct user_options), COMMON_OPTIONS(struct user_options)
+
+static const struct config_option plain_options[] = {SHARED};
+static const struct config_option grant_options[] = {
+    OPTION("hex", CONFIG_BOOL, hex, "false", "PREFIX is hexadecimal"), SHARED};
+static const struct config_option password_options[] = {
+    OPTION("new-password-file", CONFIG_PATH, new_password_file, "",
+           "its first line is the new password; default: ask at the terminal"),
+    OPTION("none", CONFIG_BOOL, none, "false", "take the password away"), SHARED};
+
+/* A request, and what its slices point to. */
+struct session {
+    struct user_options options;
+    struct placement_admin_request request;
+    struct access_verifier verifier;
+    struct buf prefix, error;
+};
+
+static const char *operand(const struct session *session, size_t idx) {
+    const struct config_list *operands = &session->options.operands;
+    return idx < operands->count ? operands->items[idx].text : "";
+}
+
+/* 0: a name in the list is none. */
+static uint32_t parse_permissions(const char *list) {
+    for (uint32_t permissions = 0;;) {
+        struct slice name = slice_make(list, strcspn(list, ","));
+        uint32_t bit = ACCESS_MONITOR;
+        while (bit && !slice_equal(name, slice_from_text(access_permission_name(bit))))
+            bit >>= 1;
+        if (!bit) return 0;
+        permissions |= bit;
+        if (!list[name.len]) return permissions;
+        list += name.len + 1;
+    }
+}
+
+/* These leave what is wrong in `session->error`. */
+static void read_grant(struct session *session) {
+    struct access_change *change = &session->request.access;
+    change->permissions = parse_permissions(operand(session, 1));
+    change->prefix = slice_from_text(operand(session, 2));
+    if (!change->permissions)
+        buf_printf(
+            &session->error,
+            "PERMISSIONS is a list of read, write, admin, backup and monitor, such as read,write");
+    else if (session->options.hex && !kv_parse_hex(change->prefix, &session->prefix))
+        buf_printf(&session->error, "with --hex, PREFIX is pairs of hexadecimal digits");
+    if (session->options.hex) change->prefix = slice_from_buf(&session->prefix);
+}
+
+static void read_new_password(struct session *session) {
+    const char *file = session->options.new_password_file, *option = "--new-password-file";
+    struct secret password = {0}, again = {0};
+    if (password_read(file, option, "New password: ", &session->error, &password, NULL) ||
+        (!file[0] && password_read(file, option, "Again: ", &session->error, &again, NULL)))
+        goto out;
+    if (!file[0] && !slice_equal(slice_from_secret(&password), slice_from_secret(&again))) {
+        buf_printf(&session->error, "the two passwords differ: try again");
+    } else if (password.len < PASSWORD_BYTES_MIN || password.len > PASSWORD_BYTES_MAX) {
+        buf_printf(&session->error, "a password has %u to %u bytes", PASSWORD_BYTES_MIN,
+                   PASSWORD_BYTES_MAX);
+    } else {
+        session->verifier = password_verifier_new(slice_from_secret(&password));
+        session->request.access.verifier =
+            slice_make(&session->verifier, sizeof(session->verifier));
+    }
+out:
+    secret_done(&password);
+    secret_done(&again);
+}
+
+static void read_operands(struct session *session) {
+    struct access_change *change = &session->request.access;
+    struct slice name = slice_from_text(operand(session, 0));
+    if (!change->kind) {
+        session->request.key = name;
+    } else if (change->kind < ACCESS_ROLE_ADD) {
+        change->user = name;
+        change->role = slice_from_text(operand(session, 1));
+    } else {
+        change->role = name;
+    }
+    if (change->kind == ACCESS_ROLE_GRANT || change->kind == ACCESS_ROLE_REVOKE)
+        read_grant(session);
+    if (change->kind == ACCESS_USER_PASSWORD && !session->options.none) read_new_password(session);
+}
+
+static int ask(const char *command, const struct session *session) {
+    const struct user_options *options = &session->options;
+    struct admin_asker asker;
+    int exit_code = CMD_OK;
+    if (!admin_asker_init(&asker, command, options->placement, options->timeout_ms)) {
+        exit_code = CMD_USAGE;
+    } else if (!admin_ask(&asker, &session->request)) {
+        common_complain(command, &asker.text);
+        exit_code = CMD_FAILED;
+    } else if (options->json) {
+        common_print_json_take(asker.json);
+        asker.json = NULL;
+    } else {
+        printf("%.*s", (int)asker.text.len, (const char *)asker.text.data);
+    }
+    admin_asker_done(&asker);
+    return exit_code;
+}
+
+static int run(const struct config_table *table, const struct placement_admin_request *request,
+               int argument_count, char **arguments) {
+    struct session session = {.request = *request};
+    int loaded =
+        common_load(table, argument_count, arguments, &session.options, &session.options.common);
+    if (loaded != COMMON_GO_ON) return loaded;
+    read_operands(&session);
+    if (session.error.len) common_complain(table->command, &session.error);
+    int exit_code = session.error.len ? CMD_USAGE : ask(table->command, &session);
+    buf_done(&session.prefix);
+    buf_done(&session.error);
+    config_free_values(table, &session.options);
+    return exit_code;
+}
+
+/* ---- the commands ---- */
+
+#define LIST(what_) .what = what_
+#define CHANGE(kind_) .what = PLACEMENT_ADMIN_ACCESS_CHANGE, .access.kind = kind_
+#define OPERANDS(names, minimum, maximum) \
+    .operands = names, .operands_min = minimum, .operands_max = maximum
+#define COMMAND(noun, verb, request, options_, operands_, help_, synopsis_, example)   \
+    static const struct config_table noun##_##verb##_table = {                         \
+        .command = "admin " #noun " " #verb,                                           \
+        .synopsis = synopsis_,                                                         \
+        .examples = "  flotilla admin " #noun " " #verb " " example "\n",              \
+        .options = options_,                                                           \
+        .option_count = OPTION_COUNT(options_),                                        \
+        .operands_offset = offsetof(struct user_options, operands),                    \
+        operands_};                                                                    \
+    static int run_##noun##_##verb(int argument_count, char **arguments) {             \
+        return run(&noun##_##verb##_table, &(struct placement_admin_request){request}, \
+                   argument_count, arguments);                                         \
+    }                                                                                  \
+    static const struct command noun##_##verb = {                                      \
+        .name = #verb, .help = help_, .run = run_##noun##_##verb, .table = &noun##_##verb##_table}
+
+COMMAND(user, list, LIST(PLACEMENT_ADMIN_USERS), plain_options, OPERANDS("[USER]", 0, 1),
+        "users and their roles", "Prints users, their roles, and who has a password.", "--json");
+COMMAND(user, add, CHANGE(ACCESS_USER_ADD), plain_options, OPERANDS("USER", 1, 1), "add a user",
+        "Adds a user, who may do nothing yet. The user logs in with a certificate (flotilla cert "
+        "create-client) or a password (flotilla admin user password).",
+        "ada");
+COMMAND(user, remove, CHANGE(ACCESS_USER_REMOVE), plain_options, OPERANDS("USER", 1, 1),
+        "remove a user",
+        "Removes a user and voids the user's tokens. Revoke the certificates too: they would fit a "
+        "later user of this name.",
+        "ada");
+COMMAND(user, password, CHANGE(ACCESS_USER_PASSWORD), password_options, OPERANDS("USER", 1, 1),
+        "set a user's password", "Sets a user's password, and voids the tokens of the old one.",
+        "ada");
+COMMAND(user, grant, CHANGE(ACCESS_USER_GRANT), plain_options, OPERANDS("USER ROLE", 2, 2),
+        "give a user a role", "Gives a user a role. The roles root and monitor are built in.",
+        "ada shop");
+COMMAND(user, revoke, CHANGE(ACCESS_USER_REVOKE), plain_options, OPERANDS("USER ROLE", 2, 2),
+        "take a role from a user", "Takes a role from a user.", "ada shop");
+
+COMMAND(role, list, LIST(PLACEMENT_ADMIN_ROLES), plain_options, OPERANDS("[ROLE]", 0, 1),
+        "roles and their permissions", "Prints roles, and their permissions on each key prefix.",
+        "--json");
+COMMAND(role, add, CHANGE(ACCESS_ROLE_ADD), plain_options, OPERANDS("ROLE", 1, 1), "add a role",
+        "Adds a role, which allows nothing yet.", "shop");
+COMMAND(role, remove, CHANGE(ACCESS_ROLE_REMOVE), plain_options, OPERANDS("ROLE", 1, 1),
+        "remove a role", "Removes a role, and takes it from its users.", "shop");
+COMMAND(role, grant, CHANGE(ACCESS_ROLE_GRANT), grant_options,
+        OPERANDS("ROLE PERMISSIONS PREFIX", 3, 3), "give a role permissions on a key prefix",
+        "Gives a role permissions on the keys that begin with PREFIX: read, write, admin, backup, "
+        "monitor. The empty prefix, '', means every key and the cluster itself.",
+        "shop read,write shop/");
+COMMAND(role, revoke, CHANGE(ACCESS_ROLE_REVOKE), grant_options,
+        OPERANDS("ROLE PERMISSIONS PREFIX", 3, 3), "take permissions from a role",
+        "Takes back permissions that a role was granted on exactly this prefix.",
+        "shop write shop/");
+
+static const struct command *const user_parts[] = {
+    &user_list, &user_add, &user_remove, &user_password, &user_grant, &user_revoke, NULL};
+const struct command command_admin_user = {
+    .name = "user", .help = "who may log in, and with which roles", .parts = user_parts};
+
+static const struct command *const role_parts[] = {&role_list,  &role_add,    &role_remove,
+                                                   &role_grant, &role_revoke, NULL};
+const struct command command_admin_role = {
+    .name = "role", .help = "permissions on key prefixes", .parts = role_parts};

@@ -1,0 +1,135 @@
+#include "cmd/cli/help.h"
+
+#include "cmd/cli/terminal.h"
+#include "cmd/common.h"
+
+#define OPTION_HELP_COLUMN 30u
+#define COMMAND_HELP_COLUMN 36u
+/* Where less is left for the right column, it stands below the left one. */
+#define RIGHT_COLUMNS_MIN 34u
+#define NARROW_INDENT 6u
+
+/* ---- layout ---- */
+
+/* Ends the line, of which `indent` columns are written. A word is never broken. */
+static void print_wrapped(FILE *out, const char *text, size_t indent) {
+    const size_t columns = terminal_columns(fileno(out));
+    size_t column = indent;
+    while (*text) {
+        size_t len = strcspn(text, " \n");
+        if (column > indent && column + 1 + len > columns) {
+            fprintf(out, "\n%*s", (int)indent, "");
+            column = indent;
+        }
+        column += (size_t)fprintf(out, "%s%.*s", column > indent ? " " : "", (int)len, text);
+        text += len + strspn(text + len, " \n");
+    }
+    fputc('\n', out);
+}
+
+static void print_entry(FILE *out, const char *left, size_t right_column, const char *right) {
+    if (right_column + RIGHT_COLUMNS_MIN > terminal_columns(fileno(out)))
+        right_column = NARROW_INDENT;
+    size_t column = strlen("  ") + strlen(left);
+    if (column < right_column)
+        fprintf(out, "  %s%*s", left, (int)(right_column - column), "");
+    else
+        fprintf(out, "  %s\n%*s", left, (int)right_column, "");
+    print_wrapped(out, right, right_column);
+}
+
+/* ---- options ---- */
+
+static void append_usage(struct buf *out, const struct config_option *option) {
+    static const char *const placeholders[] = {
+        [CONFIG_TEXT] = " TEXT",         [CONFIG_U64] = " N",
+        [CONFIG_DOUBLE] = " X",          [CONFIG_BOOL] = "",
+        [CONFIG_LIST] = " TEXT",         [CONFIG_LISTEN] = " HOST:PORT",
+        [CONFIG_ADDRESS] = " HOST:PORT", [CONFIG_ADDRESSES] = " HOST:PORT,...",
+        [CONFIG_PATH] = " TEXT",         [CONFIG_WORDS] = " TEXT",
+        [CONFIG_LABELS] = " TEXT",       [CONFIG_DURATION] = " TEXT",
+        [CONFIG_CHOICE] = " TEXT"};
+    buf_printf(out, "--%s%s%s", option->kind == CONFIG_BOOL ? "[no-]" : "", option->name,
+               placeholders[option->kind]);
+}
+
+static void append_description(struct buf *out, const struct config_option *option) {
+    buf_printf(out, "%s (", option->help);
+    if (option->kind == CONFIG_U64 || option->kind == CONFIG_DOUBLE) {
+        config_append_allowed(out, option);
+        buf_printf(out, "; ");
+    }
+    if (option->kind == CONFIG_LIST)
+        buf_printf(out, "any number of times)");
+    else if (!option->default_text)
+        buf_printf(out, "required)");
+    else
+        buf_printf(out, "default %s)", option->default_text[0] ? option->default_text : "empty");
+}
+
+void help_each_option(const struct config_table *table, help_option_fn *visit, void *ctx) {
+    for (size_t i = 0; i < table->option_count; i++) {
+        struct buf usage = {0}, description = {0};
+        append_usage(&usage, &table->options[i]);
+        append_description(&description, &table->options[i]);
+        visit(ctx, (const char *)usage.data, (const char *)description.data);
+        buf_done(&usage);
+        buf_done(&description);
+    }
+    visit(ctx, "--config FILE", "read options from this YAML file");
+    visit(ctx, "--help", "print the options and examples");
+}
+
+static void print_option(void *out, const char *usage, const char *description) {
+    print_entry(out, usage, OPTION_HELP_COLUMN, description);
+}
+
+void help_print_options(FILE *out, const struct config_table *table) {
+    struct buf usage = {0};
+    buf_printf(&usage, "flotilla %s %s [--config FILE] [OPTIONS]", table->command,
+               table->operands ? table->operands : "");
+    fputs("Usage: ", out);
+    print_wrapped(out, (const char *)usage.data, strlen("Usage: "));
+    buf_done(&usage);
+    fputc('\n', out);
+    print_wrapped(out, table->synopsis, 0);
+    fputs("\nOptions:\n", out);
+    help_each_option(table, print_option, out);
+    fputc('\n', out);
+    print_wrapped(out, HELP_SOURCES, 0);
+    if (table->examples) fprintf(out, "\nExamples:\n%s", table->examples);
+}
+
+/* ---- commands ---- */
+
+static void print_listed(void *out, const char *path, const struct command *command) {
+    print_entry(out, path, COMMAND_HELP_COLUMN, command->help);
+}
+
+void help_print_overview(FILE *out) {
+    fprintf(out, "flotilla %s: " HELP_TAGLINE "\n\n  " HELP_USAGE "\n\n", common_version());
+    commands_walk(commands, "", print_listed, out);
+    fputc('\n', out);
+    print_wrapped(out, HELP_SOURCES, 0);
+    fputs("\nA cluster on this machine, and the first key:\n\n" HELP_FIRST_STEPS "\n", out);
+    print_wrapped(out, "Exit codes: " HELP_EXIT_CODES, 0);
+}
+
+void help_print_command(FILE *out, const struct command *command) {
+    if (command->table) {
+        help_print_options(out, command->table);
+        return;
+    }
+    struct buf path = {0}, title = {0};
+    buf_printf(&path, "flotilla ");
+    commands_append_path(&path, command);
+    buf_printf(&title, "%s: %s", (const char *)path.data, command->help);
+    print_wrapped(out, (const char *)title.data, 0);
+    if (command->parts) {
+        fputc('\n', out);
+        commands_walk(command->parts, (const char *)path.data, print_listed, out);
+        fputs("\nEach has --help.\n", out);
+    }
+    buf_done(&path);
+    buf_done(&title);
+}

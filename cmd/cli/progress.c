@@ -1,0 +1,45 @@
+#include "cmd/cli/progress.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cmd/cli/terminal.h"
+
+#define IN_PLACE_INTERVAL_US 200000u
+#define LINE_INTERVAL_US 2000000u
+#define ERASE_TO_THE_RIGHT "\033[K"
+
+void progress_init(struct progress *progress, const char *verb) {
+    uint64_t now_us = clock_monotonic_us(clock_system());
+    *progress = (struct progress){.verb = verb,
+                                  .began_us = now_us,
+                                  .shown_us = now_us,
+                                  .in_place = terminal_is_capable(STDERR_FILENO)};
+}
+
+static void print_counts(const struct progress *progress) {
+    double seconds = (double)(clock_monotonic_us(clock_system()) - progress->began_us) / 1e6;
+    fprintf(stderr, "%s%s %" PRIu64 " row%s, %.1f MiB in %.1f s",
+            progress->in_place ? ERASE_TO_THE_RIGHT : "", progress->verb, progress->rows,
+            progress->rows == 1 ? "" : "s", (double)progress->bytes / (1 << 20), seconds);
+}
+
+void progress_show(struct progress *progress) {
+    uint64_t now_us = clock_monotonic_us(clock_system());
+    if (now_us - progress->shown_us <
+        (progress->in_place ? IN_PLACE_INTERVAL_US : LINE_INTERVAL_US))
+        return;
+    progress->shown_us = now_us;
+    print_counts(progress);
+    if (progress->total_bytes > 0)
+        fprintf(stderr, " (%" PRIu64 " %%)", 100 * progress->bytes / progress->total_bytes);
+    /* The cursor waits at the start, so that a complaint writes over the line. */
+    fputc(progress->in_place ? '\r' : '\n', stderr);
+}
+
+void progress_finish(const struct progress *progress) {
+    print_counts(progress);
+    fputc('\n', stderr);
+}

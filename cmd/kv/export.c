@@ -1,0 +1,188 @@
+/* `flotilla export`: a span as of one version, as JSON lines (json_row.h), a page at a time.
+ *
+ * With --to a header comes first, and an end only after the last page (rows/export_frame.h). */
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cmd/cli/progress.h"
+#include "cmd/commands.h"
+#include "cmd/kv/span.h"
+#include "cmd/rows/export_frame.h"
+#include "cmd/rows/json_row.h"
+#include "cmd/rows/whole_file.h"
+
+struct export_options {
+    struct kv_options kv;
+    char *prefix, *to;
+};
+
+static const struct config_option export_option_table[] = {
+    {"to", CONFIG_PATH, offsetof(struct export_options, to), "", "", 0, 0,
+     "write this file, or standard output for -, with a header and an end that import checks"},
+    SPAN_PREFIX(struct export_options),
+    KV_ENTRY(struct export_options, "at", CONFIG_TEXT, at, "now", "", 0, 0,
+             "the version of the cut: one that was printed before, or 'now'"),
+    KV_ENTRY(struct export_options, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,
+             "keys and values are hexadecimal, given and printed"),
+    KV_CONNECTION(struct export_options),
+};
+
+static const struct config_table export_table = {
+    .command = "export",
+    .synopsis = "Writes the keys and values from START on and before END, or all, for `flotilla "
+                "import`: a JSON object per line, with key and value, or key_hex and value_hex for "
+                "bytes that are no text. All of it is one consistent cut, while writes go on. "
+                "The file of --to appears only when it is complete, and import refuses a copy "
+                "that is cut off or damaged. Without --to, bare rows go to standard output. "
+                "Progress goes to standard error; --timeout-ms is for each page. Exit code 0: it "
+                "is complete, 1: it could not be written, 2: called wrongly, 3: nobody answered in "
+                "time (the text says how to go on), 5: permission denied.",
+    .examples = "  flotilla export --to all.jsonl\n"
+                "  flotilla export --prefix issuer/ --to - | gzip >issuers.jsonl.gz\n"
+                "  flotilla export a m --at 467139245670400000 --to a-to-m.jsonl\n",
+    .options = export_option_table,
+    .option_count = OPTION_COUNT(export_option_table),
+    SPAN_OPERANDS(struct export_options),
+};
+
+struct export_run {
+    struct kv_session *session;
+    struct span span;
+    struct progress progress;
+    uint64_t as_of;    /* the version of the cut; 0: no page has come */
+    struct buf resume; /* the first key that is not printed */
+    bool cut_off;      /* nobody takes the rows */
+    bool framed;       /* by a header and an end */
+    struct export_tally tally;
+    struct whole_file file; /* not open: the rows go to standard output */
+    struct buf error;       /* of the file */
+};
+
+/* Frees the text. */
+static void emit_take(struct export_run *run, struct buf *text) {
+    if (text->len > 0 && run->file.stream)
+        run->cut_off =
+            whole_file_append(&run->file, slice_from_buf(text), &run->error) != STATUS_OK;
+    else if (text->len > 0)
+        run->cut_off = !kv_print_take(run->session, text);
+    buf_done(text);
+}
+
+static bool print_page(void *ctx, const struct router_reply *reply) {
+    struct export_run *run = ctx;
+    bool hex = kv_session_options(run->session)->hex;
+    struct buf out = {0};
+    for (uint32_t i = 0; i < reply->row_count; i++) {
+        json_row_append(&out, reply->rows[i].key, reply->rows[i].value, hex);
+        export_tally_add(&run->tally, reply->rows[i].key, reply->rows[i].value);
+    }
+    run->progress.rows += reply->row_count;
+    run->progress.bytes += out.len;
+    run->as_of = reply->as_of;
+    if (reply->more) buf_assign(&run->resume, reply->resume);
+    emit_take(run, &out);
+    progress_show(&run->progress);
+    return !run->cut_off;
+}
+
+/* In hexadecimal, since the bounds may be any bytes. Import takes a file that has both forms. */
+static void say_how_to_go_on(const struct export_run *run) {
+    struct buf text = {0};
+    buf_printf(&text,
+               "incomplete after %" PRIu64 " rows; append the rest with: flotilla export "
+               "--router %s --at %" PRIu64 " --hex ",
+               run->progress.rows, kv_session_options(run->session)->router, run->as_of);
+    kv_append_word(&text, slice_from_buf(&run->resume), true);
+    if (run->span.end.len > 0) buf_append_byte(&text, ' ');
+    kv_append_word(&text, slice_from_buf(&run->span.end), true);
+    common_complain("export", &text);
+    buf_done(&text);
+}
+
+/* `flotilla export FILE` is an easy mistake, and would pass for the export of an empty span. */
+static void explain_empty_span(const struct export_run *run) {
+    const struct span *span = &run->span;
+    if (run->progress.rows == 0 && span->start.len > 0 && span->end.len == 0)
+        common_complain_text("export",
+                             "no keys from START on; for a file: flotilla export --to FILE");
+}
+
+static bool is_standard_output(const char *path) {
+    struct stat named, output;
+    return strcmp(path, "-") == 0 ||
+           (stat(path, &named) == 0 && fstat(STDOUT_FILENO, &output) == 0 &&
+            named.st_dev == output.st_dev && named.st_ino == output.st_ino);
+}
+
+/* The header goes out before the cluster is asked, so that an import behind a pipe never takes a
+ * failed scan for an empty span. The exit code. */
+static int begin_frame(struct export_run *run, const char *path) {
+    struct buf header = {0};
+    run->framed = true;
+    if (!is_standard_output(path)) {
+        enum status status = whole_file_open(&run->file, path, &run->error);
+        if (status != STATUS_OK) return common_exit_code(status);
+    }
+    export_frame_append_header(&header);
+    emit_take(run, &header);
+    return run->cut_off ? CMD_FAILED : CMD_OK;
+}
+
+static void end_frame(struct export_run *run) {
+    struct buf end = {0};
+    export_frame_append_end(&end, run->tally, run->as_of);
+    emit_take(run, &end);
+    if (!run->cut_off && run->file.stream)
+        run->cut_off = whole_file_commit(&run->file, &run->error) != STATUS_OK;
+}
+
+static int export_span(struct export_run *run, uint64_t at) {
+    struct router_request request = {.op = ROUTER_SCAN,
+                                     .at = at > 0 ? at : RANGE_AT_NOW,
+                                     .start = slice_from_buf(&run->span.start),
+                                     .end = slice_from_buf(&run->span.end)};
+    progress_init(&run->progress, "exported");
+    int exit_code = kv_scan(run->session, &request, 0, print_page, run);
+    if (exit_code == CMD_UNAVAILABLE && run->as_of > 0 && !run->framed) say_how_to_go_on(run);
+    if (exit_code == CMD_UNAVAILABLE && run->framed)
+        common_complain_text("export", "incomplete, so %s; run it again",
+                             run->file.stream ? "the file is not written" : "it has no end");
+    if (exit_code != CMD_OK) return exit_code;
+    if (run->framed && !run->cut_off) end_frame(run);
+    if (run->cut_off) return CMD_FAILED; /* kv_main tells of standard output */
+    progress_finish(&run->progress);
+    fprintf(stderr, "as of version %" PRIu64 "\n", run->as_of);
+    explain_empty_span(run);
+    return CMD_OK;
+}
+
+static int run_export(struct kv_session *session, void *target) {
+    const struct export_options *options = target;
+    struct export_run run = {.session = session};
+    uint64_t at;
+    bool sound =
+        span_choose(session, "export", options->prefix, &run.span) && kv_parse_at(session, &at);
+    int exit_code = sound ? CMD_OK : CMD_USAGE;
+    if (sound && options->to[0]) exit_code = begin_frame(&run, options->to);
+    if (exit_code == CMD_OK) exit_code = export_span(&run, at);
+    if (run.error.len > 0) common_complain("export", &run.error);
+    whole_file_done(&run.file);
+    buf_done(&run.error);
+    span_done(&run.span);
+    buf_done(&run.resume);
+    return exit_code;
+}
+
+static int cmd_export(int argument_count, char **arguments) {
+    struct export_options options = {0};
+    return kv_main(&export_table, argument_count, arguments, &options, &options.kv, run_export);
+}
+
+const struct command command_export = {
+    .name = "export",
+    .help = "one consistent cut of a span, as JSON lines",
+    .run = cmd_export,
+    .table = &export_table,
+};

@@ -1,0 +1,340 @@
+/* `flotilla import`: rows (rows/row_reader.h) become writes, a batch at a time.
+ *
+ * 1. Batches are written in order, the next when one is done. So wherever it ends, all lines before
+ *    some line are imported, and none after the batch that begins there.
+ * 2. Where a batch ends depends on its lines alone, and its request id is the import's with the
+ *    number of its first line. So an import that goes on there with the same id sends the same
+ *    write again, which is done once.
+ * 3. Nothing of an export with a header is written before all of it is checked. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/config/config_text.h"
+#include "base/memory.h"
+#include "cmd/cli/progress.h"
+#include "cmd/commands.h"
+#include "cmd/kv/kv.h"
+#include "cmd/rows/export_check.h"
+#include "rpc/library/retry.h"
+
+/* A batch is full with either. Others' writes to the range wait while one is applied. */
+#define BATCH_ROWS 1000u
+#define BATCH_BYTES (1024u * 1024u)
+#define ROW_OVERHEAD_BYTES 64u
+_Static_assert(BATCH_ROWS <= TXN_COMMAND_PARTS_MAX, "a batch is one write");
+_Static_assert(BATCH_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX +
+                       BATCH_ROWS * ROW_OVERHEAD_BYTES <=
+                   TXN_COMMAND_BYTES_MAX,
+               "the largest row fits into a batch that is almost full");
+#define IMPORT_ID_BYTES_MAX (TXN_REQUEST_ID_BYTES_MAX - (sizeof("-18446744073709551615") - 1))
+
+struct import_options {
+    struct kv_options kv;
+    uint64_t from_line;
+    char *format, *delimiter, *key_column, *value_column;
+    bool header;
+};
+
+static const struct config_option import_option_table[] = {
+    {"from-line", CONFIG_U64, offsetof(struct import_options, from_line), "1", "", 0, 0,
+     "skip the lines before this one, to go on after a failure"},
+    {"format", CONFIG_CHOICE, offsetof(struct import_options, format), "auto", "auto|jsonl|csv|tsv",
+     0, 0, "jsonl, csv or tsv; auto: by the first line and the name of the file"},
+    {"delimiter", CONFIG_TEXT, offsetof(struct import_options, delimiter), "", "", 0, 0,
+     "of CSV: one character, or 'tab'; default: the comma, semicolon or tab of the first line"},
+    {"key-column", CONFIG_TEXT, offsetof(struct import_options, key_column), "", "", 0, 0,
+     "of CSV: the header's name for the keys; default: key, or key_hex"},
+    {"value-column", CONFIG_TEXT, offsetof(struct import_options, value_column), "", "", 0, 0,
+     "of CSV: the header's name for the values; default: value, or value_hex"},
+    {"header", CONFIG_BOOL, offsetof(struct import_options, header), "true", "", 0, 0,
+     "of CSV: --no-header says that the first line is a row, of a key and a value"},
+    KV_REQUEST_ID(struct import_options),
+    KV_CONNECTION(struct import_options),
+};
+
+static const struct config_table import_table = {
+    .command = "import",
+    .synopsis =
+        "Sets the keys that FILE has, or standard input: a JSON object per line, as `flotilla "
+        "export` writes them, or CSV or TSV with the columns key and value. What `export --to` "
+        "wrote is checked first, and nothing is imported unless it is whole. It writes in batches, "
+        "so it is not atomic; --timeout-ms is for each. "
+        "It stops at the first failure, and says from which line to go on. Progress goes to "
+        "standard error. Exit code 0: all is imported, 1: a line is wrong or a batch was refused, "
+        "2: called wrongly, 3: a batch was not done in time, 4: unknown whether it was, 5: "
+        "permission denied.",
+    .examples = "  flotilla import all.jsonl\n"
+                "  flotilla import limits.csv --key-column Account --value-column Limit\n"
+                "  zcat issuers.jsonl.gz | flotilla import\n"
+                "  flotilla import all.jsonl --from-line 52001\n"
+                "  echo '{\"key\":\"greeting\",\"value\":\"hello\"}' | flotilla import\n",
+    .options = import_option_table,
+    .option_count = OPTION_COUNT(import_option_table),
+    .operands = "[FILE]",
+    .operands_offset = offsetof(struct import_options, kv.operands),
+    .operands_max = 1,
+};
+
+struct batch {
+    uint64_t first_line;
+    uint32_t count;
+    size_t bytes;
+    struct arena arena; /* of the keys and values */
+    struct txn_op ops[BATCH_ROWS];
+};
+
+struct import {
+    struct kv_session *session;
+    const struct import_options *options;
+    struct row_reader_options reading;
+    const char *name; /* of the input */
+    const char *id;
+    struct row_reader reader;
+    struct export_check check;
+    struct batch batch;
+    struct progress progress;
+    uint64_t next_line; /* all before it are imported, or in the batch */
+    int batch_exit_code;
+    bool refused; /* the last batch was, so its request id is used up */
+};
+
+/* An id that was given is that of an earlier attempt, as far as anybody here knows. */
+static bool follows_an_attempt(const struct import *import) {
+    return import->options->kv.request_id[0] != 0;
+}
+
+/* ---- writing ---- */
+
+static void batch_add(struct import *import) {
+    struct batch *batch = &import->batch;
+    const struct json_row *row = &import->reader.row;
+    if (batch->count == 0) batch->first_line = import->reader.first_line;
+    batch->ops[batch->count++] =
+        (struct txn_op){.kind = TXN_OP_PUT,
+                        .key = arena_copy(&batch->arena, slice_from_buf(&row->key)),
+                        .value = arena_copy(&batch->arena, slice_from_buf(&row->value))};
+    batch->bytes += row->key.len + row->value.len;
+}
+
+static void batch_answered(void *ctx, const struct router_reply *reply) {
+    struct import *import = ctx;
+    bool decided = reply->code == ROUTER_OK;
+    if (decided && reply->outcome->result == TXN_DONE) return;
+    bool unknown = reply->code == ROUTER_UNKNOWN || follows_an_attempt(import);
+    import->refused = decided;
+    import->batch_exit_code = decided   ? CMD_FAILED
+                              : unknown ? CMD_UNKNOWN
+                                        : kv_exit_code(reply->code);
+    struct slice why =
+        decided ? slice_from_text(txn_result_text(reply->outcome->result)) : reply->text;
+    const char *outcome =
+        unknown ? "unknown whether an earlier run did them; this one did not" : "not done";
+    if (reply->code == ROUTER_UNKNOWN) outcome = "unknown whether done";
+    common_complain_text("import", "%s, lines %" PRIu64 " to %" PRIu64 ": %s: %.*s", import->name,
+                         import->batch.first_line, import->next_line - 1,
+                         decided ? "refused" : outcome, (int)why.len, (const char *)why.data);
+}
+
+/* The exit code. After a failure `next_line` is the batch's first. */
+static int batch_write(struct import *import) {
+    struct batch *batch = &import->batch;
+    if (batch->count == 0) return CMD_OK;
+    char request_id[TXN_REQUEST_ID_BYTES_MAX + 1];
+    snprintf(request_id, sizeof(request_id), "%s-%" PRIu64, import->id, batch->first_line);
+    const struct txn_command command = {
+        .request_id = slice_from_text(request_id), .op_count = batch->count, .ops = batch->ops};
+    const struct library_write write = {.command = &command,
+                                        .timeout_us = import->options->kv.timeout_ms * 1000,
+                                        .done = batch_answered,
+                                        .ctx = import};
+    library_write(kv_library(import->session), &write);
+    if (import->batch_exit_code == CMD_OK)
+        import->progress.rows += batch->count;
+    else
+        import->next_line = batch->first_line;
+    arena_reset(&batch->arena);
+    batch->bytes = batch->count = 0;
+    return import->batch_exit_code;
+}
+
+/* ---- reading ---- */
+
+/* OK: a line is taken, whatever it held. NOT_FOUND: the input has ended. SHUTDOWN: interrupted.
+ * Else `error` says what is wrong with the reader's `first_line`. */
+static enum status take_line(struct import *import, struct buf *error) {
+    struct row_reader *reader = &import->reader;
+    enum status status;
+    if (kv_signalled(import->session)) return STATUS_SHUTDOWN; /* skipping never waits */
+    while ((status = row_reader_next(reader, error)) == STATUS_BUSY)
+        if (kv_interrupted(import->session)) return STATUS_SHUTDOWN;
+    if (status == STATUS_OK && reader->state == ROW_IN_EXPORT && !import->check.passed)
+        status = export_check_run(&import->check, import->session, reader, error);
+    if (status != STATUS_OK) return status;
+    if (reader->table.notice)
+        common_complain_text("import", "%s: %s", import->name, reader->table.notice);
+    reader->table.notice = NULL;
+    if (reader->has_row) batch_add(import);
+    import->next_line = reader->next_line;
+    import->progress.bytes = reader->lines.taken_bytes;
+    return STATUS_OK;
+}
+
+/* The exit code of an input that has ended as take_line says. */
+static int finish(struct import *import, enum status status, const struct buf *error) {
+    if (status == STATUS_SHUTDOWN || kv_input_is_cut_off(import->session)) {
+        if (import->batch.count > 0) import->next_line = import->batch.first_line;
+        common_complain_text("import", "interrupted");
+        return follows_an_attempt(import) ? CMD_UNKNOWN : CMD_UNAVAILABLE;
+    }
+    int exit_code = batch_write(import);
+    if (exit_code != CMD_OK || status == STATUS_NOT_FOUND) return exit_code;
+    common_complain_text("import", "%s, line %" PRIu64 ": %s", import->name,
+                         import->reader.first_line, (const char *)error->data);
+    return CMD_FAILED;
+}
+
+static int import_lines(struct import *import) {
+    const struct batch *batch = &import->batch;
+    struct buf error = {0};
+    enum status status;
+    int exit_code = CMD_OK;
+    while (exit_code == CMD_OK && (status = take_line(import, &error)) == STATUS_OK) {
+        if (batch->count == BATCH_ROWS || batch->bytes >= BATCH_BYTES)
+            exit_code = batch_write(import);
+        if (exit_code == CMD_OK) progress_show(&import->progress);
+    }
+    if (exit_code == CMD_OK) exit_code = finish(import, status, &error);
+    buf_done(&error);
+    return exit_code;
+}
+
+/* ---- the command ---- */
+
+static void say_how_to_go_on(const struct import *import, int exit_code) {
+    uint64_t from = import->options->from_line;
+    uint64_t line = import->next_line > from ? import->next_line : from;
+    bool unknown = exit_code == CMD_UNKNOWN || (follows_an_attempt(import) && !import->refused);
+    if (line <= 1 && !unknown && !follows_an_attempt(import))
+        common_complain_text("import", "nothing is imported");
+    else if (exit_code == CMD_FAILED && !unknown && !import->refused && import->progress.rows == 0)
+        common_complain_text("import", "nothing is imported by this run");
+    else
+        common_complain_text("import",
+                             "the lines before %" PRIu64 " are imported; go on with --from-line "
+                             "%" PRIu64 "%s%s",
+                             line, line, unknown ? " --request-id " : "",
+                             unknown ? import->id : "");
+}
+
+static int import_from(struct import *import, int fd) {
+    struct stat file;
+    row_reader_init(&import->reader, fd, &import->reading);
+    import->next_line = 1;
+    progress_init(&import->progress, "imported");
+    if (fstat(fd, &file) == 0 && S_ISREG(file.st_mode))
+        import->progress.total_bytes = (uint64_t)file.st_size;
+    int exit_code = import_lines(import);
+    if (exit_code != CMD_OK) {
+        say_how_to_go_on(import, exit_code);
+    } else if (import->options->from_line > import->next_line) {
+        common_complain_text("import", "%s has only %" PRIu64 " lines; check --from-line",
+                             import->name, import->reader.lines.number);
+        exit_code = CMD_USAGE;
+    } else {
+        progress_finish(&import->progress);
+    }
+    row_reader_done(&import->reader);
+    export_check_done(&import->check);
+    arena_done(&import->batch.arena);
+    return exit_code;
+}
+
+static bool is(const char *word, const char *name) {
+    return strcasecmp(word, name) == 0;
+}
+
+/* What is wrong with the options, or NULL. */
+static const char *choose_reading(const struct import_options *options, const char *path,
+                                  struct row_reader_options *ret_reading) {
+    const char *dot = strrchr(path, '.'), *delimiter = options->delimiter;
+    bool is_auto = is(options->format, "auto");
+    const char *format = !is_auto ? options->format : dot ? dot + 1 : "";
+    if (is(delimiter, "tab") || is(delimiter, "\\t")) delimiter = "\t";
+    const struct csv_options csv = {
+        .delimiter = (uint8_t)delimiter[0],
+        .prefers_tab = is(format, "tsv") || is(format, "tab"),
+        .no_header = !options->header,
+        .names = {options->key_column[0] ? options->key_column : NULL,
+                  options->value_column[0] ? options->value_column : NULL}};
+    bool has_names = csv.names.key || csv.names.value;
+    bool is_table = csv.prefers_tab || is(format, "csv");
+    if (strlen(delimiter) > 1 || strpbrk(delimiter, "\" \r\n"))
+        return "--delimiter is one character other than a quote or a space, or 'tab'";
+    if (csv.no_header && has_names)
+        return "--key-column and --value-column need a header; leave out --no-header";
+    *ret_reading = (struct row_reader_options){.csv = csv, .from_line = options->from_line};
+    if (!is_auto)
+        ret_reading->format = is_table ? ROW_FORMAT_TABLE : ROW_FORMAT_JSON;
+    else if (is_table || has_names || csv.no_header || csv.delimiter)
+        ret_reading->format = ROW_FORMAT_LIKELY_TABLE;
+    return NULL;
+}
+
+/* -1: said why. */
+static int open_file(const char *path) {
+    struct buf expanded = {0};
+    const char *problem = config_text_path(path, &expanded);
+    int fd = problem ? -1 : kv_open_input((const char *)expanded.data);
+    if (problem)
+        common_complain_text("import", "'%s' %s", path, problem);
+    else if (fd < 0)
+        common_complain_text("import", "cannot open %s: %m", path);
+    buf_done(&expanded);
+    return fd;
+}
+
+static int run_import(struct kv_session *session, void *target) {
+    const struct import_options *options = target;
+    const char *path = options->kv.operands.count > 0 ? options->kv.operands.items[0].text : "-";
+    const char *given_id = options->kv.request_id;
+    if (strlen(given_id) > IMPORT_ID_BYTES_MAX) {
+        common_complain_text("import", "--request-id may have %zu bytes: a line's number is added",
+                             IMPORT_ID_BYTES_MAX);
+        return CMD_USAGE;
+    }
+    struct row_reader_options reading;
+    const char *problem = choose_reading(options, path, &reading);
+    if (problem) {
+        common_complain_text("import", "%s", problem);
+        return CMD_USAGE;
+    }
+    bool is_file = strcmp(path, "-") != 0;
+    int fd = is_file ? open_file(path) : STDIN_FILENO;
+    if (fd < 0) return CMD_USAGE;
+    const struct library_request_id fresh = library_request_id_new();
+    struct import *import = MEMORY_NEW(struct import);
+    import->session = session;
+    import->reading = reading;
+    import->options = options;
+    import->name = is_file ? path : "standard input";
+    import->id = given_id[0] ? given_id : fresh.text;
+    int exit_code = import_from(import, fd);
+    memory_free(import);
+    if (is_file) (void)close(fd); /* only read from */
+    return exit_code;
+}
+
+static int cmd_import(int argument_count, char **arguments) {
+    struct import_options options = {0};
+    return kv_main(&import_table, argument_count, arguments, &options, &options.kv, run_import);
+}
+
+const struct command command_import = {
+    .name = "import",
+    .help = "set keys from an export, JSON lines or CSV",
+    .run = cmd_import,
+    .table = &import_table,
+};

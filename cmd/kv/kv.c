@@ -1,0 +1,530 @@
+#include "cmd/kv/kv.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cmd/commands.h"
+#include "cmd/signals.h"
+#include "rpc/library/retry.h"
+
+#define PROBE_US 1000000u
+#define SIGNAL_LOOK_US 1000u
+#define INPUT_WAIT_MS 100
+
+struct kv_session {
+    const struct config_table *table;
+    const struct kv_options *options;
+    struct rpc_loop *loop;
+    struct library_client *client;
+    struct signals *signals;
+    int output_errno; /* of the first write to standard output that failed; 0: none */
+    bool answered;    /* ends kv_wait */
+};
+
+/* ---- the life of a command ---- */
+
+/* NULL: said why. */
+static struct library_client *client_new(const char *command, struct rpc_loop *loop,
+                                         const char *addresses) {
+    const struct library_route_config config = {.addresses = addresses, .fail_fast = true};
+    struct library_client *client = NULL;
+    struct buf error = {0};
+    if (library_client_new(loop, &config, &error, &client) != STATUS_OK)
+        common_complain(command, &error);
+    buf_done(&error);
+    return client;
+}
+
+static void signal_caught(void *ctx, uint32_t number) {
+    const struct kv_session *session = ctx;
+    library_client_interrupt(session->client);
+}
+
+int kv_exit_code(enum router_code code) {
+    if (code == ROUTER_INVALID || code == ROUTER_CROSS_RANGE) return CMD_USAGE;
+    return code == ROUTER_DENIED ? CMD_DENIED : CMD_UNAVAILABLE;
+}
+
+/* An answer that could not be written was not given: a full disk, or a reader that has left
+ * (`| head`), who knows it himself. */
+static int check_output(const struct kv_session *session, int exit_code) {
+    if (session->output_errno == 0) return exit_code;
+    if (session->output_errno != EPIPE)
+        common_complain_text(session->table->command, "cannot write to standard output: %s",
+                             strerror(session->output_errno));
+    return exit_code == CMD_OK ? CMD_FAILED : exit_code;
+}
+
+int kv_main(const struct config_table *table, int argument_count, char **arguments, void *target,
+            struct kv_options *options, int (*run)(struct kv_session *session, void *target)) {
+    int loaded = common_load(table, argument_count, arguments, target, &options->common);
+    if (loaded != COMMON_GO_ON) return loaded;
+    struct kv_session session = {.table = table, .options = options};
+    session.loop = security_loop_new();
+    session.client = client_new(table->command, session.loop, options->router);
+    int exit_code = CMD_USAGE;
+    if (session.client) {
+        session.signals = signals_watch(session.loop, signal_caught, &session);
+        exit_code = check_output(&session, run(&session, target));
+        signals_free(session.signals);
+    }
+    library_client_free(session.client);
+    rpc_loop_free(session.loop);
+    config_free_values(table, target);
+    return exit_code;
+}
+
+int kv_probe_router(const char *command, const char *addresses) {
+    struct rpc_loop *loop = security_loop_new();
+    struct library_client *probe = client_new(command, loop, addresses);
+    struct buf why = {0};
+    enum router_code code = probe ? library_client_probe(probe, PROBE_US, &why) : ROUTER_INVALID;
+    if (why.len > 0) common_complain(command, &why);
+    buf_done(&why);
+    library_client_free(probe);
+    rpc_loop_free(loop);
+    return code == ROUTER_OK ? CMD_OK : kv_exit_code(code);
+}
+
+struct library_client *kv_library(struct kv_session *session) {
+    return session->client;
+}
+
+bool kv_interrupted(struct kv_session *session) {
+    return !library_client_pause(session->client, SIGNAL_LOOK_US);
+}
+
+bool kv_signalled(const struct kv_session *session) {
+    return signals_counted(session->signals);
+}
+
+bool kv_input_is_cut_off(struct kv_session *session) {
+    return signals_came(session->signals);
+}
+
+struct rpc_loop *kv_loop(struct kv_session *session) {
+    return session->loop;
+}
+
+void kv_wait(struct kv_session *session) {
+    session->answered = false;
+    /* Who is interrupted is done waiting, too. */
+    (void)library_client_wait(session->client, &session->answered, LIBRARY_FOR_EVER_US);
+}
+
+void kv_answered(struct kv_session *session) {
+    session->answered = true;
+}
+
+const struct kv_options *kv_session_options(const struct kv_session *session) {
+    return session->options;
+}
+
+/* ---- bytes ---- */
+
+static uint8_t value_of_digit(uint8_t digit) {
+    return (uint8_t)(isdigit(digit) ? digit - '0' : tolower(digit) - 'a' + 10);
+}
+
+bool kv_parse_hex(struct slice text, struct buf *ret_bytes) {
+    if (text.len % 2 != 0) return false;
+    for (size_t i = 0; i < text.len; i++)
+        if (!isxdigit(text.data[i])) return false;
+    for (size_t i = 0; i < text.len; i += 2)
+        buf_append_byte(ret_bytes, (uint8_t)(value_of_digit(text.data[i]) << 4 |
+                                             value_of_digit(text.data[i + 1])));
+    return true;
+}
+
+bool kv_bytes(const struct kv_session *session, const char *what, const char *text,
+              struct buf *ret_bytes) {
+    if (!session->options->hex) {
+        buf_append(ret_bytes, slice_from_text(text));
+        return true;
+    }
+    if (kv_parse_hex(slice_from_text(text), ret_bytes)) return true;
+    common_complain_text(session->table->command,
+                         "%s '%s' is not hexadecimal (pairs of 0-9 and a-f), as --hex says", what,
+                         text);
+    return false;
+}
+
+int kv_open_input(const char *path) {
+    return open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+}
+
+/* To the end, or until there are more than `max` bytes. False with errno; EINTR: a signal. */
+static bool read_up_to(struct kv_session *session, int fd, size_t max, struct buf *bytes) {
+    struct pollfd input = {.fd = fd, .events = POLLIN};
+    buf_reserve(bytes, max + 1);
+    while (bytes->len <= max) {
+        if (poll(&input, 1, INPUT_WAIT_MS) == 0) {
+            if (!kv_interrupted(session)) continue;
+            errno = EINTR;
+            return false;
+        }
+        ssize_t got = read(fd, bytes->data + bytes->len, max + 1 - bytes->len);
+        if (got == 0 && kv_input_is_cut_off(session)) {
+            errno = EINTR;
+            return false;
+        }
+        if (got <= 0) return got == 0;
+        bytes->len += (size_t)got;
+    }
+    return true;
+}
+
+static bool take_value(const struct kv_session *session, const char *name, struct slice text,
+                       struct buf *ret_bytes) {
+    const char *command = session->table->command;
+    if (text.len > TXN_VALUE_BYTES_MAX) {
+        common_complain_text(command, "%s has more than %u bytes, the most a value may have", name,
+                             TXN_VALUE_BYTES_MAX);
+        return false;
+    }
+    if (!session->options->hex) {
+        buf_append(ret_bytes, text);
+        return true;
+    }
+    while (text.len > 0 && isspace(text.data[text.len - 1]))
+        text.len--;
+    if (kv_parse_hex(text, ret_bytes)) return true;
+    common_complain_text(command, "%s is not hexadecimal, as --hex says", name);
+    return false;
+}
+
+bool kv_read_value(struct kv_session *session, const char *path, struct buf *ret_bytes) {
+    bool is_file = strcmp(path, "-") != 0;
+    const char *name = is_file ? path : "standard input";
+    int fd = is_file ? kv_open_input(path) : STDIN_FILENO;
+    struct buf text = {0};
+    bool right = fd >= 0 && read_up_to(session, fd, TXN_VALUE_BYTES_MAX, &text);
+    if (!right)
+        common_complain_text(session->table->command, "cannot read %s: %m%s", name,
+                             errno == EBADF ? "; give the value with `put --value-file`" : "");
+    if (is_file && fd >= 0) (void)close(fd); /* only read from */
+    right = right && take_value(session, name, slice_from_buf(&text), ret_bytes);
+    buf_done(&text);
+    return right;
+}
+
+/* A front part that is ASCII and printed as it is. By blocks, which compilers test at once. */
+static size_t plain_ascii_len(struct slice bytes) {
+    enum { BLOCK = 16 };
+    size_t len = 0;
+    for (; len + BLOCK <= bytes.len; len += BLOCK) {
+        const uint8_t *block = bytes.data + len;
+        uint8_t special = 0;
+        for (size_t i = 0; i < BLOCK; i++)
+            special |= (uint8_t)((block[i] < 0x20) | (block[i] >= 0x7f) | (block[i] == '\\'));
+        if (special) break;
+    }
+    return len;
+}
+
+void kv_append_word(struct buf *out, struct slice bytes, bool hex) {
+    size_t at = hex ? 0 : plain_ascii_len(bytes);
+    buf_append(out, slice_make(bytes.data, at));
+    while (at < bytes.len) {
+        uint32_t code_point = 0;
+        struct slice rest = slice_make(bytes.data + at, bytes.len - at);
+        size_t len = hex ? 0 : slice_decode_utf8(rest, &code_point);
+        bool plain = len > 0 && code_point >= 0x20 && code_point != '\\' &&
+                     !(code_point >= 0x7f && code_point < 0xa0);
+        if (plain)
+            buf_append(out, slice_make(rest.data, len));
+        else
+            buf_printf(out, hex ? "%02x" : "\\x%02x", rest.data[0]);
+        at += plain ? len : 1;
+    }
+}
+
+bool kv_print_take(struct kv_session *session, struct buf *text) {
+    bool written = fwrite(text->data, 1, text->len, stdout) == text->len && fflush(stdout) == 0;
+    if (!written && session->output_errno == 0) session->output_errno = errno;
+    buf_done(text);
+    return written;
+}
+
+void kv_print_json_take(struct kv_session *session, cJSON *object) {
+    struct buf line = {0};
+    json_print_take(&line, object);
+    buf_append_byte(&line, '\n');
+    (void)kv_print_take(session, &line); /* kv_main tells */
+}
+
+/* ---- reads ---- */
+
+struct read_ctx {
+    struct kv_session *session;
+    router_done_fn *done;                                      /* of kv_read */
+    bool (*page)(void *ctx, const struct router_reply *reply); /* of kv_scan */
+    void *ctx;
+    int exit_code;
+};
+
+static void complain(const struct kv_session *session, struct slice text) {
+    common_complain_text(session->table->command, "%.*s", (int)text.len, (const char *)text.data);
+}
+
+/* False: said why. */
+static bool is_answer(struct read_ctx *read, const struct router_reply *reply) {
+    if (reply->code == ROUTER_OK) return true;
+    bool interrupted = library_client_interrupted(read->session->client);
+    complain(read->session, interrupted ? SLICE_LITERAL("interrupted") : reply->text);
+    read->exit_code = kv_exit_code(reply->code);
+    return false;
+}
+
+static void read_done(void *ctx, const struct router_reply *reply) {
+    struct read_ctx *read = ctx;
+    if (is_answer(read, reply)) read->done(read->ctx, reply);
+}
+
+static bool page_done(void *ctx, const struct router_reply *reply) {
+    struct read_ctx *read = ctx;
+    return is_answer(read, reply) && read->page(read->ctx, reply);
+}
+
+enum txn_priority kv_priority_named(const char *name) {
+    if (strcmp(name, "low") == 0) return TXN_PRIORITY_LOW;
+    return strcmp(name, "high") == 0 ? TXN_PRIORITY_HIGH : TXN_PRIORITY_NORMAL;
+}
+
+bool kv_parse_at(const struct kv_session *session, uint64_t *ret_at) {
+    const char *text = session->options->at, *end = text;
+    *ret_at = 0;
+    if (text[0] == 0) return true;
+    bool now = strcmp(text, "now") == 0;
+    *ret_at = now ? RANGE_AT_NOW : strtoull(text, (char **)&end, 10);
+    bool sound = now || (text[0] != '-' && *end == 0 && *ret_at > 0 && *ret_at < RANGE_AT_NOW);
+    if (sound && !session->options->stale) return true;
+    common_complain_text(session->table->command,
+                         sound ? "--at and --stale exclude each other"
+                               : "--at takes 'now', or a version or as_of that was printed before");
+    return false;
+}
+
+/* --max-age in ms, or 0: none. False: said what is wrong. */
+static bool parse_max_age(const struct kv_session *session, uint64_t *ret_ms) {
+    static const struct {
+        const char *name;
+        uint64_t ms;
+    } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}};
+    const char *text = session->options->max_age;
+    char *unit;
+    *ret_ms = 0;
+    if (!text || text[0] == 0) return true;
+    uint64_t count = text[0] >= '0' && text[0] <= '9' ? strtoull(text, &unit, 10) : 0;
+    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+        if (count > 0 && count <= UINT32_MAX && strcmp(unit, units[i].name) == 0)
+            *ret_ms = count * units[i].ms;
+    if (*ret_ms > 0 && session->options->stale) return true;
+    common_complain_text(session->table->command,
+                         *ret_ms > 0 ? "--max-age belongs to --stale"
+                                     : "--max-age takes a number and its unit: 500ms, 5s or 2m");
+    return false;
+}
+
+/* False: said what is wrong. */
+static bool set_read_mode(const struct kv_session *session, struct router_request *request) {
+    if (request->at > 0)
+        request->read_mode = RANGE_READ_AT;
+    else
+        request->read_mode = session->options->stale ? RANGE_READ_STALE : RANGE_READ_LINEARIZABLE;
+    return parse_max_age(session, &request->max_age_ms);
+}
+
+int kv_read(struct kv_session *session, struct router_request *request, router_done_fn *done,
+            void *ctx) {
+    struct read_ctx read = {.session = session, .done = done, .ctx = ctx, .exit_code = CMD_OK};
+    if (!set_read_mode(session, request)) return CMD_USAGE;
+    library_read(session->client, request, session->options->timeout_ms * 1000, read_done, &read);
+    return read.exit_code;
+}
+
+int kv_scan(struct kv_session *session, struct router_request *request, uint64_t row_limit,
+            bool (*page)(void *ctx, const struct router_reply *reply), void *ctx) {
+    struct read_ctx read = {.session = session, .page = page, .ctx = ctx, .exit_code = CMD_OK};
+    if (!set_read_mode(session, request)) return CMD_USAGE;
+    const struct library_scan scan = {.request = *request,
+                                      .row_limit = row_limit,
+                                      .timeout_us = session->options->timeout_ms * 1000,
+                                      .page = page_done,
+                                      .ctx = &read};
+    library_scan(session->client, &scan);
+    return read.exit_code;
+}
+
+/* ---- writes ---- */
+
+struct write_ctx {
+    struct kv_session *session;
+    struct txn_command *command;
+    const char *request_id;
+    int exit_code;
+};
+
+static const char *const refusal_names[] = {
+    [TXN_REFUSED_GUARD] = "guard",
+    [TXN_REFUSED_EXISTS] = "exists",
+    [TXN_REFUSED_NOT_A_NUMBER] = "not-a-number",
+    [TXN_REFUSED_OVERFLOW] = "overflow",
+    [TXN_REFUSED_BOUND] = "bound",
+    [TXN_REFUSED_REQUEST_ID_REUSED] = "request-id-reused",
+    [TXN_REFUSED_WRONG_RANGE] = "wrong-range",
+    [TXN_REFUSED_WORK] = "work",
+    [TXN_REFUSED_TOO_OLD] = "too-old",
+};
+
+/* What `flotilla txn --status` asks for. */
+static void add_identity(cJSON *object, const struct write_ctx *write) {
+    json_add_text(object, "request_id", write->request_id);
+    json_add_bytes(object, "anchor", txn_command_anchor(write->command),
+                   write->session->options->hex);
+}
+
+static void print_outcome_json(const struct write_ctx *write, const struct txn_outcome *outcome) {
+    cJSON *object = json_object();
+    bool done = outcome->result == TXN_DONE;
+    json_add_text(object, "outcome", done ? "done" : "refused");
+    if (done) {
+        json_add_u64(object, "version", outcome->commit_ts);
+        cJSON *numbers = json_add_array(object, "numbers");
+        for (uint32_t i = 0; i < outcome->number_count; i++)
+            json_add_i64(numbers, NULL, outcome->numbers[i]);
+    } else {
+        json_add_text(object, "refusal", refusal_names[outcome->result]);
+        json_add_text(object, "text", txn_result_text(outcome->result));
+        json_add_u64(object, "index", outcome->index);
+        json_add_bytes(object, "key", library_refused_key(write->command, outcome),
+                       write->session->options->hex);
+        if (outcome->result == TXN_REFUSED_BOUND) json_add_i64(object, "number", outcome->number);
+    }
+    json_add_bool(object, "replayed", outcome->replayed);
+    add_identity(object, write);
+    kv_print_json_take(write->session, object);
+}
+
+/* The results of the adds, a line each: they are in the order of the operations. */
+static void append_numbers(struct buf *out, const struct write_ctx *write,
+                           const struct txn_outcome *outcome) {
+    const struct txn_command *command = write->command;
+    uint32_t at = 0;
+    for (uint32_t i = 0; i < command->op_count && at < outcome->number_count; i++) {
+        if (command->ops[i].kind != TXN_OP_ADD || command->ops[i].escrow) continue;
+        kv_append_word(out, command->ops[i].key, write->session->options->hex);
+        buf_printf(out, "\t%" PRId64 "\n", outcome->numbers[at++]);
+    }
+}
+
+static void print_outcome(const struct write_ctx *write, const struct txn_outcome *outcome) {
+    struct buf out = {0};
+    const char *before = outcome->replayed ? " by an earlier attempt" : "";
+    if (outcome->result == TXN_DONE) {
+        append_numbers(&out, write, outcome);
+        buf_printf(&out, "done%s: version %" PRIu64 ", request id %s\n", before, outcome->commit_ts,
+                   write->request_id);
+        (void)kv_print_take(write->session, &out); /* kv_main tells */
+        return;
+    }
+    struct slice key = library_refused_key(write->command, outcome);
+    /* The request that has used the id before may be done. */
+    bool reused = outcome->result == TXN_REFUSED_REQUEST_ID_REUSED;
+    buf_printf(&out, "refused%s, %s: ", before,
+               reused ? "this attempt changed nothing" : "nothing was changed");
+    if (key.len > 0) {
+        kv_append_word(&out, key, write->session->options->hex);
+        buf_printf(&out, ": ");
+    }
+    buf_printf(&out, "%s", txn_result_text(outcome->result));
+    if (outcome->result == TXN_REFUSED_BOUND)
+        buf_printf(&out, " (it holds %" PRId64 ")", outcome->number);
+    buf_printf(&out, "; request id %s", write->request_id);
+    complain(write->session, slice_from_buf(&out));
+    buf_done(&out);
+}
+
+static int say_decided(const struct write_ctx *write, const struct txn_outcome *outcome) {
+    if (write->session->options->json)
+        print_outcome_json(write, outcome);
+    else
+        print_outcome(write, outcome);
+    if (outcome->result != TXN_DONE) return CMD_FAILED;
+    if (write->session->output_errno == 0) return CMD_OK;
+    common_complain_text(write->session->table->command,
+                         "done, but nobody takes the answer. Run the same command again with "
+                         "--request-id %s to get it; it is never done twice",
+                         write->request_id);
+    return CMD_UNKNOWN; /* CMD_FAILED would say "refused" */
+}
+
+static int say_undecided(const struct write_ctx *write, enum router_code code, const char *why) {
+    struct kv_session *session = write->session;
+    /* An id that was given is that of an earlier attempt, as far as anybody here knows. */
+    bool unknown = code == ROUTER_UNKNOWN || session->options->request_id[0];
+    if (session->options->json) {
+        cJSON *object = json_object();
+        json_add_text(object, "outcome", unknown ? "unknown" : "not-done");
+        json_add_text(object, "text", why);
+        add_identity(object, write);
+        kv_print_json_take(write->session, object);
+    }
+    if (unknown) {
+        common_complain_text(session->table->command,
+                             "unknown whether %s: %s. Run the same command again with "
+                             "--request-id %s to learn it; it is never done twice",
+                             code == ROUTER_UNKNOWN ? "it was done"
+                                                    : "an earlier run did it; this one did not",
+                             why, write->request_id);
+        return CMD_UNKNOWN;
+    }
+    common_complain_text(session->table->command, "not done: %s", why);
+    return kv_exit_code(code);
+}
+
+static void write_done(void *ctx, const struct router_reply *reply) {
+    struct write_ctx *write = ctx;
+    if (reply->code == ROUTER_OK) {
+        write->exit_code = say_decided(write, reply->outcome);
+        return;
+    }
+    struct buf why = buf_from_slice(reply->text);
+    buf_append_byte(&why, 0);
+    write->exit_code = say_undecided(write, reply->code, (const char *)why.data);
+    buf_done(&why);
+}
+
+static void say_asks_again(void *ctx) {
+    const struct write_ctx *write = ctx;
+    fprintf(stderr, "no answer yet; asking again with request id %s\n", write->request_id);
+}
+
+int kv_write(struct kv_session *session, struct txn_command *command) {
+    const struct library_request_id fresh = library_request_id_new();
+    const char *given = session->options->request_id;
+    struct write_ctx write = {
+        .session = session, .command = command, .request_id = given[0] ? given : fresh.text};
+    command->request_id = slice_from_text(write.request_id);
+    struct buf problem = {0};
+    if (txn_command_check(command, &problem) != STATUS_OK) {
+        complain(session, slice_from_buf(&problem));
+        buf_done(&problem);
+        return CMD_USAGE;
+    }
+    const struct library_write attempts = {.command = command,
+                                           .priority = session->options->priority,
+                                           .timeout_us = session->options->timeout_ms * 1000,
+                                           .done = write_done,
+                                           .asks_again = say_asks_again,
+                                           .ctx = &write};
+    library_write(session->client, &attempts);
+    return write.exit_code;
+}

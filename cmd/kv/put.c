@@ -1,0 +1,78 @@
+/* `flotilla put`: sets the value of one key. */
+#include "cmd/commands.h"
+#include "cmd/kv/kv.h"
+
+struct put_options {
+    struct kv_options kv;
+    char *value_file;
+};
+
+static const struct config_option put_option_table[] = {
+    {"value-file", CONFIG_PATH, offsetof(struct put_options, value_file), "", "", 0, 0,
+     "the value is what this file holds, instead of VALUE"},
+    KV_REQUEST_ID(struct put_options),
+    KV_OPTIONS(struct put_options),
+};
+
+static const struct config_table put_table = {
+    .command = "put",
+    .synopsis = "Sets the value of a key; a VALUE of - is standard input, as it is, to its end. "
+                "Sent again with the same request id until it is decided. Exit code 0: done, "
+                "1: refused (the request id was used for something else), 2: called wrongly, "
+                "3: not done in time, nothing was changed, 4: unknown (the text says how to go "
+                "on), 5: permission denied.",
+    .examples = "  flotilla put greeting 'hello, world'\n"
+                "  flotilla put picture --value-file picture.jpg\n"
+                "  gzip <report.txt | flotilla put report -\n"
+                "  flotilla put --hex 6772656574 68656c6c6f\n"
+                "  flotilla put offset -- -17x            # what begins with a dash\n",
+    .options = put_option_table,
+    .option_count = OPTION_COUNT(put_option_table),
+    .operands = "KEY [VALUE]",
+    .operands_offset = offsetof(struct put_options, kv.operands),
+    .operands_min = 1,
+    .operands_max = 2,
+};
+
+/* False: said what is wrong. */
+static bool choose_value(struct kv_session *session, const struct put_options *options,
+                         struct buf *ret_value) {
+    const struct config_list *operands = &options->kv.operands;
+    bool has_file = options->value_file[0] != 0;
+    if (operands->count != (has_file ? 1 : 2)) {
+        common_complain_text("put", "give either KEY VALUE, or KEY --value-file FILE");
+        return false;
+    }
+    if (has_file) return kv_read_value(session, options->value_file, ret_value);
+    const char *text = operands->items[1].text;
+    return strcmp(text, "-") == 0 ? kv_read_value(session, text, ret_value)
+                                  : kv_bytes(session, "the value", text, ret_value);
+}
+
+static int run(struct kv_session *session, void *target) {
+    struct put_options *options = target;
+    struct buf key = {0}, value = {0};
+    int exit_code = CMD_USAGE;
+    if (kv_bytes(session, "the key", options->kv.operands.items[0].text, &key) &&
+        choose_value(session, options, &value)) {
+        struct txn_op op = {
+            .kind = TXN_OP_PUT, .key = slice_from_buf(&key), .value = slice_from_buf(&value)};
+        struct txn_command command = {.op_count = 1, .ops = &op};
+        exit_code = kv_write(session, &command);
+    }
+    buf_done(&key);
+    buf_done(&value);
+    return exit_code;
+}
+
+static int cmd_put(int argument_count, char **arguments) {
+    struct put_options options = {0};
+    return kv_main(&put_table, argument_count, arguments, &options, &options.kv, run);
+}
+
+const struct command command_put = {
+    .name = "put",
+    .help = "set the value of a key",
+    .run = cmd_put,
+    .table = &put_table,
+};

@@ -1,0 +1,136 @@
+/* `flotilla scan`: keys and values of an interval, a page at a time. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cmd/commands.h"
+#include "cmd/kv/span.h"
+
+struct scan_options {
+    struct kv_options kv;
+    char *prefix;
+    uint64_t limit;
+    bool reverse, keys_only, count_only, per_range;
+};
+
+#define SCAN_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
+    { name, kind, offsetof(struct scan_options, field), fallback, unit, minimum, maximum, help }
+
+static const struct config_option scan_option_table[] = {
+    SPAN_PREFIX(struct scan_options),
+    SCAN_OPTION("limit", CONFIG_U64, limit, "0", "rows", 0, UINT64_MAX, "at most so many; 0: all"),
+    SCAN_OPTION("reverse", CONFIG_BOOL, reverse, "false", "", 0, 0, "the last key first"),
+    SCAN_OPTION("keys-only", CONFIG_BOOL, keys_only, "false", "", 0, 0, "leave out the values"),
+    SCAN_OPTION("count-only", CONFIG_BOOL, count_only, "false", "", 0, 0,
+                "print how many keys there are, and nothing else"),
+    SCAN_OPTION("per-range", CONFIG_BOOL, per_range, "false", "", 0, 0,
+                "each range and page at its own instant: needs neither placement nor history"),
+    KV_STALE(struct scan_options),
+    KV_AT(struct scan_options),
+    KV_OPTIONS(struct scan_options),
+};
+
+static const struct config_table scan_table = {
+    .command = "scan",
+    .synopsis = "Prints keys and values in the order of the keys, from START on and before END; "
+                "without them all. A line each: key, tab, value; control characters, the backslash "
+                "and bytes that are no text as \\xHH. All of it is one consistent cut, unless "
+                "--per-range or --stale is given. "
+                "Exit code 0: all was read, 2: called wrongly, 3: nobody could tell in time, 5: "
+                "permission denied.",
+    .examples = "  flotilla scan --prefix issuer/MUNI-77/\n"
+                "  flotilla scan a b --limit 10 --reverse\n"
+                "  flotilla scan --keys-only --json\n"
+                "  flotilla scan --prefix issuer/ --count-only\n",
+    .options = scan_option_table,
+    .option_count = OPTION_COUNT(scan_option_table),
+    SPAN_OPERANDS(struct scan_options),
+};
+
+struct scan {
+    struct kv_session *session;
+    const struct scan_options *options;
+    struct span span;
+    uint64_t rows;
+    bool more;
+    bool cut_off; /* nobody takes the rows */
+    uint64_t at;  /* as of when; 0: no matter */
+};
+
+static void append_row(const struct scan *scan, const struct range_row *row, struct buf *out) {
+    bool hex = scan->options->kv.hex;
+    if (scan->options->kv.json) {
+        cJSON *object = json_object();
+        json_add_bytes(object, "key", row->key, hex);
+        if (!scan->options->keys_only) json_add_bytes(object, "value", row->value, hex);
+        json_add_u64(object, "version", row->version);
+        json_print_take(out, object);
+    } else {
+        kv_append_word(out, row->key, hex);
+        if (!scan->options->keys_only) {
+            buf_append_byte(out, '\t');
+            kv_append_word(out, row->value, hex);
+        }
+    }
+    buf_append_byte(out, '\n');
+}
+
+static bool page_done(void *ctx, const struct router_reply *reply) {
+    struct scan *scan = ctx;
+    struct buf out = {0};
+    for (uint32_t i = 0; i < reply->row_count && !scan->options->count_only; i++)
+        append_row(scan, &reply->rows[i], &out);
+    scan->cut_off = !kv_print_take(scan->session, &out);
+    scan->rows += reply->row_count;
+    scan->more = reply->more;
+    return !scan->cut_off;
+}
+
+static void print_count(const struct scan *scan) {
+    if (scan->options->kv.json) {
+        cJSON *object = json_object();
+        json_add_u64(object, "count", scan->rows);
+        kv_print_json_take(scan->session, object);
+        return;
+    }
+    struct buf out = {0};
+    buf_printf(&out, "%" PRIu64 "\n", scan->rows);
+    (void)kv_print_take(scan->session, &out); /* kv_main tells */
+}
+
+static int read_pages(struct scan *scan) {
+    struct router_request request = {
+        .op = ROUTER_SCAN,
+        .at = scan->at,
+        .per_range = scan->options->per_range,
+        .start = slice_from_buf(&scan->span.start),
+        .end = slice_from_buf(&scan->span.end),
+        .reverse = scan->options->reverse,
+        .keys_only = scan->options->keys_only || scan->options->count_only,
+    };
+    int exit_code = kv_scan(scan->session, &request, scan->options->limit, page_done, scan);
+    if (exit_code == CMD_OK && scan->options->count_only) print_count(scan);
+    if (exit_code == CMD_OK && scan->more && !scan->cut_off)
+        fprintf(stderr, "%" PRIu64 " rows; there are more\n", scan->rows);
+    return exit_code;
+}
+
+static int run(struct kv_session *session, void *target) {
+    struct scan scan = {.session = session, .options = target};
+    bool sound = span_choose(session, "scan", scan.options->prefix, &scan.span) &&
+                 kv_parse_at(session, &scan.at);
+    int exit_code = sound ? read_pages(&scan) : CMD_USAGE;
+    span_done(&scan.span);
+    return exit_code;
+}
+
+static int cmd_scan(int argument_count, char **arguments) {
+    struct scan_options options = {0};
+    return kv_main(&scan_table, argument_count, arguments, &options, &options.kv, run);
+}
+
+const struct command command_scan = {
+    .name = "scan",
+    .help = "keys and values in order",
+    .run = cmd_scan,
+    .table = &scan_table,
+};

@@ -1,0 +1,347 @@
+/* `flotilla txn`: one transaction of the C library, a statement per line of standard input.
+ *
+ * Until the commit a signal ends the process, which rolls back. During the commit signals are
+ * blocked: its outcome is told, or how to learn it. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/config/config_text.h"
+#include "cmd/commands.h"
+#include "cmd/kv/kv.h"
+#include "cmd/kv/write_parts.h"
+#include "cmd/rows/line_reader.h"
+#include "cmd/signals.h"
+#include "rpc/library/flotilla.h"
+
+#define GO_ON (-1) /* instead of an exit code */
+#define SAVEPOINTS_MAX 100u
+/* Room for the largest value in hexadecimal, with its key. */
+#define LINE_BYTES_MAX (3u * TXN_VALUE_BYTES_MAX)
+#define WORD_SHOWN_BYTES 40u
+
+struct txn_options {
+    struct common_options common;
+    char *router, *priority, *request_id, *status;
+    uint64_t timeout_ms, deadline_ms, at;
+    bool hex, snapshot_isolation, read_only;
+};
+
+#define TXN_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
+    { name, kind, offsetof(struct txn_options, field), fallback, unit, minimum, maximum, help }
+
+static const struct config_option txn_option_table[] = {
+    TXN_OPTION("snapshot-isolation", CONFIG_BOOL, snapshot_isolation, "false", "", 0, 0,
+               "conflict on what is written or locked, not on all that was read"),
+    TXN_OPTION("read-only", CONFIG_BOOL, read_only, "false", "", 0, 0,
+               "no writes; any amount of reads"),
+    TXN_OPTION("at", CONFIG_U64, at, "0", "", 0, UINT64_MAX, "read-only, as of that version"),
+    TXN_OPTION("request-id", CONFIG_TEXT, request_id, "", "", 0, 0,
+               "of the runs under one id, one commits at most; default: a fresh one"),
+    TXN_OPTION("status", CONFIG_TEXT, status, "", "", 0, 0,
+               "run nothing: settle the outcome of --request-id, whose anchor is this KEY (of a "
+               "transaction: the id again)"),
+    KV_PRIORITY(struct txn_options),
+    TXN_OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0,
+               "keys and values are hexadecimal, given and printed"),
+    TXN_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
+               "addresses of routers, or of nodes, comma-separated; the first that answers"),
+    TXN_OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 3600000,
+               "for each statement"),
+    TXN_OPTION("deadline-ms", CONFIG_U64, deadline_ms, "300000", "ms", 1, 300000,
+               "for the whole transaction"),
+    SECURITY_OPTIONS(offsetof(struct txn_options, common.security)),
+    LOG_LEVEL_OPTION(offsetof(struct txn_options, common.log_level), "error", "what to log"),
+};
+
+#define STATEMENTS                                                                             \
+    "get KEY..., lock KEY... (get for update), scan [START [END]], put KEY VALUE, insert KEY " \
+    "VALUE, delete KEY, add KEY DELTA [min N] [max N], savepoint, undo (back to the last "     \
+    "savepoint, which goes), commit, rollback"
+
+static const struct config_table txn_table = {
+    .command = "txn",
+    .synopsis = "Runs one transaction, a statement per line of standard input: " STATEMENTS
+                ". Keys and values are written as for `flotilla write`. Reads print key, tab and "
+                "value; a key without a value stands alone. Input that ends without commit is "
+                "rolled back. Exit code 0: committed, or rolled back as asked, 1: not committed (a "
+                "conflict, a refusal, no commit), 2: called wrongly, 3: not committed in time, 4: "
+                "unknown (the text says how to go on), 5: permission denied.",
+    .examples = "  printf 'get limit\\nadd used 5\\ncommit\\n' | flotilla txn\n"
+                "  flotilla txn --request-id order-4711 --status order-4711\n",
+    .options = txn_option_table,
+    .option_count = OPTION_COUNT(txn_option_table),
+};
+
+struct shell {
+    const struct txn_options *options;
+    struct flotilla *db;
+    struct flotilla_txn *txn;
+    uint64_t savepoints[SAVEPOINTS_MAX];
+    uint32_t savepoint_count;
+    struct buf error; /* of the statement's notation */
+    char where[32];   /* "line 7: " while a statement other than commit runs; else empty */
+};
+
+static struct flotilla_bytes bytes_of(struct slice slice) {
+    return (struct flotilla_bytes){slice.data, slice.len};
+}
+
+static int say_unknown(const struct flotilla_report *report) {
+    struct buf text = {0};
+    buf_printf(&text,
+               "unknown whether it is committed: %s. Run it again under its request id, or settle "
+               "it with flotilla txn "
+               "--request-id '%s' --hex --status ",
+               report->text, (const char *)report->request_id.data);
+    kv_append_word(&text, slice_make(report->anchor.data, report->anchor.len), true);
+    common_complain("txn", &text);
+    buf_done(&text);
+    return CMD_UNKNOWN;
+}
+
+static int check(const struct shell *shell, enum flotilla_code code) {
+    if (code == FLOTILLA_OK) return GO_ON;
+    if (code == FLOTILLA_UNKNOWN) return say_unknown(flotilla_last(shell->db));
+    common_complain_text("txn", "%s%s%s", shell->where,
+                         shell->txn ? "this attempt is not committed: " : "",
+                         flotilla_last(shell->db)->text);
+    if (code == FLOTILLA_DENIED) return CMD_DENIED;
+    if (code == FLOTILLA_INVALID || code == FLOTILLA_TOO_LARGE) return CMD_USAGE;
+    return code == FLOTILLA_UNAVAILABLE || code == FLOTILLA_DEADLINE ? CMD_UNAVAILABLE : CMD_FAILED;
+}
+
+static int say_outcome(const struct shell *shell, enum flotilla_code code) {
+    const struct flotilla_report *report = flotilla_last(shell->db);
+    if (code != FLOTILLA_OK) return check(shell, code);
+    printf("committed%s: version %" PRIu64 ", request id %s\n",
+           report->replayed ? " by an earlier attempt" : "", report->version,
+           (const char *)report->request_id.data);
+    return CMD_OK;
+}
+
+/* ---- statements ---- */
+
+static bool print_row(void *ctx, const struct flotilla_row *row) {
+    const struct shell *shell = ctx;
+    struct buf out = {0};
+    kv_append_word(&out, slice_make(row->key.data, row->key.len), shell->options->hex);
+    if (row->found) buf_append_byte(&out, '\t');
+    kv_append_word(&out, slice_make(row->value.data, row->value.len), shell->options->hex);
+    printf("%.*s\n", (int)out.len, (const char *)out.data);
+    buf_done(&out);
+    return true;
+}
+
+static int get(struct shell *shell, struct write_parts *parts, bool for_update) {
+    uint32_t count = parts->command.op_count;
+    struct flotilla_row *rows = ARENA_NEW_ARRAY(&parts->arena, struct flotilla_row, count + 1);
+    for (uint32_t i = 0; i < count; i++)
+        rows[i].key = bytes_of(parts->command.ops[i].key);
+    enum flotilla_code code = for_update ? flotilla_txn_get_for_update(shell->txn, rows, count)
+                                         : flotilla_txn_get(shell->txn, rows, count);
+    for (uint32_t i = 0; code == FLOTILLA_OK && i < count; i++)
+        print_row(shell, &rows[i]);
+    return check(shell, code);
+}
+
+static int refuse(struct shell *shell, const char *text) {
+    buf_printf(&shell->error, "%s", text);
+    return CMD_USAGE;
+}
+
+static int scan(struct shell *shell, const struct txn_command *keys) {
+    struct flotilla_interval interval = {0};
+    if (keys->op_count > 2) return refuse(shell, "write scan [START [END]]");
+    if (keys->op_count > 0) interval.start = bytes_of(keys->ops[0].key);
+    if (keys->op_count > 1) interval.end = bytes_of(keys->ops[1].key);
+    return check(shell, flotilla_txn_scan(shell->txn, &interval, print_row, shell));
+}
+
+static enum flotilla_code write_op(struct flotilla_txn *txn, const struct txn_op *op) {
+    const struct flotilla_bounds bounds = {op->minimum, op->maximum};
+    struct flotilla_bytes key = bytes_of(op->key), value = bytes_of(op->value);
+    if (op->kind == TXN_OP_ADD) return flotilla_txn_add(txn, key, op->delta, &bounds);
+    if (op->kind == TXN_OP_DELETE) return flotilla_txn_delete(txn, key);
+    return op->kind == TXN_OP_PUT ? flotilla_txn_put(txn, key, value)
+                                  : flotilla_txn_insert(txn, key, value);
+}
+
+static bool is(const char *word, const char *name) {
+    return strcmp(word, name) == 0;
+}
+
+static int refuse_word(struct shell *shell, const char *word) {
+    buf_printf(&shell->error, "'");
+    kv_append_word(&shell->error, slice_make(word, strnlen(word, WORD_SHOWN_BYTES)), false);
+    return refuse(shell, "' is no statement; the statements are " STATEMENTS);
+}
+
+static int control(struct shell *shell, const char *word, const char *rest) {
+    if (!is(word, "rollback") && !is(word, "commit") && !is(word, "savepoint") && !is(word, "undo"))
+        return refuse_word(shell, word);
+    if (rest[strspn(rest, " \t")]) return refuse(shell, "this statement stands alone on its line");
+    if (is(word, "rollback")) return CMD_OK;
+    if (is(word, "commit")) {
+        shell->where[0] = 0;
+        signals_block();
+        return say_outcome(shell, flotilla_commit(shell->txn));
+    }
+    if (is(word, "savepoint")) {
+        if (shell->savepoint_count == SAVEPOINTS_MAX)
+            return refuse(shell, "there may be 100 savepoints at a time");
+        shell->savepoints[shell->savepoint_count++] = flotilla_txn_savepoint(shell->txn);
+        return GO_ON;
+    }
+    if (shell->savepoint_count == 0) return refuse(shell, "undo needs a savepoint before it");
+    return check(
+        shell, flotilla_txn_roll_back_to(shell->txn, shell->savepoints[--shell->savepoint_count]));
+}
+
+static int run_statement(struct shell *shell, char *line, size_t len) {
+    if (strlen(line) < len) return refuse(shell, "a statement has a zero byte; use --hex");
+    char *word = line + strspn(line, " \t"), *rest = word + strcspn(word, " \t");
+    if (*word == 0 || *word == '#') return GO_ON;
+    if (*rest) *rest++ = 0;
+    struct config_list_item item = {.option = word, .text = rest};
+    struct write_parts parts = {0};
+    bool hex = shell->options->hex;
+    int code = CMD_USAGE;
+    if (is(word, "get") || is(word, "lock") || is(word, "scan")) {
+        if (write_parts_parse_keys(&item, hex, &parts, &shell->error) == STATUS_OK)
+            code = is(word, "scan") ? scan(shell, &parts.command)
+                                    : get(shell, &parts, is(word, "lock"));
+    } else if (!is(word, "put") && !is(word, "insert") && !is(word, "delete") && !is(word, "add")) {
+        code = control(shell, word, rest);
+    } else if (write_parts_parse_statement(&item, hex, &parts, &shell->error) == STATUS_OK) {
+        if (parts.input) *parts.input = SLICE_LITERAL("-"); /* standard input is taken */
+        code = check(shell, write_op(shell->txn, parts.command.ops));
+    }
+    write_parts_done(&parts);
+    return code;
+}
+
+/* The end of a transaction does not wait for more input, so only what has arrived can be told. */
+static void warn_of_further_statements(const struct line_reader *reader) {
+    struct slice rest = line_reader_ahead(reader);
+    for (uint64_t number = reader->number + 1; rest.len > 0; number++) {
+        const uint8_t *end = memchr(rest.data, '\n', rest.len);
+        size_t len = end ? (size_t)(end - rest.data) + 1 : rest.len;
+        struct slice line = config_text_trim(slice_make(rest.data, len));
+        if (line.len > 0 && line.data[0] != '#') {
+            common_complain_text("txn",
+                                 "line %" PRIu64 " and those after it were not run: the "
+                                 "transaction ends before them",
+                                 number);
+            return;
+        }
+        rest = slice_make(rest.data + len, rest.len - len);
+    }
+}
+
+/* The exit code, or GO_ON if the input has ended before the transaction. */
+static int run_lines(struct shell *shell, struct line_reader *reader) {
+    struct buf text = {0};
+    int code = GO_ON;
+    while (code == GO_ON && !ferror(stdout)) {
+        struct slice line;
+        snprintf(shell->where, sizeof(shell->where), "line %" PRIu64 ": ", reader->number + 1);
+        enum status status = line_reader_next(reader, &shell->error, &line);
+        if (status == STATUS_NOT_FOUND) break;
+        if (status == STATUS_OK) {
+            buf_assign(&text, line);
+            buf_append_byte(&text, 0);
+            code = run_statement(shell, (char *)text.data, line.len);
+            (void)fflush(stdout); /* ferror tells */
+        } else if (status != STATUS_BUSY) {
+            code = status == STATUS_IO ? CMD_FAILED : CMD_USAGE;
+        }
+    }
+    buf_done(&text);
+    return code;
+}
+
+static int run_transaction(struct shell *shell) {
+    const struct txn_options *given = shell->options;
+    enum txn_priority priority = kv_priority_named(given->priority);
+    int probed = kv_probe_router("txn", given->router);
+    if (probed != CMD_OK) return probed;
+    const struct flotilla_txn_options options = {.size = sizeof(options),
+                                                 .request_id = flotilla_text(given->request_id),
+                                                 .timeout_ms = (uint32_t)given->deadline_ms,
+                                                 .step_timeout_ms = (uint32_t)given->timeout_ms,
+                                                 .snapshot_isolation = given->snapshot_isolation,
+                                                 .priority = (enum flotilla_priority)priority,
+                                                 .read_only = given->read_only,
+                                                 .at = given->at};
+    struct line_reader reader = {.fd = STDIN_FILENO, .line_bytes_max = LINE_BYTES_MAX};
+    shell->txn = flotilla_begin(shell->db, &options);
+    int code = run_lines(shell, &reader);
+    if (code == CMD_OK) warn_of_further_statements(&reader);
+    line_reader_done(&reader);
+    flotilla_txn_free(shell->txn);
+    if (code != GO_ON) return code;
+    common_complain_text("txn", "rolled back: %s",
+                         !ferror(stdout) ? "the input ended without commit"
+                                         : "cannot write to standard output");
+    return CMD_FAILED;
+}
+
+static int run_status(struct shell *shell) {
+    const struct txn_options *options = shell->options;
+    struct slice text = slice_from_text(options->status);
+    struct buf anchor = {0};
+    if (!options->hex) {
+        buf_append(&anchor, text);
+    } else if (!kv_parse_hex(text, &anchor)) {
+        buf_done(&anchor);
+        return refuse(shell, "the key of --status is not hexadecimal, as --hex says");
+    }
+    if (kv_probe_router("txn", options->router) != CMD_OK) {
+        buf_done(&anchor);
+        common_complain_text("txn", "the outcome is still unknown: check --router, and ask again");
+        return CMD_UNKNOWN; /* CMD_UNAVAILABLE would say "not committed" */
+    }
+    enum flotilla_code code =
+        flotilla_status(shell->db, flotilla_text(options->request_id),
+                        bytes_of(slice_from_buf(&anchor)), (uint32_t)options->timeout_ms);
+    buf_done(&anchor);
+    return say_outcome(shell, code);
+}
+
+/* An id that was given is that of an earlier run, as far as anybody here knows. */
+static int allow_for_earlier_runs(const struct txn_options *options, int code) {
+    if (!options->request_id[0] || (code != CMD_UNAVAILABLE && code != CMD_DENIED)) return code;
+    common_complain_text("txn",
+                         "unknown whether an earlier run is committed. Run it again with "
+                         "--request-id '%s' to learn it; it is never committed twice",
+                         options->request_id);
+    return CMD_UNKNOWN;
+}
+
+static int cmd_txn(int argument_count, char **arguments) {
+    struct txn_options options = {0};
+    int load = common_load(&txn_table, argument_count, arguments, &options, &options.common);
+    if (load != COMMON_GO_ON) return load;
+    struct shell shell = {.options = &options};
+    shell.db = security_connect(options.router, &shell.error);
+    signals_unblock();
+    int code = !shell.db           ? CMD_UNAVAILABLE
+               : options.status[0] ? run_status(&shell)
+                                   : run_transaction(&shell);
+    if (shell.error.len > 0)
+        common_complain_text("txn", "%s%.*s", shell.where, (int)shell.error.len,
+                             (const char *)shell.error.data);
+    code = allow_for_earlier_runs(&options, code);
+    buf_done(&shell.error);
+    flotilla_close(shell.db);
+    config_free_values(&txn_table, &options);
+    return code;
+}
+
+const struct command command_txn = {
+    .name = "txn",
+    .help = "a transaction: reads and writes from standard input",
+    .run = cmd_txn,
+    .table = &txn_table,
+};

@@ -1,0 +1,205 @@
+/* `flotilla watch`: what happens to keys, a line for each event. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "cmd/commands.h"
+#include "cmd/kv/kv.h"
+#include "rpc/kv/watch_client.h"
+
+struct watch_options {
+    struct kv_options kv;
+    struct config_list prefixes;
+    uint64_t after, limit;
+    bool previous;
+};
+
+#define WATCH_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
+    { name, kind, offsetof(struct watch_options, field), fallback, unit, minimum, maximum, help }
+
+static const struct config_option watch_option_table[] = {
+    WATCH_OPTION("prefix", CONFIG_LIST, prefixes, "", "", 0, 0,
+                 "all keys that begin with this; may be given several times"),
+    WATCH_OPTION(
+        "after", CONFIG_U64, after, "0", "version", 0, UINT64_MAX,
+        "what happened since this version, too; 0: from now on, 1: all that is remembered"),
+    WATCH_OPTION("limit", CONFIG_U64, limit, "0", "events", 0, UINT64_MAX,
+                 "end after so many; 0: never"),
+    WATCH_OPTION("previous", CONFIG_BOOL, previous, "false", "", 0, 0,
+                 "print the value before, too"),
+    KV_OPTIONS(struct watch_options),
+};
+
+static const struct config_table watch_table = {
+    .command = "watch",
+    .synopsis =
+        "Prints what happens to the keys, or to all if none is named, until it is interrupted. A "
+        "line each: version, put or delete, key, value, tabs between them; bytes as in `flotilla "
+        "scan`. Of each key every version comes once and in order, whatever fails meanwhile; "
+        "between keys there is no order. Exit code 0: --limit was reached, or interrupted, 2: "
+        "called wrongly, 1: what happened after --after is forgotten by now, 3: nobody listens at "
+        "--router when it starts, 5: permission denied.",
+    .examples = "  flotilla watch issuer/MUNI-77/exposure\n"
+                "  flotilla watch --prefix issuer/ --previous --json\n"
+                "  flotilla watch --after 1 --limit 10\n",
+    .options = watch_option_table,
+    .option_count = OPTION_COUNT(watch_option_table),
+    .operands = "[KEY...]",
+    .operands_offset = offsetof(struct watch_options, kv.operands),
+    .operands_max = ROUTER_WATCH_INTERVALS_MAX,
+};
+
+struct watch {
+    struct kv_session *session;
+    const struct watch_options *options;
+    struct buf *bounds; /* two for each interval */
+    struct router_interval *intervals;
+    uint32_t count;
+    uint64_t events;
+    int exit_code;
+};
+
+/* ---- what is printed ---- */
+
+static void append_value(const struct watch *watch, cJSON *object, const char *name,
+                         struct slice value) {
+    json_add_bytes(object, name, value, watch->options->kv.hex);
+}
+
+static void append_json(const struct watch *watch, const struct range_event *event,
+                        struct buf *out) {
+    cJSON *object = json_object();
+    json_add_u64(object, "version", event->version);
+    json_add_bytes(object, "key", event->key, watch->options->kv.hex);
+    cJSON_AddBoolToObject(object, "deleted", event->deleted);
+    if (!event->deleted) append_value(watch, object, "value", event->value);
+    if (event->previous_version > 0)
+        json_add_u64(object, "previous_version", event->previous_version);
+    if (watch->options->previous && event->previous_version > 0)
+        append_value(watch, object, "previous_value", event->previous_value);
+    json_print_take(out, object);
+}
+
+static void append_line(const struct watch *watch, const struct range_event *event,
+                        struct buf *out) {
+    bool hex = watch->options->kv.hex;
+    buf_printf(out, "%" PRIu64 "\t%s\t", event->version, event->deleted ? "delete" : "put");
+    kv_append_word(out, event->key, hex);
+    buf_append_byte(out, '\t');
+    kv_append_word(out, event->value, hex);
+    if (!watch->options->previous) return;
+    buf_append_byte(out, '\t');
+    kv_append_word(out, event->previous_value, hex);
+}
+
+static void on_changed(void *ctx, const struct range_event *event) {
+    struct watch *watch = ctx;
+    struct buf out = {0};
+    if (watch->options->limit > 0 && watch->events >= watch->options->limit) return;
+    if (watch->options->kv.json)
+        append_json(watch, event, &out);
+    else
+        append_line(watch, event, &out);
+    buf_append_byte(&out, '\n');
+    watch->events++;
+    bool taken = kv_print_take(watch->session, &out);
+    if (!taken || watch->events == watch->options->limit) kv_answered(watch->session);
+}
+
+/* Where to go on after an interruption. */
+static void on_progress(void *ctx, uint64_t version) {}
+
+static void on_over(void *ctx, uint64_t compacted, struct slice why) {
+    struct watch *watch = ctx;
+    if (compacted > 0)
+        common_complain_text("watch", "%.*s; read the keys, and watch --after %" PRIu64,
+                             (int)why.len, (const char *)why.data, compacted);
+    else
+        common_complain_text("watch", "%.*s", (int)why.len, (const char *)why.data);
+    watch->exit_code = compacted > 0 ? CMD_FAILED : CMD_USAGE;
+    kv_answered(watch->session);
+}
+
+static void on_denied(void *ctx, struct slice why) {
+    struct watch *watch = ctx;
+    common_complain_text("watch", "%.*s", (int)why.len, (const char *)why.data);
+    watch->exit_code = CMD_DENIED;
+    kv_answered(watch->session);
+}
+
+static void on_lost(void *ctx, enum rpc_failover_verdict verdict, struct slice why) {
+    common_complain_text("watch", "no watch at present, it is tried again: %.*s", (int)why.len,
+                         (const char *)why.data);
+}
+
+/* ---- what is watched ---- */
+
+static bool add_interval(struct watch *watch, const char *what, const char *text, bool prefix) {
+    struct buf *start = &watch->bounds[2 * watch->count], *end = start + 1;
+    if (!kv_bytes(watch->session, what, text, start)) return false;
+    buf_append(end, slice_from_buf(start));
+    if (!prefix)
+        buf_append_byte(end, 0);
+    else if (!buf_assign_prefix_end(end, slice_from_buf(start)))
+        buf_clear(end);
+    watch->count++;
+    return true;
+}
+
+static bool choose_intervals(struct watch *watch) {
+    const struct config_list *keys = &watch->options->kv.operands;
+    const struct config_list *prefixes = &watch->options->prefixes;
+    for (size_t i = 0; i < keys->count; i++)
+        if (!add_interval(watch, "KEY", keys->items[i].text, false)) return false;
+    for (size_t i = 0; i < prefixes->count; i++)
+        if (!add_interval(watch, "--prefix", prefixes->items[i].text, true)) return false;
+    if (watch->count == 0) watch->count = 1; /* all keys */
+    for (uint32_t i = 0; i < watch->count; i++)
+        watch->intervals[i] = (struct router_interval){slice_from_buf(&watch->bounds[2 * i]),
+                                                       slice_from_buf(&watch->bounds[2 * i + 1])};
+    return true;
+}
+
+static int follow(struct watch *watch) {
+    static const struct watch_client_events events = {.changed = on_changed,
+                                                      .progress = on_progress,
+                                                      .over = on_over,
+                                                      .denied = on_denied,
+                                                      .lost = on_lost};
+    const struct watch_options *options = watch->options;
+    int probed = kv_probe_router("watch", options->kv.router);
+    if (probed != CMD_OK) return probed;
+    uint64_t after = options->after > 0 ? options->after : RANGE_WATCH_FROM_NOW;
+    struct watch_client *client =
+        watch_client_new(kv_loop(watch->session), options->kv.router, watch->intervals,
+                         watch->count, after, options->previous, &events, watch);
+    kv_wait(watch->session);
+    watch_client_free(client);
+    return watch->exit_code;
+}
+
+static int run(struct kv_session *session, void *target) {
+    const struct watch_options *options = target;
+    size_t most = options->kv.operands.count + options->prefixes.count + 1;
+    struct watch watch = {.session = session, .options = options, .exit_code = CMD_OK};
+    watch.bounds = memory_zalloc(2 * most * sizeof(*watch.bounds));
+    watch.intervals = memory_zalloc(most * sizeof(*watch.intervals));
+    int exit_code = choose_intervals(&watch) ? follow(&watch) : CMD_USAGE;
+    for (size_t i = 0; i < 2 * most; i++)
+        buf_done(&watch.bounds[i]);
+    memory_free(watch.bounds);
+    memory_free(watch.intervals);
+    return exit_code;
+}
+
+static int cmd_watch(int argument_count, char **arguments) {
+    struct watch_options options = {0};
+    return kv_main(&watch_table, argument_count, arguments, &options, &options.kv, run);
+}
+
+const struct command command_watch = {
+    .name = "watch",
+    .help = "what happens to keys, as it happens",
+    .run = cmd_watch,
+    .table = &watch_table,
+};

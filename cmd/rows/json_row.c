@@ -1,0 +1,183 @@
+#include "cmd/rows/json_row.h"
+
+#include <ctype.h>
+
+#include "base/json.h"
+#include "cmd/kv/kv.h"
+
+#define EXPECTED "a line is {\"key\":\"...\",\"value\":\"...\"}"
+#define NAME_SHOWN_BYTES 40u
+
+void json_row_append(struct buf *out, struct slice key, struct slice value, bool hex) {
+    cJSON *object = json_object();
+    json_add_bytes(object, "key", key, hex);
+    json_add_bytes(object, "value", value, hex);
+    json_print_take(out, object);
+    buf_append_byte(out, '\n');
+}
+
+static enum status refuse(struct buf *error, const char *sentence) {
+    buf_printf(error, "%s", sentence);
+    return STATUS_INVALID;
+}
+
+/* ---- the line ---- */
+
+static size_t skip_blanks(struct slice line, size_t at) {
+    while (at < line.len &&
+           (line.data[at] == ' ' || line.data[at] == '\t' || line.data[at] == '\r'))
+        at++;
+    return at;
+}
+
+/* cJSON's strings end at a zero, and it reads \u with anything but four digits as one. */
+static enum status check_escapes(struct slice line, struct buf *error) {
+    for (size_t at = 0; at + 1 < line.len; at++) {
+        if (line.data[at] != '\\' || line.data[++at] != 'u') continue;
+        const uint8_t *digits = line.data + at + 1;
+        size_t count = 0;
+        while (count < 4 && at + 1 + count < line.len && isxdigit(digits[count]))
+            count++;
+        if (count < 4)
+            return refuse(error, "\\u needs four hexadecimal digits; a backslash is \\\\");
+        if (memcmp(digits, "0000", 4) == 0)
+            return refuse(error,
+                          "text cannot hold \\u0000; give the bytes as key_hex or value_hex");
+    }
+    return STATUS_OK;
+}
+
+static enum status parse_object(struct slice line, struct buf *error, cJSON **ret_object) {
+    size_t first = skip_blanks(line, 0);
+    if (first == line.len) return STATUS_NOT_FOUND;
+    if (!json_is_text(line))
+        return refuse(error, "it is not UTF-8; convert the file with iconv, or give the bytes as "
+                             "key_hex or value_hex");
+    if (line.data[first] == '[')
+        return refuse(error, "it begins an array, but " EXPECTED "; `jq -c '.[]'` converts it");
+    if (line.data[first] != '{')
+        return refuse(error, "it is no JSON object; " EXPECTED ", or give --format csv or tsv");
+    if (check_escapes(line, error) != STATUS_OK) return STATUS_INVALID;
+    const char *text = (const char *)line.data, *end = text;
+    cJSON *object = cJSON_ParseWithLengthOpts(text, line.len, &end, false);
+    size_t stop = (size_t)(end - text);
+    if (object && skip_blanks(line, stop) == line.len) {
+        *ret_object = object;
+        return STATUS_OK;
+    }
+    buf_printf(error, "%s at byte %zu; " EXPECTED ", which `jq -c .` makes of other layouts",
+               object ? "more follows the object" : "the JSON is broken or cut off", stop + 1);
+    cJSON_Delete(object);
+    return STATUS_INVALID;
+}
+
+/* ---- its members ---- */
+
+struct field {
+    const char *name, *hex_name;
+    struct buf *bytes;
+    bool found;
+};
+
+static bool names(const struct field *field, const cJSON *member) {
+    return !strcmp(member->string, field->name) || !strcmp(member->string, field->hex_name);
+}
+
+/* The rest of a valid object behind the colon of its member number `index`. */
+static struct slice source_of_member(struct slice line, size_t index) {
+    size_t at = 0, depth = 0;
+    for (bool in_string = false; at < line.len; at++) {
+        uint8_t byte = line.data[at];
+        if (byte == '"') in_string = !in_string;
+        if (in_string && byte == '\\') at++;
+        if (in_string) continue;
+        if (byte == '{' || byte == '[') depth++;
+        if (byte == '}' || byte == ']') depth--;
+        if (byte == ':' && depth == 1 && index-- == 0) break;
+    }
+    at = skip_blanks(line, at + 1);
+    return at < line.len ? slice_make(line.data + at, line.len - at) : SLICE_EMPTY;
+}
+
+/* The digits as they are written, since cJSON keeps only a double. Empty: it is no whole number. */
+static struct slice whole_number(struct slice source) {
+    size_t sign = slice_has_prefix(source, SLICE_LITERAL("-")), len = sign;
+    while (len < source.len && isdigit(source.data[len]))
+        len++;
+    bool ends = len < source.len && strchr(" \t\r,}", source.data[len]);
+    return len > sign && ends ? slice_make(source.data, len) : SLICE_EMPTY;
+}
+
+static enum status take_member(struct field *field, const cJSON *member, struct slice number,
+                               struct buf *error) {
+    if (field->found) {
+        buf_printf(error, "it has two of \"%s\" and \"%s\"; give one", field->name,
+                   field->hex_name);
+        return STATUS_INVALID;
+    }
+    bool is_hex = strcmp(member->string, field->hex_name) == 0;
+    if (!cJSON_IsString(member) && (is_hex || number.len == 0)) {
+        buf_printf(error, "\"%s\" is no string; put it in quotes", member->string);
+        return STATUS_INVALID;
+    }
+    struct slice text = cJSON_IsString(member) ? slice_from_text(member->valuestring) : number;
+    field->found = true;
+    buf_clear(field->bytes);
+    if (!is_hex) {
+        buf_append(field->bytes, text);
+    } else if (!kv_parse_hex(text, field->bytes)) {
+        buf_printf(error, "\"%s\" is not hexadecimal (pairs of 0-9 and a-f)", field->hex_name);
+        return STATUS_INVALID;
+    }
+    return STATUS_OK;
+}
+
+static enum status refuse_member(const cJSON *member, struct buf *error) {
+    buf_printf(error, "\"");
+    json_append_escaped(error,
+                        slice_make(member->string, strnlen(member->string, NAME_SHOWN_BYTES)));
+    return refuse(error, "\" is not known; " EXPECTED);
+}
+
+static enum status check_size(const char *name, size_t len, size_t bytes_min, size_t bytes_max,
+                              struct buf *error) {
+    if (len >= bytes_min && len <= bytes_max) return STATUS_OK;
+    buf_printf(error, "the %s has %zu bytes; allowed are %zu to %zu", name, len, bytes_min,
+               bytes_max);
+    return STATUS_INVALID;
+}
+
+enum status json_row_check(const struct json_row *row, struct buf *error) {
+    enum status status = check_size("key", row->key.len, 1, TXN_KEY_BYTES_MAX, error);
+    if (status != STATUS_OK) return status;
+    return check_size("value", row->value.len, 0, TXN_VALUE_BYTES_MAX, error);
+}
+
+enum status json_row_parse(struct slice line, struct json_row *row, struct buf *error) {
+    struct field key = {"key", "key_hex", &row->key}, value = {"value", "value_hex", &row->value};
+    cJSON *object;
+    enum status status = parse_object(line, error, &object);
+    if (status != STATUS_OK) return status;
+    size_t index = 0;
+    for (const cJSON *member = object->child; member && status == STATUS_OK;
+         member = member->next, index++) {
+        struct field *field = names(&key, member) ? &key : names(&value, member) ? &value : NULL;
+        struct slice number = field && cJSON_IsNumber(member)
+                                  ? whole_number(source_of_member(line, index))
+                                  : SLICE_EMPTY;
+        if (field)
+            status = take_member(field, member, number, error);
+        else if (strcmp(member->string, "version") != 0)
+            status = refuse_member(member, error);
+    }
+    cJSON_Delete(object);
+    if (status != STATUS_OK) return status;
+    if (key.found && value.found) return json_row_check(row, error);
+    buf_printf(error, "it has no \"%s\"; " EXPECTED, key.found ? value.name : key.name);
+    return STATUS_INVALID;
+}
+
+void json_row_done(struct json_row *row) {
+    buf_done(&row->key);
+    buf_done(&row->value);
+}

@@ -1,0 +1,108 @@
+#include "cmd/rows/line_reader.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <unistd.h>
+
+#define CHUNK_BYTES 65536u
+#define WAIT_MS 100
+
+static enum status read_chunk(struct line_reader *reader, struct buf *error) {
+    struct buf *pending = &reader->pending;
+    if (reader->start > 0) {
+        memmove(pending->data, pending->data + reader->start, pending->len - reader->start);
+        pending->len -= reader->start;
+        reader->searched -= reader->start;
+        reader->start = 0;
+    }
+    struct pollfd input = {.fd = reader->fd, .events = POLLIN};
+    int ready = poll(&input, 1, WAIT_MS);
+    if (ready == 0) return STATUS_BUSY;
+    buf_reserve(pending, CHUNK_BYTES);
+    ssize_t got = ready > 0 ? read(reader->fd, pending->data + pending->len, CHUNK_BYTES) : -1;
+    if (got < 0 && (errno == EINTR || errno == EAGAIN)) return STATUS_BUSY;
+    if (got < 0) {
+        buf_printf(error, "cannot be read: %s", strerror(errno));
+        return STATUS_IO;
+    }
+    pending->len += (size_t)got;
+    reader->ended = got == 0;
+    return STATUS_OK;
+}
+
+/* Advances `searched` to the next line end and returns its length, or as far as none begins and
+ * returns 0. */
+static size_t find_end(struct line_reader *reader) {
+    const struct buf *pending = &reader->pending;
+    size_t at = reader->searched;
+    while (at < pending->len && pending->data[at] != '\n' &&
+           !(pending->data[at] == '\r' && reader->cr_ends_line))
+        at++;
+    reader->searched = at;
+    if (at == pending->len) return 0;
+    if (pending->data[at] == '\n') return 1;
+    if (at + 1 == pending->len) return reader->ended ? 1 : 0; /* an LF may follow */
+    return pending->data[at + 1] == '\n' ? 2 : 1;
+}
+
+struct slice line_without_mark(struct slice line) {
+    const struct slice mark = SLICE_LITERAL("\xef\xbb\xbf");
+    while (slice_has_prefix(line, mark))
+        line = slice_make(line.data + mark.len, line.len - mark.len);
+    return line;
+}
+
+bool line_is_utf16(struct slice line) {
+    return slice_has_prefix(line, SLICE_LITERAL("\xff\xfe")) ||
+           slice_has_prefix(line, SLICE_LITERAL("\xfe\xff"));
+}
+
+static enum status check_first_line(struct slice line, bool has_end, struct buf *error) {
+    if (line_is_utf16(line))
+        buf_printf(error, "the text is UTF-16; convert it with `iconv -f utf-16 -t utf-8`");
+    else if (slice_has_prefix(line, SLICE_LITERAL("\x1f\x8b")))
+        buf_printf(error, "the input is compressed; pipe it through `zcat`");
+    else if (!has_end && line.len > 0 && memchr(line.data, '\r', line.len))
+        buf_printf(error, "the lines end with CR alone; convert them with `tr '\\r' '\\n'`");
+    else
+        return STATUS_OK;
+    return STATUS_INVALID;
+}
+
+enum status line_reader_next(struct line_reader *reader, struct buf *error,
+                             struct slice *ret_line) {
+    size_t end_len;
+    while ((end_len = find_end(reader)) == 0 && !reader->ended &&
+           reader->searched - reader->start <= reader->line_bytes_max) {
+        enum status status = read_chunk(reader, error);
+        if (status != STATUS_OK) return status;
+    }
+    struct slice line =
+        slice_make(reader->pending.data + reader->start, reader->searched - reader->start);
+    if (end_len == 0 && line.len == 0) return STATUS_NOT_FOUND;
+    if (line.len > reader->line_bytes_max) {
+        buf_printf(error, "it is longer than %zu bytes, the most a line may have",
+                   reader->line_bytes_max);
+        return STATUS_TOO_LARGE;
+    }
+    reader->raw = slice_make(line.data, line.len + end_len);
+    while (line.len > 0 && line.data[line.len - 1] == '\r')
+        line.len--;
+    if (reader->number == 0 && check_first_line(line, end_len > 0, error) != STATUS_OK)
+        return STATUS_INVALID;
+    reader->taken_bytes += reader->raw.len;
+    reader->searched += end_len;
+    reader->start = reader->searched;
+    reader->number++;
+    *ret_line = line_without_mark(line);
+    return STATUS_OK;
+}
+
+struct slice line_reader_ahead(const struct line_reader *reader) {
+    size_t len = reader->pending.len - reader->start;
+    return len > 0 ? slice_make(reader->pending.data + reader->start, len) : SLICE_EMPTY;
+}
+
+void line_reader_done(struct line_reader *reader) {
+    buf_done(&reader->pending);
+}

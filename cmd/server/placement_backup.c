@@ -1,0 +1,130 @@
+#include "cmd/server/placement_backup.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "cmd/admin/maintenance.h"
+#include "cmd/common.h"
+#include "cmd/kv/kv.h"
+#include "cmd/server/member_identity.h"
+
+static enum status file_error(struct buf *error, const char *verb, const char *path) {
+    buf_printf(error, "cannot %s %s: %s", verb, path, strerror(errno));
+    return STATUS_IO;
+}
+
+static enum status sync_directory(const char *path, struct buf *error) {
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    enum status status = fd >= 0 && fsync(fd) == 0 ? STATUS_OK : file_error(error, "sync", path);
+    if (fd >= 0) (void)close(fd); /* nothing was written through it */
+    return status;
+}
+
+static enum status write_synced(const char *path, struct slice bytes, struct buf *error) {
+    FILE *file = fopen(path, "we");
+    if (!file) return file_error(error, "create", path);
+    bool written = fwrite(bytes.data, 1, bytes.len, file) == bytes.len && fflush(file) == 0 &&
+                   fsync(fileno(file)) == 0;
+    enum status status = written ? STATUS_OK : file_error(error, "write", path);
+    if (fclose(file) != 0 && written) status = file_error(error, "write", path);
+    return status;
+}
+
+static enum status replace_file(const char *path, struct slice bytes, struct buf *error) {
+    struct buf name = {0};
+    buf_printf(&name, "%s.%d.tmp", path, (int)getpid());
+    buf_append_byte(&name, 0);
+    char *temporary = (char *)name.data;
+    enum status status = write_synced(temporary, bytes, error);
+    if (!status && rename(temporary, path) != 0) status = file_error(error, "replace", path);
+    if (status)
+        (void)unlink(temporary); /* it is of no use to anyone */
+    else
+        status = sync_directory(dirname(temporary), error);
+    buf_done(&name);
+    return status;
+}
+
+static void tell(const struct placement_backup *backup, const char *what, bool json) {
+    char cluster[17];
+    (void)snprintf(cluster, sizeof(cluster), "%016" PRIx64, backup->state.cluster_id);
+    if (!json) {
+        printf("placement of cluster %s, with %u nodes, is %s\n", cluster,
+               placement_state_present(&backup->state), what);
+        return;
+    }
+    cJSON *object = json_object();
+    json_add_text(object, "cluster", cluster);
+    json_add_u64(object, "nodes", placement_state_present(&backup->state));
+    json_add_u64(object, "taken_ms", backup->wall_ms);
+    json_add_u64(object, "timestamp_bound", backup->state.timestamp_bound);
+    common_print_json_take(object);
+}
+
+static enum status fetch(const char *addresses, struct buf *bytes, struct buf *error) {
+    const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_BACKUP};
+    struct maintenance session = {0};
+    cJSON *answer = NULL;
+    if (maintenance_open(&session, addresses))
+        answer = maintenance_ask_placement(&session, &request);
+    const char *hex = cJSON_GetStringValue(cJSON_GetObjectItem(answer, "backup"));
+    bool ok = hex && kv_parse_hex(slice_from_text(hex), bytes);
+    if (!ok) {
+        buf_printf(error, "no backup from %s: ", addresses);
+        buf_append(error, answer ? SLICE_LITERAL("its answer is malformed")
+                                 : slice_from_buf(&session.error));
+    }
+    cJSON_Delete(answer);
+    maintenance_close(&session);
+    return ok ? STATUS_OK : STATUS_UNAVAILABLE;
+}
+
+enum status placement_backup_save(const char *addresses, const char *path, bool json,
+                                  struct buf *error) {
+    struct placement_backup backup = {0};
+    struct buf bytes = {0};
+    enum status status = fetch(addresses, &bytes, error);
+    if (!status) status = placement_backup_decode(slice_from_buf(&bytes), &backup, error);
+    if (!status) status = replace_file(path, slice_from_buf(&bytes), error);
+    if (!status) tell(&backup, "backed up", json);
+    placement_state_done(&backup.state);
+    buf_done(&bytes);
+    return status;
+}
+
+enum status placement_backup_load(const char *path, struct placement_backup *backup,
+                                  struct buf *error) {
+    struct buf bytes = {0};
+    FILE *file = fopen(path, "re");
+    if (!file) return file_error(error, "open", path);
+    buf_reserve(&bytes, PLACEMENT_BACKUP_BYTES_MAX + 1);
+    bytes.len = fread(bytes.data, 1, PLACEMENT_BACKUP_BYTES_MAX + 1, file);
+    enum status status = ferror(file) ? file_error(error, "read", path) : STATUS_OK;
+    (void)fclose(file); /* it was only read */
+    if (!status) status = placement_backup_decode(slice_from_buf(&bytes), backup, error);
+    buf_done(&bytes);
+    return status;
+}
+
+enum status placement_backup_install(struct placement_backup *backup, struct storage_engine *engine,
+                                     uint64_t margin_ms, bool json, struct buf *error) {
+    const struct placement_restore restore = {.wall_ms = clock_wall_ms(clock_system()),
+                                              .margin_ms = margin_ms};
+    struct member_identity identity = {.cluster_id = backup->state.cluster_id,
+                                       .uuid = placement_uuid_new()};
+    struct storage_batch *batch = storage_batch_new(engine);
+    enum status status =
+        placement_backup_restore(backup, &restore, engine, batch, error, &identity.member_id);
+    if (!status) {
+        member_identity_put(batch, &identity);
+        status = storage_write(engine, batch, STORAGE_SYNCED);
+        if (status) buf_printf(error, "cannot write to --data-dir: %s", status_text(status));
+    }
+    if (!status) tell(backup, "restored: start it without --restore", json);
+    storage_batch_free(batch);
+    return status;
+}

@@ -1,0 +1,265 @@
+/* `flotilla top`: the console's figures in a terminal. It asks the same views, over gRPC.
+ *
+ * In JSON: {overview, nodes, ranges, heat_map}, each as docs/console.md has it. Only the first is
+ * there while no member of placement leads. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "cmd/admin/admin.h"
+#include "cmd/admin/admin_ask.h"
+#include "cmd/cli/terminal.h"
+#include "cmd/commands.h"
+#include "cmd/common.h"
+#include "cmd/signals.h"
+#include "cmd/top/screen.h"
+#include "cmd/top/top_frame.h"
+#include "rpc/placement/console_service.h"
+
+#define KEY_POLL_US 50000u
+/* Of a screen: what the nodes leave to the other parts. */
+#define OTHER_LINES 18u
+#define NODES_SHOWN_MIN 3u
+
+struct top_options {
+    struct common_options common;
+    char *placement;
+    uint64_t interval_ms, ranges, timeout_ms;
+    bool once, json;
+};
+
+#define OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
+    ADMIN_OPTION(struct top_options, name, kind, field, fallback, unit, minimum, maximum, help)
+
+static const struct config_option option_list[] = {
+    OPTION("once", CONFIG_BOOL, once, "false", "", 0, 0,
+           "print one frame and exit, as when the output is no terminal"),
+    OPTION("interval-ms", CONFIG_U64, interval_ms, "1000", "ms", 200, 3600000,
+           "pause between two frames"),
+    OPTION("limit", CONFIG_U64, ranges, "10", "ranges", 1, 500, "list so many of the hottest"),
+    OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
+           "give a member of placement up after so long"),
+    ADMIN_JSON(struct top_options),
+    ADMIN_PLACEMENT(struct top_options),
+    COMMON_OPTIONS(struct top_options),
+};
+
+static const struct config_table top_table = {
+    .command = "top",
+    .synopsis = "Shows the cluster's health, its rates and write latency, each node, the most "
+                "written keys and the hottest ranges, and keeps them up to date. q or Ctrl-C ends "
+                "it. It needs the permission monitor, and names the most written keys only among "
+                "those that you may read.",
+    .examples = "  flotilla top\n"
+                "  flotilla top --placement 127.0.0.1:7001 --once\n"
+                "  flotilla top --json\n",
+    .options = option_list,
+    .option_count = OPTION_COUNT(option_list),
+};
+
+struct top {
+    struct top_options options;
+    struct rpc_loop *loop;
+    struct rpc_client **members;
+    uint32_t member_count, member; /* the second: who is asked */
+    struct screen *screen;         /* NULL: one frame is printed */
+    bool ending;
+
+    /* The call under way. */
+    const struct rpc_client *asked; /* it ends the call before it is freed; others may be gone */
+    bool answered;
+    cJSON *answer;
+    struct buf error; /* why the last one failed; empty: it did not */
+    enum rpc_code code;
+
+    cJSON *figures;      /* the last that came; NULL: none yet */
+    uint64_t figures_us; /* when */
+};
+
+/* ---- asking ---- */
+
+static void dial_members(struct top *top) {
+    for (const char *at = top->options.placement; *at;) {
+        struct buf address = {0};
+        size_t len = strcspn(at, ",");
+        buf_printf(&address, "%.*s", (int)len, at);
+        top->members = memory_realloc(top->members, (top->member_count + 1) * sizeof(void *));
+        top->members[top->member_count] = rpc_client_new(top->loop, (const char *)address.data);
+        rpc_client_expect(top->members[top->member_count++], "placement");
+        buf_done(&address);
+        at += len + (at[len] == ',');
+    }
+}
+
+static void answered(void *ctx, const struct rpc_status *status, struct slice json) {
+    struct top *top = ctx;
+    struct slice why = status->text;
+    top->answered = true;
+    top->code = status->code;
+    buf_clear(&top->error);
+    if (status->code == RPC_OK) {
+        top->answer = cJSON_ParseWithLength((const char *)json.data, json.len);
+        if (top->answer) return;
+    }
+    if (status->code == RPC_OK || status->code == RPC_UNIMPLEMENTED)
+        why = SLICE_LITERAL("it has no console that this program can read; compare the versions");
+    bool away = status->code == RPC_UNAVAILABLE || status->code == RPC_DEADLINE_EXCEEDED;
+    if (!away) buf_printf(&top->error, "placement at %s: ", rpc_client_address(top->asked));
+    buf_printf(&top->error, "%.*s%s", (int)why.len, (const char *)why.data,
+               away ? " (check --placement)" : "");
+}
+
+static void draw(const struct top *top);
+
+/* Runs the loop for a moment, or until `*done`; and minds the terminal meanwhile. */
+static void attend(struct top *top, const bool *done) {
+    (void)rpc_loop_run_until(top->loop, done, KEY_POLL_US); /* the caller looks at it */
+    if (!top->screen) return;
+    for (char key; (key = screen_key(top->screen));)
+        top->ending = top->ending || key == 'q';
+    if (screen_resized(top->screen)) draw(top);
+}
+
+/* Adds the answer to `figures`. False: there is none. */
+static bool ask(struct top *top, const struct rpc_console_query *query, const char *name,
+                cJSON *figures) {
+    if (top->ending) return false;
+    top->answered = false;
+    top->asked = top->members[top->member];
+    rpc_console_ask(top->members[top->member], query, top->options.timeout_ms * 1000, answered,
+                    top);
+    while (!top->answered && !top->ending)
+        attend(top, &top->answered);
+    bool added = top->answer && cJSON_AddItemToObject(figures, name, top->answer);
+    top->answer = NULL;
+    return added;
+}
+
+static bool ask_member(struct top *top, cJSON *figures) {
+    static const struct rpc_console_query overview = {"overview"};
+    static const struct rpc_console_query nodes = {"nodes", 1, {{"limit", "500"}}};
+    static const struct rpc_console_query heat_map = {
+        "heat-map", 2, {{"seconds", "30"}, {"rows", "32"}}};
+    char limit[24];
+    (void)snprintf(limit, sizeof(limit), "%" PRIu64, top->options.ranges); /* it fits */
+    const struct rpc_console_query ranges = {
+        "ranges", 3, {{"sort", "load"}, {"order", "descending"}, {"limit", limit}}};
+    if (!ask(top, &overview, "overview", figures)) return false;
+    if (!cJSON_IsTrue(admin_item(admin_item(figures, "overview"), "member_leads"))) return true;
+    return ask(top, &nodes, "nodes", figures) && ask(top, &ranges, "ranges", figures) &&
+           ask(top, &heat_map, "heat_map", figures);
+}
+
+/* One attempt at each member, until one has the leader's word. False: none has answered. */
+static bool renew(struct top *top) {
+    bool renewed = false;
+    for (uint32_t i = 0; i < top->member_count && !top->ending; i++) {
+        cJSON *figures = json_object();
+        if (ask_member(top, figures)) {
+            cJSON_Delete(top->figures);
+            top->figures = figures;
+            top->figures_us = rpc_loop_now_us(top->loop);
+            renewed = true;
+            if (admin_item(figures, "nodes")) break;
+        } else {
+            cJSON_Delete(figures);
+        }
+        top->member = (top->member + 1) % top->member_count;
+    }
+    if (renewed) buf_clear(&top->error);
+    return renewed;
+}
+
+/* ---- showing ---- */
+
+static void draw(const struct top *top) {
+    uint32_t lines = top->screen->size.lines;
+    const struct top_style style = {
+        .colour = terminal_takes_colour(STDOUT_FILENO),
+        .nodes_max = lines > OTHER_LINES + NODES_SHOWN_MIN ? lines - OTHER_LINES : NODES_SHOWN_MIN};
+    struct buf frame = {0};
+    if (top->error.len > 0) {
+        buf_printf(&frame, "STALE for %" PRIu64 " s: ",
+                   (rpc_loop_now_us(top->loop) - top->figures_us) / 1000000);
+        json_append_escaped(&frame, slice_from_buf(&top->error));
+        buf_printf(&frame, "\n");
+    }
+    top_print_frame(top->figures, style, &frame);
+    screen_draw(top->screen, slice_from_buf(&frame));
+    buf_done(&frame);
+}
+
+static void signal_caught(void *ctx, uint32_t number) {
+    ((struct top *)ctx)->ending = true;
+}
+
+static void keep_showing(struct top *top) {
+    struct screen screen;
+    top->screen = &screen;
+    screen_enter(&screen);
+    while (!top->ending) {
+        draw(top);
+        uint64_t next_us = rpc_loop_now_us(top->loop) + top->options.interval_ms * 1000;
+        while (!top->ending && rpc_loop_now_us(top->loop) < next_us)
+            attend(top, &top->ending);
+        (void)renew(top); /* the next frame says when it is stale */
+    }
+    screen_leave(&screen);
+    top->screen = NULL;
+}
+
+static void print_once(struct top *top) {
+    if (top->options.json) {
+        common_print_json_take(top->figures);
+        top->figures = NULL;
+        return;
+    }
+    struct buf frame = {0};
+    top_print_frame(top->figures,
+                    (struct top_style){terminal_takes_colour(STDOUT_FILENO), UINT32_MAX}, &frame);
+    printf("%.*s", (int)frame.len, (const char *)frame.data);
+    buf_done(&frame);
+}
+
+static int show(struct top *top) {
+    if (!renew(top)) {
+        if (top->ending) return CMD_FAILED;
+        common_complain(top_table.command, &top->error);
+        bool denied = top->code == RPC_PERMISSION_DENIED || top->code == RPC_UNAUTHENTICATED;
+        return denied ? CMD_DENIED : CMD_FAILED;
+    }
+    if (top->options.once || top->options.json || !terminal_is_capable(STDOUT_FILENO))
+        print_once(top);
+    else
+        keep_showing(top);
+    return CMD_OK;
+}
+
+static int run_top(int argument_count, char **arguments) {
+    struct top top = {0};
+    int exit_code =
+        common_load(&top_table, argument_count, arguments, &top.options, &top.options.common);
+    if (exit_code != COMMON_GO_ON) return exit_code;
+    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
+    top.loop = security_loop_new();
+    struct signals *signals = signals_watch(top.loop, signal_caught, &top);
+    dial_members(&top);
+    exit_code = show(&top);
+    signals_free(signals);
+    for (uint32_t i = 0; i < top.member_count; i++)
+        rpc_client_free(top.members[i]);
+    rpc_loop_free(top.loop);
+    memory_free(top.members);
+    cJSON_Delete(top.figures);
+    buf_done(&top.error);
+    config_free_values(&top_table, &top.options);
+    return exit_code;
+}
+
+const struct command command_top = {
+    .name = "top",
+    .help = "nodes, rates, latency, the hottest keys and ranges, kept up to date",
+    .run = run_top,
+    .table = &top_table,
+};

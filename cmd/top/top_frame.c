@@ -1,0 +1,194 @@
+#include "cmd/top/top_frame.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cmd/admin/admin_ask.h"
+
+#define KEYS_SHOWN 3
+
+enum tone { PLAIN, HEADING, GOOD, DOUBTFUL, BAD };
+
+struct frame {
+    struct buf *out;
+    struct top_style style;
+};
+
+struct cell {
+    char text[24];
+};
+
+static void set_tone(const struct frame *frame, enum tone tone) {
+    static const char *const codes[] = {
+        [PLAIN] = "0", [HEADING] = "7", [GOOD] = "32", [DOUBTFUL] = "33", [BAD] = "1;31"};
+    if (frame->style.colour) buf_printf(frame->out, "\033[%sm", codes[tone]);
+}
+
+static void print_in(const struct frame *frame, enum tone tone, const char *text) {
+    set_tone(frame, tone);
+    buf_printf(frame->out, "%s", text);
+    set_tone(frame, PLAIN);
+}
+
+static void print_heading(const struct frame *frame, const char *text) {
+    buf_printf(frame->out, "\n");
+    print_in(frame, HEADING, text);
+    buf_printf(frame->out, "\n");
+}
+
+/* ---- figures; one that is not known is a dash ---- */
+
+/* In the largest of the `units` that leaves at least 1; each is 1000 of the one before. */
+static struct cell scaled(const cJSON *number, const char *const *units) {
+    struct cell cell = {"-"};
+    if (!cJSON_IsNumber(number)) return cell;
+    double value = number->valuedouble;
+    size_t unit = 0;
+    for (; value >= 999.5 && units[unit + 1]; unit++)
+        value /= 1000;
+    int decimals = unit > 0 && value < 99.95;
+    (void)snprintf(cell.text, sizeof(cell.text), "%.*f%s", decimals, value, units[unit]); /* cuts */
+    return cell;
+}
+
+static struct cell count(const cJSON *object, const char *name) {
+    return scaled(admin_item(object, name), (const char *const[]){"", "k", "M", NULL});
+}
+
+static struct cell bytes(const cJSON *object, const char *name) {
+    return scaled(admin_item(object, name),
+                  (const char *const[]){"B", "kB", "MB", "GB", "TB", "PB", NULL});
+}
+
+/* Sizes come from table files. Before the first flush of a memtable, "0B" would read as no data. */
+static struct cell flushed(const cJSON *object, const char *name) {
+    if (admin_item(object, name) && admin_number(object, name) == 0)
+        return (struct cell){"not yet"};
+    return bytes(object, name);
+}
+
+static struct cell time_us(const cJSON *object, const char *name) {
+    return scaled(admin_item(object, name), (const char *const[]){"us", "ms", "s", NULL});
+}
+
+static struct cell percent(const cJSON *object, const char *name) {
+    struct cell cell = {"-"};
+    const cJSON *share = admin_item(object, name);
+    if (cJSON_IsNumber(share))
+        (void)snprintf(cell.text, sizeof(cell.text), "%.0f%%", 100 * share->valuedouble); /* cuts */
+    return cell;
+}
+
+/* ---- parts ---- */
+
+static void print_findings(const struct frame *frame, const cJSON *overview) {
+    const cJSON *finding;
+    uint32_t shown = 0;
+    cJSON_ArrayForEach(finding, admin_item(overview, "findings")) {
+        if (shown++ == frame->style.nodes_max) break;
+        print_in(frame, BAD, "! ");
+        if (admin_number(finding, "node"))
+            buf_printf(frame->out, "node %" PRIu64 " ", admin_number(finding, "node"));
+        buf_printf(frame->out, "%s: %s\n", admin_text(finding, "what"),
+                   admin_text(finding, "advice"));
+    }
+}
+
+static void print_overview(const struct frame *frame, const cJSON *overview) {
+    const cJSON *load = admin_item(overview, "load");
+    bool healthy = cJSON_IsTrue(admin_item(overview, "healthy"));
+    buf_printf(frame->out, "cluster %s: ", admin_text(overview, "cluster_id"));
+    print_in(frame, healthy ? GOOD : BAD, healthy ? "healthy" : "NOT HEALTHY");
+    if (cJSON_IsTrue(admin_item(overview, "insecure"))) print_in(frame, DOUBTFUL, ", INSECURE");
+    buf_printf(frame->out, "\n");
+    print_findings(frame, overview);
+    if (!cJSON_IsTrue(admin_item(overview, "member_leads"))) return;
+    buf_printf(frame->out, "nodes %s of %s alive   ranges %s   data flushed: %s   operators %s\n",
+               count(overview, "nodes_alive").text, count(overview, "node_count").text,
+               count(overview, "range_count").text, flushed(overview, "data_bytes").text,
+               count(overview, "operators").text);
+    buf_printf(frame->out, "writes/s %s   reads/s %s   write p50 %s   p99 %s%s\n",
+               count(load, "writes_per_s").text, count(load, "reads_per_s").text,
+               time_us(load, "write_p50_us").text, time_us(load, "write_p99_us").text,
+               admin_number(load, "nodes_missing") ? "   (not of all nodes)" : "");
+}
+
+static void print_state(const struct frame *frame, const cJSON *node) {
+    const char *state = admin_text(node, "state");
+    enum tone tone = strcmp(state, "up") == 0 ? GOOD : DOUBTFUL;
+    if (!cJSON_IsTrue(admin_item(node, "alive"))) {
+        tone = BAD;
+        state = cJSON_IsTrue(admin_item(node, "down")) ? "DOWN" : "LATE";
+    } else if (admin_item(node, "problem")) {
+        tone = BAD;
+        state = "FAILING";
+    }
+    set_tone(frame, tone);
+    buf_printf(frame->out, "%-8s", state);
+    set_tone(frame, PLAIN);
+}
+
+static void print_nodes(const struct frame *frame, const cJSON *answer) {
+    const cJSON *node;
+    uint32_t shown = 0;
+    print_heading(frame, "NODE STATE   LEADS WRITES/S READS/S    P99  CPU MEMORY   FREE NAME    "
+                         "          ");
+    cJSON_ArrayForEach(node, admin_item(answer, "nodes")) {
+        if (shown == frame->style.nodes_max) break;
+        const cJSON *activity = admin_item(node, "activity");
+        buf_printf(frame->out, "%4" PRIu64 " ", admin_number(node, "id"));
+        print_state(frame, node);
+        buf_printf(frame->out, "%5s %8s %7s %6s %4s %6s %6s %s\n", count(node, "leaders").text,
+                   count(activity, "writes_per_s").text, count(activity, "reads_per_s").text,
+                   time_us(activity, "write_p99_us").text, percent(activity, "processors").text,
+                   bytes(activity, "memory_bytes").text, bytes(node, "disk_free_bytes").text,
+                   admin_text(node, "name"));
+        shown++;
+    }
+    if (shown < admin_number(answer, "total"))
+        buf_printf(frame->out, "and %" PRIu64 " more: `flotilla admin nodes`\n",
+                   admin_number(answer, "total") - shown);
+}
+
+static void print_keys(const struct frame *frame, const cJSON *heat_map) {
+    double total = (double)admin_number(heat_map, "operations");
+    bool restricted = cJSON_IsTrue(admin_item(heat_map, "restricted"));
+    if (total == 0) return;
+    struct buf heading = {0};
+    buf_printf(&heading, "%-80s",
+               restricted ? "SHARE MOST WRITTEN KEYS THAT YOU MAY READ, LAST 30 S"
+                          : "SHARE MOST WRITTEN KEYS, LAST 30 S");
+    print_heading(frame, (const char *)heading.data);
+    buf_done(&heading);
+    for (int i = 0; i < KEYS_SHOWN; i++) {
+        const cJSON *key = cJSON_GetArrayItem(admin_item(heat_map, "hottest"), i);
+        if (key)
+            buf_printf(frame->out, "%4.0f%% %s\n",
+                       100 * (double)admin_number(key, "operations") / total,
+                       admin_text(key, "key"));
+    }
+}
+
+static void print_ranges(const struct frame *frame, const cJSON *answer) {
+    const cJSON *range;
+    print_heading(frame, " RANGE LEADER WRITES/S READS/S FLUSHED KEYS (HOTTEST OF THE LAST MINUTE "
+                         "FIRST)  ");
+    cJSON_ArrayForEach(range, admin_item(answer, "ranges")) {
+        buf_printf(frame->out, "%6" PRIu64 " ", admin_number(range, "id"));
+        if (admin_number(range, "leader_node"))
+            buf_printf(frame->out, "%6" PRIu64, admin_number(range, "leader_node"));
+        else
+            print_in(frame, BAD, "  NONE");
+        buf_printf(frame->out, " %8s %7s %7s [%s, %s)\n", count(range, "writes_per_s").text,
+                   count(range, "reads_per_s").text, flushed(range, "bytes").text,
+                   admin_text(range, "start"), admin_text(range, "end"));
+    }
+}
+
+void top_print_frame(const cJSON *figures, struct top_style style, struct buf *out) {
+    const struct frame frame = {out, style};
+    print_overview(&frame, admin_item(figures, "overview"));
+    if (admin_item(figures, "nodes")) print_nodes(&frame, admin_item(figures, "nodes"));
+    print_keys(&frame, admin_item(figures, "heat_map"));
+    if (admin_item(figures, "ranges")) print_ranges(&frame, admin_item(figures, "ranges"));
+}
