@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "clients/c/flotilla.h"
 #include "cmd/cli/password.h"
 #include "cmd/server/cluster_age.h"
-#include "rpc/library/flotilla.h"
 #include "rpc/security/login/login.h"
 #include "rpc/security/tls/loopback.h"
 

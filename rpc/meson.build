@@ -117,8 +117,6 @@ rpc_lib = static_library('rpc', rpc_sources + rpc_proto_headers + [descriptor_so
 rpc_dep = declare_dependency(link_with: [rpc_lib, rpc_proto_lib], include_directories: root_inc,
   dependencies: rpc_uses + grpc_dep + rpc_private)
 
-subdir('library')
-
 # A client of etcd's API, for the comparing benchmark: no part of a server.
 etcd_proto_lib = static_library('etcd_proto', etcd_generated, c_args: ['-w'],
   implicit_include_directories: false,

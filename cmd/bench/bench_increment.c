@@ -7,11 +7,11 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "clients/c/flotilla.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/kv/kv.h"
 #include "cmd/signals.h"
-#include "rpc/library/flotilla.h"
 
 #define TIMEOUT_MS 30000u
 

@@ -14,11 +14,11 @@
 
 #include "base/config/config_text.h"
 #include "base/memory.h"
+#include "clients/c/retry.h"
 #include "cmd/cli/progress.h"
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
 #include "cmd/rows/export_check.h"
-#include "rpc/library/retry.h"
 
 /* A batch is full with either. Others' writes to the range wait while one is applied. */
 #define BATCH_ROWS 1000u

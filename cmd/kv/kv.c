@@ -10,9 +10,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "clients/c/retry.h"
 #include "cmd/commands.h"
 #include "cmd/signals.h"
-#include "rpc/library/retry.h"
 
 #define PROBE_US 1000000u
 #define SIGNAL_LOOK_US 1000u

@@ -1,5 +1,5 @@
 /* What `flotilla get`, `put`, `delete`, `scan` and `write` share: the client of libflotilla
- * (rpc/library/retry.h), bytes from the command line and to the terminal, and what the exit code
+ * (clients/c/retry.h), bytes from the command line and to the terminal, and what the exit code
  * says.
  *
  * A write is sent again under its request id until it is decided, or --timeout-ms is over. Then it

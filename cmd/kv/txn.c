@@ -7,12 +7,12 @@
 #include <unistd.h>
 
 #include "base/config/config_text.h"
+#include "clients/c/flotilla.h"
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
 #include "cmd/kv/write_parts.h"
 #include "cmd/rows/line_reader.h"
 #include "cmd/signals.h"
-#include "rpc/library/flotilla.h"
 
 #define GO_ON (-1) /* instead of an exit code */
 #define SAVEPOINTS_MAX 100u

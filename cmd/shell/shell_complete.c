@@ -1,10 +1,10 @@
 #include "cmd/shell/shell_complete.h"
 
 #include "base/memory.h"
+#include "clients/c/retry.h"
 #include "cmd/cli/complete.h"
 #include "cmd/security_options.h"
 #include "cmd/shell/shell_words.h"
-#include "rpc/library/retry.h"
 
 struct candidates {
     struct shell_completion *completion;

@@ -22,7 +22,7 @@ except ModuleNotFoundError as missing:
 
 TREE = pathlib.Path(cluster.ROOT)
 HEADER = TREE / library.HEADER
-LIBRARY = pathlib.Path(cluster.BIN).resolve().parents[1] / "rpc/library/libflotilla.so.1"
+LIBRARY = pathlib.Path(cluster.BIN).resolve().parents[1] / "clients/c/libflotilla.so.1"
 
 
 def breaks(part, judge):

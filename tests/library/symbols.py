@@ -11,7 +11,7 @@ import subprocess
 import sys
 import unittest
 
-HEADER = pathlib.Path(__file__).resolve().parents[2] / "rpc/library/flotilla.h"
+HEADER = pathlib.Path(__file__).resolve().parents[2] / "clients/c/flotilla.h"
 # A server defines these in the place of the C library and of OpenSSL (rpc/README.md).
 OVERRIDES = {"accept4", "recvmsg", "SSL_read", "d2i_X509"}
 # Of RocksDB, jemalloc, a static gRPC, and our own servers.

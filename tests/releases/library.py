@@ -5,7 +5,7 @@ import re
 import subprocess
 import tempfile
 
-HEADER = "rpc/library/flotilla.h"
+HEADER = "clients/c/flotilla.h"
 
 
 def _declarations(tree):

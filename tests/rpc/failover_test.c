@@ -4,12 +4,12 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "clients/c/flotilla.h"
 #include "flotilla/v1/auth.pb-c.h"
 #include "rpc/grpc/client_internal.h"
 #include "rpc/kv/kv_client.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/watch_client.h"
-#include "rpc/library/flotilla.h"
 #include "rpc/limits.h"
 #include "rpc/placement/placement_client_internal.h"
 #include "rpc/placement/placement_messages.h"

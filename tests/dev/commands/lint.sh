@@ -46,7 +46,7 @@ shellcheck_all() {
 # In a subshell: a build that fails is a finding, and the other checks go on.
 # The symbols too: the builds of ./dev test have no jemalloc that the library could bring along.
 hardening_all() (
-    local library=rpc/library/libflotilla.so.1.0.0
+    local library=clients/c/libflotilla.so.1.0.0
     build_release cmd/flotilla "$library" && tests/dev/hardening.sh build/release &&
         tests/library/symbols.py "build/release/$library" "$flotilla"
 )

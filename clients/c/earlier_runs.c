@@ -1,6 +1,6 @@
-#include "rpc/library/earlier_runs.h"
+#include "clients/c/earlier_runs.h"
 
-#include "rpc/library/retry.h"
+#include "clients/c/retry.h"
 
 struct question {
     struct flotilla *db;

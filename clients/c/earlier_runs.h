@@ -7,7 +7,7 @@
 #ifndef FLOTILLA_RPC_LIBRARY_EARLIER_RUNS_H
 #define FLOTILLA_RPC_LIBRARY_EARLIER_RUNS_H
 
-#include "rpc/library/internal.h"
+#include "clients/c/internal.h"
 
 struct library_earlier_runs {
     struct slice request_id; /* not from a report */

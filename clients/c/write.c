@@ -1,6 +1,6 @@
 /* Writes without a transaction. */
-#include "rpc/library/internal.h"
-#include "rpc/library/retry.h"
+#include "clients/c/internal.h"
+#include "clients/c/retry.h"
 
 #define SAME_PRIORITY(name)                                                                       \
     _Static_assert((int)FLOTILLA_PRIORITY_##name == TXN_PRIORITY_##name, "it is passed on as it " \

@@ -3,9 +3,9 @@
 #define FLOTILLA_RPC_LIBRARY_INTERNAL_H
 
 #include "base/prng.h"
+#include "clients/c/client.h"
+#include "clients/c/flotilla.h"
 #include "range/router/watch.h"
-#include "rpc/library/client.h"
-#include "rpc/library/flotilla.h"
 
 /* A report is made in the arena that the former one does not use: a call's arguments may lie there.
  */

@@ -1,4 +1,4 @@
-#include "rpc/library/renewer.h"
+#include "clients/c/renewer.h"
 
 #include <pthread.h>
 #include <signal.h>

@@ -1,6 +1,6 @@
 /* Guards and operations, as a program puts them together. */
 #include "base/memory.h"
-#include "rpc/library/internal.h"
+#include "clients/c/internal.h"
 
 #define ARENA_BLOCK_BYTES 1024u
 

@@ -1,5 +1,5 @@
 /* What a program passes, in the terms of the rest of the code. */
-#include "rpc/library/internal.h"
+#include "clients/c/internal.h"
 
 #define TIMEOUT_MS_DEFAULT 10000u
 #define SIZED_BYTES_MAX 4096u

@@ -6,8 +6,8 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "rpc/library/internal.h"
-#include "rpc/library/renewer.h"
+#include "clients/c/internal.h"
+#include "clients/c/renewer.h"
 #include "rpc/security/login/login.h"
 #include "rpc/security/tls/loopback.h"
 

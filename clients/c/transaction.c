@@ -1,9 +1,9 @@
 /* Transactions: range/router/interactive/interactive.h, whose steps are waited for. */
 #include "base/memory.h"
-#include "rpc/library/earlier_runs.h"
-#include "rpc/library/internal.h"
-#include "rpc/library/renewer.h"
-#include "rpc/library/retry.h"
+#include "clients/c/earlier_runs.h"
+#include "clients/c/internal.h"
+#include "clients/c/renewer.h"
+#include "clients/c/retry.h"
 
 #define PAUSE_US_MIN 2000u
 #define PAUSE_DOUBLINGS_MAX 7u

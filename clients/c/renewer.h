@@ -5,7 +5,7 @@
 #define FLOTILLA_RPC_LIBRARY_RENEWER_H
 
 #include "base/containers/list.h"
-#include "rpc/library/route.h"
+#include "clients/c/route.h"
 #include "rpc/security/tls/tls.h"
 
 struct library_renewer;

@@ -1,5 +1,5 @@
 /* What a call tells beyond its code. */
-#include "rpc/library/internal.h"
+#include "clients/c/internal.h"
 
 #define INTERRUPTED_TEXT "interrupted; close the connection"
 

@@ -1,4 +1,4 @@
-#include "rpc/library/client.h"
+#include "clients/c/client.h"
 
 #include <pthread.h>
 

@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_RPC_LIBRARY_CLIENT_H
 #define FLOTILLA_RPC_LIBRARY_CLIENT_H
 
-#include "rpc/library/route.h"
+#include "clients/c/route.h"
 
 #define LIBRARY_FOR_EVER_US (UINT64_MAX / 2)
 

@@ -1,4 +1,4 @@
-#include "rpc/library/retry.h"
+#include "clients/c/retry.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Reads without a transaction. */
-#include "rpc/library/internal.h"
-#include "rpc/library/retry.h"
+#include "clients/c/internal.h"
+#include "clients/c/retry.h"
 
 _Static_assert(FLOTILLA_AT_NOW == RANGE_AT_NOW, "it is passed on as it is");
 

@@ -1,4 +1,4 @@
-#include "rpc/library/route.h"
+#include "clients/c/route.h"
 
 #include "base/memory.h"
 #include "base/prng.h"

@@ -1,7 +1,7 @@
 /* A watch lasts as long as its call. A router runs it (rpc/kv/watch_client.h), or the connection's
  * own one (range/router/watch.h). */
+#include "clients/c/internal.h"
 #include "rpc/kv/watch_client.h"
-#include "rpc/library/internal.h"
 
 struct watch {
     struct flotilla *db;

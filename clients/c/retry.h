@@ -10,7 +10,7 @@
 #ifndef FLOTILLA_RPC_LIBRARY_RETRY_H
 #define FLOTILLA_RPC_LIBRARY_RETRY_H
 
-#include "rpc/library/client.h"
+#include "clients/c/client.h"
 
 /* A GET or SCAN, whose deadline_us is ignored. If its connection is lost it is sent again, twice
  * at most. `done` is called once. */
