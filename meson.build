@@ -10,7 +10,7 @@ add_project_arguments(
   '-Wno-missing-field-initializers',
   language: 'c')
 
-# Exploit mitigations (docs/security.md); tests/dev/hardening.sh checks them. The sanitizers see
+# Exploit mitigations (docs/security.md); .dev/hardening.sh checks them. The sanitizers see
 # more without fortified calls.
 add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack', language: 'c')
 if get_option('buildtype') == 'release' and get_option('b_sanitize') == 'none'

@@ -40,7 +40,7 @@ PAUSE_S_MAX = 0.7  # between two looks of a wait, unless it asks for more
 
 _libc = ctypes.CDLL("libc.so.6", use_errno=True)
 _PR_SET_PDEATHSIG = 1
-# The first and the last: tests/dev/side_by_side.py gives each test that runs a range of its own.
+# The first and the last: .dev/side_by_side.py gives each test that runs a range of its own.
 _PORTS = [int(port) for port in os.environ.get("TEST_PORTS", "12000-29999").split("-")]
 _used_ports = set()
 _client_certs = []  # the directory of root, of each secure cluster that is open

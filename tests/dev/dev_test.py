@@ -71,7 +71,7 @@ class Commands(unittest.TestCase):
 
     def test_each_is_listed_and_has_help(self):
         listed = self.dev("help").stdout
-        for name in (file.removesuffix(".sh") for file in os.listdir(f"{ROOT}/tests/dev/commands")):
+        for name in (file.removesuffix(".sh") for file in os.listdir(f"{ROOT}/.dev/commands")):
             self.assertRegex(listed, f"\n    {name} +[a-zA-Z]")
             done = self.dev(name, "--help")
             self.assertEqual((done.returncode, done.stdout.split()[:2]), (0, ["./dev", name]), done.stderr)
@@ -88,7 +88,7 @@ class Prose(unittest.TestCase):
         with tempfile.NamedTemporaryFile("w+", suffix=".md") as file:
             file.write(kept + "- " + "a" * 96 + " b - c\n")
             file.flush()
-            codes = [subprocess.run([f"{ROOT}/tests/dev/prose.py", *options, file.name], check=False,
+            codes = [subprocess.run([f"{ROOT}/.dev/prose.py", *options, file.name], check=False,
                                     stdout=subprocess.DEVNULL).returncode for options in ([], ["--wrap"], [])]
             self.assertEqual(codes, [1, 0, 0])
             file.seek(0)
@@ -103,7 +103,7 @@ class Links(unittest.TestCase):
             page.write_text("# Top\n[a](#top) [b](other.md#the-put-call-at-06-ms) [c](other.md#twice-1)\n"
                             "[d](https://example.org/x) `[e](code)` [two\nlines](gone.md)\n"
                             "![f](gone.svg) [g](other.md#comment) [h](#twice)\n\n[i]: lost.md\n")
-            done = subprocess.run([f"{ROOT}/tests/dev/links.py", page], check=False,
+            done = subprocess.run([f"{ROOT}/.dev/links.py", page], check=False,
                                   capture_output=True, text=True)
         self.assertEqual(done.returncode, 1)
         self.assertEqual([line.split(": ")[2] for line in done.stdout.splitlines()],
@@ -155,7 +155,7 @@ class SideBySide(unittest.TestCase):
             with open(f"{directory}/{name}", "w", encoding="utf-8") as file:
                 file.write(f"#!/bin/bash\necho +{name} >>notes\n{text}\necho -{name} >>notes\n")
             os.chmod(f"{directory}/{name}", 0o755)
-        done = subprocess.run([f"{ROOT}/tests/dev/side_by_side.py", "--logs", "logs", *options, *scripts],
+        done = subprocess.run([f"{ROOT}/.dev/side_by_side.py", "--logs", "logs", *options, *scripts],
                               cwd=directory, capture_output=True, text=True, check=True)
         rows = [line.split("\t") for line in done.stdout.splitlines()]
         return {row[2]: int(row[0]) for row in rows}, self.read("notes").split()

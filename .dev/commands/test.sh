@@ -311,9 +311,9 @@ run_cluster_tests() { # whether with TLS, the directory of the logs, only these 
         fail_stage "there is no $FLOTILLA_BIN to test"
         return
     fi
-    if ! FLOTILLA_TEST_SECURE=$secure tests/dev/side_by_side.py --jobs "$cluster_jobs" \
+    if ! FLOTILLA_TEST_SECURE=$secure .dev/side_by_side.py --jobs "$cluster_jobs" \
         --logs "$logs" "${files[@]}" >"${logs}_results.tsv"; then
-        fail_stage "tests/dev/side_by_side.py has not run all tests"
+        fail_stage ".dev/side_by_side.py has not run all tests"
         return
     fi
     while IFS=$'\t' read -r code seconds file log; do
@@ -335,7 +335,7 @@ run_cluster_tests() { # whether with TLS, the directory of the logs, only these 
 run_linters() {
     local code=0
     tests/layering.sh >>"$stage_log" 2>&1 || code=$?
-    tests/dev/lint_new.py build/debug >>"$stage_log" 2>&1 || code=$?
+    .dev/lint_new.py build/debug >>"$stage_log" 2>&1 || code=$?
     if [[ $code -ne 0 ]]; then
         fail_stage "there are findings"
         return

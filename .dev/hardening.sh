@@ -2,7 +2,7 @@
 # Checks the binary of a build directory as checksec would, and the systemd units. A line for each
 # finding; exit code 0 only if there is none.
 #
-#     tests/dev/hardening.sh build/release
+#     .dev/hardening.sh build/release
 set -euo pipefail
 build=${1:?a build directory is needed}
 binary=$build/cmd/flotilla

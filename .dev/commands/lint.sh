@@ -47,14 +47,14 @@ shellcheck_all() {
 # The symbols too: the builds of ./dev test have no jemalloc that the library could bring along.
 hardening_all() (
     local library=clients/c/libflotilla.so.1.0.0
-    build_release cmd/flotilla "$library" && tests/dev/hardening.sh build/release &&
+    build_release cmd/flotilla "$library" && .dev/hardening.sh build/release &&
         tests/library/symbols.py "build/release/$library" "$flotilla"
 )
 
 run_lint() {
     if [[ $* == --new ]]; then
         { configure_debug && ninja -C build/debug; } >&2 || die "the build failed; see above"
-        tests/layering.sh && tests/dev/lint_new.py build/debug
+        tests/layering.sh && .dev/lint_new.py build/debug
         return
     fi
     [[ $# -eq 0 ]] || die "lint: unknown option '$1'; see ./dev lint --help"
@@ -65,11 +65,11 @@ run_lint() {
     layering=$findings
     lint_step mutations '^mutation: ' tests/mutations/mutate.py --verify
     mutations=$findings
-    lint_step scenarios '^scenario: ' tests/dev/scenarios.py
+    lint_step scenarios '^scenario: ' .dev/scenarios.py
     scenarios=$findings
-    lint_step prose '^prose: ' tests/dev/prose.py
+    lint_step prose '^prose: ' .dev/prose.py
     prose=$findings
-    lint_step links '^link: ' tests/dev/links.py
+    lint_step links '^link: ' .dev/links.py
     links=$findings
     lint_step shellcheck ': (error|warning|note): ' shellcheck_all
     shell=$findings
@@ -80,7 +80,7 @@ run_lint() {
     # Generated sources must exist before a file that includes them can be read.
     { configure clang clang -Dc_args=-g1 -Dc_link_args=-fuse-ld=lld && ninja -C build/clang; } >build/logs/lint_build.log 2>&1 </dev/null ||
         lint_build_failed=1
-    lint_step clang-tidy ': (error|warning): ' tests/dev/tidy.py build/clang
+    lint_step clang-tidy ': (error|warning): ' .dev/tidy.py build/clang
     tidy=$findings
     if [[ $lint_build_failed -ne 0 ]]; then
         say "    the clang build failed, so some files could not be judged: see build/logs/lint_build.log"

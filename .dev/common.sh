@@ -120,10 +120,10 @@ need_program_of() { # package, program
 
 # ---- building ----------------------------------------------------------------------------------
 
-# shellcheck source=tests/dev/sources.sh
-source tests/dev/sources.sh
-# shellcheck source=tests/dev/production.sh
-source tests/dev/production.sh
+# shellcheck source=.dev/sources.sh
+source .dev/sources.sh
+# shellcheck source=.dev/production.sh
+source .dev/production.sh
 
 # Configures build/NAME on first use, and again when its options have changed. Returns its failure.
 configure() { # name, compiler, meson options...

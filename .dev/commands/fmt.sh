@@ -21,7 +21,7 @@ run_fmt() {
         printf '%s\n' "${changed[@]}" >&2
         [[ $check == true ]] || clang-format -i "${changed[@]}"
     fi
-    [[ $check == true ]] || tests/dev/prose.py --wrap
+    [[ $check == true ]] || .dev/prose.py --wrap
     echo "{\"files\":${#files[@]},\"unformatted\":$unformatted,\"changed\":$(
         [[ $check == true ]] && echo 0 || echo "$unformatted"
     ),\"wall_s\":$(seconds_since "$start")}"
