@@ -1,5 +1,5 @@
-bench_sources = files('allocation.c', 'hot_issuer.c', 'issuers.c', 'key_value.c', 'ledger.c', 'load.c', 'raft_group.c', 'report.c',
-  'roof.c', 'roof_disk.c', 'roof_engine.c', 'roof_rpc.c', 'roof_socket.c', 'session.c', 'stages.c', 'stages_report.c', 'verify.c', 'zipf.c')
+bench_sources = files('roof/allocation.c', 'hot_issuer.c', 'issuers.c', 'key_value.c', 'ledger.c', 'load.c', 'roof/raft_group.c', 'report.c',
+  'roof/roof.c', 'roof/roof_disk.c', 'roof/roof_engine.c', 'roof/roof_rpc.c', 'roof/roof_socket.c', 'session.c', 'stages.c', 'stages_report.c', 'verify.c', 'zipf.c')
 bench_sources += files('append.c', 'history.c')
 math_dep = meson.get_compiler('c').find_library('m')
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "bench/roof.h"
+#include "bench/roof/roof.h"
 #include "cmd/bench/bench.h"
 #include "cmd/commands.h"
 #include "cmd/signals.h"

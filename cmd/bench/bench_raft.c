@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "bench/allocation.h"
 #include "bench/limits.h"
-#include "bench/raft_group.h"
+#include "bench/roof/allocation.h"
+#include "bench/roof/raft_group.h"
 #include "cmd/bench/bench.h"
 #include "cmd/commands.h"
 

@@ -4,7 +4,7 @@
 #include <criterion/criterion.h>
 #include <malloc.h>
 
-#include "bench/raft_group.h"
+#include "bench/roof/raft_group.h"
 #include "raft/limits.h"
 #include "tests/seeds.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "bench/roof.h"
+#include "bench/roof/roof.h"
 
 #define SHORT_S 0.02
 

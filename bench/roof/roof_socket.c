@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "bench/roof.h"
+#include "bench/roof/roof.h"
 
 #define OUTSTANDING_MAX 64u
 #define LENGTH_BYTES 4u

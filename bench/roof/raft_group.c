@@ -1,4 +1,4 @@
-#include "bench/raft_group.h"
+#include "bench/roof/raft_group.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

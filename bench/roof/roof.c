@@ -1,5 +1,5 @@
 /* What every roof needs: a second process, a meter, and a table to show. */
-#include "bench/roof.h"
+#include "bench/roof/roof.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-#include "bench/allocation.h"
+#include "bench/roof/allocation.h"
 
 #include <stddef.h>
 

@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "bench/roof.h"
+#include "bench/roof/roof.h"
 
 #define DISK_FILE_BYTES (64u << 20)
 #define DISK_BLOCK_BYTES_MAX (64u << 10)

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "bench/roof.h"
+#include "bench/roof/roof.h"
 #include "rpc/grpc/client.h"
 #include "rpc/grpc/server/server.h"
 
