@@ -20,13 +20,13 @@ single_threaded_dep = declare_dependency(sources: 'single_threaded.c',
 
 # Simulations that several programs share, compiled once.
 raft_simulation_dep = declare_dependency(dependencies: raft_dep,
-  link_with: static_library('raft_simulation', 'raft/disk.c', 'raft/simulation.c',
-    'raft/simulation_faults.c', 'raft/simulation_node.c', 'raft/simulation_quiet.c',
-    'raft/simulation_rules.c', 'raft/simulation_steps.c', dependencies: [base_dep, raft_dep],
+  link_with: static_library('raft_simulation', 'raft/simulation/disk.c', 'raft/simulation/simulation.c',
+    'raft/simulation/simulation_faults.c', 'raft/simulation/simulation_node.c', 'raft/simulation/simulation_quiet.c',
+    'raft/simulation/simulation_rules.c', 'raft/simulation/simulation_steps.c', dependencies: [base_dep, raft_dep],
     build_by_default: false))
 range_cluster_dep = declare_dependency(dependencies: range_dep,
-  link_with: static_library('range_cluster', 'range/cluster.c', 'range/cluster_accounts.c',
-    'range/cluster_clients.c', 'range/cluster_converge.c', 'range/cluster_durable.c',
+  link_with: static_library('range_cluster', 'range/harness/cluster.c', 'range/harness/cluster_accounts.c',
+    'range/harness/cluster_clients.c', 'range/harness/cluster_converge.c', 'range/harness/cluster_durable.c',
     dependencies: [range_dep, seeds_dep], build_by_default: false))
 
 # These start no thread, so the thread sanitizer has nothing to see; dev/dev_test.py checks that.
@@ -50,7 +50,7 @@ if not sanitized
   subdir('dev')
 endif
 
-subdir('library')
+subdir('clients/c')
 
 # A program that drives the Raft core with public data files; ./dev conformance is its front end.
 subdir('conformance')

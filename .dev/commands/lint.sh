@@ -48,7 +48,7 @@ shellcheck_all() {
 hardening_all() (
     local library=clients/c/libflotilla.so.1.0.0
     build_release cmd/flotilla "$library" && .dev/hardening.sh build/release &&
-        tests/library/symbols.py "build/release/$library" "$flotilla"
+        tests/clients/c/symbols.py "build/release/$library" "$flotilla"
 )
 
 run_lint() {

@@ -5,7 +5,7 @@ command_help() {
     cat <<'TEXT'
 ./dev model [NAME...] [--jobs J] [--list]
 
-Searches every state of the models in docs/models/ with spin: each case as it is, which must hold,
+Searches every state of the models in tests/models/ with spin: each case as it is, which must hold,
 and in its broken variants, each of which must be found. Ends with one line of JSON; exit code 0
 only if all is as it must be. All of it takes a minute or two on two free processors.
 

@@ -13,7 +13,7 @@ foreach name : ['grpc', 'gpr']
   system_grpc += meson.get_compiler('c').find_library(name, static: false)
 endforeach
 
-# Of the other archives the linker takes what a client calls; tests/library/symbols.py checks that
+# Of the other archives the linker takes what a client calls; tests/clients/c/symbols.py checks that
 # no server comes along. `nodelete`: threads of the core may outlive dlclose.
 flotilla_so = shared_library('flotilla', 'shared.c',
   version: '1.0.0', soversion: '1', install: true,

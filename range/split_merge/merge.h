@@ -1,6 +1,6 @@
 /* Merging a range with its right neighbour where both stand: no data moves.
  *
- * The log of the left range alone decides (docs/models/merges.pml has all orders):
+ * The log of the left range alone decides (tests/models/merges.pml has all orders):
  *
  *   left    MERGE_BEGIN   its log index is the id of the merge
  *   right     FREEZE      no write, no read, no other entry counts from here on (freeze.h)

@@ -15,7 +15,7 @@
  * answers that one's leader, and gets a snapshot of it too. While the parent's replica here still
  * holds the whole span, the registry refuses such a snapshot: the split is on its way (spans.h). An
  * earlier replica of the right half may have been here and removed: then the span's rows are
- * deleted instead. (docs/models/splits.pml has all orders.) */
+ * deleted instead. (tests/models/splits.pml has all orders.) */
 #include "range/split_merge/split.h"
 
 #include <inttypes.h>

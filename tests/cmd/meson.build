@@ -1,5 +1,5 @@
-test_sources = files('bench_issuers_test.c', 'bench_ledger_test.c', 'bench_load_test.c',
-  'bench_raft_test.c', 'bench_roof_test.c', 'bench_stages_test.c', 'bench_verify_test.c', 'bench_zipf_test.c', 'commands_test.c', 'common_test.c',
+test_sources = files('../bench/bench_issuers_test.c', '../bench/bench_ledger_test.c', '../bench/bench_load_test.c',
+  '../bench/bench_raft_test.c', '../bench/bench_roof_test.c', '../bench/bench_stages_test.c', '../bench/bench_verify_test.c', '../bench/bench_zipf_test.c', 'commands_test.c', 'common_test.c',
   'console_test.c', 'disk_watch_test.c', 'help_test.c', 'json_row_test.c', 'shell_words_test.c',
   'member_identity_test.c', 'node_identity_test.c', 'write_parts_test.c')
 test_sources += files('row_reader_test.c')

@@ -16,7 +16,7 @@
 #include "raft/message_codec.h"
 #include "range/worker/raft_frame.h"
 #include "range/write/entry_check.h"
-#include "tests/range/cluster.h"
+#include "tests/range/harness/cluster.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

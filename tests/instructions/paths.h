@@ -2,8 +2,8 @@
  * a difference between two runs: whatever is done once cancels out.
  *
  * Instructions are counted inside measured() only, and inside drive_worker() of
- * tests/range/cluster.c: instructions.py tells valgrind so. What a path does outside is free.
- * Everything is seeded and single-threaded: the same build gives the same figure. */
+ * tests/range/harness/cluster.c: instructions.py tells valgrind so. What a path does outside is
+ * free. Everything is seeded and single-threaded: the same build gives the same figure. */
 #ifndef FLOTILLA_TESTS_INSTRUCTIONS_PATHS_H
 #define FLOTILLA_TESTS_INSTRUCTIONS_PATHS_H
 

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "tests/instructions/paths.h"
-#include "tests/raft/disk.h"
+#include "tests/raft/simulation/disk.h"
 
 #define MEMBERS 3u
 

@@ -1,11 +1,12 @@
-/* The range store: a cluster of three nodes in memory (tests/range/cluster.h). Counted are the
- * workers' turns of all nodes; memory stands in for RocksDB, and the harness for the transport. */
+/* The range store: a cluster of three nodes in memory (tests/range/harness/cluster.h). Counted are
+ * the workers' turns of all nodes; memory stands in for RocksDB, and the harness for the transport.
+ */
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "tests/instructions/paths.h"
-#include "tests/range/cluster.h"
+#include "tests/range/harness/cluster.h"
 
 #define RANGE 1u
 #define PREFIX "r0001/"

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""./dev model: the models of docs/models/, every case as it is and in its broken variants.
+"""./dev model: the models of tests/models/, every case as it is and in its broken variants.
 
 As it is it must hold in every state that can be reached; a broken variant must be found. Progress
 goes to standard error, the result is one line of JSON."""
@@ -14,7 +14,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-MODELS = ROOT / "docs/models"
+MODELS = ROOT / "tests/models"
 BUILD = ROOT / "build/models"
 
 MEMORY_MB = 1900  # each; two side by side stay below 4 GB

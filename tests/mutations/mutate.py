@@ -179,7 +179,7 @@ def program_of(check):
 
 def build(copy, check):
     """One program at a time: most bugs are seen by the first check, and the others need no build."""
-    beside = ["tests/library/calls"] if check.startswith("cluster:library") else []
+    beside = ["tests/clients/c/calls"] if check.startswith("cluster:library") else []
     if program_of(check) == "tests/rpc/test_rpc":
         beside = ["tests/rpc/rpc_echo_child"]
     run(["ninja", "-j1", "-C", str(copy / BUILD), program_of(check), *beside], ROOT, "the build")

@@ -8,7 +8,7 @@
 #include "raft/internal.h"
 #include "tests/conformance/modes.h"
 #include "tests/conformance/synchronous.h"
-#include "tests/raft/disk.h"
+#include "tests/raft/simulation/disk.h"
 
 #define GROUP_MAX 7u
 #define GROUP_TICK_US 1000u

@@ -3,7 +3,7 @@
 
 #include "raft/limits.h"
 #include "raft/log.h"
-#include "tests/raft/disk.h"
+#include "tests/raft/simulation/disk.h"
 
 struct under_test {
     struct disk disk;

@@ -8,7 +8,7 @@
 #include "range/limits.h"
 #include "range/worker/raft_frame.h"
 #include "range/worker/worker.h"
-#include "tests/range/cluster.h"
+#include "tests/range/harness/cluster.h"
 #include "tests/seeds.h"
 
 #define SECOND 1000000u

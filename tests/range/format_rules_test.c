@@ -2,7 +2,7 @@
  * not. The bytes are spelled out, so a format that changes by accident shows as well. */
 #include "range/admin/membership.h"
 #include "range/write/entry_kinds.h"
-#include "tests/range/script.h"
+#include "tests/range/harness/script.h"
 
 #define U64(number) number, 0, 0, 0, 0, 0, 0, 0
 

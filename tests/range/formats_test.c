@@ -3,7 +3,7 @@
 #include "range/repair/maintenance.h"
 #include "range/write/entry.h"
 #include "range/write/entry_check.h"
-#include "tests/range/solo.h"
+#include "tests/range/harness/solo.h"
 
 #define BYTES(text) \
     { (const uint8_t *)(text), sizeof(text) - 1 }

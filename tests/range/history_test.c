@@ -2,7 +2,7 @@
  */
 #include "range/gc/safe_point.h"
 #include "storage/engine_impl.h"
-#include "tests/range/solo.h"
+#include "tests/range/harness/solo.h"
 
 #define RETENTION_US UINT64_C(800000)
 #define STEP_US (RETENTION_US / 8)

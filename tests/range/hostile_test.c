@@ -12,7 +12,7 @@
 #include "range/worker/raft_frame.h"
 #include "range/write/entry.h"
 #include "storage/raft_log.h"
-#include "tests/range/cluster.h"
+#include "tests/range/harness/cluster.h"
 
 #define SECOND 1000000u
 

@@ -7,7 +7,7 @@
 #include "range/limits.h"
 #include "range/stats/metrics.h"
 #include "range/worker/worker.h"
-#include "tests/range/cluster.h"
+#include "tests/range/harness/cluster.h"
 
 #define SECOND 1000000u
 #define TURN_US 10000u

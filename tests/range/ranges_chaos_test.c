@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 #include "range/limits.h"
-#include "tests/range/cluster.h"
+#include "tests/range/harness/cluster.h"
 #include "tests/seeds.h"
 
 #define SECOND 1000000u

@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "range/limits.h"
 #include "range/stats/metrics.h"
-#include "tests/range/cluster.h"
+#include "tests/range/harness/cluster.h"
 
 #define SECOND 1000000u
 

@@ -1,34 +1,34 @@
 # Real connections have time-outs: ./dev test runs this suite ahead of tests that only compute.
 realtime = {'suite': 'realtime', 'timeout': 300}
-test_sources = files('abuse_test.c', 'accept_test.c', 'admission_test.c', 'cork_test.c', 'echo.c', 'certified.c', 'echo_server.c', 'handshake_test.c', 'link_test.c', 'local_session_test.c', 'loop_test.c',
-                     'slow_port.c', 'standard_test.c', 'stream_test.c', 'unary_test.c', 'unauthenticated_test.c')
+test_sources = files('grpc/abuse_test.c', 'replaced_functions/accept_test.c', 'grpc/admission_test.c', 'grpc/cork_test.c', 'harness/echo.c', 'harness/certified.c', 'harness/echo_server.c', 'link/handshake_test.c', 'link/link_test.c', 'router/local_session_test.c', 'grpc/loop_test.c',
+                     'harness/slow_port.c', 'standard/standard_test.c', 'grpc/stream_test.c', 'grpc/unary_test.c', 'replaced_functions/unauthenticated_test.c')
 # A peer that tests can kill; it lies next to the test program.
-rpc_echo_child = executable('rpc_echo_child', files('echo_child.c', 'certified.c', 'echo_server.c'),
+rpc_echo_child = executable('rpc_echo_child', files('harness/echo_child.c', 'harness/certified.c', 'harness/echo_server.c'),
                             dependencies: [rpc_dep])
 test_rpc = executable('test_rpc', test_sources, dependencies: [criterion_dep, rpc_dep],
-  c_args: '-DFOREIGN_CLIENT="@0@"'.format(meson.current_source_dir() / 'foreign_client.py'))
+  c_args: '-DFOREIGN_CLIENT="@0@"'.format(meson.current_source_dir() / 'harness/foreign_client.py'))
 test('rpc', test_rpc, depends: rpc_echo_child, kwargs: realtime)
-executable('rpc_speed', files('certified.c', 'echo_server.c', 'rpc_speed.c'), dependencies: [rpc_dep])
+executable('rpc_speed', files('harness/certified.c', 'harness/echo_server.c', 'grpc/rpc_speed.c'), dependencies: [rpc_dep])
 # The transports of nodes and routers, over stand-ins that take the place of range/.
-test_rpc_node = executable('test_rpc_node', files('echo.c', 'certified.c', 'echo_server.c', 'fake_range.c', 'fake_router.c', 'node_test.c', 'nodes.c', 'relay_test.c', 'slow_port.c'),
+test_rpc_node = executable('test_rpc_node', files('harness/echo.c', 'harness/certified.c', 'harness/echo_server.c', 'harness/fake_range.c', 'harness/fake_router.c', 'node/node_test.c', 'harness/nodes.c', 'router/relay_test.c', 'harness/slow_port.c'),
   dependencies: [criterion_dep, rpc_dep])
 # The router of production behind a relay, over the same stand-ins for stores.
-test_rpc_relay = executable('test_rpc_relay', files('echo.c', 'certified.c', 'echo_server.c', 'fake_range.c', 'nodes.c', 'relay_router_test.c'),
+test_rpc_relay = executable('test_rpc_relay', files('harness/echo.c', 'harness/certified.c', 'harness/echo_server.c', 'harness/fake_range.c', 'harness/nodes.c', 'router/relay_router_test.c'),
   dependencies: [criterion_dep, rpc_dep])
 # Placement's service and client, over a stand-in for the node's store.
-test_rpc_placement = executable('test_rpc_placement', ['certified.c', 'fake_store.c', 'placement_roster_test.c', 'placement_test.c', 'scripted_placement_test.c', rpc_proto_headers],
+test_rpc_placement = executable('test_rpc_placement', ['harness/certified.c', 'harness/fake_store.c', 'placement/placement_roster_test.c', 'placement/placement_test.c', 'placement/scripted_placement_test.c', rpc_proto_headers],
   include_directories: rpc_proto_inc, implicit_include_directories: false,
   dependencies: [criterion_dep, rpc_dep])
 # The public service and its client, over a real router in a make-believe cluster.
-test_rpc_kv = executable('test_rpc_kv', ['certified.c', 'kv_test.c', 'message_test.c', 'slow_port.c', '../range/router_fake.c', rpc_proto_headers],
+test_rpc_kv = executable('test_rpc_kv', ['harness/certified.c', 'kv/kv_test.c', 'grpc/message_test.c', 'harness/slow_port.c', '../range/harness/router_fake.c', rpc_proto_headers],
   include_directories: rpc_proto_inc, implicit_include_directories: false,
   dependencies: [criterion_dep, rpc_dep])
 # Certificates and their authority, without a network.
-test('rpc_pki', executable('test_rpc_pki', 'certificate_test.c', dependencies: [criterion_dep, rpc_dep]))
+test('rpc_pki', executable('test_rpc_pki', 'security/certificate_test.c', dependencies: [criterion_dep, rpc_dep]))
 # Passwords and tokens, without a network.
-test('rpc_login', executable('test_rpc_login', 'login_test.c', dependencies: [criterion_dep, rpc_dep]), timeout: 300)
+test('rpc_login', executable('test_rpc_login', 'security/login_test.c', dependencies: [criterion_dep, rpc_dep]), timeout: 300)
 # The client of etcd's API, over a stand-in for a member.
-test('rpc_etcd', executable('test_rpc_etcd', ['etcd_fake.c', 'etcd_test.c', etcd_generated[1]],
+test('rpc_etcd', executable('test_rpc_etcd', ['harness/etcd_fake.c', 'etcd/etcd_test.c', etcd_generated[1]],
                             include_directories: rpc_proto_inc, implicit_include_directories: false,
                             dependencies: [criterion_dep, rpc_etcd_dep]), kwargs: realtime)
 # The suites that exchange messages, with TLS (certified.h).
@@ -44,14 +44,14 @@ foreach name, program : {'rpc_node': test_rpc_node, 'rpc_relay': test_rpc_relay,
   endif
 endforeach
 # TLS itself: handshakes and reloads.
-test('rpc_tls', executable('test_rpc_tls', files('echo.c', 'tls_test.c'),
+test('rpc_tls', executable('test_rpc_tls', files('harness/echo.c', 'security/tls_test.c'),
                            dependencies: [criterion_dep, rpc_dep]), kwargs: realtime)
 # Pipes, watches and logins over lists of scripted servers.
-test('rpc_failover', executable('test_rpc_failover', ['certified.c', 'echo.c', 'failover_round_test.c', 'failover_test.c', 'slow_port.c', rpc_proto_headers],
+test('rpc_failover', executable('test_rpc_failover', ['harness/certified.c', 'harness/echo.c', 'link/failover_round_test.c', 'link/failover_test.c', 'harness/slow_port.c', rpc_proto_headers],
                                 include_directories: rpc_proto_inc, implicit_include_directories: false,
                                 dependencies: [criterion_dep, library_dep]), kwargs: realtime)
 # The HTTP server and its handlers.
-test('rpc_http', executable('test_rpc_http', 'http_test.c', dependencies: [criterion_dep, http_dep]), kwargs: realtime)
+test('rpc_http', executable('test_rpc_http', 'http/http_test.c', dependencies: [criterion_dep, http_dep]), kwargs: realtime)
 # A method compiles with a role, and in no way without one.
 foreach row, good : {'RPC_METHOD("/a/b", RPC_ROLE_NODE)': true, 'RPC_METHOD("/a/b")': false,
                      '.path_by_rpc_method = "/a/b"': false}
@@ -61,7 +61,7 @@ endforeach
 # A server must notice when the linker has hidden the functions that it replaces.
 foreach name, link_args : {'exported': [], 'hidden': ['-Wl,--exclude-libs,ALL']}
   if not sanitized # the sanitizers export functions of these names themselves
-    test('replaced_' + name, executable('replaced_' + name, 'replaced_check.c', dependencies: rpc_dep,
+    test('replaced_' + name, executable('replaced_' + name, 'replaced_functions/replaced_check.c', dependencies: rpc_dep,
       link_args: link_args), args: name, suite: 'program')
   endif
 endforeach

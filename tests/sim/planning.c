@@ -7,7 +7,7 @@
 #include "placement/driver/driver.h"
 #include "raft/membership/id_set.h"
 #include "storage/memory/memory_engine.h"
-#include "tests/sim/rules.h"
+#include "tests/sim/rules/rules.h"
 
 #define LOOK_US 200000u
 #define ZONES 3u

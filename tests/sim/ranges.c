@@ -6,10 +6,10 @@
  *   in the end every key has one range, and nothing is left of those that were absorbed */
 #include <inttypes.h>
 
-#include "tests/sim/programs.h"
-#include "tests/sim/rules.h"
+#include "tests/sim/clients/programs.h"
+#include "tests/sim/clients/transactions.h"
+#include "tests/sim/rules/rules.h"
 #include "tests/sim/trace.h"
-#include "tests/sim/transactions.h"
 
 /* ---- places ---- */
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "range/limits.h"
-#include "tests/sim/programs.h"
+#include "tests/sim/clients/programs.h"
 #include "tests/sim/world.h"
 
 #define BIT(fault) (1u << SIM_FAULT_##fault)

@@ -15,9 +15,9 @@
 #include <unistd.h>
 
 #include "range/stats/metrics.h"
-#include "tests/sim/programs.h"
+#include "tests/sim/clients/programs.h"
+#include "tests/sim/clients/transactions.h"
 #include "tests/sim/trace.h"
-#include "tests/sim/transactions.h"
 #include "tests/sim/world.h"
 
 #define PEACE_AT_START_US (3 * SIM_SECOND_US / 2)

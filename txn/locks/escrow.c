@@ -1,4 +1,4 @@
-/* Escrow (O'Neil, "The Escrow Transactional Method", 1986; docs/models/escrow.pml).
+/* Escrow (O'Neil, "The Escrow Transactional Method", 1986; tests/models/escrow.pml).
  *
  *   ESCROW --commit--> ADDED --nothing open below it--> a version
  *

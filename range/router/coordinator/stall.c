@@ -3,7 +3,7 @@
  * The owner of an attempt, the router that began it, gives it up when a part has gone unanswered
  * for router->stall_us. It withdraws its open questions and rolls back at the anchor, although the
  * silent part may be locked, and the transaction thus committed in the eyes of a recovery. That is
- * safe (docs/models/transactions.pml, GIVES_UP):
+ * safe (tests/models/transactions.pml, GIVES_UP):
  *
  *   - An owner with an open question has told nobody "committed". From here on it tells only what
  *     the anchor answers, and that is COMMITTED if a recovery was quicker.

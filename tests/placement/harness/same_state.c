@@ -1,0 +1,110 @@
+#include "tests/placement/harness/same_state.h"
+
+#include "base/access/access_rows.h"
+#include "base/assert.h"
+
+#define SAME(field) ASSERT(a->field == b->field)
+#define SAME_BYTES(field) ASSERT(slice_equal(slice_from_buf(&a->field), slice_from_buf(&b->field)))
+
+static void same_node(const struct placement_node *a, const struct placement_node *b) {
+    ASSERT(placement_uuid_equal(&a->uuid, &b->uuid));
+    SAME(node_id);
+    SAME(incarnation);
+    SAME(synced_sequence);
+    SAME(range_version);
+    SAME(state);
+    SAME_BYTES(address);
+    SAME_BYTES(version);
+    SAME_BYTES(name);
+    SAME_BYTES(labels);
+    SAME_BYTES(said_name);
+    SAME_BYTES(said_labels);
+}
+
+static void same_descriptor(const struct placement_descriptor *a,
+                            const struct placement_descriptor *b) {
+    SAME(range_id);
+    SAME_BYTES(start);
+    SAME_BYTES(end);
+    SAME(epoch.conf_version);
+    SAME(epoch.span_version);
+    SAME(next_replica_id);
+    SAME(replica_count);
+    for (uint32_t i = 0; i < a->replica_count; i++) {
+        SAME(replicas[i].replica_id);
+        SAME(replicas[i].node_id);
+        SAME(replicas[i].role);
+    }
+}
+
+static void same_member(const struct placement_member *a, const struct placement_member *b) {
+    ASSERT(placement_uuid_equal(&a->uuid, &b->uuid));
+    SAME(member_id);
+    SAME(command_version);
+    SAME(fate);
+    ASSERT(strcmp(a->address, b->address) == 0 && strcmp(a->name, b->name) == 0);
+}
+
+static void same_token(const struct placement_join_token *a, const struct placement_join_token *b) {
+    ASSERT(memcmp(a->secret_digest, b->secret_digest, PLACEMENT_DIGEST_BYTES) == 0);
+    ASSERT(memcmp(a->request_digest, b->request_digest, PLACEMENT_DIGEST_BYTES) == 0);
+    SAME(expires_ms);
+    SAME(spent);
+}
+
+void assert_same_state(const struct placement_state *a, const struct placement_state *b) {
+    SAME(cluster_id);
+    SAME(replication_factor);
+    SAME(birth_nodes);
+    SAME(split_key_count);
+    SAME_BYTES(split_keys);
+    SAME(born);
+    SAME(next_node_id);
+    SAME(next_range_id);
+    SAME(range_version);
+    SAME(timestamp_bound);
+    SAME(book_version);
+    SAME(node_count);
+    SAME(range_count);
+    SAME(unconfirmed);
+    ASSERT(!a->policy == !b->policy);
+    if (a->policy)
+        ASSERT(slice_equal(access_policy_bytes(a->policy), access_policy_bytes(b->policy)));
+    SAME(command_version);
+    SAME(members.next_id);
+    SAME(members.count);
+    SAME(options.setting_count);
+    SAME(options.rule_count);
+    for (uint32_t i = 0; i < a->node_count; i++)
+        same_node(&a->nodes[i], &b->nodes[i]);
+    for (uint32_t i = 0; i < a->range_count; i++) {
+        SAME(ranges[i].confirmed);
+        same_descriptor(&a->ranges[i].descriptor, &b->ranges[i].descriptor);
+    }
+    for (uint32_t i = 0; i < a->members.count; i++)
+        same_member(&a->members.items[i], &b->members.items[i]);
+    for (uint32_t i = 0; i < a->options.setting_count; i++) {
+        SAME_BYTES(options.settings[i].key);
+        SAME_BYTES(options.settings[i].value);
+    }
+    for (uint32_t i = 0; i < a->options.rule_count; i++)
+        SAME_BYTES(options.rules[i].bytes);
+    SAME(join_tokens.count);
+    for (uint32_t i = 0; i < a->join_tokens.count; i++)
+        same_token(&a->join_tokens.items[i], &b->join_tokens.items[i]);
+}
+
+void assert_state_is_stored(const struct placement_state *state, struct storage_engine *engine) {
+    struct placement_state loaded, restored;
+    struct buf snapshot = {0};
+    placement_state_init(&loaded);
+    placement_state_init(&restored);
+    placement_state_snapshot(state, &snapshot);
+    ASSERT(placement_state_load(&loaded, engine) == STATUS_OK);
+    ASSERT(placement_state_restore(&restored, slice_from_buf(&snapshot)) == STATUS_OK);
+    assert_same_state(state, &loaded);
+    assert_same_state(state, &restored);
+    placement_state_done(&loaded);
+    placement_state_done(&restored);
+    buf_done(&snapshot);
+}

@@ -1,0 +1,206 @@
+/* What the planner is told of the cluster. */
+#include "placement/view/survey.h"
+
+#include "base/log.h"
+#include "tests/placement/harness/tables.h"
+
+#define NODES 5u
+#define BEAT(...) \
+    placement_view_merge(&view, &(struct placement_heartbeat_request){__VA_ARGS__}, now_us)
+#define REPORT(node, ...)                    \
+    BEAT(.node_id = node, .report_count = 1, \
+         .reports = &(struct placement_replica_report){.range_id = 1, __VA_ARGS__})
+
+static struct placement_state state;
+static struct placement_view view;
+static struct placement_survey survey;
+static uint64_t now_us = 500000000;
+static struct placement_descriptor whole = {
+    .range_id = 1,
+    .epoch = {2, 3},
+    .next_replica_id = 3,
+    .replica_count = 2,
+    .replicas = {{1, 1, PLACEMENT_VOTER}, {2, 3, PLACEMENT_LEARNER}}};
+
+static void setup(void) {
+    log_set_level(LOG_NONE);
+    placement_state_init(&state);
+    state.born = true;
+    state.replication_factor = 3;
+    placement_view_init(&view, now_us);
+    placement_view_learn(&view, &whole);
+    for (uint8_t id = 1; id <= NODES; id++) {
+        buf_printf(&placement_state_add_node(&state, 0, &(struct placement_uuid){{id}})->address,
+                   "host%u:%u", id % 2u, id);
+        BEAT(.node_id = id, .complete = true);
+    }
+}
+
+static void teardown(void) {
+    placement_survey_done(&survey);
+    placement_view_done(&view);
+    placement_state_done(&state);
+}
+
+TestSuite(placement_survey, .init = setup, .fini = teardown);
+
+/* A node is away after 100 s. */
+static const struct plan_view *after_ms(uint64_t ms) {
+    struct placement_settings settings;
+    now_us += ms * 1000;
+    placement_settings_read(&state.options, &(struct placement_setting_defaults){0}, &settings);
+    placement_survey_take(&survey, &state, &view, &settings, now_us, 100000000);
+    return &survey.view;
+}
+
+Test(placement_survey, nodes_are_shown_as_they_are) {
+    state.nodes[0].state = PLACEMENT_NODE_DRAINING;
+    state.nodes[1].state = PLACEMENT_NODE_REMOVING;
+    placement_view_registered(&view, 1, now_us);
+    placement_view_node(&view, 3)->set_back = true;
+    after_ms(5);
+    BEAT(.node_id = 1, .figures = {.capacity_bytes = 9, .available_bytes = 4});
+    BEAT(.node_id = 2, .leaving = true);
+    const struct plan_node *nodes = after_ms(7)->nodes;
+    cr_assert(nodes[0].state == PLAN_NODE_DRAINING && nodes[0].alive && !nodes[0].unfit);
+    cr_assert(nodes[0].silent_ms == 7 && nodes[0].started_ms_ago == 12);
+    cr_assert(nodes[0].capacity_bytes == 9 && nodes[0].available_bytes == 4);
+    cr_assert(nodes[1].state == PLAN_NODE_REMOVING && !nodes[1].alive);
+    cr_assert(nodes[2].state == PLAN_NODE_UP && nodes[2].unfit &&
+              nodes[2].started_ms_ago == UINT64_MAX);
+}
+
+Test(placement_survey, silence_counts_from_the_begin_of_the_leadership) {
+    placement_state_add_node(&state, 0, &(struct placement_uuid){{9}});
+    cr_assert_eq(after_ms(99999)->nodes[NODES].silent_ms, 99999);
+    cr_assert_eq(survey.missing_node, NODES + 1);
+    cr_assert_not(after_ms(1)->nodes[NODES].alive);
+    cr_assert_eq(survey.missing_node, 0);
+}
+
+Test(placement_survey, labels_and_rules_name_the_same_places) {
+    const struct placement_rule rule = {.end = TEXT("m"),
+                                        .replicas = 5,
+                                        .followers_only = true,
+                                        .spread_over = TEXT("rack"),
+                                        .replicas_in = TEXT("region=eu"),
+                                        .leader_in = TEXT("zone=a")};
+    buf_assign(&state.nodes[0].labels, TEXT("zone=a,region=eu,host=host0"));
+    cr_assert_eq(placement_options_set_rule(&state.options, &rule), STATUS_OK);
+    const struct plan_node *nodes = after_ms(1)->nodes;
+    cr_assert(nodes[0].places[3] == nodes[1].places[3] && nodes[0].places[3] != nodes[2].places[3]);
+    cr_assert(nodes[0].places[0] && !nodes[0].places[2]);
+    cr_assert(survey.view.rule_count == 2 && survey.rules[0].replicas == 3 &&
+              survey.rules[0].spread_over == 4);
+    const struct plan_rule *row = &survey.rules[survey.ranges[0].rule];
+    cr_assert(row->replicas == 5 && row->spread_over == 3 && row->followers_only);
+    cr_assert(row->replicas_level == 1 && row->replicas_place == nodes[0].places[0]);
+    cr_assert(row->leader_level == 2 && row->leader_place == nodes[0].places[1]);
+    cr_assert(reads(survey.ranges[0].border, "m"));
+    cr_assert_eq(placement_options_set(&state.options, TEXT("levels"), TEXT("region")), STATUS_OK);
+    row = &after_ms(1)->rules[1];
+    cr_assert(row->leader_level == 0 && !row->followers_only && row->spread_over == 1);
+}
+
+Test(placement_survey, a_range_has_the_figures_of_its_living_leader) {
+    REPORT(1, .leads = true, .term = 1, .data_bytes = 5, .log_bytes = 4, .writes_per_s = 6,
+           .reads_per_s = 7, .hot_key = true);
+    const struct plan_range *range = after_ms(1)->ranges;
+    cr_assert(range->bytes == 5 && range->log_bytes == 4 && range->writes_per_s == 6 &&
+              range->reads_per_s == 7 && range->hot_key);
+    cr_assert(range->leader == 0 && range->conf_version == 2 && range->span_version == 3);
+    cr_assert(range->replicas[0].role == PLAN_VOTER && range->replicas[1].role == PLAN_LEARNER);
+    BEAT(.node_id = 1, .leaving = true);
+    cr_assert_eq(after_ms(1)->ranges[0].leader, PLAN_NOWHERE);
+    cr_assert(survey.view.complete, "it was known once");
+}
+
+Test(placement_survey, an_outdated_or_joint_descriptor_counts_as_changing) {
+    whole.epoch.conf_version++;
+    REPORT(1, .leads = true, .term = 1, .epoch = whole.epoch);
+    cr_assert_eq(after_ms(1)->ranges[0].replicas[0].role, PLAN_CHANGING);
+    cr_assert(!survey.view.complete && !survey.all_current);
+    whole.joint = true;
+    placement_view_learn(&view, &whole);
+    cr_assert_eq(after_ms(1)->ranges[0].replicas[0].role, PLAN_CHANGING);
+    cr_assert(survey.view.complete);
+}
+
+Test(placement_survey, a_leader_is_awaited_for_ten_seconds_after_the_last_report) {
+    after_ms(1);
+    placement_view_registered(&view, 2, now_us);
+    cr_assert_not(after_ms(20000)->complete);
+    BEAT(.node_id = 2, .complete = true);
+    cr_assert_not(after_ms(1)->complete);
+    cr_assert_not(after_ms(9999)->complete);
+    cr_assert(after_ms(1)->complete);
+    placement_view_registered(&view, 2, now_us);
+    cr_assert_not(after_ms(1)->complete);
+}
+
+Test(placement_survey, all_are_current_only_when_all_are_there_and_have_reported) {
+    REPORT(1, .leads = true, .term = 1, .epoch = whole.epoch);
+    BEAT(.node_id = 1, .figures.replica_count = 1);
+    after_ms(1);
+    cr_assert(survey.all_current);
+    BEAT(.node_id = 2, .leaving = true);
+    after_ms(1);
+    cr_assert_not(survey.all_current);
+    placement_view_registered(&view, 2, now_us);
+    after_ms(1);
+    cr_assert_not(survey.all_current);
+}
+
+Test(placement_survey, a_range_in_several_pieces_is_shown_once) {
+    struct placement_descriptor middle = whole;
+    middle.range_id++;
+    middle.epoch.span_version++;
+    middle.start = buf_from_slice(TEXT("c"));
+    middle.end = buf_from_slice(TEXT("f"));
+    placement_view_learn(&view, &middle);
+    placement_descriptor_done(&middle);
+    for (int i = 0; i < 2; i++)
+        cr_assert_eq(after_ms(1)->range_count, 2);
+}
+
+Test(placement_survey, a_forgotten_node_is_shown_while_it_has_a_replica) {
+    state.nodes[2].state = PLACEMENT_NODE_GONE;
+    cr_assert_eq(after_ms(1)->ranges[0].replicas[1].node, PLAN_NOWHERE);
+    for (int i = 0; i < 2; i++)
+        cr_assert(after_ms(1)->nodes[2].state == PLAN_NODE_REMOVING && !survey.nodes[2].alive);
+    whole.replicas[1].node_id = 4;
+    whole.epoch.conf_version++;
+    placement_view_learn(&view, &whole);
+    after_ms(1);
+    for (int i = 0; i < 2; i++)
+        cr_assert_eq(after_ms(1)->node_count, NODES - 1);
+}
+
+Test(placement_survey, slow_is_measured_against_the_median_of_living_writers) {
+    static const struct {
+        uint32_t sync_us[NODES];
+        uint32_t dead; /* bit i: node i + 1 */
+        bool first_is_slow;
+    } cases[] = {{{20000, 1, 90000, 4000, 1}, 0, true},  {{20000, 1, 1, 90000, 4001}, 0, false},
+                 {{19999, 1, 1, 1, 1}, 0, false},        {{20000, 20000, 0, 0, 0}, 0, false},
+                 {{20000, 20000, 1, 1, 1}, 0x1c, false}, {{20000, 1, 1, 1, 1}, 1, false}};
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        for (uint32_t node = 0; node < NODES; node++)
+            BEAT(.node_id = node + 1, .figures.sync_us = cases[i].sync_us[node],
+                 .leaving = cases[i].dead >> node & 1);
+        for (int round = 0; round < 8; round++)
+            after_ms(2000);
+        cr_assert_eq(survey.nodes[0].slow, cases[i].first_is_slow, "case %zu", i);
+    }
+}
+
+Test(placement_survey, slowness_begins_and_ends_after_fifteen_seconds) {
+    for (uint64_t id = 1; id <= NODES; id++)
+        BEAT(.node_id = id, .figures.sync_us = id == 1 ? 50000 : 1000);
+    after_ms(30000); /* a pause of placement counts as two seconds */
+    for (int second = 3; second <= 20; second++)
+        cr_assert_eq(after_ms(1000)->nodes[0].slow, second >= 15);
+    BEAT(.node_id = 1, .figures.sync_us = 1000);
+    for (int second = 1; second <= 20; second++)
+        cr_assert_eq(after_ms(1000)->nodes[0].slow, second < 15);
+}

@@ -1,0 +1,127 @@
+/* Locks for update at a real range. Transactions are letters; the earlier one is older. */
+#include <criterion/criterion.h>
+
+#include "base/log.h"
+#include "range/limits.h"
+#include "tests/range/harness/cluster.h"
+
+#define MOMENT_US 8000u
+
+static struct cluster *cluster;
+static struct cluster_call *calls[RANGE_CLAIMS_PER_KEY_MAX + 32];
+static uint32_t call_count;
+
+static void start(void) {
+    struct cluster_config config = cluster_config_default(1);
+    log_set_level(LOG_ERROR);
+    cluster = cluster_new(&config);
+    cr_assert_neq(cluster_wait_leader(cluster, 1), 0);
+    cluster_run_us(cluster, 100000);
+}
+
+static void stop(void) {
+    for (uint32_t i = 0; i < call_count; i++)
+        cluster_call_free(cluster, calls[i]);
+    cluster_free(cluster);
+}
+
+TestSuite(range_update_locks, .init = start, .fini = stop);
+
+static struct cluster_call *send(struct range_request request) {
+    request.range_id = 1;
+    return calls[call_count++] = cluster_send(cluster, cluster_wait_leader(cluster, 1), &request);
+}
+
+static struct cluster_call *send_claim(struct range_claim claim) {
+    struct slice key = SLICE_LITERAL("k");
+    return send(
+        (struct range_request){.kind = RANGE_GET, .key_count = 1, .keys = &key, .claim = &claim});
+}
+
+/* "z" has a high priority. */
+static struct cluster_call *say(const char *who, enum range_claim_action action) {
+    struct cluster_call *call =
+        send_claim((struct range_claim){.action = action,
+                                        .holds_others = true,
+                                        .priority = who[0] == 'z',
+                                        .age = (uint64_t)who[0],
+                                        .request_id = slice_from_text(who)});
+    (void)cluster_await(cluster, call, MOMENT_US); /* it may wait on */
+    return call;
+}
+
+static enum range_reply_code code_of(struct cluster_call *call) {
+    cr_assert(cluster_await(cluster, call, 1000000));
+    return call->reply.code;
+}
+
+static uint64_t answer_of(struct cluster_call *call) {
+    cr_assert_eq(code_of(call), RANGE_REPLY_OK);
+    return call->reply.rows[0].version;
+}
+
+static uint64_t acquire(const char *who) {
+    return answer_of(say(who, RANGE_CLAIM_ACQUIRE));
+}
+
+static struct cluster_call *put(const char *who) {
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("k")};
+    struct buf command = cluster_command(
+        &(struct txn_command){.request_id = slice_from_text(who), .op_count = 1, .ops = &op});
+    struct cluster_call *call =
+        send((struct range_request){.kind = RANGE_WRITE, .command = slice_from_buf(&command)});
+    buf_done(&command);
+    return call;
+}
+
+Test(range_update_locks, go_by_priority_then_as_they_came) {
+    cr_assert_eq(acquire("a"), RANGE_CLAIM_HELD);
+    cr_assert_eq(acquire("c"), RANGE_CLAIM_WAITING);
+    cr_assert_eq(acquire("b"), RANGE_CLAIM_WAITING);
+    struct cluster_call *urgent = say("z", RANGE_CLAIM_ACQUIRE);
+    cr_assert(!urgent->done);
+    say("a", RANGE_CLAIM_RELEASE);
+    cr_assert_eq(answer_of(urgent), RANGE_CLAIM_HELD);
+    say("z", RANGE_CLAIM_RELEASE);
+    cr_assert_eq(acquire("b"), RANGE_CLAIM_WAITING);
+    cr_assert_eq(acquire("c"), RANGE_CLAIM_HELD);
+}
+
+Test(range_update_locks, writes_of_others_pass_between_two_holders) {
+    cr_assert_eq(acquire("a"), RANGE_CLAIM_HELD);
+    cr_assert_eq(code_of(put("w")), RANGE_REPLY_LOCKED);
+    cr_assert_eq(code_of(put("a")), RANGE_REPLY_OK);
+    struct cluster_call *next = say("b", RANGE_CLAIM_ACQUIRE), *write = put("w");
+    cluster_run_us(cluster, MOMENT_US);
+    say("a", RANGE_CLAIM_RELEASE);
+    cr_assert_eq(code_of(write), RANGE_REPLY_OK);
+    cr_assert_eq(answer_of(next), RANGE_CLAIM_HELD);
+}
+
+Test(range_update_locks, live_as_long_as_they_are_renewed) {
+    for (int i = 0; i < 3; i++) {
+        say("a", RANGE_CLAIM_RENEW);
+        cluster_run_us(cluster, RANGE_CLAIM_TTL_US * 2 / 3);
+        cr_assert_eq(acquire("b"), RANGE_CLAIM_WAITING);
+    }
+    cluster_run_us(cluster, RANGE_CLAIM_TTL_US / 3);
+    cr_assert_eq(acquire("b"), RANGE_CLAIM_HELD);
+}
+
+Test(range_update_locks, lower_rank_gives_way_to_a_blocked_holder) {
+    cr_assert_eq(acquire("b"), RANGE_CLAIM_HELD);
+    say("b", RANGE_CLAIM_BLOCKED);
+    cr_assert_eq(acquire("a"), RANGE_CLAIM_WAITING);
+    cr_assert_eq(acquire("z"), RANGE_CLAIM_WAITING);
+    cr_assert_eq(acquire("c"), RANGE_CLAIM_DEADLOCK);
+    say("b", RANGE_CLAIM_UNBLOCKED);
+    cr_assert_eq(acquire("c"), RANGE_CLAIM_WAITING);
+}
+
+Test(range_update_locks, queue_is_bounded) {
+    for (uint32_t i = 0; i < RANGE_CLAIMS_PER_KEY_MAX; i++)
+        send_claim((struct range_claim){
+            .action = RANGE_CLAIM_ACQUIRE, .age = i, .request_id = SLICE_LITERAL("crowd")});
+    cr_assert_eq(code_of(calls[call_count - 1]), RANGE_REPLY_OK);
+    cr_assert_eq(code_of(say("a", RANGE_CLAIM_ACQUIRE)), RANGE_REPLY_BUSY);
+}

@@ -1,0 +1,360 @@
+/* What a range answers a watch, position by position, and the effects that it answers from. */
+#include "tests/range/harness/solo.h"
+#include "txn/locks/locks.h"
+
+SOLO_SUITE(range_watching);
+
+static const struct range_reply *watch_from(struct range_watch_position position,
+                                            uint64_t timeout_us) {
+    struct range_watch_question question = {.position = position, .previous_values = true};
+    struct range_request request = solo_watch("a", "f", 0);
+    request.watch = &question;
+    request.timeout_us = timeout_us;
+    return solo_ask(request);
+}
+
+static const struct range_reply *watch_after(uint64_t after, uint64_t timeout_us) {
+    return watch_from((struct range_watch_position){.after = after}, timeout_us);
+}
+
+/* `keys`: the first letter of each event's. */
+static void expect_events(const struct range_reply *reply, const char *keys, uint64_t after) {
+    SOLO_EXPECT(reply, RANGE_REPLY_OK);
+    cr_assert_eq(reply->watch->event_count, strlen(keys), "%u events, not %s",
+                 reply->watch->event_count, keys);
+    for (uint32_t i = 0; i < reply->watch->event_count; i++)
+        cr_assert_eq(reply->watch->events[i].key.data[0], keys[i]);
+    cr_assert(!reply->watch->compacted && reply->watch->position.until == 0);
+    cr_assert_eq(reply->watch->position.after, after);
+}
+
+/* One command that puts a key for each letter. */
+static uint64_t put_letters(const char *letters, const char *value) {
+    struct txn_op ops[16];
+    uint32_t count = (uint32_t)strlen(letters);
+    for (uint32_t i = 0; i < count; i++)
+        ops[i] = (struct txn_op){
+            .kind = TXN_OP_PUT, .key = slice_make(letters + i, 1), .value = slice_from_text(value)};
+    return solo_write(solo_command((struct txn_command){.op_count = count, .ops = ops}));
+}
+
+Test(range_watching, events_come_in_order_of_time_or_else_key_by_key) {
+    solo_start();
+    uint64_t before = put_letters("e", "1");
+    expect_events(watch_after(RANGE_WATCH_FROM_NOW, 0), "", before);
+    put_letters("dcd", "1");
+    solo_write(solo_put("b", NULL));
+    uint64_t last = put_letters("fa0", "1");
+    expect_events(watch_after(before, 0), "cda", last);
+    range_effects_forget(solo_replica(SOLO_LEFT));
+    expect_events(watch_after(before, 0), "acd", last);
+    SOLO_EXPECT(watch_after(last, 0), SOLO_WAITS);
+}
+
+Test(range_watching, an_event_has_the_version_before_and_its_value_on_request) {
+    solo_start();
+    uint64_t first = put_letters("a", "old"), second = put_letters("a", "new"),
+             third = solo_write(solo_put("a", NULL));
+    uint64_t last = solo_write(solo_put("a", NULL));
+    for (uint32_t i = 0; i < 2; i++) {
+        const struct range_reply *reply = watch_after(first, 0);
+        expect_events(reply, "aa", last);
+        const struct range_event *put = &reply->watch->events[0], *deletion = put + 1;
+        cr_assert(put->version == second && put->previous_version == first && !put->deleted);
+        cr_assert(slice_equal(put->value, SLICE_LITERAL("new")) &&
+                  slice_equal(put->previous_value, SLICE_LITERAL("old")));
+        cr_assert(deletion->version == third && deletion->previous_version == second &&
+                  deletion->deleted);
+        cr_assert_eq(solo_ask(solo_watch("a", "b", first))->watch->events[0].previous_value.len, 0);
+        range_effects_forget(solo_replica(SOLO_LEFT));
+    }
+}
+
+Test(range_watching, a_watch_sleeps_through_what_is_none_of_its_business) {
+    solo_start();
+    const struct range_reply *reply = watch_after(0, 0);
+    put_letters("f", "1");
+    solo_safe_point(SOLO_LEFT, solo_write(solo_put("a", NULL)));
+    SOLO_EXPECT(reply, SOLO_WAITS);
+    range_effects_forget(solo_replica(SOLO_LEFT));
+    put_letters("f", "1");
+    uint64_t locked = solo_write(solo_lock("b")), last = locked + 1;
+    SOLO_EXPECT(reply, SOLO_WAITS);
+    solo_write(solo_release("b", locked));
+    expect_events(reply, "b", last);
+}
+
+Test(range_watching, a_position_ahead_of_the_replica_waits_for_it) {
+    solo_start();
+    uint64_t last = put_letters("a", "1");
+    struct range_watch_position midway = {
+        .after = 1, .until = last + 2, .key = SLICE_LITERAL("b"), .key_after = 1};
+    const struct range_reply *ahead = watch_after(last + 1, 0), *scanning = watch_from(midway, 0);
+    put_letters("b", "1");
+    SOLO_EXPECT(ahead, SOLO_WAITS);
+    SOLO_EXPECT(scanning, SOLO_WAITS);
+    put_letters("c", "1");
+    expect_events(ahead, "c", last + 2);
+    expect_events(scanning, "bc", last + 2);
+    midway.until = UINT64_MAX / 2;
+    scanning = watch_from(midway, SOLO_TICK_US);
+    ahead = watch_after(midway.until, SOLO_TICK_US);
+    solo_run_us(2 * SOLO_TICK_US);
+    expect_events(ahead, "", midway.until);
+    SOLO_EXPECT(scanning, RANGE_REPLY_OK);
+    cr_assert(scanning->watch->position.after == 1 &&
+              scanning->watch->position.until == midway.until);
+}
+
+Test(range_watching, what_lies_at_or_below_the_safe_point_is_compacted) {
+    solo_start();
+    uint64_t first = put_letters("a", "1"), second = put_letters("b", "1");
+    solo_safe_point(SOLO_LEFT, first);
+    for (uint32_t i = 0; i < 2; i++) {
+        const struct range_watch_answer *answer = watch_after(first - 1, 0)->watch;
+        cr_assert(answer->compacted && answer->position.after == first && answer->event_count == 0);
+        expect_events(watch_after(first, 0), "b", second);
+        range_effects_forget(solo_replica(SOLO_LEFT));
+    }
+}
+
+Test(range_watching, an_answer_ends_between_commands) {
+    solo.config.read_steps_max = 8; /* as many events, or the steps of two */
+    solo_start();
+    uint64_t first = put_letters("e", "1"), second = put_letters("dc", "1"),
+             third = put_letters("b", "1"), fourth = put_letters("a", "1");
+    uint64_t fifth = put_letters("e", "2");
+    solo_write(solo_put_many('a', 8, "1"));
+    expect_events(watch_after(0, 0), "ecd", second);
+    expect_events(watch_after(first, 0), "cd", second);
+    expect_events(watch_after(second, 0), "ba", fourth);
+    expect_events(watch_after(third, 0), "ae", fifth);
+    expect_events(watch_after(fourth, 0), "e", fifth);
+}
+
+/* Follows the positions up to `last`, and counts the events: none may come twice. */
+static uint32_t count_events(uint64_t after, uint64_t last, uint32_t per_answer_max) {
+    struct range_watch_position position = {.after = after};
+    struct range_event before = {0};
+    uint32_t count = 0;
+    while (position.after < last) {
+        const struct range_reply *reply = watch_from(position, 0);
+        SOLO_EXPECT(reply, RANGE_REPLY_OK);
+        cr_assert_leq(reply->watch->event_count, per_answer_max);
+        for (uint32_t i = 0; i < reply->watch->event_count; i++) {
+            const struct range_event *event = &reply->watch->events[i];
+            cr_assert(slice_compare(event->key, before.key) > 0 || event->version > before.version);
+            before = *event;
+            count++;
+        }
+        position = reply->watch->position;
+    }
+    return count;
+}
+
+Test(range_watching, a_command_or_a_key_with_too_many_events_is_told_in_parts) {
+    solo.config.read_steps_max = 20;
+    solo_start();
+    const struct range_reply *waiting = watch_after(0, 0);
+    uint64_t before = put_letters("f", "1");
+    solo_safe_point(SOLO_LEFT, before);
+    uint64_t large = solo_write(solo_put_many('a', 50, "1")), last = 0;
+    cr_assert(waiting->watch->position.after == before && waiting->watch->position.until == large);
+    for (uint32_t i = 0; i < 50; i++)
+        last = put_letters("b", "1");
+    cr_assert_eq(count_events(before, last, 20), 100);
+    range_effects_forget(solo_replica(SOLO_LEFT));
+    cr_assert_eq(count_events(before, last, 20), 100);
+}
+
+Test(range_watching, an_answer_is_bounded_in_bytes) {
+    solo_start();
+    uint64_t last = put_letters("abc", solo_text('x', RANGE_REPLY_BYTES_MAX / 3));
+    cr_assert_gt(watch_after(0, 0)->watch->event_count, 0);
+    cr_assert_eq(count_events(0, last, 2), 3);
+}
+
+Test(range_watching, many_events_fit_into_one_answer) {
+    solo_start();
+    uint64_t last = solo_write(solo_put_many('a', 70, "1"));
+    expect_events(watch_after(0, 0), solo_text('a', 70), last);
+}
+
+Test(range_watching, a_turn_looks_at_so_many_watches_and_so_many_effects) {
+    const struct range_reply *replies[3];
+    solo.config.read_steps_max = 4;
+    solo_start();
+    for (uint32_t i = 0; i < 5; i++)
+        solo_write(solo_put("a", NULL));
+    uint64_t last = put_letters("bcd", "1");
+    expect_events(watch_after(0, 0), "bcd", last);
+    for (uint32_t i = 0; i < 9; i++)
+        SOLO_EXPECT(watch_after(last, 0), SOLO_WAITS); /* these cost nothing */
+    for (uint32_t scans = 0; scans <= 1; scans++) {
+        for (size_t i = 0; i < SOLO_COUNT(replies); i++)
+            replies[i] = solo_send(solo_watch("a", "f", last - 1));
+        for (uint32_t turn = 0; turn < 3; turn++) {
+            solo_turn();
+            for (size_t i = 0; i < SOLO_COUNT(replies); i++)
+                SOLO_EXPECT(replies[i], i <= turn ? RANGE_REPLY_OK : SOLO_WAITS);
+        }
+        range_effects_forget(solo_replica(SOLO_LEFT));
+    }
+}
+
+Test(range_watching, at_its_deadline_a_watch_hears_a_timestamp_of_now) {
+    solo_start();
+    const struct range_reply *reply = watch_after(put_letters("a", "1"), 20 * SOLO_TICK_US);
+    solo_run_us(19 * SOLO_TICK_US);
+    SOLO_EXPECT(reply, SOLO_WAITS);
+    solo.oracle_held = true;
+    solo_run_us(5 * SOLO_TICK_US);
+    solo_resume();
+    expect_events(reply, "", solo.next_ts - 1);
+}
+
+Test(range_watching, what_is_in_the_log_at_the_deadline_is_told) {
+    solo_start();
+    solo.peers_held = true;
+    const struct range_reply *write = solo_ask(solo_put("a", "1")),
+                             *reply = watch_after(0, SOLO_TICK_US);
+    solo_run_us(3 * SOLO_TICK_US);
+    SOLO_EXPECT(reply, SOLO_WAITS);
+    solo_resume();
+    expect_events(reply, "a", write->outcome.commit_ts);
+}
+
+Test(range_watching, a_watch_that_has_not_seen_all_at_its_deadline_skips_nothing) {
+    solo.config.read_steps_max = 4;
+    solo_start();
+    solo.peers_held = true;
+    const struct range_reply *first = solo_send(solo_put("a", NULL));
+    solo_send(solo_put("b", "1"));
+    solo_send(solo_lock("c"));
+    const struct range_reply *reply = watch_after(0, SOLO_TICK_US);
+    solo_run_us(3 * SOLO_TICK_US);
+    solo_resume();
+    expect_events(reply, "b", first->outcome.commit_ts + 1);
+    uint64_t after = solo.next_ts;
+    solo_write(solo_release("c", 0));
+    solo.peers_held = true;
+    first = solo_send(solo_put("a", NULL));
+    solo_send(solo_put("b", "2"));
+    reply = watch_after(after, SOLO_TICK_US);
+    solo_run_us(3 * SOLO_TICK_US);
+    solo_resume();
+    expect_events(reply, "", first->outcome.commit_ts);
+}
+
+Test(range_watching, a_leader_that_cannot_close_a_timestamp_says_how_far_it_has_looked) {
+    solo_start();
+    uint64_t last = put_letters("f", "1");
+    struct range_request hasty = solo_watch("a", "f", 0);
+    hasty.timeout_us = 1;
+    const struct range_reply *reply = solo_send(hasty);
+    solo.now_us++;
+    solo_turn();
+    expect_events(reply, "", last);
+    solo_depose(SOLO_LEFT);
+    solo_ignore(RAFT_MSG_APPEND);
+    solo_elect(SOLO_LEFT);
+    reply = watch_after(0, SOLO_TICK_US);
+    solo_run_us(2 * SOLO_TICK_US);
+    expect_events(reply, "", last);
+}
+
+Test(range_watching, nothing_above_a_lock_is_told_and_the_lock_is_named_soon) {
+    solo_start();
+    put_letters("a", "1");
+    uint64_t locked = solo_write(solo_lock("e"));
+    solo_write(solo_lock("c"));
+    put_letters("b", "1");
+    expect_events(watch_after(0, 0), "a", locked - 1);
+    expect_events(watch_after(RANGE_WATCH_FROM_NOW, 0), "", locked - 1);
+    const struct range_reply *patient = watch_after(locked - 1, 0),
+                             *hasty = watch_after(locked - 1, SOLO_TICK_US);
+    solo_run_us(RANGE_LOCK_PATIENCE_US - SOLO_TICK_US);
+    SOLO_EXPECT(hasty, RANGE_REPLY_LOCKED);
+    SOLO_EXPECT(patient, SOLO_WAITS);
+    solo_run_us(SOLO_TICK_US);
+    SOLO_EXPECT(patient, RANGE_REPLY_LOCKED);
+    struct txn_lock lock;
+    cr_assert_eq(txn_lock_decode(patient->text, &lock), STATUS_OK);
+    cr_assert(slice_equal(lock.key, SLICE_LITERAL("e")));
+}
+
+Test(range_watching, a_watch_that_waits_already_is_told_of_a_lock_as_soon) {
+    solo_start();
+    const struct range_reply *reply = watch_after(put_letters("a", "1"), 0);
+    solo_write(solo_lock("e"));
+    put_letters("b", "1");
+    solo_run_us(RANGE_LOCK_PATIENCE_US + SOLO_TICK_US);
+    SOLO_EXPECT(reply, RANGE_REPLY_LOCKED);
+}
+
+/* -1: they are not known. */
+static int count_effects(uint64_t after, uint32_t most) {
+    struct range_effect *effects;
+    uint32_t count;
+    if (!range_effects_since(solo_replica(SOLO_LEFT), after, SLICE_EMPTY, SLICE_EMPTY, most,
+                             &solo.arena, &effects, &count))
+        return -1;
+    for (uint32_t i = 0; i < count; i++)
+        cr_assert_eq(effects[i].commit_ts, after + 1 + i);
+    return (int)count;
+}
+
+Test(range_watching, the_ring_of_effects_knows_the_newest_and_admits_what_it_has_forgotten) {
+    struct range_effect newest[9];
+    solo.config.effects_bytes = 4 * 40 + 16; /* four records of a short key, and a gap */
+    solo_start();
+    for (uint32_t i = 0; i < 3; i++)
+        put_letters("a", "1");
+    for (uint32_t i = 0; i < 9; i++) {
+        uint64_t last = put_letters("a", "1");
+        cr_assert_eq(count_effects(last - 4, 4), 4);
+        cr_assert_eq(count_effects(last - 4, 3), -1);
+        cr_assert(i == 0 || count_effects(last - 5, 9) == -1);
+        cr_assert_eq(range_effects_newest(solo_replica(SOLO_LEFT), newest, 9), 4);
+        cr_assert_eq(range_effects_newest(solo_replica(SOLO_LEFT), newest, 2), 2);
+        cr_assert_eq(newest[1].commit_ts, last - 1);
+    }
+    cr_assert_eq(count_effects(solo_write(solo_put(solo_text('a', 200), "1")) - 1, 9), -1);
+}
+
+Test(range_watching, refused_and_repeated_commands_have_no_effect) {
+    struct txn_op op = {.kind = TXN_OP_INSERT, .key = SLICE_LITERAL("a")};
+    struct txn_command command = {.request_id = SLICE_LITERAL("id"), .op_count = 1, .ops = &op};
+    solo_start();
+    uint64_t done = solo_write(solo_command(command));
+    cr_assert(solo_ask(solo_command(command))->outcome.replayed);
+    command.request_id = SLICE_EMPTY;
+    cr_assert_eq(solo_ask(solo_command(command))->outcome.result, TXN_REFUSED_EXISTS);
+    cr_assert_eq(count_effects(done, 9), 0);
+}
+
+Test(range_watching, a_watch_that_expires_before_its_first_look_keeps_its_position) {
+    solo_start();
+    uint64_t first = put_letters("a", "1");
+    put_letters("b", "1");
+    solo_depose(SOLO_LEFT);
+    solo_ignore(RAFT_MSG_APPEND);
+    solo_elect(SOLO_LEFT);
+    struct range_request hasty = solo_watch("a", "f", first);
+    hasty.timeout_us = 1;
+    const struct range_reply *reply = solo_send(hasty);
+    solo_run_us(SOLO_TICK_US);
+    expect_events(reply, "", first);
+}
+
+Test(range_watching, a_watch_that_waits_moves_with_its_replica) {
+    solo.config.workers = 2;
+    solo_start();
+    const struct range_reply *watch =
+        solo_ask(solo_watch("h", "i", solo_write(solo_put("h", "1"))));
+    solo_migrate(SOLO_MIDDLE);
+    SOLO_EXPECT(watch, SOLO_WAITS);
+    solo_write(solo_put("h", "2"));
+    SOLO_EXPECT(watch, RANGE_REPLY_OK);
+    cr_assert_eq(watch->watch->event_count, 1);
+}

@@ -1,0 +1,68 @@
+/* What a node writes to the audit log, whose writer is a thread. */
+#include "base/access/audit.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/access/access_change.h"
+#include "tests/range/harness/script.h"
+
+#define S(text) slice_from_text(text)
+
+static char directory[] = "/tmp/flotilla-audit-XXXXXX";
+
+static void start(void) {
+    script_init();
+    cr_assert(mkdtemp(directory) && chdir(directory) == 0);
+}
+
+static void stop(void) {
+    const char *files[] = {"log", "log.admin", "log.delegated", "log.logins"};
+    for (size_t i = 0; i < COUNT(files); i++)
+        cr_assert_eq(unlink(files[i]), 0);
+    cr_assert_eq(rmdir(directory), 0);
+    script_done();
+}
+
+TestSuite(range_audit, .init = start, .fini = stop, .timeout = 120);
+
+static void let_ada_administer(const char *prefix) {
+    const struct access_change changes[] = {
+        {.kind = ACCESS_USER_ADD, .user = S("ada")},
+        {.kind = ACCESS_ROLE_ADD, .role = S("ops")},
+        {.kind = ACCESS_USER_GRANT, .user = S("ada"), .role = S("ops")},
+        {ACCESS_ROLE_GRANT, .role = S("ops"), .prefix = S(prefix), .permissions = ACCESS_ADMIN}};
+    struct access_policy *policy = access_policy_new();
+    for (size_t i = 0; i < COUNT(changes); i++)
+        cr_assert_eq(access_policy_change(&policy, &changes[i], &(struct buf){0}), STATUS_OK);
+    range_store_set_policy(script.store, policy);
+    access_policy_unref(policy);
+}
+
+static uint32_t count_lines(const char *path) {
+    FILE *file = fopen(path, "re");
+    uint32_t count = 0;
+    cr_assert(file, "%s is missing", path);
+    for (int byte; (byte = getc(file)) != EOF;)
+        count += byte == '\n';
+    cr_assert_eq(fclose(file), 0);
+    return count;
+}
+
+/* The key lies outside the range, and makes long records. */
+Test(range_audit, no_flood_gets_a_command_past_the_log) {
+    static const uint8_t key[TXN_KEY_BYTES_MAX] = "z";
+    const struct range_request request = {
+        .kind = RANGE_SPLIT, .user = S("ada"), .split_key = {key, sizeof(key)}};
+    const struct audit_config config = {
+        .path = "log", .keys = true, .file_bytes_max = 1u << 30, .files_kept = 1};
+    struct range_replica *leader = script_leader(2, "c", "t");
+    uint32_t admitted = 0;
+    let_ada_administer("z");
+    cr_assert_eq(audit_open(&config, &(struct buf){0}), STATUS_OK);
+    for (int i = 0; i < 200; i++)
+        admitted += script_ask(leader, request)->code != RANGE_REPLY_BUSY;
+    audit_close();
+    cr_assert_gt(admitted, 0);
+    cr_assert_eq(count_lines("log.delegated"), admitted);
+}

@@ -1,0 +1,241 @@
+/* A node checks a user's request itself. Ada may read and write a*, read b*, and write c*. */
+#include "base/access/access_change.h"
+#include "range/locks/lock_wait.h"
+#include "tests/range/harness/solo.h"
+#include "txn/status_probe.h"
+
+#define S(text) slice_from_text(text)
+#define PERMITTED(request) SOLO_EXPECT(as("ada", request), RANGE_REPLY_OK)
+#define DENIED(request) SOLO_EXPECT(as("ada", request), RANGE_REPLY_DENIED)
+
+static struct access_policy *policy;
+
+static void change(struct access_change change) {
+    struct buf error = {0};
+    cr_assert_eq(access_policy_change(&policy, &change, &error), STATUS_OK);
+    range_store_set_policy(solo.store, policy);
+}
+
+static void grant(const char *prefix, uint32_t permissions) {
+    change((struct access_change){.kind = ACCESS_ROLE_GRANT,
+                                  .role = S("clerk"),
+                                  .prefix = S(prefix),
+                                  .permissions = permissions});
+}
+
+static void revoke_on(const char *prefix, uint32_t permissions) {
+    change((struct access_change){.kind = ACCESS_ROLE_REVOKE,
+                                  .role = S("clerk"),
+                                  .prefix = S(prefix),
+                                  .permissions = permissions});
+}
+
+static void start(void) {
+    solo_init();
+    solo_start();
+    policy = access_policy_new();
+    change((struct access_change){.kind = ACCESS_USER_ADD, .user = S("ada")});
+    change((struct access_change){.kind = ACCESS_ROLE_ADD, .role = S("clerk")});
+    change((struct access_change){.kind = ACCESS_USER_GRANT, .user = S("ada"), .role = S("clerk")});
+    grant("a", ACCESS_READ | ACCESS_WRITE);
+    grant("b", ACCESS_READ);
+    grant("c", ACCESS_WRITE);
+}
+
+static void stop(void) {
+    access_policy_unref(policy);
+    solo_done();
+}
+
+TestSuite(range_authorize, .init = start, .fini = stop, .timeout = 120);
+
+static const struct range_reply *as(const char *user, struct range_request request) {
+    request.user = S(user);
+    return solo_ask(request);
+}
+
+static struct range_request get(const char *key) {
+    return solo_get(key, RANGE_READ_LINEARIZABLE);
+}
+
+static struct range_request claim(const char *key, enum range_claim_action action) {
+    static struct range_claim claim;
+    claim = (struct range_claim){.action = action, .request_id = S("id")};
+    struct range_request request = get(key);
+    request.claim = &claim;
+    return request;
+}
+
+static struct range_request operation(enum txn_op_kind kind, const char *key) {
+    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = S("a0")}, {.kind = kind, .key = S(key)}};
+    return solo_command((struct txn_command){.op_count = 2, .ops = ops});
+}
+
+static struct range_request guarded(enum txn_guard_kind kind, const char *key, const char *end) {
+    struct txn_guard guard = {.kind = kind, .key = S(key), .end = S(end)};
+    return solo_command(
+        (struct txn_command){.request_id = S("d-id"), .guard_count = 1, .guards = &guard});
+}
+
+Test(range_authorize, reads_need_read_on_every_key) {
+    struct range_request two = get("a");
+    two.key_count = 2;
+    two.keys = (struct slice[]){S("a"), S("c")};
+    PERMITTED(get("b"));
+    DENIED(two);
+    DENIED(solo_get("c", RANGE_READ_STALE));
+    PERMITTED(solo_scan("a", "c"));
+    DENIED(solo_scan("a", "c0"));
+    DENIED(solo_scan("a", ""));
+    PERMITTED(solo_watch("a", "c", RANGE_WATCH_FROM_NOW));
+    DENIED(solo_watch("a", "d", RANGE_WATCH_FROM_NOW));
+}
+
+Test(range_authorize, operations_that_tell_of_values_need_read_too) {
+    for (enum txn_op_kind kind = TXN_OP_PUT; kind <= TXN_OP_ADD; kind++) {
+        PERMITTED(operation(kind, "a"));
+        DENIED(operation(kind, "b"));
+        if (kind == TXN_OP_PUT || kind == TXN_OP_DELETE)
+            PERMITTED(operation(kind, "c"));
+        else
+            DENIED(operation(kind, "c"));
+    }
+    DENIED(solo_put("b", "1"));
+    cr_assert_str_empty(solo_value("b"));
+}
+
+Test(range_authorize, guards_need_read) {
+    for (enum txn_guard_kind kind = TXN_GUARD_EXISTS; kind <= TXN_GUARD_ANCHOR; kind++) {
+        PERMITTED(guarded(kind, "b", ""));
+        DENIED(guarded(kind, "c", ""));
+    }
+    PERMITTED(guarded(TXN_GUARD_UNCHANGED, "a", "c"));
+    DENIED(guarded(TXN_GUARD_UNCHANGED, "a", "d"));
+    DENIED(guarded(TXN_GUARD_EXISTS, "d-id", ""));
+}
+
+/* Else a scraper could fill the disks with records. */
+Test(range_authorize, own_request_records_need_write_on_some_key) {
+    struct txn_status_probe probe;
+    txn_status_probe_init(&probe, S("id"), S("d"), false);
+    const struct range_request requests[] = {solo_command(probe.command),
+                                             guarded(TXN_GUARD_ANCHOR, "d-id", ""),
+                                             guarded(TXN_GUARD_EXISTS, "b", "")};
+    for (size_t i = 0; i < SOLO_COUNT(requests); i++) {
+        PERMITTED(requests[i]);
+        SOLO_EXPECT(as("removed", requests[i]), RANGE_REPLY_DENIED);
+    }
+    revoke_on("a", ACCESS_WRITE);
+    PERMITTED(requests[0]);
+    revoke_on("c", ACCESS_WRITE);
+    grant("", ACCESS_READ | ACCESS_MONITOR | ACCESS_BACKUP);
+    for (size_t i = 0; i < SOLO_COUNT(requests); i++)
+        DENIED(requests[i]);
+}
+
+/* It asks for no record, and the guard that fails tells whether the key exists. */
+Test(range_authorize, a_probe_without_a_request_id_is_an_ordinary_write) {
+    struct txn_status_probe probe;
+    txn_status_probe_init(&probe, SLICE_EMPTY, S("d"), false);
+    DENIED(solo_command(probe.command));
+}
+
+Test(range_authorize, locks_need_write) {
+    for (enum range_claim_action each = RANGE_CLAIM_ACQUIRE; each < RANGE_CLAIM_RELEASE; each++) {
+        PERMITTED(claim("a", each));
+        DENIED(claim("b", each));
+    }
+    PERMITTED(claim("b", RANGE_CLAIM_RELEASE));
+    DENIED(solo_lock("b"));
+    PERMITTED(solo_lock("c"));
+    DENIED(solo_release("c", 0));
+}
+
+Test(range_authorize, a_direct_user_is_checked_as_itself) {
+    solo.session.user = S("ada");
+    DENIED(get("a"));
+    grant("", ACCESS_MONITOR);
+    PERMITTED(get("a"));
+    SOLO_EXPECT(as("root", get("c")), RANGE_REPLY_DENIED);
+    SOLO_EXPECT(solo_ask(get("c")), RANGE_REPLY_DENIED);
+    DENIED(solo_put("a", "1"));
+    DENIED(claim("a", RANGE_CLAIM_RELEASE));
+    DENIED(solo_watch("a", "b", RANGE_WATCH_FROM_NOW));
+    grant("", ACCESS_ADMIN);
+    PERMITTED(solo_put("a", "1"));
+    PERMITTED(claim("a", RANGE_CLAIM_RELEASE));
+    PERMITTED(solo_watch("a", "b", RANGE_WATCH_FROM_NOW));
+    DENIED(solo_watch("c", "d", RANGE_WATCH_FROM_NOW));
+    DENIED(solo_put("b", "1"));
+    DENIED(solo_scan("c", "d"));
+}
+
+Test(range_authorize, a_direct_reader_is_not_shown_the_lock_that_it_meets) {
+    SOLO_EXPECT(solo_ask(solo_lock("a")), RANGE_REPLY_OK);
+    grant("", ACCESS_MONITOR);
+    solo.session.user = S("ada");
+    for (int is_admin = 0; is_admin < 2; is_admin++) {
+        const struct range_reply *reply = solo_ask(get("a"));
+        solo_run_us(2 * RANGE_LOCK_PATIENCE_US);
+        SOLO_EXPECT(reply, RANGE_REPLY_LOCKED);
+        cr_assert_eq(reply->text.len > 0, is_admin);
+        grant("", ACCESS_ADMIN);
+    }
+}
+
+Test(range_authorize, a_server_administers_no_range_in_any_name) {
+    const enum range_request_kind kinds[] = {RANGE_SPLIT, RANGE_MERGE, RANGE_TRANSFER,
+                                             RANGE_CHANGE_REPLICAS};
+    solo.session.of_server = true;
+    for (size_t i = 0; i < SOLO_COUNT(kinds); i++) {
+        const struct range_request request = {
+            .kind = kinds[i], .range_id = SOLO_MIDDLE, .split_key = S("h")};
+        SOLO_EXPECT(solo_ask(request), RANGE_REPLY_DENIED);
+        SOLO_EXPECT(as("root", request), RANGE_REPLY_DENIED);
+    }
+    PERMITTED(solo_put("a", "1"));
+}
+
+Test(range_authorize, a_waiting_watch_is_told_nothing_after_a_revocation) {
+    grant("", ACCESS_ADMIN);
+    uint64_t before = solo_write(solo_put("a", "1"));
+    solo.session.user = S("ada");
+    const struct range_reply *kept = solo_ask(solo_watch("a", "b", before));
+    const struct range_reply *lost = solo_ask(solo_watch("b", "c", before));
+    SOLO_EXPECT(lost, SOLO_WAITS);
+    revoke_on("b", ACCESS_READ);
+    grant("b", ACCESS_WRITE);
+    solo_write(solo_put("b", "secret"));
+    SOLO_EXPECT(lost, RANGE_REPLY_DENIED);
+    solo_write(solo_put("a", "2"));
+    SOLO_EXPECT(kept, RANGE_REPLY_OK);
+}
+
+Test(range_authorize, range_commands_need_admin) {
+    const enum range_request_kind kinds[] = {RANGE_SPLIT, RANGE_MERGE, RANGE_TRANSFER};
+    grant("g", ACCESS_ADMIN); /* the beginning of the range only */
+    for (int granted = 0; granted < 2; granted++) {
+        for (size_t i = 0; i < SOLO_COUNT(kinds); i++) {
+            const struct range_request request = {
+                .kind = kinds[i], .range_id = SOLO_MIDDLE, .split_key = S("h")};
+            cr_assert_eq(as("ada", request)->code == RANGE_REPLY_DENIED, !granted, "kind %zu", i);
+        }
+        for (char prefix[] = "h"; !granted && prefix[0] < 'p'; prefix[0]++)
+            grant(prefix, ACCESS_ADMIN);
+    }
+}
+
+Test(range_authorize, changing_replicas_needs_admin_on_the_cluster) {
+    const struct range_request request = {.kind = RANGE_CHANGE_REPLICAS, .range_id = SOLO_MIDDLE};
+    for (char prefix[] = "g"; prefix[0] < 'p'; prefix[0]++)
+        grant(prefix, ACCESS_ADMIN);
+    DENIED(request);
+    grant("", ACCESS_ADMIN);
+    cr_assert_neq(as("ada", request)->code, RANGE_REPLY_DENIED);
+}
+
+Test(range_authorize, without_a_policy_only_root_is_served) {
+    range_store_set_policy(solo.store, NULL);
+    SOLO_EXPECT(as("ada", get("a")), RANGE_REPLY_UNAVAILABLE);
+    SOLO_EXPECT(as("root", get("a")), RANGE_REPLY_OK);
+}

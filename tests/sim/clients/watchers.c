@@ -1,0 +1,276 @@
+/* Clients that watch keys, one at each router. Each remembers all that it was told, and goes on
+ * from there when its router's process ends; now and then it does not read for a while.
+ *
+ *   the versions of a key are told in order, none twice, none left out: each event names the
+ * version before it, with its value no event comes at or below the progress that was told in the
+ * end everything was told */
+#include <inttypes.h>
+
+#include "range/router/watch.h"
+#include "storage/mvcc.h"
+#include "tests/sim/rules/rules.h"
+
+#define HELD_US_MAX 2000000u
+
+struct told {
+    uint64_t version;
+    uint64_t value; /* a checksum */
+    bool deleted;
+};
+
+struct told_key {
+    struct bytesmap_node node; /* of the watcher; the key lies behind the struct */
+    struct told *told;
+    uint32_t count, cap;
+    uint32_t at; /* told[at] comes once more; behind them all, a new one */
+};
+
+struct sim_watcher {
+    struct sim *sim;
+    struct router_watch *watch; /* NULL: the router is down, or it is over */
+    struct buf start, end;
+    uint64_t began;    /* what is older need not have been told */
+    uint64_t progress; /* told last */
+    struct bytesmap keys;
+    uint64_t held_until_us; /* it does not read; 0: it does */
+    uint64_t due_us;        /* of the watch's next turn, by the router's clock */
+    bool over;
+    uint64_t events;
+};
+
+/* ---- what is told ---- */
+
+static struct told_key *key_of(struct sim_watcher *watcher, struct slice key) {
+    struct bytesmap_node *node = bytesmap_get(&watcher->keys, key);
+    if (node) return CONTAINER_OF(node, struct told_key, node);
+    struct told_key *known = memory_alloc(sizeof(*known) + key.len);
+    *known = (struct told_key){0};
+    memcpy(known + 1, key.data, key.len);
+    bytesmap_put(&watcher->keys, &known->node, slice_make((uint8_t *)(known + 1), key.len));
+    return known;
+}
+
+static void remember(struct told_key *known, const struct told *told) {
+    if (known->count == known->cap) {
+        known->cap = known->cap ? known->cap * 2 : 4;
+        known->told = memory_realloc(known->told, known->cap * sizeof(*known->told));
+    }
+    known->told[known->count++] = *told;
+    known->at = known->count;
+}
+
+static bool follows(const struct sim_watcher *watcher, const struct told_key *known,
+                    const struct range_event *event) {
+    if (known->at == 0) return event->previous_version <= watcher->began;
+    const struct told *last = &known->told[known->at - 1];
+    if (event->previous_version == 0) return last->deleted; /* forgotten */
+    return event->previous_version == last->version &&
+           (last->deleted || checksum64(event->previous_value) == last->value);
+}
+
+static void hear(struct sim_watcher *watcher, const struct range_event *event) {
+    struct sim *sim = watcher->sim;
+    struct told_key *known = key_of(watcher, event->key);
+    struct told told = {event->version, checksum64(event->value), event->deleted};
+    if (event->version <= watcher->progress)
+        sim_broken(sim, "progress of a watch is final",
+                   "%.*s has version %" PRIu64 " behind %" PRIu64, (int)event->key.len,
+                   (const char *)event->key.data, event->version, watcher->progress);
+    bool again = known->at < known->count;
+    if (!follows(watcher, known, event) ||
+        (again && known->told[known->at].version != event->version))
+        sim_broken(sim, "a watch tells every version once, in order",
+                   "%.*s: version %" PRIu64 " behind %" PRIu64 ", after %" PRIu64,
+                   (int)event->key.len, (const char *)event->key.data, event->version,
+                   event->previous_version, known->at ? known->told[known->at - 1].version : 0);
+    if (again)
+        known->at++;
+    else
+        remember(known, &told);
+    watcher->events++;
+}
+
+static bool on_changed(void *ctx, const struct range_event *events, uint32_t count) {
+    struct sim_watcher *watcher = ctx;
+    if (watcher->began == RANGE_WATCH_FROM_NOW || watcher->over) return true;
+    if (watcher->sim->hurting && sim_chance(watcher->sim, 50)) {
+        watcher->held_until_us =
+            watcher->sim->now_us + prng_below(&watcher->sim->prng, HELD_US_MAX);
+        return false;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        hear(ctx, &events[i]);
+    return true;
+}
+
+static void on_wake_at(void *ctx, uint64_t at_us) {
+    struct sim_watcher *watcher = ctx;
+    watcher->due_us = at_us;
+}
+
+static void forget(struct sim_watcher *watcher) {
+    struct bytesmap_node *node;
+    while ((node = bytesmap_next(&watcher->keys, NULL)) != NULL) {
+        struct told_key *known = CONTAINER_OF(node, struct told_key, node);
+        bytesmap_remove(&watcher->keys, node->key);
+        memory_free(known->told);
+        memory_free(known);
+    }
+}
+
+/* "Now" is another moment for each range. So whoever wants to know of every version behind one
+ * begins once more, there. */
+static void on_progress(void *ctx, uint64_t version) {
+    struct sim_watcher *watcher = ctx;
+    if (watcher->over) return;
+    watcher->progress = version;
+    if (watcher->began != RANGE_WATCH_FROM_NOW) return;
+    forget(watcher);
+    watcher->began = version;
+    watcher->over = true;
+}
+
+/* It would read the keys now; here it trusts them, and goes on. */
+static void on_over(void *ctx, uint64_t compacted, struct slice why) {
+    struct sim_watcher *watcher = ctx;
+    if (compacted == 0 || compacted < watcher->progress)
+        sim_broken(watcher->sim, "a watch goes on", "%.*s", (int)why.len, (const char *)why.data);
+    forget(watcher);
+    watcher->began = watcher->progress = compacted;
+    watcher->over = true; /* and begun anew with the next turn */
+}
+
+static const struct router_watch_events events = {
+    .changed = on_changed, .progress = on_progress, .over = on_over, .wake_at = on_wake_at};
+
+/* ---- life ---- */
+
+/* A random part of the keys, or all of them. */
+static void choose_keys(struct sim_watcher *watcher) {
+    struct sim *sim = watcher->sim;
+    uint32_t groups = sim->config.groups, first = (uint32_t)prng_below(&sim->prng, groups);
+    uint32_t last = first + 1 + (uint32_t)prng_below(&sim->prng, groups);
+    if (first > 0) sim_clients_cut(sim, first, &watcher->start);
+    if (last < groups) sim_clients_cut(sim, last, &watcher->end);
+}
+
+void sim_watcher_start(struct sim_router *router) {
+    struct sim *sim = router->host.sim;
+    struct sim_watcher *watcher = router->watcher;
+    if (!sim->config.watchers) return;
+    if (!watcher) {
+        watcher = router->watcher = MEMORY_NEW(struct sim_watcher);
+        watcher->sim = sim;
+        choose_keys(watcher);
+        if (sim_chance(sim, 500)) watcher->began = RANGE_WATCH_FROM_NOW;
+    }
+    uint64_t after = watcher->progress > 0 ? watcher->progress : watcher->began;
+    struct router_interval interval = {slice_from_buf(&watcher->start),
+                                       slice_from_buf(&watcher->end)};
+    watcher->due_us = 0;
+    watcher->held_until_us = 0;
+    watcher->watch = router_watch_new(router->router, &interval, 1, after, true, &events, watcher);
+    for (const struct bytesmap_node *node = bytesmap_next(&watcher->keys, NULL); node;
+         node = bytesmap_next(&watcher->keys, node)) {
+        struct told_key *known = CONTAINER_OF((struct bytesmap_node *)node, struct told_key, node);
+        while (known->at > 0 && known->told[known->at - 1].version > watcher->progress)
+            known->at--;
+    }
+}
+
+void sim_watcher_stop(struct sim_router *router) {
+    if (!router->watcher) return;
+    router_watch_free(router->watcher->watch);
+    router->watcher->watch = NULL;
+}
+
+void sim_watcher_turn(struct sim_router *router, uint64_t host_us) {
+    struct sim_watcher *watcher = router->watcher;
+    if (!watcher || !watcher->watch) return;
+    struct sim *sim = watcher->sim;
+    if (watcher->over) {
+        sim_watcher_stop(router);
+        watcher->over = false;
+        sim_watcher_start(router);
+    }
+    if (watcher->held_until_us > 0 && watcher->held_until_us <= sim->now_us) {
+        watcher->held_until_us = 0;
+        router_watch_hold(watcher->watch, false);
+    }
+    if (host_us < watcher->due_us) return;
+    watcher->due_us = UINT64_MAX;
+    router_watch_turn(watcher->watch, host_us);
+}
+
+uint64_t sim_watcher_next_us(const struct sim_router *router) {
+    const struct sim_watcher *watcher = router->watcher;
+    if (!watcher || !watcher->watch) return UINT64_MAX;
+    uint64_t host_us = sim_host_now_us(&router->host), now_us = watcher->sim->now_us;
+    if (watcher->over) return host_us;
+    uint64_t held_us = watcher->held_until_us > now_us ? watcher->held_until_us - now_us : 0;
+    uint64_t read_us = watcher->held_until_us > 0 ? host_us + held_us : UINT64_MAX;
+    return read_us < watcher->due_us ? read_us : watcher->due_us;
+}
+
+void sim_watcher_free(struct sim_router *router) {
+    struct sim_watcher *watcher = router->watcher;
+    if (!watcher) return;
+    forget(watcher);
+    bytesmap_done(&watcher->keys);
+    buf_done(&watcher->start);
+    buf_done(&watcher->end);
+    memory_free(watcher);
+}
+
+/* ---- the end ---- */
+
+struct completeness {
+    struct sim_watcher *watcher;
+    bool missing;
+};
+
+static bool was_told(void *ctx, struct slice user_key, const struct mvcc_version *newest) {
+    struct completeness *look = ctx;
+    struct bytesmap_node *node = bytesmap_get(&look->watcher->keys, user_key);
+    const struct told_key *known = node ? CONTAINER_OF(node, struct told_key, node) : NULL;
+    uint64_t told = known && known->at > 0 ? known->told[known->at - 1].version : 0;
+    look->missing = newest->commit_ts > look->watcher->began && told != newest->commit_ts;
+    return !look->missing;
+}
+
+static bool heard_all(struct sim *sim, struct sim_watcher *watcher) {
+    if (watcher->began == RANGE_WATCH_FROM_NOW) return false;
+    SIM_EACH_RANGE(sim, slot, range_id) {
+        const struct sim_node *leader = sim_rules_leader(sim, range_id);
+        if (!leader) return false;
+        const struct range_descriptor *range = &sim_replica_on(leader, range_id)->descriptor;
+        struct slice start = slice_from_buf(&watcher->start), end = slice_from_buf(&watcher->end);
+        struct slice from = slice_from_buf(&range->start), to = slice_from_buf(&range->end);
+        if (slice_compare(from, start) < 0) from = start;
+        if (to.len == 0 || (end.len > 0 && slice_compare(end, to) < 0)) to = end;
+        if (to.len > 0 && slice_compare(from, to) >= 0) continue;
+        struct completeness look = {.watcher = watcher};
+        struct mvcc_reader reader = {.engine = leader->host.engine};
+        enum status status = mvcc_each_newest(&reader, from, to, was_told, &look);
+        ASSERT(status == STATUS_OK);
+        if (look.missing) return false;
+    }
+    return true;
+}
+
+bool sim_watchers_heard_all(struct sim *sim) {
+    for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
+        struct sim_watcher *watcher = sim->routers[i].watcher;
+        if (watcher && !heard_all(sim, watcher)) return false;
+    }
+    return true;
+}
+
+void sim_watchers_finish(struct sim *sim) {
+    for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
+        struct sim_watcher *watcher = sim->routers[i].watcher;
+        if (watcher) sim->life.watched += watcher->events;
+        sim_watcher_stop(&sim->routers[i]);
+    }
+    sim->config.watchers = false;
+}
