@@ -150,6 +150,12 @@ configure_debug() {
     configure debug gcc -Djemalloc=false -Dstatic_grpc=true -Dc_link_args=-fuse-ld=lld
 }
 
+# What a test of real processes expects: the program, and the harness that starts it.
+cluster_test_environment() {
+    export FLOTILLA_BIN=$root/build/debug/cmd/flotilla PYTHONDONTWRITEBYTECODE=1
+    export PYTHONPATH=$root/bench/harness:$root/tests/cluster/support
+}
+
 release_options=(--buildtype=release -Doptimization=3 -Ddebug=true -Db_lto=true "-Db_lto_threads=$(nproc)")
 
 # Optimised, over the system's libraries: quick to make.

@@ -36,10 +36,10 @@ for flag in "${flags[@]}"; do
     ! grep -qv -- "$flag" <<<"$commands" || finding "$build compiles files without $flag"
 done
 
-"$(dirname "$0")"/../library/symbols.py "$build/rpc/library/libflotilla.so" "$binary" ||
+"$(dirname "$0")"/../tests/clients/c/symbols.py "$build/clients/c/libflotilla.so" "$binary" ||
     finding "$build has symbols in the wrong place; see above"
 
-for unit in "$(dirname "$0")"/../../debian/*.service; do
+for unit in "$(dirname "$0")"/../debian/*.service; do
     systemd-analyze security --offline=true --threshold=24 "$unit" | tail -n 1 ||
         finding "${unit##*/} is not rated below 2.5 by systemd-analyze security"
 done

@@ -14,7 +14,7 @@ import re
 import subprocess
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[1]
 RELEASE = "747247ff"
 FLAKE8 = ["/usr/bin/python3", "-m", "flake8", "--max-line-length=100"]
 MYPY = ["/usr/bin/python3", "-m", "mypy", "--strict", "--allow-untyped-calls",
@@ -47,9 +47,7 @@ def language_of(path: pathlib.Path) -> str:
 
 
 def is_test(name: str) -> bool:
-    """tests/dev/ holds the build tool, which is source."""
-    return name.endswith("_test.py") or (name.startswith("tests/")
-                                         and not name.startswith("tests/dev/"))
+    return name.startswith("tests/")
 
 
 def tidy_commands(build: pathlib.Path, sources: list[str], headers: list[str]) -> list[list[str]]:
@@ -59,7 +57,7 @@ def tidy_commands(build: pathlib.Path, sources: list[str], headers: list[str]) -
     only_new = "--header-filter=/(" + "|".join(map(re.escape, headers)) + ")$"
     return [["clang-tidy", "--quiet", only_new, name,
              *(["-p", str(build)] if ROOT / name in compiled
-               else ["--", "-D_GNU_SOURCE", "-I.", "-Irpc/library"])]
+               else ["--", "-D_GNU_SOURCE", "-I.", "-Iclients/c"])]
             for name in sources]
 
 

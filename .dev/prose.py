@@ -9,7 +9,7 @@ import pathlib
 import re
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[1]
 COLUMNS = 100
 MARKER = re.compile(r"\s*(?:[-*+] |\d+\. |> )?")
 # At the start of a line these words would begin a list, a heading, a quote or a table.

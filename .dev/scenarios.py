@@ -10,7 +10,7 @@ import pathlib
 import re
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[1]
 DOCUMENT = ROOT / "docs" / "testing-raft.md"
 SCENARIOS = ROOT.parent / "shared" / "conformance" / "SCENARIOS.md"
 if len(sys.argv) > 1:
@@ -27,7 +27,7 @@ def complain(text):
 def tests_by_suite():
     """{"election": {"starts_as_follower", ...}}, of suites whose name begins with raft_."""
     suites = {}
-    for path in sorted((ROOT / "tests" / "raft").glob("*.c")):
+    for path in sorted((ROOT / "tests" / "raft").rglob("*.c")):
         for suite, name in re.findall(r"^Test\(\s*raft_(\w+),\s*(\w+)", path.read_text(), re.MULTILINE):
             suites.setdefault(suite, set()).add(name)
     return suites
@@ -93,8 +93,8 @@ def check_answers():
     document = (ROOT / "docs" / "testing.md").read_text()
     section = document[document.index("\n## Scenarios of others"):]
     section = section[:section.index("\n## ", 3)]
-    tests = {path.name for path in (ROOT / "tests" / "cluster").glob("*_test.py")}
-    for path in sorted((ROOT / "tests").glob("*/*_test.c")):
+    tests = {path.name for path in (ROOT / "tests" / "cluster").glob("*/*_test.py")}
+    for path in sorted((ROOT / "tests").rglob("*_test.c")):
         found = re.findall(r"^Test\(\s*(\w+),\s*(\w+)", path.read_text(), re.MULTILINE)
         tests.update(".".join(names) for names in found)
     rows = [line for line in section.splitlines() if line.startswith("| ")]

@@ -1,6 +1,25 @@
-bench_sources = files('roof/allocation.c', 'hot_issuer.c', 'issuers.c', 'key_value.c', 'ledger.c', 'load.c', 'roof/raft_group.c', 'report.c',
-  'roof/roof.c', 'roof/roof_disk.c', 'roof/roof_engine.c', 'roof/roof_rpc.c', 'roof/roof_socket.c', 'session.c', 'stages.c', 'stages_report.c', 'verify.c', 'zipf.c')
-bench_sources += files('append.c', 'history.c')
+bench_sources = files(
+  'append.c',
+  'history.c',
+  'hot_issuer.c',
+  'issuers.c',
+  'key_value.c',
+  'ledger.c',
+  'load.c',
+  'report.c',
+  'session.c',
+  'stages.c',
+  'stages_report.c',
+  'verify.c',
+  'zipf.c',
+  'roof/allocation.c',
+  'roof/raft_group.c',
+  'roof/roof.c',
+  'roof/roof_disk.c',
+  'roof/roof_engine.c',
+  'roof/roof_rpc.c',
+  'roof/roof_socket.c',
+)
 math_dep = meson.get_compiler('c').find_library('m')
 
 # This folder has a limits.h of its own: it must not stand in for the system's.

@@ -164,7 +164,7 @@ run_realtime_tests() { # build name
 run_computing_tests() { # build name
     local -x CRITERION_JOBS=1
     local other options=(--num-processes "$(nproc)" --timeout-multiplier 3
-        --wrapper "'$root/tests/dev/with_low_priority.sh'")
+        --wrapper "'$root/.dev/with_low_priority.sh'")
     if [[ -z $filter ]]; then
         meson_test "$1" unit "${options[@]}" --no-suite realtime
         return
@@ -296,7 +296,7 @@ also_with_tls=(admin catch_up drain export outage relay transactions watch)
 
 cluster_tests() {
     local file
-    for file in tests/models/*_test* tests/cluster/*_test* build/debug/tests/cluster/*_test*; do
+    for file in tests/models/*_test* tests/cluster/*/*_test*; do
         [[ -f $file && -x $file && $file == *"$filter"* ]] && echo "$file"
     done
     return 0
@@ -306,7 +306,7 @@ run_cluster_tests() { # whether with TLS, the directory of the logs, only these 
     stage_passed=0 stage_failed=0 stage_skipped=0
     local files code seconds file log secure=$1 logs=$2 names=${*:3}
     mapfile -t files < <(cluster_tests | grep -E "${names:+/(${names// /|})_test\.py$}")
-    export FLOTILLA_BIN=$PWD/build/debug/cmd/flotilla
+    cluster_test_environment
     if [[ ! -x $FLOTILLA_BIN && ${#files[@]} -gt 0 ]]; then
         fail_stage "there is no $FLOTILLA_BIN to test"
         return

@@ -75,7 +75,8 @@ command_run() {
     mkdir -p "$include"
     git show "$last_release:rpc/library/flotilla.h" >"$include/flotilla.h" ||
         die "this clone lacks release $last_release: git fetch --unshallow"
-    FLOTILLA_BIN=$root/build/debug/cmd/flotilla PYTHONDONTWRITEBYTECODE=1 exec tests/upgrade/upgrade_test.py \
+    cluster_test_environment
+    exec tests/upgrade/upgrade_test.py \
         --release "$release" --first-release "$first" --library "$library" --include "$include" \
         "${options[@]}"
 }

@@ -13,7 +13,7 @@ import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
-sys.path[:0] = [os.path.join(ROOT, "tests", "cluster")]
+sys.path[:0] = [os.path.join(ROOT, "bench", "harness")]
 
 import cluster  # noqa: E402
 from cluster import Cluster, run  # noqa: E402

@@ -13,7 +13,7 @@ import unittest.mock
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.dont_write_bytecode = True
-sys.path[:0] = [os.path.join(ROOT, "bench", "compare"), os.path.join(ROOT, "tests", "cluster")]
+sys.path[:0] = [os.path.join(ROOT, "bench", "compare"), os.path.join(ROOT, "bench", "harness")]
 
 import background  # noqa: E402
 import charts  # noqa: E402

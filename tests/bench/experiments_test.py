@@ -11,7 +11,7 @@ from types import SimpleNamespace
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.dont_write_bytecode = True
 sys.path[:0] = [os.path.join(ROOT, "bench", "experiments"), os.path.join(ROOT, "bench", "compare"),
-                os.path.join(ROOT, "tests", "cluster")]
+                os.path.join(ROOT, "bench", "harness")]
 
 import neighbours  # noqa: E402
 import scale  # noqa: E402

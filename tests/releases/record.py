@@ -43,7 +43,7 @@ def main():
     tree = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) == 3 else HERE.parents[1]
     # cluster.py reads these when it is imported.
     os.environ.update(FLOTILLA_BIN=str(tree / "build/debug/cmd/flotilla"), TEST_PORTS="1-40")
-    sys.path.append(str(HERE.parent / "cluster"))
+    sys.path += [str(HERE.parents[1] / "bench/harness"), str(HERE.parent / "cluster/support")]
     enter_namespace()
     record(sys.argv[1], tree)
 

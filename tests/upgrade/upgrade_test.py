@@ -13,13 +13,11 @@ import sys
 import time
 import traceback
 
+import cluster
+from certificates import hand_lead_to
+from cluster import Cluster, Process, run, wait_until
+
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(HERE), "cluster"))
-
-import cluster  # noqa: E402
-from certificates import hand_lead_to  # noqa: E402
-from cluster import Cluster, Process, run, wait_until  # noqa: E402
-
 RELEASED_VERSION = 4  # the cluster version of the last release
 PATIENCE_S = 120
 NEW = cluster.BIN

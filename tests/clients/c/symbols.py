@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """What libflotilla.so exports, needs and contains, and what only the program may have.
 
-    tests/clients/c/symbols.py build/release/rpc/library/libflotilla.so build/release/cmd/flotilla
+    tests/clients/c/symbols.py build/release/clients/c/libflotilla.so build/release/cmd/flotilla
 """
 
 import os
@@ -11,7 +11,7 @@ import subprocess
 import sys
 import unittest
 
-HEADER = pathlib.Path(__file__).resolve().parents[2] / "clients/c/flotilla.h"
+HEADER = pathlib.Path(__file__).resolve().parents[3] / "clients/c/flotilla.h"
 # A server defines these in the place of the C library and of OpenSSL (rpc/README.md).
 OVERRIDES = {"accept4", "recvmsg", "SSL_read", "d2i_X509"}
 # Of RocksDB, jemalloc, a static gRPC, and our own servers.

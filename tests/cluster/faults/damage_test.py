@@ -9,7 +9,8 @@ import sys
 
 import cluster
 from cluster import Cluster, expect_clean, run, wait_until
-from recovery_test import QUICK, plant_row
+from recovery_test import QUICK
+from stopped_engine import plant_row
 
 OFTEN = ["--compare-period-s", 1]
 

@@ -20,7 +20,7 @@ import unittest
 import cluster
 from cluster import Cluster, Process, run, wait_until
 from http_port import EVERYWHERE, get, scrape
-from recovery_test import plant_row
+from stopped_engine import plant_row
 
 DOCS = pathlib.Path(cluster.ROOT, "docs", "monitoring")
 RULES = (DOCS / "alerts.yml").read_text()

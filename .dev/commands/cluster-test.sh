@@ -1,0 +1,25 @@
+# ./dev cluster-test: run one test of real processes
+# shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
+
+command_help() {
+    cat <<'TEXT'
+./dev cluster-test NAME [ARGUMENTS]
+
+Builds the program and runs tests/cluster/*/NAME_test.py, with its output on the terminal. The
+arguments go to the test; most tests take the names of their cases.
+
+    ./dev cluster-test drain
+    ./dev cluster-test outage Outage.test_placement_away
+TEXT
+}
+
+command_run() {
+    local tests=(tests/cluster/*/"${1:-}"_test.py)
+    [[ -x ${tests[0]} ]] || die "cluster-test: name one of the files tests/cluster/*/NAME_test.py"
+    need "$packages_build $packages_test"
+    configure_debug >&2 || die "configuring failed; see above"
+    ninja -C build/debug cmd/flotilla clients/c/libflotilla.so.1.0.0 tests/clients/c/calls \
+        examples/transfer examples/reserve >&2 || die "the build failed; see above"
+    cluster_test_environment
+    exec "${tests[0]}" "${@:2}"
+}
