@@ -59,8 +59,8 @@ enum status roof_measure_engine(const char *directory, double seconds, struct ro
     struct writer writer = {0};
     buf_printf(&path, "%s/engine", directory);
     buf_append_byte(&path, '\0');
-    struct rocksdb_engine_config config = {.directory = (const char *)path.data};
-    enum status status = rocksdb_engine_open(&config, error, &writer.engine);
+    struct storage_rocksdb_config config = {.directory = (const char *)path.data};
+    enum status status = storage_rocksdb_open(&config, error, &writer.engine);
     if (status != STATUS_OK) goto out;
     writer.batch = storage_batch_new(writer.engine);
     prng_init(&writer.prng, 1);

@@ -423,7 +423,7 @@ static enum status open_engine(struct node_process *process, struct buf *error) 
     if (status != STATUS_OK) return status;
     buf_printf(&process->engine_path, "%s/engine", options->data_dir);
     buf_append_byte(&process->engine_path, 0);
-    struct rocksdb_engine_config config = {
+    struct storage_rocksdb_config config = {
         .directory = (const char *)process->engine_path.data,
         .block_cache_bytes = options->block_cache_bytes,
         .write_buffer_bytes = options->write_buffer_bytes,
@@ -431,7 +431,7 @@ static enum status open_engine(struct node_process *process, struct buf *error) 
         .before_conversion = cold_upgrade_check_placement,
         .conversion_ctx = options->placement,
     };
-    return rocksdb_engine_open(&config, error, &process->engine);
+    return storage_rocksdb_open(&config, error, &process->engine);
 }
 
 /* A first start that may not speak plaintext leaves no directory behind. */

@@ -54,7 +54,7 @@ static enum status load(struct storage_engine *engine, struct buf *error,
     if (!decoder_finished(&in) || version < 1 || version > IDENTITY_VERSION ||
         checksum != checksum64(slice_make(value.data, value.len - sizeof(checksum)))) {
         buf_printf(error, "the node's identity record is damaged, or of a newer version; start the "
-                          "newer binary, or: " ROCKSDB_ENGINE_NODE_WAY_OUT);
+                          "newer binary, or: " STORAGE_ROCKSDB_NODE_WAY_OUT);
         status = STATUS_CORRUPTION;
         goto out;
     }

@@ -215,7 +215,7 @@ static enum status open_engine(struct placement_process *process, struct buf *er
     if (status) return status;
     buf_printf(&process->engine_path, "%s/engine", options->data_dir);
     buf_append_byte(&process->engine_path, 0);
-    const struct rocksdb_engine_config config = {
+    const struct storage_rocksdb_config config = {
         .directory = (const char *)process->engine_path.data,
         .block_cache_bytes = BLOCK_CACHE_BYTES,
         .write_buffer_bytes = WRITE_BUFFER_BYTES,
@@ -226,7 +226,7 @@ static enum status open_engine(struct placement_process *process, struct buf *er
             "the directory aside, and replace this member, or --restore the last backup "
             "(docs/operations.md, Placement's directory is lost)",
     };
-    return rocksdb_engine_open(&config, error, &process->engine);
+    return storage_rocksdb_open(&config, error, &process->engine);
 }
 
 /* A first start that may not speak plaintext leaves no directory behind. */

@@ -12,7 +12,7 @@
 #include "base/memory.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
-int rocksdb_directory_sync(const char *directory) {
+int storage_rocksdb_directory_sync(const char *directory) {
     int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) return -1;
     int result = fsync(fd), saved = errno;
@@ -26,10 +26,10 @@ int rocksdb_directory_sync(const char *directory) {
 static int make_one(char *path) {
     if (mkdir(path, 0755) < 0) return errno == EEXIST ? 0 : -1;
     char *slash = strrchr(path, '/');
-    if (!slash) return rocksdb_directory_sync(".");
-    if (slash == path) return rocksdb_directory_sync("/");
+    if (!slash) return storage_rocksdb_directory_sync(".");
+    if (slash == path) return storage_rocksdb_directory_sync("/");
     *slash = 0;
-    int result = rocksdb_directory_sync(path);
+    int result = storage_rocksdb_directory_sync(path);
     *slash = '/';
     return result;
 }
@@ -52,7 +52,7 @@ static int make_with_parents(const char *directory) {
     return result;
 }
 
-bool rocksdb_directory_holds(const char *directory, const char *name) {
+bool storage_rocksdb_directory_holds(const char *directory, const char *name) {
     struct buf path = {0};
     buf_printf(&path, "%s/%s", directory, name);
     buf_append_byte(&path, 0);
@@ -61,8 +61,8 @@ bool rocksdb_directory_holds(const char *directory, const char *name) {
     return there;
 }
 
-bool rocksdb_directory_has_database(const char *directory) {
-    return rocksdb_directory_holds(directory, "CURRENT");
+bool storage_rocksdb_directory_has_database(const char *directory) {
+    return storage_rocksdb_directory_holds(directory, "CURRENT");
 }
 
 static bool ends_with(const char *name, const char *end) {
@@ -74,18 +74,18 @@ static bool ends_with(const char *name, const char *end) {
 static bool is_left_by_creation(const char *name) {
     return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strcmp(name, "LOCK") == 0 ||
            strcmp(name, "IDENTITY") == 0 || strcmp(name, "lost+found") == 0 ||
-           strcmp(name, ROCKSDB_STAGING) == 0 || strncmp(name, "LOG", 3) == 0 ||
+           strcmp(name, STORAGE_ROCKSDB_STAGING) == 0 || strncmp(name, "LOG", 3) == 0 ||
            strncmp(name, "MANIFEST-", 9) == 0 || strncmp(name, "OPTIONS-", 8) == 0 ||
            ends_with(name, ".dbtmp");
 }
 
 /* 000123.sst, 000124.log: content. */
 static bool is_database_content(const char *name) {
-    if (strcmp(name, ROCKSDB_SYNCED_FILE) == 0) return true; /* made after CURRENT */
+    if (strcmp(name, STORAGE_ROCKSDB_SYNCED_FILE) == 0) return true; /* made after CURRENT */
     return name[0] >= '0' && name[0] <= '9' && (ends_with(name, ".sst") || ends_with(name, ".log"));
 }
 
-static enum status refuse_used(const struct rocksdb_engine_config *config, const char *name,
+static enum status refuse_used(const struct storage_rocksdb_config *config, const char *name,
                                struct buf *error) {
     bool content = is_database_content(name);
     enum status status = content ? STATUS_CORRUPTION : STATUS_INVALID;
@@ -93,17 +93,17 @@ static enum status refuse_used(const struct rocksdb_engine_config *config, const
     buf_printf(&text, content ? "it holds %s but the file CURRENT is gone" : "it already holds %s",
                name);
     buf_append_byte(&text, 0);
-    rocksdb_engine_explain(error, config, status, (const char *)text.data);
+    storage_rocksdb_explain(error, config, status, (const char *)text.data);
     buf_done(&text);
     return status;
 }
 
 /* A directory without a database must be empty, so that nobody's files get mixed with ours, and so
  * that a database that lost its head is not silently replaced by an empty one. */
-static enum status check_unused(const struct rocksdb_engine_config *config, struct buf *error) {
+static enum status check_unused(const struct storage_rocksdb_config *config, struct buf *error) {
     DIR *listing = opendir(config->directory);
     if (!listing) {
-        rocksdb_engine_explain(error, config, STATUS_IO, strerror(errno));
+        storage_rocksdb_explain(error, config, STATUS_IO, strerror(errno));
         return STATUS_IO;
     }
     char found[NAME_MAX + 1] = "";
@@ -115,11 +115,12 @@ static enum status check_unused(const struct rocksdb_engine_config *config, stru
     return *found ? refuse_used(config, found, error) : STATUS_OK;
 }
 
-static enum status check_free_space(const struct rocksdb_engine_config *config, struct buf *error) {
+static enum status check_free_space(const struct storage_rocksdb_config *config,
+                                    struct buf *error) {
     struct statvfs info;
     if (config->min_free_bytes == 0) return STATUS_OK;
     if (statvfs(config->directory, &info) < 0) {
-        rocksdb_engine_explain(error, config, STATUS_IO, strerror(errno));
+        storage_rocksdb_explain(error, config, STATUS_IO, strerror(errno));
         return STATUS_IO;
     }
     uint64_t free_bytes = (uint64_t)info.f_bavail * info.f_frsize;
@@ -127,28 +128,28 @@ static enum status check_free_space(const struct rocksdb_engine_config *config, 
     char text[96];
     snprintf(text, sizeof(text), "%llu bytes are free, %llu are asked for",
              (unsigned long long)free_bytes, (unsigned long long)config->min_free_bytes);
-    rocksdb_engine_explain(error, config, STATUS_NO_SPACE, text);
+    storage_rocksdb_explain(error, config, STATUS_NO_SPACE, text);
     return STATUS_NO_SPACE;
 }
 
-enum status rocksdb_directory_prepare(const struct rocksdb_engine_config *config,
-                                      struct buf *error) {
+enum status storage_rocksdb_directory_prepare(const struct storage_rocksdb_config *config,
+                                              struct buf *error) {
     const char *directory = config->directory;
     if (!directory || !*directory) {
-        rocksdb_engine_explain(error, config, STATUS_INVALID, "no directory was named");
+        storage_rocksdb_explain(error, config, STATUS_INVALID, "no directory was named");
         return STATUS_INVALID;
     }
-    if (config->read_only_check && !rocksdb_directory_has_database(directory)) {
-        rocksdb_engine_explain(error, config, STATUS_INVALID, "there is no engine in it");
+    if (config->read_only_check && !storage_rocksdb_directory_has_database(directory)) {
+        storage_rocksdb_explain(error, config, STATUS_INVALID, "there is no engine in it");
         return STATUS_INVALID;
     }
     if (!config->read_only_check && make_with_parents(directory) < 0) {
         enum status status = errno == ENOSPC ? STATUS_NO_SPACE : STATUS_IO;
-        rocksdb_engine_explain(error, config, status, strerror(errno));
+        storage_rocksdb_explain(error, config, status, strerror(errno));
         return status;
     }
     enum status status = check_free_space(config, error);
-    if (status == STATUS_OK && !rocksdb_directory_has_database(directory))
+    if (status == STATUS_OK && !storage_rocksdb_directory_has_database(directory))
         status = check_unused(config, error);
     return status;
 }

@@ -11,30 +11,30 @@
 #define FORMAT_VERSION 3u
 #define FORMAT_WITHOUT_SYNCED 2u /* the same without the file SYNCED */
 
-static void collect_family_names(const char *names[ROCKSDB_FAMILY_COUNT]) {
-    for (unsigned family = 0; family < ROCKSDB_FAMILY_COUNT; family++)
-        names[family] = rocksdb_engine_family_name(family);
+static void collect_family_names(const char *names[STORAGE_ROCKSDB_FAMILY_COUNT]) {
+    for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
+        names[family] = storage_rocksdb_family_name(family);
 }
 
 /* Says what went wrong and takes RocksDB's text away. */
-static enum status open_error(const struct rocksdb_engine_config *config, struct buf *error,
+static enum status open_error(const struct storage_rocksdb_config *config, struct buf *error,
                               char *text) {
-    enum status status = rocksdb_engine_classify_open(config->directory, text);
-    rocksdb_engine_explain(error, config, status, text);
+    enum status status = storage_rocksdb_classify_open(config->directory, text);
+    storage_rocksdb_explain(error, config, status, text);
     rocksdb_free(text);
     return status;
 }
 
 static bool is_our_family(const char *name) {
-    for (unsigned family = 0; family < ROCKSDB_FAMILY_COUNT; family++)
-        if (strcmp(name, rocksdb_engine_family_name(family)) == 0) return true;
+    for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
+        if (strcmp(name, storage_rocksdb_family_name(family)) == 0) return true;
     return false;
 }
 
 /* Another program's database must not get our families added. */
-static enum status check_families(struct rocksdb_engine *engine,
-                                  const struct rocksdb_engine_config *config, struct buf *error) {
-    if (!rocksdb_directory_has_database(config->directory)) return STATUS_OK;
+static enum status check_families(struct storage_rocksdb *engine,
+                                  const struct storage_rocksdb_config *config, struct buf *error) {
+    if (!storage_rocksdb_directory_has_database(config->directory)) return STATUS_OK;
     size_t count = 0;
     char *text = NULL;
     char **names = rocksdb_list_column_families(engine->options, config->directory, &count, &text);
@@ -43,97 +43,98 @@ static enum status check_families(struct rocksdb_engine *engine,
     for (size_t i = 0; i < count && status == STATUS_OK; i++) {
         if (is_our_family(names[i])) continue;
         status = STATUS_INVALID;
-        rocksdb_engine_explain(error, config, status, "it holds the database of another program");
+        storage_rocksdb_explain(error, config, status, "it holds the database of another program");
     }
     rocksdb_list_column_families_destroy(names, count);
     return status;
 }
 
 /* NULL, or RocksDB's error, to be freed. */
-static char *try_open(struct rocksdb_engine *engine, const struct rocksdb_engine_config *config) {
-    const char *names[ROCKSDB_FAMILY_COUNT];
+static char *try_open(struct storage_rocksdb *engine, const struct storage_rocksdb_config *config) {
+    const char *names[STORAGE_ROCKSDB_FAMILY_COUNT];
     collect_family_names(names);
     char *text = NULL;
     const rocksdb_options_t *const *options =
         (const rocksdb_options_t *const *)engine->family_options;
     if (config->read_only_check)
         engine->db = rocksdb_open_for_read_only_column_families(
-            engine->options, config->directory, ROCKSDB_FAMILY_COUNT, names, options,
+            engine->options, config->directory, STORAGE_ROCKSDB_FAMILY_COUNT, names, options,
             engine->families, 0, &text);
     else
-        engine->db =
-            rocksdb_open_column_families(engine->options, config->directory, ROCKSDB_FAMILY_COUNT,
-                                         names, options, engine->families, &text);
+        engine->db = rocksdb_open_column_families(engine->options, config->directory,
+                                                  STORAGE_ROCKSDB_FAMILY_COUNT, names, options,
+                                                  engine->families, &text);
     return text;
 }
 
 /* A tail that a power cut left torn is forgiven, damage or a missing log is not. */
-static enum status open_database(struct rocksdb_engine *engine,
-                                 const struct rocksdb_engine_config *config, struct buf *error) {
+static enum status open_database(struct storage_rocksdb *engine,
+                                 const struct storage_rocksdb_config *config, struct buf *error) {
     struct buf reason = {0};
     bool torn = false;
-    enum status status = rocksdb_synced_check(engine, config->read_only_check, &reason, &torn);
+    enum status status =
+        storage_rocksdb_synced_check(engine, config->read_only_check, &reason, &torn);
     if (status != STATUS_OK) {
         buf_append_byte(&reason, 0);
-        rocksdb_engine_explain(error, config, status, (const char *)reason.data);
+        storage_rocksdb_explain(error, config, status, (const char *)reason.data);
     }
     buf_done(&reason);
     if (status != STATUS_OK) return status;
-    rocksdb_engine_set_strict_recovery(engine, !torn);
+    storage_rocksdb_set_strict_recovery(engine, !torn);
     char *text = try_open(engine, config);
     return text ? open_error(config, error, text) : STATUS_OK;
 }
 
 /* `text`, or else what RocksDB said first. */
-static void explain_failure(struct rocksdb_engine *engine,
-                            const struct rocksdb_engine_config *config, struct buf *error,
+static void explain_failure(struct storage_rocksdb *engine,
+                            const struct storage_rocksdb_config *config, struct buf *error,
                             enum status status, const char *text) {
     if (!text) text = (const char *)engine->failure_text.data;
-    rocksdb_engine_explain(error, config, status, text ? text : "no reason is known");
+    storage_rocksdb_explain(error, config, status, text ? text : "no reason is known");
 }
 
 /* Not in a read-only check, which changes nothing. */
-static enum status make_staging(struct rocksdb_engine *engine,
-                                const struct rocksdb_engine_config *config, struct buf *error) {
+static enum status make_staging(struct storage_rocksdb *engine,
+                                const struct storage_rocksdb_config *config, struct buf *error) {
     if (config->read_only_check) return STATUS_OK;
-    enum status status = rocksdb_engine_make_staging(engine);
+    enum status status = storage_rocksdb_make_staging(engine);
     if (status != STATUS_OK) explain_failure(engine, config, error, status, NULL);
     return status;
 }
 
 /* ---- the format record ---- */
 
-static enum status write_format(struct rocksdb_engine *engine) {
+static enum status write_format(struct storage_rocksdb *engine) {
     struct buf value = {0};
     encode_u32(&value, FORMAT_VERSION);
     rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
-    rocksdb_writebatch_put_cf(batch, engine->families[ROCKSDB_OWN_FAMILY], FORMAT_KEY,
+    rocksdb_writebatch_put_cf(batch, engine->families[STORAGE_ROCKSDB_OWN_FAMILY], FORMAT_KEY,
                               strlen(FORMAT_KEY), (const char *)value.data, value.len);
-    enum status status = rocksdb_engine_write_native(engine, batch, STORAGE_SYNCED);
+    enum status status = storage_rocksdb_write_native(engine, batch, STORAGE_SYNCED);
     rocksdb_writebatch_destroy(batch);
     buf_done(&value);
     return status;
 }
 
-static enum status own_family_is_empty(struct rocksdb_engine *engine, bool *ret_empty) {
-    rocksdb_iterator_t *iterator = rocksdb_create_iterator_cf(engine->db, engine->read_latest,
-                                                              engine->families[ROCKSDB_OWN_FAMILY]);
+static enum status own_family_is_empty(struct storage_rocksdb *engine, bool *ret_empty) {
+    rocksdb_iterator_t *iterator = rocksdb_create_iterator_cf(
+        engine->db, engine->read_latest, engine->families[STORAGE_ROCKSDB_OWN_FAMILY]);
     rocksdb_iter_seek_to_first(iterator);
     *ret_empty = !rocksdb_iter_valid(iterator);
     char *error = NULL;
     rocksdb_iter_get_error(iterator, &error);
     rocksdb_iter_destroy(iterator);
-    return rocksdb_engine_take_error(engine, error);
+    return storage_rocksdb_take_error(engine, error);
 }
 
 /* Ours, and of a version that we know? A database without the record is one that was just made. */
-static enum status check_format(struct rocksdb_engine *engine,
-                                const struct rocksdb_engine_config *config, struct buf *error,
+static enum status check_format(struct storage_rocksdb *engine,
+                                const struct storage_rocksdb_config *config, struct buf *error,
                                 bool *ret_current) {
     struct buf value = {0};
     enum status status =
-        rocksdb_engine_get(&engine->base, NULL, (enum storage_family)ROCKSDB_OWN_FAMILY,
-                           SLICE_LITERAL(FORMAT_KEY), &value);
+        storage_rocksdb_get(&engine->base, NULL, (enum storage_family)STORAGE_ROCKSDB_OWN_FAMILY,
+                            SLICE_LITERAL(FORMAT_KEY), &value);
     const char *text = NULL;
     bool converts = false;
     if (status == STATUS_OK) {
@@ -169,7 +170,7 @@ static enum status check_format(struct rocksdb_engine *engine,
 
 /* ---- verification ---- */
 
-static enum status verify_family(struct rocksdb_engine *engine, unsigned family) {
+static enum status verify_family(struct storage_rocksdb *engine, unsigned family) {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
     rocksdb_readoptions_set_verify_checksums(options, 1);
     rocksdb_readoptions_set_fill_cache(options, 0);
@@ -182,12 +183,12 @@ static enum status verify_family(struct rocksdb_engine *engine, unsigned family)
     rocksdb_iter_get_error(iterator, &error);
     rocksdb_iter_destroy(iterator);
     rocksdb_readoptions_destroy(options);
-    return rocksdb_engine_take_error(engine, error);
+    return storage_rocksdb_take_error(engine, error);
 }
 
-static enum status verify(struct rocksdb_engine *engine, const struct rocksdb_engine_config *config,
-                          struct buf *error) {
-    for (unsigned family = 0; family < ROCKSDB_FAMILY_COUNT; family++) {
+static enum status verify(struct storage_rocksdb *engine,
+                          const struct storage_rocksdb_config *config, struct buf *error) {
+    for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++) {
         enum status status = verify_family(engine, family);
         if (status == STATUS_OK) continue;
         explain_failure(engine, config, error, status, NULL);
@@ -198,15 +199,15 @@ static enum status verify(struct rocksdb_engine *engine, const struct rocksdb_en
 
 /* ---- open and close ---- */
 
-static void release(struct rocksdb_engine *engine) {
-    rocksdb_pace_stop(&engine->pace);
-    rocksdb_forgetting_done(engine);
-    for (unsigned family = 0; family < ROCKSDB_FAMILY_COUNT; family++)
+static void release(struct storage_rocksdb *engine) {
+    storage_rocksdb_pace_stop(&engine->pace);
+    storage_rocksdb_forgetting_done(engine);
+    for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
         if (engine->db) rocksdb_column_family_handle_destroy(engine->families[family]);
     if (engine->db) rocksdb_close(engine->db);
-    rocksdb_pace_done(&engine->pace);
-    rocksdb_synced_stop(engine);
-    rocksdb_engine_free_options(engine);
+    storage_rocksdb_pace_done(&engine->pace);
+    storage_rocksdb_synced_stop(engine);
+    storage_rocksdb_free_options(engine);
     storage_forget_map_done(&engine->forgetting.map); /* no compaction asks it any more */
     buf_done(&engine->failure_text);
     ASSERT(pthread_mutex_destroy(&engine->mutex) == 0);
@@ -214,36 +215,36 @@ static void release(struct rocksdb_engine *engine) {
     memory_free(engine);
 }
 
-static enum status recover(struct rocksdb_engine *engine,
-                           const struct rocksdb_engine_config *config, bool current_format,
+static enum status recover(struct storage_rocksdb *engine,
+                           const struct storage_rocksdb_config *config, bool current_format,
                            struct buf *error) {
     /* What was read from the logs stands in tables by now. */
-    rocksdb_engine_raise_synced(engine, rocksdb_get_latest_sequence_number(engine->db));
-    enum status status = rocksdb_synced_start(engine);
+    storage_rocksdb_raise_synced(engine, rocksdb_get_latest_sequence_number(engine->db));
+    enum status status = storage_rocksdb_synced_start(engine);
     if (status == STATUS_OK && !current_format) status = write_format(engine);
-    if (status == STATUS_OK) status = rocksdb_engine_ingest_recover(engine);
+    if (status == STATUS_OK) status = storage_rocksdb_ingest_recover(engine);
     if (status != STATUS_OK) explain_failure(engine, config, error, status, NULL);
     return status;
 }
 
-enum status rocksdb_engine_open_hooked(const struct rocksdb_engine_config *config,
-                                       const struct rocksdb_ingest_hook *hook, struct buf *error,
-                                       struct storage_engine **ret_engine) {
+enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *config,
+                                        const struct storage_rocksdb_ingest_hook *hook,
+                                        struct buf *error, struct storage_engine **ret_engine) {
     buf_clear(error);
-    enum status status = rocksdb_directory_prepare(config, error);
+    enum status status = storage_rocksdb_directory_prepare(config, error);
     if (status != STATUS_OK) return status;
-    struct rocksdb_engine *engine = MEMORY_NEW(struct rocksdb_engine);
-    engine->base.ops = &rocksdb_engine_ops;
+    struct storage_rocksdb *engine = MEMORY_NEW(struct storage_rocksdb);
+    engine->base.ops = &storage_rocksdb_ops;
     size_t directory_bytes = strlen(config->directory) + 1;
     engine->directory = memory_alloc(directory_bytes);
     memcpy(engine->directory, config->directory, directory_bytes);
     ASSERT(pthread_mutex_init(&engine->mutex, NULL) == 0);
     ASSERT(pthread_mutex_init(&engine->synced_record.mutex, NULL) == 0);
     engine->synced_record.fd = -1;
-    rocksdb_forgetting_init(&engine->forgetting);
-    rocksdb_pace_init(&engine->pace);
+    storage_rocksdb_forgetting_init(&engine->forgetting);
+    storage_rocksdb_pace_init(&engine->pace);
     if (hook) engine->ingest_hook = *hook;
-    rocksdb_engine_make_options(engine, config);
+    storage_rocksdb_make_options(engine, config);
     status = check_families(engine, config, error);
     if (status == STATUS_OK) status = make_staging(engine, config, error);
     if (status == STATUS_OK) status = open_database(engine, config, error);
@@ -256,20 +257,20 @@ enum status rocksdb_engine_open_hooked(const struct rocksdb_engine_config *confi
         release(engine);
         engine = NULL;
     }
-    if (engine) rocksdb_pace_start(engine);
+    if (engine) storage_rocksdb_pace_start(engine);
     if (status == STATUS_OK) *ret_engine = engine ? &engine->base : NULL;
     return status;
 }
 
-enum status rocksdb_engine_open(const struct rocksdb_engine_config *config, struct buf *error,
-                                struct storage_engine **ret_engine) {
-    return rocksdb_engine_open_hooked(config, NULL, error, ret_engine);
+enum status storage_rocksdb_open(const struct storage_rocksdb_config *config, struct buf *error,
+                                 struct storage_engine **ret_engine) {
+    return storage_rocksdb_open_hooked(config, NULL, error, ret_engine);
 }
 
-static void rocksdb_engine_close(struct storage_engine *base) {
-    struct rocksdb_engine *engine = rocksdb_engine_of(base);
+static void storage_rocksdb_close(struct storage_engine *base) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
     ASSERT_CMP(atomic_load(&engine->open_ingests), ==, 0);
-    if (rocksdb_engine_write_failure(engine) == STATUS_OK) {
+    if (storage_rocksdb_write_failure(engine) == STATUS_OK) {
         char *error = NULL;
         rocksdb_flush_wal(engine->db, 1, &error);
         /* Ignored: nothing was promised about buffered writes, and whoever closes cannot act on it.
@@ -281,16 +282,16 @@ static void rocksdb_engine_close(struct storage_engine *base) {
 
 /* ---- for the operator ---- */
 
-static void describe_property(struct rocksdb_engine *engine, unsigned family, const char *property,
+static void describe_property(struct storage_rocksdb *engine, unsigned family, const char *property,
                               const char *name, struct buf *out) {
     uint64_t value = 0;
     if (rocksdb_property_int_cf(engine->db, engine->families[family], property, &value) != 0)
         return;
-    buf_printf(out, "%s_%s %" PRIu64 "\n", name, rocksdb_engine_family_name(family), value);
+    buf_printf(out, "%s_%s %" PRIu64 "\n", name, storage_rocksdb_family_name(family), value);
 }
 
-static void rocksdb_engine_describe(struct storage_engine *base, struct buf *out) {
-    struct rocksdb_engine *engine = rocksdb_engine_of(base);
+static void storage_rocksdb_describe(struct storage_engine *base, struct buf *out) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
     buf_printf(out, "engine rocksdb\ndirectory %s\nsynced_sequence %" PRIu64 "\n",
                engine->directory, atomic_load(&engine->synced_sequence));
     for (unsigned family = 0; family < STORAGE_FAMILY_COUNT; family++) {
@@ -312,42 +313,42 @@ static void rocksdb_engine_describe(struct storage_engine *base, struct buf *out
     ASSERT(pthread_mutex_unlock(&engine->mutex) == 0);
 }
 
-const struct storage_ops rocksdb_engine_ops = {
-    .close = rocksdb_engine_close,
-    .batch_new = rocksdb_engine_batch_new,
-    .batch_free = rocksdb_engine_batch_free,
-    .batch_clear = rocksdb_engine_batch_clear,
-    .batch_put = rocksdb_engine_batch_put,
-    .batch_delete = rocksdb_engine_batch_delete,
-    .batch_delete_range = rocksdb_engine_batch_delete_range,
-    .batch_count = rocksdb_engine_batch_count,
-    .batch_bytes = rocksdb_engine_batch_bytes,
-    .write = rocksdb_engine_write,
-    .get = rocksdb_engine_get,
-    .get_version = rocksdb_engine_get_version,
-    .snapshot_new = rocksdb_engine_snapshot_new,
-    .snapshot_free = rocksdb_engine_snapshot_free,
-    .empty_cache = rocksdb_engine_empty_cache,
-    .iterator_new = rocksdb_engine_iterator_new,
-    .iterator_free = rocksdb_engine_iterator_free,
-    .iterator_seek_first = rocksdb_engine_iterator_seek_first,
-    .iterator_seek_last = rocksdb_engine_iterator_seek_last,
-    .iterator_seek = rocksdb_engine_iterator_seek,
-    .iterator_seek_for_prev = rocksdb_engine_iterator_seek_for_prev,
-    .iterator_next = rocksdb_engine_iterator_next,
-    .iterator_prev = rocksdb_engine_iterator_prev,
-    .iterator_valid = rocksdb_engine_iterator_valid,
-    .iterator_key = rocksdb_engine_iterator_key,
-    .iterator_value = rocksdb_engine_iterator_value,
-    .iterator_status = rocksdb_engine_iterator_status,
-    .ingest_new = rocksdb_engine_ingest_new,
-    .ingest_add = rocksdb_engine_ingest_add,
-    .ingest_prepare = rocksdb_engine_ingest_prepare,
-    .ingest_install = rocksdb_engine_ingest_install,
-    .ingest_free = rocksdb_engine_ingest_free,
-    .set_safe_point = rocksdb_engine_set_safe_point,
-    .reclaim = rocksdb_engine_reclaim,
-    .approximate_bytes = rocksdb_engine_approximate_bytes,
-    .synced_sequence = rocksdb_engine_synced_sequence,
-    .describe = rocksdb_engine_describe,
+const struct storage_ops storage_rocksdb_ops = {
+    .close = storage_rocksdb_close,
+    .batch_new = storage_rocksdb_batch_new,
+    .batch_free = storage_rocksdb_batch_free,
+    .batch_clear = storage_rocksdb_batch_clear,
+    .batch_put = storage_rocksdb_batch_put,
+    .batch_delete = storage_rocksdb_batch_delete,
+    .batch_delete_range = storage_rocksdb_batch_delete_range,
+    .batch_count = storage_rocksdb_batch_count,
+    .batch_bytes = storage_rocksdb_batch_bytes,
+    .write = storage_rocksdb_write,
+    .get = storage_rocksdb_get,
+    .get_version = storage_rocksdb_get_version,
+    .snapshot_new = storage_rocksdb_snapshot_new,
+    .snapshot_free = storage_rocksdb_snapshot_free,
+    .empty_cache = storage_rocksdb_empty_cache,
+    .iterator_new = storage_rocksdb_iterator_new,
+    .iterator_free = storage_rocksdb_iterator_free,
+    .iterator_seek_first = storage_rocksdb_iterator_seek_first,
+    .iterator_seek_last = storage_rocksdb_iterator_seek_last,
+    .iterator_seek = storage_rocksdb_iterator_seek,
+    .iterator_seek_for_prev = storage_rocksdb_iterator_seek_for_prev,
+    .iterator_next = storage_rocksdb_iterator_next,
+    .iterator_prev = storage_rocksdb_iterator_prev,
+    .iterator_valid = storage_rocksdb_iterator_valid,
+    .iterator_key = storage_rocksdb_iterator_key,
+    .iterator_value = storage_rocksdb_iterator_value,
+    .iterator_status = storage_rocksdb_iterator_status,
+    .ingest_new = storage_rocksdb_ingest_new,
+    .ingest_add = storage_rocksdb_ingest_add,
+    .ingest_prepare = storage_rocksdb_ingest_prepare,
+    .ingest_install = storage_rocksdb_ingest_install,
+    .ingest_free = storage_rocksdb_ingest_free,
+    .set_safe_point = storage_rocksdb_set_safe_point,
+    .reclaim = storage_rocksdb_reclaim,
+    .approximate_bytes = storage_rocksdb_approximate_bytes,
+    .synced_sequence = storage_rocksdb_synced_sequence,
+    .describe = storage_rocksdb_describe,
 };

@@ -16,21 +16,21 @@
 /* ---- the filter ---- */
 
 struct filter_source {
-    struct rocksdb_engine *engine;
+    struct storage_rocksdb *engine;
     enum storage_family family;
 };
 
 struct filter_state {
     struct storage_forget_judge judge;
-    struct rocksdb_pace *pace;
-    struct rocksdb_bucket bucket;
+    struct storage_rocksdb_pace *pace;
+    struct storage_rocksdb_bucket bucket;
 };
 
 static unsigned char filter_row(void *state, int level, const char *key, size_t key_len,
                                 const char *value, size_t value_len, char **new_value,
                                 size_t *new_value_len, unsigned char *value_changed) {
     struct filter_state *own = state;
-    rocksdb_pace_compact(own->pace, &own->bucket, key_len + value_len);
+    storage_rocksdb_pace_compact(own->pace, &own->bucket, key_len + value_len);
     return storage_forget_judge_drops(&own->judge, slice_make(key, key_len),
                                       slice_make(value, value_len));
 }
@@ -56,7 +56,7 @@ static rocksdb_compactionfilter_t *filter_new(void *state, rocksdb_compactionfil
     return filter;
 }
 
-void rocksdb_forget_configure(struct rocksdb_engine *engine, enum storage_family family) {
+void storage_rocksdb_forget_configure(struct storage_rocksdb *engine, enum storage_family family) {
     struct filter_source *source = MEMORY_NEW(struct filter_source);
     *source = (struct filter_source){.engine = engine, .family = family};
     rocksdb_options_set_compaction_filter_factory(
@@ -64,29 +64,29 @@ void rocksdb_forget_configure(struct rocksdb_engine *engine, enum storage_family
         rocksdb_compactionfilterfactory_create(source, memory_free, filter_new, filter_name));
 }
 
-void rocksdb_engine_set_safe_point(struct storage_engine *base, struct slice start,
-                                   struct slice end, struct storage_safe_point point) {
-    storage_forget_map_set(&rocksdb_engine_of(base)->forgetting.map, start, end, point);
+void storage_rocksdb_set_safe_point(struct storage_engine *base, struct slice start,
+                                    struct slice end, struct storage_safe_point point) {
+    storage_forget_map_set(&storage_rocksdb_of(base)->forgetting.map, start, end, point);
 }
 
 /* ---- compactions on request ---- */
 
-static void lock(struct rocksdb_forgetting *forgetting) {
+static void lock(struct storage_rocksdb_forgetting *forgetting) {
     ASSERT(pthread_mutex_lock(&forgetting->mutex) == 0);
 }
 
-static void unlock(struct rocksdb_forgetting *forgetting) {
+static void unlock(struct storage_rocksdb_forgetting *forgetting) {
     ASSERT(pthread_mutex_unlock(&forgetting->mutex) == 0);
 }
 
-void rocksdb_forgetting_init(struct rocksdb_forgetting *forgetting) {
+void storage_rocksdb_forgetting_init(struct storage_rocksdb_forgetting *forgetting) {
     storage_forget_map_init(&forgetting->map);
     ASSERT(pthread_mutex_init(&forgetting->mutex, NULL) == 0);
     ASSERT(pthread_cond_init(&forgetting->changed, NULL) == 0);
 }
 
-static void compact_family(struct rocksdb_engine *engine, enum storage_family family,
-                           const struct rocksdb_reclaim *span) {
+static void compact_family(struct storage_rocksdb *engine, enum storage_family family,
+                           const struct storage_rocksdb_reclaim *span) {
     struct buf begin = {0}, end = {0};
     mvcc_span_bounds(family, slice_from_buf(&span->start), slice_from_buf(&span->end), &begin,
                      &end);
@@ -102,15 +102,15 @@ static void compact_family(struct rocksdb_engine *engine, enum storage_family fa
 }
 
 static void *run(void *ctx) {
-    struct rocksdb_engine *engine = ctx;
-    struct rocksdb_forgetting *forgetting = &engine->forgetting;
+    struct storage_rocksdb *engine = ctx;
+    struct storage_rocksdb_forgetting *forgetting = &engine->forgetting;
     lock(forgetting);
     while (!forgetting->stopping) {
         if (forgetting->count == 0) {
             ASSERT(pthread_cond_wait(&forgetting->changed, &forgetting->mutex) == 0);
             continue;
         }
-        struct rocksdb_reclaim span = forgetting->spans[0];
+        struct storage_rocksdb_reclaim span = forgetting->spans[0];
         forgetting->count--;
         memmove(&forgetting->spans[0], &forgetting->spans[1], forgetting->count * sizeof(span));
         unlock(forgetting);
@@ -124,8 +124,8 @@ static void *run(void *ctx) {
     return NULL;
 }
 
-void rocksdb_forgetting_done(struct rocksdb_engine *engine) {
-    struct rocksdb_forgetting *forgetting = &engine->forgetting;
+void storage_rocksdb_forgetting_done(struct storage_rocksdb *engine) {
+    struct storage_rocksdb_forgetting *forgetting = &engine->forgetting;
     lock(forgetting);
     forgetting->stopping = true;
     unlock(forgetting);
@@ -142,19 +142,19 @@ void rocksdb_forgetting_done(struct rocksdb_engine *engine) {
     ASSERT(pthread_mutex_destroy(&forgetting->mutex) == 0);
 }
 
-enum status rocksdb_engine_reclaim(struct storage_engine *base, struct slice start,
-                                   struct slice end) {
-    struct rocksdb_engine *engine = rocksdb_engine_of(base);
-    struct rocksdb_forgetting *forgetting = &engine->forgetting;
+enum status storage_rocksdb_reclaim(struct storage_engine *base, struct slice start,
+                                    struct slice end) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
+    struct storage_rocksdb_forgetting *forgetting = &engine->forgetting;
     enum status status = STATUS_OK;
     lock(forgetting);
     if (!forgetting->running)
         forgetting->running = pthread_create(&forgetting->thread, NULL, run, engine) == 0;
-    if (!forgetting->running || forgetting->count == ROCKSDB_RECLAIMS_MAX)
+    if (!forgetting->running || forgetting->count == STORAGE_ROCKSDB_RECLAIMS_MAX)
         status = STATUS_BUSY;
     else
-        forgetting->spans[forgetting->count++] =
-            (struct rocksdb_reclaim){.start = buf_from_slice(start), .end = buf_from_slice(end)};
+        forgetting->spans[forgetting->count++] = (struct storage_rocksdb_reclaim){
+            .start = buf_from_slice(start), .end = buf_from_slice(end)};
     ASSERT(pthread_cond_signal(&forgetting->changed) == 0);
     unlock(forgetting);
     return status;

@@ -71,9 +71,9 @@
 /* Holds the properties, the meta-index and the footer of a table: about 1 KiB. */
 #define TAIL_BYTES 8192
 
-struct rocksdb_ingest {
+struct storage_rocksdb_ingest {
     struct storage_ingest base;
-    struct rocksdb_engine *engine;
+    struct storage_rocksdb *engine;
     uint64_t id;
     rocksdb_sstfilewriter_t *writers[STORAGE_FAMILY_COUNT]; /* NULL: no file for this family */
     rocksdb_envoptions_t *env_options;
@@ -84,41 +84,41 @@ struct rocksdb_ingest {
     bool kept;          /* a mark may refer to the files: they must not be removed */
 };
 
-static void reached(struct rocksdb_engine *engine, enum rocksdb_ingest_step step) {
+static void reached(struct storage_rocksdb *engine, enum storage_rocksdb_ingest_step step) {
     if (engine->ingest_hook.reached) engine->ingest_hook.reached(engine->ingest_hook.ctx, step);
 }
 
 /* ---- names ---- */
 
 /* Ends with a zero byte. */
-static const char *staged_path(struct buf *out, const struct rocksdb_engine *engine, uint64_t id,
+static const char *staged_path(struct buf *out, const struct storage_rocksdb *engine, uint64_t id,
                                unsigned family, const char *extension) {
     buf_clear(out);
-    buf_printf(out, "%s/" ROCKSDB_STAGING "/%016llx-%s.%s", engine->directory,
-               (unsigned long long)id, rocksdb_engine_family_name(family), extension);
+    buf_printf(out, "%s/" STORAGE_ROCKSDB_STAGING "/%016llx-%s.%s", engine->directory,
+               (unsigned long long)id, storage_rocksdb_family_name(family), extension);
     buf_append_byte(out, 0);
     return (const char *)out->data;
 }
 
-static const char *file_path(struct buf *out, const struct rocksdb_engine *engine, uint64_t id,
+static const char *file_path(struct buf *out, const struct storage_rocksdb *engine, uint64_t id,
                              unsigned family) {
     return staged_path(out, engine, id, family, "sst");
 }
 
 /* Of the copy that RocksDB takes over. */
-static const char *copy_path(struct buf *out, const struct rocksdb_engine *engine, uint64_t id,
+static const char *copy_path(struct buf *out, const struct storage_rocksdb *engine, uint64_t id,
                              unsigned family) {
     return staged_path(out, engine, id, family, "copy");
 }
 
-static const char *tail_path(struct buf *out, const struct rocksdb_engine *engine, uint64_t id,
+static const char *tail_path(struct buf *out, const struct storage_rocksdb *engine, uint64_t id,
                              unsigned family) {
     return staged_path(out, engine, id, family, "tail");
 }
 
-static const char *staging_path(struct buf *out, const struct rocksdb_engine *engine) {
+static const char *staging_path(struct buf *out, const struct storage_rocksdb *engine) {
     buf_clear(out);
-    buf_printf(out, "%s/" ROCKSDB_STAGING, engine->directory);
+    buf_printf(out, "%s/" STORAGE_ROCKSDB_STAGING, engine->directory);
     buf_append_byte(out, 0);
     return (const char *)out->data;
 }
@@ -129,29 +129,30 @@ static void mark_key(struct buf *out, uint64_t id) {
     encode_u64_be(out, id);
 }
 
-static enum status system_error(struct rocksdb_engine *engine, const char *what, const char *path) {
+static enum status system_error(struct storage_rocksdb *engine, const char *what,
+                                const char *path) {
     int error = errno;
     struct buf text = {0};
     buf_printf(&text, "%s %s: %s", what, path, strerror(error));
     buf_append_byte(&text, 0);
     enum status status = error == ENOSPC || error == EDQUOT ? STATUS_NO_SPACE : STATUS_IO;
-    (void)rocksdb_engine_stop_writes(engine, status, (const char *)text.data);
+    (void)storage_rocksdb_stop_writes(engine, status, (const char *)text.data);
     buf_done(&text);
     return status;
 }
 
 /* ---- staging ---- */
 
-enum status rocksdb_engine_ingest_new(struct storage_engine *base,
-                                      struct storage_ingest **ret_ingest) {
-    struct rocksdb_engine *engine = rocksdb_engine_of(base);
-    enum status status = rocksdb_engine_write_failure(engine);
+enum status storage_rocksdb_ingest_new(struct storage_engine *base,
+                                       struct storage_ingest **ret_ingest) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
+    enum status status = storage_rocksdb_write_failure(engine);
     if (status != STATUS_OK) return status;
     if (atomic_fetch_add(&engine->open_ingests, 1) >= STORAGE_INGESTS_MAX) {
         atomic_fetch_sub(&engine->open_ingests, 1);
         return STATUS_BUSY;
     }
-    struct rocksdb_ingest *ingest = MEMORY_NEW(struct rocksdb_ingest);
+    struct storage_rocksdb_ingest *ingest = MEMORY_NEW(struct storage_rocksdb_ingest);
     ingest->base.ops = base->ops;
     ingest->engine = engine;
     ingest->id = atomic_fetch_add(&engine->next_ingest_id, 1);
@@ -160,7 +161,7 @@ enum status rocksdb_engine_ingest_new(struct storage_engine *base,
     return STATUS_OK;
 }
 
-static enum status writer_for(struct rocksdb_ingest *ingest, enum storage_family family,
+static enum status writer_for(struct storage_rocksdb_ingest *ingest, enum storage_family family,
                               rocksdb_sstfilewriter_t **ret_writer) {
     rocksdb_sstfilewriter_t **writer = &ingest->writers[family];
     if (!*writer) {
@@ -171,7 +172,7 @@ static enum status writer_for(struct rocksdb_ingest *ingest, enum storage_family
         rocksdb_sstfilewriter_open(*writer, file_path(&path, ingest->engine, ingest->id, family),
                                    &error);
         buf_done(&path);
-        enum status status = rocksdb_engine_take_error(ingest->engine, error);
+        enum status status = storage_rocksdb_take_error(ingest->engine, error);
         if (status != STATUS_OK) return status;
     }
     *ret_writer = *writer;
@@ -179,7 +180,7 @@ static enum status writer_for(struct rocksdb_ingest *ingest, enum storage_family
 }
 
 /* The end of the file's sync would find all of it to be done. */
-static enum status sync_piece(struct rocksdb_ingest *ingest, enum storage_family family) {
+static enum status sync_piece(struct storage_rocksdb_ingest *ingest, enum storage_family family) {
     struct buf path = {0};
     const char *staged = file_path(&path, ingest->engine, ingest->id, family);
     int fd = open(staged, O_RDONLY | O_CLOEXEC);
@@ -191,9 +192,9 @@ static enum status sync_piece(struct rocksdb_ingest *ingest, enum storage_family
     return status;
 }
 
-enum status rocksdb_engine_ingest_add(struct storage_ingest *base, enum storage_family family,
-                                      struct slice key, struct slice value) {
-    struct rocksdb_ingest *ingest = CONTAINER_OF(base, struct rocksdb_ingest, base);
+enum status storage_rocksdb_ingest_add(struct storage_ingest *base, enum storage_family family,
+                                       struct slice key, struct slice value) {
+    struct storage_rocksdb_ingest *ingest = CONTAINER_OF(base, struct storage_rocksdb_ingest, base);
     rocksdb_sstfilewriter_t *writer = NULL;
     enum status status = writer_for(ingest, family, &writer);
     if (status != STATUS_OK) return status;
@@ -202,26 +203,27 @@ enum status rocksdb_engine_ingest_add(struct storage_ingest *base, enum storage_
                               value.len, &error);
     ingest->bytes += key.len + value.len;
     ingest->unsynced += key.len + value.len;
-    status = rocksdb_engine_take_error(ingest->engine, error);
+    status = storage_rocksdb_take_error(ingest->engine, error);
     if (status == STATUS_OK && ingest->unsynced >= PIECE_BYTES) status = sync_piece(ingest, family);
     return status;
 }
 
-static enum status add_span(struct rocksdb_ingest *ingest, const struct storage_span *span) {
+static enum status add_span(struct storage_rocksdb_ingest *ingest,
+                            const struct storage_span *span) {
     rocksdb_sstfilewriter_t *writer = NULL;
     enum status status = writer_for(ingest, span->family, &writer);
     if (status != STATUS_OK) return status;
     struct buf behind_all = {0};
     struct slice end = span->end;
     if (end.len == 0) {
-        rocksdb_engine_key_behind_all(&behind_all);
+        storage_rocksdb_key_behind_all(&behind_all);
         end = slice_from_buf(&behind_all);
     }
     char *error = NULL;
     rocksdb_sstfilewriter_delete_range(writer, (const char *)span->begin.data, span->begin.len,
                                        (const char *)end.data, end.len, &error);
     buf_done(&behind_all);
-    return rocksdb_engine_take_error(ingest->engine, error);
+    return storage_rocksdb_take_error(ingest->engine, error);
 }
 
 /* 0: the end of `from`. */
@@ -244,7 +246,7 @@ static bool seek_end(int fd, off_t *bytes) {
 
 /* Puts the last `bytes` of a file, or all of a shorter one, over the end of another, and syncs
  * that. It is made if it is not there. */
-static enum status copy_end(struct rocksdb_engine *engine, const char *from_path,
+static enum status copy_end(struct storage_rocksdb *engine, const char *from_path,
                             const char *to_path, off_t bytes) {
     char *buffer = memory_alloc(PIECE_BYTES);
     int from = open(from_path, O_RDONLY | O_CLOEXEC);
@@ -262,7 +264,7 @@ static enum status copy_end(struct rocksdb_engine *engine, const char *from_path
 /* For a redo: the file as it was before RocksDB stamped it. What is there under the name of the
  * copy may be a table of the database by now. Older versions saved no tail, and left the file
  * unstamped. */
-static enum status copy_file(struct rocksdb_engine *engine, uint64_t id, unsigned family) {
+static enum status copy_file(struct storage_rocksdb *engine, uint64_t id, unsigned family) {
     struct buf from_path = {0}, to_path = {0};
     const char *copy = copy_path(&to_path, engine, id, family);
     enum status status = STATUS_OK;
@@ -277,7 +279,7 @@ static enum status copy_file(struct rocksdb_engine *engine, uint64_t id, unsigne
     return status;
 }
 
-static enum status link_file(struct rocksdb_engine *engine, uint64_t id, unsigned family) {
+static enum status link_file(struct storage_rocksdb *engine, uint64_t id, unsigned family) {
     struct buf from_path = {0}, to_path = {0};
     const char *staged = file_path(&from_path, engine, id, family);
     enum status status =
@@ -290,37 +292,38 @@ static enum status link_file(struct rocksdb_engine *engine, uint64_t id, unsigne
 }
 
 /* Step 1. RocksDB fsyncs each file as it finishes it. */
-static enum status finish_files(struct rocksdb_ingest *ingest) {
-    struct rocksdb_engine *engine = ingest->engine;
+static enum status finish_files(struct storage_rocksdb_ingest *ingest) {
+    struct storage_rocksdb *engine = ingest->engine;
     for (unsigned family = 0; family < STORAGE_FAMILY_COUNT; family++) {
         if (!ingest->writers[family]) continue;
         char *error = NULL;
         rocksdb_sstfilewriter_finish(ingest->writers[family], &error);
-        enum status status = rocksdb_engine_take_error(engine, error);
+        enum status status = storage_rocksdb_take_error(engine, error);
         if (status == STATUS_OK) status = link_file(engine, ingest->id, family);
-        if (status == STATUS_OK) status = rocksdb_spans_flush(engine, (enum storage_family)family);
+        if (status == STATUS_OK)
+            status = storage_rocksdb_spans_flush(engine, (enum storage_family)family);
         if (status != STATUS_OK) return status;
         ingest->families |= (uint8_t)(1u << family);
     }
     struct buf path = {0};
     const char *staging = staging_path(&path, engine);
     enum status status = STATUS_OK;
-    if (rocksdb_directory_sync(staging) < 0) status = system_error(engine, "sync", staging);
+    if (storage_rocksdb_directory_sync(staging) < 0) status = system_error(engine, "sync", staging);
     buf_done(&path);
-    if (status == STATUS_OK) reached(engine, ROCKSDB_INGEST_STAGED);
+    if (status == STATUS_OK) reached(engine, STORAGE_ROCKSDB_INGEST_STAGED);
     return status;
 }
 
-enum status rocksdb_engine_ingest_prepare(struct storage_ingest *base,
-                                          const struct storage_span *spans, size_t span_count) {
-    struct rocksdb_ingest *ingest = CONTAINER_OF(base, struct rocksdb_ingest, base);
+enum status storage_rocksdb_ingest_prepare(struct storage_ingest *base,
+                                           const struct storage_span *spans, size_t span_count) {
+    struct storage_rocksdb_ingest *ingest = CONTAINER_OF(base, struct storage_rocksdb_ingest, base);
     uint64_t began_us = clock_monotonic_us(clock_system());
-    enum status status = rocksdb_engine_write_failure(ingest->engine);
+    enum status status = storage_rocksdb_write_failure(ingest->engine);
     for (size_t i = 0; i < span_count && status == STATUS_OK; i++)
         status = add_span(ingest, &spans[i]);
     if (status == STATUS_OK) status = finish_files(ingest);
     if (status != STATUS_OK)
-        return rocksdb_engine_stop_writes(ingest->engine, status, "a bulk installation failed");
+        return storage_rocksdb_stop_writes(ingest->engine, status, "a bulk installation failed");
     ingest->worked_us = clock_monotonic_us(clock_system()) - began_us;
     return STATUS_OK;
 }
@@ -328,7 +331,7 @@ enum status rocksdb_engine_ingest_prepare(struct storage_ingest *base,
 /* ---- installation ---- */
 
 /* Step 2. */
-static enum status write_mark(struct rocksdb_engine *engine, uint64_t id, uint8_t families,
+static enum status write_mark(struct storage_rocksdb *engine, uint64_t id, uint8_t families,
                               struct slice batch) {
     struct buf key = {0}, value = {0};
     mark_key(&key, id);
@@ -336,30 +339,30 @@ static enum status write_mark(struct rocksdb_engine *engine, uint64_t id, uint8_
     encode_u8(&value, families);
     encode_bytes(&value, batch);
     rocksdb_writebatch_t *native = rocksdb_writebatch_create();
-    rocksdb_writebatch_put_cf(native, engine->families[ROCKSDB_OWN_FAMILY], (const char *)key.data,
-                              key.len, (const char *)value.data, value.len);
-    enum status status = rocksdb_engine_write_native(engine, native, STORAGE_SYNCED);
+    rocksdb_writebatch_put_cf(native, engine->families[STORAGE_ROCKSDB_OWN_FAMILY],
+                              (const char *)key.data, key.len, (const char *)value.data, value.len);
+    enum status status = storage_rocksdb_write_native(engine, native, STORAGE_SYNCED);
     rocksdb_writebatch_destroy(native);
     buf_done(&key);
     buf_done(&value);
-    if (status == STATUS_OK) reached(engine, ROCKSDB_INGEST_MARKED);
+    if (status == STATUS_OK) reached(engine, STORAGE_ROCKSDB_INGEST_MARKED);
     return status;
 }
 
 /* RocksDB gives the file a sequence number that no record in the log has: without a note, the log
  * would look as if a part of it were missing (rocksdb_wal.c). A failure after the first one leaves
  * it open, and writes stop. */
-static enum status note_in_log(struct rocksdb_engine *engine, const char *note) {
+static enum status note_in_log(struct storage_rocksdb *engine, const char *note) {
     rocksdb_writebatch_t *native = rocksdb_writebatch_create();
     rocksdb_writebatch_put_log_data(native, note, strlen(note));
-    enum status status = rocksdb_engine_write_native(engine, native, STORAGE_BUFFERED);
+    enum status status = storage_rocksdb_write_native(engine, native, STORAGE_BUFFERED);
     rocksdb_writebatch_destroy(native);
     return status;
 }
 
 /* Step 3 for one family. */
-static enum status install_file(struct rocksdb_engine *engine, uint64_t id, unsigned family) {
-    enum status status = note_in_log(engine, ROCKSDB_NOTE_INSTALLING);
+static enum status install_file(struct storage_rocksdb *engine, uint64_t id, unsigned family) {
+    enum status status = note_in_log(engine, STORAGE_ROCKSDB_NOTE_INSTALLING);
     if (status != STATUS_OK) return status;
     struct buf path = {0};
     const char *copy = copy_path(&path, engine, id, family);
@@ -368,31 +371,31 @@ static enum status install_file(struct rocksdb_engine *engine, uint64_t id, unsi
     char *error = NULL;
     rocksdb_ingest_external_file_cf(engine->db, engine->families[family], &copy, 1, options,
                                     &error);
-    status = rocksdb_engine_take_write_error(engine, error);
+    status = storage_rocksdb_take_write_error(engine, error);
     rocksdb_ingestexternalfileoptions_destroy(options);
     buf_done(&path);
-    if (status == STATUS_OK) status = note_in_log(engine, ROCKSDB_NOTE_INSTALLED);
-    if (status == STATUS_OK) reached(engine, ROCKSDB_INGEST_FAMILY);
+    if (status == STATUS_OK) status = note_in_log(engine, STORAGE_ROCKSDB_NOTE_INSTALLED);
+    if (status == STATUS_OK) reached(engine, STORAGE_ROCKSDB_INGEST_FAMILY);
     return status;
 }
 
 /* Step 4. */
-static enum status apply_batch(struct rocksdb_engine *engine, uint64_t id, struct slice batch) {
+static enum status apply_batch(struct storage_rocksdb *engine, uint64_t id, struct slice batch) {
     struct buf key = {0};
     mark_key(&key, id);
     rocksdb_writebatch_t *native =
         rocksdb_writebatch_create_from((const char *)batch.data, batch.len);
-    rocksdb_writebatch_delete_cf(native, engine->families[ROCKSDB_OWN_FAMILY],
+    rocksdb_writebatch_delete_cf(native, engine->families[STORAGE_ROCKSDB_OWN_FAMILY],
                                  (const char *)key.data, key.len);
-    enum status status = rocksdb_engine_write_native(engine, native, STORAGE_SYNCED);
+    enum status status = storage_rocksdb_write_native(engine, native, STORAGE_SYNCED);
     rocksdb_writebatch_destroy(native);
     buf_done(&key);
-    if (status == STATUS_OK) reached(engine, ROCKSDB_INGEST_APPLIED);
+    if (status == STATUS_OK) reached(engine, STORAGE_ROCKSDB_INGEST_APPLIED);
     return status;
 }
 
 /* Steps 3 and 4, at commit and again at open. */
-static enum status install(struct rocksdb_engine *engine, uint64_t id, uint8_t families,
+static enum status install(struct storage_rocksdb *engine, uint64_t id, uint8_t families,
                            struct slice batch) {
     for (unsigned family = 0; family < STORAGE_FAMILY_COUNT; family++) {
         if (!(families & 1u << family)) continue;
@@ -403,7 +406,7 @@ static enum status install(struct rocksdb_engine *engine, uint64_t id, uint8_t f
 }
 
 /* Step 5. Failing to remove is harmless: open tries again. */
-static void remove_files(struct rocksdb_engine *engine, uint64_t id) {
+static void remove_files(struct storage_rocksdb *engine, uint64_t id) {
     struct buf path = {0};
     for (unsigned family = 0; family < STORAGE_FAMILY_COUNT; family++) {
         (void)unlink(file_path(&path, engine, id, family));
@@ -411,21 +414,21 @@ static void remove_files(struct rocksdb_engine *engine, uint64_t id) {
         (void)unlink(tail_path(&path, engine, id, family));
     }
     buf_done(&path);
-    reached(engine, ROCKSDB_INGEST_FINISHED);
+    reached(engine, STORAGE_ROCKSDB_INGEST_FINISHED);
 }
 
-enum status rocksdb_engine_ingest_install(struct storage_ingest *base,
-                                          struct storage_batch *batch) {
-    struct rocksdb_ingest *ingest = CONTAINER_OF(base, struct rocksdb_ingest, base);
-    struct rocksdb_engine *engine = ingest->engine;
+enum status storage_rocksdb_ingest_install(struct storage_ingest *base,
+                                           struct storage_batch *batch) {
+    struct storage_rocksdb_ingest *ingest = CONTAINER_OF(base, struct storage_rocksdb_ingest, base);
+    struct storage_rocksdb *engine = ingest->engine;
     uint64_t began_us = clock_monotonic_us(clock_system());
-    struct slice batch_data = rocksdb_engine_batch_data(batch);
+    struct slice batch_data = storage_rocksdb_batch_data(batch);
     /* From here on the mark may be on the disk, even if writing it is reported as failed. */
     ingest->kept = true;
     enum status status = write_mark(engine, ingest->id, ingest->families, batch_data);
     if (status == STATUS_OK) status = install(engine, ingest->id, ingest->families, batch_data);
     if (status != STATUS_OK)
-        return rocksdb_engine_stop_writes(engine, status, "a bulk installation failed");
+        return storage_rocksdb_stop_writes(engine, status, "a bulk installation failed");
     ingest->kept = false;
     uint64_t took_us = clock_monotonic_us(clock_system()) - began_us;
     metric_add(&metric_storage_ingests_total, 1);
@@ -435,9 +438,9 @@ enum status rocksdb_engine_ingest_install(struct storage_ingest *base,
     return STATUS_OK;
 }
 
-void rocksdb_engine_ingest_free(struct storage_ingest *base) {
-    struct rocksdb_ingest *ingest = CONTAINER_OF(base, struct rocksdb_ingest, base);
-    struct rocksdb_engine *engine = ingest->engine;
+void storage_rocksdb_ingest_free(struct storage_ingest *base) {
+    struct storage_rocksdb_ingest *ingest = CONTAINER_OF(base, struct storage_rocksdb_ingest, base);
+    struct storage_rocksdb *engine = ingest->engine;
     for (unsigned family = 0; family < STORAGE_FAMILY_COUNT; family++)
         if (ingest->writers[family]) rocksdb_sstfilewriter_destroy(ingest->writers[family]);
     if (!ingest->kept) remove_files(engine, ingest->id);
@@ -448,7 +451,7 @@ void rocksdb_engine_ingest_free(struct storage_ingest *base) {
 
 /* ---- at open ---- */
 
-static enum status redo_mark(struct rocksdb_engine *engine, struct slice key, struct slice value) {
+static enum status redo_mark(struct storage_rocksdb *engine, struct slice key, struct slice value) {
     struct decoder key_decoder = decoder_make(key), decoder = decoder_make(value);
     (void)decode_u8(&key_decoder); /* the prefix, by which the mark was found */
     uint64_t id = decode_u64_be(&key_decoder);
@@ -465,9 +468,9 @@ static enum status redo_mark(struct rocksdb_engine *engine, struct slice key, st
 }
 
 /* The marks as they are now: redoing one changes the family that they are in. */
-static enum status redo_marks(struct rocksdb_engine *engine) {
-    rocksdb_iterator_t *marks = rocksdb_create_iterator_cf(engine->db, engine->read_latest,
-                                                           engine->families[ROCKSDB_OWN_FAMILY]);
+static enum status redo_marks(struct storage_rocksdb *engine) {
+    rocksdb_iterator_t *marks = rocksdb_create_iterator_cf(
+        engine->db, engine->read_latest, engine->families[STORAGE_ROCKSDB_OWN_FAMILY]);
     const char prefix = MARK_PREFIX;
     enum status status = STATUS_OK;
     rocksdb_iter_seek(marks, &prefix, 1);
@@ -481,13 +484,13 @@ static enum status redo_marks(struct rocksdb_engine *engine) {
     if (status == STATUS_OK) {
         char *error = NULL;
         rocksdb_iter_get_error(marks, &error);
-        status = rocksdb_engine_take_error(engine, error);
+        status = storage_rocksdb_take_error(engine, error);
     }
     rocksdb_iter_destroy(marks);
     return status;
 }
 
-static enum status remove_orphans(struct rocksdb_engine *engine, const char *staging) {
+static enum status remove_orphans(struct storage_rocksdb *engine, const char *staging) {
     DIR *listing = opendir(staging);
     if (!listing) return system_error(engine, "open", staging);
     enum status status = STATUS_OK;
@@ -500,24 +503,24 @@ static enum status remove_orphans(struct rocksdb_engine *engine, const char *sta
     return status;
 }
 
-enum status rocksdb_engine_make_staging(struct rocksdb_engine *engine) {
+enum status storage_rocksdb_make_staging(struct storage_rocksdb *engine) {
     struct buf path = {0};
     const char *staging = staging_path(&path, engine);
     enum status status = STATUS_OK;
     if (mkdir(staging, 0755) < 0) {
         if (errno != EEXIST) status = system_error(engine, "create", staging);
-    } else if (rocksdb_directory_sync(engine->directory) < 0) {
+    } else if (storage_rocksdb_directory_sync(engine->directory) < 0) {
         status = system_error(engine, "sync", engine->directory);
     }
     buf_done(&path);
     return status;
 }
 
-enum status rocksdb_engine_ingest_recover(struct rocksdb_engine *engine) {
+enum status storage_rocksdb_ingest_recover(struct storage_rocksdb *engine) {
     struct buf path = {0};
     enum status status = redo_marks(engine);
     if (status == STATUS_OK) status = remove_orphans(engine, staging_path(&path, engine));
-    if (status == STATUS_OK) reached(engine, ROCKSDB_INGEST_FINISHED);
+    if (status == STATUS_OK) reached(engine, STORAGE_ROCKSDB_INGEST_FINISHED);
     buf_done(&path);
     return status;
 }

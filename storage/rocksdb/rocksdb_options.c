@@ -18,7 +18,7 @@
  * stay in the processor's cache, and the table is as large as before. As many again, and
  * two, may fill while the first are written out; then writers wait, which bounds the memory. */
 #define MEMTABLES_PER_FLUSH 4
-_Static_assert(ROCKSDB_MEMTABLES_MAX == 2 * MEMTABLES_PER_FLUSH + 2, "see above");
+_Static_assert(STORAGE_ROCKSDB_MEMTABLES_MAX == 2 * MEMTABLES_PER_FLUSH + 2, "see above");
 
 /* Compactions may fall behind for a while before writers are slowed down: a stall of the Raft log
  * stalls every range of the node. */
@@ -30,9 +30,9 @@ _Static_assert(ROCKSDB_MEMTABLES_MAX == 2 * MEMTABLES_PER_FLUSH + 2, "see above"
 #define WAL_RECOVERY_POINT_IN_TIME 2
 #define INFO_LOG_WARN 2
 
-const char *rocksdb_engine_family_name(unsigned family) {
-    return family == ROCKSDB_OWN_FAMILY ? "default"
-                                        : storage_family_name((enum storage_family)family);
+const char *storage_rocksdb_family_name(unsigned family) {
+    return family == STORAGE_ROCKSDB_OWN_FAMILY ? "default"
+                                                : storage_family_name((enum storage_family)family);
 }
 
 /* ---- the prefix of a data key: everything but its version ---- */
@@ -105,9 +105,10 @@ static rocksdb_options_t *make_family(uint64_t buffer_bytes, uint64_t all_buffer
     rocksdb_options_t *options = rocksdb_options_create();
     rocksdb_options_set_write_buffer_size(options, buffer_bytes / MEMTABLES_PER_FLUSH);
     rocksdb_options_set_min_write_buffer_number_to_merge(options, MEMTABLES_PER_FLUSH);
-    rocksdb_options_set_max_write_buffer_number(options, ROCKSDB_MEMTABLES_MAX);
+    rocksdb_options_set_max_write_buffer_number(options, STORAGE_ROCKSDB_MEMTABLES_MAX);
     rocksdb_options_set_level0_file_num_compaction_trigger(options, L0_COMPACTION_TRIGGER);
-    rocksdb_options_set_level0_slowdown_writes_trigger(options, ROCKSDB_L0_SLOWDOWN_TRIGGER);
+    rocksdb_options_set_level0_slowdown_writes_trigger(options,
+                                                       STORAGE_ROCKSDB_L0_SLOWDOWN_TRIGGER);
     rocksdb_options_set_level0_stop_writes_trigger(options, L0_STOP_TRIGGER);
     rocksdb_options_set_target_file_size_base(options, table_bytes(all_buffer_bytes));
     rocksdb_options_set_max_bytes_for_level_base(options, 4 * buffer_bytes);
@@ -116,7 +117,7 @@ static rocksdb_options_t *make_family(uint64_t buffer_bytes, uint64_t all_buffer
     return options;
 }
 
-static void make_families(struct rocksdb_engine *engine, uint64_t buffer_bytes) {
+static void make_families(struct storage_rocksdb *engine, uint64_t buffer_bytes) {
     rocksdb_cache_t *cache = engine->block_cache;
 
     /* Entries are written in order and deleted soon after: mostly they live and die in the
@@ -150,12 +151,12 @@ static void make_families(struct rocksdb_engine *engine, uint64_t buffer_bytes) 
         engine->family_options[family] = options;
     }
 
-    rocksdb_forget_configure(engine, STORAGE_DATA);
-    rocksdb_forget_configure(engine, STORAGE_META);
+    storage_rocksdb_forget_configure(engine, STORAGE_DATA);
+    storage_rocksdb_forget_configure(engine, STORAGE_META);
 
     rocksdb_options_t *own = make_family(MIB, buffer_bytes);
     set_table(own, cache, false, false);
-    engine->family_options[ROCKSDB_OWN_FAMILY] = own;
+    engine->family_options[STORAGE_ROCKSDB_OWN_FAMILY] = own;
 }
 
 static void set_database_options(rocksdb_options_t *options, uint64_t buffer_bytes) {
@@ -168,10 +169,10 @@ static void set_database_options(rocksdb_options_t *options, uint64_t buffer_byt
     /* A family that is seldom written must not keep old log files alive for ever. */
     rocksdb_options_set_max_total_wal_size(options, 2 * buffer_bytes);
     /* Written steadily, so that no sync has to carry out seconds of work at once. */
-    rocksdb_options_set_bytes_per_sync(options, ROCKSDB_PIECE_BYTES);
+    rocksdb_options_set_bytes_per_sync(options, STORAGE_ROCKSDB_PIECE_BYTES);
     rocksdb_options_set_wal_bytes_per_sync(options, MIB / 2);
-    rocksdb_options_set_max_open_files(options,
-                                       (int)(descriptors_for_engine() - rocksdb_pace_files()));
+    rocksdb_options_set_max_open_files(
+        options, (int)(descriptors_for_engine() - storage_rocksdb_pace_files()));
     rocksdb_options_set_skip_stats_update_on_db_open(options, 1);
     rocksdb_options_set_max_manifest_file_size(options, 64 * MIB);
     rocksdb_options_set_stats_dump_period_sec(options, 0);
@@ -181,13 +182,13 @@ static void set_database_options(rocksdb_options_t *options, uint64_t buffer_byt
     rocksdb_options_set_info_log_level(options, INFO_LOG_WARN);
 }
 
-void rocksdb_engine_set_strict_recovery(struct rocksdb_engine *engine, bool strict) {
+void storage_rocksdb_set_strict_recovery(struct storage_rocksdb *engine, bool strict) {
     rocksdb_options_set_wal_recovery_mode(engine->options, strict ? WAL_RECOVERY_ABSOLUTE
                                                                   : WAL_RECOVERY_POINT_IN_TIME);
 }
 
-void rocksdb_engine_make_options(struct rocksdb_engine *engine,
-                                 const struct rocksdb_engine_config *config) {
+void storage_rocksdb_make_options(struct storage_rocksdb *engine,
+                                  const struct storage_rocksdb_config *config) {
     uint64_t buffer_bytes =
         config->write_buffer_bytes ? config->write_buffer_bytes : WRITE_BUFFER_BYTES_DEFAULT;
     engine->block_cache = make_block_cache(config->block_cache_bytes ? config->block_cache_bytes
@@ -204,12 +205,12 @@ void rocksdb_engine_make_options(struct rocksdb_engine *engine,
     rocksdb_readoptions_set_prefix_same_as_start(engine->version_latest, 1);
 }
 
-void rocksdb_engine_free_options(struct rocksdb_engine *engine) {
+void storage_rocksdb_free_options(struct storage_rocksdb *engine) {
     rocksdb_readoptions_destroy(engine->version_latest);
     rocksdb_readoptions_destroy(engine->read_latest);
     rocksdb_writeoptions_destroy(engine->synced);
     rocksdb_writeoptions_destroy(engine->buffered);
-    for (unsigned family = 0; family < ROCKSDB_FAMILY_COUNT; family++)
+    for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
         rocksdb_options_destroy(engine->family_options[family]);
     rocksdb_options_destroy(engine->options);
     rocksdb_cache_destroy(engine->block_cache);

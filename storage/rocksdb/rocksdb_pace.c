@@ -24,7 +24,8 @@
 #define PAUSE_US_MAX 2000u
 #define BACKLOG_TABLES 16u /* in level 0 */
 #define BACKLOG_BYTES (1024 * MIB)
-_Static_assert(2 * BACKLOG_TABLES < ROCKSDB_L0_SLOWDOWN_TRIGGER, "long before writers wait");
+_Static_assert(2 * BACKLOG_TABLES < STORAGE_ROCKSDB_L0_SLOWDOWN_TRIGGER,
+               "long before writers wait");
 
 #define LOOK_US 500000u
 #define RELEASE_US 20000u
@@ -34,16 +35,16 @@ _Static_assert(2 * BACKLOG_TABLES < ROCKSDB_L0_SLOWDOWN_TRIGGER, "long before wr
 #define FREE_BYTES_MIN (8 * TRASH_BYTES_MAX)
 #define FREE_PERCENT_MIN 15u
 
-static void lock(struct rocksdb_pace *pace) {
+static void lock(struct storage_rocksdb_pace *pace) {
     ASSERT(pthread_mutex_lock(&pace->mutex) == 0);
 }
 
-static void unlock(struct rocksdb_pace *pace) {
+static void unlock(struct storage_rocksdb_pace *pace) {
     ASSERT(pthread_mutex_unlock(&pace->mutex) == 0);
 }
 
 /* For less than a second. False: the engine is being closed. */
-static bool rest(struct rocksdb_pace *pace, uint64_t us) {
+static bool rest(struct storage_rocksdb_pace *pace, uint64_t us) {
     struct timespec end;
     ASSERT(clock_gettime(CLOCK_MONOTONIC, &end) == 0);
     end.tv_nsec += (long)us * 1000;
@@ -61,8 +62,8 @@ static bool rest(struct rocksdb_pace *pace, uint64_t us) {
 
 /* ---- compactions ---- */
 
-uint64_t rocksdb_pace_take(struct rocksdb_pace *pace, struct rocksdb_bucket *bucket,
-                           uint64_t now_us) {
+uint64_t storage_rocksdb_pace_take(struct storage_rocksdb_pace *pace,
+                                   struct storage_rocksdb_bucket *bucket, uint64_t now_us) {
     uint64_t filled = now_us * COMPACTED_BYTES_PER_US +
                       atomic_load(&pace->written_bytes) * WRITE_AMPLIFICATION_MAX;
     uint64_t taken = bucket->taken + bucket->unpaid;
@@ -71,11 +72,13 @@ uint64_t rocksdb_pace_take(struct rocksdb_pace *pace, struct rocksdb_bucket *buc
     return (bucket->taken - filled) / COMPACTED_BYTES_PER_US;
 }
 
-void rocksdb_pace_compact(struct rocksdb_pace *pace, struct rocksdb_bucket *bucket, size_t bytes) {
+void storage_rocksdb_pace_compact(struct storage_rocksdb_pace *pace,
+                                  struct storage_rocksdb_bucket *bucket, size_t bytes) {
     bucket->unpaid += bytes;
-    if (bucket->unpaid < ROCKSDB_PIECE_BYTES) return;
+    if (bucket->unpaid < STORAGE_ROCKSDB_PIECE_BYTES) return;
     /* In short steps: what is written meanwhile counts. */
-    for (uint64_t us; (us = rocksdb_pace_take(pace, bucket, clock_monotonic_us(clock_system())));) {
+    for (uint64_t us;
+         (us = storage_rocksdb_pace_take(pace, bucket, clock_monotonic_us(clock_system())));) {
         if (us > PAUSE_US_MAX) us = PAUSE_US_MAX;
         metric_add(&metric_storage_compaction_paused_us_total, (int64_t)us);
         if (!rest(pace, us)) return;
@@ -84,16 +87,16 @@ void rocksdb_pace_compact(struct rocksdb_pace *pace, struct rocksdb_bucket *buck
 
 /* ---- the thread ---- */
 
-static bool has_backlog(struct rocksdb_engine *engine) {
-    for (unsigned family = 0; family < ROCKSDB_FAMILY_COUNT; family++)
-        if (rocksdb_engine_level0_tables(engine, family) >= BACKLOG_TABLES ||
-            rocksdb_engine_property(engine, family, "rocksdb.estimate-pending-compaction-bytes") >=
+static bool has_backlog(struct storage_rocksdb *engine) {
+    for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
+        if (storage_rocksdb_level0_tables(engine, family) >= BACKLOG_TABLES ||
+            storage_rocksdb_property(engine, family, "rocksdb.estimate-pending-compaction-bytes") >=
                 BACKLOG_BYTES)
             return true;
     return false;
 }
 
-static bool has_room(const struct rocksdb_engine *engine) {
+static bool has_room(const struct storage_rocksdb *engine) {
     struct disk_space space;
     return disk_space_read(engine->directory, &space) == STATUS_OK &&
            space.free_bytes >= FREE_BYTES_MIN &&
@@ -101,7 +104,7 @@ static bool has_room(const struct rocksdb_engine *engine) {
 }
 
 /* Until the next look. False: the engine is being closed. */
-static bool empty_trash(struct rocksdb_pace *pace, struct storage_trash *trash) {
+static bool empty_trash(struct storage_rocksdb_pace *pace, struct storage_trash *trash) {
     uint64_t left_us = LOOK_US, steps = LOOK_US / RELEASE_US;
     storage_trash_scan(trash);
     uint64_t bytes = storage_trash_bytes(trash);
@@ -115,13 +118,14 @@ static bool empty_trash(struct rocksdb_pace *pace, struct storage_trash *trash) 
 }
 
 static void *run(void *ctx) {
-    struct rocksdb_engine *engine = ctx;
-    struct rocksdb_pace *pace = &engine->pace;
+    struct storage_rocksdb *engine = ctx;
+    struct storage_rocksdb_pace *pace = &engine->pace;
     struct storage_trash *trash = NULL;
     do {
         bool room = has_room(engine);
         atomic_store(&pace->limited, room && !has_backlog(engine));
-        if (room && !trash) trash = storage_trash_new(engine->directory, rocksdb_pace_files());
+        if (room && !trash)
+            trash = storage_trash_new(engine->directory, storage_rocksdb_pace_files());
         if (room) continue;
         storage_trash_free(trash);
         trash = NULL;
@@ -131,11 +135,11 @@ static void *run(void *ctx) {
     return NULL;
 }
 
-uint32_t rocksdb_pace_files(void) {
+uint32_t storage_rocksdb_pace_files(void) {
     return descriptors_for_engine() / 4;
 }
 
-void rocksdb_pace_init(struct rocksdb_pace *pace) {
+void storage_rocksdb_pace_init(struct storage_rocksdb_pace *pace) {
     pthread_condattr_t attributes;
     ASSERT(pthread_condattr_init(&attributes) == 0);
     ASSERT(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
@@ -144,14 +148,14 @@ void rocksdb_pace_init(struct rocksdb_pace *pace) {
     ASSERT(pthread_mutex_init(&pace->mutex, NULL) == 0);
 }
 
-void rocksdb_pace_start(struct rocksdb_engine *engine) {
+void storage_rocksdb_pace_start(struct storage_rocksdb *engine) {
     int error = pthread_create(&engine->pace.thread, NULL, run, engine);
     engine->pace.running = error == 0;
     if (error)
         log_warn("storage_not_paced", "errno=%d advice=\"raise the limit of threads\"", error);
 }
 
-void rocksdb_pace_stop(struct rocksdb_pace *pace) {
+void storage_rocksdb_pace_stop(struct storage_rocksdb_pace *pace) {
     lock(pace);
     pace->stopping = true;
     ASSERT(pthread_cond_broadcast(&pace->stopped) == 0);
@@ -159,7 +163,7 @@ void rocksdb_pace_stop(struct rocksdb_pace *pace) {
     if (pace->running) ASSERT(pthread_join(pace->thread, NULL) == 0);
 }
 
-void rocksdb_pace_done(struct rocksdb_pace *pace) {
+void storage_rocksdb_pace_done(struct storage_rocksdb_pace *pace) {
     ASSERT(pthread_cond_destroy(&pace->stopped) == 0);
     ASSERT(pthread_mutex_destroy(&pace->mutex) == 0);
 }

@@ -7,7 +7,7 @@
 #include "storage/mvcc.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
-struct rocksdb_engine_snapshot {
+struct storage_rocksdb_snapshot {
     struct storage_snapshot base;
     const rocksdb_snapshot_t *native;
     /* Made once for all reads of this snapshot; only read afterwards, so any thread may use them.
@@ -15,9 +15,9 @@ struct rocksdb_engine_snapshot {
     rocksdb_readoptions_t *read, *version;
 };
 
-struct rocksdb_engine_iterator {
+struct storage_rocksdb_iterator {
     struct storage_iterator base;
-    struct rocksdb_engine *engine;
+    struct storage_rocksdb *engine;
     rocksdb_readoptions_t *options;
     rocksdb_iterator_t *native;
     struct buf lower, upper; /* RocksDB borrows them from here */
@@ -26,23 +26,23 @@ struct rocksdb_engine_iterator {
     struct slice key;
 };
 
-static struct rocksdb_engine_snapshot *snapshot_of(const struct storage_snapshot *snapshot) {
-    return CONTAINER_OF(snapshot, struct rocksdb_engine_snapshot, base);
+static struct storage_rocksdb_snapshot *snapshot_of(const struct storage_snapshot *snapshot) {
+    return CONTAINER_OF(snapshot, struct storage_rocksdb_snapshot, base);
 }
 
-static struct rocksdb_engine_iterator *iterator_of(const struct storage_iterator *iterator) {
-    return CONTAINER_OF(iterator, struct rocksdb_engine_iterator, base);
+static struct storage_rocksdb_iterator *iterator_of(const struct storage_iterator *iterator) {
+    return CONTAINER_OF(iterator, struct storage_rocksdb_iterator, base);
 }
 
-enum status rocksdb_engine_get(struct storage_engine *base, const struct storage_snapshot *snapshot,
-                               enum storage_family family, struct slice key,
-                               struct buf *ret_value) {
-    struct rocksdb_engine *engine = rocksdb_engine_of(base);
+enum status storage_rocksdb_get(struct storage_engine *base,
+                                const struct storage_snapshot *snapshot, enum storage_family family,
+                                struct slice key, struct buf *ret_value) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
     char *error = NULL;
     rocksdb_pinnableslice_t *pinned = rocksdb_get_pinned_cf(
         engine->db, snapshot ? snapshot_of(snapshot)->read : engine->read_latest,
         engine->families[family], (const char *)key.data, key.len, &error);
-    if (error) return rocksdb_engine_take_error(engine, error);
+    if (error) return storage_rocksdb_take_error(engine, error);
     if (!pinned) return STATUS_NOT_FOUND;
     size_t len = 0;
     const char *value = rocksdb_pinnableslice_value(pinned, &len);
@@ -51,17 +51,18 @@ enum status rocksdb_engine_get(struct storage_engine *base, const struct storage
     return STATUS_OK;
 }
 
-static enum status iterator_error(struct rocksdb_engine *engine,
+static enum status iterator_error(struct storage_rocksdb *engine,
                                   const rocksdb_iterator_t *iterator) {
     char *error = NULL;
     rocksdb_iter_get_error(iterator, &error);
-    return rocksdb_engine_take_error(engine, error);
+    return storage_rocksdb_take_error(engine, error);
 }
 
-enum status rocksdb_engine_get_version(struct storage_engine *base,
-                                       const struct storage_snapshot *snapshot,
-                                       struct slice version_key, storage_pair_fn *pair, void *ctx) {
-    struct rocksdb_engine *engine = rocksdb_engine_of(base);
+enum status storage_rocksdb_get_version(struct storage_engine *base,
+                                        const struct storage_snapshot *snapshot,
+                                        struct slice version_key, storage_pair_fn *pair,
+                                        void *ctx) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
     ASSERT_CMP(version_key.len, >=, MVCC_VERSION_BYTES);
     rocksdb_iterator_t *iterator = rocksdb_create_iterator_cf(
         engine->db, snapshot ? snapshot_of(snapshot)->version : engine->version_latest,
@@ -86,9 +87,9 @@ enum status rocksdb_engine_get_version(struct storage_engine *base,
     return status;
 }
 
-struct storage_snapshot *rocksdb_engine_snapshot_new(struct storage_engine *base) {
-    struct rocksdb_engine *engine = rocksdb_engine_of(base);
-    struct rocksdb_engine_snapshot *snapshot = MEMORY_NEW(struct rocksdb_engine_snapshot);
+struct storage_snapshot *storage_rocksdb_snapshot_new(struct storage_engine *base) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
+    struct storage_rocksdb_snapshot *snapshot = MEMORY_NEW(struct storage_rocksdb_snapshot);
     snapshot->native = rocksdb_create_snapshot(engine->db);
     snapshot->read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_snapshot(snapshot->read, snapshot->native);
@@ -98,9 +99,9 @@ struct storage_snapshot *rocksdb_engine_snapshot_new(struct storage_engine *base
     return &snapshot->base;
 }
 
-void rocksdb_engine_snapshot_free(struct storage_engine *base, struct storage_snapshot *snapshot) {
-    struct rocksdb_engine *engine = rocksdb_engine_of(base);
-    struct rocksdb_engine_snapshot *mine = snapshot_of(snapshot);
+void storage_rocksdb_snapshot_free(struct storage_engine *base, struct storage_snapshot *snapshot) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
+    struct storage_rocksdb_snapshot *mine = snapshot_of(snapshot);
     rocksdb_readoptions_destroy(mine->version);
     rocksdb_readoptions_destroy(mine->read);
     rocksdb_release_snapshot(engine->db, mine->native);
@@ -109,9 +110,9 @@ void rocksdb_engine_snapshot_free(struct storage_engine *base, struct storage_sn
 
 /* RocksDB has no read that passes its cache by. The cache shrinks in steps, because readers wait
  * while one step frees its blocks. */
-void rocksdb_engine_empty_cache(struct storage_engine *base) {
+void storage_rocksdb_empty_cache(struct storage_engine *base) {
     const size_t step_bytes = (size_t)4 << 20;
-    rocksdb_cache_t *cache = rocksdb_engine_of(base)->block_cache;
+    rocksdb_cache_t *cache = storage_rocksdb_of(base)->block_cache;
     size_t capacity_bytes = rocksdb_cache_get_capacity(cache);
     for (size_t bytes = capacity_bytes; bytes > 0;) {
         bytes -= bytes < step_bytes ? bytes : step_bytes;
@@ -120,12 +121,12 @@ void rocksdb_engine_empty_cache(struct storage_engine *base) {
     rocksdb_cache_set_capacity(cache, capacity_bytes);
 }
 
-struct storage_iterator *rocksdb_engine_iterator_new(struct storage_engine *base,
-                                                     const struct storage_snapshot *snapshot,
-                                                     enum storage_family family, struct slice lower,
-                                                     struct slice upper) {
-    struct rocksdb_engine *engine = rocksdb_engine_of(base);
-    struct rocksdb_engine_iterator *iterator = MEMORY_NEW(struct rocksdb_engine_iterator);
+struct storage_iterator *storage_rocksdb_iterator_new(struct storage_engine *base,
+                                                      const struct storage_snapshot *snapshot,
+                                                      enum storage_family family,
+                                                      struct slice lower, struct slice upper) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
+    struct storage_rocksdb_iterator *iterator = MEMORY_NEW(struct storage_rocksdb_iterator);
     iterator->base.ops = base->ops;
     iterator->engine = engine;
     iterator->lower = buf_from_slice(lower);
@@ -147,8 +148,8 @@ struct storage_iterator *rocksdb_engine_iterator_new(struct storage_engine *base
     return &iterator->base;
 }
 
-void rocksdb_engine_iterator_free(struct storage_iterator *base) {
-    struct rocksdb_engine_iterator *iterator = iterator_of(base);
+void storage_rocksdb_iterator_free(struct storage_iterator *base) {
+    struct storage_rocksdb_iterator *iterator = iterator_of(base);
     rocksdb_iter_destroy(iterator->native);
     rocksdb_readoptions_destroy(iterator->options);
     buf_done(&iterator->lower);
@@ -156,59 +157,59 @@ void rocksdb_engine_iterator_free(struct storage_iterator *base) {
     memory_free(iterator);
 }
 
-static void note_position(struct rocksdb_engine_iterator *iterator) {
+static void note_position(struct storage_rocksdb_iterator *iterator) {
     iterator->valid = rocksdb_iter_valid(iterator->native);
     if (iterator->valid)
         iterator->key.data =
             (const uint8_t *)rocksdb_iter_key(iterator->native, &iterator->key.len);
 }
 
-void rocksdb_engine_iterator_seek_first(struct storage_iterator *iterator) {
+void storage_rocksdb_iterator_seek_first(struct storage_iterator *iterator) {
     rocksdb_iter_seek_to_first(iterator_of(iterator)->native);
     note_position(iterator_of(iterator));
 }
 
-void rocksdb_engine_iterator_seek_last(struct storage_iterator *iterator) {
+void storage_rocksdb_iterator_seek_last(struct storage_iterator *iterator) {
     rocksdb_iter_seek_to_last(iterator_of(iterator)->native);
     note_position(iterator_of(iterator));
 }
 
-void rocksdb_engine_iterator_seek(struct storage_iterator *iterator, struct slice key) {
+void storage_rocksdb_iterator_seek(struct storage_iterator *iterator, struct slice key) {
     rocksdb_iter_seek(iterator_of(iterator)->native, (const char *)key.data, key.len);
     note_position(iterator_of(iterator));
 }
 
-void rocksdb_engine_iterator_seek_for_prev(struct storage_iterator *iterator, struct slice key) {
+void storage_rocksdb_iterator_seek_for_prev(struct storage_iterator *iterator, struct slice key) {
     rocksdb_iter_seek_for_prev(iterator_of(iterator)->native, (const char *)key.data, key.len);
     note_position(iterator_of(iterator));
 }
 
-void rocksdb_engine_iterator_next(struct storage_iterator *iterator) {
+void storage_rocksdb_iterator_next(struct storage_iterator *iterator) {
     rocksdb_iter_next(iterator_of(iterator)->native);
     note_position(iterator_of(iterator));
 }
 
-void rocksdb_engine_iterator_prev(struct storage_iterator *iterator) {
+void storage_rocksdb_iterator_prev(struct storage_iterator *iterator) {
     rocksdb_iter_prev(iterator_of(iterator)->native);
     note_position(iterator_of(iterator));
 }
 
-bool rocksdb_engine_iterator_valid(const struct storage_iterator *iterator) {
+bool storage_rocksdb_iterator_valid(const struct storage_iterator *iterator) {
     return iterator_of(iterator)->valid;
 }
 
-struct slice rocksdb_engine_iterator_key(const struct storage_iterator *iterator) {
+struct slice storage_rocksdb_iterator_key(const struct storage_iterator *iterator) {
     return iterator_of(iterator)->key;
 }
 
-struct slice rocksdb_engine_iterator_value(const struct storage_iterator *iterator) {
+struct slice storage_rocksdb_iterator_value(const struct storage_iterator *iterator) {
     size_t len = 0;
     const char *value = rocksdb_iter_value(iterator_of(iterator)->native, &len);
     return slice_make(value, len);
 }
 
-enum status rocksdb_engine_iterator_status(const struct storage_iterator *iterator) {
-    const struct rocksdb_engine_iterator *mine = iterator_of(iterator);
+enum status storage_rocksdb_iterator_status(const struct storage_iterator *iterator) {
+    const struct storage_rocksdb_iterator *mine = iterator_of(iterator);
     return iterator_error(mine->engine, mine->native);
 }
 
@@ -222,7 +223,7 @@ static uint64_t number_behind(const char *text, const char *name) {
     return at ? strtoull(at + strlen(name), NULL, 10) : 0;
 }
 
-static uint32_t look_up_raw_percent(const struct rocksdb_engine *engine) {
+static uint32_t look_up_raw_percent(const struct storage_rocksdb *engine) {
     char *text = rocksdb_property_value_cf(engine->db, engine->families[STORAGE_DATA],
                                            "rocksdb.aggregated-table-properties");
     if (!text) return 100;
@@ -234,20 +235,20 @@ static uint32_t look_up_raw_percent(const struct rocksdb_engine *engine) {
     return percent < 100000 ? (uint32_t)percent : 100000;
 }
 
-static uint32_t raw_percent(struct rocksdb_engine *engine) {
+static uint32_t raw_percent(struct storage_rocksdb *engine) {
     if (atomic_fetch_add(&engine->size_questions, 1) % QUESTIONS_PER_LOOK == 0)
         atomic_store(&engine->raw_percent, look_up_raw_percent(engine));
     uint32_t percent = atomic_load(&engine->raw_percent);
     return percent ? percent : 100; /* another thread is looking it up */
 }
 
-uint64_t rocksdb_engine_approximate_bytes(struct storage_engine *base,
-                                          const struct storage_span *span) {
-    struct rocksdb_engine *engine = rocksdb_engine_of(base);
+uint64_t storage_rocksdb_approximate_bytes(struct storage_engine *base,
+                                           const struct storage_span *span) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
     struct buf behind_all = {0};
     struct slice end = span->end;
     if (end.len == 0) {
-        rocksdb_engine_key_behind_all(&behind_all);
+        storage_rocksdb_key_behind_all(&behind_all);
         end = slice_from_buf(&behind_all);
     }
     const char *begins[] = {(const char *)span->begin.data}, *ends[] = {(const char *)end.data};
@@ -258,6 +259,6 @@ uint64_t rocksdb_engine_approximate_bytes(struct storage_engine *base,
                                  ends, end_lens, &bytes, &error);
     buf_done(&behind_all);
     /* An estimate that cannot be made is remembered for the operator and counts as nothing. */
-    if (rocksdb_engine_take_error(engine, error) != STATUS_OK) return 0;
+    if (storage_rocksdb_take_error(engine, error) != STATUS_OK) return 0;
     return span->family == STORAGE_DATA ? bytes / 100 * raw_percent(engine) : bytes;
 }

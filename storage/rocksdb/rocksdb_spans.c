@@ -17,13 +17,14 @@
 /* Rows that are left in one memtable with the tombstone: milliseconds, and no table for a few. */
 #define HIDDEN_ROWS_MAX 2048u
 
-uint64_t rocksdb_engine_property(struct rocksdb_engine *engine, unsigned family, const char *name) {
+uint64_t storage_rocksdb_property(struct storage_rocksdb *engine, unsigned family,
+                                  const char *name) {
     uint64_t value = 0;
     if (rocksdb_property_int_cf(engine->db, engine->families[family], name, &value) != 0) return 0;
     return value;
 }
 
-uint64_t rocksdb_engine_level0_tables(struct rocksdb_engine *engine, unsigned family) {
+uint64_t storage_rocksdb_level0_tables(struct storage_rocksdb *engine, unsigned family) {
     char *text = rocksdb_property_value_cf(engine->db, engine->families[family],
                                            "rocksdb.num-files-at-level0");
     uint64_t tables = text ? strtoull(text, NULL, 10) : 0;
@@ -32,31 +33,33 @@ uint64_t rocksdb_engine_level0_tables(struct rocksdb_engine *engine, unsigned fa
 }
 
 /* RocksDB would make the caller wait until the disk has caught up. Then rather a slow read. */
-static bool would_wait(struct rocksdb_engine *engine, enum storage_family family) {
-    return rocksdb_engine_property(engine, family, "rocksdb.num-immutable-mem-table") + 2 >=
-               ROCKSDB_MEMTABLES_MAX ||
-           rocksdb_engine_level0_tables(engine, family) + 1 >= ROCKSDB_L0_SLOWDOWN_TRIGGER;
+static bool would_wait(struct storage_rocksdb *engine, enum storage_family family) {
+    return storage_rocksdb_property(engine, family, "rocksdb.num-immutable-mem-table") + 2 >=
+               STORAGE_ROCKSDB_MEMTABLES_MAX ||
+           storage_rocksdb_level0_tables(engine, family) + 1 >= STORAGE_ROCKSDB_L0_SLOWDOWN_TRIGGER;
 }
 
-static bool has_many_rows(struct rocksdb_engine *engine, enum storage_family family) {
-    return rocksdb_engine_property(engine, family, "rocksdb.num-entries-active-mem-table") >
+static bool has_many_rows(struct storage_rocksdb *engine, enum storage_family family) {
+    return storage_rocksdb_property(engine, family, "rocksdb.num-entries-active-mem-table") >
            HIDDEN_ROWS_MAX;
 }
 
-static enum status flush(struct rocksdb_engine *engine, enum storage_family family, bool wait) {
+static enum status flush(struct storage_rocksdb *engine, enum storage_family family, bool wait) {
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
     rocksdb_flushoptions_set_wait(options, wait);
     char *error = NULL;
     rocksdb_flush_cf(engine->db, options, engine->families[family], &error);
     rocksdb_flushoptions_destroy(options);
-    return rocksdb_engine_take_write_error(engine, error);
+    return storage_rocksdb_take_write_error(engine, error);
 }
 
-enum status rocksdb_spans_prepare(struct rocksdb_engine *engine, enum storage_family family) {
+enum status storage_rocksdb_spans_prepare(struct storage_rocksdb *engine,
+                                          enum storage_family family) {
     if (!has_many_rows(engine, family) || would_wait(engine, family)) return STATUS_OK;
     return flush(engine, family, false);
 }
 
-enum status rocksdb_spans_flush(struct rocksdb_engine *engine, enum storage_family family) {
+enum status storage_rocksdb_spans_flush(struct storage_rocksdb *engine,
+                                        enum storage_family family) {
     return has_many_rows(engine, family) ? flush(engine, family, true) : STATUS_OK;
 }

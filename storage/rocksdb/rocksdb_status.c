@@ -15,7 +15,7 @@ static bool starts_with(const char *text, const char *start) {
 
 /* The texts are those of Status::ToString and of strerror in the C locale. Space is asked first: a
  * full disk may be dressed as anything. */
-enum status rocksdb_engine_classify(const char *text) {
+enum status storage_rocksdb_classify(const char *text) {
     if (contains(text, "No space left") || contains(text, "Disk quota exceeded") ||
         contains(text, "Space limit reached"))
         return STATUS_NO_SPACE;
@@ -30,13 +30,13 @@ enum status rocksdb_engine_classify(const char *text) {
 
 /* What RocksDB calls an invalid argument when it opens what was made here: its MANIFEST was cut,
  * and lacks families. Of a directory of somebody else it is no damage. */
-enum status rocksdb_engine_classify_open(const char *directory, const char *text) {
-    enum status status = rocksdb_engine_classify(text);
-    bool made_here = rocksdb_directory_holds(directory, ROCKSDB_SYNCED_FILE);
+enum status storage_rocksdb_classify_open(const char *directory, const char *text) {
+    enum status status = storage_rocksdb_classify(text);
+    bool made_here = storage_rocksdb_directory_holds(directory, STORAGE_ROCKSDB_SYNCED_FILE);
     return status == STATUS_INVALID && made_here ? STATUS_CORRUPTION : status;
 }
 
-static void remember_text(struct rocksdb_engine *engine, const char *text) {
+static void remember_text(struct storage_rocksdb *engine, const char *text) {
     metric_add(&metric_storage_failures_total, 1);
     ASSERT(pthread_mutex_lock(&engine->mutex) == 0);
     if (engine->failure_text.len == 0) {
@@ -46,33 +46,33 @@ static void remember_text(struct rocksdb_engine *engine, const char *text) {
     ASSERT(pthread_mutex_unlock(&engine->mutex) == 0);
 }
 
-enum status rocksdb_engine_take_error(struct rocksdb_engine *engine, char *text) {
+enum status storage_rocksdb_take_error(struct storage_rocksdb *engine, char *text) {
     if (!text) return STATUS_OK;
-    enum status status = rocksdb_engine_classify(text);
+    enum status status = storage_rocksdb_classify(text);
     remember_text(engine, text);
     rocksdb_free(text);
     /* A read or write that RocksDB calls invalid was checked by us before: the disk is to blame. */
     return status == STATUS_INVALID || status == STATUS_UNSUPPORTED ? STATUS_IO : status;
 }
 
-enum status rocksdb_engine_stop_writes(struct rocksdb_engine *engine, enum status status,
-                                       const char *text) {
+enum status storage_rocksdb_stop_writes(struct storage_rocksdb *engine, enum status status,
+                                        const char *text) {
     remember_text(engine, text);
     int none = STATUS_OK;
     (void)atomic_compare_exchange_strong(&engine->failure, &none, (int)status); /* the first wins */
-    return rocksdb_engine_write_failure(engine);
+    return storage_rocksdb_write_failure(engine);
 }
 
-enum status rocksdb_engine_take_write_error(struct rocksdb_engine *engine, char *text) {
+enum status storage_rocksdb_take_write_error(struct storage_rocksdb *engine, char *text) {
     if (!text) return STATUS_OK;
-    enum status status = rocksdb_engine_classify(text);
+    enum status status = storage_rocksdb_classify(text);
     if (status != STATUS_NO_SPACE && status != STATUS_CORRUPTION) status = STATUS_IO;
-    status = rocksdb_engine_stop_writes(engine, status, text);
+    status = storage_rocksdb_stop_writes(engine, status, text);
     rocksdb_free(text);
     return status;
 }
 
-enum status rocksdb_engine_write_failure(struct rocksdb_engine *engine) {
+enum status storage_rocksdb_write_failure(struct storage_rocksdb *engine) {
     return (enum status)atomic_load(&engine->failure);
 }
 
@@ -83,7 +83,7 @@ static const char *way_out(enum status status) {
     case STATUS_NO_SPACE:
         return "free some space on that file system, or move the directory to a larger one";
     case STATUS_CORRUPTION:
-        return ROCKSDB_ENGINE_NODE_WAY_OUT;
+        return STORAGE_ROCKSDB_NODE_WAY_OUT;
     case STATUS_INVALID:
         return "name an empty directory, or one that this program made";
     case STATUS_UNSUPPORTED:
@@ -93,8 +93,8 @@ static const char *way_out(enum status status) {
     }
 }
 
-void rocksdb_engine_explain(struct buf *error, const struct rocksdb_engine_config *config,
-                            enum status status, const char *text) {
+void storage_rocksdb_explain(struct buf *error, const struct storage_rocksdb_config *config,
+                             enum status status, const char *text) {
     const char *directory = config->directory && *config->directory ? config->directory : "\"\"";
     bool damaged = status == STATUS_CORRUPTION && config->way_out_when_damaged;
     buf_printf(error, "data directory %s: %s (%s); %s", directory, status_text(status), text,

@@ -114,7 +114,7 @@ static bool any_valid_behind(const struct crc_table *table, struct slice file, s
 /* What has been seen so far, from the oldest needed log to the newest. */
 struct judgement {
     struct crc_table table;
-    const struct rocksdb_wal_bounds *bounds;
+    const struct storage_rocksdb_wal_bounds *bounds;
     struct buf *reason; /* gets the first fault; stays empty while there is none */
     const char *name;   /* of the log that is read */
     struct buf record;
@@ -144,9 +144,9 @@ static void fault(struct judgement *judgement, const char *format, ...) {
 /* ---- records ---- */
 
 static void judge_note(struct judgement *judgement, struct slice note) {
-    if (slice_equal(note, SLICE_LITERAL(ROCKSDB_NOTE_INSTALLING))) {
+    if (slice_equal(note, SLICE_LITERAL(STORAGE_ROCKSDB_NOTE_INSTALLING))) {
         judgement->installing++;
-    } else if (slice_equal(note, SLICE_LITERAL(ROCKSDB_NOTE_INSTALLED))) {
+    } else if (slice_equal(note, SLICE_LITERAL(STORAGE_ROCKSDB_NOTE_INSTALLED))) {
         /* One whose beginning stood in a log that is not needed any more explains a gap, too. */
         if (judgement->installing == 0 && judgement->unexplained > 0) judgement->unexplained--;
         if (judgement->installing > 0) judgement->installing--;
@@ -296,7 +296,7 @@ static void free_list(struct dirent **logs, int count) {
     free(logs);
 }
 
-int rocksdb_wal_newest(const char *directory, uint64_t *ret_number) {
+int storage_rocksdb_wal_newest(const char *directory, uint64_t *ret_number) {
     struct dirent **logs = NULL;
     int count = scandir(directory, &logs, only_logs, by_number);
     if (count < 0) return -1;
@@ -307,7 +307,7 @@ int rocksdb_wal_newest(const char *directory, uint64_t *ret_number) {
 
 /* The ends of the chain, once all logs are read. */
 static void judge_ends(struct judgement *judgement) {
-    const struct rocksdb_wal_bounds *bounds = judgement->bounds;
+    const struct storage_rocksdb_wal_bounds *bounds = judgement->bounds;
     if (judgement->unexplained > 0)
         fault(judgement, "%.*s", (int)judgement->gap.len, (const char *)judgement->gap.data);
     uint64_t end = judgement->expects ? judgement->expected - 1 : bounds->flushed_sequence;
@@ -320,7 +320,7 @@ static void judge_ends(struct judgement *judgement) {
 
 static int judge_logs(struct judgement *judgement, const char *directory, struct dirent **logs,
                       int count) {
-    const struct rocksdb_wal_bounds *bounds = judgement->bounds;
+    const struct storage_rocksdb_wal_bounds *bounds = judgement->bounds;
     struct buf path = {0};
     int result = 0;
     bool first_seen = false;
@@ -347,8 +347,9 @@ static int judge_logs(struct judgement *judgement, const char *directory, struct
     return result;
 }
 
-enum status rocksdb_wal_judge(const char *directory, const struct rocksdb_wal_bounds *bounds,
-                              struct buf *reason, bool *ret_torn) {
+enum status storage_rocksdb_wal_judge(const char *directory,
+                                      const struct storage_rocksdb_wal_bounds *bounds,
+                                      struct buf *reason, bool *ret_torn) {
     struct judgement judgement = {.bounds = bounds,
                                   .reason = reason,
                                   .expects = bounds->begins,

@@ -43,11 +43,11 @@ struct storage_engine *child_open(const char *directory) {
 }
 
 struct storage_engine *child_open_buffered(const char *directory, uint64_t write_buffer_bytes) {
-    struct rocksdb_engine_config config = {.directory = directory,
-                                           .write_buffer_bytes = write_buffer_bytes};
+    struct storage_rocksdb_config config = {.directory = directory,
+                                            .write_buffer_bytes = write_buffer_bytes};
     struct storage_engine *engine = NULL;
     struct buf error = {0};
-    if (rocksdb_engine_open(&config, &error, &engine) != STATUS_OK) {
+    if (storage_rocksdb_open(&config, &error, &engine) != STATUS_OK) {
         fprintf(stderr, "%.*s\n", (int)error.len, (const char *)error.data);
         _exit(1);
     }

@@ -196,7 +196,7 @@ Test(rocksdb_crash, refused_file_growth_fails_the_write, .timeout = 60) {
 /* ---- directories ---- */
 
 struct opening {
-    struct rocksdb_engine_config config;
+    struct storage_rocksdb_config config;
     const char *mentions; /* what the error text must hold */
 };
 
@@ -205,7 +205,7 @@ static int try_open(void *ctx) {
     struct opening *opening = ctx;
     struct storage_engine *engine = NULL;
     struct buf error = {0};
-    enum status status = rocksdb_engine_open(&opening->config, &error, &engine);
+    enum status status = storage_rocksdb_open(&opening->config, &error, &engine);
     if (status != STATUS_OK) {
         buf_append_byte(&error, 0);
         const char *text = (const char *)error.data;

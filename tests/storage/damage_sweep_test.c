@@ -52,10 +52,10 @@ static struct slice value_of(struct row *row, unsigned number) {
 
 /* Without a cache, so that every read goes to a file. */
 static enum status open_engine(void) {
-    const struct rocksdb_engine_config config = {
+    const struct storage_rocksdb_config config = {
         .directory = harness.directory, .block_cache_bytes = 1, .write_buffer_bytes = 100 << 10};
     struct buf error = {0};
-    enum status status = rocksdb_engine_open(&config, &error, &harness.engine);
+    enum status status = storage_rocksdb_open(&config, &error, &harness.engine);
     buf_done(&error);
     return status;
 }
@@ -107,7 +107,7 @@ static struct {
 static int table_count;
 
 static void list_tables(void) {
-    const rocksdb_livefiles_t *files = rocksdb_livefiles(rocksdb_engine_of(harness.engine)->db);
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(storage_rocksdb_of(harness.engine)->db);
     unsigned levels = 0;
     table_count = 0;
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
@@ -261,7 +261,7 @@ Test(damage_sweep, a_bit_that_flips_while_the_store_is_closed_is_not_passed_over
 }
 
 Test(damage_sweep, a_compaction_that_meets_a_failed_read_loses_nothing) {
-    struct rocksdb_engine *engine = rocksdb_engine_of(harness.engine);
+    struct storage_rocksdb *engine = storage_rocksdb_of(harness.engine);
     unsigned failed = 0;
     /* The last try has fewer reads than that, and succeeds. */
     for (int nth = 1, left = 0; left == 0; nth += 1 + nth / 8) {
@@ -271,7 +271,7 @@ Test(damage_sweep, a_compaction_that_meets_a_failed_read_loses_nothing) {
         failed += left == 0;
         close_engine();
         cr_assert_eq(open_engine(), STATUS_OK);
-        engine = rocksdb_engine_of(harness.engine);
+        engine = storage_rocksdb_of(harness.engine);
         cr_assert(scan_forward(), "after read %d failed", nth);
     }
     cr_assert_gt(failed, 15);

@@ -24,9 +24,9 @@ void remove_tree(const char *path) {
 }
 
 static void open_rocksdb(struct harness *harness) {
-    struct rocksdb_engine_config config = {.directory = harness->directory};
+    struct storage_rocksdb_config config = {.directory = harness->directory};
     struct buf error = {0};
-    enum status status = rocksdb_engine_open(&config, &error, &harness->engine);
+    enum status status = storage_rocksdb_open(&config, &error, &harness->engine);
     cr_assert_eq(status, STATUS_OK, "%.*s", (int)error.len, (const char *)error.data);
     buf_done(&error);
 }

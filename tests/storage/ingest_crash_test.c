@@ -18,17 +18,17 @@ struct crash_plan {
     bool decided; /* in: the new content must be there */
 };
 
-static void crash_when_reached(void *ctx, enum rocksdb_ingest_step step) {
+static void crash_when_reached(void *ctx, enum storage_rocksdb_ingest_step step) {
     struct crash_plan *plan = ctx;
     if (++plan->reached == plan->crash_at) _exit(CRASHED);
 }
 
 static struct storage_engine *open_hooked(struct crash_plan *plan) {
-    struct rocksdb_engine_config config = {.directory = plan->directory};
-    struct rocksdb_ingest_hook hook = {crash_when_reached, plan};
+    struct storage_rocksdb_config config = {.directory = plan->directory};
+    struct storage_rocksdb_ingest_hook hook = {crash_when_reached, plan};
     struct storage_engine *engine = NULL;
     struct buf error = {0};
-    CHILD_CHECK(rocksdb_engine_open_hooked(&config, &hook, &error, &engine) == STATUS_OK);
+    CHILD_CHECK(storage_rocksdb_open_hooked(&config, &hook, &error, &engine) == STATUS_OK);
     return engine;
 }
 
@@ -56,7 +56,8 @@ static int write_old_content(void *ctx) {
 static int install_new_content(void *ctx) {
     struct crash_plan *plan = ctx;
     struct storage_engine *engine = child_open(plan->directory);
-    rocksdb_engine_of(engine)->ingest_hook = (struct rocksdb_ingest_hook){crash_when_reached, plan};
+    storage_rocksdb_of(engine)->ingest_hook =
+        (struct storage_rocksdb_ingest_hook){crash_when_reached, plan};
     struct storage_ingest *ingest = NULL;
     CHILD_CHECK(storage_ingest_new(engine, &ingest) == STATUS_OK);
     CHILD_CHECK(storage_ingest_add(ingest, STORAGE_DATA, TEXT("b"), TEXT("new")) == STATUS_OK);

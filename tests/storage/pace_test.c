@@ -7,12 +7,12 @@
 #include "storage/rocksdb/trash.h"
 #include "tests/storage/harness.h"
 
-static struct rocksdb_pace pace = {.limited = true};
-static struct rocksdb_bucket bucket;
+static struct storage_rocksdb_pace pace = {.limited = true};
+static struct storage_rocksdb_bucket bucket;
 
 static uint64_t wait_us(uint64_t now_us, uint64_t bytes) {
     bucket.unpaid += bytes;
-    return rocksdb_pace_take(&pace, &bucket, now_us);
+    return storage_rocksdb_pace_take(&pace, &bucket, now_us);
 }
 
 Test(pace, a_compaction_waits_for_its_rate_and_saves_nothing_up) {
@@ -36,9 +36,9 @@ Test(pace, writes_pay_for_compactions_and_a_backlog_lifts_the_limit) {
 Test(pace, the_engine_counts_what_is_written) {
     struct harness harness;
     harness_init(&harness, ENGINE_ROCKSDB);
-    uint64_t before = rocksdb_engine_of(harness.engine)->pace.written_bytes;
+    uint64_t before = storage_rocksdb_of(harness.engine)->pace.written_bytes;
     put(&harness, STORAGE_META, "key", "value");
-    cr_assert_geq(rocksdb_engine_of(harness.engine)->pace.written_bytes, before + 8);
+    cr_assert_geq(storage_rocksdb_of(harness.engine)->pace.written_bytes, before + 8);
     harness_done(&harness);
 }
 

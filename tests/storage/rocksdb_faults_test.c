@@ -31,11 +31,11 @@ static void close_engine(void) {
 
 /* Leaves the engine closed. */
 static enum status try_open(bool read_only_check) {
-    const struct rocksdb_engine_config config = {.directory = harness.directory,
-                                                 .read_only_check = read_only_check};
+    const struct storage_rocksdb_config config = {.directory = harness.directory,
+                                                  .read_only_check = read_only_check};
     struct buf error = {0};
     close_engine();
-    enum status status = rocksdb_engine_open(&config, &error, &harness.engine);
+    enum status status = storage_rocksdb_open(&config, &error, &harness.engine);
     cr_assert_eq(error.len == 0, status == STATUS_OK);
     buf_done(&error);
     close_engine();
@@ -69,7 +69,7 @@ static void flip_byte(const char *pattern, off_t at) {
 }
 
 static void flush(enum storage_family family) {
-    struct rocksdb_engine *engine = rocksdb_engine_of(harness.engine);
+    struct storage_rocksdb *engine = storage_rocksdb_of(harness.engine);
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
     char *error = NULL;
     rocksdb_flush_cf(engine->db, options, engine->families[family], &error);
@@ -108,15 +108,15 @@ Test(rocksdb_faults, damaged_row_is_never_taken_for_absent) {
 Test(rocksdb_faults, every_field_of_the_synced_record_is_checked) {
     close_engine();
     for (off_t at = 0; at < 48; at += 4) {
-        flip_byte(ROCKSDB_SYNCED_FILE, at);
+        flip_byte(STORAGE_ROCKSDB_SYNCED_FILE, at);
         cr_assert_eq(try_open(false), STATUS_CORRUPTION, "byte %d", (int)at);
-        flip_byte(ROCKSDB_SYNCED_FILE, at);
+        flip_byte(STORAGE_ROCKSDB_SYNCED_FILE, at);
     }
     cr_assert_eq(try_open(false), STATUS_OK);
 }
 
 static void put_own(struct slice key, struct slice value) {
-    rocksdb_engine_batch_put(harness.batch, ROCKSDB_OWN_FAMILY, key, value);
+    storage_rocksdb_batch_put(harness.batch, STORAGE_ROCKSDB_OWN_FAMILY, key, value);
     cr_assert_eq(storage_write(harness.engine, harness.batch, STORAGE_SYNCED), STATUS_OK);
 }
 
@@ -150,14 +150,14 @@ Test(rocksdb_faults, format_without_a_synced_record_is_upgraded) {
     put_own(TEXT("format"), SLICE_LITERAL("\2\0\0\0"));
     close_engine();
     for (int life = 0; life < 2; life++) {
-        cr_assert_eq(find(ROCKSDB_SYNCED_FILE, path), 1);
+        cr_assert_eq(find(STORAGE_ROCKSDB_SYNCED_FILE, path), 1);
         cr_assert_eq(unlink(path), 0);
         cr_assert_eq(try_open(false), life == 0 ? STATUS_OK : STATUS_CORRUPTION);
     }
 }
 
 Test(rocksdb_faults, database_of_another_program_is_refused) {
-    rocksdb_engine_batch_delete(harness.batch, ROCKSDB_OWN_FAMILY, TEXT("format"));
+    storage_rocksdb_batch_delete(harness.batch, STORAGE_ROCKSDB_OWN_FAMILY, TEXT("format"));
     put_own(TEXT("theirs"), TEXT("1"));
     cr_assert_eq(try_open(false), STATUS_INVALID);
 }
@@ -188,13 +188,13 @@ Test(rocksdb_faults, installations_side_by_side_keep_apart_and_leave_no_files) {
         storage_ingest_free(ingests[i]);
     }
     expect_rows("a=new c=new");
-    cr_assert_eq(find(ROCKSDB_STAGING "/*", path), 0);
+    cr_assert_eq(find(STORAGE_ROCKSDB_STAGING "/*", path), 0);
 }
 
 Test(rocksdb_faults, installation_that_fails_halfway_is_completed_at_the_next_open) {
     char path[128];
     struct storage_ingest *ingest = prepared('a');
-    cr_assert_eq(find(ROCKSDB_STAGING "/*-meta.copy", path), 1);
+    cr_assert_eq(find(STORAGE_ROCKSDB_STAGING "/*-meta.copy", path), 1);
     cr_assert_eq(unlink(path), 0);
     storage_batch_put(harness.batch, STORAGE_RAFT, TEXT("state"), TEXT("new"));
     enum status status = storage_ingest_install(ingest, harness.batch);
@@ -203,26 +203,26 @@ Test(rocksdb_faults, installation_that_fails_halfway_is_completed_at_the_next_op
     cr_assert_eq(storage_write(harness.engine, harness.batch, STORAGE_BUFFERED), status);
     cr_assert_null(get(&harness, NULL, STORAGE_RAFT, "state"));
     cr_assert_eq(try_open(true), STATUS_OK);
-    cr_assert_gt(find(ROCKSDB_STAGING "/*", path), 0, "a check changes nothing");
+    cr_assert_gt(find(STORAGE_ROCKSDB_STAGING "/*", path), 0, "a check changes nothing");
     harness_reopen(&harness);
     expect_rows("a=new");
     cr_assert_str_eq(get(&harness, NULL, STORAGE_RAFT, "state"), "new");
 }
 
 /* Once the first is decided, begins the second; once that is, the disk fails. */
-static void decide_another(void *ctx, enum rocksdb_ingest_step step) {
+static void decide_another(void *ctx, enum storage_rocksdb_ingest_step step) {
     struct storage_ingest **waiting = ctx, *second = *waiting;
-    if (step != ROCKSDB_INGEST_MARKED) return;
+    if (step != STORAGE_ROCKSDB_INGEST_MARKED) return;
     *waiting = NULL;
     if (second) cr_assert_eq(storage_ingest_install(second, harness.batch), STATUS_IO);
-    (void)rocksdb_engine_stop_writes(rocksdb_engine_of(harness.engine), STATUS_IO, "injected");
+    (void)storage_rocksdb_stop_writes(storage_rocksdb_of(harness.engine), STATUS_IO, "injected");
     storage_ingest_free(second);
 }
 
 Test(rocksdb_faults, all_decided_installations_are_completed) {
     struct storage_ingest *first = prepared('a'), *second = prepared('b');
-    rocksdb_engine_of(harness.engine)->ingest_hook =
-        (struct rocksdb_ingest_hook){decide_another, &second};
+    storage_rocksdb_of(harness.engine)->ingest_hook =
+        (struct storage_rocksdb_ingest_hook){decide_another, &second};
     cr_assert_eq(storage_ingest_install(first, harness.batch), STATUS_IO);
     storage_ingest_free(first);
     expect_rows("");
@@ -241,8 +241,8 @@ Test(rocksdb_faults, large_installation_is_completed) {
     prng_init(&prng, 1);
     for (size_t i = 0; i < sizeof(noise); i++)
         noise[i] = (uint8_t)prng_below(&prng, 256);
-    rocksdb_engine_of(harness.engine)->ingest_hook =
-        (struct rocksdb_ingest_hook){decide_another, &none};
+    storage_rocksdb_of(harness.engine)->ingest_hook =
+        (struct storage_rocksdb_ingest_hook){decide_another, &none};
     cr_assert_eq(storage_ingest_new(harness.engine, &ingest), STATUS_OK);
     cr_assert_eq(storage_ingest_add(ingest, STORAGE_DATA, TEXT("a"), large), STATUS_OK);
     cr_assert_eq(storage_ingest_commit(ingest, &span, 1, harness.batch), STATUS_IO);
@@ -254,13 +254,13 @@ Test(rocksdb_faults, large_installation_is_completed) {
 }
 
 Test(rocksdb_faults, first_failure_stops_every_kind_of_write) {
-    struct rocksdb_engine *engine = rocksdb_engine_of(harness.engine);
+    struct storage_rocksdb *engine = storage_rocksdb_of(harness.engine);
     struct storage_ingest *ingest = prepared('a');
     struct buf text = {0};
     uint64_t synced = storage_synced_sequence(harness.engine);
-    cr_assert_eq(rocksdb_engine_take_write_error(engine, strdup("Disk quota exceeded")),
+    cr_assert_eq(storage_rocksdb_take_write_error(engine, strdup("Disk quota exceeded")),
                  STATUS_NO_SPACE);
-    cr_assert_eq(rocksdb_engine_take_write_error(engine, strdup("IO error")), STATUS_NO_SPACE);
+    cr_assert_eq(storage_rocksdb_take_write_error(engine, strdup("IO error")), STATUS_NO_SPACE);
     storage_batch_put(harness.batch, STORAGE_DATA, TEXT("k"), TEXT("v"));
     cr_assert_eq(storage_write(harness.engine, harness.batch, STORAGE_BUFFERED), STATUS_NO_SPACE);
     cr_assert_eq(storage_write(harness.engine, harness.batch, STORAGE_SYNCED), STATUS_NO_SPACE);
@@ -278,7 +278,7 @@ Test(rocksdb_faults, first_failure_stops_every_kind_of_write) {
 
 Test(rocksdb_faults, write_fails_if_its_sync_cannot_be_noted) {
     int full = open("/dev/full", O_WRONLY);
-    cr_assert_geq(dup2(full, rocksdb_engine_of(harness.engine)->synced_record.fd), 0);
+    cr_assert_geq(dup2(full, storage_rocksdb_of(harness.engine)->synced_record.fd), 0);
     cr_assert_eq(close(full), 0);
     storage_batch_put(harness.batch, STORAGE_DATA, TEXT("k"), TEXT("v"));
     cr_assert_eq(storage_write(harness.engine, harness.batch, STORAGE_SYNCED), STATUS_NO_SPACE);
@@ -288,7 +288,7 @@ Test(rocksdb_faults, write_fails_if_its_sync_cannot_be_noted) {
 /* Writers of two threads report in any order. */
 Test(rocksdb_faults, synced_sequence_never_falls) {
     uint64_t synced = storage_synced_sequence(harness.engine);
-    rocksdb_engine_raise_synced(rocksdb_engine_of(harness.engine), synced - 1);
+    storage_rocksdb_raise_synced(storage_rocksdb_of(harness.engine), synced - 1);
     cr_assert_eq(storage_synced_sequence(harness.engine), synced);
 }
 
@@ -305,7 +305,7 @@ Test(rocksdb_faults, open_installations_are_bounded_and_given_back) {
 
 /* The lock of the map holds the first compaction up, so that the others wait. */
 Test(rocksdb_faults, waiting_reclaims_are_bounded_and_none_is_lost) {
-    pthread_mutex_t *map = &rocksdb_engine_of(harness.engine)->forgetting.map.mutex;
+    pthread_mutex_t *map = &storage_rocksdb_of(harness.engine)->forgetting.map.mutex;
     const char *const keys[] = {"a", "x"};
     for (size_t i = 0; i < 2; i++) {
         storage_batch_clear(harness.batch);
@@ -318,10 +318,11 @@ Test(rocksdb_faults, waiting_reclaims_are_bounded_and_none_is_lost) {
                            (struct storage_safe_point){.versions = 2});
     cr_assert_eq(pthread_mutex_lock(map), 0);
     unsigned taken = storage_reclaim(harness.engine, TEXT("a"), TEXT("b")) == STATUS_OK;
-    for (unsigned i = 0; i < 2 * ROCKSDB_RECLAIMS_MAX; i++)
+    for (unsigned i = 0; i < 2 * STORAGE_ROCKSDB_RECLAIMS_MAX; i++)
         taken += storage_reclaim(harness.engine, TEXT(i == 5 ? "x" : "y"), TEXT("z")) == STATUS_OK;
     cr_assert_eq(pthread_mutex_unlock(map), 0);
-    cr_assert(taken == ROCKSDB_RECLAIMS_MAX || taken == ROCKSDB_RECLAIMS_MAX + 1, "%u", taken);
+    cr_assert(taken == STORAGE_ROCKSDB_RECLAIMS_MAX || taken == STORAGE_ROCKSDB_RECLAIMS_MAX + 1,
+              "%u", taken);
     const struct mvcc_reader reader = {.engine = harness.engine};
     struct mvcc_version version;
     struct buf value = {0};

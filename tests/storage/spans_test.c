@@ -101,7 +101,7 @@ Test(rocksdb_spans, few_rows_are_no_reason_for_a_table) {
         fill(&harness, 'm', 10);
         delete_range(&harness, "m/", "m0");
     }
-    struct rocksdb_engine *engine = rocksdb_engine_of(harness.engine);
+    struct storage_rocksdb *engine = storage_rocksdb_of(harness.engine);
     uint64_t in_memtable = 0;
     cr_assert_eq(rocksdb_property_int_cf(engine->db, engine->families[STORAGE_DATA],
                                          "rocksdb.num-entries-active-mem-table", &in_memtable),

@@ -88,7 +88,7 @@ static void make_logs(char directory[64], bool behind_a_flush) {
 }
 
 struct opening {
-    struct rocksdb_engine_config config;
+    struct storage_rocksdb_config config;
     const char *mentions[3]; /* what the error text must hold */
 };
 
@@ -96,7 +96,7 @@ static int try_open(void *ctx) {
     struct opening *opening = ctx;
     struct storage_engine *engine = NULL;
     struct buf error = {0};
-    enum status status = rocksdb_engine_open(&opening->config, &error, &engine);
+    enum status status = storage_rocksdb_open(&opening->config, &error, &engine);
     buf_append_byte(&error, 0);
     for (unsigned i = 0; status != STATUS_OK && i < 3 && opening->mentions[i]; i++)
         if (!strstr((const char *)error.data, opening->mentions[i]))
@@ -377,7 +377,7 @@ static int create_and_die(void *directory) {
     rocksdb_t *db = rocksdb_open(options, directory, &error);
     CHILD_CHECK(!error);
     rocksdb_close(db);
-    snprintf(path, sizeof(path), "%s/" ROCKSDB_SYNCED_FILE, (const char *)directory);
+    snprintf(path, sizeof(path), "%s/" STORAGE_ROCKSDB_SYNCED_FILE, (const char *)directory);
     CHILD_CHECK(open(path, O_RDWR | O_CREAT, 0644) >= 0);
     return 0;
 }
@@ -389,7 +389,7 @@ Test(rocksdb_wal, interrupted_creation_is_no_damage, .timeout = 60) {
     struct opening opening = {{.directory = directory}, {NULL}};
     cr_assert_eq(child_run(create_and_die, directory), 0);
     cr_assert_eq(child_run(try_open, &opening), 0, "empty file");
-    snprintf(staging, sizeof(staging), "%s/" ROCKSDB_STAGING, directory);
+    snprintf(staging, sizeof(staging), "%s/" STORAGE_ROCKSDB_STAGING, directory);
     cr_assert_eq(rmdir(staging), 0);
     cr_assert_eq(child_run(try_open, &opening), 0, "no staging directory");
     remove_tree(directory);

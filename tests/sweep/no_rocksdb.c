@@ -3,7 +3,7 @@
 
 #include "storage/rocksdb/rocksdb_engine.h"
 
-enum status rocksdb_engine_open(const struct rocksdb_engine_config *config, struct buf *error,
-                                struct storage_engine **ret_engine) {
+enum status storage_rocksdb_open(const struct storage_rocksdb_config *config, struct buf *error,
+                                 struct storage_engine **ret_engine) {
     abort();
 }

@@ -33,7 +33,7 @@ rule link
   command = gcc -no-pie $in -o $out -lxxhash -lyaml -lcjson -lm
 """
 TEST = re.compile(r"^(?:Test\(\s*(\w+),|ENGINE_TEST\()\s*(\w+).*?^\}", re.S | re.M)
-NEEDS_ROCKSDB = re.compile(r"^Test\(rocksdb_|storage/(children|rocksdb_internal)\.h", re.M)
+NEEDS_ROCKSDB = re.compile(r"^Test\(rocksdb_|storage/(children|rocksdb/rocksdb_internal)\.h", re.M)
 
 
 def sources(*folders):
@@ -62,9 +62,9 @@ def build():
     mutants = []
     product = sources("base") + ["tests/sweep/mutant.c", "tests/sweep/no_rocksdb.c"]
     for path in sources(*CORE):
-        if path.match("storage/rocksdb_*"):
+        if path.match("storage/rocksdb/rocksdb_*"):
             continue
-        if path.match("storage/memory_*"):
+        if path.match("storage/memory/*"):
             product.append(path)
             continue
         schemata, copy = Schemata(str(path), path.read_text()), OUT / "source" / path

@@ -20,18 +20,18 @@ static void fail(const char *what) {
     exit(1);
 }
 
-static void count_step(void *ctx, enum rocksdb_ingest_step step) {
+static void count_step(void *ctx, enum storage_rocksdb_ingest_step step) {
     static long steps;
     const char *last = getenv("POWERCUT_STEPS");
     if (last && ++steps == strtol(last, NULL, 10)) NEED(raise(SIGKILL) == 0);
 }
 
 static struct storage_engine *open_engine(const char *directory) {
-    struct rocksdb_engine_config config = {.directory = directory, .write_buffer_bytes = 1 << 20};
+    struct storage_rocksdb_config config = {.directory = directory, .write_buffer_bytes = 1 << 20};
     struct storage_engine *engine = NULL;
     struct buf error = {0};
-    const struct rocksdb_ingest_hook hook = {.reached = count_step};
-    if (rocksdb_engine_open_hooked(&config, &hook, &error, &engine) != STATUS_OK) {
+    const struct storage_rocksdb_ingest_hook hook = {.reached = count_step};
+    if (storage_rocksdb_open_hooked(&config, &hook, &error, &engine) != STATUS_OK) {
         buf_append_byte(&error, 0);
         fail((const char *)error.data);
     }
