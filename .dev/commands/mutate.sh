@@ -1,36 +1,23 @@
-# ./dev mutate: bugs put into copies of the code, which the checks must see
+# ./dev mutate: bugs put into a copy of the code, which the simulators' rules must catch
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {
     cat <<'TEXT'
-./dev mutate [NAME...] [--jobs J] [--seeds N] [--check CHECK] [--results FILE] [--minutes M]
-             [--table FILE] [--list]
+./dev mutate [WORD...] [--seeds N] [--list] [--verify]
 
-Puts one bug of tests/mutations/ at a time into a copy of the tree, builds it, and runs the checks
-that the patch names until one sees the bug. Prints for each: caught or SURVIVED, by what, and after
-how many seeds; then one line of JSON. Exit code 0 only if all were caught.
+Applies one patch of tests/mutations/ at a time to a copy of the tree, and runs the simulator until
+the rule that the patch names fails. Ends with one line of JSON. Exits with 0 if all were caught.
 
-    NAME           03-vote-by-incoming-half, or 03, or vote-by-incoming-half; default: all
-    --jobs J       at a time, each in a copy of its own (default: processors)
-    --seeds N      give up after N seeds of the cluster simulator, 100 N of the Raft simulator
-                   (default 200)
-    --check CHECK  ask this one instead of those the patch names: raft, sim, sim:SCENARIO,
-                   test_FOLDER, test_FOLDER:SUITE, test_FOLDER:SUITE/TEST; may be repeated
-    --results FILE add what becomes of each to FILE, and leave out what FILE says was caught: for a
-                   run in portions, or one that was interrupted
-    --minutes M    begin no further one after M minutes
-    --table FILE   write what saw which bug to FILE, as Markdown; also what --results left out
-    --list         only print what there is
+    WORD       only the patches with this in their name, such as raft- or lease (default: all)
+    --seeds N  give up after N seeds (default: 100 for a cluster, 2000 for Raft, 10 for placement)
+    --list     print the names of the patches
+    --verify   only check that the patches are well-formed and apply
 
-The copies and their builds stay in build/mutate/, so that the next run is faster.
+The copy and its build stay in build/mutate/, so that the next run is faster.
 TEXT
 }
 
 command_run() {
-    local argument
-    for argument in "$@"; do # reading what there is needs no compiler
-        [[ $argument != --list ]] || exec tests/mutations/mutate.py "$@"
-    done
-    need "$packages_build python3 git lld"
+    [[ " $* " == *" --list "* || " $* " == *" --verify "* ]] || need "$packages_build python3 git lld"
     exec tests/mutations/mutate.py "$@"
 }

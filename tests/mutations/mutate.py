@@ -1,493 +1,245 @@
 #!/usr/bin/python3
-"""Puts one plausible bug at a time into a copy of the tree and demands that a check sees it.
+"""Puts one bug at a time into a copy of the tree, and demands that the rule it names fails.
 
-`./dev mutate` is the front end; README.md says what a patch looks like. The working tree is only
-read. Under build/mutate there is one clean copy, `clean`, and another for each job; all are brought
-up to date and built incrementally. A job applies a patch to its copy, builds the program of the
-next check, runs it, and so on until one fails, and puts the files back. A seed that fails is run
-again in the clean copy: a bug is caught only by what passes there.
+`./dev mutate` is the front end, and README.md describes a patch. The working tree is only read.
+The copy and its build stay in build/mutate, so each patch costs an incremental build.
 """
 import argparse
-import concurrent.futures
+import collections
+import contextlib
 import dataclasses
-import hashlib
 import json
 import os
 import pathlib
-import queue
 import re
 import resource
 import shutil
 import signal
 import subprocess
 import sys
-import threading
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 PATCHES = ROOT / "tests" / "mutations"
 WORK = ROOT / "build" / "mutate"
-PRODUCTION = ("raft/", "range/", "txn/", "placement/", "storage/", "base/", "rpc/", "cmd/", "bench/")
-
-# The options, the place under the tree and the compiler's name are those of `./dev test`: where ccache
-# is installed, it has all but what a bug changes.
-BUILD = pathlib.Path("build") / "debug"
+COPY = WORK / "tree"
+# The same place and options as in `./dev test`, so that a compiler cache serves both.
+BUILD = COPY / "build" / "debug"
 MESON_OPTIONS = ["-Djemalloc=false", "-Dstatic_grpc=true", "-Dc_link_args=-fuse-ld=lld"]
-# What a bug leaves unused is no reason to refuse it.
-COMPILER = """#!/bin/sh
-gcc "$@" || exec gcc "$@" -Wno-error
-"""
-RAFT_PER_SIM_SEED = 100  # a seed of one group is that much cheaper than one of a cluster
-BATCH_MAX = 64          # seeds per process; it starts with one and doubles
-SECONDS_PER_BATCH, SECONDS_PER_SEED = 120, 20  # beyond that a run hangs, which counts as seen
-SIM_SECONDS = 10        # virtual, under faults, per seed
+# A bug may leave a variable or a function unused.
+COMPILER = '#!/bin/sh\ngcc "$@" || exec gcc "$@" -Wno-error\n'
+SEED_TIMEOUT_S = 300
+
+
+@dataclasses.dataclass(frozen=True)
+class Simulator:
+    program: str
+    arguments: str
+    broken_rule: str  # a pattern that finds the rule in the output
+    seeds: int        # after so many, a bug has survived
+
+
+SIMULATORS = {
+    "cluster": Simulator("tests/sim/flotilla_sim",
+                         "--scenario {scenario} --from {seed} --seeds 1 --jobs 1",
+                         r"broken rule: (.*)", 100),
+    "raft": Simulator("tests/raft/raft_simulate", "{seed} 1",
+                      r"seed \d+ at \d+ us, replica \d+: (.*)", 2000),
+    "placement": Simulator("tests/placement_sim/flotilla_placement_sim",
+                           "--scenario {scenario} --seed {seed} --nodes 30 --ignore-time",
+                           r'"failure":\s*"([^"]*)"', 10),
+}
+
+
+@dataclasses.dataclass(frozen=True)
+class Patch:
+    path: pathlib.Path
+    simulator: Simulator
+    scenario: str
+    rule: str
+    files: tuple
 
 
 class Failure(Exception):
-    """The patch, the build or the machine is at fault: neither caught nor survived."""
+    """The patch, the build or the machine is at fault."""
 
 
-@dataclasses.dataclass
-class Patch:
-    name: str
-    path: pathlib.Path
-    sentence: str
-    checks: list
-    files: list
-    digest: str
-
-    def called(self):
-        """By its name, its number, or what is behind that."""
-        number, _, what = self.name.partition("-")
-        return self.name, number, what
+def run(*command, cwd=ROOT, env=None):
+    done = subprocess.run(command, cwd=cwd, env=env, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, errors="replace", check=False)
+    if done.returncode != 0:
+        raise Failure(f"{command[0]} failed: " + "\n".join(done.stdout.splitlines()[-15:]))
+    return done.stdout
 
 
-@dataclasses.dataclass
-class Verdict:
-    name: str
-    outcome: str  # caught, SURVIVED, ERROR
-    by: str = ""
-    seed: int = 0   # the first that failed; 0: not a matter of seeds
-    runs: int = 0   # seeds, or programs, that ran until then
-    reason: str = ""
-    wall_s: float = 0
-    patch: str = ""   # which text of the patch this is about
-    commit: str = ""  # of the tree that it was put into
-
-
-# ---- patches ------------------------------------------------------------------------------------
+# ---- patches ----
 
 
 def read_patch(path):
-    text = path.read_text()
-    head, _, diff = text.partition("\n--- a/")
-    lines = [line for line in head.splitlines() if line.strip()]
-    checks = [line[len("Checks:"):].split() for line in lines if line.startswith("Checks:")]
-    sentence = " ".join(line for line in lines if not line.startswith("Checks:"))
-    files = re.findall(r"^\+\+\+ b/(\S+)", diff, re.MULTILINE)
-    if not re.fullmatch(r"\d{2,4}-[a-z0-9-]+\.patch", path.name):
-        raise Failure(f"{path.name}: a patch is named NN-what-it-does.patch")
-    if len(checks) != 1 or not checks[0] or not sentence.endswith(".") or "breaks" not in sentence:
-        raise Failure(f"{path.name}: needs a sentence that says which rule the bug breaks, and one "
-                      "line 'Checks: ...'")
-    for check in checks[0]:
-        program_of(check)
-    if not files or not all(file.startswith(PRODUCTION) for file in files):
-        raise Failure(f"{path.name}: must change production code: {' '.join(PRODUCTION)}")
-    return Patch(path.stem, path, sentence, checks[0], files,
-                 hashlib.sha256(text.encode()).hexdigest()[:16])
+    head, _, diff = path.read_text().partition("\n--- a/")
+    fields = dict(re.findall(r"^(Simulator|Scenario|Rule): (.+)", head, re.MULTILINE))
+    simulator = SIMULATORS.get(fields.get("Simulator"))
+    if not simulator or "Rule" not in fields:
+        raise Failure(f"needs the lines 'Simulator: {'|'.join(SIMULATORS)}' and 'Rule: ...'")
+    if "{scenario}" in simulator.arguments and "Scenario" not in fields:
+        raise Failure("needs a line 'Scenario: ...'")
+    files = tuple(re.findall(r"^\+\+\+ b/(\S+)", diff, re.MULTILINE))
+    if not files or any(name.startswith("tests/") for name in files):
+        raise Failure("must change the product, and nothing in tests/")
+    return Patch(path, simulator, fields.get("Scenario", ""), fields["Rule"], files)
 
 
-def apply(patch, tree, check_only=False):
-    command = ["git", "apply", "-p1"] + (["--check"] if check_only else []) + [str(patch.path)]
-    # The copies are no repositories of their own, and must not be taken for part of this one.
-    environment = dict(os.environ, GIT_CEILING_DIRECTORIES=str(pathlib.Path(tree).parent))
-    done = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True,
-                          check=False)
-    if done.returncode != 0:
-        raise Failure(f"{patch.path.name} does not apply: {done.stderr.strip()}")
+def git_apply(patch, tree, *options):
+    # The copy lies inside this repository, and git must not take it for a part of it.
+    run("git", "apply", *options, patch.path, cwd=tree,
+        env=dict(os.environ, GIT_CEILING_DIRECTORIES=str(tree.parent)))
 
 
-def verify():
-    """What ./dev lint asks: a line per patch that is badly made or no longer applies."""
-    bad = 0
-    for path in sorted(PATCHES.glob("*.patch")):
+def choose(words):
+    paths = sorted(PATCHES.glob("*.patch"))
+    for word in words:
+        if not any(word in path.name for path in paths):
+            raise Failure(f"no patch has '{word}' in its name; see ./dev mutate --list")
+    return [path for path in paths if not words or any(word in path.name for word in words)]
+
+
+def verify(paths):
+    """Prints a line for each patch that is malformed or does not apply."""
+    status = 0
+    for path in paths:
         try:
-            apply(read_patch(path), ROOT, check_only=True)
+            git_apply(read_patch(path), ROOT, "--check")
         except Failure as failure:
-            bad += 1
-            print(f"mutation: {failure}")
-    return 1 if bad else 0
+            print(f"mutation: {path.name}: {' '.join(str(failure).split())}")
+            status = 1
+    return status
 
 
-def choose(names):
-    patches = [read_patch(path) for path in PATCHES.glob("*.patch")]
-    patches.sort(key=lambda patch: int(patch.called()[1]))
-    if not names:
-        return patches
-    chosen = [patch for patch in patches
-              if any(name in patch.called() for name in names)]
-    known = {part for patch in chosen for part in patch.called()}
-    unknown = [name for name in names if name not in known]
-    if unknown:
-        raise Failure(f"no such mutation: {' '.join(unknown)}; see ./dev mutate --list")
-    return chosen
+# ---- the copy ----
 
 
-# ---- copies and builds --------------------------------------------------------------------------
-
-
-def run(command, cwd, what):
-    done = subprocess.run(command, cwd=cwd, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, errors="replace", check=False)
-    if done.returncode != 0:
-        tail = "\n".join(done.stdout.splitlines()[-15:])
-        raise Failure(f"{what} failed:\n{tail}")
-
-
-def update(tree):
-    """Only what differs is written, so that ninja rebuilds no more than that."""
-    listed = subprocess.run(["git", "ls-files", "-co", "--exclude-standard", "-z"], cwd=ROOT,
-                            stdout=subprocess.PIPE, check=True).stdout.decode().split("\0")
-    wanted = {name for name in listed if name and (ROOT / name).is_file()}
-    for old in [path for path in tree.rglob("*") if path.is_file()]:
-        name = old.relative_to(tree)
-        if str(name) not in wanted and BUILD not in name.parents:
-            old.unlink()
-    for name in wanted:
-        source, target = ROOT / name, tree / name
-        if target.is_file() and target.read_bytes() == source.read_bytes():
-            continue
-        target.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(source, target)
-
-
-def program_of(check):
-    """raft: one group; sim, sim:SCENARIO: clusters; test_FOLDER, test_FOLDER_PART, with :SUITE: unit tests."""
-    if check == "raft":
-        return "tests/raft/raft_simulate"
-    if re.fullmatch(r"sim(:[a-z]+)?", check):
-        return "tests/sim/flotilla_sim"
-    if re.fullmatch(r"cluster:[a-z_]+(/[\w.]+)?", check):
-        return "cmd/flotilla"
-    unit = re.fullmatch(r"test_([a-z]+)(_[a-z]+)?(:[a-z_]+(/\w+)?)?", check)
-    if unit:
-        return f"tests/{unit.group(1)}/test_{unit.group(1)}{unit.group(2) or ''}"
-    raise Failure(f"unknown check '{check}': there are raft, sim, sim:SCENARIO, test_FOLDER, "
-                  "test_FOLDER:SUITE, test_FOLDER:SUITE/TEST, cluster:NAME, cluster:NAME/TEST")
-
-
-def build(copy, check):
-    """One program at a time: most bugs are seen by the first check, and the others need no build."""
-    beside = ["tests/clients/c/calls"] if check.startswith("cluster:library") else []
-    if program_of(check) == "tests/rpc/test_rpc":
-        beside = ["tests/rpc/rpc_echo_child"]
-    run(["ninja", "-j1", "-C", str(copy / BUILD), program_of(check), *beside], ROOT, "the build")
-
-
-def make_copy(name):
-    """What an earlier run has built there stays."""
-    copy = WORK / name
-    update(copy)
-    if not (copy / BUILD / "build.ninja").is_file():
+def update_copy():
+    """Writes only the files that differ, so that ninja rebuilds no more than those."""
+    listed = run("git", "ls-files", "-co", "--exclude-standard", "-z").split("\0")
+    wanted = {COPY / name: ROOT / name for name in listed if (ROOT / name).is_file()}
+    for path in list(COPY.rglob("*")):
+        if path not in wanted and BUILD not in path.parents and path.is_file():
+            path.unlink()
+    for target, source in wanted.items():
+        if not target.is_file() or target.read_bytes() != source.read_bytes():
+            target.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(source, target)
+    if not (BUILD / "build.ninja").is_file():
         compiler = WORK / "gcc"
         compiler.write_text(COMPILER)
         compiler.chmod(0o755)
-        run(["env", f"CC={compiler}", "meson", "setup", str(copy / BUILD), str(copy),
-             *MESON_OPTIONS], ROOT, "configuring")
-    return copy
+        run("meson", "setup", BUILD, COPY, *MESON_OPTIONS, env=dict(os.environ, CC=str(compiler)))
 
 
-# ---- running checks -----------------------------------------------------------------------------
-
-
-running = set()  # groups of processes, to be ended with this one
-
-
-def command_of(check, copy, first, count):
-    program = str(copy / BUILD / program_of(check))
-    if check == "raft":
-        return [program, str(first), str(count)]
-    if check.startswith("cluster:"):
-        name, *tests = check.partition(":")[2].split("/")
-        return ["env", f"FLOTILLA_BIN={program}", f"tests/cluster/{name}_test.py", *tests]
-    if check.startswith("test_"):
-        suite, _, test = (check.partition(":")[2] or "*").partition("/")
-        return [program, "-j1", "--fail-fast", f"--filter={suite}/{test or '*'}"]
-    scenario = check.partition(":")[2] or "mixed"
-    return [program, "--scenario", scenario, "--from", str(first), "--seeds", str(count),
-            "--seconds", str(SIM_SECONDS), "--jobs", "1"]
-
-
-def limit_child():
-    hard = resource.getrlimit(resource.RLIMIT_CORE)[1]  # a test of core files raises its own
-    resource.setrlimit(resource.RLIMIT_CORE, (0, hard))
-    if os.nice(0) == 0:  # who started this at a priority of her own has chosen it
-        os.nice(10)
-
-
-def reason_in(output):
-    """The line that says what was noticed: an assertion says more than its consequence."""
-    output = re.sub(r"\x1b\[[0-9;]*m", "", output)
-    for pattern in (r"(assert_failed .*)", r"(fatal .*)", r"broken rule: (.*\n.*)",
-                    r"^(seed \d+ at .*)", r"\[FAIL\]\S* (.*)", r"(CRASH!.*)",
-                    r"^(AssertionError.*)"):
-        found = re.search(pattern, output, re.MULTILINE)
-        if found:
-            return " ".join(found.group(1).split())[:160]
-    return "ended badly"
-
-
-def passes(check, copy, first, count):
-    """Returns whether the program passed, and what it had to say."""
-    limit_s = SECONDS_PER_BATCH + SECONDS_PER_SEED * count
-    # A group of its own: the simulator and the unit tests fork, and all of it has to end.
-    child = subprocess.Popen(command_of(check, copy, first, count), cwd=copy,
-                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                             errors="replace", preexec_fn=limit_child, start_new_session=True)
-    running.add(child.pid)
+@contextlib.contextmanager
+def applied(patch):
+    git_apply(patch, COPY)
     try:
-        output, _ = child.communicate(timeout=limit_s)
-    except subprocess.TimeoutExpired:
-        os.killpg(child.pid, signal.SIGKILL)
-        child.communicate()
-        return False, f"assert_failed no end within {limit_s} s"
+        yield
     finally:
-        running.discard(child.pid)
-    return child.returncode == 0, output
+        git_apply(patch, COPY, "--reverse")
 
 
-def first_failure(check, copy, seeds):
-    """Returns the first seed that fails, how many ran, and the reason; 0 when none does."""
-    first, count = 1, 1
-    while first <= seeds:
-        count = min(count, seeds + 1 - first)
-        good, output = passes(check, copy, first, count)
-        if not good and count == 1:
-            return first, first, reason_in(output)
-        if not good:
-            for seed in range(first, first + count):
-                good, output = passes(check, copy, seed, 1)
-                if not good:
-                    return seed, seed, reason_in(output)
-            raise Failure(f"{check}: seeds {first} to {first + count - 1} fail together but not "
-                          "one by one")
-        first, count = first + count, min(2 * count, BATCH_MAX)
-    return 0, seeds, ""
+def build(patch):
+    run("ninja", "-C", BUILD, patch.simulator.program)
 
 
-class Judge:
-    """Confirms in the clean copy that it is the bug that makes a check fail."""
-
-    def __init__(self, clean):
-        self.clean = clean
-        self.lock = threading.Lock()
-        self.good = set()
-
-    def confirm(self, check, seed):
-        with self.lock:
-            if (check, seed) in self.good:
-                return
-            build(self.clean, check)
-            good, output = passes(check, self.clean, max(seed, 1), 1)
-            if not good:
-                where = f" at seed {seed}" if seed else ""
-                raise Failure(f"{check} fails{where} without the bug, too: {reason_in(output)}")
-            self.good.add((check, seed))
+# ---- seeds ----
 
 
-def failed_test(check, output):
-    """The one test that failed: running it without the bug is cheaper than the whole suite."""
-    found = re.search(r"\[FAIL\]\S* (\w+)::(\w+)", re.sub(r"\x1b\[[0-9;]*m", "", output))
-    return f"{check.partition(':')[0]}:{found.group(1)}/{found.group(2)}" if found else check
-
-
-def run_checks(patch, checks, copy, judge, seeds):
-    runs = 0
-    for check in checks:
-        build(copy, check)
-        to_confirm = check
-        if check.startswith(("test_", "cluster:")):
-            good, output = passes(check, copy, 1, 1)
-            seed, ran, reason = (0, 1, "" if good else reason_in(output))
-            to_confirm = failed_test(check, output) if check.startswith("test_") else check
-        else:
-            budget = seeds * RAFT_PER_SIM_SEED if check == "raft" else seeds
-            seed, ran, reason = first_failure(check, copy, budget)
-            good = seed == 0
-        runs += ran
-        if good:
-            continue
-        judge.confirm(to_confirm, seed)
-        return Verdict(patch.name, "caught", check, seed, ran, reason)
-    return Verdict(patch.name, "SURVIVED", " ".join(checks), 0, runs, patch.sentence)
-
-
-def put_back(patch, copy, clean):
-    for name in patch.files:
-        shutil.copyfile(clean / name, copy / name)  # a new time: it is rebuilt
-
-
-def mutate(patch, checks, copy, judge, seeds):
-    begin = time.monotonic()
-    try:
-        apply(patch, copy)
-        verdict = run_checks(patch, checks, copy, judge, seeds)
-    except Failure as failure:
-        verdict = Verdict(patch.name, "ERROR", reason=str(failure))
-    put_back(patch, copy, judge.clean)
-    verdict.wall_s = time.monotonic() - begin
-    return verdict
-
-
-# ---- telling ------------------------------------------------------------------------------------
-
-
-def show(verdict):
-    how = ""
-    if verdict.outcome == "caught":
-        how = f"by {verdict.by}" + (f", {verdict.runs} seeds" if verdict.seed else "")
-    elif verdict.outcome == "SURVIVED":
-        how = f"{verdict.by}, {verdict.runs} runs"
-    print(f"{verdict.outcome:8}  {verdict.name:42}  {how}  ({verdict.wall_s:.1f} s)\n"
-          f"          {verdict.reason}", flush=True)
-
-
-def names_of(verdicts, outcome):
-    return [verdict.name for verdict in verdicts if verdict.outcome == outcome]
-
-
-def summary(verdicts, wall_s):
-    caught = [verdict for verdict in verdicts if verdict.outcome == "caught"]
-    by = {}
-    for verdict in caught:
-        by[verdict.by] = by.get(verdict.by, 0) + 1
-    return json.dumps({"mutations": len(verdicts), "caught": len(caught), "by": by,
-                       "survived": names_of(verdicts, "SURVIVED"),
-                       "errors": names_of(verdicts, "ERROR"), "wall_s": round(wall_s, 1)})
-
-
-def commit_of_tree():
-    def git(*arguments):
-        return subprocess.run(["git", *arguments], cwd=ROOT, stdout=subprocess.PIPE, text=True,
-                              check=True).stdout.strip()
-    changed = git("status", "--porcelain", "--untracked-files=no")
-    return git("rev-parse", "--short=10", "HEAD") + (" and uncommitted changes" if changed else "")
-
-
-def table_row(verdict, sentence):
-    if verdict.outcome == "caught":
-        how = verdict.by + (f", {verdict.runs}" if verdict.seed else "")
-        seen = verdict.reason.replace("../../", "").replace("|", "\\|")
-    else:
-        how, seen = f"**{verdict.outcome}**", "nothing"
-    return f"| {verdict.name} | {sentence} | {how} | {seen} |"
-
-
-def write_table(path, verdicts, sentences):
-    caught = len(names_of(verdicts, "caught"))
-    commits = list(dict.fromkeys(verdict.commit for verdict in verdicts))
-    at = f"commit {commits[0]}" if len(commits) == 1 else f"commits {', '.join(commits)}"
-    lines = ["# What saw which bug", "",
-             f"{caught} of {len(verdicts)} were caught by `./dev mutate --table FILE` at {at}.",
-             "The third column says which check saw it first, and after how many seeds; the last one "
-             "what was said.", "",
-             "| mutation | bug | check, seeds | seen as |", "|---|---|---|---|"]
-    lines += [table_row(verdict, sentences[verdict.name]) for verdict in verdicts]
-    pathlib.Path(path).write_text("\n".join(lines) + "\n")
-
-
-# ---- a run in portions --------------------------------------------------------------------------
-
-
-def caught_before(path, patches):
-    """What earlier portions caught, but for patches that were rewritten since."""
-    if not path or not pathlib.Path(path).is_file():
-        return []
-    lines = pathlib.Path(path).read_text().splitlines()
-    last = {verdict.name: verdict for verdict in (Verdict(**json.loads(line)) for line in lines)}
-    return [last[patch.name] for patch in patches
-            if patch.name in last and last[patch.name].patch == patch.digest
-            and last[patch.name].outcome == "caught"]
-
-
-def remember(path, verdict):
-    if path:
-        with open(path, "a", encoding="utf-8") as results:
-            results.write(json.dumps(dataclasses.asdict(verdict)) + "\n")
-
-
-# ---- the command --------------------------------------------------------------------------------
-
-
-def parse():
-    parser = argparse.ArgumentParser(prog="./dev mutate", add_help=False)
-    parser.add_argument("names", nargs="*")
-    parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1)
-    parser.add_argument("--seeds", type=int, default=200)
-    parser.add_argument("--check", action="append")
-    parser.add_argument("--table")
-    parser.add_argument("--results")
-    parser.add_argument("--minutes", type=float, default=float("inf"))
-    parser.add_argument("--list", action="store_true")
-    parser.add_argument("--verify", action="store_true")
-    arguments = parser.parse_args()
-    if arguments.jobs < 1 or arguments.seeds < 1:
-        parser.error("--jobs and --seeds are at least 1")
-    return arguments
-
-
-def run_all(arguments):
-    begin = time.monotonic()
-    chosen, commit = choose(arguments.names), commit_of_tree()
-    verdicts = caught_before(arguments.results, chosen)
-    patches = [patch for patch in chosen if patch.name not in names_of(verdicts, "caught")]
-    checks_of = {patch.name: arguments.check or patch.checks for patch in patches}
-    judge = Judge(make_copy("clean"))
-    copies = queue.Queue()
-    for number in range(min(arguments.jobs, len(patches))):
-        copies.put(make_copy(f"copy-{number}"))
-
-    def one(patch):
-        copy = copies.get()
+def broken_rule(patch, seed):
+    """Runs one seed. Returns the rule that failed, with N for each number, or None."""
+    arguments = patch.simulator.arguments.format(scenario=patch.scenario, seed=seed).split()
+    # The cluster simulator forks, so the whole process group has to end.
+    with subprocess.Popen([BUILD / patch.simulator.program, *arguments], stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, errors="replace",
+                          start_new_session=True) as child:
         try:
-            if time.monotonic() - begin > 60 * arguments.minutes:
-                return None
-            verdict = mutate(patch, checks_of[patch.name], copy, judge, arguments.seeds)
-            return dataclasses.replace(verdict, patch=patch.digest, commit=commit)
+            output, _ = child.communicate(timeout=SEED_TIMEOUT_S)
+        except subprocess.TimeoutExpired:
+            raise Failure(f"seed {seed} did not end within {SEED_TIMEOUT_S} s") from None
         finally:
-            copies.put(copy)
+            if child.returncode is None:
+                os.killpg(child.pid, signal.SIGKILL)
+    if child.returncode == 0:
+        return None
+    if found := re.search(patch.simulator.broken_rule, output):
+        return re.sub(r"\d+", "N", found[1]).strip()
+    if child.returncode < 0:
+        return f"the simulator died of {signal.Signals(-child.returncode).name}"
+    raise Failure(f"seed {seed} failed without naming a rule: {output.strip()[-300:]}")
 
-    with concurrent.futures.ThreadPoolExecutor(max_workers=arguments.jobs) as pool:
-        for future in concurrent.futures.as_completed([pool.submit(one, p) for p in patches]):
-            if verdict := future.result():
-                verdicts.append(verdict)
-                show(verdict)
-                remember(arguments.results, verdict)
-    verdicts.sort(key=lambda verdict: int(verdict.name.partition("-")[0]))
-    if arguments.table:
-        write_table(arguments.table, verdicts, {patch.name: patch.sentence for patch in chosen})
-    print(summary(verdicts, time.monotonic() - begin))
-    return 0 if verdicts and all(v.outcome == "caught" for v in verdicts) else 1
+
+def catching_seed(patch, seeds):
+    """Returns the first seed at which the patch's own rule fails. Other rules do not count."""
+    others = collections.Counter()
+    with applied(patch):
+        build(patch)
+        for seed in range(1, seeds + 1):
+            rule = broken_rule(patch, seed)
+            if rule == patch.rule:
+                return seed
+            if rule:
+                others[rule] += 1
+    raise Failure(f"'{patch.rule}' held in {seeds} seeds" +
+                  "".join(f"\n    {count} broke '{rule}'" for rule, count in others.most_common()))
+
+
+def mutate(paths, seeds):
+    began, caught, failed = time.monotonic(), {}, []
+
+    def fail(path, reason):
+        failed.append(path.stem)
+        print(f"FAILED  {path.stem}: {reason}", flush=True)
+
+    update_copy()
+    for path in paths:
+        try:
+            patch = read_patch(path)
+            caught[patch] = catching_seed(patch, seeds or patch.simulator.seeds)
+            print(f"caught  {path.stem}: seed {caught[patch]}", flush=True)
+        except Failure as failure:
+            fail(path, failure)
+    # A seed proves something only if it passes without the bug. One clean build serves them all.
+    clean = {}
+    for patch, seed in caught.items():
+        key = (patch.simulator, patch.scenario, seed)
+        if key not in clean:
+            build(patch)
+            clean[key] = broken_rule(patch, seed)
+        if clean[key]:
+            fail(patch.path, f"seed {seed} breaks '{clean[key]}' without the bug, too")
+    print(json.dumps({"mutations": len(paths), "caught": len(paths) - len(failed),
+                      "failed": failed, "wall_s": round(time.monotonic() - began, 1)}))
+    return 1 if failed else 0
 
 
 def main():
-    arguments = parse()
+    parser = argparse.ArgumentParser(prog="./dev mutate", add_help=False)
+    parser.add_argument("words", nargs="*")
+    parser.add_argument("--seeds", type=int)
+    parser.add_argument("--list", action="store_true")
+    parser.add_argument("--verify", action="store_true")
+    arguments = parser.parse_args()
+    if arguments.seeds is not None and arguments.seeds < 1:
+        parser.error("--seeds must be at least 1")
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     try:
-        if arguments.verify:
-            return verify()
+        paths = choose(arguments.words)
         if arguments.list:
-            for patch in choose(arguments.names):
-                print(f"{patch.name}  [{' '.join(patch.checks)}]\n    {patch.sentence}")
+            print("\n".join(path.stem for path in paths))
             return 0
-        return run_all(arguments)
+        return verify(paths) if arguments.verify else mutate(paths, arguments.seeds)
     except Failure as failure:
         print(f"mutate: {failure}", file=sys.stderr)
         return 2
     except KeyboardInterrupt:
-        for group in list(running):
-            os.killpg(group, signal.SIGKILL)
-        os._exit(130)  # the threads of the jobs wait for nobody
+        return 130
 
 
 if __name__ == "__main__":
