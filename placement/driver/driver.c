@@ -1,5 +1,5 @@
 /* Opening and driving the placement driver: turns, leadership, and what a leader does unasked. */
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 
 #include <inttypes.h>
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "placement/driver/driver_upgrade.h"
 #include "placement/report/admin_access.h"
 #include "placement/report/admin_print.h"

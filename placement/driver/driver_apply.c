@@ -6,7 +6,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "placement/metrics.h"
 #include "raft/message_codec.h"
 #include "raft/peer.h"

@@ -11,7 +11,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "raft/message_codec.h"
 
 /* ---- recovery ---- */

@@ -7,7 +7,7 @@
 #ifndef FLOTILLA_PLACEMENT_DRIVER_UPGRADE_H
 #define FLOTILLA_PLACEMENT_DRIVER_UPGRADE_H
 
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "placement/report/admin_print.h"
 
 void placement_answer_upgrade(struct placement_driver *driver, struct placement_answer *answer);

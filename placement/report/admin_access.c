@@ -1,6 +1,6 @@
 #include "placement/report/admin_access.h"
 
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 
 static void add_user(const struct access_policy *policy, const struct access_row *user,
                      cJSON *object, struct buf *lines) {

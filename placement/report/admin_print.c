@@ -15,7 +15,7 @@
 
 #include <inttypes.h>
 
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "placement/report/admin_ranges.h"
 #include "placement/report/inspect.h"
 

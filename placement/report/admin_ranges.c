@@ -8,7 +8,7 @@
 #include "placement/report/admin_ranges.h"
 
 #include "base/prng.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "placement/plan/round.h"
 #include "placement/view/damage.h"
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "placement/report/admin_ranges.h"
 
 /* What the map shows of a key, and what a search reads of it: users choose how long keys are. */

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "raft/membership/id_set.h"
 #include "storage/memory/memory_engine.h"
 #include "tests/sim/rules/rules.h"

@@ -4,7 +4,7 @@
  * majority is healed, and everything that was asked must come to an end within bounded virtual
  * time; then all is healed, everything is read again, and the replicas must agree. */
 #include "tests/sim/sim.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 
 #include <inttypes.h>
 #include <malloc.h>

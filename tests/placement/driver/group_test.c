@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "raft/internal.h"
 #include "tests/placement/harness/group.h"
 #include "tests/seeds.h"

@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "raft/limits.h"
 #include "raft/message_codec.h"
 #include "tests/placement/harness/group.h"

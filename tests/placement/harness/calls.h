@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_TESTS_PLACEMENT_CALLS_H
 #define FLOTILLA_TESTS_PLACEMENT_CALLS_H
 
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "tests/placement/harness/group.h"
 #include "tests/placement/harness/tables.h"
 

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/memory.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "raft/raft.h"
 #include "tests/placement/harness/same_state.h"
 

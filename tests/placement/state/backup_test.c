@@ -3,7 +3,7 @@
 
 #include <criterion/criterion.h>
 
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "storage/memory/memory_engine.h"
 
 #define TAKEN_MS UINT64_C(1700000000000)

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "raft/membership/id_set.h"
 #include "tests/placement/harness/group.h"
 #include "tests/seeds.h"

@@ -10,7 +10,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "range/repair/maintenance.h"
 #include "tests/sim/rules/rules.h"
 

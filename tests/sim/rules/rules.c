@@ -14,7 +14,7 @@
 
 #include <inttypes.h>
 
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "raft/message_codec.h"
 #include "storage/mvcc.h"
 #include "tests/sim/trace.h"

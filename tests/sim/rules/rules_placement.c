@@ -8,7 +8,7 @@
  *   when all is well, moves stop, and what was to be spread is */
 #include <inttypes.h>
 
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "tests/sim/rules/rules.h"
 
 /* Silence that ended so short a time ago still explains what is done about it. */

@@ -2,7 +2,7 @@
  * the nodes and their replicas, and stays so over the heartbeats that follow. */
 #include <inttypes.h>
 
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "tests/sim/rules/rules.h"
 
 #define LOOK_US 100000u

@@ -8,7 +8,7 @@
  *   what a router knows of a range never gets older */
 #include <inttypes.h>
 
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "raft/message_codec.h"
 #include "range/router/internal.h"
 #include "range/worker/raft_frame.h"

@@ -5,9 +5,9 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "placement/metrics.h"
-#include "placement/view/alarms.h"
+#include "placement/service/alarms.h"
 
 /* Rounds are close together while ranges are few, and cost little of the thread that also gives
  * out timestamps when they are many. */

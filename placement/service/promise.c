@@ -1,11 +1,11 @@
 /* The record of this member's longest promise, and the limit on promises before an upgrade is
  * final. */
-#include "placement/driver/promise.h"
+#include "placement/service/promise.h"
 
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 
 #define RECORD_KEY SLICE_LITERAL("\0e")
 #define RECORD_VERSION 1u

@@ -1,6 +1,6 @@
-#include "placement/view/alarms.h"
+#include "placement/service/alarms.h"
 
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 
 static void follow(uint64_t *since_us, bool holds, uint64_t now_us) {
     if (!holds)

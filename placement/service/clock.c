@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "placement/metrics.h"
 
 /* How often the others' clocks are looked at while they are needed. */

@@ -5,7 +5,7 @@
 
 #include "base/address.h"
 #include "base/assert.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "placement/state/member_plan.h"
 #include "raft/membership/configuration.h"
 #include "raft/membership/id_set.h"

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "placement/metrics.h"
 
 struct heartbeat_call {

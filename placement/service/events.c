@@ -1,11 +1,11 @@
-#include "placement/view/events.h"
+#include "placement/service/events.h"
 
 #include <inttypes.h>
 
 #include "base/memory.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "placement/report/inspect.h"
-#include "placement/view/alarms.h"
+#include "placement/service/alarms.h"
 
 #define KEY_BYTES_SHOWN 64u
 /* An election or a split leaves a range without a known leader for a moment: that is no event. */

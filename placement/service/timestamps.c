@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "placement/metrics.h"
 
 static bool take(struct placement_driver *driver, uint32_t count, uint64_t *ret_first) {

@@ -10,7 +10,7 @@
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "placement/driver/driver.h"
+#include "placement/driver.h"
 #include "placement/metrics.h"
 
 /* What a node is told to wait when nothing says more precisely how long. */

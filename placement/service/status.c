@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "placement/driver/driver.h"
-#include "placement/view/alarms.h"
+#include "placement/driver.h"
+#include "placement/service/alarms.h"
 #include "placement/view/damage.h"
 
 struct slice placement_driver_leader_address(const struct placement_driver *driver) {
