@@ -2,180 +2,221 @@
 
 #include <stdio.h>
 
-#include "base/assert.h"
+#include "cmd/cli/command_tree.h"
 #include "cmd/cli/help.h"
-#include "cmd/cli/option_tables.h"
 #include "cmd/cli/suggest.h"
 #include "cmd/common.h"
 #include "cmd/signals.h"
 
-static int run_version(int argument_count, char **arguments);
-static int run_help(int argument_count, char **arguments);
+static int run_version(const struct command_args *args);
+static int run_help(const struct command_args *args);
+
+/* ---- the tree; a group whose parts share one file is defined there ---- */
+
+static const struct command *const range_parts[] = {
+    &command_range_show,           &command_admin_split,           &command_admin_merge,
+    &command_range_scatter,        &command_range_transfer_leader, &command_admin_add_replica,
+    &command_admin_remove_replica, &command_admin_move_replica,    NULL};
+
+static const struct command command_admin_range = {
+    .name = "range", .help = "show, split, merge or move one range", .parts = range_parts};
+
+static const struct command *const admin_parts[] = {
+    &command_admin_status,         &command_admin_nodes,
+    &command_admin_ranges,         &command_admin_hot,
+    &command_admin_contention,     &command_admin_metrics,
+    &command_admin_node,           &command_admin_range,
+    &command_admin_members,        &command_admin_settings,
+    &command_admin_rules,          &command_admin_schedulers,
+    &command_admin_operators,      &command_admin_user,
+    &command_admin_role,           &command_admin_join_token,
+    &command_admin_upgrade,        &command_admin_check,
+    &command_admin_unsafe_recover, NULL};
+
+/* The old names of the parts of `admin range`. */
+static const struct command *const admin_aliases[] = {
+    &command_admin_replicas,     &command_admin_split,
+    &command_admin_merge,        &command_admin_transfer,
+    &command_admin_add_replica,  &command_admin_remove_replica,
+    &command_admin_move_replica, NULL};
+
+static const struct command_heading admin_headings[] = {
+    {&command_admin_status, "Inspect the cluster"},
+    {&command_admin_node, "Change nodes and ranges"},
+    {&command_admin_settings, "Control placement"},
+    {&command_admin_user, "Control access"},
+    {&command_admin_upgrade, "Upgrade and repair"},
+    {0}};
+
+static const struct command command_admin = {
+    .name = "admin",
+    .help = "inspect and change nodes, ranges, settings and users",
+    .parts = admin_parts,
+    .hidden = admin_aliases,
+    .headings = admin_headings,
+    .interruptible = true,
+};
+
+static const struct command *const bench_parts[] = {&command_bench_put,
+                                                    &command_bench_get,
+                                                    &command_bench_mixed,
+                                                    &command_bench_scan,
+                                                    &command_bench_hot_issuer,
+                                                    &command_bench_hot_pair,
+                                                    &command_bench_counterparties,
+                                                    &command_bench_bank,
+                                                    &command_bench_append,
+                                                    &command_bench_increment,
+                                                    &command_bench_overload,
+                                                    &command_bench_stages,
+                                                    &command_bench_timestamps,
+                                                    &command_bench_raft,
+                                                    &command_bench_limits,
+                                                    &command_bench_split_keys,
+                                                    &command_bench_verify,
+                                                    NULL};
+
+static const struct command_heading bench_headings[] = {
+    {&command_bench_put, "Key-value workloads"},
+    {&command_bench_hot_issuer, "Transactional workloads"},
+    {&command_bench_stages, "Measure one component"},
+    {&command_bench_split_keys, "Before and after a run"},
+    {0}};
+
+static const struct command command_bench = {
+    .name = "bench",
+    .help = "generate load, measure it and verify the results",
+    .parts = bench_parts,
+    .headings = bench_headings,
+};
 
 static const struct command command_version = {
     .name = "version", .help = "print the version", .run = run_version};
 static const struct command command_help = {
-    .name = "help",
-    .help = "this text; `flotilla help COMMAND` for a command's options",
-    .run = run_help};
+    .name = "help", .help = "explain a command; `help --all` lists every one", .run = run_help};
 
-const struct command *const commands[] = {
-    &command_dev_cluster, &command_get,     &command_put,    &command_delete,
-    &command_scan,        &command_watch,   &command_write,  &command_txn,
-    &command_export,      &command_import,  &command_shell,  &command_admin,
-    &command_top,         &command_cert,    &command_bench,  &command_demo,
-    &command_placement,   &command_node,    &command_router, &command_completion,
+static const struct command *const top_parts[] = {
+    &command_dev_cluster, &command_demo,    &command_get,    &command_put,
+    &command_delete,      &command_scan,    &command_watch,  &command_write,
+    &command_txn,         &command_export,  &command_import, &command_shell,
+    &command_placement,   &command_node,    &command_router, &command_admin,
+    &command_top,         &command_cert,    &command_bench,  &command_completion,
     &command_manual,      &command_version, &command_help,   NULL};
 
-static const struct command *find(const struct command *const *list, const char *name) {
-    for (; *list; list++)
-        if (strcmp((*list)->name, name) == 0) return *list;
-    return NULL;
-}
+static const struct command_heading top_headings[] = {
+    {&command_dev_cluster, "Try it on this machine"},
+    {&command_get, "Read and write keys"},
+    {&command_placement, "Run and operate a cluster"},
+    {&command_completion, "Other"},
+    {0}};
 
-static void each(const struct command *const *list,
-                 void (*visit)(void *ctx, const struct command *command), void *ctx) {
-    for (; *list; list++) {
-        if ((*list)->parts) each((*list)->parts, visit, ctx);
-        if ((*list)->table) visit(ctx, *list);
-    }
-}
+const struct command command_flotilla = {.name = "flotilla",
+                                         .help = "a multi-Raft sharded range store",
+                                         .parts = top_parts,
+                                         .headings = top_headings};
 
-void commands_each(void (*visit)(void *ctx, const struct command *command), void *ctx) {
-    each(commands, visit, ctx);
-}
+/* ---- dispatch ---- */
 
-void commands_walk(const struct command *const *list, const char *above, commands_visit_fn *visit,
-                   void *ctx) {
-    for (; *list; list++) {
-        struct buf path = {0};
-        buf_printf(&path, "%s%s%s", above, above[0] ? " " : "", (*list)->name);
-        visit(ctx, (const char *)path.data, *list);
-        if ((*list)->parts) commands_walk((*list)->parts, (const char *)path.data, visit, ctx);
-        buf_done(&path);
-    }
-}
-
-struct path_search {
-    const struct command *wanted; /* NULL once it is found */
-    struct buf *out;
+/* The command that the first words of a command line name. */
+struct named {
+    const struct command *command;
+    struct buf path; /* "flotilla admin node" */
+    struct command_args rest;
 };
 
-static void append_if_wanted(void *ctx, const char *path, const struct command *command) {
-    struct path_search *search = ctx;
-    if (command != search->wanted) return;
-    buf_printf(search->out, "%s", path);
-    search->wanted = NULL;
+static struct named find_named(const struct command_args *args) {
+    size_t used;
+    struct named named = {.command =
+                              command_tree_find(args->root, args->words, args->count, &used)};
+    named.rest = (struct command_args){args->root, args->words + used, args->count - used};
+    buf_printf(&named.path, "flotilla");
+    for (size_t i = 0; i < used; i++)
+        buf_printf(&named.path, " %s", args->words[i]);
+    return named;
 }
 
-void commands_append_path(struct buf *out, const struct command *command) {
-    struct path_search search = {.wanted = command, .out = out};
-    commands_walk(commands, "", append_if_wanted, &search);
-    ASSERT(!search.wanted);
-}
-
-const struct command *commands_find(char *const *words, size_t word_count, size_t *ret_used) {
-    const struct command *const *list = commands;
-    const struct command *found = NULL, *next;
-    size_t used = 0;
-    for (; list && used < word_count && (next = find(list, words[used])); used++) {
-        found = next;
-        list = found->parts;
-    }
-    *ret_used = used;
-    return found;
-}
-
-/* `group` NULL: the word was to name a top-level command. */
-static int refuse(const struct command *group, const char *word) {
-    struct buf path = {0}, meant = {0};
-    buf_printf(&path, "flotilla%s", group ? " " : "");
-    if (group) commands_append_path(&path, group);
-    const char *called = (const char *)path.data;
-    fprintf(stderr, "%s: there is no command '%s'; ", called, word);
+/* The word after a group's name is none of its parts. */
+static int refuse(const struct named *group) {
+    const char *path = (const char *)group->path.data, *word = group->rest.words[0];
+    struct buf meant = {0};
+    fprintf(stderr, "%s: there is no command '%s'; ", path, word);
     if (word[0] == '-')
-        fprintf(stderr, "options come after the command: %s COMMAND --option VALUE\n", called);
-    else if (suggest_command(group ? group->parts : commands, word, &meant))
-        fprintf(stderr, "did you mean `%s %s`?\n", called, (const char *)meant.data);
+        fprintf(stderr, "options come after the command: %s COMMAND --option VALUE\n", path);
+    else if (suggest_command(group->command, word, &meant))
+        fprintf(stderr, "did you mean `%s %s`?\n", path, (const char *)meant.data);
     else
-        fprintf(stderr, "`flotilla help%s` lists them\n", called + strlen("flotilla"));
-    buf_done(&path);
+        fprintf(stderr, "`flotilla help%s` lists them\n", path + strlen("flotilla"));
     buf_done(&meant);
     return CMD_USAGE;
 }
 
-/* ---- version and help ---- */
+static bool is_help(const char *word) {
+    return strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0;
+}
 
-static int run_version(int argument_count, char **arguments) {
+static bool asks_for_help(const struct command_args *args) {
+    for (size_t i = 0; i < args->count && strcmp(args->words[i], "--") != 0; i++)
+        if (is_help(args->words[i])) return true;
+    return false;
+}
+
+static int explain(const struct named *named) {
+    if (named->command->parts && named->rest.count > 0 && !is_help(named->rest.words[0]))
+        return refuse(named);
+    if (named->command == &command_flotilla || named->command == &command_help)
+        help_print_overview(stdout, &command_flotilla);
+    else
+        help_print_command(stdout, (const char *)named->path.data, named->command);
+    return CMD_OK;
+}
+
+static int run_version(const struct command_args *args) {
     printf("flotilla %s\n%s\n", common_version(), common_libraries());
     return CMD_OK;
 }
 
-static int run_help(int argument_count, char **arguments) {
-    size_t used;
-    const struct command *command = commands_find(arguments, (size_t)argument_count, &used);
-    if (used < (size_t)argument_count && (!command || command->parts))
-        return refuse(command, arguments[used]);
-    if (!command || command == &command_help)
-        help_print_overview(stdout);
-    else
-        help_print_command(stdout, command);
-    return CMD_OK;
+static int run_help(const struct command_args *args) {
+    if (args->count == 1 && strcmp(args->words[0], "--all") == 0) {
+        help_print_all(stdout, args->root);
+        return CMD_OK;
+    }
+    struct named named = find_named(args);
+    int exit_code = explain(&named);
+    buf_done(&named.path);
+    return exit_code;
 }
 
-/* ---- running ---- */
-
 static enum status check_environment(const struct command *command) {
-    struct option_tables tables;
+    struct command_tree_tables tables;
     struct buf error = {0};
-    option_tables_collect(&tables);
+    command_tree_collect_tables(&command_flotilla, &tables);
     enum status status = config_check_environment(tables.all, tables.count, &error);
     if (status != STATUS_OK) common_complain(command->table->command, &error);
     buf_done(&error);
     return status;
 }
 
-static bool is_help(const char *argument) {
-    return strcmp(argument, "--help") == 0 || strcmp(argument, "-h") == 0;
-}
-
-static bool asks_for_help(int argument_count, char **arguments) {
-    for (int i = 0; i < argument_count && strcmp(arguments[i], "--") != 0; i++)
-        if (is_help(arguments[i])) return true;
-    return false;
-}
-
-static int run(const struct command *command, int argument_count, char **arguments) {
-    while (command->parts) {
-        const struct command *group = command;
-        if (argument_count == 0 || is_help(arguments[0])) {
-            help_print_command(stdout, group);
-            return CMD_OK;
-        }
-        command = find(group->parts, arguments[0]);
-        if (!command) return refuse(group, arguments[0]);
-        argument_count--;
-        arguments++;
-    }
-    if (asks_for_help(argument_count, arguments) && command != &command_help) {
-        help_print_command(stdout, command);
-        return CMD_OK;
-    }
+static int run(const struct named *named) {
+    const struct command *command = named->command;
+    if (command->parts || asks_for_help(&named->rest)) return explain(named);
     if (command->table && check_environment(command) != STATUS_OK) return CMD_USAGE;
-    return command->run(argument_count, arguments);
+    return command->run(&named->rest);
 }
 
 int commands_run(int argument_count, char **arguments) {
-    const struct command *top = argument_count > 0 ? find(commands, arguments[0]) : NULL;
-    if (top && top->interruptible) signals_unblock();
-    if (argument_count == 0) {
-        help_print_overview(stderr);
+    const struct command_args args = {&command_flotilla, arguments, (size_t)argument_count};
+    if (args.count == 0) {
+        help_print_overview(stderr, args.root);
         return CMD_USAGE;
     }
-    const char *name = arguments[0];
-    if (is_help(name)) name = "help";
-    if (strcmp(name, "--version") == 0 || strcmp(name, "-v") == 0) name = "version";
-    const struct command *command = find(commands, name);
-    if (!command) return refuse(NULL, name);
-    return run(command, argument_count - 1, arguments + 1);
+    if (strcmp(arguments[0], "--version") == 0 || strcmp(arguments[0], "-v") == 0)
+        return run_version(&args);
+    if (is_help(arguments[0]))
+        return run_help(&(struct command_args){args.root, args.words + 1, args.count - 1});
+    size_t used;
+    if (command_tree_find(args.root, arguments, 1, &used)->interruptible) signals_unblock();
+    struct named named = find_named(&args);
+    int exit_code = run(&named);
+    buf_done(&named.path);
+    return exit_code;
 }

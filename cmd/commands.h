@@ -1,7 +1,7 @@
 /* The commands of the binary. Each file of a command ends with its `struct command`: the name, the
- * line that `flotilla help` prints, the options, and the function. commands.c puts them together;
- * the dispatch, help, completion, the manual pages and the check of the environment read nothing
- * else. */
+ * line that `flotilla help` prints, the options, and the function. commands.c puts them into one
+ * tree and dispatches. Only main() calls it: a command that needs the tree gets it as an argument.
+ */
 #ifndef FLOTILLA_CMD_COMMANDS_H
 #define FLOTILLA_CMD_COMMANDS_H
 
@@ -18,21 +18,37 @@ enum {
     CMD_DENIED = 5,      /* not authenticated, or a permission is missing; nothing was changed */
 };
 
+/* What a command is called with. */
+struct command_args {
+    const struct command *root; /* the tree of all commands */
+    char **words;               /* those after the command's name */
+    size_t count;
+};
+
+/* A title in the help of a group, above the part `first`. */
+struct command_heading {
+    const struct command *first;
+    const char *title;
+};
+
 struct command {
     const char *name;
     const char *help; /* one line */
-    /* Gets the arguments after the name and returns the exit code. NULL: a group. */
-    int (*run)(int argument_count, char **arguments);
+    /* Returns the exit code. NULL: a group. */
+    int (*run)(const struct command_args *args);
     const struct config_table *table;   /* its options; NULL: it has none */
     const struct command *const *parts; /* of a group, NULL at the end */
+    /* More parts, which work but are not listed or completed: old names, helpers of scripts. */
+    const struct command *const *hidden;
+    const struct command_heading *headings; /* in the order of the parts, zeros at the end */
     /* Of a top-level command: it has nothing to put in order, so a signal ends it at once. */
     bool interruptible;
 };
 
 /* ---- commands that have a file of their own ---- */
 extern const struct command command_dev_cluster, command_get, command_put, command_delete,
-    command_scan, command_watch, command_write, command_admin, command_bench, command_demo,
-    command_placement, command_node, command_router;
+    command_scan, command_watch, command_write, command_demo, command_placement, command_node,
+    command_router;
 extern const struct command command_txn, command_cert, command_top;
 extern const struct command command_completion, command_manual, command_shell, command_export,
     command_import;
@@ -48,7 +64,8 @@ extern const struct command command_admin_transfer, command_admin_replicas,
 
 extern const struct command command_admin_user, command_admin_role, command_admin_upgrade;
 extern const struct command command_admin_hot, command_admin_rules_check, command_range_show,
-    command_range_scatter, command_range_transfer_leader, command_admin_join_token;
+    command_range_scatter, command_range_transfer_leader, command_admin_join_token,
+    command_admin_metrics;
 
 /* bench's */
 extern const struct command command_bench_append, command_bench_increment;
@@ -59,18 +76,8 @@ extern const struct command command_bench_hot_issuer, command_bench_put, command
     command_bench_limits, command_bench_overload, command_bench_raft, command_bench_timestamps,
     command_bench_split_keys;
 
-/* ---- all of them ---- */
-extern const struct command *const commands[]; /* NULL at the end */
-/* Calls `visit` for each command that has options. */
-void commands_each(void (*visit)(void *ctx, const struct command *command), void *ctx);
-/* Calls `visit` for all of `list` and their parts, a group first. A path is the words that name
- * the command, behind `above`: "admin node drain". */
-typedef void commands_visit_fn(void *ctx, const char *path, const struct command *command);
-void commands_walk(const struct command *const *list, const char *above, commands_visit_fn *visit,
-                   void *ctx);
-void commands_append_path(struct buf *out, const struct command *command); /* its first one */
-/* The command or group that the first *ret_used of the words name; NULL: the first names none. */
-const struct command *commands_find(char *const *words, size_t word_count, size_t *ret_used);
+extern const struct command command_flotilla; /* the root */
+
 /* main() after the signals are blocked. */
 int commands_run(int argument_count, char **arguments);
 

@@ -6,6 +6,7 @@
 #include "base/config/config.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "cmd/commands.h"
 #include "cmd/security_options.h"
 
 /* First member of every command's configuration struct that uses COMMON_OPTIONS. */
@@ -45,8 +46,8 @@ struct common_options {
 /* Loads the configuration and applies `common` (a member of `target`; may be NULL). Help goes to
  * standard output, mistakes to standard error. Returns the exit code, or COMMON_GO_ON; then the
  * caller frees the values. */
-int common_load(const struct config_table *table, int argument_count, char **arguments,
-                void *target, const struct common_options *common);
+int common_load(const struct config_table *table, const struct command_args *args, void *target,
+                const struct common_options *common);
 
 /* "flotilla node: <sentence>" on standard error. */
 void common_complain(const char *command, const struct buf *sentence);

@@ -1,4 +1,4 @@
-/* `flotilla admin`: what an operator asks the cluster. */
+/* `flotilla admin metrics`, and the router that other parts of `admin` send requests through. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -96,10 +96,9 @@ enum status admin_router_new(struct rpc_loop *loop, const char *placement,
 }
 
 static int run_admin(const struct config_table *table, void (*run)(struct admin *admin),
-                     int argument_count, char **arguments) {
+                     const struct command_args *args) {
     struct admin admin = {.table = table};
-    int loaded =
-        common_load(table, argument_count, arguments, &admin.options, &admin.options.common);
+    int loaded = common_load(table, args, &admin.options, &admin.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     /* The answer speaks for itself; connections coming and going do not matter here. */
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
@@ -110,39 +109,13 @@ static int run_admin(const struct config_table *table, void (*run)(struct admin 
     return admin.exit_code;
 }
 
-static int run_metrics_command(int argument_count, char **arguments) {
-    return run_admin(&metrics_table, run_metrics, argument_count, arguments);
+static int run_metrics_command(const struct command_args *args) {
+    return run_admin(&metrics_table, run_metrics, args);
 }
 
-static const struct command command_admin_metrics = {
+const struct command command_admin_metrics = {
     .name = "metrics",
     .help = "what a process counts",
     .run = run_metrics_command,
     .table = &metrics_table,
-};
-
-static const struct command *const range_parts[] = {
-    &command_range_show,           &command_admin_split,           &command_admin_merge,
-    &command_range_scatter,        &command_range_transfer_leader, &command_admin_add_replica,
-    &command_admin_remove_replica, &command_admin_move_replica,    NULL};
-
-static const struct command command_admin_range = {
-    .name = "range", .help = "look at one range, or change it", .parts = range_parts};
-
-static const struct command *const admin_parts[] = {
-    &command_admin_status,       &command_admin_nodes,          &command_admin_node,
-    &command_admin_join_token,   &command_admin_ranges,         &command_admin_range,
-    &command_admin_hot,          &command_admin_operators,      &command_admin_schedulers,
-    &command_admin_settings,     &command_admin_rules,          &command_admin_user,
-    &command_admin_role,         &command_admin_metrics,        &command_admin_transfer,
-    &command_admin_replicas,     &command_admin_add_replica,    &command_admin_remove_replica,
-    &command_admin_move_replica, &command_admin_split,          &command_admin_merge,
-    &command_admin_members,      &command_admin_upgrade,        &command_admin_check,
-    &command_admin_contention,   &command_admin_unsafe_recover, NULL};
-
-const struct command command_admin = {
-    .name = "admin",
-    .help = "what an operator asks the cluster",
-    .parts = admin_parts,
-    .interruptible = true,
 };

@@ -279,11 +279,10 @@ static bool check_all(struct check *check) {
     return ok;
 }
 
-static int admin_check(int argument_count, char **arguments) {
+static int admin_check(const struct command_args *args) {
     struct check check = {0};
     const uint64_t *counts = check.counts;
-    int load =
-        common_load(&check_table, argument_count, arguments, &check.options, &check.options.common);
+    int load = common_load(&check_table, args, &check.options, &check.options.common);
     if (load != COMMON_GO_ON) return load;
     cJSON *json = json_object();
     check.ranges = json_add_array(json, "ranges");

@@ -162,10 +162,9 @@ static void ask_all(struct contention *command) {
     buf_done(&error);
 }
 
-static int run_contention(int argument_count, char **arguments) {
+static int run_contention(const struct command_args *args) {
     struct contention command = {0};
-    int loaded = common_load(&contention_table, argument_count, arguments, &command.options,
-                             &command.options.common);
+    int loaded = common_load(&contention_table, args, &command.options, &command.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     /* The answer speaks for itself; connections coming and going do not matter here. */
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);

@@ -49,10 +49,10 @@ static bool create(struct admin_asker *asker, uint32_t lifetime_s, cJSON *answer
     return !status;
 }
 
-static int run_join_token(int argument_count, char **arguments) {
+static int run_join_token(const struct command_args *args) {
     struct token_options options = {0};
     struct admin_asker asker;
-    int loaded = common_load(&token_table, argument_count, arguments, &options, &options.common);
+    int loaded = common_load(&token_table, args, &options, &options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     cJSON *answer = json_object();
     bool made =

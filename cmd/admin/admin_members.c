@@ -345,12 +345,11 @@ static int run_transfer(struct members_command *command) {
 /* ---- the commands ---- */
 
 static int run(const struct config_table *table, int (*part)(struct members_command *command),
-               int argument_count, char **arguments) {
+               const struct command_args *args) {
     struct members_command command = {.table = table};
     struct buf error = {0};
     int exit_code = CMD_USAGE;
-    int loaded =
-        common_load(table, argument_count, arguments, &command.options, &command.options.common);
+    int loaded = common_load(table, args, &command.options, &command.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
     command.loop = security_loop_new();
@@ -372,20 +371,20 @@ static int run(const struct config_table *table, int (*part)(struct members_comm
     return exit_code;
 }
 
-static int members_list(int argument_count, char **arguments) {
-    return run(&list_table, run_list, argument_count, arguments);
+static int members_list(const struct command_args *args) {
+    return run(&list_table, run_list, args);
 }
 
-static int members_remove(int argument_count, char **arguments) {
-    return run(&remove_table, run_remove, argument_count, arguments);
+static int members_remove(const struct command_args *args) {
+    return run(&remove_table, run_remove, args);
 }
 
-static int members_transfer(int argument_count, char **arguments) {
-    return run(&transfer_table, run_transfer, argument_count, arguments);
+static int members_transfer(const struct command_args *args) {
+    return run(&transfer_table, run_transfer, args);
 }
 
-static int members_add(int argument_count, char **arguments) {
-    return run(&add_table, run_add, argument_count, arguments);
+static int members_add(const struct command_args *args) {
+    return run(&add_table, run_add, args);
 }
 
 static const struct command command_add = {

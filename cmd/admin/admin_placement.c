@@ -366,11 +366,11 @@ static int carry_out(struct session *session) {
     return print(session);
 }
 
-static int run(const struct ask *asked, int argument_count, char **arguments) {
+static int run(const struct ask *asked, const struct command_args *args) {
     struct session session = {.ask = asked};
     struct ask_options *options = &session.options;
     int exit_code = CMD_USAGE;
-    int load = common_load(&asked->table, argument_count, arguments, options, &options->common);
+    int load = common_load(&asked->table, args, options, &options->common);
     if (load != COMMON_GO_ON) return load;
     if (admin_asker_init(&session.asker, asked->table.command, options->placement,
                          options->timeout_ms) &&
@@ -387,11 +387,11 @@ static int run(const struct ask *asked, int argument_count, char **arguments) {
 }
 
 /* A command of the name, which asks `ask_<symbol>`. */
-#define COMMAND(symbol, name_, help_)                               \
-    static int run_##symbol(int argument_count, char **arguments) { \
-        return run(&ask_##symbol, argument_count, arguments);       \
-    }                                                               \
-    static const struct command command_##symbol = {                \
+#define COMMAND(symbol, name_, help_)                          \
+    static int run_##symbol(const struct command_args *args) { \
+        return run(&ask_##symbol, args);                       \
+    }                                                          \
+    static const struct command command_##symbol = {           \
         .name = name_, .help = help_, .run = run_##symbol, .table = &ask_##symbol.table}
 
 /* ---- nodes ---- */
@@ -407,8 +407,8 @@ static const struct ask ask_nodes = {
     .slots = {TO_NODE},
 };
 
-static int run_nodes(int argument_count, char **arguments) {
-    return run(&ask_nodes, argument_count, arguments);
+static int run_nodes(const struct command_args *args) {
+    return run(&ask_nodes, args);
 }
 
 const struct command command_admin_nodes = {
@@ -538,8 +538,8 @@ static const struct ask ask_scatter = {
     .goal = OPERATOR_ENDED,
 };
 
-static int run_scatter(int argument_count, char **arguments) {
-    return run(&ask_scatter, argument_count, arguments);
+static int run_scatter(const struct command_args *args) {
+    return run(&ask_scatter, args);
 }
 
 const struct command command_range_scatter = {

@@ -219,11 +219,11 @@ static int list_all(struct listing *listing) {
     return exit_code;
 }
 
-static int run(const struct config_table *table, int argument_count, char **arguments) {
+static int run(const struct config_table *table, const struct command_args *args) {
     struct listing listing = {.table = table};
     struct ranges_options *options = &listing.options;
     int exit_code = CMD_USAGE;
-    int load = common_load(table, argument_count, arguments, options, &options->common);
+    int load = common_load(table, args, options, &options->common);
     if (load != COMMON_GO_ON) return load;
     if (admin_asker_init(&listing.asker, table->command, options->placement, options->timeout_ms))
         exit_code = list_all(&listing);
@@ -233,8 +233,8 @@ static int run(const struct config_table *table, int argument_count, char **argu
     return exit_code;
 }
 
-static int run_list(int argument_count, char **arguments) {
-    return run(&list_table, argument_count, arguments);
+static int run_list(const struct command_args *args) {
+    return run(&list_table, args);
 }
 
 const struct command command_admin_ranges = {
@@ -244,8 +244,8 @@ const struct command command_admin_ranges = {
     .table = &list_table,
 };
 
-static int run_hot(int argument_count, char **arguments) {
-    return run(&hot_table, argument_count, arguments);
+static int run_hot(const struct command_args *args) {
+    return run(&hot_table, args);
 }
 
 const struct command command_admin_hot = {
@@ -255,8 +255,8 @@ const struct command command_admin_hot = {
     .table = &hot_table,
 };
 
-static int run_check(int argument_count, char **arguments) {
-    return run(&check_table, argument_count, arguments);
+static int run_check(const struct command_args *args) {
+    return run(&check_table, args);
 }
 
 const struct command command_admin_rules_check = {

@@ -90,17 +90,17 @@ static const struct config_option transfer_options[] = {
 };
 
 static const struct config_table list_table = {
-    .command = "admin replicas",
+    .command = "admin range show",
     .synopsis = "Prints a range's replicas as its leader knows them: on which nodes, who votes, "
                 "how far each is.",
     .examples = "  flotilla admin range show --range 3\n"
-                "  flotilla admin replicas --range 3 --json\n",
+                "  flotilla admin range show --range 3 --json\n",
     .options = list_options,
     .option_count = OPTION_COUNT(list_options),
 };
 
 static const struct config_table add_table = {
-    .command = "admin add-replica",
+    .command = "admin range add-replica",
     .synopsis = "Gives a range one more replica: a learner is added, gets the data, and votes once "
                 "it has caught up. May be run again at any time.",
     .examples = "  flotilla admin range add-replica --range 3 --node 4\n",
@@ -109,7 +109,7 @@ static const struct config_table add_table = {
 };
 
 static const struct config_table remove_table = {
-    .command = "admin remove-replica",
+    .command = "admin range remove-replica",
     .synopsis = "Takes a range's replica away from a node, which deletes its data. A leader hands "
                 "over first. May be run again at any time.",
     .examples = "  flotilla admin range remove-replica --range 3 --node 2\n",
@@ -118,7 +118,7 @@ static const struct config_table remove_table = {
 };
 
 static const struct config_table move_table = {
-    .command = "admin move-replica",
+    .command = "admin range move-replica",
     .synopsis = "Moves a range's replica from one node to another: the new one gets the data and "
                 "catches up, then it votes and the old one goes in one step, so that there is no "
                 "moment with fewer voters. May be run again at any time.",
@@ -128,7 +128,7 @@ static const struct config_table move_table = {
 };
 
 static const struct config_table transfer_table = {
-    .command = "admin transfer",
+    .command = "admin range transfer-leader",
     .synopsis =
         "Moves the leadership of a range to another of its replicas' nodes, and waits until "
         "that node leads. May be run again at any time.",
@@ -558,11 +558,11 @@ static int run_session(struct session *session, int (*command)(struct session *s
 }
 
 static int run(const struct config_table *table, int (*command)(struct session *session),
-               int argument_count, char **arguments) {
+               const struct command_args *args) {
     struct session session = {.table = table, .pause_us = PAUSE_US_MIN};
     struct replicas_options *options = &session.options;
     int exit_code = CMD_USAGE;
-    int load = common_load(table, argument_count, arguments, options, &options->common);
+    int load = common_load(table, args, options, &options->common);
     if (load != COMMON_GO_ON) return load;
     if (admin_asker_init(&session.asker, table->command, options->placement, 0))
         exit_code = run_session(&session, command);
@@ -574,24 +574,24 @@ static int run(const struct config_table *table, int (*command)(struct session *
     return exit_code;
 }
 
-static int admin_replicas(int argument_count, char **arguments) {
-    return run(&list_table, run_list, argument_count, arguments);
+static int admin_replicas(const struct command_args *args) {
+    return run(&list_table, run_list, args);
 }
 
-static int admin_transfer(int argument_count, char **arguments) {
-    return run(&transfer_table, run_transfer, argument_count, arguments);
+static int admin_transfer(const struct command_args *args) {
+    return run(&transfer_table, run_transfer, args);
 }
 
-static int admin_add_replica(int argument_count, char **arguments) {
-    return run(&add_table, run_change, argument_count, arguments);
+static int admin_add_replica(const struct command_args *args) {
+    return run(&add_table, run_change, args);
 }
 
-static int admin_remove_replica(int argument_count, char **arguments) {
-    return run(&remove_table, run_change, argument_count, arguments);
+static int admin_remove_replica(const struct command_args *args) {
+    return run(&remove_table, run_change, args);
 }
 
-static int admin_move_replica(int argument_count, char **arguments) {
-    return run(&move_table, run_change, argument_count, arguments);
+static int admin_move_replica(const struct command_args *args) {
+    return run(&move_table, run_change, args);
 }
 
 const struct command command_admin_replicas = {

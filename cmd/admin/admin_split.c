@@ -31,7 +31,7 @@ static const struct config_option split_options[] = {
 };
 
 static const struct config_table split_table = {
-    .command = "admin split",
+    .command = "admin range split",
     .synopsis =
         "Splits the range that holds a key before that key. No data moves, and nobody notices: "
         "both halves are led where the range was led. May be run again at any time.",
@@ -50,7 +50,7 @@ static const struct config_option merge_options[] = {
 };
 
 static const struct config_table merge_table = {
-    .command = "admin merge",
+    .command = "admin range merge",
     .synopsis = "Merges the range that begins at a key into the one before it. No data moves. Both "
                 "must have their replicas on the same nodes, and all of these must answer; writes "
                 "to the absorbed range wait for some ten milliseconds. May be run again at any "
@@ -136,13 +136,12 @@ static int ask_until_done(struct split *split) {
     return CMD_OK;
 }
 
-static int run(const struct config_table *table, enum router_op op, int argument_count,
-               char **arguments) {
+static int run(const struct config_table *table, enum router_op op,
+               const struct command_args *args) {
     struct split split = {.table = table, .op = op};
     struct buf error = {0};
     int exit_code = CMD_USAGE;
-    int loaded =
-        common_load(table, argument_count, arguments, &split.options, &split.options.common);
+    int loaded = common_load(table, args, &split.options, &split.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
     split.loop = security_loop_new();
@@ -162,12 +161,12 @@ static int run(const struct config_table *table, enum router_op op, int argument
     return exit_code;
 }
 
-static int admin_split(int argument_count, char **arguments) {
-    return run(&split_table, ROUTER_SPLIT, argument_count, arguments);
+static int admin_split(const struct command_args *args) {
+    return run(&split_table, ROUTER_SPLIT, args);
 }
 
-static int admin_merge(int argument_count, char **arguments) {
-    return run(&merge_table, ROUTER_MERGE, argument_count, arguments);
+static int admin_merge(const struct command_args *args) {
+    return run(&merge_table, ROUTER_MERGE, args);
 }
 
 const struct command command_admin_split = {

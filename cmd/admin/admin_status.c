@@ -385,11 +385,10 @@ static void command_done(struct status_command *command) {
     buf_done(&command->text);
 }
 
-static int run_status(int argument_count, char **arguments) {
+static int run_status(const struct command_args *args) {
     struct status_command command = {0};
     struct admin_last_look last = {0};
-    int loaded = common_load(&status_table, argument_count, arguments, &command.options,
-                             &command.options.common);
+    int loaded = common_load(&status_table, args, &command.options, &command.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     /* The answer speaks for itself; connections coming and going do not matter here. */
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);

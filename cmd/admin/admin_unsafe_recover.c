@@ -386,10 +386,10 @@ static int recover(struct recovery *recovery) {
     return CMD_FAILED;
 }
 
-static int admin_unsafe_recover(int argument_count, char **arguments) {
+static int admin_unsafe_recover(const struct command_args *args) {
     struct recovery recovery = {0};
     struct recover_options *options = &recovery.options;
-    int load = common_load(&recover_table, argument_count, arguments, options, &options->common);
+    int load = common_load(&recover_table, args, options, &options->common);
     if (load != COMMON_GO_ON) return load;
     recovery.text = options->json ? stderr : stdout;
     recovery.json = json_object();

@@ -141,11 +141,11 @@ static int ask(struct admin_asker *asker, enum placement_admin_what what, bool j
     return CMD_OK;
 }
 
-static int run(const struct config_table *table, enum placement_admin_what what, int argument_count,
-               char **arguments) {
+static int run(const struct config_table *table, enum placement_admin_what what,
+               const struct command_args *args) {
     struct upgrade_options options = {0};
     struct admin_asker asker;
-    int exit_code = common_load(table, argument_count, arguments, &options, &options.common);
+    int exit_code = common_load(table, args, &options, &options.common);
     if (exit_code != COMMON_GO_ON) return exit_code;
     exit_code = admin_asker_init(&asker, table->command, options.placement, options.timeout_ms)
                     ? ask(&asker, what, options.json)
@@ -155,12 +155,12 @@ static int run(const struct config_table *table, enum placement_admin_what what,
     return exit_code;
 }
 
-static int run_status(int argument_count, char **arguments) {
-    return run(&status_table, PLACEMENT_ADMIN_UPGRADE, argument_count, arguments);
+static int run_status(const struct command_args *args) {
+    return run(&status_table, PLACEMENT_ADMIN_UPGRADE, args);
 }
 
-static int run_finalize(int argument_count, char **arguments) {
-    return run(&finalize_table, PLACEMENT_ADMIN_UPGRADE_FINALIZE, argument_count, arguments);
+static int run_finalize(const struct command_args *args) {
+    return run(&finalize_table, PLACEMENT_ADMIN_UPGRADE_FINALIZE, args);
 }
 
 static const struct command command_status = {

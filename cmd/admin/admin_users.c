@@ -132,10 +132,9 @@ static int ask(const char *command, const struct session *session) {
 }
 
 static int run(const struct config_table *table, const struct placement_admin_request *request,
-               int argument_count, char **arguments) {
+               const struct command_args *args) {
     struct session session = {.request = *request};
-    int loaded =
-        common_load(table, argument_count, arguments, &session.options, &session.options.common);
+    int loaded = common_load(table, args, &session.options, &session.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     read_operands(&session);
     if (session.error.len) common_complain(table->command, &session.error);
@@ -152,20 +151,19 @@ static int run(const struct config_table *table, const struct placement_admin_re
 #define CHANGE(kind_) .what = PLACEMENT_ADMIN_ACCESS_CHANGE, .access.kind = kind_
 #define OPERANDS(names, minimum, maximum) \
     .operands = names, .operands_min = minimum, .operands_max = maximum
-#define COMMAND(noun, verb, request, options_, operands_, help_, synopsis_, example)   \
-    static const struct config_table noun##_##verb##_table = {                         \
-        .command = "admin " #noun " " #verb,                                           \
-        .synopsis = synopsis_,                                                         \
-        .examples = "  flotilla admin " #noun " " #verb " " example "\n",              \
-        .options = options_,                                                           \
-        .option_count = OPTION_COUNT(options_),                                        \
-        .operands_offset = offsetof(struct user_options, operands),                    \
-        operands_};                                                                    \
-    static int run_##noun##_##verb(int argument_count, char **arguments) {             \
-        return run(&noun##_##verb##_table, &(struct placement_admin_request){request}, \
-                   argument_count, arguments);                                         \
-    }                                                                                  \
-    static const struct command noun##_##verb = {                                      \
+#define COMMAND(noun, verb, request, options_, operands_, help_, synopsis_, example)          \
+    static const struct config_table noun##_##verb##_table = {                                \
+        .command = "admin " #noun " " #verb,                                                  \
+        .synopsis = synopsis_,                                                                \
+        .examples = "  flotilla admin " #noun " " #verb " " example "\n",                     \
+        .options = options_,                                                                  \
+        .option_count = OPTION_COUNT(options_),                                               \
+        .operands_offset = offsetof(struct user_options, operands),                           \
+        operands_};                                                                           \
+    static int run_##noun##_##verb(const struct command_args *args) {                         \
+        return run(&noun##_##verb##_table, &(struct placement_admin_request){request}, args); \
+    }                                                                                         \
+    static const struct command noun##_##verb = {                                             \
         .name = #verb, .help = help_, .run = run_##noun##_##verb, .table = &noun##_##verb##_table}
 
 COMMAND(user, list, LIST(PLACEMENT_ADMIN_USERS), plain_options, OPERANDS("[USER]", 0, 1),

@@ -306,11 +306,11 @@ static const struct config_table revoke_table = {
     ONE_OPERAND("PATH|SERIAL", 1),
 };
 
-static int run(const struct config_table *table, cert_action_fn *action, int argument_count,
-               char **arguments) {
+static int run(const struct config_table *table, cert_action_fn *action,
+               const struct command_args *args) {
     struct cert_options options = {0};
     struct buf error = {0};
-    int loaded = common_load(table, argument_count, arguments, &options, NULL);
+    int loaded = common_load(table, args, &options, NULL);
     if (loaded != COMMON_GO_ON) return loaded;
     secret_forbid_core_dumps();
     enum status status = action(&options, &error);
@@ -320,24 +320,24 @@ static int run(const struct config_table *table, cert_action_fn *action, int arg
     return common_exit_code(status);
 }
 
-static int run_ca(int argument_count, char **arguments) {
-    return run(&ca_table, create_ca, argument_count, arguments);
+static int run_ca(const struct command_args *args) {
+    return run(&ca_table, create_ca, args);
 }
 
-static int run_node(int argument_count, char **arguments) {
-    return run(&node_table, create_node, argument_count, arguments);
+static int run_node(const struct command_args *args) {
+    return run(&node_table, create_node, args);
 }
 
-static int run_client(int argument_count, char **arguments) {
-    return run(&client_table, create_client, argument_count, arguments);
+static int run_client(const struct command_args *args) {
+    return run(&client_table, create_client, args);
 }
 
-static int run_show(int argument_count, char **arguments) {
-    return run(&show_table, show, argument_count, arguments);
+static int run_show(const struct command_args *args) {
+    return run(&show_table, show, args);
 }
 
-static int run_revoke(int argument_count, char **arguments) {
-    return run(&revoke_table, revoke_one, argument_count, arguments);
+static int run_revoke(const struct command_args *args) {
+    return run(&revoke_table, revoke_one, args);
 }
 
 static const struct command *const cert_parts[] = {

@@ -187,9 +187,9 @@ static bool judge(const struct bench_append *append, cJSON *figures) {
            (!anomaly || (append->snapshot_isolation && anomaly >= BENCH_ANOMALY_G2));
 }
 
-static int cmd_append(int argument_count, char **arguments) {
+static int cmd_append(const struct command_args *args) {
     struct append_options options = {0};
-    int load = common_load(&append_table, argument_count, arguments, &options, &options.common);
+    int load = common_load(&append_table, args, &options, &options.common);
     if (load != COMMON_GO_ON) return load;
     if (kv_probe_router(append_table.command, options.router) != CMD_OK) {
         config_free_values(&append_table, &options);

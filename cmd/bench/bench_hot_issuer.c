@@ -188,29 +188,29 @@ static int run_hot_issuer(const struct config_table *table, struct hot_issuer_op
     return exit_code;
 }
 
-static int run_table(const struct config_table *table, int argument_count, char **arguments) {
+static int run_table(const struct config_table *table, const struct command_args *args) {
     struct hot_issuer_options options = {0};
-    int loaded = common_load(table, argument_count, arguments, &options, &options.common);
+    int loaded = common_load(table, args, &options, &options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = run_hot_issuer(table, &options);
     config_free_values(table, &options);
     return exit_code;
 }
 
-static int bench_hot_issuer(int argument_count, char **arguments) {
-    return run_table(&hot_issuer_table, argument_count, arguments);
+static int bench_hot_issuer(const struct command_args *args) {
+    return run_table(&hot_issuer_table, args);
 }
 
-static int bench_hot_pair(int argument_count, char **arguments) {
-    return run_table(&hot_pair_table, argument_count, arguments);
+static int bench_hot_pair(const struct command_args *args) {
+    return run_table(&hot_pair_table, args);
 }
 
-static int bench_counterparties(int argument_count, char **arguments) {
-    return run_table(&counterparties_table, argument_count, arguments);
+static int bench_counterparties(const struct command_args *args) {
+    return run_table(&counterparties_table, args);
 }
 
-static int bench_bank(int argument_count, char **arguments) {
-    return run_table(&bank_table, argument_count, arguments);
+static int bench_bank(const struct command_args *args) {
+    return run_table(&bank_table, args);
 }
 
 /* ---- verify ---- */
@@ -283,9 +283,9 @@ out:
     return exit_code;
 }
 
-static int bench_verify(int argument_count, char **arguments) {
+static int bench_verify(const struct command_args *args) {
     struct verify_options options = {0};
-    int loaded = common_load(&verify_table, argument_count, arguments, &options, &options.common);
+    int loaded = common_load(&verify_table, args, &options, &options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = run_verify(&options);
     config_free_values(&verify_table, &options);
@@ -337,9 +337,9 @@ static int run_split_keys(const struct split_options *options) {
     return status == STATUS_OK ? CMD_OK : CMD_USAGE;
 }
 
-static int bench_split_keys(int argument_count, char **arguments) {
+static int bench_split_keys(const struct command_args *args) {
     struct split_options options = {0};
-    int loaded = common_load(&split_table, argument_count, arguments, &options, NULL);
+    int loaded = common_load(&split_table, args, &options, NULL);
     if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = run_split_keys(&options);
     config_free_values(&split_table, &options);

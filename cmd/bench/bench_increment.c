@@ -130,9 +130,9 @@ static bool measure(const struct increment_options *options) {
     return verified;
 }
 
-static int cmd_increment(int argument_count, char **arguments) {
+static int cmd_increment(const struct command_args *args) {
     struct increment_options options = {0};
-    int load = common_load(&increment_table, argument_count, arguments, &options, &options.common);
+    int load = common_load(&increment_table, args, &options, &options.common);
     if (load != COMMON_GO_ON) return load;
     signals_unblock();
     bool verified =

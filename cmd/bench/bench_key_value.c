@@ -214,30 +214,30 @@ static int run_key_value(const struct config_table *table, const char *unit,
     return exit_code;
 }
 
-static int run_command(const struct config_table *table, const char *unit, int argument_count,
-                       char **arguments) {
+static int run_command(const struct config_table *table, const char *unit,
+                       const struct command_args *args) {
     struct key_value_options options = {0};
-    int loaded = common_load(table, argument_count, arguments, &options, &options.common);
+    int loaded = common_load(table, args, &options, &options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = run_key_value(table, unit, &options);
     config_free_values(table, &options);
     return exit_code;
 }
 
-static int bench_put(int argument_count, char **arguments) {
-    return run_command(&put_table, "puts", argument_count, arguments);
+static int bench_put(const struct command_args *args) {
+    return run_command(&put_table, "puts", args);
 }
 
-static int bench_get(int argument_count, char **arguments) {
-    return run_command(&get_table, "gets", argument_count, arguments);
+static int bench_get(const struct command_args *args) {
+    return run_command(&get_table, "gets", args);
 }
 
-static int bench_mixed(int argument_count, char **arguments) {
-    return run_command(&mixed_table, "operations", argument_count, arguments);
+static int bench_mixed(const struct command_args *args) {
+    return run_command(&mixed_table, "operations", args);
 }
 
-static int bench_scan(int argument_count, char **arguments) {
-    return run_command(&scan_table, "scans", argument_count, arguments);
+static int bench_scan(const struct command_args *args) {
+    return run_command(&scan_table, "scans", args);
 }
 
 const struct command command_bench_put = {

@@ -127,9 +127,9 @@ static int run_limits(const struct limits_options *options) {
     return status == STATUS_OK ? CMD_OK : CMD_FAILED;
 }
 
-static int bench_limits(int argument_count, char **arguments) {
+static int bench_limits(const struct command_args *args) {
     struct limits_options options = {0};
-    int loaded = common_load(&limits_table, argument_count, arguments, &options, &options.common);
+    int loaded = common_load(&limits_table, args, &options, &options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = CMD_USAGE;
     if (options.seconds > 0 && options.seconds <= 60)

@@ -325,7 +325,7 @@ static struct bench_session *open_session(const struct overload *overload) {
     return bench_session_new(overload->loop, &config);
 }
 
-static int bench_overload(int argument_count, char **arguments) {
+static int bench_overload(const struct command_args *args) {
     static struct overload_case cases[] = {
         {.name = "small, one range"},
         {.name = "large, one range", .large = true},
@@ -333,7 +333,7 @@ static int bench_overload(int argument_count, char **arguments) {
         {.name = "large, all ranges", .large = true, .many = true},
     };
     struct overload_options options = {0};
-    int loaded = common_load(&overload_table, argument_count, arguments, &options, &options.common);
+    int loaded = common_load(&overload_table, args, &options, &options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     struct overload overload = {.options = &options, .loop = security_loop_new()};
     overload.session = open_session(&overload);

@@ -241,9 +241,9 @@ static void run(const struct raft_options *options, const struct batches *batche
     raft_group_free(group);
 }
 
-static int bench_raft(int argument_count, char **arguments) {
+static int bench_raft(const struct command_args *args) {
     struct raft_options options = {0};
-    int loaded = common_load(&table, argument_count, arguments, &options, NULL);
+    int loaded = common_load(&table, args, &options, NULL);
     if (loaded != COMMON_GO_ON) return loaded;
     struct batches batches;
     int exit_code = CMD_OK;

@@ -215,9 +215,9 @@ static int run_stages(const struct stages_options *options) {
     return status == STATUS_OK ? CMD_OK : CMD_FAILED;
 }
 
-static int bench_stages_command(int argument_count, char **arguments) {
+static int bench_stages_command(const struct command_args *args) {
     struct stages_options options = {0};
-    int loaded = common_load(&stages_table, argument_count, arguments, &options, &options.common);
+    int loaded = common_load(&stages_table, args, &options, &options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     signals_restore_in_child(); /* nothing is under way that an interrupt could leave undone */
     int exit_code = run_stages(&options);

@@ -79,10 +79,10 @@ static int measure(struct measurement *measurement) {
     return CMD_OK;
 }
 
-static int bench_timestamps(int argument_count, char **arguments) {
+static int bench_timestamps(const struct command_args *args) {
     struct timestamps_options options = {0};
     int exit_code = CMD_USAGE;
-    int load = common_load(&timestamps_table, argument_count, arguments, &options, &options.common);
+    int load = common_load(&timestamps_table, args, &options, &options.common);
     if (load != COMMON_GO_ON) return load;
     struct measurement measurement = {
         .probe = {.batch = (uint32_t)options.batch, .duration_us = options.duration_s * 1000000}};

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/config/config_names.h"
-#include "cmd/commands.h"
+#include "cmd/cli/command_tree.h"
 
 /* The value of an option is known by its name or its kind, an operand by the command's usage. */
 struct rule {
@@ -113,12 +113,11 @@ static enum complete_kind complete_arguments(const struct complete_request *requ
 enum complete_kind complete(const struct complete_request *request) {
     bool for_help = request->word_count > 0 && strcmp(request->words[0], "help") == 0;
     size_t first = for_help ? 1 : 0, used;
-    const struct command *command =
-        commands_find(request->words + first, request->word_count - first, &used);
-    if (command && command->table && !for_help)
-        return complete_arguments(request, command->table, used);
+    const struct command *command = command_tree_find(request->root, request->words + first,
+                                                      request->word_count - first, &used);
+    if (command->table && !for_help) return complete_arguments(request, command->table, used);
     if (command == &command_manual && !for_help) return COMPLETE_DIRECTORIES;
-    if (first + used == request->word_count && (!command || command->parts))
-        offer_commands(request, command ? command->parts : commands);
+    if (first + used == request->word_count && command->parts)
+        offer_commands(request, command->parts);
     return COMPLETE_NOTHING_ELSE;
 }

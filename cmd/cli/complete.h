@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_CMD_COMPLETE_H
 #define FLOTILLA_CMD_COMPLETE_H
 
-#include <stddef.h>
+#include "cmd/commands.h"
 
 /* What the table cannot list, and the caller may. */
 enum complete_kind {
@@ -14,6 +14,7 @@ enum complete_kind {
 };
 
 struct complete_request {
+    const struct command *root;
     char *const *words; /* those that are finished, after "flotilla" */
     size_t word_count;
     const char *partial; /* the one that is being typed; may be empty */

@@ -65,15 +65,15 @@ static int print_script(const char *script) {
     return CMD_FAILED;
 }
 
-static int run_bash(int argument_count, char **arguments) {
+static int run_bash(const struct command_args *args) {
     return print_script(bash_script);
 }
 
-static int run_zsh(int argument_count, char **arguments) {
+static int run_zsh(const struct command_args *args) {
     return print_script(zsh_script);
 }
 
-static int run_fish(int argument_count, char **arguments) {
+static int run_fish(const struct command_args *args) {
     return print_script(fish_script);
 }
 
@@ -81,15 +81,16 @@ static void print_candidate(void *ctx, const char *word, const char *help) {
     printf("%s\t%s\n", word, help);
 }
 
-static int run_candidates(int argument_count, char **arguments) {
-    if (argument_count < 2 || strcmp(arguments[0], "--") != 0) {
+static int run_candidates(const struct command_args *args) {
+    if (args->count < 2 || strcmp(args->words[0], "--") != 0) {
         common_complain_text("completion candidates",
-                             "give --, the words after `flotilla`, and last the one to complete");
+                             "usage: flotilla completion candidates -- [WORD...] PARTIAL_WORD");
         return CMD_USAGE;
     }
-    const struct complete_request request = {.words = arguments + 1,
-                                             .word_count = (size_t)argument_count - 2,
-                                             .partial = arguments[argument_count - 1],
+    const struct complete_request request = {.root = args->root,
+                                             .words = args->words + 1,
+                                             .word_count = args->count - 2,
+                                             .partial = args->words[args->count - 1],
                                              .offer = print_candidate};
     enum complete_kind kind = complete(&request);
     if (kind == COMPLETE_FILES) puts(":files");
@@ -106,14 +107,18 @@ static const struct command command_zsh = {
 static const struct command command_fish = {
     .name = "fish", .help = "for config.fish: flotilla completion fish | source", .run = run_fish};
 static const struct command command_candidates = {
-    .name = "candidates", .help = "what those scripts ask at each Tab", .run = run_candidates};
+    .name = "candidates",
+    .help = "list completions; the scripts call this at each Tab",
+    .run = run_candidates};
 
 static const struct command *const completion_parts[] = {&command_bash, &command_zsh, &command_fish,
-                                                         &command_candidates, NULL};
+                                                         NULL};
+static const struct command *const completion_hidden[] = {&command_candidates, NULL};
 
 const struct command command_completion = {
     .name = "completion",
-    .help = "print a script that completes commands and options",
+    .help = "print a completion script for bash, zsh or fish",
     .parts = completion_parts,
+    .hidden = completion_hidden,
     .interruptible = true,
 };

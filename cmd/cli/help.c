@@ -1,10 +1,12 @@
 #include "cmd/cli/help.h"
 
+#include "cmd/cli/command_tree.h"
 #include "cmd/cli/terminal.h"
 #include "cmd/common.h"
 
 #define OPTION_HELP_COLUMN 30u
-#define COMMAND_HELP_COLUMN 36u
+#define COMMAND_HELP_COLUMN 20u
+#define PATH_HELP_COLUMN 40u
 /* Where less is left for the right column, it stands below the left one. */
 #define RIGHT_COLUMNS_MIN 34u
 #define NARROW_INDENT 6u
@@ -102,34 +104,46 @@ void help_print_options(FILE *out, const struct config_table *table) {
 
 /* ---- commands ---- */
 
-static void print_listed(void *out, const char *path, const struct command *command) {
-    print_entry(out, path, COMMAND_HELP_COLUMN, command->help);
+static void print_parts(FILE *out, const struct command *group) {
+    const struct command_heading *heading = group->headings;
+    if (!heading) fputs("\nCommands:\n", out);
+    for (const struct command *const *part = group->parts; *part; part++) {
+        if (heading && heading->first == *part) fprintf(out, "\n%s:\n", (heading++)->title);
+        char name[COMMAND_HELP_COLUMN];
+        snprintf(name, sizeof(name), "%s%s", (*part)->name, (*part)->parts ? " ..." : "");
+        print_entry(out, name, COMMAND_HELP_COLUMN, (*part)->help);
+    }
+    fputc('\n', out);
 }
 
-void help_print_overview(FILE *out) {
-    fprintf(out, "flotilla %s: " HELP_TAGLINE "\n\n  " HELP_USAGE "\n\n", common_version());
-    commands_walk(commands, "", print_listed, out);
-    fputc('\n', out);
-    print_wrapped(out, HELP_SOURCES, 0);
-    fputs("\nA cluster on this machine, and the first key:\n\n" HELP_FIRST_STEPS "\n", out);
+void help_print_overview(FILE *out, const struct command *root) {
+    fprintf(out, "flotilla %s: %s\nUsage: " HELP_USAGE "\n", common_version(), root->help);
+    print_parts(out, root);
+    print_wrapped(
+        out, "`flotilla help COMMAND` shows a command's options, or the commands of a group (...).",
+        0);
+    fputs("To get started:\n" HELP_FIRST_STEPS, out);
     print_wrapped(out, "Exit codes: " HELP_EXIT_CODES, 0);
 }
 
-void help_print_command(FILE *out, const struct command *command) {
+static void print_with_path(void *out, const char *path, const struct command *command) {
+    print_entry(out, path, PATH_HELP_COLUMN, command->help);
+}
+
+void help_print_all(FILE *out, const struct command *root) {
+    command_tree_walk(root, root->name, COMMAND_TREE_ALL, print_with_path, out);
+}
+
+void help_print_command(FILE *out, const char *path, const struct command *command) {
     if (command->table) {
         help_print_options(out, command->table);
         return;
     }
-    struct buf path = {0}, title = {0};
-    buf_printf(&path, "flotilla ");
-    commands_append_path(&path, command);
-    buf_printf(&title, "%s: %s", (const char *)path.data, command->help);
+    struct buf title = {0};
+    buf_printf(&title, "%s: %s", path, command->help);
     print_wrapped(out, (const char *)title.data, 0);
-    if (command->parts) {
-        fputc('\n', out);
-        commands_walk(command->parts, (const char *)path.data, print_listed, out);
-        fputs("\nEach has --help.\n", out);
-    }
-    buf_done(&path);
     buf_done(&title);
+    if (!command->parts) return;
+    print_parts(out, command);
+    fprintf(out, "For details: %s COMMAND --help\n", path);
 }

@@ -7,23 +7,23 @@
 
 #include "cmd/commands.h"
 
-#define HELP_TAGLINE "a multi-Raft sharded range store"
 #define HELP_USAGE "flotilla COMMAND [OPERANDS] [--option VALUE ...]"
-#define HELP_SOURCES                                                                             \
-    "Every option is a flag (--data-dir), a key of the --config FILE (data-dir:), and an "       \
-    "environment variable (FLOTILLA_DATA_DIR). The command line wins over the environment, the " \
-    "environment over the file, the file over the defaults."
-#define HELP_EXIT_CODES                                                                          \
-    "0 done, 1 failed, not found or refused, 2 called wrongly. Of the commands on keys also: 3 " \
-    "not done in time, nothing was changed, 4 unknown, 5 permission denied."
+#define HELP_SOURCES                                                             \
+    "Every option can be given as a flag (--data-dir), an environment variable " \
+    "(FLOTILLA_DATA_DIR) or a key in the --config file (data-dir:), in that order of precedence."
+#define HELP_EXIT_CODES                                                                       \
+    "0 success; 1 failed, not found or refused; 2 usage error. Commands on keys also use: 3 " \
+    "timed out, nothing was changed; 4 the outcome of a write is unknown; 5 permission denied."
 #define HELP_FIRST_STEPS                       \
     "  flotilla dev-cluster &\n"               \
     "  flotilla put greeting 'hello, world'\n" \
     "  flotilla get greeting\n"
 
 /* These wrap at the width of `out` (terminal.h). Examples stay as they are, to be copied. */
-void help_print_overview(FILE *out);
-void help_print_command(FILE *out, const struct command *command); /* or a group */
+void help_print_overview(FILE *out, const struct command *root);
+void help_print_all(FILE *out, const struct command *root); /* hidden commands too */
+/* Of a command or a group. `path`: "flotilla admin node". */
+void help_print_command(FILE *out, const char *path, const struct command *command);
 void help_print_options(FILE *out, const struct config_table *table);
 
 /* Calls `visit` for each option, --config and --help too: with "--workers N", and with

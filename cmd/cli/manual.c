@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "cmd/cli/command_tree.h"
 #include "cmd/cli/help.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
@@ -116,19 +117,19 @@ static void write_command(void *ctx, const char *path, const struct command *com
     if (command->table) append_table(&page, command->table);
     if (command->parts) {
         buf_printf(&page, ".I COMMAND\n.SH COMMANDS\n");
-        commands_walk(command->parts, path, append_listed, &page);
+        command_tree_walk(command, path, COMMAND_TREE_LISTED, append_listed, &page);
     }
     buf_printf(&page, ".SH SEE ALSO\n");
     append_reference(&page, "flotilla");
     write_take(ctx, path, &page);
 }
 
-static void write_overview(struct manual *manual) {
+static void write_overview(struct manual *manual, const struct command *root) {
     struct buf page = {0};
-    append_head(&page, manual, "flotilla", HELP_TAGLINE);
+    append_head(&page, manual, "flotilla", root->help);
     append_after(&page, ".SH SYNOPSIS", HELP_USAGE);
     buf_printf(&page, ".SH COMMANDS\n");
-    commands_walk(commands, "flotilla", append_listed, &page);
+    command_tree_walk(root, "flotilla", COMMAND_TREE_LISTED, append_listed, &page);
     append_after(&page, ".SH ENVIRONMENT", HELP_SOURCES);
     append_after(&page, ".SH EXIT STATUS", HELP_EXIT_CODES);
     append_examples(&page, HELP_FIRST_STEPS);
@@ -145,19 +146,19 @@ static bool choose_date(struct manual *manual) {
            strftime(manual->date, sizeof(manual->date), "%F", &day) > 0;
 }
 
-static int run_manual(int argument_count, char **arguments) {
-    if (argument_count != 1 || arguments[0][0] == '-') {
+static int run_manual(const struct command_args *args) {
+    if (args->count != 1 || args->words[0][0] == '-') {
         common_complain_text("manual", "give the directory for the pages: flotilla manual DIR");
         return CMD_USAGE;
     }
-    struct manual manual = {.directory = arguments[0]};
+    struct manual manual = {.directory = args->words[0]};
     if (!choose_date(&manual)) {
-        common_complain_text("manual", "SOURCE_DATE_EPOCH is no number of seconds; unset it");
+        common_complain_text("manual", "SOURCE_DATE_EPOCH is not a number of seconds; unset it");
         return CMD_USAGE;
     }
     manual.status = common_make_directory(manual.directory, &manual.error);
-    write_overview(&manual);
-    commands_walk(commands, "flotilla", write_command, &manual);
+    write_overview(&manual, args->root);
+    command_tree_walk(args->root, "flotilla", COMMAND_TREE_ALL, write_command, &manual);
     if (manual.status != STATUS_OK) common_complain("manual", &manual.error);
     buf_done(&manual.error);
     return common_exit_code(manual.status);
@@ -165,7 +166,7 @@ static int run_manual(int argument_count, char **arguments) {
 
 const struct command command_manual = {
     .name = "manual",
-    .help = "`flotilla manual DIR` writes the manual pages there",
+    .help = "write the manual pages into a directory: flotilla manual DIR",
     .run = run_manual,
     .interruptible = true,
 };

@@ -1,6 +1,7 @@
 #include "cmd/cli/suggest.h"
 
 #include "base/config/config_names.h"
+#include "cmd/cli/command_tree.h"
 
 #define PREFIX_BYTES_MIN 3u
 /* Two edits make almost anything of a word that is no longer. */
@@ -15,15 +16,16 @@ static bool suggest_longer(const struct command *const *list, struct slice word,
     return false;
 }
 
-static bool suggest_part(const struct command *const *list, const char *word, struct buf *out) {
-    for (; *list; list++) {
-        for (const struct command *const *part = (*list)->parts; part && *part; part++) {
-            if (strcmp((*part)->name, word) != 0) continue;
-            buf_printf(out, "%s %s", (*list)->name, word);
-            return true;
-        }
-    }
-    return false;
+struct part_search {
+    const char *word;
+    struct buf *out;
+};
+
+/* Keeps the first match. A path begins with a blank. */
+static void match_part(void *ctx, const char *path, const struct command *command) {
+    const struct part_search *search = ctx;
+    if (search->out->len == 0 && strcmp(command->name, search->word) == 0)
+        buf_printf(search->out, "%s", path + 1);
 }
 
 static bool suggest_nearest(const struct command *const *list, struct slice word, struct buf *out) {
@@ -39,7 +41,8 @@ static bool suggest_nearest(const struct command *const *list, struct slice word
     return nearest != NULL;
 }
 
-bool suggest_command(const struct command *const *list, const char *word, struct buf *out) {
-    return suggest_longer(list, slice_from_text(word), out) || suggest_part(list, word, out) ||
-           suggest_nearest(list, slice_from_text(word), out);
+bool suggest_command(const struct command *group, const char *word, struct buf *out) {
+    if (suggest_longer(group->parts, slice_from_text(word), out)) return true;
+    command_tree_walk(group, "", COMMAND_TREE_LISTED, match_part, &(struct part_search){word, out});
+    return out->len > 0 || suggest_nearest(group->parts, slice_from_text(word), out);
 }

@@ -4,9 +4,9 @@
 
 #include "cmd/commands.h"
 
-/* Appends the first that there is: the command of `list` that begins with the word, a part of one
- * that has just this name ("admin status"), or the command that is nearest by typing errors.
- * False: there is none. */
-bool suggest_command(const struct command *const *list, const char *word, struct buf *out);
+/* Writes the first that exists into the empty `out`: a part of `group` that begins with the word,
+ * a command further down with exactly this name ("admin status"), or the part that is nearest by
+ * typing errors. False: there is none. */
+bool suggest_command(const struct command *group, const char *word, struct buf *out);
 
 #endif

@@ -38,9 +38,9 @@ static int run(struct kv_session *session, void *target) {
     return exit_code;
 }
 
-static int cmd_delete(int argument_count, char **arguments) {
+static int cmd_delete(const struct command_args *args) {
     struct delete_options options = {0};
-    return kv_main(&delete_table, argument_count, arguments, &options, &options.kv, run);
+    return kv_main(&delete_table, args, &options, &options.kv, run);
 }
 
 const struct command command_delete = {

@@ -175,9 +175,9 @@ static int run_export(struct kv_session *session, void *target) {
     return exit_code;
 }
 
-static int cmd_export(int argument_count, char **arguments) {
+static int cmd_export(const struct command_args *args) {
     struct export_options options = {0};
-    return kv_main(&export_table, argument_count, arguments, &options, &options.kv, run_export);
+    return kv_main(&export_table, args, &options, &options.kv, run_export);
 }
 
 const struct command command_export = {

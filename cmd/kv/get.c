@@ -88,9 +88,9 @@ static int run(struct kv_session *session, void *target) {
     return exit_code;
 }
 
-static int cmd_get(int argument_count, char **arguments) {
+static int cmd_get(const struct command_args *args) {
     struct get_options options = {0};
-    return kv_main(&get_table, argument_count, arguments, &options, &options.kv, run);
+    return kv_main(&get_table, args, &options, &options.kv, run);
 }
 
 const struct command command_get = {

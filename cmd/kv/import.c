@@ -327,9 +327,9 @@ static int run_import(struct kv_session *session, void *target) {
     return exit_code;
 }
 
-static int cmd_import(int argument_count, char **arguments) {
+static int cmd_import(const struct command_args *args) {
     struct import_options options = {0};
-    return kv_main(&import_table, argument_count, arguments, &options, &options.kv, run_import);
+    return kv_main(&import_table, args, &options, &options.kv, run_import);
 }
 
 const struct command command_import = {

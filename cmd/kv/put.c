@@ -65,9 +65,9 @@ static int run(struct kv_session *session, void *target) {
     return exit_code;
 }
 
-static int cmd_put(int argument_count, char **arguments) {
+static int cmd_put(const struct command_args *args) {
     struct put_options options = {0};
-    return kv_main(&put_table, argument_count, arguments, &options, &options.kv, run);
+    return kv_main(&put_table, args, &options, &options.kv, run);
 }
 
 const struct command command_put = {

@@ -123,9 +123,9 @@ static int run(struct kv_session *session, void *target) {
     return exit_code;
 }
 
-static int cmd_scan(int argument_count, char **arguments) {
+static int cmd_scan(const struct command_args *args) {
     struct scan_options options = {0};
-    return kv_main(&scan_table, argument_count, arguments, &options, &options.kv, run);
+    return kv_main(&scan_table, args, &options, &options.kv, run);
 }
 
 const struct command command_scan = {

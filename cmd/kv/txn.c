@@ -319,9 +319,9 @@ static int allow_for_earlier_runs(const struct txn_options *options, int code) {
     return CMD_UNKNOWN;
 }
 
-static int cmd_txn(int argument_count, char **arguments) {
+static int cmd_txn(const struct command_args *args) {
     struct txn_options options = {0};
-    int load = common_load(&txn_table, argument_count, arguments, &options, &options.common);
+    int load = common_load(&txn_table, args, &options, &options.common);
     if (load != COMMON_GO_ON) return load;
     struct shell shell = {.options = &options};
     shell.db = security_connect(options.router, &shell.error);

@@ -192,9 +192,9 @@ static int run(struct kv_session *session, void *target) {
     return exit_code;
 }
 
-static int cmd_watch(int argument_count, char **arguments) {
+static int cmd_watch(const struct command_args *args) {
     struct watch_options options = {0};
-    return kv_main(&watch_table, argument_count, arguments, &options, &options.kv, run);
+    return kv_main(&watch_table, args, &options, &options.kv, run);
 }
 
 const struct command command_watch = {

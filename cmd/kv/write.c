@@ -64,9 +64,9 @@ static int run(struct kv_session *session, void *target) {
     return exit_code;
 }
 
-static int cmd_write(int argument_count, char **arguments) {
+static int cmd_write(const struct command_args *args) {
     struct write_options options = {0};
-    return kv_main(&write_table, argument_count, arguments, &options, &options.kv, run);
+    return kv_main(&write_table, args, &options, &options.kv, run);
 }
 
 const struct command command_write = {

@@ -576,10 +576,9 @@ static int run_demo(struct demo *demo) {
     return good ? CMD_OK : CMD_FAILED;
 }
 
-static int cmd_demo(int argument_count, char **arguments) {
+static int cmd_demo(const struct command_args *args) {
     struct demo *demo = MEMORY_NEW(struct demo);
-    int exit_code =
-        common_load(&demo_table, argument_count, arguments, &demo->options, &demo->options.common);
+    int exit_code = common_load(&demo_table, args, &demo->options, &demo->options.common);
     if (exit_code == COMMON_GO_ON) {
         /* Connections that come and go are part of the show; the table tells of them. */
         if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);

@@ -241,10 +241,9 @@ static int run_dev_cluster(struct dev_cluster *dev) {
     return good ? CMD_OK : CMD_FAILED;
 }
 
-static int cmd_dev_cluster(int argument_count, char **arguments) {
+static int cmd_dev_cluster(const struct command_args *args) {
     struct dev_cluster *dev = MEMORY_NEW(struct dev_cluster);
-    int exit_code =
-        common_load(&dev_table, argument_count, arguments, &dev->options, &dev->options.common);
+    int exit_code = common_load(&dev_table, args, &dev->options, &dev->options.common);
     if (exit_code == COMMON_GO_ON) {
         if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
         exit_code = run_dev_cluster(dev);

@@ -619,11 +619,10 @@ static void close_all(struct node_process *process) {
     config_free_values(&node_table, &process->options);
 }
 
-static int cmd_node(int argument_count, char **arguments) {
+static int cmd_node(const struct command_args *args) {
     struct node_process process = {0};
     struct buf error = {0};
-    int loaded = common_load(&node_table, argument_count, arguments, &process.options,
-                             &process.options.common);
+    int loaded = common_load(&node_table, args, &process.options, &process.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     storage_metrics_register();
     range_metrics_register();

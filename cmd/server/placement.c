@@ -489,11 +489,10 @@ static enum status run(struct placement_process *process, struct buf *error) {
     return options->restore[0] ? restore(process, error) : serve(process, error);
 }
 
-static int cmd_placement(int argument_count, char **arguments) {
+static int cmd_placement(const struct command_args *args) {
     struct placement_process process = {0};
     struct buf error = {0};
-    int loaded = common_load(&placement_table, argument_count, arguments, &process.options,
-                             &process.options.common);
+    int loaded = common_load(&placement_table, args, &process.options, &process.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     storage_metrics_register();
     placement_metrics_register();

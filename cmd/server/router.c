@@ -214,11 +214,10 @@ static void close_all(struct router_process *process) {
     config_free_values(&router_table, &process->options);
 }
 
-static int cmd_router(int argument_count, char **arguments) {
+static int cmd_router(const struct command_args *args) {
     struct router_process process = {0};
     struct buf error = {0};
-    int loaded = common_load(&router_table, argument_count, arguments, &process.options,
-                             &process.options.common);
+    int loaded = common_load(&router_table, args, &process.options, &process.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = CMD_OK;
     router_metrics_register();

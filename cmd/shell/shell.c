@@ -62,6 +62,7 @@ static const struct config_table shell_table = {
 };
 
 struct shell {
+    const struct command *root;
     const struct shell_options *options;
     bool interactive;
     bool ended; /* by `exit` */
@@ -97,7 +98,8 @@ static int run_command(const struct shell *shell, char *const *words, size_t wor
                                              {"certs-dir", security->certs_dir},
                                              {"user", security->user},
                                              {"insecure", truth(security->insecure)}};
-    const struct shell_child child = {.words = words,
+    const struct shell_child child = {.root = shell->root,
+                                      .words = words,
                                       .word_count = word_count,
                                       .shell_table = &shell_table,
                                       .settings = settings,
@@ -136,7 +138,8 @@ static int run_line(struct shell *shell, struct slice line) {
 
 static int converse(struct shell *shell) {
     const struct shell_options *options = shell->options;
-    const struct shell_editor_config config = {.history_path = options->history_file,
+    const struct shell_editor_config config = {.root = shell->root,
+                                               .history_path = options->history_file,
                                                .router = options->hex ? NULL : options->router};
     printf("flotilla %s at %s. `help` lists the commands, Tab completes, Ctrl-D leaves.\n",
            common_version(), options->router);
@@ -181,12 +184,13 @@ static int run_script(struct shell *shell) {
     return exit_code == CMD_OK ? CMD_FAILED : exit_code;
 }
 
-static int cmd_shell(int argument_count, char **arguments) {
+static int cmd_shell(const struct command_args *args) {
     struct shell_options options = {0};
     shell_editor_choose_locale();
-    int exit_code = common_load(&shell_table, argument_count, arguments, &options, &options.common);
+    int exit_code = common_load(&shell_table, args, &options, &options.common);
     if (exit_code != COMMON_GO_ON) return exit_code;
-    struct shell shell = {.options = &options, .interactive = isatty(STDIN_FILENO)};
+    struct shell shell = {
+        .root = args->root, .options = &options, .interactive = isatty(STDIN_FILENO)};
     catch_interrupts();
     exit_code = shell.interactive ? converse(&shell) : run_script(&shell);
     buf_done(&shell.error);

@@ -11,7 +11,7 @@
 #include "base/assert.h"
 #include "base/config/config_names.h"
 #include "base/containers/arena.h"
-#include "cmd/commands.h"
+#include "cmd/cli/command_tree.h"
 #include "cmd/common.h"
 #include "cmd/signals.h"
 
@@ -40,7 +40,7 @@ static void add_option(struct launch *launch, const char *name, const char *valu
 
 static bool shares_option(const struct shell_child *child, const struct command *command,
                           const char *name) {
-    if (!command || !command->table) return false;
+    if (!command->table) return false;
     const struct config_option *own = config_find_option(child->shell_table, slice_from_text(name));
     const struct config_option *other = config_find_option(command->table, slice_from_text(name));
     return other && other->default_text && strcmp(other->default_text, own->default_text) == 0;
@@ -72,7 +72,8 @@ static bool add_password(struct launch *launch) {
 static bool build_arguments(struct launch *launch) {
     const struct shell_child *child = launch->child;
     size_t named, most = child->word_count + child->setting_count + 3;
-    const struct command *command = commands_find(child->words, child->word_count, &named);
+    const struct command *command =
+        command_tree_find(child->root, child->words, child->word_count, &named);
     launch->argv = ARENA_NEW_ARRAY(&launch->arena, char *, most);
     add_argument(launch, "flotilla");
     for (size_t i = 0; i < named; i++)

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_CMD_SHELL_CHILD_H
 #define FLOTILLA_CMD_SHELL_CHILD_H
 
-#include "base/config/config.h"
+#include "cmd/commands.h"
 
 /* An option of the shell. It goes to each command that has one of that name and default: with
  * another default the name means something else, like a file to write for `bench put --json`. */
@@ -12,6 +12,7 @@ struct shell_setting {
 };
 
 struct shell_child {
+    const struct command *root;
     char *const *words; /* what was typed; its options win over the settings */
     size_t word_count;
     const struct config_table *shell_table; /* has the options of the settings */

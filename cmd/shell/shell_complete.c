@@ -98,12 +98,13 @@ static bool asks_for_hex(const struct shell_words *words) {
     return false;
 }
 
-static void complete_words(const struct shell_words *words, const char *router,
-                           struct shell_completion *completion) {
+static void complete_words(const struct command *root, const struct shell_words *words,
+                           const char *router, struct shell_completion *completion) {
     const char *partial = words->in_word ? words->words[words->count - 1] : "";
     struct candidates candidates = {
         .completion = completion, .partial = slice_from_text(partial), .quote = words->open_quote};
-    struct complete_request request = {.words = words->words,
+    struct complete_request request = {.root = root,
+                                       .words = words->words,
                                        .word_count = words->count - words->in_word,
                                        .partial = partial,
                                        .offer = offer,
@@ -117,11 +118,12 @@ static void complete_words(const struct shell_words *words, const char *router,
     buf_done(&candidates.shared);
 }
 
-void shell_complete(struct slice line, const char *router, struct shell_completion *completion) {
+void shell_complete(const struct command *root, struct slice line, const char *router,
+                    struct shell_completion *completion) {
     struct shell_words words = {0};
     struct buf error = {0}; /* it is told when the line is entered */
     if (shell_words_split(line, &words, &error) == STATUS_OK)
-        complete_words(&words, router, completion);
+        complete_words(root, &words, router, completion);
     buf_append_byte(&completion->shared, 0);
     shell_words_done(&words);
     buf_done(&error);

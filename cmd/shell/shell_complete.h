@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_CMD_SHELL_COMPLETE_H
 #define FLOTILLA_CMD_SHELL_COMPLETE_H
 
-#include "base/slice.h"
+#include "cmd/commands.h"
 
 #define SHELL_COMPLETE_KEYS_MAX 100u
 #define SHELL_COMPLETE_TIMEOUT_US 1000000u /* of each of two requests */
@@ -17,7 +17,8 @@ struct shell_completion {
 
 /* `line`: up to the cursor. Keys are asked of `router` (NULL: of nobody); a cluster that does not
  * answer in time offers none. `completion` begins as zeros. */
-void shell_complete(struct slice line, const char *router, struct shell_completion *completion);
+void shell_complete(const struct command *root, struct slice line, const char *router,
+                    struct shell_completion *completion);
 void shell_completion_done(struct shell_completion *completion);
 
 #endif

@@ -17,6 +17,7 @@
 static struct {
     const char *router;
     struct buf history_path; /* empty: none */
+    const struct command *root;
 } editor;
 
 /* ---- history ---- */
@@ -82,7 +83,7 @@ static struct slice line_before_cursor(void) {
 static char **on_tab(const char *typed, int start, int end) {
     struct shell_completion completion = {0};
     signals_block(); /* the threads that gRPC starts must not take Ctrl-C */
-    shell_complete(line_before_cursor(), editor.router, &completion);
+    shell_complete(editor.root, line_before_cursor(), editor.router, &completion);
     signals_unblock();
     char **matches = completion.count > 0 ? make_matches(typed, &completion) : NULL;
     rl_attempted_completion_over = !completion.wants_file;
@@ -99,6 +100,7 @@ void shell_editor_choose_locale(void) {
 
 void shell_editor_open(const struct shell_editor_config *config) {
     static char blank[] = " ";
+    editor.root = config->root;
     editor.router = config->router;
     rl_readline_name = "flotilla"; /* for ~/.editrc */
     rl_basic_word_break_characters = rl_completer_word_break_characters = blank;

@@ -3,12 +3,15 @@
 #ifndef FLOTILLA_CMD_SHELL_EDITOR_H
 #define FLOTILLA_CMD_SHELL_EDITOR_H
 
+#include "cmd/commands.h"
+
 #define SHELL_EDITOR_HISTORY_LINES 1000
 
-/* Both are borrowed until the close. */
+/* All are borrowed until the close. */
 struct shell_editor_config {
-    const char *history_path; /* "~/" is the home directory; "": the history is not kept */
-    const char *router;       /* whose keys Tab offers; NULL: nobody's */
+    const struct command *root; /* the commands that Tab offers */
+    const char *history_path;   /* "~/" is the home directory; "": the history is not kept */
+    const char *router;         /* whose keys Tab offers; NULL: nobody's */
 };
 
 /* While there is one thread: lets libedit take UTF-8, which it drops in the locale "C". */

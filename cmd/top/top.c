@@ -236,10 +236,9 @@ static int show(struct top *top) {
     return CMD_OK;
 }
 
-static int run_top(int argument_count, char **arguments) {
+static int run_top(const struct command_args *args) {
     struct top top = {0};
-    int exit_code =
-        common_load(&top_table, argument_count, arguments, &top.options, &top.options.common);
+    int exit_code = common_load(&top_table, args, &top.options, &top.options.common);
     if (exit_code != COMMON_GO_ON) return exit_code;
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
     top.loop = security_loop_new();

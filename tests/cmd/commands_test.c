@@ -5,42 +5,31 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/cli/command_tree.h"
 #include "cmd/cli/suggest.h"
 
 static unsigned count;
 
-struct naming {
-    const struct command *command;
-    bool found;
-};
-
-/* A command may have two names; its options call it by one of them. */
-static void find_name(void *ctx, const struct command *other) {
-    struct naming *naming = ctx;
-    const char *called = other->table->command;
-    size_t len = strlen(called), name_len = strlen(other->name);
-    if (other->table != naming->command->table || other->run != naming->command->run) return;
-    if (len >= name_len && strcmp(called + len - name_len, other->name) == 0) naming->found = true;
+static void each_listed(command_tree_visit_fn *visit) {
+    command_tree_walk(&command_flotilla, "", COMMAND_TREE_LISTED, visit, NULL);
 }
 
-static void check_command(void *ctx, const struct command *command) {
-    const char *called = command->table->command;
-    struct naming naming = {.command = command};
-    commands_each(find_name, &naming);
+static void check_command(void *ctx, const char *path, const struct command *command) {
+    if (!command->table) return;
     count++;
-    cr_expect(command->run && command->help[0], "%s", called);
-    cr_expect(naming.found, "the options of '%s' call it '%s'", command->name, called);
-    cr_expect(command->table->examples && command->table->synopsis, "%s", called);
+    cr_expect(command->run && command->help[0], "%s", path);
+    cr_expect_str_eq(command->table->command, path + 1);
+    cr_expect(command->table->examples && command->table->synopsis, "%s", path);
 }
 
 /* Help, the check of the environment and whatever else reads the table see every command. */
 Test(commands, each_has_a_name_options_and_examples) {
-    commands_each(check_command, NULL);
+    each_listed(check_command);
     cr_assert_geq(count, 25);
 }
 
-static void check_paths(void *ctx, const struct command *command) {
-    for (size_t i = 0; i < command->table->option_count; i++) {
+static void check_paths(void *ctx, const char *path, const struct command *command) {
+    for (size_t i = 0; command->table && i < command->table->option_count; i++) {
         const struct config_option *option = &command->table->options[i];
         if (fnmatch("*-dir", option->name, 0) == 0 || fnmatch("*-file", option->name, 0) == 0)
             cr_expect_eq(option->kind, CONFIG_PATH, "%s --%s", command->table->command,
@@ -50,7 +39,7 @@ static void check_paths(void *ctx, const struct command *command) {
 
 /* As plain text, ~ and null would become names of files. */
 Test(commands, options_that_name_files_are_paths) {
-    commands_each(check_paths, NULL);
+    each_listed(check_paths);
 }
 
 static int run(const char *first, const char *second, const char *third) {
@@ -76,13 +65,18 @@ Test(commands, help_finds_every_part) {
 }
 
 Test(commands, a_mistyped_name_gets_a_suggestion_and_a_strange_one_none) {
-    static const char *const cases[][2] = {{"gte", "get"},       {"del", "delete"},
-                                           {"improt", "import"}, {"devcluster", "dev-cluster"},
-                                           {"nod", "node"},      {"status", "admin status"},
-                                           {"foo", ""},          {"", ""}};
+    static const char *const cases[][2] = {{"gte", "get"},
+                                           {"del", "delete"},
+                                           {"improt", "import"},
+                                           {"devcluster", "dev-cluster"},
+                                           {"nod", "node"},
+                                           {"status", "admin status"},
+                                           {"split", "admin range split"},
+                                           {"foo", ""},
+                                           {"", ""}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct buf meant = {0};
-        bool found = suggest_command(commands, cases[i][0], &meant);
+        bool found = suggest_command(&command_flotilla, cases[i][0], &meant);
         cr_expect_str_eq(found ? (const char *)meant.data : "", cases[i][1]);
         buf_done(&meant);
     }

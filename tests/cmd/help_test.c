@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "cmd/cli/command_tree.h"
 #include "cmd/cli/terminal.h"
 
 static void check_width(void *ctx, const char *path, const struct command *command) {
@@ -11,9 +12,9 @@ static void check_width(void *ctx, const char *path, const struct command *comma
     size_t len;
     FILE *out = open_memstream(&text, &len);
     if (command)
-        help_print_command(out, command);
+        help_print_command(out, path, command);
     else
-        help_print_overview(out);
+        help_print_overview(out, &command_flotilla);
     cr_assert_eq(fclose(out), 0);
     cr_expect_gt(len, 0, "%s", path);
     for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
@@ -24,7 +25,7 @@ static void check_width(void *ctx, const char *path, const struct command *comma
 /* Examples are not wrapped: whoever writes one breaks its lines. */
 Test(help, no_line_of_any_command_is_too_wide) {
     check_width(NULL, "help", NULL);
-    commands_walk(commands, "", check_width, NULL);
+    command_tree_walk(&command_flotilla, "flotilla", COMMAND_TREE_ALL, check_width, NULL);
 }
 
 Test(terminal, colour_is_for_capable_terminals_unless_declined) {

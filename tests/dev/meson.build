@@ -10,3 +10,5 @@ test('no_symbol_in_the_namespace_of_rocksdb', find_program('../../.dev/foreign_s
   args: [base_lib, storage_lib, storage_rocksdb_lib, raft_lib, raft_host_lib, txn_lib, range_lib,
          plan_lib, placement_lib, rpc_lib, rpc_etcd_lib, http_lib, library_lib, bench_lib, cmd_lib],
   suite: 'program')
+
+test('calls_in_cmd_go_down', find_program('../../.dev/circles.py'), args: cmd_lib, suite: 'program')

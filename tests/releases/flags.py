@@ -17,7 +17,7 @@ FREE_DEFAULTS = re.compile(
 
 
 def _parts(command, text):
-    """The commands that a help text lists directly below `command`."""
+    """The commands directly below `command`, in the help of a release without `help --all`."""
     if not command:
         return re.findall(r"(?m)^  ([a-z-]+)  +\S", text)
     names = re.findall(rf"(?m)^ *flotilla {command} ([a-z][a-z-]*)", text)
@@ -47,18 +47,25 @@ def _help(command):
     return out + err
 
 
+def _all_commands():
+    """Hidden ones too. Nothing, if the program is a release without `help --all`."""
+    code, out, _ = run(["help", "--all"])
+    return re.findall(r"(?m)^  flotilla (\S+(?: \S+)*?)(?:  |$)", out) if code == 0 else []
+
+
 def observe():
     """{"admin status": {}, "admin status --json": {"takes": "nothing", "default": "false"}, ...}"""
-    found, level = {}, [""]
+    listed = _all_commands()
+    found, level = {}, listed or [""]
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         while level:
             texts, level = list(zip(level, pool.map(_help, level))), []
             for command, text in texts:
                 options = _options(text)
-                if command:
+                if command and "there is no command" not in text:
                     found[command] = {}
                 found.update({f"{command} --{name}": facts for name, facts in options.items()})
-                if not options and command != "help":
+                if not listed and not options and command != "help":
                     level += _parts(command, text)
     return found
 

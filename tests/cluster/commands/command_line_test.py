@@ -35,14 +35,14 @@ class CommandLine(unittest.TestCase):
         for command in COMMANDS:
             code, out, _ = run(command.split() + ["--help"])
             self.assertEqual(code, 0, command)
-            self.assertIn("flotilla " + command, out)
+            self.assertRegex(out, "flotilla " + command.replace("admin ", "admin (range )?"))
             self.assertGreater(len(out.splitlines()), 8, command)
 
     def test_help_lists_the_commands(self):
-        code, out, _ = run(["help"])
+        code, out, _ = run(["help", "--all"])
         self.assertEqual(code, 0)
         for command in COMMANDS + ["version"]:
-            self.assertRegex(out, rf"(?m)^  {command} ")
+            self.assertRegex(out, rf"(?m)^  flotilla {command}\s")
             self.assertEqual(run(["help", *command.split()])[0], 0, command)
         self.assertEqual(run(["help", "node"])[0], 0)
         self.assertEqual(run(["version"])[0], 0)

@@ -13,9 +13,17 @@ from cluster import run
 from terminal import Terminal
 
 
+ALIASES = {"replicas": "show", "transfer": "transfer-leader", "split": "split", "merge": "merge",
+           "add-replica": "add-replica", "remove-replica": "remove-replica",
+           "move-replica": "move-replica"}
+
+
 def listed_commands():
-    listing = run(["help"])[1].split("\n\n")[2]
-    return re.findall(r"(?m)^  (\S+(?: \S+)*?)(?:  |$)", listing)
+    return re.findall(r"(?m)^  flotilla (\S+(?: \S+)*?)(?:  |$)", run(["help", "--all"])[1])
+
+
+def parts_of(*group):
+    return re.findall(r"(?m)^  ([a-z-]+)(?: \.\.\.)?  ", run(["help", *group])[1])
 
 
 def output(*command, **environment):
@@ -26,6 +34,23 @@ def output(*command, **environment):
 
 
 class Help(unittest.TestCase):
+    def test_a_group_shows_its_own_commands_on_about_one_screen(self):
+        for group in [], ["admin"], ["bench"], ["admin", "range"]:
+            text = run(["help", *group])[1]
+            self.assertLessEqual(len(text.splitlines()), 42)
+            self.assertEqual(run([*group, "--help"])[:2], (0, text))
+            below = {path.split()[-1] for path in listed_commands() if path.split()[:-1] == group}
+            hidden = set(ALIASES) if group == ["admin"] else set()
+            self.assertEqual(set(parts_of(*group)), below - hidden)
+
+    def test_an_alias_is_not_completed_and_has_the_help_of_its_command(self):
+        offered = run(["completion", "candidates", "--", "admin", ""])[1]
+        self.assertEqual(re.findall(r"(?m)^\S+", offered), parts_of("admin"))
+        for alias, name in ALIASES.items():
+            self.assertIn(f"admin {alias}", listed_commands())
+            self.assertEqual(run(["admin", alias, "--help"])[:2],
+                             (0, run(["admin", "range", name, "--help"])[1]))
+
     def test_an_option_tells_its_bounds_and_default(self):
         text = " ".join(run(["node", "--help"])[1].split())
         self.assertRegex(text, r"--data-dir TEXT [^(]+\(required\)")
@@ -57,6 +82,12 @@ class Manual(unittest.TestCase):
         self.assertIn("flotilla-admin-node-drain.1", wanted)
         self.assertEqual(set(os.listdir(self.pages)), wanted)
         self.assertEqual(output("mandoc", "-T", "lint", "-W", "warning", *self.pages.iterdir()), "")
+
+    def test_the_index_leaves_out_aliases(self):
+        for page in "flotilla.1", "flotilla-admin.1":
+            text = (self.pages / page).read_text().replace("\\-", "-")
+            self.assertIn("flotilla-admin-range-split ", text)
+            self.assertNotIn("flotilla-admin-split ", text)
 
     def test_a_page_says_what_help_says(self):
         for command in "write", "dev-cluster":
