@@ -14,6 +14,7 @@ txn_sources = files(
   'locks/escrow.c',
   'locks/lock_rows.c',
   'locks/locks.c',
+  'locks/wait_queue.c',
   'participant/check.c',
   'participant/finish.c',
   'participant/open_records.c',

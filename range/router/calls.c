@@ -90,7 +90,7 @@ void router_part_free(struct router_part *part) {
 void router_call_finish(struct router_call *call, const struct router_reply *reply) {
     struct router *router = call->router;
     router_transaction_leave(call);
-    if (call->key_queue) router_key_queue_leave(call);
+    if (call->key_wait.waiter.queue) router_key_wait_leave(&router->key_waits, &call->key_wait);
     router_stages_done(call, reply->code);
     LIST_FOR_EACH_SAFE (link, &call->parts) {
         router_part_free(CONTAINER_OF(link, struct router_part, in_call));
@@ -99,7 +99,7 @@ void router_call_finish(struct router_call *call, const struct router_reply *rep
     list_remove(&call->in_router);
     router->outstanding--;
     router->outstanding_bytes -= call->charged_bytes;
-    if (call->write_claims) router_write_claims_drop(call);
+    if (call->key_wait.claims) router_key_wait_drop_claims(&call->key_wait);
     struct router_reply told = *reply;
     if (call->op == ROUTER_WRITE) told.anchor = call->anchor;
     call->done(call->ctx, &told); /* may submit */

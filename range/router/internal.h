@@ -34,6 +34,7 @@
 #include "base/memory.h"
 #include "base/pace.h"
 #include "base/prng.h"
+#include "range/router/coordinator/key_wait.h"
 #include "range/router/limits.h"
 #include "range/router/router.h"
 
@@ -189,11 +190,8 @@ struct router_call {
     uint32_t row_limit, byte_limit;
     /* ---- WRITE; SPLIT: the key ---- */
     struct slice command, anchor;
-    uint64_t age;                       /* of all its attempts (txn/locks/priority.h) */
-    struct router_key_queue *key_queue; /* NULL: it is in none */
-    struct list_node in_key_queue;
-    bool gave_way;                            /* to the holder of a lock for update */
-    struct router_write_claims *write_claims; /* NULL: it has none */
+    uint64_t age; /* of all its attempts (txn/locks/priority.h) */
+    struct router_key_wait key_wait;
     struct slice missing; /* a key of which no range is known, if not the anchor */
     bool has_request_id;  /* or is a part of a transaction: it may come twice */
     enum txn_phase phase; /* of a part of a transaction; 0: it is a client's */
@@ -242,7 +240,7 @@ struct router {
     uint32_t late_at;
     struct heap timers;
     struct list_node calls;
-    struct bytesmap key_queues; /* of contended keys */
+    struct router_key_waits key_waits;
     struct bytesmap transactions;
     struct router_linger linger;
     struct list_node ready, unrouted, paused; /* parts */
@@ -402,6 +400,9 @@ void router_scan_fit(struct router_part *part, const struct route *route);
 /* False: its keys lie in several ranges, and a transaction sees to it; or a range is missing; or
  * the call was answered. */
 bool router_write_fit(struct router_part *part, const struct route *route);
+void router_write_init(struct router *router);
+/* A lock for update has refused a client's write. */
+void router_write_claim_keys(struct router_call *call);
 /* Answers with what was read so far. False: that is nothing. */
 bool router_scan_answer_early(struct router_call *call);
 /* The node's answer OK. CORRUPTION: it does not answer what was asked. */
@@ -422,23 +423,6 @@ bool router_intervals_fit(const struct route_cache *cache, const struct txn_comm
 /* Replaces the guards of one that fits by their pieces. Returns the guard that each came from. */
 const uint32_t *router_intervals_cut(const struct route_cache *cache, struct arena *arena,
                                      struct txn_command *command);
-
-/* ---- key_queue.c ---- */
-/* `command`, a part of the call, has met a lock on `key`: its next attempts take turns there. */
-void router_key_queue_join(struct router_call *call, const struct txn_command *command,
-                           struct slice key);
-/* Joins a queue that one of the command's keys has already, unless the call is in one. */
-void router_key_queue_join_any(struct router_call *call, const struct txn_command *command);
-bool router_key_queue_has_turn(const struct router_call *call);
-/* Before an attempt. True: it is paused until its turn has come. */
-bool router_key_queue_waits(struct router_part *part, const struct txn_command *command);
-void router_key_queue_leave(struct router_call *call); /* it is in one */
-
-/* ---- write_claims.c ---- */
-/* A lock for update has refused a client's write: it joins the queues of its keys. */
-void router_write_claims_on_refusal(struct router_call *call);
-void router_write_claims_on_attempt(struct router_call *call); /* it has claims */
-void router_write_claims_drop(struct router_call *call);       /* likewise */
 
 /* ---- transaction.c, recovery.c ---- */
 struct txn_lock;

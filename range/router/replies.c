@@ -223,7 +223,7 @@ static void on_locked(struct router_part *part, struct slice detail) {
         recover_orphans(router, detail);
         return;
     }
-    if (detail.len == 0 && call->op == ROUTER_WRITE) router_write_claims_on_refusal(call);
+    if (detail.len == 0 && call->op == ROUTER_WRITE) router_write_claim_keys(call);
     if (++part->locks_met >= ROUTER_LOCKS_MET_MAX && txn_lock_decode(detail, &lock) == STATUS_OK)
         router_transaction_recover(router, &lock);
     router_part_pause(part, pause_after_lock_us(part));

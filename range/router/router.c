@@ -25,6 +25,7 @@ struct router *router_new(const struct router_config *config, const struct route
     router->refresh_timer.kind = TIMER_REFRESH;
     router->linger.timer.kind = TIMER_LINGER;
     list_init(&router->linger.transactions);
+    router_write_init(router);
     list_init(&router->calls);
     list_init(&router->ready);
     list_init(&router->unrouted);
@@ -61,7 +62,7 @@ void router_free(struct router *router) {
     ASSERT_CMP(router->attempts.count, ==, 0);
     ASSERT_CMP(router->transactions.count, ==, 0);
     bytesmap_done(&router->transactions);
-    bytesmap_done(&router->key_queues);
+    txn_wait_table_done(&router->key_waits.table);
     while (router->cache.count > 0)
         router_evict(router, router->cache.ordered[router->cache.count - 1]);
     route_cache_done(&router->cache);

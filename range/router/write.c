@@ -2,6 +2,43 @@
 #include "range/router/internal.h"
 #include "range/router/metrics.h"
 
+/* A queued write is woken when its turn has come; it looks by itself only so often. */
+#define LOOK_AGAIN_US 1000000u
+
+static struct router_part *part_of(const struct router_call *call) {
+    return CONTAINER_OF(call->parts.next, struct router_part, in_call);
+}
+
+static void port_submit(void *ctx, const struct router_request *request, router_done_fn *done,
+                        void *done_ctx) {
+    router_submit_after(ctx, request, 0, done, done_ctx);
+}
+
+static uint64_t port_now_us(void *ctx) {
+    return ((const struct router *)ctx)->now_us;
+}
+
+/* Others wait for the write, so its back-off ends. One of a single range pauses only briefly. */
+static void on_turn(struct router_key_wait *wait) {
+    struct router_part *part = part_of(CONTAINER_OF(wait, struct router_call, key_wait));
+    if (wait->claims && part->fits) return;
+    if (wait->claims) part->pauses = 0;
+    if (part->state == PART_PAUSED) router_part_pause(part, 0);
+}
+
+void router_write_init(struct router *router) {
+    router->key_waits = (struct router_key_waits){
+        .port = {router, port_submit, port_now_us}, .prng = &router->prng, .wake = on_turn};
+}
+
+void router_write_claim_keys(struct router_call *call) {
+    const struct router_refused_write write = {.command = call->command,
+                                               .age = call->age,
+                                               .begun_us = call->begun_us,
+                                               .one_range = part_of(call)->fits};
+    router_key_wait_claim(&call->router->key_waits, &call->key_wait, &write);
+}
+
 bool router_write_begin(struct router_call *call, const struct router_request *request) {
     struct router *router = call->router;
     const struct txn_command *command = request->command;
@@ -52,8 +89,9 @@ static void begin_transaction(struct router_part *part, const struct txn_command
         refuse_too_many_pieces(call);
     } else if (part->uncertain && !call->has_request_id) {
         router_call_abandon(call, SLICE_LITERAL("the range was split while it was written to"));
-    } else if (router_key_queue_waits(part, command)) {
-        return;
+    } else if (!router_key_wait_take_turn(&router->key_waits, &call->key_wait, call->age,
+                                          command)) {
+        router_part_pause(part, LOOK_AGAIN_US);
     } else if (!router_transaction_begin(part, &call->missing)) {
         part->state = PART_UNROUTED;
         list_push_back(&router->unrouted, &part->link);
@@ -66,7 +104,7 @@ static void begin_transaction(struct router_part *part, const struct txn_command
 bool router_write_fit(struct router_part *part, const struct route *route) {
     struct router_call *call = part->call;
     const struct range_descriptor *range = &route->descriptor;
-    if (call->write_claims) router_write_claims_on_attempt(call);
+    if (call->key_wait.claims) router_key_wait_note_attempt(&call->key_wait);
     if (part->fits && part->range_id == range->range_id &&
         part->sent.span_version == range->epoch.span_version)
         return true;

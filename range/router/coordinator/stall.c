@@ -44,8 +44,8 @@ static bool is_silent(const struct hold_part *part) {
 
 /* Other writes of the same keys must not wait in line behind this one. */
 static void leave_queues(struct router_call *call) {
-    if (call->key_queue) router_key_queue_leave(call);
-    if (call->write_claims) router_write_claims_drop(call);
+    router_key_wait_leave(&call->router->key_waits, &call->key_wait);
+    if (call->key_wait.claims) router_key_wait_drop_claims(&call->key_wait);
 }
 
 static void give_up(struct router_transaction *transaction) {

@@ -406,16 +406,19 @@ struct router_transaction *coordinator_find(const struct router *router,
 static bool follows_commit(const struct hold_part *part, const struct txn_lock *lock) {
     const struct router_transaction *holder = coordinator_find(part->transaction->router, lock);
     const struct router_call *call = part->transaction->call;
+    const struct txn_waiter *waiter = &call->key_wait.waiter;
     return holder && holder->commit_ts > 0 && part->resends < RESENDS_MAX &&
-           (call->key_queue ? router_key_queue_has_turn(call) : part_of(call)->pauses == 0);
+           (waiter->queue ? txn_waiter_holds(waiter) : part_of(call)->pauses == 0);
 }
 
 /* Those that want the same keys share one queue, whichever key each found locked first. */
 static void join_queue(const struct hold_part *part, struct slice key) {
     const struct router_transaction *transaction = part->transaction;
-    for (uint32_t i = 0; i < transaction->part_count && !transaction->call->key_queue; i++)
-        router_key_queue_join_any(transaction->call, &transaction->parts[i].command);
-    router_key_queue_join(transaction->call, &part->command, key);
+    struct router_key_waits *waits = &transaction->router->key_waits;
+    struct router_key_wait *wait = &transaction->call->key_wait;
+    for (uint32_t i = 0; i < transaction->part_count; i++)
+        router_key_wait_join_any(waits, wait, transaction->age, &transaction->parts[i].command);
+    router_key_wait_join(waits, wait, transaction->age, &part->command, key);
 }
 
 /* The older one waits, the younger one goes out of the way (range/locks/lock_wait.c); but nobody
@@ -426,7 +429,7 @@ static void meet_lock(struct hold_part *part, struct slice detail) {
     bool for_update = detail.len == 0;
     /* A write that is about to wait for a stalled range takes no place ahead of others. */
     bool lines_up = transaction->call && !transaction->given_up;
-    if (for_update && lines_up) router_write_claims_on_refusal(transaction->call);
+    if (for_update && lines_up) router_write_claim_keys(transaction->call);
     if (txn_lock_decode(detail, &lock) != STATUS_OK || !transaction->call) return;
     if (lines_up &&
         transaction->guard_count == txn_command_is_attempt(&transaction->parts->command))

@@ -8,7 +8,7 @@
 bool sim_rules_routers_rest(struct sim *sim) {
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
         const struct router *router = sim->routers[i].router;
-        if (router && (router->transactions.count > 0 || router->key_queues.count > 0))
+        if (router && (router->transactions.count > 0 || router->key_waits.table.queues.count > 0))
             return false;
     }
     return true;
