@@ -18,6 +18,10 @@ TEXT
 }
 
 command_run() {
-    [[ " $* " == *" --list "* || " $* " == *" --verify "* ]] || need "$packages_build python3 git lld"
+    if [[ " $* " != *" --list "* && " $* " != *" --verify "* ]]; then
+        need "$packages_build python3 git lld"
+        PKG_CONFIG_PATH=$(mended_rocksdb_path) || exit
+        export PKG_CONFIG_PATH
+    fi
     exec tests/mutations/mutate.py "$@"
 }
