@@ -30,7 +30,7 @@ DEV_LIBRARIES=system it measures the demo's build; so do the experiments below. 
 
 Starts a cluster of three etcd members and one of three Flotilla nodes, alternately, each on this disk with
 fsync on, drives both through the same load generator, and writes medians, ratios and charts to
-docs/benchmarks/. Ends with one line of JSON. --quick is one short round, under four minutes; a full run takes
+build/benchmarks/. Ends with one line of JSON. --quick is one short round, under four minutes; a full run takes
 over an hour and can be interrupted and continued with --resume. --neighbours measures everything a second time
 beside one nice-15 compute loop per processor; exit code 1 when a row falls below half of its quiet ratio.
 --tls measures both systems with mutual TLS too; exit code 1 when a row falls below 0.8 of its plaintext ratio.
@@ -42,7 +42,7 @@ With --neighbours that must hold beside the loops too.
 ./dev bench scale [--groups LIST] [--rounds N] [--minutes M] [--resume] [--out DIR]
 
 Puts against the number of ranges (1 to 1,024), the size of values (16 B to 64 KiB) and the offered load, and
-what idle ranges cost; each on a fresh cluster, in turns, into docs/benchmarks/scale.*. Measures again when
+what idle ranges cost; each on a fresh cluster, in turns, into build/benchmarks/scale.*. Measures again when
 others use the machine meanwhile. Ends with one line of JSON; exit code 1 when any number of ranges is more
 than 15% slower than one. Every option: ./dev bench scale --help
 

@@ -48,7 +48,7 @@ def parse_arguments():
                         help="a third system, for the loads that it has")
     parser.add_argument("--ranges", type=int, help="that Flotilla begins with; default 1, its own")
     parser.add_argument("--connections", type=int, help="gRPC connections that the clients share; default 3")
-    parser.add_argument("--out", help="directory for tables and charts; default docs/benchmarks, "
+    parser.add_argument("--out", help="directory for tables and charts; default build/benchmarks, "
                         "with --quick build/compare/quick")
     parser.add_argument("--work", default=os.path.join(ROOT, "build", "compare"),
                         help="directory for data (removed at the end) and finished pieces; default build/compare")
@@ -240,7 +240,7 @@ def main():
     groups = chosen_groups(arguments, settings)
     cluster.need_binary()
     out = arguments.out or (os.path.join(arguments.work, "quick") if arguments.quick
-                            else os.path.join(ROOT, "docs", "benchmarks"))
+                            else os.path.join(ROOT, "build", "benchmarks"))
     data = os.path.join(os.path.abspath(arguments.work), f"data-{os.getpid()}")
     os.makedirs(data, exist_ok=True)
     if not systems.on_disk(data):

@@ -168,8 +168,8 @@ def parse_arguments():
     parser.add_argument("--rounds", type=int, default=3, help="default 3; a round of everything takes about five minutes")
     parser.add_argument("--seconds", type=int, help="of each measurement; default 4")
     parser.add_argument("--minutes", type=float, default=0, help="begin no further measurement after so long; the rest with --resume")
-    parser.add_argument("--out", default=os.path.join(ROOT, "docs", "benchmarks"),
-                        help="directory for tables and charts; default docs/benchmarks")
+    parser.add_argument("--out", default=os.path.join(ROOT, "build", "benchmarks"),
+                        help="directory for tables and charts; default build/benchmarks")
     parser.add_argument("--work", default=os.path.join(ROOT, "build", "scale"),
                         help="directory for data (removed at the end) and finished pieces; default build/scale")
     parser.add_argument("--resume", action="store_true", help="keep the pieces that are finished, make the missing ones")
