@@ -44,9 +44,10 @@ if criterion_dep.found()
   endforeach
 endif
 
+subdir('bench')
+
 # Scripts, which no sanitizer looks into.
 if not sanitized
-  subdir('bench')
   subdir('dev')
 endif
 

@@ -1,3 +1,16 @@
-# The pure parts of benchmarks that are scripts.
-test('compare', find_program('compare_test.py'), suite: 'program')
-test('experiments', find_program('experiments_test.py'), suite: 'program')
+if criterion_dep.found()
+  test_sources = files('bench_issuers_test.c', 'bench_ledger_test.c', 'bench_load_test.c',
+    'bench_raft_test.c', 'bench_roof_test.c', 'bench_stages_test.c', 'bench_verify_test.c',
+    'bench_zipf_test.c')
+  # bench_raft_test.c counts allocations, whoever makes them.
+  count_allocations = ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc', '-Wl,--wrap=free']
+  test('bench', executable('test_bench', test_sources, dependencies: [criterion_dep, bench_dep],
+    link_args: count_allocations), timeout: 300)
+endif
+
+# The benchmarks that are scripts, which no sanitizer looks into.
+if not sanitized
+  test('compare', find_program('compare_test.py'), suite: 'program')
+  test('experiments', find_program('experiments_test.py'), suite: 'program')
+  test('bench_imports', find_program('imports_test.py'), suite: 'program')
+endif
