@@ -2,7 +2,8 @@
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 c_files() {
-    find base raft storage txn range placement rpc bench cmd examples tests -name '*.[ch]' | sort
+    find base raft storage txn range placement rpc clients bench cmd examples tests \
+        -name '*.[ch]' | sort
 }
 
 run_fmt() {

@@ -10,7 +10,7 @@ shell_files() {
         if [[ $file == *.sh || $(head -c 64 "$file" | head -n 1 | tr -d '\0') =~ ^#!.*(bash|/sh) ]]; then
             echo "$file"
         fi
-    done < <(find tests \( -name '*.sh' -o -type f -perm -u+x ! -name '*.py' \) | sort -u)
+    done < <(find .dev tests \( -name '*.sh' -o -type f -perm -u+x ! -name '*.py' \) | sort -u)
 }
 
 # Runs one check; its findings go to standard error and are counted by the pattern.
@@ -34,7 +34,7 @@ cppcheck_all() {
         --suppress=nullPointerRedundantCheck --suppress=arrayIndexOutOfBoundsCond --suppress=legacyUninitvar \
         --suppress=missingInclude --suppress=unmatchedSuppression --error-exitcode=1 -j "$(nproc)" \
         --template='{file}:{line}: {severity}: {message} [{id}]' -D__x86_64__ -D__linux__ \
-        -I . base raft storage txn range placement rpc bench cmd
+        -I . base raft storage txn range placement rpc clients bench cmd
 }
 
 shellcheck_all() {

@@ -113,6 +113,7 @@ class Links(unittest.TestCase):
 class NewFiles(unittest.TestCase):
     def test_a_file_of_the_release_is_not_new_although_it_was_moved_and_edited(self):
         sys.dont_write_bytecode = True
+        sys.path.insert(0, f"{ROOT}/.dev")
         import lint_new
         root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 

@@ -5,7 +5,7 @@ import re
 
 import catalog
 
-FOLDERS = ("base", "bench", "cmd", "placement", "raft", "range", "rpc", "storage", "txn")
+FOLDERS = ("base", "bench", "clients", "cmd", "placement", "raft", "range", "rpc", "storage", "txn")
 METRIC = re.compile(r"\bX\((\w+), (COUNTER|GAUGE|HISTOGRAM),\s*(?:\\\s*)?\"([^\"]*)\"")
 FIELD = re.compile(r'add_\w+\([^,;"]+,\s*"(\w+)"|\\"(\w+)\\":')
 
