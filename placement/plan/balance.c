@@ -1,17 +1,13 @@
-/* What the balancing schedulers have in common: one measure of unevenness, and the search for what
- * makes it smaller.
- *
- * A node's distance from what it is due is squared, for every measure, and summed over nodes. A
- * move or transfer is made only when it lowers the sum by more than it costs. The sum can't fall
- * for ever, so on steady load moves stop, whichever schedulers are at work (cockroach#104292 tells
- * what happens when each has an aim of its own). */
+#include "placement/plan/balance.h"
+
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "placement/plan/round.h"
+#include "placement/plan/imbalance.h"
+#include "placement/plan/target.h"
 
 /* Parts of what a node is due. Evening out begins above the first, and ends below the second. */
 #define UNEVEN 0.04
@@ -44,43 +40,6 @@
 #define LOOKAHEAD_SEATS_MAX 1000000u
 
 enum remedy_kind { BY_TRANSFER, BY_MOVE };
-
-/* Load counts for less, since handing over leaders evens it out for nothing: it must not keep
- * replicas where there are too many. */
-static const double weights[PLAN_MEASURES] = {
-    [PLAN_MEASURE_REPLICAS] = 1,
-    [PLAN_MEASURE_BYTES] = 1,
-    [PLAN_MEASURE_LEADERS] = 1,
-    [PLAN_MEASURE_LOAD] = 0.85,
-};
-
-/* How much smaller the sum gets when `amount` of the measure goes from one node to the other. */
-static double gain(const struct plan_round *round, enum plan_measure measure, double amount,
-                   uint32_t to, uint32_t from) {
-    const struct plan_tally *a = &round->tallies[from], *b = &round->tallies[to];
-    double over = (a->has[measure] - a->due[measure]) / a->scale[measure];
-    double under = (b->has[measure] - b->due[measure]) / b->scale[measure];
-    double out = amount / a->scale[measure], in = amount / b->scale[measure];
-    return weights[measure] * (out * (2 * over - out) - in * (2 * under + in));
-}
-
-double plan_gain_of_move(const struct plan_round *round, uint32_t range, uint32_t to,
-                         uint32_t from) {
-    double bytes = (double)round->view->ranges[range].bytes;
-    return gain(round, PLAN_MEASURE_REPLICAS, 1, to, from) +
-           gain(round, PLAN_MEASURE_BYTES, bytes, to, from) +
-           gain(round, PLAN_MEASURE_LOAD, round->heats[range].writes_per_s, to, from);
-}
-
-static double leader_load(const struct plan_round *round, uint32_t range) {
-    return round->heats[range].writes_per_s + round->heats[range].reads_per_s;
-}
-
-double plan_gain_of_transfer(const struct plan_round *round, uint32_t range, uint32_t to) {
-    uint32_t from = round->view->ranges[range].leader;
-    return gain(round, PLAN_MEASURE_LEADERS, 1, to, from) +
-           gain(round, PLAN_MEASURE_LOAD, leader_load(round, range), to, from);
-}
 
 static double cost_of_transfer(const struct plan_round *round, uint32_t node) {
     return COST_OF_TRANSFER / round->tallies[node].scale[PLAN_MEASURE_LEADERS];
@@ -190,8 +149,8 @@ static void search_exchanges(const struct plan_round *round, uint32_t node, stru
         for (uint32_t j = begin; j < end; j++, pairs++) {
             uint32_t to = view->ranges[seats[j]].leader;
             if (to == node || to == PLAN_NOWHERE || !plan_replica_at(out, to)) continue;
-            double amount = leader_load(round, seats[i]) - leader_load(round, seats[j]);
-            double worth = gain(round, PLAN_MEASURE_LOAD, amount, to, node) / cost;
+            double amount = plan_leader_load(round, seats[i]) - plan_leader_load(round, seats[j]);
+            double worth = plan_gain(round, PLAN_MEASURE_LOAD, amount, to, node) / cost;
             if (worth <= best->worth || !plan_range_free(round, seats[j])) continue;
             if (!may_hand_over(round, seats[i], to) || !may_hand_over(round, seats[j], node))
                 continue;
@@ -211,9 +170,9 @@ static void search_chains(const struct plan_round *round, uint32_t node, struct 
     /* Each was judged alone. At this node they cancel in part: the mixed term of the square. */
     double leaders = round->tallies[node].scale[PLAN_MEASURE_LEADERS];
     double load = round->tallies[node].scale[PLAN_MEASURE_LOAD];
-    double mixed = 2 * weights[PLAN_MEASURE_LEADERS] / (leaders * leaders) +
-                   2 * weights[PLAN_MEASURE_LOAD] * leader_load(round, out.range) *
-                       leader_load(round, in.range) / (load * load);
+    double mixed = 2 * plan_weights[PLAN_MEASURE_LEADERS] / (leaders * leaders) +
+                   2 * plan_weights[PLAN_MEASURE_LOAD] * plan_leader_load(round, out.range) *
+                       plan_leader_load(round, in.range) / (load * load);
     double worth = (out.worth + in.worth + mixed / cost_of_transfer(round, node)) / 2;
     if (worth > best->worth) *best = (struct find){worth, out.range, out.to, node, false, in.range};
 }
@@ -422,7 +381,7 @@ static bool begin_cascade(struct plan_round *round, enum plan_scheduler schedule
     for (uint32_t i = round->seat_starts[node]; i < round->seat_starts[node + 1]; i++) {
         uint32_t range = round->seats[i];
         const struct plan_range *row = &round->view->ranges[range];
-        if (leader_load(round, range) < fabs(excess) / 2 || !plan_range_free(round, range))
+        if (plan_leader_load(round, range) < fabs(excess) / 2 || !plan_range_free(round, range))
             continue;
         for (uint32_t j = 0; j < row->replica_count; j++) {
             uint32_t to = row->replicas[j].node, from = row->leader;

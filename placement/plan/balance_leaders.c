@@ -1,7 +1,9 @@
 /* Every node leads as many ranges as it is due. A transfer costs writes a few milliseconds. */
 #include <inttypes.h>
 
-#include "placement/plan/round.h"
+#include "placement/plan/balance.h"
+#include "placement/plan/schedulers.h"
+#include "placement/plan/target.h"
 
 /* The last one too, which evenness would not care about. */
 static void evict_from_slow_nodes(struct plan_round *round) {

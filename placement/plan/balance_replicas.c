@@ -2,7 +2,9 @@
  * whether or not that makes anything more even. */
 #include <inttypes.h>
 
-#include "placement/plan/round.h"
+#include "placement/plan/balance.h"
+#include "placement/plan/schedulers.h"
+#include "placement/plan/target.h"
 
 #define OVERFULL_FRACTION 0.95
 

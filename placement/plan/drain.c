@@ -4,7 +4,8 @@
  * still in silence is the worst of both (cockroach#18029). */
 #include <inttypes.h>
 
-#include "placement/plan/round.h"
+#include "placement/plan/schedulers.h"
+#include "placement/plan/target.h"
 
 #define SEARCHES_MAX 2000u
 

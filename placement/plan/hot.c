@@ -6,7 +6,9 @@
  * and the rest make room for it: its leader is due fewer of them (share.c). */
 #include <inttypes.h>
 
-#include "placement/plan/round.h"
+#include "placement/plan/balance.h"
+#include "placement/plan/schedulers.h"
+#include "placement/plan/target.h"
 
 static void lead_apart(struct plan_round *round, uint32_t range) {
     const struct plan_range *row = &round->view->ranges[range];

@@ -10,7 +10,7 @@
  * two of five are one that is dead and one that started again. */
 #include <inttypes.h>
 
-#include "placement/plan/round.h"
+#include "placement/plan/schedulers.h"
 
 #define LOST_TENTHS 3u
 #define FEW_PLACES 3u

@@ -8,7 +8,8 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "placement/plan/round.h"
+#include "placement/plan/schedulers.h"
+#include "placement/plan/target.h"
 
 /* What two ranges may have to do together, at any time of the last minutes. A range is split under
  * load at thousands. */

@@ -7,11 +7,12 @@ plan_sources = files(
   'loss.c',
   'memory.c', 'merge.c',
   'operators.c',
-  'planner.c',
+  'planner.c', 'problems.c',
   'repair.c', 'round.c', 'rules.c',
   'share.c',
   'step.c',
   'target.c',
+  'view.c',
 )
 
 plan_math_dep = meson.get_compiler('c').find_library('m')

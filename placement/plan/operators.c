@@ -6,6 +6,29 @@
 #include "base/memory.h"
 #include "placement/plan/planner.h"
 
+const char *plan_scheduler_name(enum plan_scheduler scheduler) {
+    static const char *const names[PLAN_SCHEDULERS] = {
+        [PLAN_BY_HAND] = "by-hand",
+        [PLAN_REPAIR] = "repair",
+        [PLAN_RULES] = "rules",
+        [PLAN_DRAIN] = "drain",
+        [PLAN_BALANCE_LEADERS] = "balance-leaders",
+        [PLAN_BALANCE_REPLICAS] = "balance-replicas",
+        [PLAN_HOT] = "hot",
+        [PLAN_MERGE] = "merge",
+    };
+    return scheduler < PLAN_SCHEDULERS ? names[scheduler] : "unknown";
+}
+
+const char *plan_end_name(enum plan_end end) {
+    static const char *const names[] = {
+        [PLAN_FINISHED] = "finished",   [PLAN_LATE] = "late",
+        [PLAN_POINTLESS] = "pointless", [PLAN_REFUSED] = "refused",
+        [PLAN_CANCELLED] = "cancelled",
+    };
+    return end <= PLAN_CANCELLED ? names[end] : "unknown";
+}
+
 struct plan_entry *plan_operators_of(const struct planner *planner, uint64_t range_id) {
     return (struct plan_entry *)idmap_get(&planner->by_range, range_id);
 }

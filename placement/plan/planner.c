@@ -2,12 +2,12 @@
 #include "placement/plan/planner.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "placement/plan/round.h"
+#include "placement/plan/schedulers.h"
+#include "placement/plan/step.h"
 
 void plan_settings_defaults(struct plan_settings *settings) {
     *settings = (struct plan_settings){
@@ -24,29 +24,6 @@ void plan_settings_defaults(struct plan_settings *settings) {
     };
 }
 
-const char *plan_scheduler_name(enum plan_scheduler scheduler) {
-    static const char *const names[PLAN_SCHEDULERS] = {
-        [PLAN_BY_HAND] = "by-hand",
-        [PLAN_REPAIR] = "repair",
-        [PLAN_RULES] = "rules",
-        [PLAN_DRAIN] = "drain",
-        [PLAN_BALANCE_LEADERS] = "balance-leaders",
-        [PLAN_BALANCE_REPLICAS] = "balance-replicas",
-        [PLAN_HOT] = "hot",
-        [PLAN_MERGE] = "merge",
-    };
-    return scheduler < PLAN_SCHEDULERS ? names[scheduler] : "unknown";
-}
-
-const char *plan_end_name(enum plan_end end) {
-    static const char *const names[] = {
-        [PLAN_FINISHED] = "finished",   [PLAN_LATE] = "late",
-        [PLAN_POINTLESS] = "pointless", [PLAN_REFUSED] = "refused",
-        [PLAN_CANCELLED] = "cancelled",
-    };
-    return end <= PLAN_CANCELLED ? names[end] : "unknown";
-}
-
 struct planner *planner_new(uint64_t first_operator_id) {
     ASSERT_CMP(first_operator_id, >, 0);
     struct planner *planner = MEMORY_NEW(struct planner);
@@ -60,26 +37,6 @@ void planner_free(struct planner *planner) {
     plan_memory_done(&planner->memory);
     plan_heats_done(&planner->heats);
     memory_free(planner);
-}
-
-/* ---- problems ---- */
-
-void plan_problem(struct planner *planner, uint64_t node_id, uint64_t range_id, const char *format,
-                  ...) {
-    if (planner->problem_total++ >= PLAN_PROBLEMS_MAX) return;
-    struct plan_problem *problem = &planner->problems[planner->problem_count++];
-    *problem = (struct plan_problem){.node_id = node_id, .range_id = range_id};
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(problem->text, sizeof(problem->text), format, arguments);
-    va_end(arguments);
-}
-
-const struct plan_problem *planner_problems(const struct planner *planner, uint32_t *ret_count,
-                                            uint32_t *ret_total) {
-    *ret_count = planner->problem_count;
-    *ret_total = planner->problem_total;
-    return planner->problems;
 }
 
 /* ---- what is under way ---- */

@@ -56,7 +56,7 @@ struct plan_entry *plan_operators_of(const struct planner *planner, uint64_t ran
 struct plan_entry *plan_operators_find(const struct planner *planner, uint64_t operator_id);
 void plan_operators_done(struct planner *planner);
 
-/* ---- problems ---- */
+/* ---- problems.c ---- */
 
 void plan_problem(struct planner *planner, uint64_t node_id, uint64_t range_id, const char *format,
                   ...) __attribute__((format(printf, 4, 5)));

@@ -7,7 +7,8 @@
  * After mass loss (loss.c) only what a person gives up (PLAN_NODE_REMOVING) is replaced. */
 #include <inttypes.h>
 
-#include "placement/plan/round.h"
+#include "placement/plan/schedulers.h"
+#include "placement/plan/target.h"
 
 /* A learner that no operator knows of was inherited in a split, or is of a move that an earlier
  * leader of placement ordered. Such an order lapses after five seconds (range/admin/orders.c). */

@@ -1,15 +1,11 @@
 /* What the schedulers of one round share: the view, and for every node what it has and what it is
  * due, as if all operators under way had ended. A scheduler that counted only what is there would
- * send ten replicas to a node that has room for one. Known to placement/plan/ only.
- *
- * One measure of imbalance serves every balancing scheduler: the sum over nodes and measures of the
- * squared relative distance from what is due (plan_gain). Each of their operators makes it smaller,
- * so two schedulers cannot undo each other's work for ever, and on steady load moves stop. */
+ * send ten replicas to a node that has room for one. Known to placement/plan/ only. */
 #ifndef FLOTILLA_PLACEMENT_PLAN_ROUND_H
 #define FLOTILLA_PLACEMENT_PLAN_ROUND_H
 
 #include "placement/plan/planner.h"
-#include "placement/plan/step.h"
+#include "placement/plan/view.h"
 
 /* What is to be spread evenly. */
 enum plan_measure {
@@ -47,8 +43,6 @@ struct plan_round {
     /* Ranges by the nodes that they are on: seats[seat_starts[n]] to seats[seat_starts[n + 1]]. */
     uint32_t *seat_starts, *seats;
 };
-
-/* ---- round.c ---- */
 
 void plan_round_begin(struct plan_round *round, struct planner *planner,
                       const struct plan_view *view);
@@ -90,84 +84,5 @@ void plan_suppose_transfer(struct plan_round *round, uint32_t range, uint32_t to
 
 /* Fills seat_starts and seats, once in a round. */
 void plan_seat(struct plan_round *round);
-
-/* ---- share.c ---- */
-
-/* What each node is due of every measure, and its scales. */
-void plan_share(struct plan_round *round);
-
-/* ---- target.c ---- */
-
-/* How much two nodes share of the first `levels` levels. */
-uint32_t plan_shared_places(const struct plan_node *a, const struct plan_node *b, uint32_t levels);
-/* How much the replicas of a range would share places if the one on `from` were on `to`: 0 is best.
- * Sharing a wide place weighs more than all narrower ones together. */
-uint32_t plan_isolation(const struct plan_round *round, uint32_t range, uint32_t to, uint32_t from);
-
-/* Levels count from 1; every node is in level 0. */
-bool plan_is_in(const struct plan_node *node, uint32_t level, uint32_t place);
-/* Whether the range's rule allows a replica on `node` in place of the one on `from`, which may be
- * the same node, or PLAN_NOWHERE. */
-bool plan_rule_allows(const struct plan_view *view, const struct plan_range *range, uint32_t node,
-                      uint32_t from);
-
-/* Why no node may take a replica. */
-struct plan_obstacles {
-    uint32_t away, full, elsewhere, crowded, busy; /* nodes, by the first obstacle of each */
-};
-/* Whether the node could have the replica that is on `from`, if nothing else were under way; false
- * without an obstacle: it has one. */
-bool plan_may_take(const struct plan_round *round, uint32_t range, uint32_t node, uint32_t from,
-                   struct plan_obstacles *obstacles);
-/* The node with most room, of those where the range is isolated best; PLAN_NOWHERE: there is none,
- * or each is busy. It never makes isolation worse than it is with `from`, when that one answers. */
-uint32_t plan_target(struct plan_round *round, uint32_t range, uint32_t from,
-                     struct plan_obstacles *ret_obstacles);
-/* The same with more to say. */
-struct plan_wish {
-    uint32_t range, from;
-    uint32_t level, place; /* a place of a level that counts from 1; level 0: anywhere */
-    bool crowded;          /* isolation may get worse */
-};
-uint32_t plan_target_for(struct plan_round *round, const struct plan_wish *wish,
-                         struct plan_obstacles *ret_obstacles);
-void plan_obstacles_print(const struct plan_obstacles *obstacles, char text[PLAN_REASON_BYTES_MAX]);
-/* Whether the rule wants the range to be led where the node is. */
-bool plan_is_wanted_leader(const struct plan_round *round, uint32_t range, uint32_t node);
-/* Whether the node's voter may be handed the range, as rules and the node's state go. */
-bool plan_may_lead(const struct plan_round *round, uint32_t range, uint32_t node);
-/* The follower that should lead the range when its leader must not; PLAN_NOWHERE: none may. */
-uint32_t plan_heir(const struct plan_round *round, uint32_t range);
-
-/* ---- balance.c ---- */
-
-/* How much less uneven the cluster is when the replica on `from` is on `to`, or when `to` leads. */
-double plan_gain_of_move(const struct plan_round *round, uint32_t range, uint32_t to,
-                         uint32_t from);
-double plan_gain_of_transfer(const struct plan_round *round, uint32_t range, uint32_t to);
-
-/* Brings the measure nearer to what nodes are due, those first that are furthest from it; does
- * nothing while it is even enough. */
-void plan_level(struct plan_round *round, enum plan_scheduler scheduler, enum plan_measure measure);
-
-/* ---- loss.c ---- */
-
-/* Sets and clears planner->mass_loss. */
-void plan_judge_loss(struct plan_round *round);
-
-/* ---- schedulers, one file each, in the order in which they are asked ---- */
-
-void plan_repair(struct plan_round *round);
-void plan_drain(struct plan_round *round);
-void plan_rules(struct plan_round *round);
-void plan_merge(struct plan_round *round);
-void plan_balance_leaders(struct plan_round *round);
-void plan_hot(struct plan_round *round);
-void plan_balance_replicas(struct plan_round *round);
-
-/* Before the only step of a person's merge, puts those that bring the range to the nodes of its
- * right neighbour. Returns why the two cannot be merged (static), or NULL. */
-const char *plan_merge_align(const struct plan_view *view, uint32_t left,
-                             struct plan_operator *operator_);
 
 #endif

@@ -3,7 +3,8 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
-#include "placement/plan/round.h"
+#include "placement/plan/schedulers.h"
+#include "placement/plan/target.h"
 
 #define SEARCHES_MAX 2000u
 

@@ -1,14 +1,9 @@
-/* What each node is due.
- *
- * Of the ranges of a rule every node gets the same part, as far as that can be: replicas of a range
- * are spread over places as evenly as the places allow, one node has one replica of a range, and no
- * disk is planned to be filled above DISK_FRACTION. Shares that ignored this could not be reached,
- * and balancing would never come to rest. */
+#include "placement/plan/share.h"
+
 #include <math.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "placement/plan/round.h"
 
 #define DISK_FRACTION 0.80
 /* Below this a node's load is no reason to do anything. */

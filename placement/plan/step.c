@@ -14,23 +14,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-uint32_t plan_node_index(const struct plan_view *view, uint64_t node_id) {
-    uint32_t low = 0, high = view->node_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (view->nodes[middle].node_id < node_id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low < view->node_count && view->nodes[low].node_id == node_id ? low : PLAN_NOWHERE;
-}
-
-const struct plan_replica *plan_replica_at(const struct plan_range *range, uint32_t node) {
-    for (uint32_t i = 0; i < range->replica_count; i++)
-        if (range->replicas[i].node == node) return &range->replicas[i];
-    return NULL;
-}
+#include "placement/plan/view.h"
 
 static __attribute__((format(printf, 2, 3))) enum plan_verdict
 pointless(char why[PLAN_REASON_BYTES_MAX], const char *format, ...) {

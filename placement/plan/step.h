@@ -11,9 +11,4 @@ enum plan_verdict plan_step_judge(const struct plan_view *view,
                                   const struct plan_operator *operator_, uint32_t range,
                                   char why[PLAN_REASON_BYTES_MAX]);
 
-/* PLAN_NOWHERE: there is none with this id. */
-uint32_t plan_node_index(const struct plan_view *view, uint64_t node_id);
-/* NULL: it has no replica there. */
-const struct plan_replica *plan_replica_at(const struct plan_range *range, uint32_t node);
-
 #endif

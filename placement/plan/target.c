@@ -1,24 +1,12 @@
-/* Which node takes a replica, and which the leadership. */
+#include "placement/plan/target.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "placement/plan/round.h"
+#include "placement/plan/imbalance.h"
 
 /* A disk that is fuller gets nothing more. */
 #define FULL_FRACTION 0.85
-/* More than all the replicas of a range that can share one place. */
-#define ISOLATION_BASE (PLAN_REPLICAS_MAX + 1)
-
-uint32_t plan_shared_places(const struct plan_node *a, const struct plan_node *b, uint32_t levels) {
-    uint32_t cost = 0, weight = 1;
-    for (uint32_t i = 1; i < levels; i++)
-        weight *= ISOLATION_BASE;
-    for (uint32_t i = 0; i < levels && a->places[i] == b->places[i]; i++) {
-        cost += weight;
-        weight /= ISOLATION_BASE;
-    }
-    return cost;
-}
 
 uint32_t plan_isolation(const struct plan_round *round, uint32_t range, uint32_t to,
                         uint32_t from) {
@@ -32,24 +20,6 @@ uint32_t plan_isolation(const struct plan_round *round, uint32_t range, uint32_t
         cost += plan_shared_places(&view->nodes[to], &view->nodes[other->node], levels);
     }
     return cost;
-}
-
-bool plan_is_in(const struct plan_node *node, uint32_t level, uint32_t place) {
-    return level == 0 || node->places[level - 1] == place;
-}
-
-bool plan_rule_allows(const struct plan_view *view, const struct plan_range *range, uint32_t node,
-                      uint32_t from) {
-    const struct plan_rule *rule = &view->rules[range->rule];
-    if (plan_is_in(&view->nodes[node], rule->replicas_level, rule->replicas_place)) return true;
-    if (!rule->followers_only) return false;
-    for (uint32_t i = 0; i < range->replica_count; i++) {
-        uint32_t other = range->replicas[i].node;
-        if (other == from || other == PLAN_NOWHERE || range->replicas[i].role == PLAN_LEARNER)
-            continue;
-        if (plan_is_in(&view->nodes[other], rule->leader_level, rule->leader_place)) return false;
-    }
-    return plan_is_in(&view->nodes[node], rule->leader_level, rule->leader_place);
 }
 
 static bool has_room(const struct plan_round *round, uint32_t node, uint64_t bytes) {

@@ -9,7 +9,7 @@
 
 #include "base/prng.h"
 #include "placement/driver.h"
-#include "placement/plan/round.h"
+#include "placement/plan/view.h"
 #include "placement/view/damage.h"
 
 #define PAGE_RANGES_MAX 500u

@@ -9,7 +9,11 @@
 #ifndef FLOTILLA_TESTS_PLACEMENT_PLAN_CASES_H
 #define FLOTILLA_TESTS_PLACEMENT_PLAN_CASES_H
 
+#include "placement/plan/balance.h"
 #include "placement/plan/round.h"
+#include "placement/plan/schedulers.h"
+#include "placement/plan/step.h"
+#include "placement/plan/target.h"
 #include "tests/placement/harness/tables.h"
 #include "tests/placement/plan/plan_fixture.h"
 

@@ -1,0 +1,23 @@
+/* The schedulers, one file each, in the order in which planner.c asks them. */
+#ifndef FLOTILLA_PLACEMENT_PLAN_SCHEDULERS_H
+#define FLOTILLA_PLACEMENT_PLAN_SCHEDULERS_H
+
+#include "placement/plan/round.h"
+
+/* loss.c: sets and clears planner->mass_loss, which holds back repairs and moves. */
+void plan_judge_loss(struct plan_round *round);
+
+void plan_repair(struct plan_round *round);
+void plan_drain(struct plan_round *round);
+void plan_rules(struct plan_round *round);
+void plan_merge(struct plan_round *round);
+void plan_balance_leaders(struct plan_round *round);
+void plan_hot(struct plan_round *round);
+void plan_balance_replicas(struct plan_round *round);
+
+/* Before the only step of a person's merge, puts those that bring the range to the nodes of its
+ * right neighbour. Returns why the two cannot be merged (static), or NULL. */
+const char *plan_merge_align(const struct plan_view *view, uint32_t left,
+                             struct plan_operator *operator_);
+
+#endif

@@ -1,0 +1,51 @@
+#include "placement/plan/view.h"
+
+/* More than all the replicas of a range that can share one place. */
+#define ISOLATION_BASE (PLAN_REPLICAS_MAX + 1)
+
+uint32_t plan_node_index(const struct plan_view *view, uint64_t node_id) {
+    uint32_t low = 0, high = view->node_count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (view->nodes[middle].node_id < node_id)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < view->node_count && view->nodes[low].node_id == node_id ? low : PLAN_NOWHERE;
+}
+
+const struct plan_replica *plan_replica_at(const struct plan_range *range, uint32_t node) {
+    for (uint32_t i = 0; i < range->replica_count; i++)
+        if (range->replicas[i].node == node) return &range->replicas[i];
+    return NULL;
+}
+
+uint32_t plan_shared_places(const struct plan_node *a, const struct plan_node *b, uint32_t levels) {
+    uint32_t cost = 0, weight = 1;
+    for (uint32_t i = 1; i < levels; i++)
+        weight *= ISOLATION_BASE;
+    for (uint32_t i = 0; i < levels && a->places[i] == b->places[i]; i++) {
+        cost += weight;
+        weight /= ISOLATION_BASE;
+    }
+    return cost;
+}
+
+bool plan_is_in(const struct plan_node *node, uint32_t level, uint32_t place) {
+    return level == 0 || node->places[level - 1] == place;
+}
+
+bool plan_rule_allows(const struct plan_view *view, const struct plan_range *range, uint32_t node,
+                      uint32_t from) {
+    const struct plan_rule *rule = &view->rules[range->rule];
+    if (plan_is_in(&view->nodes[node], rule->replicas_level, rule->replicas_place)) return true;
+    if (!rule->followers_only) return false;
+    for (uint32_t i = 0; i < range->replica_count; i++) {
+        uint32_t other = range->replicas[i].node;
+        if (other == from || other == PLAN_NOWHERE || range->replicas[i].role == PLAN_LEARNER)
+            continue;
+        if (plan_is_in(&view->nodes[other], rule->leader_level, rule->leader_place)) return false;
+    }
+    return plan_is_in(&view->nodes[node], rule->leader_level, rule->leader_place);
+}
