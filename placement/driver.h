@@ -1,12 +1,11 @@
-/* The object behind placement.h, and what its files ask of each other. Inside placement/ only.
+/* The state of one member, behind placement.h. Known to service/, report/ and driver/.
  *
- * States of a member, and which function moves it:
- *   follows                 no input but messages is served
- *   leads, not yet serving  elected, but an entry of its own term is not applied: what earlier
- *                           leaders committed may be missing
- *   serves                  placement_driver_begin_serving; ends with placement_driver_end_serving
- *                           when the role or the term changes
- * Even while serving, each answer needs the lease (placement_driver_may_answer). */
+ * A member is in one of three states, and follow_leadership in driver/driver.c moves it:
+ *   follows                 it takes only Raft messages
+ *   leads, not yet serving  no entry of its own term is applied yet, so what earlier leaders
+ *                           committed may be missing
+ *   serves                  until its role or term changes
+ * Even while it serves, each answer needs the lease (service/leadership.h). */
 #ifndef FLOTILLA_PLACEMENT_DRIVER_H
 #define FLOTILLA_PLACEMENT_DRIVER_H
 
@@ -84,7 +83,7 @@ struct placement_member_clock {
     struct placement_heard_clock heard;
 };
 
-/* The members themselves (driver_members.c). */
+/* The members themselves (service/members.h). */
 struct placement_membership {
     uint64_t version;     /* placement_driver_members_version */
     uint64_t leader;      /* as the version has it */
@@ -96,7 +95,7 @@ struct placement_membership {
     struct placement_member_clock clocks[RAFT_REPLICAS_MAX];
 };
 
-/* Somebody who waits for what he wants to be durable (driver_admin.c). */
+/* Somebody who waits for what he wants to be durable (driver/driver_admin.h). */
 struct placement_admin_wait {
     struct raft_log_id id;
     enum placement_admin_what what;
@@ -112,7 +111,7 @@ struct placement_admin_waits {
     uint32_t paused;
 };
 
-/* What the leading member plans (driver_plan.c). */
+/* What the leading member plans (service/planning.h). */
 struct placement_planning {
     struct planner *planner; /* NULL: this member does not serve */
     struct placement_survey survey;
@@ -172,105 +171,5 @@ struct placement_driver {
     struct buf text;     /* borrowed by the last answer */
     struct arena answer; /* likewise: its arrays */
 };
-
-/* driver.c */
-/* The nodes that would be born with ranges now; their ids go to `node_ids` (may be NULL). */
-uint32_t placement_driver_living(const struct placement_driver *driver, struct buf *node_ids);
-enum status placement_driver_propose(struct placement_driver *driver,
-                                     const struct placement_command *command,
-                                     struct raft_log_id *ret_id) MUST_CHECK;
-/* The time of an input: the core must know it before anything is answered from its lease. */
-void placement_driver_set_now(struct placement_driver *driver, uint64_t now_us);
-bool placement_driver_may_answer(const struct placement_driver *driver);
-void placement_driver_follow_leadership(struct placement_driver *driver);
-
-/* At the next turn instead of with the others: a node says good-bye. */
-void placement_driver_note_synced_soon(struct placement_driver *driver);
-
-/* driver_clock.c */
-/* The time of the next timestamp: what is believed of the wall clock. */
-uint64_t placement_driver_wall_ms(struct placement_driver *driver);
-void placement_driver_begin_clock(struct placement_driver *driver);
-void placement_driver_follow_clock(struct placement_driver *driver);
-
-/* driver_raft.c */
-enum status placement_driver_recover(struct placement_driver *driver,
-                                     struct raft_hard_state *ret_hard_state,
-                                     struct buf *error) MUST_CHECK;
-/* The log as the Raft core sees it. */
-struct raft_storage placement_driver_storage(struct placement_driver *driver);
-void placement_driver_collect(struct placement_driver *driver);
-void placement_driver_finish_works(struct placement_driver *driver);
-
-/* driver_apply.c */
-/* Whether an entry can be applied, as far as its bytes tell: asked before it enters the log. */
-enum status placement_driver_check_entry(const struct raft_entry *entry,
-                                         struct buf *why) MUST_CHECK;
-void placement_driver_apply(struct placement_driver *driver, const struct raft_entry *entries,
-                            uint32_t count);
-void placement_driver_put_apply_state(const struct placement_driver *driver,
-                                      struct storage_batch *batch);
-enum status placement_driver_read_apply_state(struct placement_driver *driver, struct slice bytes,
-                                              uint64_t *ret_member_id) MUST_CHECK;
-
-/* driver_members.c */
-/* Whether every member understands commands of this version: else they must not enter the log. */
-bool placement_driver_understood(const struct placement_driver *driver, uint32_t version);
-/* The leading member's next step towards what the members' records say. */
-void placement_driver_follow_members(struct placement_driver *driver);
-/* Who leads, or where members are, may have changed. */
-void placement_driver_note_leader(struct placement_driver *driver);
-void placement_driver_note_members(struct placement_driver *driver);
-void placement_driver_hear_member(struct placement_driver *driver, uint64_t member_id,
-                                  uint64_t wall_ms);
-const struct placement_heard_clock *
-placement_driver_member_clock(const struct placement_driver *driver, uint64_t member_id);
-bool placement_driver_misses_member(const struct placement_driver *driver); /* one is silent */
-/* Whether its frames are to be taken: members, and those that this one may not have heard of yet.
- */
-bool placement_driver_knows_member(const struct placement_driver *driver, uint64_t member_id);
-void placement_driver_answer_join(struct placement_driver *driver, struct raft_log_id applied,
-                                  const struct placement_outcome *outcome);
-void placement_driver_fail_joins(struct placement_driver *driver, enum status status);
-
-/* driver_register.c */
-void placement_driver_answer_waiter(struct placement_driver *driver, struct raft_log_id applied,
-                                    const struct placement_outcome *outcome);
-void placement_driver_fail_waiters(struct placement_driver *driver, enum status status);
-
-/* driver_status.c: every node that is not gone, in the memory of the answer under way. */
-const struct placement_node_address *placement_driver_addresses(struct placement_driver *driver,
-                                                                uint32_t *ret_count);
-/* The time that a timestamp would have now. */
-uint64_t placement_driver_timestamp_ms(const struct placement_driver *driver);
-
-/* driver_admin.c */
-void placement_driver_answer_admin(struct placement_driver *driver, struct raft_log_id applied,
-                                   const struct placement_command *command,
-                                   const struct placement_outcome *outcome);
-void placement_driver_fail_admin(struct placement_driver *driver, enum status status);
-
-/* driver_plan.c */
-void placement_driver_begin_planning(struct placement_driver *driver);
-void placement_driver_end_planning(struct placement_driver *driver);
-/* A round, when it is time for one. */
-void placement_driver_plan(struct placement_driver *driver);
-/* What the node is to do with the ranges that it leads, in the memory of the answer under way. */
-void placement_driver_add_orders(struct placement_driver *driver, uint64_t node_id,
-                                 struct placement_heartbeat_reply *reply);
-void placement_driver_take_refusals(struct placement_driver *driver,
-                                    const struct placement_heartbeat_request *request);
-
-/* driver_range_ids.c */
-/* Gives `wanted` ids, or what is there. False: none, but more are on their way. */
-bool placement_driver_give_range_ids(struct placement_driver *driver, uint32_t wanted,
-                                     struct placement_heartbeat_reply *reply);
-void placement_driver_range_ids_taken(struct placement_driver *driver, uint64_t first,
-                                      uint32_t count);
-
-/* driver_timestamps.c */
-void placement_driver_extend_bound(struct placement_driver *driver);
-void placement_driver_serve_timestamps(struct placement_driver *driver);
-void placement_driver_fail_timestamps(struct placement_driver *driver, enum status status);
 
 #endif

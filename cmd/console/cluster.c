@@ -4,7 +4,7 @@
 #include "base/telemetry/process.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/common.h"
-#include "placement/report/admin_print.h"
+#include "placement/report/status_print.h"
 #include "placement/state/members.h"
 #include "rpc/metrics.h"
 

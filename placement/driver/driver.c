@@ -1,12 +1,20 @@
 /* Opening and driving the placement driver: turns, leadership, and what a leader does unasked. */
-#include "placement/driver.h"
-
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "placement/driver/driver_admin.h"
+#include "placement/driver/driver_apply.h"
+#include "placement/driver/driver_raft.h"
 #include "placement/driver/driver_upgrade.h"
 #include "placement/metrics.h"
+#include "placement/service/clock.h"
+#include "placement/service/heartbeat.h"
+#include "placement/service/leadership.h"
+#include "placement/service/members.h"
+#include "placement/service/planning.h"
+#include "placement/service/register.h"
+#include "placement/service/timestamps.h"
 #include "placement/state/birth.h"
 #include "raft/membership/configuration.h"
 #include "raft/message_codec.h"
@@ -233,18 +241,6 @@ void placement_driver_free(struct placement_driver *driver) {
 
 /* ---- leadership ---- */
 
-void placement_driver_set_now(struct placement_driver *driver, uint64_t now_us) {
-    ASSERT_CMP(now_us, >=, driver->now_us);
-    driver->now_us = now_us;
-    raft_set_now(driver->raft, now_us);
-}
-
-bool placement_driver_may_answer(const struct placement_driver *driver) {
-    uint64_t index;
-    return driver->serving_term && raft_role(driver->raft) == RAFT_LEADER &&
-           raft_term(driver->raft) == driver->serving_term && raft_lease_read(driver->raft, &index);
-}
-
 static void begin_serving(struct placement_driver *driver) {
     driver->serving_term = raft_term(driver->raft);
     placement_timestamps_begin(&driver->timestamps, driver->state.timestamp_bound);
@@ -270,7 +266,7 @@ static void end_serving(struct placement_driver *driver) {
     metric_set(&metric_placement_leading, 0);
 }
 
-void placement_driver_follow_leadership(struct placement_driver *driver) {
+static void follow_leadership(struct placement_driver *driver) {
     bool leads = raft_role(driver->raft) == RAFT_LEADER;
     uint64_t term = raft_term(driver->raft);
     if (driver->serving_term && (!leads || driver->serving_term != term)) end_serving(driver);
@@ -286,65 +282,6 @@ void placement_driver_follow_leadership(struct placement_driver *driver) {
 }
 
 /* ---- what a leader does unasked ---- */
-
-enum status placement_driver_propose(struct placement_driver *driver,
-                                     const struct placement_command *command,
-                                     struct raft_log_id *ret_id) {
-    buf_clear(&driver->scratch);
-    placement_command_encode(&driver->scratch, command);
-    ASSERT_CMP(driver->scratch.len, <=, PLACEMENT_COMMAND_BYTES_MAX);
-    struct payload *payload = payload_copy(slice_from_buf(&driver->scratch));
-    enum status status = raft_propose(driver->raft, payload, ret_id);
-    payload_unref(payload);
-    return status;
-}
-
-/* A node that waits for the birth is heard every PLACEMENT_EAGER_HEARTBEAT_MS. Who missed so many
- * of them is not there to be given ranges. */
-#define BIRTH_SILENCE_US (50u * PLACEMENT_EAGER_HEARTBEAT_MS * 1000u)
-
-/* Who was heard since the last of all nodes registered: a node whose disk goes with its process
- * registers anew at each start, and those that it was before are silent by then. */
-uint32_t placement_driver_living(const struct placement_driver *driver, struct buf *node_ids) {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < driver->state.node_count; i++) {
-        uint64_t node_id = driver->state.nodes[i].node_id;
-        if (driver->state.nodes[i].state == PLACEMENT_NODE_GONE ||
-            !placement_view_beats(&driver->view, node_id) ||
-            !placement_view_alive(&driver->view, node_id, driver->now_us, BIRTH_SILENCE_US))
-            continue;
-        if (node_ids) encode_varint(node_ids, node_id);
-        count++;
-    }
-    return count;
-}
-
-/* What the nodes have synced, where the log does not say so yet: one entry for all of them, and no
- * more than one in so long, since every heartbeat of a busy node changes something. A placement
- * that starts again knows what was reported until then. */
-static void note_synced(struct placement_driver *driver) {
-    if (driver->now_us < driver->note_synced_us) return;
-    struct buf nodes = {0};
-    struct placement_command command = {.kind = PLACEMENT_SYNCED};
-    for (uint32_t i = 0; i < driver->state.node_count; i++) {
-        const struct placement_node *node = &driver->state.nodes[i];
-        uint64_t sequence = placement_view_synced(&driver->view, node->node_id);
-        if (node->state == PLACEMENT_NODE_GONE || sequence <= node->synced_sequence) continue;
-        encode_varint(&nodes, node->node_id);
-        encode_varint(&nodes, sequence);
-        command.synced.node_count++;
-    }
-    command.synced.nodes = slice_from_buf(&nodes);
-    /* Dropped: the next turn tries again. */
-    if (!command.synced.node_count || !placement_driver_propose(driver, &command, NULL))
-        driver->note_synced_us = driver->now_us + PLACEMENT_NOTE_SYNCED_MS * 1000;
-    buf_done(&nodes);
-}
-
-void placement_driver_note_synced_soon(struct placement_driver *driver) {
-    driver->note_synced_us = driver->now_us;
-    driver->wakened = true;
-}
 
 /* The cluster's id is drawn by the first leader ever; should two of them draw one, the log decides.
  * 0 means "none". */
@@ -394,6 +331,20 @@ static void regain_lease(struct placement_driver *driver) {
 
 /* ---- turns ---- */
 
+/* Stepping this member's own promises can make more work ready (a group of one commits at once).
+ * It is done here as long as it promises nothing new; the rest waits for the next turn. */
+static void finish_turn(struct placement_driver *driver) {
+    while (driver->work_count && !driver->sync_needed) {
+        placement_driver_finish_works(driver);
+        follow_leadership(driver);
+        if (driver->serving_term) {
+            placement_driver_serve_timestamps(driver);
+            placement_driver_extend_bound(driver);
+        }
+        placement_driver_collect(driver);
+    }
+}
+
 bool placement_driver_turn(struct placement_driver *driver, uint64_t now_us) {
     ASSERT(driver->work_count == 0 || driver->sync_needed);
     placement_driver_set_now(driver, now_us);
@@ -401,10 +352,10 @@ bool placement_driver_turn(struct placement_driver *driver, uint64_t now_us) {
     tick(driver);
     regain_lease(driver);
     placement_promise_follow(driver);
-    placement_driver_follow_leadership(driver);
+    follow_leadership(driver);
     if (driver->serving_term) {
         form_or_bear(driver);
-        note_synced(driver);
+        placement_driver_note_synced(driver);
         placement_driver_follow_members(driver);
         placement_driver_follow_clock(driver);
         placement_driver_plan(driver);
@@ -413,7 +364,7 @@ bool placement_driver_turn(struct placement_driver *driver, uint64_t now_us) {
     }
     placement_driver_collect(driver);
     if (driver->sync_needed) return true;
-    placement_driver_finish_works(driver);
+    finish_turn(driver);
     return false;
 }
 
@@ -426,7 +377,7 @@ void placement_driver_synced(struct placement_driver *driver, uint64_t now_us) {
     placement_driver_set_now(driver, now_us);
     storage_batch_clear(driver->batch);
     driver->sync_needed = false;
-    placement_driver_finish_works(driver);
+    finish_turn(driver);
 }
 
 bool placement_driver_pending(const struct placement_driver *driver) {

@@ -1,16 +1,20 @@
-/* What people ask of the leading member. Questions are answered at once; what changes something
- * goes through the log, and is answered when it is applied. */
+#include "placement/driver/driver_admin.h"
+
 #include "placement/admin.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "placement/driver.h"
 #include "placement/driver/driver_upgrade.h"
 #include "placement/report/admin_access.h"
 #include "placement/report/admin_print.h"
 #include "placement/report/admin_ranges.h"
+#include "placement/report/status_print.h"
+#include "placement/service/clock.h"
+#include "placement/service/leadership.h"
+#include "placement/service/members.h"
+#include "placement/service/planning.h"
 #include "placement/state/backup.h"
 
 struct admin_call {

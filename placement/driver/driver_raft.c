@@ -1,17 +1,10 @@
-/* The Raft side of the driver: recovery, the log as the core sees it, and what becomes of a ready
- * work.
- *
- * Order within a turn, and why nothing is promised too early:
- *   collect  sends messages that promise nothing, puts entries, hard state and an arriving snapshot
- *            into `batch`
- *   sync     by the owner of the driver
- *   finish   tells the core what is durable, sends the promises, applies what is committed: effects
- *            and applied index go into one buffered write, after the synced log they came from; so
- *            after a crash the effects are a prefix and the log re-makes the rest */
+#include "placement/driver/driver_raft.h"
+
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "placement/driver.h"
+#include "placement/driver/driver_apply.h"
+#include "placement/service/members.h"
 #include "raft/message_codec.h"
 
 /* ---- recovery ---- */
@@ -185,26 +178,16 @@ static void write_unsynced(struct placement_driver *driver, struct storage_batch
     storage_batch_clear(batch);
 }
 
-/* Stepping this member's own promises can make more work ready (a group of one commits at once).
- * It is done here as long as it promises nothing new; the rest waits for the next turn. */
 void placement_driver_finish_works(struct placement_driver *driver) {
-    while (driver->work_count && !driver->sync_needed) {
-        write_unsynced(driver, driver->batch);
-        for (uint32_t i = 0; i < driver->work_count; i++) {
-            const struct placement_work *work = &driver->works[i];
-            if (work->append.any) raft_append_done(driver->raft, &work->append);
-            send_messages(driver, work->after_append, work->after_append_count);
-        }
-        for (uint32_t i = 0; i < driver->work_count; i++)
-            placement_driver_apply(driver, driver->works[i].committed,
-                                   driver->works[i].committed_count);
-        write_unsynced(driver, driver->effects);
-        driver->work_count = 0;
-        placement_driver_follow_leadership(driver);
-        if (driver->serving_term) {
-            placement_driver_serve_timestamps(driver);
-            placement_driver_extend_bound(driver);
-        }
-        placement_driver_collect(driver);
+    write_unsynced(driver, driver->batch);
+    for (uint32_t i = 0; i < driver->work_count; i++) {
+        const struct placement_work *work = &driver->works[i];
+        if (work->append.any) raft_append_done(driver->raft, &work->append);
+        send_messages(driver, work->after_append, work->after_append_count);
     }
+    for (uint32_t i = 0; i < driver->work_count; i++)
+        placement_driver_apply(driver, driver->works[i].committed,
+                               driver->works[i].committed_count);
+    write_unsynced(driver, driver->effects);
+    driver->work_count = 0;
 }

@@ -2,6 +2,8 @@
 #include "placement/driver/driver_upgrade.h"
 
 #include "placement/report/upgrade.h"
+#include "placement/service/leadership.h"
+#include "placement/service/members.h"
 #include "raft/membership/configuration.h"
 #include "raft/membership/id_set.h"
 

@@ -18,19 +18,10 @@
 #include "placement/driver.h"
 #include "placement/report/admin_ranges.h"
 #include "placement/report/inspect.h"
+#include "placement/report/status_print.h"
 
 /* Of those that ended, when all are asked for. */
 #define ENDED_SHOWN 20u
-
-const char *placement_node_state_name(enum placement_node_state state) {
-    static const char *const names[] = {
-        [PLACEMENT_NODE_UP] = "up",
-        [PLACEMENT_NODE_DRAINING] = "draining",
-        [PLACEMENT_NODE_REMOVING] = "removing",
-        [PLACEMENT_NODE_GONE] = "forgotten",
-    };
-    return names[state];
-}
 
 /* ---- nodes ---- */
 

@@ -12,18 +12,6 @@ struct placement_answer {
     cJSON *json; /* an object */
 };
 
-/* One node of a status (status_print.c), with what stands in its way. */
-void placement_status_print_node(const struct placement_status *status,
-                                 const struct placement_node_status *node, struct buf *out);
-void placement_status_add_node(const struct placement_status *status,
-                               const struct placement_node_status *node, cJSON *nodes);
-
-/* UINT64_MAX is not known, and becomes null. */
-void placement_add_known(cJSON *object, const char *name, uint64_t value);
-
-/* up, draining, removing, forgotten */
-const char *placement_node_state_name(enum placement_node_state state);
-
 /* `only`: name, address or id of a node; a setting's key. Empty: all. */
 void placement_answer_nodes(struct placement_driver *driver, struct slice only,
                             struct placement_answer *answer);

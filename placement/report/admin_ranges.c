@@ -8,8 +8,9 @@
 #include "placement/report/admin_ranges.h"
 
 #include "base/prng.h"
-#include "placement/driver.h"
 #include "placement/plan/view.h"
+#include "placement/report/status_print.h"
+#include "placement/service/status.h"
 #include "placement/view/damage.h"
 
 #define PAGE_RANGES_MAX 500u

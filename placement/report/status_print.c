@@ -13,17 +13,31 @@
  *   leader_ms (for how long leader_member has been what it is),
  *   serves (this member leads and holds its lease),
  *   alarms_ms: {name of a count: for how long it has been above 0}
- *   and the fields of placement/view/damage.h.
+ *   ranges_damaged, ranges_never_compared, oldest_comparison_ms_ago (null: there was none),
+ *   damaged: [{range, unreadable_node (0: the replicas differ), since_ms_ago}]
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
  * above 2^53, as the timestamps are, are strings (base/json.h). */
+#include "placement/report/status_print.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "placement/placement.h"
-#include "placement/report/admin_print.h"
 #include "placement/state/cluster_version.h"
-#include "placement/view/damage.h"
+
+/* The version of ranges from which they compare their replicas (range/store.h). */
+#define COMPARING_RANGE_VERSION 5u
+
+const char *placement_node_state_name(enum placement_node_state state) {
+    static const char *const names[] = {
+        [PLACEMENT_NODE_UP] = "up",
+        [PLACEMENT_NODE_DRAINING] = "draining",
+        [PLACEMENT_NODE_REMOVING] = "removing",
+        [PLACEMENT_NODE_GONE] = "forgotten",
+    };
+    return names[state];
+}
 
 static const char *node_state(const struct placement_node_status *node) {
     if (node->seen_ms_ago == UINT64_MAX) return "unheard";
@@ -134,6 +148,20 @@ static void print_held_back(const struct placement_status *status, struct buf *o
     buf_printf(out, "\n");
 }
 
+static void print_comparisons(const struct placement_status *status, struct buf *out) {
+    const struct placement_damage *damage = &status->damage;
+    if (status->range_version < COMPARING_RANGE_VERSION) {
+        buf_printf(out, "replicas are not compared in the background before `flotilla admin "
+                        "upgrade finalize`\n");
+        return;
+    }
+    buf_printf(out, "replicas compared in %u of %u ranges", damage->compared, status->range_count);
+    if (damage->compared > 0)
+        buf_printf(out, ", at most %" PRIu64 " s ago", (damage->oldest_ms_ago + 999) / 1000);
+    if (damage->damaged > 0) buf_printf(out, "; DAMAGED %u", damage->damaged);
+    buf_printf(out, "\n");
+}
+
 void placement_status_print(const struct placement_status *status, struct buf *out) {
     if (!status->cluster_id) {
         buf_printf(out,
@@ -159,7 +187,7 @@ void placement_status_print(const struct placement_status *status, struct buf *o
         buf_printf(out, "not born yet: %u of %u nodes are alive, %u have registered\n",
                    status->nodes_waiting, status->birth_nodes, status->registered_nodes);
     if (status->born && status->problems) {
-        placement_damage_print(status, out);
+        print_comparisons(status, out);
         buf_printf(out, "operators under way %u, problems %u\n", status->operator_count,
                    status->problem_total);
         print_problems(status, 0, out);
@@ -186,6 +214,20 @@ void placement_add_known(cJSON *object, const char *name, uint64_t value) {
         json_add_null(object, name);
     else
         json_add_u64(object, name, value);
+}
+
+static void add_damage(const struct placement_damage *damage, cJSON *object) {
+    json_add_u64(object, "ranges_damaged", damage->damaged);
+    json_add_u64(object, "ranges_never_compared", damage->never_compared);
+    placement_add_known(object, "oldest_comparison_ms_ago",
+                        damage->compared > 0 ? damage->oldest_ms_ago : UINT64_MAX);
+    cJSON *list = json_add_array(object, "damaged");
+    for (uint32_t i = 0; i < damage->damaged && i < PLACEMENT_DAMAGED_NAMED_MAX; i++) {
+        cJSON *range = json_add_object(list, NULL);
+        json_add_u64(range, "range", damage->named[i].range_id);
+        json_add_u64(range, "unreadable_node", damage->named[i].unreadable_node);
+        json_add_u64(range, "since_ms_ago", damage->named[i].since_ms_ago);
+    }
 }
 
 static void add_problems(const struct placement_status *status, uint64_t node_id, cJSON *list) {
@@ -263,7 +305,7 @@ void placement_status_print_json(const struct placement_status *status, struct b
     json_add_u64(object, "operators", status->operator_count);
     json_add_u64(object, "problems_total", status->problem_total);
     json_add_u64(object, "leader_ms", status->leader_ms);
-    placement_damage_add_json(&status->damage, object);
+    add_damage(&status->damage, object);
     add_alarms(status, json_add_object(object, "alarms_ms"));
     add_problems(status, 0, json_add_array(object, "problems"));
     cJSON *nodes = json_add_array(object, "nodes");

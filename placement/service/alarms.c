@@ -1,6 +1,6 @@
 #include "placement/service/alarms.h"
 
-#include "placement/driver.h"
+#include "placement/service/members.h"
 
 static void follow(uint64_t *since_us, bool holds, uint64_t now_us) {
     if (!holds)

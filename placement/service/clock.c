@@ -1,15 +1,11 @@
-/* The leader's wall clock, and who bears it out (wall_clock.h).
- *
- * Within a life the steady clock tells how much time has passed. At a start, or a change of the
- * lead, it cannot: after a weekend without placement the wall clock is ahead of the timestamps'
- * bound and right. Then the clocks of the other members and of the nodes that hold replicas decide:
- * a majority of all of them, this member's own included, whether they have been heard or not. */
+#include "placement/service/clock.h"
+
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "placement/driver.h"
 #include "placement/metrics.h"
+#include "placement/service/members.h"
 
 /* How often the others' clocks are looked at while they are needed. */
 #define CONFIRM_PAUSE_US 50000u

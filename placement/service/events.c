@@ -2,9 +2,9 @@
 
 #include <inttypes.h>
 
+#include "base/json.h"
 #include "base/memory.h"
 #include "placement/driver.h"
-#include "placement/report/inspect.h"
 #include "placement/service/alarms.h"
 
 #define KEY_BYTES_SHOWN 64u
@@ -160,33 +160,4 @@ void placement_events_of_round(struct placement_driver *driver) {
         follow_node(driver, &view->nodes[i]);
     for (int alarm = 0; alarm < PLACEMENT_ALARMS; alarm++)
         follow_alarm(driver, (enum placement_alarm)alarm);
-}
-
-/* ---- reading ---- */
-
-static void add_text(cJSON *item, const struct buf *text) {
-    struct buf ended = buf_from_slice(slice_from_buf(text));
-    buf_append_byte(&ended, 0);
-    json_add_text(item, "text", (const char *)ended.data);
-    buf_done(&ended);
-}
-
-void placement_inspect_events(const struct placement_driver *driver, struct placement_page page,
-                              uint64_t wall_offset_ms, cJSON *object) {
-    const struct placement_events *events = &driver->events;
-    uint64_t kept = events->count < PLACEMENT_EVENTS_MAX ? events->count : PLACEMENT_EVENTS_MAX;
-    cJSON *list = json_add_array(object, "events");
-    json_add_u64(object, "total", kept);
-    for (uint64_t i = page.offset; i < kept && i - page.offset < page.limit; i++) {
-        uint64_t number = events->count - i;
-        const struct placement_event *event = &events->ring[(number - 1) % PLACEMENT_EVENTS_MAX];
-        cJSON *item = json_add_object(list, NULL);
-        json_add_u64(item, "number", number);
-        json_add_u64(item, "at_ms", wall_offset_ms + event->at_us / 1000);
-        json_add_text(item, "kind", event->kind);
-        json_add_bool(item, "warning", event->warning);
-        json_add_u64(item, "node", event->node_id);
-        json_add_u64(item, "range", event->range_id);
-        add_text(item, &event->text);
-    }
 }

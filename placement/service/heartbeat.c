@@ -1,9 +1,13 @@
-/* Heartbeats: merging what a node reports, and telling it what it lacks. */
+#include "placement/service/heartbeat.h"
+
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "placement/driver.h"
 #include "placement/metrics.h"
+#include "placement/service/leadership.h"
+#include "placement/service/planning.h"
+#include "placement/service/range_ids.h"
+#include "placement/service/status.h"
 
 struct heartbeat_call {
     struct placement_driver *driver;
@@ -227,7 +231,10 @@ void placement_driver_heartbeat(struct placement_driver *driver,
         placement_events_of_heartbeat(driver, request);
         placement_view_merge(&driver->view, request, now_us);
         placement_driver_take_refusals(driver, request);
-        if (request->leaving) placement_driver_note_synced_soon(driver);
+        if (request->leaving) { /* what it has synced goes into the log at the next turn */
+            driver->note_synced_us = now_us;
+            driver->wakened = true;
+        }
         if (!driver->state.born) driver->wakened = true; /* it may be the last that was missing */
         metric_add(&metric_placement_heartbeats_total, 1);
         struct heartbeat_call call = {.driver = driver, .request = request, .reply = &reply};
@@ -235,4 +242,26 @@ void placement_driver_heartbeat(struct placement_driver *driver,
     }
     reply.text = slice_from_buf(&driver->text);
     *ret_reply = reply;
+}
+
+/* What the nodes have synced, where the log does not say so yet: one entry for all of them, and no
+ * more than one in so long, since every heartbeat of a busy node changes something. A placement
+ * that starts again knows what was reported until then. */
+void placement_driver_note_synced(struct placement_driver *driver) {
+    if (driver->now_us < driver->note_synced_us) return;
+    struct buf nodes = {0};
+    struct placement_command command = {.kind = PLACEMENT_SYNCED};
+    for (uint32_t i = 0; i < driver->state.node_count; i++) {
+        const struct placement_node *node = &driver->state.nodes[i];
+        uint64_t sequence = placement_view_synced(&driver->view, node->node_id);
+        if (node->state == PLACEMENT_NODE_GONE || sequence <= node->synced_sequence) continue;
+        encode_varint(&nodes, node->node_id);
+        encode_varint(&nodes, sequence);
+        command.synced.node_count++;
+    }
+    command.synced.nodes = slice_from_buf(&nodes);
+    /* Dropped: the next turn tries again. */
+    if (!command.synced.node_count || !placement_driver_propose(driver, &command, NULL))
+        driver->note_synced_us = driver->now_us + PLACEMENT_NOTE_SYNCED_MS * 1000;
+    buf_done(&nodes);
 }

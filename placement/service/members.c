@@ -1,11 +1,11 @@
-/* The members of placement: who joins, who goes, who leads, and what the leading one does about it
- * unasked. */
+#include "placement/service/members.h"
+
 #include <ctype.h>
 #include <inttypes.h>
 
 #include "base/address.h"
 #include "base/assert.h"
-#include "placement/driver.h"
+#include "placement/service/leadership.h"
 #include "placement/state/member_plan.h"
 #include "raft/membership/configuration.h"
 #include "raft/membership/id_set.h"

@@ -1,13 +1,11 @@
-/* The leading member plans: rounds of the planner over a fresh survey, orders for the leaders of
- * ranges in the answers to heartbeats, and what comes of them.
- *
- * Nothing of it is replicated. A new leader of placement plans anew from where the ranges stand. */
+#include "placement/service/planning.h"
+
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "placement/driver.h"
 #include "placement/metrics.h"
 #include "placement/service/alarms.h"
+#include "placement/service/leadership.h"
 
 /* Rounds are close together while ranges are few, and cost little of the thread that also gives
  * out timestamps when they are many. */

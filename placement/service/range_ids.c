@@ -1,6 +1,6 @@
-/* Ids for the ranges that nodes split off. Each is taken through the log before anybody hears of
- * it: a later leader, or this member after a restart, goes on above it. */
-#include "placement/driver.h"
+#include "placement/service/range_ids.h"
+
+#include "placement/service/leadership.h"
 
 static void ask_for_more(struct placement_driver *driver) {
     struct placement_range_ids *ids = &driver->range_ids;

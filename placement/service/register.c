@@ -1,17 +1,14 @@
-/* Registration: who gets an id, who gets it back, who is turned away.
- *
- * A registration passes four gates: the form of the request; the caller's certificate; who is alive
- * (volatile, judged here by the leader); who owns the id (replicated, judged here and again when
- * the command is applied). It is answered when it is applied, so an id that was told is durable.
- * Asking again with the same uuid gives the same id, so a lost answer costs nothing. */
+#include "placement/service/register.h"
+
 #include <ctype.h>
 #include <inttypes.h>
 
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "placement/driver.h"
 #include "placement/metrics.h"
+#include "placement/service/leadership.h"
+#include "placement/service/members.h"
 
 /* What a node is told to wait when nothing says more precisely how long. */
 #define RETRY_MS 100u
@@ -324,4 +321,24 @@ void placement_driver_fail_waiters(struct placement_driver *driver, enum status 
     while (!list_empty(&driver->waiters))
         end_waiter(driver, CONTAINER_OF(driver->waiters.next, struct placement_waiter, in_waiters),
                    &reply);
+}
+
+/* A node that waits for the birth is heard every PLACEMENT_EAGER_HEARTBEAT_MS. Who missed so many
+ * of them is not there to be given ranges. */
+#define BIRTH_SILENCE_US (50u * PLACEMENT_EAGER_HEARTBEAT_MS * 1000u)
+
+/* Who was heard since the last of all nodes registered: a node whose disk goes with its process
+ * registers anew at each start, and those that it was before are silent by then. */
+uint32_t placement_driver_living(const struct placement_driver *driver, struct buf *node_ids) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < driver->state.node_count; i++) {
+        uint64_t node_id = driver->state.nodes[i].node_id;
+        if (driver->state.nodes[i].state == PLACEMENT_NODE_GONE ||
+            !placement_view_beats(&driver->view, node_id) ||
+            !placement_view_alive(&driver->view, node_id, driver->now_us, BIRTH_SILENCE_US))
+            continue;
+        if (node_ids) encode_varint(node_ids, node_id);
+        count++;
+    }
+    return count;
 }

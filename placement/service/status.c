@@ -1,19 +1,12 @@
-/* Reports: the range map for routers, the status for the operator. */
+#include "placement/service/status.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "placement/driver.h"
 #include "placement/service/alarms.h"
+#include "placement/service/leadership.h"
+#include "placement/service/register.h"
 #include "placement/view/damage.h"
-
-struct slice placement_driver_leader_address(const struct placement_driver *driver) {
-    const struct placement_members *members = &driver->state.members;
-    uint64_t leader = raft_leader(driver->raft);
-    for (uint32_t i = 0; i < members->count; i++)
-        if (members->items[i].member_id == leader)
-            return slice_from_text(members->items[i].address);
-    return SLICE_EMPTY;
-}
 
 uint64_t placement_driver_roster(const struct placement_driver *driver, struct buf *addresses,
                                  bool *ret_current) {
@@ -26,26 +19,6 @@ uint64_t placement_driver_roster(const struct placement_driver *driver, struct b
     }
     *ret_current = placement_driver_may_answer(driver);
     return driver->state.cluster_id;
-}
-
-struct slice placement_driver_not_leader_text(struct placement_driver *driver) {
-    uint64_t leader = raft_leader(driver->raft);
-    struct slice address = placement_driver_leader_address(driver);
-    buf_clear(&driver->text);
-    if (leader && leader != driver->config.member_id)
-        buf_printf(&driver->text,
-                   "placement member %" PRIu64 " is not the leader, member %" PRIu64 " is%s%.*s",
-                   driver->config.member_id, leader, address.len > 0 ? ", at " : "",
-                   (int)address.len, (const char *)address.data);
-    else if (leader)
-        buf_printf(&driver->text,
-                   "placement member %" PRIu64 " has only begun to lead, or has "
-                   "lost contact with the other members",
-                   driver->config.member_id);
-    else
-        buf_printf(&driver->text, "placement member %" PRIu64 " knows no leader",
-                   driver->config.member_id);
-    return slice_from_buf(&driver->text);
 }
 
 const struct placement_node_address *placement_driver_addresses(struct placement_driver *driver,
@@ -275,9 +248,4 @@ void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
 
 struct access_policy *placement_driver_policy(const struct placement_driver *driver) {
     return driver->state.policy;
-}
-
-bool placement_driver_is_current(struct placement_driver *driver, uint64_t now_us) {
-    placement_driver_set_now(driver, now_us);
-    return placement_driver_may_answer(driver);
 }

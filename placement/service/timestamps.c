@@ -1,10 +1,11 @@
-/* Serving timestamps: from memory while the bound and the lease allow, else from a bounded queue in
- * the order of arrival. */
+#include "placement/service/timestamps.h"
+
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "placement/driver.h"
 #include "placement/metrics.h"
+#include "placement/service/clock.h"
+#include "placement/service/leadership.h"
 
 static bool take(struct placement_driver *driver, uint32_t count, uint64_t *ret_first) {
     if (!placement_driver_may_answer(driver) ||

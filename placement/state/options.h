@@ -1,6 +1,6 @@
 /* What people have set, as part of the replicated state: settings by key, and rules by key span.
  * Values are kept as text, as they were given: what they mean, and which keys there are, only the
- * member that leads needs to know (settings.h, driver_plan.c). So a newer program may have more of
+ * member that leads needs to know (settings.h, planning.c). So a newer program may have more of
  * both. */
 #ifndef FLOTILLA_PLACEMENT_OPTIONS_H
 #define FLOTILLA_PLACEMENT_OPTIONS_H

@@ -4,7 +4,6 @@
 #ifndef FLOTILLA_PLACEMENT_DAMAGE_H
 #define FLOTILLA_PLACEMENT_DAMAGE_H
 
-#include "base/json.h"
 #include "placement/messages.h"
 
 /* Counts one range. `now_ms` is the time that timestamps are made of. */
@@ -15,10 +14,5 @@ uint64_t placement_damage_ms_ago(uint64_t at_ms, uint64_t now_ms);
 /* Replaces `known`, and logs when damage comes or goes. */
 void placement_damage_learn(struct placement_compared *known, uint64_t range_id,
                             const struct placement_compared *reported);
-
-void placement_damage_print(const struct placement_status *status, struct buf *out);
-/* Adds ranges_damaged, ranges_never_compared, oldest_comparison_ms_ago (null: there was none), and
- * damaged: [{range, unreadable_node (0: the replicas differ), since_ms_ago}]. */
-void placement_damage_add_json(const struct placement_damage *damage, cJSON *object);
 
 #endif

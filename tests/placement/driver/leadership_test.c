@@ -1,4 +1,7 @@
 /* What begins and ends with a leadership, and what a leader does unasked. */
+#include "placement/driver/driver_admin.h"
+#include "placement/service/members.h"
+#include "placement/service/register.h"
 #include "raft/message_codec.h"
 #include "tests/placement/harness/calls.h"
 
@@ -200,10 +203,10 @@ Test(placement_leadership, serving_needs_an_applied_entry_of_the_present_term) {
     driver->serving_term--;
     driver->applied.term--;
     cr_assert_not(placement_driver_may_answer(driver));
-    placement_driver_follow_leadership(driver);
+    placement_driver_run(driver, group.now_us);
     cr_assert_eq(driver->serving_term, 0);
     driver->applied.term++;
-    placement_driver_follow_leadership(driver);
+    placement_driver_run(driver, group.now_us);
     cr_assert(placement_driver_may_answer(driver));
 }
 

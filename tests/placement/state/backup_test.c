@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 
 #include "placement/driver.h"
+#include "placement/service/members.h"
 #include "storage/memory/memory_engine.h"
 
 #define TAKEN_MS UINT64_C(1700000000000)

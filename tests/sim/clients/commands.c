@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "placement/driver.h"
+#include "placement/service/leadership.h"
 #include "range/repair/maintenance.h"
 #include "tests/sim/rules/rules.h"
 

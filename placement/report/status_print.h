@@ -1,0 +1,20 @@
+/* The parts of a status that other answers show too. */
+#ifndef FLOTILLA_PLACEMENT_REPORT_STATUS_PRINT_H
+#define FLOTILLA_PLACEMENT_REPORT_STATUS_PRINT_H
+
+#include "base/json.h"
+#include "placement/messages.h"
+
+/* One node of a status, with what stands in its way. */
+void placement_status_print_node(const struct placement_status *status,
+                                 const struct placement_node_status *node, struct buf *out);
+void placement_status_add_node(const struct placement_status *status,
+                               const struct placement_node_status *node, cJSON *nodes);
+
+/* UINT64_MAX is not known, and becomes null. */
+void placement_add_known(cJSON *object, const char *name, uint64_t value);
+
+/* up, draining, removing, forgotten */
+const char *placement_node_state_name(enum placement_node_state state);
+
+#endif
