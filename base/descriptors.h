@@ -3,7 +3,7 @@
  * A process that runs out of descriptors fails where it happens to need the next one; when that is
  * the storage engine, it must stop. So they are shared out: the engine may keep half of them open,
  * connections get what is left above a reserve, and whoever knocks when those are taken is refused
- * (rpc/replaced_functions/accept.c). Threads: any. */
+ * (rpc/replaced_functions/accept4.c). Threads: any. */
 #ifndef FLOTILLA_BASE_DESCRIPTORS_H
 #define FLOTILLA_BASE_DESCRIPTORS_H
 

@@ -14,7 +14,7 @@
 #include "base/telemetry/trace_file.h"
 #include "cmd/common.h"
 #include "rpc/http/metrics.h"
-#include "rpc/replaced_functions/replaced.h"
+#include "rpc/replaced_functions/check.h"
 #include "rpc/security/tls/loopback.h"
 
 static struct trace_file *trace_file;

@@ -1,6 +1,6 @@
 /* The listening sockets, one for each address of the name. They are ours and not libmicrohttpd's,
  * which would call the program's accept4: that one paces gRPC's handshakes on the loop, and must
- * not see other listeners (rpc/replaced_functions/accept.c).
+ * not see other listeners (rpc/replaced_functions/accept4.c).
  *
  * Threads: one at a time. */
 #ifndef FLOTILLA_RPC_HTTP_LISTENER_H

@@ -1,6 +1,6 @@
 /* Any bytes as an HTTP/2 client's: the verdict does not depend on where they are cut. */
 #include "base/assert.h"
-#include "rpc/replaced_functions/header_limit.h"
+#include "rpc/security/header_limit.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -9,7 +9,7 @@
 #include "rpc/grpc/server/server.h"
 #include "rpc/grpc/stream_internal.h"
 #include "rpc/limits.h"
-#include "rpc/replaced_functions/unauthenticated.h"
+#include "rpc/replaced_functions/recvmsg.h"
 #include "rpc/security/authorize.h"
 #include "rpc/security/tls/listener.h"
 

@@ -7,9 +7,9 @@
 #include "base/log.h"
 #include "rpc/grpc/server/listen_addresses.h"
 #include "rpc/metrics.h"
-#include "rpc/replaced_functions/dual_port.h"
 #include "rpc/replaced_functions/pacing.h"
-#include "rpc/replaced_functions/tls_read.h"
+#include "rpc/replaced_functions/ssl_read.h"
+#include "rpc/security/tls/dual_port.h"
 #include "rpc/security/tls/tls_failures.h"
 #include "rpc/security/tls/tls_internal.h"
 

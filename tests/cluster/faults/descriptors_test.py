@@ -2,7 +2,7 @@
 """A burst of idle connections takes nobody's descriptors: writes go on, who knocks is refused, and served again later.
 
 In plaintext: with TLS those who have not authenticated get only half of the descriptors, and never
-fill them (rpc/replaced_functions/unauthenticated.h)."""
+fill them (rpc/replaced_functions/recvmsg.h)."""
 
 import contextlib
 import os

@@ -16,7 +16,7 @@
  *
  * The core polls by edges: it must be told "nothing there" only when that is so, else who waits is
  * noticed only when the next one comes. */
-#include "rpc/replaced_functions/accept.h"
+#include "rpc/replaced_functions/accept4.h"
 
 #include <arpa/inet.h>
 #include <dirent.h>
@@ -33,9 +33,9 @@
 #include "base/log.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
-#include "rpc/replaced_functions/dual_port.h"
 #include "rpc/replaced_functions/pacing.h"
-#include "rpc/replaced_functions/unauthenticated.h"
+#include "rpc/replaced_functions/recvmsg.h"
+#include "rpc/security/tls/dual_port.h"
 
 static _Atomic int held_back = -1;
 static _Atomic uint64_t said_us; /* when refusals were logged last; 0: not since there was room */

@@ -1,4 +1,4 @@
-#include "rpc/replaced_functions/tls_read.h"
+#include "rpc/replaced_functions/ssl_read.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -12,9 +12,9 @@
 #include "rpc/grpc/log_throttle.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
-#include "rpc/replaced_functions/header_limit.h"
 #include "rpc/replaced_functions/pacing.h"
-#include "rpc/replaced_functions/unauthenticated.h"
+#include "rpc/replaced_functions/recvmsg.h"
+#include "rpc/security/header_limit.h"
 #include "rpc/security/tls/certificate.h"
 
 /* Before one has authenticated, without a certificate. The core sets up all that it has read in

@@ -9,7 +9,7 @@
 
 #include "rpc/limits.h"
 #include "rpc/replaced_functions/pacing.h"
-#include "rpc/replaced_functions/unauthenticated.h"
+#include "rpc/replaced_functions/recvmsg.h"
 
 TestSuite(rpc_unauthenticated, .timeout = 60);
 

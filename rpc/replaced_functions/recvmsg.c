@@ -3,8 +3,8 @@
  *
  * The core reads a socket for as long as bytes come, and the loop does not turn meanwhile: no timer
  * could stop a flood. So recvmsg() is the program's own, as accept4() is
- * (rpc/replaced_functions/accept.c). */
-#include "rpc/replaced_functions/unauthenticated.h"
+ * (rpc/replaced_functions/accept4.c). */
+#include "rpc/replaced_functions/recvmsg.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

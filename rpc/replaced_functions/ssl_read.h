@@ -1,7 +1,7 @@
 /* Checks what clients send, after TLS has decrypted it and before the core parses it.
  *
  * The core has no hook there, so SSL_read() is the program's own, as accept4() is
- * (rpc/replaced_functions/accept.c). It ends a connection that breaks header_limit.h or begins too
+ * (rpc/replaced_functions/accept4.c). It ends a connection that breaks header_limit.h or begins too
  * many anonymous calls. It also counts calls for unauthenticated.h, and tells pacing.h which peers
  * are servers.
  *

@@ -1,9 +1,9 @@
-/* The core listens for TLS. Our accept4 (rpc/replaced_functions/accept.c) shows each connection
+/* The core listens for TLS. Our accept4 (rpc/replaced_functions/accept4.c) shows each connection
  * here first, and its first byte tells: a TLS handshake record begins with 22 (RFC 8446, 5.1),
  * HTTP/2 with "PRI". The latter is given to the same server as a ready connection. With
  * TCP_DEFER_ACCEPT the kernel keeps a connection until that byte is there, so that nothing waits
  * here. */
-#include "rpc/replaced_functions/dual_port.h"
+#include "rpc/security/tls/dual_port.h"
 
 #include <dirent.h>
 #include <grpc/grpc_posix.h>

@@ -1,4 +1,4 @@
-#include "rpc/replaced_functions/header_limit.h"
+#include "rpc/security/header_limit.h"
 
 #include "base/memory.h"
 #include "rpc/limits.h"
