@@ -82,10 +82,19 @@ class Observer:
             "FOLLOWER": min(set(held) - {first["leader_node"]}), "LEDGER": servers.path("ledger"),
             "NODE_ADDRESS": f"127.0.0.1:{servers.nodes[0].port}"}
 
+    def console_has_load(self):
+        """Placement collects the nodes' activity once a second; until then lists are empty."""
+        self.servers.must("put", "k", "v")
+        top = json.loads(self.servers.must("top", "--json"))
+        return (top["overview"].get("load") and top["heat_map"]["hottest"]
+                and all(node.get("activity") for node in top["nodes"]["nodes"]))
+
     def commands(self):
         self.choose_words()
         for line in _lines(BENCHES):
             self.command(f"bench {line}")
+        if has("top"):
+            cluster.wait_until("the console has seen load on every node", self.console_has_load, 60)
         for line in _lines(CLIENTS):
             out = self.command(line, "--json")
             if line.startswith("put") and out:

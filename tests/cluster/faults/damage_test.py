@@ -10,7 +10,7 @@ import sys
 import cluster
 from cluster import Cluster, expect_clean, run, wait_until
 from recovery_test import QUICK
-from stopped_engine import plant_row
+from stopped_engine import plant_row, settle_tables
 
 OFTEN = ["--compare-period-s", 1]
 
@@ -74,6 +74,7 @@ def test_a_flipped_bit_is_found_behind_the_cache():
             assert run(["put", f"key{i}", f"value{i}", *router])[0] == 0
         wait_until("all replicas have the rows", lambda: admin(c, "check")[0] == 0)
         assert c.nodes[0].stop() == 0  # writes its tables
+        settle_tables(c.path("node1/engine"))
         c.nodes[0].start()
         transfer(c, c.node_id(0))
         assert run(["scan", "--prefix", "key", *router])[0] == 0  # fills its cache
