@@ -118,7 +118,7 @@ struct placement_register_reply {
 };
 
 /* ---- heartbeats ---- */
-/* As range/repair/compared.h has it. Times are in the milliseconds that timestamps are made of. */
+/* As range/compared.h has it. Times are in the milliseconds that timestamps are made of. */
 struct placement_compared {
     uint64_t at_ms;           /* when its replicas were last compared; 0: never */
     uint64_t damaged_ms;      /* when damage was first found; 0: none is known */

@@ -18,8 +18,8 @@
 #include "base/clock.h"
 #include "base/containers/mailbox.h"
 #include "raft/raft.h"
+#include "range/compared.h"
 #include "range/descriptor.h"
-#include "range/repair/compared.h"
 #include "range/request.h"
 #include "storage/engine.h"
 
@@ -55,10 +55,10 @@ struct range_session {
  * worker threads; slices are borrowed. */
 struct range_transport {
     void *ctx;
-    /* A batch of Raft messages of many ranges (layout in range/worker/raft_frame.h). Dropped frames
-     * are reported by range_store_unreachable. */
+    /* A batch of Raft messages of many ranges (layout in range/formats/raft_frame.h). Dropped
+     * frames are reported by range_store_unreachable. */
     void (*send_raft)(void *ctx, uint64_t to_node, struct slice frame);
-    /* One snapshot chunk or acknowledgement (range/snapshot/snapshot.h), on a stream of its own. */
+    /* One snapshot chunk or acknowledgement (range/formats/snapshot.h), on a stream of its own. */
     void (*send_snapshot)(void *ctx, uint64_t to_node, struct slice frame);
     /* That node has sent what no correct one sends (it is in the log): close its streams. May be
      * NULL. */

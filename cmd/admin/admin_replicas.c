@@ -13,7 +13,7 @@
 #include "cmd/admin/refused.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
-#include "range/admin/replica_goal.h"
+#include "range/replica_goal.h"
 
 /* One request to the range; then the range is looked at again. */
 #define REQUEST_US 10000000u

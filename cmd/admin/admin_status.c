@@ -22,7 +22,7 @@
 #include "cmd/admin/admin_security.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
-#include "range/admin/replica_goal.h"
+#include "range/replica_goal.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/link/protocol_probe.h"
 #include "rpc/placement/placement_client.h"

@@ -1,7 +1,7 @@
 /* `flotilla admin unsafe-recover`.
  *
  *   survey    every other node tells of its replicas; the plan is shown
- * (range/repair/unsafe_plan.h) confirm   until here nothing was changed fence     placement forgets
+ * (range/unsafe_plan.h) confirm   until here nothing was changed fence     placement forgets
  * the lost nodes; every survivor ceases to hear them steps     survey, plan, one step for each
  * range; until none is left
  *
@@ -20,7 +20,7 @@
 #include "cmd/admin/maintenance.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
-#include "range/repair/unsafe_plan.h"
+#include "range/unsafe_plan.h"
 #include "storage/mvcc.h"
 
 #define ROUND_US 100000u

@@ -15,7 +15,7 @@
 #define FLOTILLA_CMD_CONSOLE_HISTORY_H
 
 #include "base/telemetry/metrics.h"
-#include "range/stats/activity.h"
+#include "range/activity.h"
 
 #define CONSOLE_TIERS 4u
 #define CONSOLE_TIER_COLUMNS 128u

@@ -1,5 +1,6 @@
 /* What the ranges' comparisons of their replicas have found, for status and the log. The findings
- * are replicated by the ranges themselves (range/repair/compare.h), and come with their heartbeats.
+ * are replicated by the ranges themselves (range/compare/compare.h), and come with their
+ * heartbeats.
  */
 #ifndef FLOTILLA_PLACEMENT_DAMAGE_H
 #define FLOTILLA_PLACEMENT_DAMAGE_H

@@ -17,8 +17,8 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "range/admin/membership.h"
+#include "range/metrics.h"
 #include "range/snapshot/snapshot_send.h"
-#include "range/stats/metrics.h"
 #include "range/worker/worker.h"
 
 /* ---- asking ---- */

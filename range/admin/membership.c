@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "raft/membership/configuration.h"
-#include "range/replica/record.h"
+#include "range/formats/record.h"
 
 void range_membership_encode(struct buf *out, const struct range_membership *membership) {
     encode_u8(out, RANGE_MEMBERSHIP_VERSION);

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "range/admin/replica_goal.h"
+#include "range/replica_goal.h"
 #include "range/split_merge/split_point.h"
 #include "range/worker/worker.h"
 

@@ -1,8 +1,8 @@
 #include "range/gc/safe_point.h"
 
 #include "base/assert.h"
-#include "range/admin/admin.h"
-#include "range/stats/metrics.h"
+#include "range/metrics.h"
+#include "range/requests/admin.h"
 #include "range/worker/worker.h"
 #include "txn/sweep.h"
 

@@ -10,7 +10,7 @@
 
 #include "base/slice.h"
 #include "base/status.h"
-#include "range/replica/state.h"
+#include "range/formats/state.h"
 
 struct raft_entry;
 struct raft_log_id;

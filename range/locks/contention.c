@@ -1,5 +1,5 @@
 /* A worker publishes its waits as bytes, which never leave the process. */
-#include "range/locks/contention.h"
+#include "range/contention.h"
 
 #include "base/assert.h"
 #include "range/worker/worker.h"

@@ -6,11 +6,11 @@
 #include "range/locks/lock_wait.h"
 
 #include "base/assert.h"
-#include "range/locks/contention.h"
-#include "range/locks/orphans.h"
+#include "range/contention.h"
+#include "range/metrics.h"
+#include "range/orphans.h"
 #include "range/read/read_index.h"
-#include "range/stats/metrics.h"
-#include "range/worker/authorize.h"
+#include "range/requests/authorize.h"
 #include "range/worker/worker.h"
 #include "storage/mvcc.h"
 

@@ -1,4 +1,4 @@
-#include "range/locks/orphans.h"
+#include "range/orphans.h"
 
 #include <stdlib.h>
 

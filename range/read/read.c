@@ -23,10 +23,10 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "range/metrics.h"
 #include "range/read/closed_ts.h"
 #include "range/read/read_at.h"
 #include "range/read/read_index.h"
-#include "range/stats/metrics.h"
 #include "range/worker/worker.h"
 #include "storage/mvcc.h"
 

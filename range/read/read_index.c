@@ -1,8 +1,8 @@
 #include "range/read/read_index.h"
 
 #include "base/assert.h"
+#include "range/metrics.h"
 #include "range/read/read_at.h"
-#include "range/stats/metrics.h"
 #include "range/worker/worker.h"
 
 uint64_t range_read_steps_max(const struct range_worker *worker) {

@@ -1,4 +1,4 @@
-#include "range/repair/maintenance.h"
+#include "range/maintenance.h"
 
 #include <inttypes.h>
 

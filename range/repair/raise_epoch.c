@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "range/repair/unsafe_recovery.h"
-#include "range/split_merge/cede.h"
+#include "range/replica/cede.h"
 #include "range/worker/worker.h"
 #include "txn/evaluate.h"
 

@@ -20,7 +20,7 @@
 #ifndef FLOTILLA_RANGE_UNSAFE_RECOVERY_H
 #define FLOTILLA_RANGE_UNSAFE_RECOVERY_H
 
-#include "range/repair/maintenance.h"
+#include "range/maintenance.h"
 
 struct range_replica;
 struct range_worker;

@@ -7,9 +7,9 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "range/replica/cede.h"
 #include "range/replica/role.h"
 #include "range/snapshot/incoming.h"
-#include "range/split_merge/cede.h"
 #include "range/worker/worker.h"
 #include "txn/evaluate.h"
 

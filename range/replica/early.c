@@ -1,8 +1,8 @@
 #include "range/replica/early.h"
 
 #include "base/memory.h"
+#include "range/formats/raft_frame.h"
 #include "range/replica/stray.h"
-#include "range/worker/raft_frame.h"
 #include "range/worker/worker.h"
 
 struct early_message {

@@ -16,10 +16,10 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "range/formats/raft_frame.h"
+#include "range/metrics.h"
 #include "range/repair/unsafe_recovery.h"
-#include "range/split_merge/absorb.h"
-#include "range/stats/metrics.h"
-#include "range/worker/raft_frame.h"
+#include "range/replica/absorb.h"
 #include "range/worker/worker.h"
 #include "storage/mvcc.h"
 

@@ -6,14 +6,14 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "range/apply/apply_queue.h"
+#include "range/metrics.h"
 #include "range/read/read_index.h"
 #include "range/replica/role.h"
+#include "range/replica/work.h"
 #include "range/snapshot/incoming.h"
 #include "range/snapshot/snapshot_send.h"
-#include "range/stats/metrics.h"
-#include "range/worker/work.h"
 #include "range/worker/worker.h"
-#include "range/write/apply_queue.h"
 
 static uint64_t random_below(void *ctx, uint64_t bound) {
     return prng_below((struct prng *)ctx, bound);

@@ -3,9 +3,9 @@
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "range/metrics.h"
 #include "range/read/read_index.h"
 #include "range/snapshot/snapshot_send.h"
-#include "range/stats/metrics.h"
 #include "range/worker/worker.h"
 
 static void leadership_gained(struct range_replica *replica, uint64_t term) {

@@ -4,8 +4,8 @@
 
 #include "base/log.h"
 #include "raft/message_codec.h"
-#include "range/split_merge/absorb.h"
-#include "range/worker/raft_frame.h"
+#include "range/formats/raft_frame.h"
+#include "range/replica/absorb.h"
 #include "range/worker/worker.h"
 
 static void answer(struct range_worker *worker, uint64_t to_node, uint64_t range_id,

@@ -167,7 +167,7 @@ void router_set_ranges(struct router *router, const struct router_range *ranges,
                        uint64_t now_us);
 /* Placement has never heard of a range with this id. */
 void router_no_range(struct router *router, uint64_t range_id, uint64_t now_us);
-/* Locks that may be orphans (range/locks/orphans.h; borrowed): their transactions are finished
+/* Locks that may be orphans (range/orphans.h; borrowed): their transactions are finished
  * unless they are alive. A router that is half full leaves the rest for the next time. */
 void router_resolve_locks(struct router *router, struct slice locks, uint64_t now_us);
 

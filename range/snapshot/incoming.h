@@ -3,10 +3,10 @@
 #ifndef FLOTILLA_RANGE_INCOMING_H
 #define FLOTILLA_RANGE_INCOMING_H
 
+#include "range/formats/snapshot.h"
+#include "range/inbox/background.h"
 #include "range/limits.h"
-#include "range/snapshot/snapshot.h"
 #include "range/snapshot/snapshot_write.h"
-#include "range/worker/background.h"
 #include "range/worker/ready.h"
 
 struct range_snapshot_receive {

@@ -1,7 +1,7 @@
 #include "range/snapshot/snapshot_read.h"
 
 #include "base/assert.h"
-#include "range/snapshot/snapshot.h"
+#include "range/formats/snapshot.h"
 #include "storage/mvcc.h"
 
 static const enum storage_family families[] = {STORAGE_DATA, STORAGE_LOCK, STORAGE_META};

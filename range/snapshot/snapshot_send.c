@@ -24,10 +24,10 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "raft/message_codec.h"
-#include "range/gc/compact.h"
-#include "range/snapshot/snapshot.h"
+#include "range/formats/snapshot.h"
+#include "range/metrics.h"
+#include "range/snapshot/compact.h"
 #include "range/snapshot/snapshot_read.h"
-#include "range/stats/metrics.h"
 #include "range/worker/worker.h"
 
 struct snapshot_send {

@@ -4,7 +4,7 @@
 
 #include "base/status.h"
 #include "raft/raft.h"
-#include "range/snapshot/snapshot.h"
+#include "range/formats/snapshot.h"
 
 struct range_replica;
 struct range_worker;

@@ -1,6 +1,6 @@
 #include "range/snapshot/snapshot_write.h"
 
-#include "range/snapshot/snapshot.h"
+#include "range/formats/snapshot.h"
 #include "storage/mvcc.h"
 
 _Static_assert(STORAGE_LOCK == STORAGE_DATA + 1 && STORAGE_META == STORAGE_DATA + 2,

@@ -4,11 +4,11 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "range/metrics.h"
 #include "range/node/neighbour.h"
-#include "range/split_merge/absorb.h"
+#include "range/replica/absorb.h"
 #include "range/split_merge/absorb_entry.h"
 #include "range/split_merge/freeze.h"
-#include "range/stats/metrics.h"
 #include "range/worker/worker.h"
 
 /* A merge is rolled back when it takes longer: so long a frozen range stands still at most. */

@@ -22,10 +22,10 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "range/metrics.h"
 #include "range/node/ids.h"
 #include "range/repair/unsafe_recovery.h"
 #include "range/split_merge/split_point.h"
-#include "range/stats/metrics.h"
 #include "range/worker/worker.h"
 
 /* ---- asking ---- */

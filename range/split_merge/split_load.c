@@ -8,8 +8,8 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "range/metrics.h"
 #include "range/split_merge/split_point.h"
-#include "range/stats/metrics.h"
 #include "range/worker/worker.h"
 
 #define HOT_LOOKS 10u /* in a row, before anything is done */

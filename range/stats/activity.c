@@ -1,4 +1,4 @@
-#include "range/stats/activity.h"
+#include "range/activity.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/telemetry/trace.h"
-#include "range/stats/metrics.h"
+#include "range/metrics.h"
 #include "range/worker/worker.h"
 
 #define STAMPS (sizeof(((struct range_stages *)0)->stamps) / sizeof(struct range_turn_stamp))

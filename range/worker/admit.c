@@ -6,11 +6,11 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "range/metrics.h"
 #include "range/read/read_at.h"
 #include "range/read/read_index.h"
 #include "range/repair/unsafe_recovery.h"
-#include "range/split_merge/absorb.h"
-#include "range/stats/metrics.h"
+#include "range/replica/absorb.h"
 #include "range/worker/worker.h"
 
 /* One call on its way through the checks. */

@@ -21,12 +21,12 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "range/apply/apply_queue.h"
+#include "range/metrics.h"
 #include "range/read/read_index.h"
 #include "range/replica/role.h"
-#include "range/stats/metrics.h"
-#include "range/worker/work.h"
+#include "range/replica/work.h"
 #include "range/worker/worker.h"
-#include "range/write/apply_queue.h"
 
 static void send_messages(struct range_replica *replica, const struct raft_message *messages,
                           uint32_t count) {

@@ -7,14 +7,14 @@
 #include "base/log.h"
 #include "raft/message_codec.h"
 #include "raft/peer.h"
-#include "range/repair/verdict.h"
+#include "range/formats/raft_frame.h"
+#include "range/formats/verdict.h"
+#include "range/metrics.h"
 #include "range/replica/role.h"
 #include "range/replica/stray.h"
 #include "range/snapshot/snapshot_send.h"
-#include "range/stats/metrics.h"
-#include "range/worker/raft_frame.h"
+#include "range/worker/entry_check.h"
 #include "range/worker/worker.h"
-#include "range/write/entry_check.h"
 
 /* Not for this replica, or not from the replica that the sender's node holds: left over from an
  * earlier life of either side. */

@@ -1,8 +1,8 @@
 #include "range/worker/tick.h"
 
+#include "range/metrics.h"
 #include "range/replica/role.h"
 #include "range/snapshot/incoming.h"
-#include "range/stats/metrics.h"
 #include "range/worker/worker.h"
 #include "storage/mvcc.h"
 

@@ -2,17 +2,17 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "range/node/migration.h"
+#include "range/apply/apply_queue.h"
+#include "range/metrics.h"
 #include "range/read/read_index.h"
+#include "range/replica/absorb.h"
 #include "range/replica/role.h"
 #include "range/snapshot/incoming.h"
 #include "range/snapshot/snapshot_send.h"
-#include "range/split_merge/absorb.h"
-#include "range/stats/metrics.h"
 #include "range/worker/admit.h"
+#include "range/worker/migration.h"
 #include "range/worker/step.h"
 #include "range/worker/tick.h"
-#include "range/write/apply_queue.h"
 #include "txn/evaluate.h"
 
 struct range_worker *range_worker_new(struct range_store *store, uint32_t index) {

@@ -2,7 +2,7 @@
  * the thread of the network, which takes turns for idle workers (store.h, "turns on the caller's
  * thread"). Who turns holds `turn_lock`. */
 #include "base/assert.h"
-#include "range/stats/metrics.h"
+#include "range/metrics.h"
 #include "range/worker/worker.h"
 
 /* Such a turn serves few: more requests under way, or larger frames, are worth a thread that works

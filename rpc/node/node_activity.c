@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "base/telemetry/process.h"
 #include "flotilla/v1/node.pb-c.h"
-#include "range/stats/metrics.h"
+#include "range/metrics.h"
 #include "rpc/grpc/message.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"

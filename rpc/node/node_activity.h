@@ -6,7 +6,7 @@
 #define FLOTILLA_RPC_NODE_ACTIVITY_H
 
 #include "base/telemetry/metrics.h"
-#include "range/stats/activity.h"
+#include "range/activity.h"
 #include "rpc/node/node_service.h"
 
 struct rpc_node_activity {

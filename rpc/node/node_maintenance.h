@@ -1,8 +1,8 @@
-/* Node/Maintain: carries the requests of range/repair/maintenance.h to one node's store. */
+/* Node/Maintain: carries the requests of range/maintenance.h to one node's store. */
 #ifndef FLOTILLA_RPC_NODE_MAINTENANCE_H
 #define FLOTILLA_RPC_NODE_MAINTENANCE_H
 
-#include "range/repair/maintenance.h"
+#include "range/maintenance.h"
 #include "rpc/grpc/client.h"
 
 struct rpc_node;

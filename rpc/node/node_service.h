@@ -54,7 +54,8 @@ void rpc_node_stop(struct rpc_node *node);
 void rpc_node_set_address(struct rpc_node *node, uint64_t node_id, const char *address,
                           uint64_t incarnation);
 /* The whole book was set since the last call. Other nodes are not heard any more: a forgotten one
- * that still runs would get votes for replicas whose tombstones are gone (range/gc/tombstone.h). */
+ * that still runs would get votes for replicas whose tombstones are gone
+ * (range/replica/tombstone.h). */
 void rpc_node_end_book(struct rpc_node *node);
 
 #endif

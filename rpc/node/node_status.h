@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_RPC_NODE_STATUS_H
 #define FLOTILLA_RPC_NODE_STATUS_H
 
-#include "range/locks/contention.h"
+#include "range/contention.h"
 #include "range/store.h"
 #include "rpc/grpc/client.h"
 #include "rpc/node/node_service.h"

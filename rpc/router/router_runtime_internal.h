@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_RPC_ROUTER_RUNTIME_INTERNAL_H
 #define FLOTILLA_RPC_ROUTER_RUNTIME_INTERNAL_H
 
-#include "range/locks/orphans.h"
+#include "range/orphans.h"
 #include "rpc/router/router_runtime.h"
 
 struct router_runtime {

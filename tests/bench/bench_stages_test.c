@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "bench/stages.h"
+#include "range/metrics.h"
 #include "range/router/metrics.h"
-#include "range/stats/metrics.h"
 
 static struct bench_stages *stages_new(void) {
     struct bench_stages *stages = calloc(1, sizeof(*stages));

@@ -1,11 +1,11 @@
-/* Any bytes as a request of range/repair/maintenance.h, as each of its replies, as a record of the
+/* Any bytes as a request of range/maintenance.h, as each of its replies, as a record of the
  * fence, as an answer or a verdict of a comparison, and as a backup of placement. */
 #include "base/assert.h"
 #include "base/memory.h"
 #include "placement/state/backup.h"
-#include "range/repair/fence.h"
-#include "range/repair/unsafe_plan.h"
-#include "range/repair/verdict.h"
+#include "range/formats/verdict.h"
+#include "range/node/fence.h"
+#include "range/unsafe_plan.h"
 #include "storage/memory/memory_engine.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

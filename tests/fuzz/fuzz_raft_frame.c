@@ -2,7 +2,7 @@
  * same after its envelopes were copied into another frame, as the split per worker does. A notice
  * of removal that can be read encodes to the bytes it came from. */
 #include "base/assert.h"
-#include "range/worker/raft_frame.h"
+#include "range/formats/raft_frame.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

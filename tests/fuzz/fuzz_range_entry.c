@@ -1,8 +1,8 @@
 /* A log entry of a range from any bytes: refused, or all its commands are there and lie within it.
  */
 #include "base/assert.h"
+#include "range/formats/entry.h"
 #include "range/limits.h"
-#include "range/write/entry.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

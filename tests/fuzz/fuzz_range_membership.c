@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "raft/membership/configuration.h"
 #include "range/admin/membership.h"
-#include "range/replica/record.h"
+#include "range/formats/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

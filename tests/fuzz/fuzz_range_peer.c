@@ -14,8 +14,8 @@
 #include "base/codec.h"
 #include "base/log.h"
 #include "raft/message_codec.h"
-#include "range/worker/raft_frame.h"
-#include "range/write/entry_check.h"
+#include "range/formats/raft_frame.h"
+#include "range/worker/entry_check.h"
 #include "tests/range/harness/cluster.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

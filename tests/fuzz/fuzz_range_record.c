@@ -1,7 +1,7 @@
 /* Any bytes as a replica record, tombstones included: what was decoded encodes to the same bytes.
  */
 #include "base/assert.h"
-#include "range/replica/record.h"
+#include "range/formats/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,11 +2,11 @@
  * the bodies behind the checksum are reached. What decodes encodes to a frame that decodes to the
  * same. */
 #include "base/assert.h"
-#include "range/snapshot/snapshot.h"
+#include "range/formats/snapshot.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-#define CHECKED_OFFSET 10u /* version, kind, checksum: range/snapshot/snapshot.h */
+#define CHECKED_OFFSET 10u /* version, kind, checksum: range/formats/snapshot.h */
 
 static void header(const struct range_snapshot_frame *frame) {
     struct range_snapshot_header decoded = {0}, again = {0};

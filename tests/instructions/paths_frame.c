@@ -1,8 +1,8 @@
 /* What travels between processes, packed and unpacked once. */
 #include "base/assert.h"
 #include "raft/message_codec.h"
+#include "range/formats/raft_frame.h"
 #include "range/request.h"
-#include "range/worker/raft_frame.h"
 #include "tests/instructions/paths.h"
 
 #define TOGETHER 64u

@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "range/limits.h"
-#include "range/stats/metrics.h"
+#include "range/metrics.h"
 #include "tests/range/harness/cluster.h"
 
 #define SECOND 1000000u

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "range/formats/raft_frame.h"
 #include "range/limits.h"
-#include "range/worker/raft_frame.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"
 #include "tests/seeds.h"

@@ -8,9 +8,9 @@
 #include "base/log.h"
 #include "raft/limits.h"
 #include "raft/message_codec.h"
-#include "range/replica/record.h"
-#include "range/worker/raft_frame.h"
-#include "range/write/entry.h"
+#include "range/formats/entry.h"
+#include "range/formats/raft_frame.h"
+#include "range/formats/record.h"
 #include "storage/raft_log.h"
 #include "tests/range/harness/cluster.h"
 

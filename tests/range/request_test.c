@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/prng.h"
-#include "range/replica/record.h"
+#include "range/formats/record.h"
 #include "range/request.h"
 
 static struct slice text(const char *literal) {

@@ -4,9 +4,9 @@
 
 #include "base/json.h"
 #include "raft/message_codec.h"
+#include "range/formats/raft_frame.h"
 #include "range/request.h"
-#include "range/worker/raft_frame.h"
-#include "range/write/entry_kinds.h"
+#include "range/worker/entry_kinds.h"
 
 /* What has no name in these tables is "other". */
 #define NAME_IN(names, value)                                                                \

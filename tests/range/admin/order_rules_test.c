@@ -1,6 +1,6 @@
 /* Each rule by itself of placement's orders, of handing a leadership over, and of draining. */
 #include "raft/internal.h"
-#include "range/node/drain.h"
+#include "range/drain.h"
 #include "tests/range/harness/script.h"
 
 #define PATIENCE_US (3 * SECOND_US)

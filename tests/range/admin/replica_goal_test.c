@@ -1,5 +1,5 @@
 /* The steps of a move of replicas, one look at a time. */
-#include "range/admin/replica_goal.h"
+#include "range/replica_goal.h"
 
 #include <criterion/criterion.h>
 

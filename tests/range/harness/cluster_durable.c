@@ -48,7 +48,7 @@ static void check_own_apply_state(const struct range_replica *replica) {
     buf_done(&expected);
 }
 
-/* P2 of range/write/positions.h. */
+/* P2 of range/apply/positions.h. */
 static void check_slot(const struct range_worker *worker, uint8_t slot) {
     const uint8_t key[] = {'p', (uint8_t)worker->index, slot};
     struct buf row = peek(worker, STORAGE_RAFT, slice_make(key, sizeof(key)));

@@ -10,11 +10,11 @@
 
 #include <criterion/criterion.h>
 
-#include "range/replica/replica_state.h"
-#include "range/snapshot/snapshot.h"
-#include "range/worker/raft_frame.h"
+#include "range/core/replica_state.h"
+#include "range/formats/entry.h"
+#include "range/formats/raft_frame.h"
+#include "range/formats/snapshot.h"
 #include "range/worker/worker.h"
-#include "range/write/entry.h"
 
 /* No two of these are alike, so that a field which is taken for another one shows. */
 #define REPLICA(node) (UINT64_C(10) + (node)) /* its id */

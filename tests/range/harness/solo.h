@@ -9,7 +9,7 @@
 
 #include <criterion/criterion.h>
 
-#include "range/worker/raft_frame.h"
+#include "range/formats/raft_frame.h"
 #include "range/worker/worker.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"

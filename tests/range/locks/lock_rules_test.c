@@ -1,7 +1,7 @@
 /* Who waits for a lock at a leader, for how long, and who goes on. Time stands still unless a test
  * lets it run. Transactions are numbers: the tens are their age, so the smaller one is older. */
-#include "range/locks/contention.h"
-#include "range/locks/orphans.h"
+#include "range/contention.h"
+#include "range/orphans.h"
 #include "tests/range/harness/solo.h"
 #include "txn/status_probe.h"
 

@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
-#include "range/locks/contention.h"
-#include "range/locks/orphans.h"
+#include "range/contention.h"
+#include "range/orphans.h"
 #include "tests/range/harness/cluster.h"
 #include "txn/locks/locks.h"
 

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
-#include "range/node/drain.h"
+#include "range/drain.h"
 #include "tests/range/harness/cluster.h"
 
 #define SECOND 1000000u

@@ -2,8 +2,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "range/admin/membership.h"
-#include "range/admin/replica_goal.h"
-#include "range/repair/unsafe_plan.h"
+#include "range/replica_goal.h"
+#include "range/unsafe_plan.h"
 #include "tests/range/harness/script.h"
 
 #define FIFTEEN "vvvvvvvvvvvvvvv"

@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "base/memory.h"
-#include "range/repair/unsafe_plan.h"
+#include "range/unsafe_plan.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"
 #include "tests/seeds.h"

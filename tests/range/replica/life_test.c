@@ -6,8 +6,8 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "range/formats/record.h"
 #include "range/limits.h"
-#include "range/replica/record.h"
 #include "range/worker/worker.h"
 #include "storage/memory/memory_engine.h"
 #include "tests/range/harness/cluster.h"

@@ -4,8 +4,8 @@
 
 #include "base/log.h"
 #include "raft/message_codec.h"
-#include "range/snapshot/snapshot.h"
-#include "range/stats/metrics.h"
+#include "range/formats/snapshot.h"
+#include "range/metrics.h"
 #include "range/worker/worker.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"

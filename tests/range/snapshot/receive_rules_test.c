@@ -1,8 +1,8 @@
 /* Each rule of receiving a snapshot by itself. The test is the sender, on node 2. */
 #include "raft/internal.h"
 #include "raft/message_codec.h"
+#include "range/replica/absorb.h"
 #include "range/snapshot/incoming.h"
-#include "range/split_merge/absorb.h"
 #include "storage/limits.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"

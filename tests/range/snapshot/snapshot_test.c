@@ -4,9 +4,9 @@
 
 #include "base/log.h"
 #include "raft/message_codec.h"
+#include "range/formats/snapshot.h"
 #include "range/limits.h"
-#include "range/snapshot/snapshot.h"
-#include "range/stats/metrics.h"
+#include "range/metrics.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"
 #include "tests/seeds.h"

@@ -1,7 +1,7 @@
 /* Each rule of a merge by itself: when it begins, freezes, absorbs, and is rolled back. */
 #include "raft/internal.h"
 #include "range/gc/safe_point.h"
-#include "range/split_merge/absorb.h"
+#include "range/replica/absorb.h"
 #include "tests/range/harness/script.h"
 
 TestSuite(range_merge_rules, .init = script_init, .fini = script_done, .timeout = 60);

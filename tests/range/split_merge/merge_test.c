@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "range/gc/safe_point.h"
-#include "range/split_merge/absorb.h"
+#include "range/replica/absorb.h"
 #include "range/split_merge/freeze.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "range/stats/metrics.h"
+#include "range/metrics.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"
 

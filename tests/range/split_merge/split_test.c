@@ -5,9 +5,9 @@
 
 #include "base/log.h"
 #include "raft/message_codec.h"
+#include "range/formats/raft_frame.h"
+#include "range/metrics.h"
 #include "range/split_merge/split_point.h"
-#include "range/stats/metrics.h"
-#include "range/worker/raft_frame.h"
 #include "range/worker/step.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "range/stats/metrics.h"
+#include "range/metrics.h"
 #include "tests/range/harness/cluster.h"
 
 static uint64_t count_of(const struct metric *metric) {

@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 #include "range/limits.h"
-#include "range/stats/metrics.h"
+#include "range/metrics.h"
 #include "range/worker/worker.h"
 #include "storage/memory/memory_engine.h"
 #include "tests/range/harness/cluster.h"

@@ -1,5 +1,5 @@
 /* A store and its workers: opening, mailboxes, ticks, reports, and what operators ask of them. */
-#include "range/repair/maintenance.h"
+#include "range/maintenance.h"
 #include "tests/range/harness/solo.h"
 
 SOLO_SUITE(range_worker);

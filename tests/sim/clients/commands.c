@@ -12,7 +12,7 @@
 
 #include "placement/driver.h"
 #include "placement/service/leadership.h"
-#include "range/repair/maintenance.h"
+#include "range/maintenance.h"
 #include "tests/sim/rules/rules.h"
 
 #define POLL_US 20000u

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "range/node/migration.h"
+#include "range/worker/migration.h"
 #include "range/worker/worker.h"
 #include "tests/sim/rules/rules.h"
 #include "tests/sim/trace.h"

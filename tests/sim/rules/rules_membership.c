@@ -14,8 +14,8 @@
  * turn in which it went on to the next one. */
 #include <inttypes.h>
 
-#include "range/replica/record.h"
-#include "range/split_merge/absorb.h"
+#include "range/formats/record.h"
+#include "range/replica/absorb.h"
 #include "tests/sim/rules/rules.h"
 
 /* ---- what is known of a range's versions ---- */

@@ -10,8 +10,8 @@
 
 #include "placement/driver.h"
 #include "raft/message_codec.h"
+#include "range/formats/raft_frame.h"
 #include "range/router/internal.h"
-#include "range/worker/raft_frame.h"
 #include "tests/sim/rules/rules.h"
 
 /* ---- Raft messages ---- */

@@ -1,0 +1,92 @@
+#include "range/apply/apply_queue.h"
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "range/worker/worker.h"
+
+static void grow_jobs(struct range_apply_job **jobs, uint32_t count, uint32_t *cap) {
+    if (count <= *cap) return;
+    while (*cap < count)
+        *cap = *cap ? *cap * 2 : 64;
+    *jobs = memory_realloc(*jobs, *cap * sizeof(**jobs));
+}
+
+void range_apply_add(struct range_replica *replica, const struct raft_entry *entries,
+                     uint32_t count) {
+    struct range_worker *worker = replica->worker;
+    grow_jobs(&worker->apply.jobs, worker->apply.job_count + 1, &worker->apply.job_cap);
+    worker->apply.jobs[worker->apply.job_count++] =
+        (struct range_apply_job){.replica = replica, .entries = entries, .count = count};
+}
+
+void range_apply_hold(struct range_worker *worker, struct range_apply_job *job) {
+    struct range_worker_apply *apply = &worker->apply;
+    grow_jobs(&apply->held_jobs, apply->held_count + 1, &apply->held_cap);
+    apply->held_jobs[apply->held_count++] = *job;
+    job->count = 0;
+}
+
+void range_apply_resume(struct range_worker *worker) {
+    struct range_worker_apply *apply = &worker->apply;
+    uint32_t held = apply->held_count;
+    if (held == 0) return;
+    grow_jobs(&apply->jobs, apply->job_count + held, &apply->job_cap);
+    memmove(apply->jobs + held, apply->jobs, apply->job_count * sizeof(*apply->jobs));
+    for (uint32_t i = 0; i < held; i++) {
+        apply->jobs[i] = apply->held_jobs[i]; /* older than what has come since */
+        apply->jobs[i].replica->apply.held = false;
+    }
+    apply->job_count += held;
+    apply->held_count = 0;
+}
+
+static uint32_t drop_jobs(struct range_apply_job *jobs, uint32_t count,
+                          const struct range_replica *replica) {
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (jobs[i].replica != replica) jobs[kept++] = jobs[i];
+    return kept;
+}
+
+void range_apply_detach(struct range_replica *replica) {
+    struct range_worker_apply *apply = &replica->worker->apply;
+    ASSERT(list_empty(&replica->apply.in_round));
+    apply->job_count = drop_jobs(apply->jobs, apply->job_count, replica);
+    apply->held_count = drop_jobs(apply->held_jobs, apply->held_count, replica);
+    replica->apply.held = false;
+}
+
+bool range_apply_waits(const struct range_replica *replica) {
+    const struct range_worker_apply *apply = &replica->worker->apply;
+    for (uint32_t i = 0; i < apply->job_count; i++)
+        if (apply->jobs[i].replica == replica && apply->jobs[i].count > 0) return true;
+    return replica->apply.held;
+}
+
+static size_t count_bytes(const struct range_apply_job *jobs, uint32_t count,
+                          const struct range_replica *replica) {
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < count; i++)
+        for (uint32_t j = 0; jobs[i].replica == replica && j < jobs[i].count; j++)
+            bytes += payload_slice(jobs[i].entries[j].payload).len;
+    return bytes;
+}
+
+size_t range_apply_bytes(const struct range_replica *replica) {
+    const struct range_worker_apply *apply = &replica->worker->apply;
+    return count_bytes(apply->jobs, apply->job_count, replica) +
+           count_bytes(apply->held_jobs, apply->held_count, replica);
+}
+
+void range_apply_skip(struct range_replica *replica) {
+    size_t bytes = range_apply_bytes(replica);
+    range_apply_detach(replica);
+    raft_apply_done(replica->raft, replica->applied.applied.index, bytes);
+}
+
+/* ---- with the life and the role of the replica ---- */
+
+void range_apply_attach(struct range_replica *replica) {
+    list_init(&replica->apply.in_round);
+    list_init(&replica->apply.in_slot);
+}

@@ -1,0 +1,66 @@
+/* What a range's log has made of it beside its data, its descriptor and its position: little, and
+ * the same on every replica. It is kept in the replica record, travels in the header of snapshots,
+ * and a split hands it to both halves. An entry changes it in its apply round
+ * (apply.record_changed).
+ *
+ *   state := mask varint ‖ the fields whose bits are set, in order
+ *     bit 0   safe point u64
+ *     bit 1   merge with the right neighbour: id varint ‖ over u8 ‖ right range id varint ‖ its
+ *             span_version varint ‖ its conf_version varint
+ *     bit 2   frozen by the left neighbour: left range id varint ‖ merge id varint ‖ log index
+ *             varint ‖ term varint; the last three are 0 in the tombstone of a replica that was
+ *             never frozen here
+ *     bit 3   swept u64
+ *     bit 4   compared (from RANGE_VERSION_FINALIZED on): at, damaged, unreadable node varints
+ *
+ * A field that is zero has no bit and costs nothing; a state without any is not written at all. */
+#ifndef FLOTILLA_RANGE_STATE_H
+#define FLOTILLA_RANGE_STATE_H
+
+#include "base/codec.h"
+#include "base/status.h"
+#include "raft/raft.h"
+#include "range/compared.h"
+#include "range/descriptor.h"
+
+/* The last merge that a range has begun with its right neighbour, unless it has absorbed it
+ * (merge.h). */
+struct range_merge {
+    uint64_t id;                    /* log index of its beginning; 0: none */
+    bool over;                      /* rolled back */
+    uint64_t right_id;              /* the neighbour, ... */
+    struct range_epoch right_epoch; /* ... as it was when the merge began */
+};
+
+/* The merge that a range stands still for. */
+struct range_freeze {
+    uint64_t left_id; /* who is about to absorb it; 0: it does not stand still */
+    uint64_t merge_id;
+    struct raft_log_id at; /* the entry that froze it: the last one that matters */
+};
+
+struct range_state {
+    /* History below this commit timestamp may be gone on some replicas and not on others: nothing
+     * that is decided or read depends on it any more. */
+    uint64_t safe_point;
+    /* No key that was deleted up to this commit timestamp is left. Never above the safe point. (Who
+     * joins two ranges keeps the greater safe point and the lower one of these.) */
+    uint64_t swept;
+    struct range_merge merge;
+    struct range_freeze freeze;
+    struct range_compared compared;
+};
+
+/* Neither its span nor its replicas may change now. */
+static inline bool range_state_binds(const struct range_state *state) {
+    return state->freeze.left_id != 0 || (state->merge.id != 0 && !state->merge.over);
+}
+/* What a right half that is split off inherits: what it concerns, too. */
+struct range_state range_state_inherited(const struct range_state *state);
+
+bool range_state_is_empty(const struct range_state *state);
+void range_state_encode(struct buf *out, const struct range_state *state);
+/* CORRUPTION; also for fields of a newer version, which comes behind a cluster version. */
+enum status range_state_decode(struct decoder *in, struct range_state *ret_state) MUST_CHECK;
+
+#endif

@@ -1,0 +1,92 @@
+#include "range/inbox/background.h"
+
+#include "base/assert.h"
+#include "range/worker/worker.h"
+
+static void lock(struct range_background *background) {
+    ASSERT(pthread_mutex_lock(&background->lock) == 0);
+}
+
+static void unlock(struct range_background *background) {
+    ASSERT(pthread_mutex_unlock(&background->lock) == 0);
+}
+
+void range_background_init(struct range_background *background) {
+    ASSERT(pthread_mutex_init(&background->lock, NULL) == 0);
+    ASSERT(pthread_cond_init(&background->changed, NULL) == 0);
+    list_init(&background->jobs);
+}
+
+void range_background_done(struct range_background *background) {
+    ASSERT(pthread_cond_destroy(&background->changed) == 0);
+    ASSERT(pthread_mutex_destroy(&background->lock) == 0);
+}
+
+void range_background_stop(struct range_background *background) {
+    lock(background);
+    background->stopped = true;
+    ASSERT(pthread_cond_broadcast(&background->changed) == 0);
+    unlock(background);
+}
+
+void range_background_submit(struct range_worker *worker, struct range_job *job,
+                             void (*run)(struct range_job *job),
+                             void (*done)(struct range_job *job)) {
+    struct range_background *background = &worker->store->background;
+    ASSERT(!job->busy);
+    *job = (struct range_job){.run = run, .done = done, .busy = true, .worker = worker};
+    list_init(&job->link);
+    lock(background);
+    list_push_back(&background->jobs, &job->link);
+    ASSERT(pthread_cond_signal(&background->changed) == 0);
+    unlock(background);
+}
+
+void range_background_finish(struct range_job *job) {
+    ASSERT(job->busy);
+    job->busy = false;
+    job->done(job);
+}
+
+void range_background_forget(struct range_job *job) {
+    if (!job->busy) return;
+    lock(&job->worker->store->background);
+    list_remove(&job->link);
+    unlock(&job->worker->store->background);
+}
+
+static void run(struct range_job *job) {
+    job->run(job);
+    range_inbox_job(job->worker, job);
+}
+
+bool range_store_has_work(struct range_store *store) {
+    lock(&store->background);
+    bool has = !list_empty(&store->background.jobs);
+    unlock(&store->background);
+    return has;
+}
+
+bool range_store_work(struct range_store *store) {
+    lock(&store->background);
+    struct list_node *first = list_pop_front(&store->background.jobs);
+    unlock(&store->background);
+    if (first) run(CONTAINER_OF(first, struct range_job, link));
+    return first != NULL;
+}
+
+/* NULL: the store stops. What still waits then is nobody's business any more. */
+static struct range_job *wait_for_job(struct range_background *background) {
+    struct list_node *first = NULL;
+    lock(background);
+    while (!background->stopped && (first = list_pop_front(&background->jobs)) == NULL)
+        ASSERT(pthread_cond_wait(&background->changed, &background->lock) == 0);
+    unlock(background);
+    return first ? CONTAINER_OF(first, struct range_job, link) : NULL;
+}
+
+void range_store_run_background(struct range_store *store) {
+    struct range_job *job;
+    while ((job = wait_for_job(&store->background)) != NULL)
+        run(job);
+}

@@ -1,0 +1,203 @@
+/* A request is a user's in one of two ways.
+ *
+ * Forwarded: a router names the user in the request. It has made the request id the user's own,
+ * and it keeps descriptors and locks, which refusals show, to itself. It forwards reads and
+ * writes, never a command on a range.
+ *
+ * Direct: the session is the user's, and what its requests name is ignored. Nobody stands in
+ * between, so it needs more. */
+#include "range/requests/authorize.h"
+
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "range/metrics.h"
+#include "range/permissions.h"
+#include "range/worker/worker.h"
+
+void range_authorizer_init(struct range_authorizer *authorizer) {
+    ASSERT(pthread_mutex_init(&authorizer->lock, NULL) == 0);
+}
+
+void range_authorizer_done(struct range_authorizer *authorizer) {
+    access_policy_unref(authorizer->policy);
+    ASSERT(pthread_mutex_destroy(&authorizer->lock) == 0);
+}
+
+void range_store_set_policy(struct range_store *store, struct access_policy *policy) {
+    struct range_authorizer *authorizer = &store->authorizer;
+    ASSERT(pthread_mutex_lock(&authorizer->lock) == 0);
+    struct access_policy *before = authorizer->policy;
+    authorizer->policy = access_policy_ref(policy);
+    ASSERT(pthread_mutex_unlock(&authorizer->lock) == 0);
+    access_policy_unref(before);
+}
+
+static struct access_policy *ref_policy(struct range_authorizer *authorizer) {
+    ASSERT(pthread_mutex_lock(&authorizer->lock) == 0);
+    struct access_policy *policy = access_policy_ref(authorizer->policy);
+    ASSERT(pthread_mutex_unlock(&authorizer->lock) == 0);
+    return policy;
+}
+
+static bool permits_everywhere(struct range_permission_check *check,
+                               enum access_permission permission) {
+    return range_permits_span(check, permission, SLICE_EMPTY, SLICE_EMPTY);
+}
+
+/* With request ids, claims and steps of transactions a user could act in the name of others. */
+static bool permits_direct(struct range_permission_check *check,
+                           const struct range_request *request) {
+    if (permits_everywhere(check, ACCESS_ADMIN)) return true;
+    if (request->kind == RANGE_WRITE || request->kind == RANGE_WATCH) return false;
+    if (request->kind == RANGE_GET && request->claim) return false;
+    return permits_everywhere(check, ACCESS_MONITOR);
+}
+
+static bool permits_write(struct range_permission_check *check, struct slice encoded,
+                          struct arena *arena) {
+    struct txn_command command;
+    if (txn_command_decode(encoded, arena, &command) != STATUS_OK ||
+        (command.part && command.part->phase != TXN_PREWRITE))
+        return permits_everywhere(check, ACCESS_WRITE); /* its keys are not known */
+    return range_permits_command(check, &command);
+}
+
+static bool permits_range_admin(struct range_permission_check *check,
+                                const struct range_replica *replica) {
+    if (!replica) return true; /* it is refused, or checked by the worker that has the range */
+    return range_permits_span(check, ACCESS_ADMIN, slice_from_buf(&replica->descriptor.start),
+                              slice_from_buf(&replica->descriptor.end));
+}
+
+static bool permits(struct range_permission_check *check, struct range_worker *worker,
+                    const struct range_request *request, bool direct) {
+    if (direct && !permits_direct(check, request)) return false;
+    switch (request->kind) {
+    case RANGE_GET:
+        return range_permits_get(check, request->keys, request->key_count, request->claim);
+    case RANGE_SCAN: /* `admin range split` finds the range of a key by one without values */
+        return range_permits_scan(check, request->start, request->end) ||
+               (direct && request->keys_only &&
+                range_permits_span(check, ACCESS_ADMIN, request->start, request->end));
+    case RANGE_WATCH:
+        return range_permits_span(check, ACCESS_READ, request->start, request->end);
+    case RANGE_WRITE:
+        return permits_write(check, request->command, &worker->arena);
+    case RANGE_SPLIT:
+    case RANGE_MERGE:
+        return range_permits_key(check, ACCESS_ADMIN, request->split_key);
+    case RANGE_TRANSFER:
+        return permits_range_admin(check, range_worker_find(worker, request->range_id));
+    case RANGE_CHANGE_REPLICAS: /* it goes past placement's rules, and uses other nodes' disks */
+        return permits_everywhere(check, ACCESS_ADMIN);
+    case RANGE_DESCRIBE:
+        return permits_direct(check, request);
+    }
+    return false;
+}
+
+static const struct {
+    const char *action; /* in the audit log */
+    bool is_admin;
+} kinds[] = {
+    [RANGE_GET] = {"range get", false},
+    [RANGE_SCAN] = {"range scan", false},
+    [RANGE_WRITE] = {"range write", false},
+    [RANGE_WATCH] = {"range watch", false},
+    [RANGE_DESCRIBE] = {"range describe", false},
+    [RANGE_TRANSFER] = {"range transfer", true},
+    [RANGE_CHANGE_REPLICAS] = {"range change-replicas", true},
+    [RANGE_SPLIT] = {"range split", true},
+    [RANGE_MERGE] = {"range merge", true},
+};
+
+#define PRINCIPAL_BYTES (sizeof("user:") + ACCESS_NAME_BYTES_MAX)
+
+static const char *principal_of(struct slice user, char text[PRINCIPAL_BYTES]) {
+    snprintf(text, PRINCIPAL_BYTES, "user:%.*s", (int)user.len, (const char *)user.data);
+    return text;
+}
+
+/* The record says that the command was permitted, not what became of it. False: the log has no room
+ * for it. Were it done all the same, a flood of idle commands would hide the one that counts. */
+static bool audit_admin(struct range_permission_check *check, const struct range_request *request) {
+    char principal[PRINCIPAL_BYTES];
+    struct buf detail = {0};
+    buf_printf(&detail, "permitted: range=%lu", request->range_id);
+    if (request->kind == RANGE_TRANSFER) buf_printf(&detail, " to_node=%lu", request->to_node);
+    for (uint32_t i = 0; i < request->change_count; i++)
+        buf_printf(&detail, " node=%lu", request->changes[i].node_id);
+    const struct audit_event event = {.kind = AUDIT_ADMIN,
+                                      .principal = principal_of(check->user, principal),
+                                      .action = kinds[request->kind].action,
+                                      .delegated = !permits_everywhere(check, ACCESS_ADMIN),
+                                      .detail = slice_from_buf(&detail),
+                                      .key = request->split_key,
+                                      .succeeded = true};
+    bool recorded = audit_try_record(&event);
+    buf_done(&detail);
+    return recorded;
+}
+
+static void deny(struct range_worker *worker, struct range_client *client,
+                 const struct range_request *request, const struct range_permission_check *check) {
+    char principal[PRINCIPAL_BYTES];
+    struct audit_event event = range_denial_event(check);
+    event.principal = principal_of(check->user, principal);
+    event.action = kinds[request->kind].action;
+    audit_record(&event);
+    struct buf text = {0};
+    range_denial_describe(check, &text);
+    metric_add(&metric_range_refused_denied_total, 1);
+    range_refuse_text(worker, client, request->call_id, RANGE_REPLY_DENIED, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+static void deny_server(struct range_worker *worker, struct range_client *client,
+                        const struct range_request *request) {
+    const struct slice text =
+        SLICE_LITERAL("a server's certificate does not administer ranges; use an administrator's");
+    metric_add(&metric_range_refused_denied_total, 1);
+    audit_record(&(struct audit_event){.kind = AUDIT_REFUSAL,
+                                       .principal = "server",
+                                       .action = kinds[request->kind].action,
+                                       .detail = text});
+    range_refuse_text(worker, client, request->call_id, RANGE_REPLY_DENIED, text);
+}
+
+bool range_may_see_locks(struct range_worker *worker, const struct range_client *client) {
+    if (client->session->user.len == 0) return true;
+    struct access_policy *policy = ref_policy(&worker->store->authorizer);
+    struct range_permission_check check = {.policy = policy, .user = client->session->user};
+    bool may = permits_everywhere(&check, ACCESS_ADMIN);
+    access_policy_unref(policy);
+    return may;
+}
+
+bool range_authorize(struct range_worker *worker, struct range_client *client,
+                     const struct range_request *request) {
+    if (client->session->of_server && kinds[request->kind].is_admin) {
+        deny_server(worker, client, request);
+        return false;
+    }
+    bool direct = client->session->user.len > 0;
+    if (!direct && request->user.len == 0) return true; /* a server's own */
+    struct access_policy *policy = ref_policy(&worker->store->authorizer);
+    struct range_permission_check check = {.policy = policy,
+                                           .user = direct ? client->session->user : request->user};
+    bool permitted = permits(&check, worker, request, direct);
+    bool administers =
+        kinds[request->kind].is_admin && range_worker_find(worker, request->range_id);
+    if (!permitted && !policy) {
+        range_refuse_text(worker, client, request->call_id, RANGE_REPLY_UNAVAILABLE,
+                          SLICE_LITERAL(RANGE_NO_POLICY));
+    } else if (!permitted) {
+        deny(worker, client, request, &check);
+    } else if (administers && !audit_admin(&check, request)) {
+        range_refuse(worker, client, request->call_id, RANGE_REPLY_BUSY);
+        permitted = false;
+    }
+    access_policy_unref(policy);
+    return permitted;
+}

@@ -1,4 +1,0 @@
-#include "range/stats/metrics.h"
-
-METRICS_DEFINE(range, RANGE_METRICS)
-METRIC_FAMILIES_DEFINE(range, RANGE_FAMILIES)

@@ -1,0 +1,76 @@
+#include "range/worker/balance.h"
+
+#include "range/worker/migration.h"
+#include "range/worker/worker.h"
+
+/* Less than so much more than another worker has is no reason to do anything. */
+#define GAP_MIN_MILLI 100000u
+/* Of the gap, that is closed at least. */
+#define GAIN_DIVISOR 8u
+/* What a range did for less than so long may be over in a moment. */
+#define KNOWN_US 10000000u
+#define SETTLED_US 60000000u
+
+static uint64_t min_u64(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+static uint64_t load_of(const struct range_replica *replica) {
+    return replica->rates.writes_milli + replica->rates.reads_milli;
+}
+
+/* Those that are quiet do nothing. */
+static uint64_t sum_loads(const struct range_worker *worker) {
+    uint64_t sum = 0;
+    LIST_FOR_EACH (node, &worker->awake)
+        sum += load_of(CONTAINER_OF(node, struct range_replica, in_awake));
+    return sum;
+}
+
+/* The worker with the least load; this one, if another has more than it. */
+static uint32_t find_receiver(const struct range_worker *worker, uint64_t own, uint64_t *ret_load) {
+    const struct range_store *store = worker->store;
+    uint32_t receiver = worker->index;
+    uint64_t least = own;
+    for (uint32_t i = 0; i < store->worker_count; i++) {
+        uint64_t load = atomic_load(&store->workers[i]->balance.load_milli);
+        if (load > own) return worker->index;
+        if (load >= least) continue;
+        least = load;
+        receiver = i;
+    }
+    *ret_load = least;
+    return receiver;
+}
+
+static bool may_go(const struct range_replica *replica) {
+    uint64_t now_us = replica->worker->now_us;
+    return now_us >= replica->rates.since_us + KNOWN_US && now_us >= replica->balance.settled_us;
+}
+
+/* What is left of the gap between the two workers is smallest without this one. */
+static struct range_replica *choose(const struct range_worker *worker, uint64_t gap) {
+    struct range_replica *best = NULL;
+    uint64_t best_gain = gap / GAIN_DIVISOR;
+    LIST_FOR_EACH (node, &worker->awake) {
+        struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_awake);
+        uint64_t load = load_of(replica);
+        if (load >= gap || !may_go(replica)) continue;
+        uint64_t gain = min_u64(load, gap - load);
+        if (gain <= best_gain) continue;
+        best = replica;
+        best_gain = gain;
+    }
+    return best;
+}
+
+void range_balance_look(struct range_worker *worker) {
+    if (worker->store->worker_count == 1) return;
+    uint64_t own = sum_loads(worker), least;
+    atomic_store(&worker->balance.load_milli, own);
+    uint32_t receiver = find_receiver(worker, own, &least);
+    if (receiver == worker->index || own - least < GAP_MIN_MILLI) return;
+    struct range_replica *replica = choose(worker, own - least);
+    if (replica && range_migration_begin(worker, range_replica_id(replica), receiver))
+        replica->balance.settled_us = worker->now_us + SETTLED_US;
+}

@@ -1,0 +1,34 @@
+#include "range/worker/entry_kinds.h"
+
+#include "range/compare/checksum.h"
+#include "range/compare/compare.h"
+#include "range/formats/verdict.h"
+#include "range/gc/safe_point.h"
+#include "range/repair/unsafe_recovery.h"
+#include "range/replica/absorb.h"
+#include "range/split_merge/absorb_entry.h"
+#include "range/split_merge/freeze.h"
+#include "range/split_merge/merge.h"
+#include "range/split_merge/split.h"
+
+static const struct range_entry_type types[RANGE_ENTRY_KIND_COUNT] = {
+    [RANGE_ENTRY_SPLIT] = {"split", range_split_check, NULL, range_split_apply},
+    [RANGE_ENTRY_MERGE_BEGIN] = {"merge_begin", range_merge_check_begin, NULL,
+                                 range_merge_apply_begin},
+    [RANGE_ENTRY_FREEZE] = {"freeze", range_freeze_check, NULL, range_freeze_apply},
+    [RANGE_ENTRY_ABSORB] = {"absorb", range_absorb_check, NULL, range_absorb_apply},
+    [RANGE_ENTRY_MERGE_END] = {"merge_end", range_merge_check_end, NULL, range_merge_apply_end},
+    [RANGE_ENTRY_THAW] = {"thaw", range_freeze_check, NULL, range_thaw_apply},
+    [RANGE_ENTRY_SAFE_POINT] = {"safe_point", range_safe_point_check, range_safe_point_alone,
+                                range_safe_point_apply},
+    [RANGE_ENTRY_CHECKSUM] = {"checksum", range_checksum_check, range_checksum_alone,
+                              range_compare_apply_checksum},
+    [RANGE_ENTRY_VERDICT] = {"verdict", range_verdict_check, NULL, range_compare_apply_verdict},
+    [RANGE_ENTRY_RAISE_EPOCH] = {"raise_epoch", range_raise_epoch_check, range_raise_epoch_alone,
+                                 range_raise_epoch_apply},
+};
+
+const struct range_entry_type *range_entry_type(enum range_entry_kind kind) {
+    if (kind <= RANGE_ENTRY_COMMANDS || kind >= RANGE_ENTRY_KIND_COUNT) return NULL;
+    return types[kind].apply ? &types[kind] : NULL;
+}
