@@ -20,7 +20,8 @@ single_threaded_dep = declare_dependency(sources: 'single_threaded.c',
 
 # Simulations that several programs share, compiled once.
 raft_simulation_dep = declare_dependency(dependencies: raft_dep,
-  link_with: static_library('raft_simulation', 'raft/simulation/disk.c', 'raft/simulation/simulation.c',
+  link_with: static_library('raft_simulation', 'raft/simulation/disk.c', 'raft/simulation/message.c',
+    'raft/simulation/simulation.c',
     'raft/simulation/simulation_faults.c', 'raft/simulation/simulation_node.c', 'raft/simulation/simulation_quiet.c',
     'raft/simulation/simulation_rules.c', 'raft/simulation/simulation_steps.c', dependencies: [base_dep, raft_dep],
     build_by_default: false))

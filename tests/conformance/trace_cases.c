@@ -70,11 +70,12 @@ static void add_node(struct trace_group *group, const struct conformance_case *o
                      const struct raft_snapshot *birth) {
     struct trace_node *node = MEMORY_NEW(struct trace_node);
     node->id = group->count + 1;
+    node->disk = (struct disk){.snapshot = trace_node_snapshot, .snapshot_ctx = node};
     prng_init(&node->prng, node->id);
     if (birth->id.index > 0) {
-        trace_storage_install(&node->storage, birth);
+        trace_node_install(node, birth);
     } else {
-        node->storage.conf = birth->conf;
+        node->disk.conf = birth->conf;
     }
     struct raft_config config = config_argument(one);
     config.id = node->id;
@@ -82,9 +83,9 @@ static void add_node(struct trace_group *group, const struct conformance_case *o
     node->modes = modes_argument(one);
     size_t apply_bytes_max = config.apply_bytes_max;
     if (node->modes.synchronous) config.apply_bytes_max = 0;
-    struct raft_storage interface = trace_storage_interface(&node->storage);
-    node->raft = raft_new(&config, &interface, &node->storage.hard_state, &node->storage.conf,
-                          birth->id.index);
+    struct raft_storage interface = disk_storage(&node->disk);
+    node->raft =
+        raft_new(&config, &interface, &node->disk.hard_state, &node->disk.conf, birth->id.index);
     if (node->modes.synchronous) {
         synchronous_init(&node->synchronous, node->raft, birth->id.index, apply_bytes_max);
     }
@@ -205,7 +206,7 @@ static const char *send_snapshot(struct trace_group *group, const struct conform
     uint64_t ids[2];
     if (case_ids(one, ids, 2) != 2 || !trace_node_of(group, ids[0])) return "no such node";
     struct trace_node *node = trace_node_of(group, ids[0]);
-    struct raft_snapshot snapshot = trace_storage_snapshot(&node->storage);
+    struct raft_snapshot snapshot = trace_node_snapshot(node);
     struct raft_message message = {.kind = RAFT_MSG_SNAPSHOT,
                                    .from = ids[0],
                                    .to = ids[1],
@@ -224,13 +225,12 @@ static const char *print_log(struct trace_group *group, const struct conformance
                              struct buf *out) {
     struct trace_node *node = node_argument(group, one);
     if (!node) return "no such node";
-    const struct trace_storage *storage = &node->storage;
-    if (storage->count == 0) {
+    const struct disk *disk = &node->disk;
+    if (disk->count == 0) {
         buf_printf(out, "log is empty: first index=%llu, last index=%llu\n",
-                   (unsigned long long)trace_storage_first(storage),
-                   (unsigned long long)trace_storage_last(storage));
+                   (unsigned long long)disk_first(disk), (unsigned long long)disk_last(disk));
     }
-    describe_entries(out, storage->entries, storage->count);
+    describe_entries(out, disk->entries, disk->count);
     return NULL;
 }
 
@@ -240,7 +240,7 @@ static const char *compact(struct trace_group *group, const struct conformance_c
     if (case_ids(one, arguments, 2) != 2 || !trace_node_of(group, arguments[0])) {
         return "compact ID INDEX";
     }
-    trace_storage_compact(&trace_node_of(group, arguments[0])->storage, arguments[1]);
+    disk_compact(&trace_node_of(group, arguments[0])->disk, arguments[1]);
     return print_log(group, one, out);
 }
 

@@ -2,35 +2,9 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "tests/raft/simulation/message.h"
 
 /* ---- letters ---- */
-
-static struct raft_message copy_message(const struct raft_message *message) {
-    struct raft_message copy = *message;
-    copy.entries = NULL;
-    if (message->entry_count > 0) {
-        copy.entries = memory_alloc(message->entry_count * sizeof(*copy.entries));
-        for (uint32_t at = 0; at < message->entry_count; at++) {
-            copy.entries[at] = message->entries[at];
-            (void)payload_ref(copy.entries[at].payload); /* the same pointer comes back */
-        }
-    }
-    if (message->snapshot) {
-        copy.snapshot = MEMORY_NEW(struct raft_snapshot);
-        *copy.snapshot = *message->snapshot;
-        (void)payload_ref(copy.snapshot->data); /* the same pointer comes back */
-    }
-    return copy;
-}
-
-static void message_done(struct raft_message *message) {
-    for (uint32_t at = 0; at < message->entry_count; at++) {
-        payload_unref(message->entries[at].payload);
-    }
-    memory_free(message->entries);
-    if (message->snapshot) payload_unref(message->snapshot->data);
-    memory_free(message->snapshot);
-}
 
 static void letters_add(struct trace_letters *letters, struct trace_letter letter) {
     if (letters->count == letters->cap) {
@@ -42,7 +16,7 @@ static void letters_add(struct trace_letters *letters, struct trace_letter lette
 
 static void letters_done(struct trace_letters *letters) {
     for (size_t at = 0; at < letters->count; at++) {
-        message_done(&letters->items[at].message);
+        message_free(&letters->items[at].message);
     }
     memory_free(letters->items);
     *letters = (struct trace_letters){0};
@@ -51,7 +25,7 @@ static void letters_done(struct trace_letters *letters) {
 void trace_send(struct trace_group *group, const struct raft_message *message) {
     letters_add(&group->letters, (struct trace_letter){.kind = TRACE_MESSAGE,
                                                        .to = message->to,
-                                                       .message = copy_message(message)});
+                                                       .message = message_copy(message)});
 }
 
 static void describe_letter(struct buf *out, const char *indent,
@@ -85,7 +59,7 @@ struct trace_node *trace_node_of(struct trace_group *group, uint64_t id) {
 }
 
 static void append_work_done(struct trace_append_work *work) {
-    message_done(&work->body);
+    message_free(&work->body);
     letters_done(&work->responses);
 }
 
@@ -94,12 +68,13 @@ void trace_group_done(struct trace_group *group) {
         struct trace_node *node = group->nodes[at];
         synchronous_done(&node->synchronous);
         raft_free(node->raft);
-        trace_storage_done(&node->storage);
+        disk_done(&node->disk);
+        buf_done(&node->data);
         for (size_t work = 0; work < node->append_count; work++) {
             append_work_done(&node->append_work[work]);
         }
         for (size_t work = 0; work < node->apply_count; work++) {
-            message_done(&node->apply_work[work].message);
+            message_free(&node->apply_work[work].message);
         }
         memory_free(node->append_work);
         memory_free(node->apply_work);
@@ -111,12 +86,24 @@ void trace_group_done(struct trace_group *group) {
 
 /* ---- storage and state machine ---- */
 
+void trace_node_install(struct trace_node *node, const struct raft_snapshot *snapshot) {
+    disk_install(&node->disk, snapshot->id, &snapshot->conf);
+    node->applied = snapshot->id;
+    buf_assign(&node->data, payload_slice(snapshot->data));
+}
+
+struct raft_snapshot trace_node_snapshot(void *ctx) {
+    const struct trace_node *node = ctx;
+    struct payload *data = node->data.len ? payload_copy(slice_from_buf(&node->data)) : NULL;
+    return (struct raft_snapshot){.id = node->applied, .conf = node->disk.conf, .data = data};
+}
+
 static void persist(struct trace_node *node, const struct raft_hard_state *hard_state,
                     const struct raft_snapshot *snapshot, const struct raft_entry *entries,
                     uint32_t count) {
-    if (hard_state) node->storage.hard_state = *hard_state;
-    if (snapshot) trace_storage_install(&node->storage, snapshot);
-    trace_storage_append(&node->storage, entries, count);
+    if (hard_state) node->disk.hard_state = *hard_state;
+    if (snapshot) trace_node_install(node, snapshot);
+    disk_append(&node->disk, entries, count);
 }
 
 static void apply(struct trace_node *node, const struct raft_entry *entries, uint32_t count) {
@@ -126,10 +113,11 @@ static void apply(struct trace_node *node, const struct raft_entry *entries, uin
             struct raft_conf_change change;
             enum status status = raft_decode_conf_change(&entries[at], &change);
             ASSERT(status == STATUS_OK);
-            modes_apply_conf_change(node->raft, &node->modes, &change, &node->storage.conf);
+            modes_apply_conf_change(node->raft, &node->modes, &change, &node->disk.conf);
             data = SLICE_EMPTY;
         }
-        trace_storage_apply(&node->storage, entries[at].id, data);
+        node->applied = entries[at].id;
+        buf_append(&node->data, data);
     }
 }
 
@@ -186,7 +174,7 @@ static struct trace_append_work *queue_append(struct trace_node *node,
     *work = (struct trace_append_work){
         .has_hard_state = ready->has_hard_state,
         .hard_state = ready->hard_state,
-        .body = copy_message(&(struct raft_message){
+        .body = message_copy(&(struct raft_message){
             .entry_count = ready->entry_count,
             .entries = (struct raft_entry *)(uintptr_t)ready->entries, /* only read */
             .snapshot = (struct raft_snapshot *)(uintptr_t)ready->snapshot})};
@@ -194,7 +182,7 @@ static struct trace_append_work *queue_append(struct trace_node *node,
         const struct raft_message *message = &ready->messages_after_append[at];
         letters_add(&work->responses, (struct trace_letter){.kind = TRACE_MESSAGE,
                                                             .to = message->to,
-                                                            .message = copy_message(message)});
+                                                            .message = message_copy(message)});
     }
     if (ready->append.last.index > 0 || ready->append.snapshot.index > 0) {
         struct trace_letter done = {
@@ -212,7 +200,7 @@ static struct trace_letter *queue_apply(struct trace_node *node, const struct ra
     *work = (struct trace_letter){
         .kind = TRACE_APPLY_DONE,
         .to = node->id,
-        .message = copy_message(&(struct raft_message){
+        .message = message_copy(&(struct raft_message){
             .entry_count = ready->committed_count,
             .entries = (struct raft_entry *)(uintptr_t)ready->committed})}; /* only read */
     return work;

@@ -7,7 +7,7 @@
 #include "tests/conformance/describe.h"
 #include "tests/conformance/modes.h"
 #include "tests/conformance/synchronous.h"
-#include "tests/conformance/trace_storage.h"
+#include "tests/raft/simulation/disk.h"
 
 #define TRACE_NODES_MAX 16u
 
@@ -40,7 +40,10 @@ struct trace_node {
     struct raft *raft;
     struct modes modes;
     struct synchronous synchronous; /* if that is its style */
-    struct trace_storage storage;
+    struct disk disk;
+    /* The state machine concatenates the payloads that it applies. This is its snapshot. */
+    struct raft_log_id applied;
+    struct buf data;
     struct prng prng;
     struct trace_append_work *append_work; /* oldest first */
     size_t append_count;
@@ -76,5 +79,10 @@ void trace_stabilize(struct trace_group *group, struct trace_node **nodes, size_
 
 /* Appends `text` line by line with two spaces before each. */
 void trace_indent(struct buf *out, const struct buf *text);
+
+/* Replaces the node's log and state. */
+void trace_node_install(struct trace_node *node, const struct raft_snapshot *snapshot);
+/* Of the trace_node `ctx`, with a payload reference of its own. */
+struct raft_snapshot trace_node_snapshot(void *ctx);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "tests/raft/simulation/message.h"
 
 #define BIRTH ((struct raft_log_id){.term = 1, .index = 10})
 
@@ -85,14 +86,6 @@ void group_restart(struct group *group, uint64_t id) {
     start(node);
 }
 
-static void message_free(struct raft_message *message) {
-    for (uint32_t at = 0; at < message->entry_count; at++) {
-        payload_unref(message->entries[at].payload);
-    }
-    memory_free(message->entries);
-    raft_snapshot_free(message->snapshot);
-}
-
 void group_drop_messages(struct group *group) {
     for (size_t at = 0; at < group->message_count; at++) {
         message_free(&group->messages[at]);
@@ -140,17 +133,7 @@ static void send(struct group *group, const struct raft_message *message) {
         group->messages =
             memory_realloc(group->messages, group->message_cap * sizeof(*group->messages));
     }
-    struct raft_message copy = *message;
-    copy.entries = NULL;
-    if (message->entry_count > 0) {
-        copy.entries = memory_alloc(message->entry_count * sizeof(*copy.entries));
-        for (uint32_t at = 0; at < message->entry_count; at++) {
-            copy.entries[at] = message->entries[at];
-            (void)payload_ref(copy.entries[at].payload); /* the same pointer comes back */
-        }
-    }
-    if (message->snapshot) copy.snapshot = raft_snapshot_copy(message->snapshot);
-    group->messages[group->message_count++] = copy;
+    group->messages[group->message_count++] = message_copy(message);
 }
 
 void group_isolate(struct group *group, uint64_t id) {

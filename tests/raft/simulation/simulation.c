@@ -131,28 +131,6 @@ static struct sim_event next_event(struct sim_world *world) {
 
 /* ---- the network ---- */
 
-struct raft_message sim_message_copy(const struct raft_message *message) {
-    struct raft_message copy = *message;
-    copy.entries = NULL;
-    if (message->entry_count > 0) {
-        copy.entries = memory_alloc(message->entry_count * sizeof(*copy.entries));
-        for (uint32_t at = 0; at < message->entry_count; at++) {
-            copy.entries[at] = message->entries[at];
-            (void)payload_ref(copy.entries[at].payload); /* the same pointer comes back */
-        }
-    }
-    if (message->snapshot) copy.snapshot = raft_snapshot_copy(message->snapshot);
-    return copy;
-}
-
-void sim_message_free(struct raft_message *message) {
-    for (uint32_t at = 0; at < message->entry_count; at++) {
-        payload_unref(message->entries[at].payload);
-    }
-    memory_free(message->entries);
-    raft_snapshot_free(message->snapshot);
-}
-
 /* Some messages take the way over their bytes. */
 static struct raft_message over_the_wire(const struct raft_message *message) {
     struct buf bytes = {0};
@@ -163,7 +141,7 @@ static struct raft_message over_the_wire(const struct raft_message *message) {
     struct raft_message decoded;
     enum status status = raft_decode_message(&in, &arena, &decoded);
     ASSERT(status == STATUS_OK && decoder_finished(&in));
-    struct raft_message copy = sim_message_copy(&decoded);
+    struct raft_message copy = message_copy(&decoded);
     raft_message_done(&decoded);
     arena_done(&arena);
     buf_done(&bytes);
@@ -191,7 +169,7 @@ static uint64_t message_delay_us(struct sim_world *world, const struct raft_mess
 static void send_once(struct sim_world *world, const struct raft_message *message) {
     struct sim_event event = {.kind = SIM_MESSAGE, .node = message->to};
     event.message =
-        prng_below(&world->prng, 8) == 0 ? over_the_wire(message) : sim_message_copy(message);
+        prng_below(&world->prng, 8) == 0 ? over_the_wire(message) : message_copy(message);
     sim_schedule(world, event, message_delay_us(world, message));
 }
 
@@ -244,7 +222,7 @@ static void client(struct sim_world *world) {
 /* ---- the run ---- */
 
 static void release_event(struct sim_event *event) {
-    if (event->kind == SIM_MESSAGE) sim_message_free(&event->message);
+    if (event->kind == SIM_MESSAGE) message_free(&event->message);
 }
 
 static void hold(struct sim_node *node, const struct sim_event *event) {

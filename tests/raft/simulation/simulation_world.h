@@ -5,6 +5,7 @@
 #include "base/prng.h"
 #include "raft/internal.h"
 #include "tests/raft/simulation/disk.h"
+#include "tests/raft/simulation/message.h"
 #include "tests/raft/simulation/simulation.h"
 
 #define SIM_NODES 5u
@@ -152,8 +153,6 @@ void sim_schedule(struct sim_world *world, struct sim_event event, uint64_t in_u
 struct sim_node *sim_node_of(struct sim_world *world, uint64_t id);
 uint64_t sim_clock_us(const struct sim_world *world, const struct sim_node *node);
 uint64_t sim_clock_at(const struct sim_node *node, uint64_t virtual_us);
-struct raft_message sim_message_copy(const struct raft_message *message);
-void sim_message_free(struct raft_message *message);
 void sim_step(struct sim_world *world); /* the next event */
 uint64_t sim_delay_us(struct sim_world *world);
 void sim_network_send(struct sim_world *world, const struct raft_message *message);
