@@ -1,10 +1,12 @@
-/* One command under evaluation: what evaluate.c shares with transaction.c. Folder-private. */
+/* The steps of evaluating one command, which plain commands (evaluate.c) and the phases of a
+ * transaction (participant/) put together. Private to txn/. */
 #ifndef FLOTILLA_TXN_EVALUATION_H
 #define FLOTILLA_TXN_EVALUATION_H
 
 #include "txn/evaluate.h"
 #include "txn/locks/locks.h"
 #include "txn/overlay.h"
+#include "txn/request_record.h"
 
 struct txn_apply {
     struct txn_overlay overlay;
@@ -33,6 +35,16 @@ struct txn_evaluation {
     bool record_staged;      /* its record goes with the anchor's row */
     bool *escrows; /* by operation: it is judged by escrow.c and not staged; NULL: none is */
 };
+
+static inline bool txn_is_idempotent(const struct txn_command *command) {
+    return command->request_id.len > 0;
+}
+
+static inline struct txn_request_record txn_evaluation_record(const struct txn_evaluation *eval) {
+    return (struct txn_request_record){.commit_ts = eval->command->commit_ts,
+                                       .fingerprint = eval->fingerprint,
+                                       .outcome = *eval->outcome};
+}
 
 /* Answers from a live record of the request id. *ret_found stays false when there is none. */
 enum status txn_evaluation_replay(struct txn_evaluation *eval, bool *ret_found) MUST_CHECK;

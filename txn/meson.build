@@ -3,6 +3,7 @@ txn_sources = files(
   'command.c',
   'command_check.c',
   'evaluate.c',
+  'evaluation.c',
   'newest_cache.c',
   'number.c',
   'outcome.c',

@@ -1,0 +1,351 @@
+#include "txn/evaluation.h"
+
+#include "base/assert.h"
+#include "txn/attempt.h"
+#include "txn/locks/escrow.h"
+#include "txn/status_probe.h"
+
+static void refuse(struct txn_evaluation *eval, enum txn_result result, uint32_t index) {
+    eval->outcome->result = result;
+    eval->outcome->index = index;
+}
+
+static void refuse_locked(struct txn_evaluation *eval, const struct txn_lock *lock) {
+    struct buf detail = {0};
+    txn_lock_encode(&detail, lock);
+    *eval->outcome = (struct txn_outcome){
+        .result = TXN_LOCKED, .detail = arena_copy(eval->arena, slice_from_buf(&detail))};
+    buf_done(&detail);
+}
+
+/* True: the key has such a lock, and the outcome says so. */
+static bool meet_key(struct txn_evaluation *eval, struct slice key,
+                     const struct txn_lock_filter *filter) {
+    struct txn_lock lock;
+    if (!txn_locks_find(eval->apply->locks, key, filter, eval->arena, &lock)) return false;
+    refuse_locked(eval, &lock);
+    return true;
+}
+
+/* False: that is more than the command may take; it is refused. */
+static bool spend(struct txn_evaluation *eval, uint64_t steps, uint32_t index) {
+    eval->steps += steps;
+    if (eval->steps <= eval->apply->steps_max || eval->command->unbounded) return true;
+    refuse(eval, TXN_REFUSED_WORK, index);
+    return false;
+}
+
+/* Makes the newest version of a key known, at the price of its value. Every replica has the same
+ * newest version, wherever it finds it; false when that was too much. */
+static bool look_at(struct txn_evaluation *eval, struct txn_overlay_key *key, uint32_t index,
+                    enum status *ret_status) {
+    *ret_status = txn_overlay_load(&eval->apply->overlay, key);
+    if (*ret_status != STATUS_OK) return false;
+    size_t len = key->newest.value.len;
+    return len < TXN_STEP_BYTES || spend(eval, len / TXN_STEP_BYTES, index);
+}
+
+struct interval {
+    struct txn_evaluation *eval;
+    const struct txn_guard *guard;
+    uint32_t index;
+    bool holds;
+};
+
+/* In the order of the keys, so that replicas whose rounds differ stop at the same one. */
+static bool on_interval_key(void *ctx, struct slice user_key, const struct mvcc_version *newest) {
+    struct interval *interval = ctx;
+    if (!spend(interval->eval, 1 + newest->value.len / TXN_STEP_BYTES, interval->index))
+        return false;
+    interval->holds = newest->commit_ts <= interval->guard->version;
+    return interval->holds;
+}
+
+/* Out of the way of those that are common. */
+static __attribute__((noinline)) enum status guard_interval(struct txn_evaluation *eval,
+                                                            uint32_t index, bool *ret_holds) {
+    const struct txn_guard *guard = &eval->command->guards[index];
+    struct interval interval = {.eval = eval, .guard = guard, .index = index, .holds = true};
+    uint32_t sorted = 0;
+    if (guard->version <
+        eval->span->safe_point) { /* a key may have come and gone without a trace */
+        refuse(eval, TXN_REFUSED_TOO_OLD, index);
+        return STATUS_OK;
+    }
+    if (!spend(eval, TXN_INTERVAL_STEPS, index)) return STATUS_OK;
+    enum status status = txn_overlay_each_newest(&eval->apply->overlay, guard->key, guard->end,
+                                                 on_interval_key, &interval, &sorted);
+    eval->apply->round_steps += sorted;
+    *ret_holds = interval.holds;
+    return status;
+}
+
+/* Leaves *ret_holds alone when it refuses. */
+static enum status guard_holds(struct txn_evaluation *eval, uint32_t index, bool *ret_holds) {
+    const struct txn_guard *guard = &eval->command->guards[index];
+    if (guard->end.len > 0) return guard_interval(eval, index, ret_holds);
+    struct txn_overlay_key *key = txn_overlay_key(&eval->apply->overlay, guard->key);
+    enum status status;
+    if (!look_at(eval, key, index, &status)) return status;
+    struct slice value;
+    bool exists = txn_overlay_value(key, &value);
+    switch (guard->kind) {
+    case TXN_GUARD_ANCHOR:
+        *ret_holds = true;
+        return STATUS_OK;
+    case TXN_GUARD_EXISTS:
+        *ret_holds = exists;
+        return STATUS_OK;
+    case TXN_GUARD_ABSENT:
+        *ret_holds = !exists;
+        return STATUS_OK;
+    case TXN_GUARD_EQUALS:
+        *ret_holds = exists && slice_equal(value, guard->value);
+        return STATUS_OK;
+    case TXN_GUARD_VERSION:
+        *ret_holds = (exists ? key->newest.commit_ts : 0) == guard->version;
+        return STATUS_OK;
+    case TXN_GUARD_UNCHANGED:
+        if (key->newest.commit_ts == 0 && guard->version < eval->span->safe_point)
+            refuse(eval, TXN_REFUSED_TOO_OLD, index);
+        else
+            *ret_holds = key->newest.commit_ts <= guard->version;
+        return STATUS_OK;
+    }
+    /* The decoder lets no other kind through; guessing would fork history. */
+    ASSERT(!"unknown guard kind");
+    return STATUS_CORRUPTION;
+}
+
+static enum status evaluate_guards(struct txn_evaluation *eval) {
+    const struct txn_command *command = eval->command;
+    for (uint32_t i = 0; i < command->guard_count; i++) {
+        bool holds = false;
+        enum status status = guard_holds(eval, i, &holds);
+        if (status != STATUS_OK || eval->outcome->result != TXN_DONE) return status;
+        if (!holds) {
+            refuse(eval, TXN_REFUSED_GUARD, i);
+            return STATUS_OK;
+        }
+    }
+    return STATUS_OK;
+}
+
+/* Room for the results of this add and of whatever follows. */
+static void make_room(struct txn_evaluation *eval, uint32_t index) {
+    if (eval->outcome->numbers) return;
+    eval->outcome->numbers = ARENA_NEW_ARRAY(eval->arena, int64_t, eval->command->op_count - index);
+}
+
+static __attribute__((noinline)) void add_in_escrow(struct txn_evaluation *eval, uint32_t index,
+                                                    int64_t number) {
+    const struct txn_op *op = &eval->command->ops[index];
+    const struct txn_lock_filter any = {0};
+    enum txn_result result = txn_escrow_judge(eval, op, &number);
+    if (result == TXN_LOCKED)
+        ASSERT(meet_key(eval, op->key, &any));
+    else if (result != TXN_DONE)
+        refuse(eval, result, index);
+    if (result == TXN_REFUSED_BOUND) eval->outcome->number = number;
+}
+
+static void add_number(struct txn_evaluation *eval, uint32_t index, struct txn_overlay_key *key) {
+    const struct txn_op *op = &eval->command->ops[index];
+    struct txn_outcome *outcome = eval->outcome;
+    struct slice text;
+    int64_t present = 0, sum = 0;
+    if (txn_overlay_value(key, &text) && !txn_number_parse(text, &present)) {
+        refuse(eval, TXN_REFUSED_NOT_A_NUMBER, index);
+    } else if (eval->escrows && eval->escrows[index]) {
+        add_in_escrow(eval, index, present);
+    } else if (__builtin_add_overflow(present, op->delta, &sum)) {
+        refuse(eval, TXN_REFUSED_OVERFLOW, index);
+    } else if (sum < op->minimum || sum > op->maximum) {
+        refuse(eval, TXN_REFUSED_BOUND, index);
+        outcome->number = present;
+    } else {
+        txn_overlay_stage_number(&eval->apply->overlay, key, sum);
+        if (op->escrow) return;
+        make_room(eval, index);
+        outcome->numbers[outcome->number_count++] = sum;
+    }
+}
+
+/* All but a blind put look at what is there. */
+static enum status evaluate_op(struct txn_evaluation *eval, uint32_t index) {
+    const struct txn_op *op = &eval->command->ops[index];
+    struct txn_overlay *overlay = &eval->apply->overlay;
+    struct txn_overlay_key *key = txn_overlay_key(overlay, op->key);
+    if (op->kind == TXN_OP_PUT) {
+        txn_overlay_stage(overlay, key, MVCC_PUT, op->value);
+        return STATUS_OK;
+    }
+    enum status status;
+    if (!look_at(eval, key, eval->command->guard_count + index, &status)) return status;
+    struct slice present;
+    switch (op->kind) {
+    case TXN_OP_PUT:
+        break; /* handled above */
+    case TXN_OP_DELETE:
+        txn_overlay_stage(overlay, key, MVCC_DELETE, SLICE_EMPTY);
+        return STATUS_OK;
+    case TXN_OP_INSERT:
+        if (txn_overlay_value(key, &present)) {
+            refuse(eval, TXN_REFUSED_EXISTS, index);
+        } else {
+            txn_overlay_stage(overlay, key, MVCC_PUT, op->value);
+        }
+        return STATUS_OK;
+    case TXN_OP_ADD:
+        add_number(eval, index, key);
+        return STATUS_OK;
+    }
+    ASSERT(!"unknown operation kind");
+    return STATUS_CORRUPTION;
+}
+
+static enum status evaluate_ops(struct txn_evaluation *eval) {
+    enum status status = STATUS_OK;
+    for (uint32_t i = 0; i < eval->command->op_count; i++) {
+        status = evaluate_op(eval, i);
+        if (status != STATUS_OK || eval->outcome->result != TXN_DONE) break;
+    }
+    return status;
+}
+
+/* An attempt pays once for a guard and an operation, or the largest could not be done. Its
+ * parts without the ANCHOR guard are known by their size alone, and pay as much as the largest. */
+static uint32_t base_steps(const struct txn_command *command) {
+    uint32_t guards = command->guard_count, ops = command->op_count;
+    if (command->part && !txn_command_is_attempt(command) && guards + ops > TXN_COMMAND_PARTS_MAX)
+        return TXN_COMMAND_PARTS_MAX;
+    if (!txn_command_is_attempt(command)) return guards + ops;
+    return guards > ops ? guards : ops;
+}
+
+enum status txn_evaluation_stage(struct txn_evaluation *eval) {
+    enum status status = STATUS_OK;
+    /* Guards and operations are paid for at once: what costs more, costs it on top. */
+    if (spend(eval, base_steps(eval->command), 0)) status = evaluate_guards(eval);
+    if (status == STATUS_OK && eval->outcome->result == TXN_DONE) status = evaluate_ops(eval);
+    eval->apply->round_steps += eval->steps;
+    return status;
+}
+
+void txn_evaluation_drop(struct txn_evaluation *eval) {
+    txn_overlay_drop(&eval->apply->overlay);
+    eval->outcome->number_count = 0;
+    eval->outcome->numbers = NULL;
+}
+
+/* Takes the record out of `bytes`, unless there is none or it has expired. */
+static enum status take_live(const struct txn_evaluation *eval, struct slice bytes,
+                             struct txn_request_record *ret_record, bool *ret_live) {
+    if (bytes.len == 0) return STATUS_OK;
+    enum status status = txn_request_record_decode(bytes, eval->arena, ret_record);
+    if (status == STATUS_OK)
+        *ret_live = txn_request_record_live(ret_record, eval->command->commit_ts);
+    return status;
+}
+
+/* The record of the request in either of its places (request_record.h). An expired one in `meta`
+ * may stand beside a live one in the row, not the other way round: a row is born once. Leaves the
+ * record's key in apply->record_key. */
+static enum status find_record(struct txn_evaluation *eval, struct txn_request_record *ret_record,
+                               bool *ret_live) {
+    struct txn_overlay *overlay = &eval->apply->overlay;
+    struct buf *key = &eval->apply->record_key;
+    struct slice bytes;
+    buf_clear(key);
+    txn_request_record_key(key, eval->command);
+    enum status status = txn_overlay_read_record(overlay, slice_from_buf(key), &bytes);
+    if (status == STATUS_OK) status = take_live(eval, bytes, ret_record, ret_live);
+    if (status != STATUS_OK || *ret_live || !txn_command_inserts(eval->command)) return status;
+    struct txn_overlay_key *anchor = txn_overlay_key(overlay, txn_command_anchor(eval->command));
+    bool known = anchor->known;
+    size_t oldest_bytes;
+    status = txn_overlay_read_noted_record(overlay, anchor, eval->command->request_id, &bytes,
+                                           &oldest_bytes);
+    /* The command is not charged for it, and the round has it to do: the newest version, if it was
+     * not known, and the oldest one. */
+    if (!known) eval->apply->round_steps += anchor->newest.value.len / TXN_STEP_BYTES;
+    eval->apply->round_steps += oldest_bytes / TXN_STEP_BYTES;
+    if (status == STATUS_OK) status = take_live(eval, bytes, ret_record, ret_live);
+    return status;
+}
+
+enum status txn_evaluation_replay(struct txn_evaluation *eval, bool *ret_found) {
+    struct txn_request_record record;
+    enum status status = find_record(eval, &record, ret_found);
+    if (*ret_found && txn_attempt_supersedes(eval->command, &record)) *ret_found = false;
+    if (status != STATUS_OK || !*ret_found) return status;
+    if (record.fingerprint == eval->fingerprint || txn_is_status_probe(eval->command)) {
+        *eval->outcome = record.outcome;
+        eval->outcome->replayed = true;
+    } else if (txn_attempt_shares(eval->command, &record)) {
+        *eval->outcome = record.outcome;
+        eval->outcome->replayed = eval->outcome->other_attempt = true;
+    } else {
+        refuse(eval, TXN_REFUSED_REQUEST_ID_REUSED, 0);
+    }
+    return STATUS_OK;
+}
+
+void txn_evaluation_remember(struct txn_evaluation *eval, bool plain) {
+    struct txn_apply *apply = eval->apply;
+    struct txn_request_record record = txn_evaluation_record(eval);
+    record.plain = plain;
+    if (txn_command_is_attempt(eval->command)) txn_attempt_mark(&record);
+    buf_clear(&apply->record_value);
+    txn_request_record_encode(&apply->record_value, &record);
+    struct slice key = slice_from_buf(&apply->record_key);
+    struct slice value = slice_from_buf(&apply->record_value);
+    if (eval->record_staged)
+        txn_overlay_know_record(&apply->overlay, key, value);
+    else
+        txn_overlay_write_record(&apply->overlay, apply->batch, key, value);
+}
+
+/* ---- locks ---- */
+
+uint64_t txn_evaluation_request(const struct txn_evaluation *eval) {
+    return txn_is_idempotent(eval->command) ? checksum64(eval->command->request_id) | 1 : 0;
+}
+
+bool txn_evaluation_meet_attempt(struct txn_evaluation *eval) {
+    const struct txn_lock_filter same = {.request = txn_evaluation_request(eval)};
+    return same.request != 0 && meet_key(eval, txn_command_anchor(eval->command), &same);
+}
+
+static bool meet_for_guard(struct txn_evaluation *eval, const struct txn_guard *guard) {
+    const struct txn_lock_filter writes = {.writes_only = true};
+    struct txn_lock lock;
+    if (guard->end.len == 0) return meet_key(eval, guard->key, &writes);
+    if (!txn_locks_first(eval->apply->locks, guard->key, guard->end, &writes, eval->arena, &lock))
+        return false;
+    refuse_locked(eval, &lock);
+    return true;
+}
+
+static bool meet_for_op(struct txn_evaluation *eval, uint32_t index) {
+    const struct txn_lock_filter filter = {.but_adds = eval->escrows && eval->escrows[index]};
+    struct slice key = eval->command->ops[index].key;
+    struct txn_lock lock;
+    if (meet_key(eval, key, &filter)) return true;
+    if (!txn_locks_covering(eval->apply->locks, eval->span->start, key, false, eval->arena, &lock))
+        return false;
+    lock.key = key; /* that is what it waits for */
+    refuse_locked(eval, &lock);
+    return true;
+}
+
+/* Guards share a key with guards, and escrows with escrows. */
+void txn_evaluation_meet_locks(struct txn_evaluation *eval) {
+    const struct txn_command *command = eval->command;
+    txn_escrow_choose(eval);
+    bool met = txn_evaluation_meet_attempt(eval);
+    for (uint32_t i = 0; i < command->guard_count && !met; i++)
+        met = meet_for_guard(eval, &command->guards[i]);
+    for (uint32_t i = 0; i < command->op_count && !met; i++)
+        met = meet_for_op(eval, i);
+}
