@@ -6,7 +6,7 @@
  * 2. No version that a pinned sequence, or any sequence from `synced` on, sees is ever freed.
  * 3. Everything below the mutex; slices handed out point at versions that a pin keeps.
  *
- * Here: its life, faults, pins, and what tests look at. memory_write.c, memory_read.c and
+ * Here: its life, faults, and what tests look at. memory_write.c, memory_read.c and
  * memory_ingest.c have the rest, as their RocksDB twins do. */
 #include "storage/memory/memory_engine.h"
 
@@ -14,9 +14,13 @@
 #include "base/memory.h"
 #include "storage/memory/memory_internal.h"
 
-/* Stale versions are pruned when they have doubled since the last time (and are worth a walk): so
- * pruning costs a constant per write however long a snapshot stays open. */
-#define PRUNE_AT_LEAST 64u
+static const struct storage_ops memory_engine_ops;
+
+/* The functions of memory_engine.h could be handed an engine of another kind. */
+static struct memory_engine *checked(const struct storage_engine *base) {
+    ASSERT(base->ops == &memory_engine_ops);
+    return memory_engine_of((struct storage_engine *)base);
+}
 
 struct storage_engine *memory_engine_new(void) {
     struct memory_engine *engine = MEMORY_NEW(struct memory_engine);
@@ -30,7 +34,7 @@ struct storage_engine *memory_engine_new(void) {
 }
 
 static void memory_close(struct storage_engine *base) {
-    struct memory_engine *engine = memory_engine_of(base);
+    struct memory_engine *engine = checked(base);
     ASSERT(list_empty(&engine->pins));
     ASSERT_CMP(engine->open_ingests, ==, 0);
     for (int family = 0; family < STORAGE_FAMILY_COUNT; family++)
@@ -42,20 +46,9 @@ static void memory_close(struct storage_engine *base) {
 
 /* ---- faults ---- */
 
-enum status memory_take_fault(struct memory_engine *engine,
-                              enum memory_engine_operation operation) {
-    if (engine->fault == STATUS_OK || !(engine->faulty & operation)) return STATUS_OK;
-    if (engine->fault_countdown == 0) {
-        engine->failed = true;
-        return engine->fault;
-    }
-    engine->fault_countdown--;
-    return STATUS_OK;
-}
-
 void memory_engine_fail(struct storage_engine *base, unsigned operations, uint64_t countdown,
                         enum status status) {
-    struct memory_engine *engine = memory_engine_of(base);
+    struct memory_engine *engine = checked(base);
     memory_lock(engine);
     engine->faulty = operations;
     engine->fault = status;
@@ -68,7 +61,7 @@ void memory_engine_fail_after(struct storage_engine *base, uint64_t countdown, e
 }
 
 bool memory_engine_failed(const struct storage_engine *base) {
-    struct memory_engine *engine = memory_engine_of((struct storage_engine *)base);
+    struct memory_engine *engine = checked(base);
     memory_lock(engine);
     bool failed = engine->failed;
     memory_unlock(engine);
@@ -76,7 +69,7 @@ bool memory_engine_failed(const struct storage_engine *base) {
 }
 
 void memory_engine_abandon(struct storage_engine *base) {
-    struct memory_engine *engine = memory_engine_of(base);
+    struct memory_engine *engine = checked(base);
     memory_lock(engine);
     while (list_pop_front(&engine->pins) != NULL) {
     }
@@ -86,7 +79,7 @@ void memory_engine_abandon(struct storage_engine *base) {
 }
 
 void memory_engine_crash(struct storage_engine *base, size_t keep_writes) {
-    struct memory_engine *engine = memory_engine_of(base);
+    struct memory_engine *engine = checked(base);
     memory_lock(engine);
     ASSERT(list_empty(&engine->pins));
     ASSERT_CMP(engine->open_ingests, ==, 0);
@@ -107,73 +100,18 @@ void memory_engine_crash(struct storage_engine *base, size_t keep_writes) {
 }
 
 size_t memory_engine_unsynced_writes(const struct storage_engine *base) {
-    struct memory_engine *engine = memory_engine_of((struct storage_engine *)base);
+    struct memory_engine *engine = checked(base);
     memory_lock(engine);
     size_t unsynced = engine->sequence - engine->synced;
     memory_unlock(engine);
     return unsynced;
 }
 
-/* ---- pins ---- */
-
-void memory_pin_add(struct memory_engine *engine, struct memory_pin *pin,
-                    const struct storage_snapshot *snapshot) {
-    pin->sequence = snapshot ? CONTAINER_OF(snapshot, struct memory_snapshot, base)->pin.sequence
-                             : engine->sequence;
-    /* A new pin is nearly always the youngest; only iterators on a snapshot go further back. */
-    struct list_node *before = engine->pins.prev;
-    while (before != &engine->pins &&
-           CONTAINER_OF(before, struct memory_pin, link)->sequence > pin->sequence)
-        before = before->prev;
-    list_insert_before(before->next, &pin->link);
-}
-
-uint64_t memory_read_sequence(const struct memory_engine *engine,
-                              const struct storage_snapshot *snapshot) {
-    if (!snapshot) return engine->sequence;
-    return CONTAINER_OF(snapshot, struct memory_snapshot, base)->pin.sequence;
-}
-
-void memory_prune(struct memory_engine *engine) {
-    size_t stale = 0;
-    for (int family = 0; family < STORAGE_FAMILY_COUNT; family++)
-        stale += engine->tables[family].stale_versions;
-    if (stale < PRUNE_AT_LEAST || stale < 2 * engine->stale_after_prune) return;
-    uint64_t horizon = engine->synced;
-    if (!list_empty(&engine->pins)) {
-        uint64_t oldest = CONTAINER_OF(engine->pins.next, struct memory_pin, link)->sequence;
-        if (oldest < horizon) horizon = oldest;
-    }
-    engine->stale_after_prune = 0;
-    for (int family = 0; family < STORAGE_FAMILY_COUNT; family++) {
-        memory_table_prune(&engine->tables[family], horizon);
-        engine->stale_after_prune += engine->tables[family].stale_versions;
-    }
-}
-
-static struct storage_snapshot *memory_snapshot_new(struct storage_engine *base) {
-    struct memory_engine *engine = memory_engine_of(base);
-    struct memory_snapshot *snapshot = MEMORY_NEW(struct memory_snapshot);
-    memory_lock(engine);
-    memory_pin_add(engine, &snapshot->pin, NULL);
-    memory_unlock(engine);
-    return &snapshot->base;
-}
-
-static void memory_snapshot_free(struct storage_engine *base, struct storage_snapshot *snapshot) {
-    struct memory_engine *engine = memory_engine_of(base);
-    struct memory_snapshot *mine = CONTAINER_OF(snapshot, struct memory_snapshot, base);
-    memory_lock(engine);
-    list_remove(&mine->pin.link);
-    memory_unlock(engine);
-    memory_free(mine);
-}
-
 /* ---- looking at it ---- */
 
 static uint64_t memory_approximate_bytes(struct storage_engine *base,
                                          const struct storage_span *span) {
-    struct memory_engine *engine = memory_engine_of(base);
+    struct memory_engine *engine = checked(base);
     memory_lock(engine);
     uint64_t bytes =
         memory_table_approximate_bytes(&engine->tables[span->family], span->begin, span->end);
@@ -202,7 +140,7 @@ static uint64_t hash_span(struct memory_engine *engine, const struct storage_spa
 }
 
 uint64_t memory_engine_hash(struct storage_engine *base, const struct storage_span *span) {
-    struct memory_engine *engine = memory_engine_of(base);
+    struct memory_engine *engine = checked(base);
     memory_lock(engine);
     uint64_t hash = hash_span(engine, span, NULL);
     memory_unlock(engine);
@@ -211,7 +149,7 @@ uint64_t memory_engine_hash(struct storage_engine *base, const struct storage_sp
 
 uint64_t memory_engine_hash_above(struct storage_engine *base, const struct storage_span *span,
                                   struct storage_safe_point point) {
-    struct memory_engine *engine = memory_engine_of(base);
+    struct memory_engine *engine = checked(base);
     struct storage_forget_map everywhere;
     struct storage_forget_judge judge;
     if (point.versions == 0) return memory_engine_hash(base, span);
@@ -229,7 +167,7 @@ uint64_t memory_engine_hash_above(struct storage_engine *base, const struct stor
 enum status memory_engine_peek(struct storage_engine *base, bool durable,
                                enum storage_family family, struct slice key,
                                struct buf *ret_value) {
-    struct memory_engine *engine = memory_engine_of(base);
+    struct memory_engine *engine = checked(base);
     memory_lock(engine);
     enum status status =
         memory_get_at(engine, durable ? engine->synced : engine->sequence, family, key, ret_value);
@@ -238,7 +176,7 @@ enum status memory_engine_peek(struct storage_engine *base, bool durable,
 }
 
 static uint64_t memory_synced_sequence(const struct storage_engine *base) {
-    struct memory_engine *engine = memory_engine_of((struct storage_engine *)base);
+    struct memory_engine *engine = checked(base);
     memory_lock(engine);
     uint64_t synced = engine->synced;
     memory_unlock(engine);
@@ -246,7 +184,7 @@ static uint64_t memory_synced_sequence(const struct storage_engine *base) {
 }
 
 static void memory_describe(struct storage_engine *base, struct buf *out) {
-    struct memory_engine *engine = memory_engine_of(base);
+    struct memory_engine *engine = checked(base);
     memory_lock(engine);
     buf_printf(out, "engine memory\n");
     for (int family = 0; family < STORAGE_FAMILY_COUNT; family++) {
@@ -261,7 +199,7 @@ static void memory_describe(struct storage_engine *base, struct buf *out) {
     memory_unlock(engine);
 }
 
-const struct storage_ops memory_engine_ops = {
+static const struct storage_ops memory_engine_ops = {
     .close = memory_close,
     .batch_new = memory_batch_new,
     .batch_free = memory_batch_free,

@@ -66,10 +66,7 @@ struct memory_snapshot {
     struct memory_pin pin;
 };
 
-extern const struct storage_ops memory_engine_ops;
-
 static inline struct memory_engine *memory_engine_of(struct storage_engine *engine) {
-    ASSERT(engine->ops == &memory_engine_ops);
     return CONTAINER_OF(engine, struct memory_engine, base);
 }
 
@@ -81,15 +78,19 @@ static inline void memory_unlock(struct memory_engine *engine) {
     ASSERT(pthread_mutex_unlock(&engine->mutex) == 0);
 }
 
-/* memory_engine.c */
-enum status memory_take_fault(struct memory_engine *engine, enum memory_engine_operation operation);
-void memory_pin_add(struct memory_engine *engine, struct memory_pin *pin,
-                    const struct storage_snapshot *snapshot);
-uint64_t memory_read_sequence(const struct memory_engine *engine,
-                              const struct storage_snapshot *snapshot);
-void memory_prune(struct memory_engine *engine);
+static inline enum status memory_take_fault(struct memory_engine *engine,
+                                            enum memory_engine_operation operation) {
+    if (engine->fault == STATUS_OK || !(engine->faulty & operation)) return STATUS_OK;
+    if (engine->fault_countdown == 0) {
+        engine->failed = true;
+        return engine->fault;
+    }
+    engine->fault_countdown--;
+    return STATUS_OK;
+}
 
 /* memory_write.c */
+void memory_prune(struct memory_engine *engine);
 struct memory_batch *memory_batch_of(const struct storage_batch *batch);
 struct storage_batch *memory_batch_new(struct storage_engine *base);
 void memory_batch_free(struct storage_batch *base);
@@ -108,6 +109,8 @@ enum status memory_write(struct storage_engine *base, struct storage_batch *batc
                          enum storage_durability durability);
 
 /* memory_read.c */
+struct storage_snapshot *memory_snapshot_new(struct storage_engine *base);
+void memory_snapshot_free(struct storage_engine *base, struct storage_snapshot *snapshot);
 enum status memory_begin_read(struct memory_engine *engine);
 enum status memory_get_at(struct memory_engine *engine, uint64_t sequence,
                           enum storage_family family, struct slice key, struct buf *ret_value);

@@ -3,6 +3,42 @@
 #include "storage/memory/memory_internal.h"
 #include "storage/mvcc.h"
 
+static void memory_pin_add(struct memory_engine *engine, struct memory_pin *pin,
+                           const struct storage_snapshot *snapshot) {
+    pin->sequence = snapshot ? CONTAINER_OF(snapshot, struct memory_snapshot, base)->pin.sequence
+                             : engine->sequence;
+    /* A new pin is nearly always the youngest; only iterators on a snapshot go further back. */
+    struct list_node *before = engine->pins.prev;
+    while (before != &engine->pins &&
+           CONTAINER_OF(before, struct memory_pin, link)->sequence > pin->sequence)
+        before = before->prev;
+    list_insert_before(before->next, &pin->link);
+}
+
+static uint64_t memory_read_sequence(const struct memory_engine *engine,
+                                     const struct storage_snapshot *snapshot) {
+    if (!snapshot) return engine->sequence;
+    return CONTAINER_OF(snapshot, struct memory_snapshot, base)->pin.sequence;
+}
+
+struct storage_snapshot *memory_snapshot_new(struct storage_engine *base) {
+    struct memory_engine *engine = memory_engine_of(base);
+    struct memory_snapshot *snapshot = MEMORY_NEW(struct memory_snapshot);
+    memory_lock(engine);
+    memory_pin_add(engine, &snapshot->pin, NULL);
+    memory_unlock(engine);
+    return &snapshot->base;
+}
+
+void memory_snapshot_free(struct storage_engine *base, struct storage_snapshot *snapshot) {
+    struct memory_engine *engine = memory_engine_of(base);
+    struct memory_snapshot *mine = CONTAINER_OF(snapshot, struct memory_snapshot, base);
+    memory_lock(engine);
+    list_remove(&mine->pin.link);
+    memory_unlock(engine);
+    memory_free(mine);
+}
+
 enum status memory_begin_read(struct memory_engine *engine) {
     engine->read_count++;
     return memory_take_fault(engine, MEMORY_ENGINE_READ);

@@ -2,6 +2,27 @@
 #include "base/memory.h"
 #include "storage/memory/memory_internal.h"
 
+/* Stale versions are pruned when they have doubled since the last time (and are worth a walk): so
+ * pruning costs a constant per write however long a snapshot stays open. */
+#define PRUNE_AT_LEAST 64u
+
+void memory_prune(struct memory_engine *engine) {
+    size_t stale = 0;
+    for (int family = 0; family < STORAGE_FAMILY_COUNT; family++)
+        stale += engine->tables[family].stale_versions;
+    if (stale < PRUNE_AT_LEAST || stale < 2 * engine->stale_after_prune) return;
+    uint64_t horizon = engine->synced;
+    if (!list_empty(&engine->pins)) {
+        uint64_t oldest = CONTAINER_OF(engine->pins.next, struct memory_pin, link)->sequence;
+        if (oldest < horizon) horizon = oldest;
+    }
+    engine->stale_after_prune = 0;
+    for (int family = 0; family < STORAGE_FAMILY_COUNT; family++) {
+        memory_table_prune(&engine->tables[family], horizon);
+        engine->stale_after_prune += engine->tables[family].stale_versions;
+    }
+}
+
 struct memory_batch *memory_batch_of(const struct storage_batch *batch) {
     return CONTAINER_OF(batch, struct memory_batch, base);
 }
