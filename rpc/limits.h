@@ -62,7 +62,7 @@
 #define RPC_TLS_SESSIONS_MAX 8192u
 /* Anonymous calls whose request has not come yet. */
 #define RPC_ANONYMOUS_REQUESTS_MAX 256u
-/* Connections that have not authenticated, and what each may send (security/unauthenticated.h). */
+/* Unauthenticated connections, and what each may send (replaced_functions/recvmsg.h). */
 #define RPC_UNAUTHENTICATED_CONNECTIONS_MAX 2048u
 #define RPC_UNAUTHENTICATED_BYTES_MAX 32768u /* a handshake and one full TLS record */
 /* Calls begun on all of them together. Each holds 12 KiB while its answer is not read. */

@@ -27,7 +27,8 @@ if grpc_static
 endif
 protobuf_c_dep = dependency('libprotobuf-c', include_type: 'system')
 openssl_dep = dependency('openssl', version: '>=3.0', include_type: 'system')
-# The program replaces four functions that these call (replaced.h). gRPC 1.51 has the core 29.
+# The program replaces four functions that these call (replaced_functions/README.md).
+# gRPC 1.51 has the core 29.
 foreach name, tried : {'gRPC core': [grpc_core_dep, '29.', '1.51'], 'OpenSSL': [openssl_dep, '3.0.', '3.0']}
   if not tried[0].version().startswith(tried[1]) and not get_option('untried_libraries')
     error('@0@ @1@ was not tried with the functions that Flotilla replaces; @2@ was. '.format(name,
@@ -65,6 +66,7 @@ rpc_sources = files(
   'kv/kv_client.c',
   'kv/kv_client_messages.c',
   'kv/kv_messages.c',
+  'kv/kv_request_ids.c',
   'kv/kv_service.c',
   'kv/txn_service.c',
   'kv/watch_client.c',
@@ -99,12 +101,11 @@ rpc_sources = files(
   'placement/placement_service.c',
   'placement/timestamp_probe.c',
   'replaced_functions/accept4.c',
-  'security/tls/dual_port.c',
-  'security/header_limit.c',
-  'replaced_functions/pacing.c',
   'replaced_functions/check.c',
-  'replaced_functions/ssl_read.c',
+  'replaced_functions/d2i_x509.c',
+  'replaced_functions/pacing.c',
   'replaced_functions/recvmsg.c',
+  'replaced_functions/ssl_read.c',
   'router/local_session.c',
   'router/node_client.c',
   'router/node_client_store.c',
@@ -114,6 +115,7 @@ rpc_sources = files(
   'security/admin_guard.c',
   'security/authenticate.c',
   'security/authorize.c',
+  'security/header_limit.c',
   'security/policy_feed.c',
   'security/policy_source.c',
   'security/principal.c',
@@ -123,11 +125,13 @@ rpc_sources = files(
   'security/login/login.c',
   'security/login/login_service.c',
   'security/login/login_throttle.c',
+  'security/login/login_token.c',
   'security/login/password.c',
   'security/login/password_checker.c',
   'security/login/token.c',
   'security/tls/authority.c',
   'security/tls/certificate.c',
+  'security/tls/dual_port.c',
   'security/tls/listener.c',
   'security/tls/loopback.c',
   'security/tls/pem.c',

@@ -1,36 +1,13 @@
 /* Access control of flotilla.v1.KeyValue. Every read and write of a client reaches the router
  * through kv_access_submit, which checks it, and names the user for the node's check.
  *
- * It also gives each user a namespace of request ids: inside the cluster an id is its first 48
- * bytes, followed by 16 bytes of SHA-256(user ‖ 0 ‖ id). An interactive transaction's anchor is its
- * id, so that becomes a key which nobody else uses, near to the one that the client chose. Stored
- * request records depend on this form. The ids of root and of insecure clients stay as they are.
- *
  * Threads: the loop thread. */
-#ifndef FLOTILLA_RPC_SECURITY_KV_ACCESS_H
-#define FLOTILLA_RPC_SECURITY_KV_ACCESS_H
+#ifndef FLOTILLA_RPC_KV_ACCESS_H
+#define FLOTILLA_RPC_KV_ACCESS_H
 
 #include "range/router/interactive/interactive.h"
 #include "range/router/watch.h"
-#include "rpc/grpc/server/server.h"
-
-/* What the parts of the service work with. */
-struct kv_backend {
-    struct rpc_loop *loop;
-    struct rpc_server *server;
-    struct router *router;
-};
-
-/* Valid until the call is answered, or the stream's on_close has returned. */
-struct kv_caller {
-    const struct kv_backend *backend;
-    struct rpc_call *call;     /* either this */
-    struct rpc_stream *stream; /* or this */
-    struct slice user;         /* empty: root or insecure, who may do everything */
-    /* Of a call, which may outlive its server: the policy at its arrival. Who keeps the caller
-     * beyond the handler takes a reference. Streams follow the server's policy. */
-    struct access_policy *policy;
-};
+#include "rpc/kv/kv_caller.h"
 
 /* Of methods with RPC_ROLE_USER. */
 struct kv_caller kv_caller_of_call(const struct kv_backend *backend, struct rpc_call *call);

@@ -43,6 +43,12 @@ void rpc_node_sessions_stop(struct rpc_node *node);
 void rpc_node_relays_stop(struct rpc_node *node);
 
 /* False (and the stream refused): not started yet, or stopped. */
-bool rpc_node_serving(struct rpc_node *node, struct rpc_stream *stream);
+static inline bool rpc_node_serving(struct rpc_node *node, struct rpc_stream *stream) {
+    if (atomic_load(&node->store)) return true;
+    rpc_stream_refuse(stream, RPC_UNAVAILABLE,
+                      node->stopped ? "node %lu is shutting down" : "node %lu is starting up",
+                      (unsigned long)node->identity.node_id);
+    return false;
+}
 
 #endif

@@ -101,14 +101,6 @@ void rpc_node_stop(struct rpc_node *node) {
     rpc_node_relays_stop(node);
 }
 
-bool rpc_node_serving(struct rpc_node *node, struct rpc_stream *stream) {
-    if (atomic_load(&node->store)) return true;
-    rpc_stream_refuse(stream, RPC_UNAVAILABLE,
-                      node->stopped ? "node %lu is shutting down" : "node %lu is starting up",
-                      (unsigned long)node->identity.node_id);
-    return false;
-}
-
 void rpc_node_set_facts(struct rpc_node *node, rpc_node_facts_fn *facts, void *ctx) {
     node->facts = facts;
     node->facts_ctx = ctx;

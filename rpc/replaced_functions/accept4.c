@@ -1,29 +1,19 @@
-/* Who is let in.
- *
- * The gRPC core accepts connections by itself, and its listener is deaf for good after the first
- * accept4() that fails by anything but "nothing there": one burst of connections that uses up the
- * descriptors, or one peer that hangs up at the wrong moment, and a process that looks alive serves
- * no new client. The core offers no bound on connections, and no acceptor of our own that would
- * also take TLS. So the call itself is ours: a definition of accept4() in the program takes the
- * place of the C library's for the core, be it linked statically or as a shared library.
+/* accept4() for the gRPC core, which must never see it fail (README.md).
  *
  *  - A connection whose descriptor would eat into what the engine needs is closed at once.
  *  - Where there is no descriptor at all, one that is held back is given up for the moment it takes
  *    to accept and close whoever waits: he is refused, instead of waiting for nothing.
  *  - Errors of the peer's (it hung up meanwhile) are the next one's chance.
- *  - Plaintext at a port that takes TLS too goes another way (security/dual_port.h).
- *  - A crowd is let in a few at a time (security/pacing.h, which makes its own edge).
+ *  - Plaintext at a port that takes TLS too goes another way (dual_port.h).
+ *  - A crowd is let in a few at a time (pacing.h, which makes its own edge).
  *
  * The core polls by edges: it must be told "nothing there" only when that is so, else who waits is
  * noticed only when the next one comes. */
 #include "rpc/replaced_functions/accept4.h"
 
-#include <arpa/inet.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>
-#include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -46,25 +36,6 @@ void rpc_accept_prepare(void) {
     int none = -1;
     if (fd >= 0 && !atomic_compare_exchange_strong(&held_back, &none, fd))
         (void)close(fd); /* Another thread was quicker. */
-}
-
-static bool is_accepted_at(int fd, uint16_t port) {
-    struct sockaddr_in6 address = {0}; /* an IPv4 one has its port in the same place */
-    socklen_t peer_len = sizeof(address), local_len = sizeof(address);
-    return getpeername(fd, (struct sockaddr *)&address, &peer_len) == 0 &&
-           getsockname(fd, (struct sockaddr *)&address, &local_len) == 0 &&
-           (address.sin6_family == AF_INET || address.sin6_family == AF_INET6) &&
-           ntohs(address.sin6_port) == port;
-}
-
-void rpc_accept_disconnect_all(uint16_t port) {
-    DIR *directory = opendir("/proc/self/fd");
-    if (!directory) return;
-    for (const struct dirent *entry; (entry = readdir(directory));) {
-        int fd = (int)strtol(entry->d_name, NULL, 10);
-        if (is_accepted_at(fd, port)) (void)shutdown(fd, SHUT_RDWR); /* Or it has just ended. */
-    }
-    (void)closedir(directory); /* It was only read. */
 }
 
 static void say_refused(void) {

@@ -1,10 +1,7 @@
-/* The program defines four functions of its libraries itself, to guard the gRPC core and OpenSSL:
- * accept4 (accept.c), recvmsg (security/unauthenticated.c), SSL_read and d2i_X509
- * (security/tls_read.c). A linker's option can hide them from shared libraries, and another version
- * of a library may not call them; either would switch the guards off in silence. The check below
- * finds the first case, and rpc/meson.build bounds the versions. */
-#ifndef FLOTILLA_RPC_REPLACED_H
-#define FLOTILLA_RPC_REPLACED_H
+/* A linker's option can hide the replaced functions from shared libraries, which would switch
+ * their guards off in silence. Servers therefore check them at the start. */
+#ifndef FLOTILLA_RPC_REPLACED_FUNCTIONS_CHECK_H
+#define FLOTILLA_RPC_REPLACED_FUNCTIONS_CHECK_H
 
 #include "base/slice.h"
 #include "base/status.h"

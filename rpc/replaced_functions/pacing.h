@@ -3,8 +3,8 @@
  * not authenticated share one time slice, and then all other ready sockets have their turn.
  *
  * Threads: any. The state is the process's, since system calls have no context. */
-#ifndef FLOTILLA_RPC_SECURITY_PACING_H
-#define FLOTILLA_RPC_SECURITY_PACING_H
+#ifndef FLOTILLA_RPC_REPLACED_FUNCTIONS_PACING_H
+#define FLOTILLA_RPC_REPLACED_FUNCTIONS_PACING_H
 
 #include <stdbool.h>
 #include <sys/socket.h>

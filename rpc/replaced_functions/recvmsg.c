@@ -1,9 +1,5 @@
 /* The sockets are the core's, which closes them without notice. So a descriptor is believed only
- * while it has the socket's inode, and a connection is disconnected, never closed.
- *
- * The core reads a socket for as long as bytes come, and the loop does not turn meanwhile: no timer
- * could stop a flood. So recvmsg() is the program's own, as accept4() is
- * (rpc/replaced_functions/accept4.c). */
+ * while it has the socket's inode, and a connection is disconnected, never closed. */
 #include "rpc/replaced_functions/recvmsg.h"
 
 #include <arpa/inet.h>

@@ -1,4 +1,5 @@
-/* Bounds on connections on which no call has shown valid credentials yet, like sshd's MaxStartups.
+/* recvmsg() for the gRPC core. It paces all connections (pacing.h), and bounds those on which no
+ * call has shown valid credentials yet, like sshd's MaxStartups.
  *
  * They get half of the descriptors for connections, RPC_UNAUTHENTICATED_CONNECTIONS_MAX at most;
  * then the host that has most loses its oldest. Only RPC_UNAUTHENTICATED_BYTES_MAX are read from
@@ -6,8 +7,8 @@
  * RPC_UNAUTHENTICATED_CALLS_MAX, so are those that have begun more than an equal share of them.
  *
  * Threads: add and count_calls from any; the others from the server's loop thread. */
-#ifndef FLOTILLA_RPC_SECURITY_UNAUTHENTICATED_H
-#define FLOTILLA_RPC_SECURITY_UNAUTHENTICATED_H
+#ifndef FLOTILLA_RPC_REPLACED_FUNCTIONS_RECVMSG_H
+#define FLOTILLA_RPC_REPLACED_FUNCTIONS_RECVMSG_H
 
 #include <stdint.h>
 
@@ -20,7 +21,7 @@ void rpc_unauthenticated_free(struct rpc_unauthenticated *set); /* NULL is fine 
 /* A socket that was just accepted, at whatever port. It stays the caller's. */
 void rpc_unauthenticated_add(int fd);
 /* Calls begin on the socket that this thread has read last: the core decrypts right after it reads.
- Returns how many it has begun in all; 0 once it has authenticated. */
+ * Returns how many it has begun in all; 0 once it has authenticated. */
 uint32_t rpc_unauthenticated_count_calls(uint32_t calls);
 /* It has authenticated. `peer` as the core writes it: "ipv4:127.0.0.1:41234". */
 void rpc_unauthenticated_remove(struct rpc_unauthenticated *set, const char *peer);

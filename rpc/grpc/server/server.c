@@ -289,7 +289,7 @@ static void shutdown_done(struct rpc_tag *tag, bool ok) {
 /* The core waits for its writes, and a peer that does not read decides how long those take. */
 static void disconnect_peers(struct rpc_timer *timer) {
     const struct rpc_server *server = CONTAINER_OF(timer, struct rpc_server, disconnect_timer);
-    if (server->started) rpc_accept_disconnect_all(server->port);
+    if (server->started) rpc_server_disconnect_all(server->port);
 }
 
 void rpc_server_free(struct rpc_server *server) {

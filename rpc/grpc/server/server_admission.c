@@ -34,13 +34,6 @@ void rpc_server_set_token_verifier(struct rpc_server *server,
     server->authorizer.tokens = verifier ? *verifier : (struct rpc_token_verifier){0};
 }
 
-size_t rpc_server_share(const struct rpc_credentials *credentials, size_t bound) {
-    enum principal_kind kind = rpc_credentials_principal(credentials)->kind;
-    size_t reserve = bound / RPC_SERVER_RESERVE_DIVISOR;
-    if (kind == PRINCIPAL_ANONYMOUS) return bound - 2 * reserve;
-    return kind == PRINCIPAL_USER ? bound - reserve : bound;
-}
-
 /* ---- at arrival ---- */
 
 static const struct rpc_method *method_of(const struct rpc_accept *accept) {

@@ -101,7 +101,13 @@ bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept);
 void rpc_server_await_request(struct rpc_server *server, struct rpc_accept *accept);
 
 /* How much of one of the server's bounds may be in use when this caller is still served. */
-size_t rpc_server_share(const struct rpc_credentials *credentials, size_t bound);
+static inline size_t rpc_server_share(const struct rpc_credentials *credentials, size_t bound) {
+    enum principal_kind kind = rpc_credentials_principal(credentials)->kind;
+    size_t reserve = bound / RPC_SERVER_RESERVE_DIVISOR;
+    if (kind == PRINCIPAL_ANONYMOUS) return bound - 2 * reserve;
+    return kind == PRINCIPAL_USER ? bound - reserve : bound;
+}
+
 void rpc_server_admission_start(struct rpc_server *server); /* once the port is bound */
 void rpc_server_admission_stop(struct rpc_server *server);
 /* Both end those that would not be admitted now. */
@@ -115,5 +121,8 @@ void rpc_server_abandon_calls(struct rpc_server *server);
 /* Whether a drain waits for the calls and streams of methods with this role. */
 bool rpc_server_drain_awaits(enum rpc_role role);
 uint32_t rpc_server_count_awaited_calls(const struct rpc_server *server);
+/* Shuts down the connections that this process has accepted at `port`; their descriptors stay the
+ * core's. Without /proc it does nothing. Any thread. */
+void rpc_server_disconnect_all(uint16_t port);
 
 #endif

@@ -9,28 +9,13 @@
 #include "rpc/grpc/core.h"
 #include "rpc/grpc/message.h"
 #include "rpc/link/failover.h"
+#include "rpc/security/login/login_internal.h"
 #include "rpc/security/login/login_service.h"
 
 #define FIRST_LOGIN_US (10u * 1000u * 1000u)
 #define RETRY_US 250000u
 /* Rarely, or an outdated password would use up the attempts of its host. */
 #define RETRY_WRONG_US (60u * 1000u * 1000u)
-
-struct rpc_login {
-    struct buf user; /* with a zero byte */
-    struct secret password;
-    struct rpc_loop *loop; /* of the thread, once that runs */
-    pthread_t thread;
-    struct rpc_timer timer;
-    struct rpc_failover *servers;
-    bool decided; /* a server has checked the password */
-    bool closing;
-
-    pthread_mutex_t mutex; /* of the token */
-    struct secret token;
-    _Atomic uint64_t generation;
-    _Atomic uint64_t renewal_us; /* when the token is to be renewed; UINT64_MAX: it was refused */
-};
 
 /* Returns when to renew it. */
 static uint64_t take_token(struct rpc_login *login, const Flotilla__V1__LoginResponse *response) {
@@ -158,22 +143,4 @@ void rpc_login_free(struct rpc_login *login) {
     rpc_loop_stop(login->loop);
     ASSERT(pthread_join(login->thread, NULL) == 0);
     destroy(login);
-}
-
-uint64_t rpc_login_generation(const struct rpc_login *login) {
-    return login ? atomic_load(&login->generation) : 0;
-}
-
-bool rpc_login_overdue(const struct rpc_login *login) {
-    return login && rpc_loop_now_us(login->loop) >= atomic_load(&login->renewal_us);
-}
-
-void rpc_login_write(struct rpc_login *login, struct rpc_handshake_metadata *metadata) {
-    if (!login) return;
-    ASSERT(pthread_mutex_lock(&login->mutex) == 0);
-    const struct slice parts[] = {SLICE_LITERAL("Bearer "), slice_from_secret(&login->token)};
-    metadata->items[metadata->count++] =
-        (grpc_metadata){.key = grpc_slice_from_static_string("authorization"),
-                        .value = rpc_slice_join(parts, 2, parts[0].len + parts[1].len)};
-    ASSERT(pthread_mutex_unlock(&login->mutex) == 0);
 }

@@ -102,7 +102,7 @@ enum status rpc_listener_bind(struct rpc_listener *listener, struct rpc_loop *lo
     if (listener->tls) {
         rpc_pacing_enable();
         tls_failures_enable();
-        tls_read_enable_checks();
+        rpc_ssl_read_enable_checks();
     }
     metric_set(&metric_rpc_insecure, rpc_tls_accepts_plaintext(listener->tls));
     uint16_t port = 0;

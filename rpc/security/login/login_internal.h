@@ -1,0 +1,27 @@
+/* A login, as login.c renews it and login_token.c reads it. */
+#ifndef FLOTILLA_RPC_SECURITY_LOGIN_LOGIN_INTERNAL_H
+#define FLOTILLA_RPC_SECURITY_LOGIN_LOGIN_INTERNAL_H
+
+#include <pthread.h>
+
+#include "base/access/secret.h"
+#include "rpc/grpc/loop.h"
+#include "rpc/security/login/login.h"
+
+struct rpc_login {
+    struct buf user; /* with a zero byte */
+    struct secret password;
+    struct rpc_loop *loop; /* of the thread, once that runs */
+    pthread_t thread;
+    struct rpc_timer timer;
+    struct rpc_failover *servers;
+    bool decided; /* a server has checked the password */
+    bool closing;
+
+    pthread_mutex_t mutex; /* of the token */
+    struct secret token;
+    _Atomic uint64_t generation;
+    _Atomic uint64_t renewal_us; /* when the token is to be renewed; UINT64_MAX: it was refused */
+};
+
+#endif

@@ -1,0 +1,23 @@
+/* The token of a login, for the calls that carry it. Logging in makes calls itself, so it lies
+ * above them, in login.c. */
+#include "base/assert.h"
+#include "rpc/grpc/core.h"
+#include "rpc/security/login/login_internal.h"
+
+uint64_t rpc_login_generation(const struct rpc_login *login) {
+    return login ? atomic_load(&login->generation) : 0;
+}
+
+bool rpc_login_overdue(const struct rpc_login *login) {
+    return login && rpc_loop_now_us(login->loop) >= atomic_load(&login->renewal_us);
+}
+
+void rpc_login_write(struct rpc_login *login, struct rpc_handshake_metadata *metadata) {
+    if (!login) return;
+    ASSERT(pthread_mutex_lock(&login->mutex) == 0);
+    const struct slice parts[] = {SLICE_LITERAL("Bearer "), slice_from_secret(&login->token)};
+    metadata->items[metadata->count++] =
+        (grpc_metadata){.key = grpc_slice_from_static_string("authorization"),
+                        .value = rpc_slice_join(parts, 2, parts[0].len + parts[1].len)};
+    ASSERT(pthread_mutex_unlock(&login->mutex) == 0);
+}
