@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "range/router/coordinator/record_gc.h"
+#include "range/router/record_gc.h"
 #include "rpc/grpc/unreachable.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_client.h"

@@ -1,5 +1,5 @@
 /* A node's own router: it asks the store directly, and ends what dead routers have left there. */
-#include "range/router/coordinator/record_gc.h"
+#include "range/router/record_gc.h"
 #include "rpc/router/node_client.h"
 #include "rpc/router/router_runtime_internal.h"
 

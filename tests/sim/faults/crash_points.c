@@ -7,8 +7,8 @@
  * only orders the messages of different streams, and picks the range and the cut.
  *
  * In the end each seed plays one transaction of which a range stalls. */
-#include "range/router/coordinator/record_gc.h"
 #include "range/router/internal.h"
+#include "range/router/record_gc.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "range/router/coordinator/record_gc.h"
+#include "range/router/record_gc.h"
 #include "storage/mvcc.h"
 #include "tests/range/harness/router_fake.h"
 

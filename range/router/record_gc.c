@@ -9,7 +9,7 @@
  *   4. Each record gets its FORGET, and expires from then on.
  *
  * One request is under way at a time. Other replicas' nodes may do the same, which does no harm. */
-#include "range/router/coordinator/record_gc.h"
+#include "range/router/record_gc.h"
 
 #include <inttypes.h>
 
