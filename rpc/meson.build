@@ -1,4 +1,4 @@
-# Calls inside a static core are cheaper: about a tenth of a call's CPU (rpc/README.md).
+# Calls inside a static core are cheaper: 5 to 9% of a unary call's CPU (rpc_speed).
 # A program also starts in half the time, which cluster tests ask for.
 grpc_static = (get_option('buildtype') == 'release' or get_option('static_grpc')) and not sanitized
 grpc_core_dep = dependency('grpc', include_type: 'system')

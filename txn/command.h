@@ -1,5 +1,5 @@
 /* A command: what one client write asks of one range, evaluated when it is applied, with the same
- * result on every replica (DESIGN.md, "Commands are evaluated when they are applied").
+ * result on every replica.
  *
  * All guards and operations see the state left by the commands before; either every operation takes
  * effect, at commit_ts, or none does. Operations of one command see each other in order.

@@ -1,5 +1,4 @@
-/* Limits of keys, values and commands (DESIGN.md, "Limits"): checked, documented, stated in errors.
- */
+/* Limits of keys, values and commands: checked, documented, stated in errors. */
 #ifndef FLOTILLA_TXN_LIMITS_H
 #define FLOTILLA_TXN_LIMITS_H
 

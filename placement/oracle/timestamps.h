@@ -1,5 +1,5 @@
-/* The timestamp oracle of one leadership: hands out numbers below a bound that is already durable
- * (DESIGN.md, "Time"). Volatile; nothing here waits or allocates.
+/* The timestamp oracle of one leadership: hands out numbers below a bound that is already durable.
+ * Volatile; nothing here waits or allocates.
  *
  * Why no two answers of the group ever collide or go back:
  * 1. Everything handed out is below a bound that the log has committed. A member that starts to

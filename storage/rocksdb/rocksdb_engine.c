@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
+/* In the engine's own family: "format" → version (4, LE). */
 #define FORMAT_KEY "format"
 #define FORMAT_VERSION 3u
 #define FORMAT_WITHOUT_SYNCED 2u /* the same without the file SYNCED */

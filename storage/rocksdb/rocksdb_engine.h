@@ -1,7 +1,6 @@
 /* RocksDB behind storage/engine.h. The only place that knows RocksDB.
  *
- * The directory belongs to one engine in one process. What stands in it, byte by byte, is in
- * storage/README.md. */
+ * The directory belongs to one engine in one process. */
 #ifndef FLOTILLA_STORAGE_ROCKSDB_ENGINE_H
 #define FLOTILLA_STORAGE_ROCKSDB_ENGINE_H
 

@@ -5,7 +5,7 @@
  * the load: a token bucket that time fills slowly, and each write by more than it will ever cost.
  * Compactions take from it in their filter. A backlog or a full disk lifts all limits.
  *
- * One thread looks for those two, and empties the trash. Figures: docs/lab/placement.md. */
+ * One thread looks for those two, and empties the trash. */
 #include <errno.h>
 #include <time.h>
 
