@@ -2,34 +2,48 @@
 """Fails when more than three files of a static library call each other in a circle.
 
     circles.py LIBRARY [PREFIX]     files whose names begin with PREFIX are left out
+
+A file is named as meson names its object: service/members.c is service_members.c.
 """
-import collections
 import pathlib
 import subprocess
 import sys
+from typing import NamedTuple
 
 FILES_MAX = 3
 
 
-def read_calls(library):
+class File(NamedTuple):
+    name: str
+    position: int  # in the archive, which may hold several members of one name
+
+
+Calls = dict[File, set[File]]
+
+
+def read_calls(library: str) -> Calls:
     """For each file, the files whose symbols it uses."""
-    home, used = {}, collections.defaultdict(set)
-    name = None
+    home: dict[str, File] = {}
+    used: dict[File, set[str]] = {}
     for line in subprocess.check_output(["nm", "--extern-only", library], text=True).splitlines():
         if line.endswith(":"):
-            name = pathlib.Path(line[:-1]).stem
+            file = File(pathlib.Path(line[:-1]).stem, len(used))
+            used[file] = set()
         elif line:
             kind, symbol = line.split()[-2:]
-            if kind == "U":
-                used[name].add(symbol)
+            if kind in "Uwv":
+                used[file].add(symbol)
             else:
-                home[symbol] = name
-    return {name: {home[symbol] for symbol in symbols if symbol in home}
-            for name, symbols in used.items()}
+                home[symbol] = file
+    if not home:
+        sys.exit(f"{library} defines no symbols")
+    return {file: {home[symbol] for symbol in symbols if symbol in home}
+            for file, symbols in used.items()}
 
 
-def reached_from(name, calls):
-    reached, open_files = set(), [name]
+def reached_from(file: File, calls: Calls) -> set[File]:
+    reached: set[File] = set()
+    open_files = [file]
     while open_files:
         new = calls.get(open_files.pop(), set()) - reached
         reached |= new
@@ -37,19 +51,20 @@ def reached_from(name, calls):
     return reached
 
 
-def main():
-    calls = {name: called for name, called in read_calls(sys.argv[1]).items()
-             if not name.startswith(tuple(sys.argv[2:]))}
-    reach = {name: reached_from(name, calls) for name in calls}
-    circles = {frozenset(other for other in reach[name] if name in reach.get(other, ()))
-               for name in calls}
+def main() -> int:
+    calls = {file: called for file, called in read_calls(sys.argv[1]).items()
+             if not file.name.startswith(tuple(sys.argv[2:]))}
+    reach = {file: reached_from(file, calls) for file in calls}
+    circles = {frozenset(other for other in reach[file] if file in reach.get(other, ()))
+               for file in calls}
     large = [circle for circle in circles if len(circle) > FILES_MAX]
     for circle in large:
         print(f"{len(circle)} files call each other; move what the lower ones need down:")
-        for name in sorted(circle):
-            print(f"  {name} calls {' '.join(sorted(calls[name] & circle))}")
+        for file in sorted(circle):
+            called = sorted(other.name for other in calls[file] & circle)
+            print(f"  {file.name} calls {' '.join(called)}")
     print(f"{len(calls)} files, {len(large)} circles of more than {FILES_MAX}")
-    return 1 if large or not any(calls.values()) else 0
+    return 1 if large else 0
 
 
 if __name__ == "__main__":
