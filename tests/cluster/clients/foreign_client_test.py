@@ -384,10 +384,7 @@ def main():
         stub = services.KeyValueStub(c.channel)
         result = unittest.main(verbosity=2, exit=False).result
         c.channel.close()
-        if not result.wasSuccessful():
-            c.print_tails()
-            return 1
-        return 0
+        assert result.wasSuccessful()
 
 
 if __name__ == "__main__":

@@ -58,11 +58,7 @@ class IdleRouter(unittest.TestCase):
 def main():
     global c
     with Cluster(nodes=1, ranges=2, replication=1) as c:
-        result = unittest.main(verbosity=2, exit=False).result
-        if not result.wasSuccessful():
-            c.print_tails()
-            return 1
-        return 0
+        assert unittest.main(verbosity=2, exit=False).result.wasSuccessful()
 
 
 if __name__ == "__main__":

@@ -4,22 +4,16 @@ connections break, after the keepalive where packets vanish; nothing is lost or 
 
 # Takes about 20 s.
 
-import re
 import sys
 import time
 import unittest
 
 import cluster
 from cluster import Cluster, free_port, wait_until
+from metrics import metric
 from proxy import Proxy
 
 KEY = "issuer/MUNI-77/exposure"
-
-
-def metric(address, name):
-    code, out, err = cluster.run(["admin", "metrics", "--address", address])
-    assert code == 0, err
-    return int(re.search(rf"(?m)^{name} (\d+)", out).group(1))
 
 
 def put(key, timeout_ms):
@@ -43,16 +37,16 @@ class Relay(unittest.TestCase):
                 node.start()
 
     def test_a_router_cut_off_from_a_leader_is_served(self):
-        relays = metric(c.router_address, "rpc_relay_up_total")
+        relays = metric(c.router, "rpc_relay_up_total")
         load = c.steady_load(100)
         self.proxy.cut(c.router.child.pid)
         took, code, err = put(KEY + "/other", 3000)
         self.assertEqual(code, 0, err)
         self.assertLess(took, 2.5)
-        self.assertEqual(metric(c.router_address, "rpc_relay_up_total"), relays + 1)
+        self.assertEqual(metric(c.router, "rpc_relay_up_total"), relays + 1)
         self.assertEqual(c.leader_of(KEY), (self.range_id, self.leader), "who leads sees nothing of it")
         between = next(i for i, node in enumerate(c.nodes)
-                       if metric(f"127.0.0.1:{node.port}", "rpc_node_relays_open") > 0)
+                       if metric(node, "rpc_node_relays_open") > 0)
         self.assertNotEqual(between, self.leader)
         c.nodes[between].kill()  # the quorum stands; the relay goes through the third
         _, code, err = put(KEY + "/another", 5000)
@@ -62,17 +56,17 @@ class Relay(unittest.TestCase):
         cluster.wait_served(load)
         c.end_load(load)
         wait_until("the direct way is used again", lambda: all(
-            metric(f"127.0.0.1:{node.port}", "rpc_node_relays_open") == 0 for node in c.nodes), 20)
+            metric(node, "rpc_node_relays_open") == 0 for node in c.nodes), 20)
         self.assertEqual(put(KEY + "/last", 3000)[1], 0)
 
     def test_packets_that_vanish_are_found_out(self):
-        relays = metric(c.router_address, "rpc_relay_up_total")
+        relays = metric(c.router, "rpc_relay_up_total")
         self.assertEqual(put(KEY + "/before", 3000)[1], 0)
         self.proxy.cut(c.router.child.pid, silent=True)
         took, code, err = put(KEY + "/vanishing", 10000)
         self.assertEqual(code, 0, err)
         self.assertLess(took, 7)
-        self.assertEqual(metric(c.router_address, "rpc_relay_up_total"), relays + 1)
+        self.assertEqual(metric(c.router, "rpc_relay_up_total"), relays + 1)
         _, code, err = put(KEY + "/then", 1000)
         self.assertEqual(code, 0, err)
 
@@ -86,11 +80,7 @@ def main():
         proxies.append(Proxy(free_port(), node.port))
         node.arguments += ["--advertise", f"127.0.0.1:{proxies[-1].port}"]
     with c:
-        result = unittest.main(verbosity=2, exit=False).result
-        if not result.wasSuccessful():
-            c.print_tails()
-            return 1
-        return 0
+        assert unittest.main(verbosity=2, exit=False).result.wasSuccessful()
 
 
 if __name__ == "__main__":

@@ -5,7 +5,6 @@ leaders move and nodes die. Told not to, they say so."""
 # Takes about 30 s.
 
 import os
-import re
 import signal
 import sys
 import time
@@ -13,6 +12,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, expect_clean, wait_until
+from metrics import metric
 
 kv = services = grpc = c = None
 KEYS = [f"issuer/MUNI-{i}/key".encode() for i in range(0, 256, 8)]
@@ -29,9 +29,7 @@ def addresses():
 
 def stale_reads(node):
     """That the node's replicas have answered."""
-    code, out, err = cluster.run(["admin", "metrics", "--address", f"127.0.0.1:{node.port}"])
-    assert code == 0, err
-    return int(re.search(r"(?m)^range_reads_stale_total (\d+)", out).group(1))
+    return metric(node, "range_reads_stale_total")
 
 
 def lead_everywhere():
@@ -156,11 +154,7 @@ def main():
         import grpc as module
         grpc = module
         with Cluster(nodes=3, ranges=8) as c:
-            result = unittest.main(verbosity=2, exit=False).result
-            if not result.wasSuccessful():
-                c.print_tails()
-                return 1
-            return 0
+            assert unittest.main(verbosity=2, exit=False).result.wasSuccessful()
 
 
 if __name__ == "__main__":

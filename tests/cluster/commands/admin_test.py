@@ -190,11 +190,7 @@ def main():
     global c
     with Cluster(nodes=3, ranges=4) as c_:
         c = c_
-        result = unittest.main(verbosity=2, exit=False).result
-        if not result.wasSuccessful():
-            c.print_tails()
-            return 1
-        return 0
+        assert unittest.main(verbosity=2, exit=False).result.wasSuccessful()
 
 
 if __name__ == "__main__":

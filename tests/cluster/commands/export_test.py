@@ -8,11 +8,8 @@ import signal
 import unittest
 
 import cluster
-from shell_test import FAILED, OK, UNAVAILABLE, UNKNOWN, USAGE, DevCluster, has_read_all, interrupt_pipeline
-
-
-def lines(prefix, count, value="v"):
-    return "".join(f'{{"key":"{prefix}{i:05}","value":"{value}"}}\n' for i in range(count)).encode()
+from dev_cluster import (FAILED, OK, UNAVAILABLE, UNKNOWN, USAGE, DevCluster, has_read_all,
+                         interrupt_pipeline, lines)
 
 
 def rows(exported):

@@ -9,8 +9,7 @@ import tempfile
 import unittest
 
 import cluster
-from export_test import lines
-from shell_test import FAILED, OK, UNAVAILABLE, USAGE, DevCluster
+from dev_cluster import FAILED, OK, UNAVAILABLE, USAGE, DevCluster, lines
 
 MARK = b"\xef\xbb\xbf"
 

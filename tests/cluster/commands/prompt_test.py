@@ -9,7 +9,7 @@ import tempfile
 import unittest
 
 import cluster
-from shell_test import FAILED, OK, USAGE, DevCluster
+from dev_cluster import FAILED, OK, USAGE, DevCluster
 from terminal import Terminal
 
 PROMPT = "flotilla> "

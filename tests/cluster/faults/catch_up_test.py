@@ -8,6 +8,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, run, wait_until
+from metrics import metric
 
 # The snapshot of 8 MB takes some 8 s; writes make 0.6 MB/s of log, so 1 MB is full after two.
 NODE_OPTIONS = ("--snapshot-bytes-per-s", 1 << 20, "--log-bytes-kept", 1 << 20, "--log-entries-kept", 100)
@@ -19,11 +20,6 @@ def replica_on(c, node_id):
         return None
     replicas = json.loads(out.strip().splitlines()[-1])["replicas"]
     return next((r for r in replicas if r["node"] == node_id), None)
-
-
-def metric(node, name):
-    _, out, _ = run(["admin", "metrics", "--address", f"127.0.0.1:{node.port}"])
-    return sum(float(line.split()[-1]) for line in out.splitlines() if line.startswith(name + " "))
 
 
 class CatchUp(unittest.TestCase):

@@ -126,10 +126,7 @@ def main():
         with cluster.grpc_channel(c.router_address) as channel:
             stub = services.KeyValueStub(channel)
             result = unittest.main(argv=sys.argv, exit=False).result
-        if not result.wasSuccessful():
-            c.print_tails()
-            return 1
-        return 0
+        assert result.wasSuccessful()
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, wait_until
+from metrics import metric
 
 DISK_BYTES = 96 << 20  # a quarter is the reserve
 BALLAST_BYTES = 48 << 20  # taken from the start
@@ -69,11 +70,6 @@ class FullDisk(unittest.TestCase):
         wait_until("a read", lambda: tries(lambda: found.append(self.stub.Get(request, timeout=5))), 20)
         return found[-1].value
 
-    def metric(self, name):
-        code, out, err = cluster.run(["admin", "metrics", "--address", f"127.0.0.1:{self.c.nodes[0].port}"])
-        self.assertEqual(code, 0, err)
-        return float(next(line for line in out.splitlines() if line.startswith(name + " ")).split()[1])
-
     def test_full_disk(self):
         """Without a reserve: the node on the full disk stops with the reason on its last line; the
         others serve on; with room again it comes back."""
@@ -114,7 +110,7 @@ class FullDisk(unittest.TestCase):
         keys = self.write_beyond_the_disk(node)
         self.assertTrue(node.running(), node.tail())
         self.assertIn("leaders go to other nodes", node.log())
-        self.assertLess(self.metric("storage_disk_free_bytes"), self.metric("storage_disk_bytes") / 4)
+        self.assertLess(metric(node, "storage_disk_free_bytes"), metric(node, "storage_disk_bytes") / 4)
         self.assertFalse([r for r in c.status()["ranges"] if r["leader_node"] == node_id])
         self.grow()
         wait_until("there is room", lambda: "writes are taken again" in node.log(), 20, poll_s=0.1)

@@ -167,10 +167,7 @@ def main():
         stub = services.KeyValueStub(channel)
         result = unittest.main(verbosity=2, exit=False).result
         channel.close()
-        if not result.wasSuccessful():
-            c.print_tails()
-            return 1
-        return 0
+        assert result.wasSuccessful()
 
 
 if __name__ == "__main__":

@@ -56,11 +56,7 @@ RANGES = 8
 def main():
     global c
     with Cluster(nodes=3, ranges=RANGES, node_options=["--drain-ms", DRAIN_MS]) as c:
-        result = unittest.main(verbosity=2, exit=False).result
-        if not result.wasSuccessful():
-            c.print_tails()
-            return 1
-        return 0
+        assert unittest.main(verbosity=2, exit=False).result.wasSuccessful()
 
 
 if __name__ == "__main__":

@@ -5,12 +5,12 @@ is lost, and what was moved away is gone where it was."""
 # Takes about 50 s.
 
 import json
-import re
 import sys
 import time
 
 import cluster
 from cluster import Cluster, Process, expect_clean, run, wait_until
+from metrics import metric
 
 HOT = "issuer/MUNI-77/exposure"
 NODE_OPTIONS = ("--snapshot-bytes-per-s", 4 << 20)
@@ -67,10 +67,7 @@ def wait_line(process, text):
 
 def replicas_held(node_id):
     """By what the node itself counts."""
-    address = f"127.0.0.1:{c.nodes[c.index_of(node_id)].port}"
-    code, out, err = run(["admin", "metrics", "--address", address])
-    assert code == 0, err
-    return int(re.search(r"(?m)^range_replicas (\d+)", out).group(1))
+    return metric(c.nodes[c.index_of(node_id)], "range_replicas")
 
 
 def expect_moved(result, from_node, to_node):

@@ -105,11 +105,7 @@ def main():
     global c, other
     with Cluster(nodes=3, ranges=4, secure=False) as c_, Cluster(nodes=1, ranges=1, secure=False) as other_:
         c, other = c_, other_
-        result = unittest.main(verbosity=2, exit=False).result
-        if not result.wasSuccessful():
-            c.print_tails()
-            return 1
-        return 0
+        assert unittest.main(verbosity=2, exit=False).result.wasSuccessful()
 
 
 if __name__ == "__main__":

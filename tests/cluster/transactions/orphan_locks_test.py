@@ -2,11 +2,11 @@
 """The only router dies with transactions open, and no request ever meets their locks. The nodes
 resolve them, though they serve no clients."""
 
-import re
 import sys
 
 import cluster
 from cluster import Cluster, wait_until
+from metrics import metric
 
 
 def flotilla(*arguments):
@@ -17,10 +17,8 @@ def flotilla(*arguments):
 
 def main():
     with Cluster(nodes=3, ranges=4, node_options=["--no-serve-clients"]) as c:
-        def total(metric):
-            pages = [flotilla("admin", "metrics", "--address", f"127.0.0.1:{node.port}")
-                     for node in c.nodes]
-            return sum(int(re.search(rf"^\w*{metric} (\d+)", page, re.M)[1]) for page in pages)
+        def total(name):
+            return sum(metric(node, name) for node in c.nodes)
 
         def resolves_orphans():
             """False: the router happened to leave none."""

@@ -4,13 +4,13 @@ keeps no key of the healthy range locked, unless its anchor lies in the stalled 
 holds back no watch and no stale read of other keys."""
 
 import queue
-import re
 import sys
 import threading
 import unittest
 
 import cluster
 from cluster import Cluster, wait_until
+from metrics import metric
 
 HEALTHY, NEIGHBOUR, STALLED = b"a/hot", b"b/other", b"z/far"
 LONG_S = 120
@@ -38,15 +38,9 @@ class StalledRange(unittest.TestCase):
         return [self.store.Get(self.kv.GetRequest(key=key), timeout=LONG_S).value
                 for key in (HEALTHY, STALLED)]
 
-    def metric(self, process, name):
-        code, page, error = cluster.run(
-            ["admin", "metrics", "--address", f"127.0.0.1:{process.port}"])
-        self.assertEqual(code, 0, error)
-        return int(re.search(rf"^\w*{name} (\d+)", page, re.M)[1])
-
     def wait_rolled_back(self):
         wait_until("the router gives the attempt up",
-                   lambda: self.metric(self.cluster.router, "router_transactions_stalled_total"))
+                   lambda: metric(self.cluster.router, "router_transactions_stalled_total"))
         self.assertEqual(self.store.Get(self.kv.GetRequest(key=HEALTHY), timeout=30).value, b"1")
 
     def test_write_whose_client_has_left_frees_the_healthy_key(self):
@@ -71,7 +65,7 @@ class StalledRange(unittest.TestCase):
 
     def test_lock_of_a_stalled_anchor_holds_back_only_its_readers(self):
         write = self.store.Write.future(self.add(b"second", STALLED, HEALTHY), timeout=LONG_S)
-        wait_until("the key is locked", lambda: self.metric(self.healthy, "range_locks"))
+        wait_until("the key is locked", lambda: metric(self.healthy, "range_locks"))
         version = self.store.Put(self.kv.PutRequest(key=NEIGHBOUR, value=b"v"), timeout=30).version
 
         def stale(key):
