@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The story of the README plays to its end, and its last line has the three zeros."""
+"""The story of `./dev demo --story` plays to its end, and its last line has the three zeros."""
 
 # Takes about 125 s.
 # Loads the machine: eleven servers, which lose their leaders if they wait for a processor.

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""The README's five minutes, as they stand there: each command is run and must succeed. Only the
-environment differs: other ports, so that a cluster of the machine's owner is not in the way, and a
-rate for the loads."""
+"""The first steps of the README and of docs/getting-started.md: each command is run as it is printed
+and must succeed. Only the environment differs: other ports, so that a cluster of the machine's
+owner is not in the way, and a rate for the loads."""
 
 import contextlib
 import os
@@ -15,9 +15,9 @@ import cluster
 from cluster import wait_until
 
 
-def blocks(title):
+def blocks(title, page="docs/getting-started.md"):
     """The commands of the section, a list of shell texts."""
-    with open(os.path.join(cluster.ROOT, "README.md"), encoding="utf-8") as file:
+    with open(os.path.join(cluster.ROOT, page), encoding="utf-8") as file:
         section = file.read().split(f"\n## {title}\n")[1].split("\n## ")[0]
     # `export PATH` in the texts would find the release build, which is another binary.
     return re.findall(r"```sh\n(?:export PATH=[^\n]*\n)?(.*?)```", section, re.DOTALL)
@@ -52,7 +52,7 @@ class Tour(unittest.TestCase):
                 server.kill()
 
     def test_with_tls(self):
-        start, client, node = blocks("Five more, with TLS")
+        start, client, node = blocks("Turn on TLS")
         with self.terminal("first", start):
             self.assertIn("user:root: current", self.run_block(client))
             with self.terminal("node", node, ready="ready node=2"):
@@ -61,8 +61,14 @@ class Tour(unittest.TestCase):
             self.run_block("! flotilla get greeting --timeout-ms 1000")
             self.assertIn("hello, root", self.run_block("flotilla get greeting --certs-dir ~/*/certs/root"))
 
-    def test_every_command_of_the_five_minutes(self):
-        texts = blocks("Five minutes")
+    def test_the_reservation_of_the_readme(self):
+        _, reservation = blocks("Try it", "README.md")
+        with self.terminal("dev-cluster", "flotilla dev-cluster"):
+            self.assertIn("exposure\t250000\ndone: ", self.run_block(reservation))
+            self.assertIn("done by an earlier attempt", self.run_block(reservation))
+
+    def test_writing_and_reading(self):
+        texts = blocks("Write and read")
         self.assertEqual("flotilla dev-cluster\n", texts[0])
         with self.terminal("dev-cluster", texts[0]):
             outputs = [self.run_block(text) for text in texts[1:]]
