@@ -26,14 +26,14 @@ OUT = pathlib.Path("build/sweep")
 RULES = """builddir = build/sweep
 rule cc
   command = gcc -std=gnu11 -O1 -w -D_GNU_SOURCE -fno-strict-aliasing -I. -Itests/sweep $
-      -DTRACES_DIRECTORY='"tests/raft/traces"' $
+      -DTRACES_DIRECTORY='"tests/raft/traces"' -DTESTS_SANITIZED=0 $
       -I/usr/include/cjson -include tests/sweep/mutant.h -MD -MF $out.d -c $in -o $out
   depfile = $out.d
 rule link
   command = gcc -no-pie $in -o $out -lxxhash -lyaml -lcjson -lm
 """
 TEST = re.compile(r"^(?:Test\(\s*(\w+),|ENGINE_TEST\()\s*(\w+).*?^\}", re.S | re.M)
-NEEDS_ROCKSDB = re.compile(r"^Test\(rocksdb_|storage/(children|rocksdb/rocksdb_internal)\.h", re.M)
+NEEDS_ROCKSDB = re.compile(r"^Test\(rocksdb_|storage/(children|rocksdb/\w*internal)\.h", re.M)
 
 
 def sources(*folders):
@@ -45,8 +45,9 @@ def programs():
     found = {}
     for name in CORE + ["sim"]:
         folder = pathlib.Path("tests", name)
-        paths = sorted({pathlib.Path(os.path.normpath(folder / path)) for path in
-                        re.findall(r"'([^']+\.c)'", (folder / "meson.build").read_text())})
+        borrowed = re.findall(r"'(\.\./[^']+\.c)'", (folder / "meson.build").read_text())
+        paths = sources(folder) + sorted({pathlib.Path(os.path.normpath(folder / path))
+                                          for path in borrowed})
         paths = [path for path in paths
                  if "powercut" not in path.parts and not NEEDS_ROCKSDB.search(path.read_text())]
         if name == "sim":
@@ -62,7 +63,7 @@ def build():
     mutants = []
     product = sources("base") + ["tests/sweep/mutant.c", "tests/sweep/no_rocksdb.c"]
     for path in sources(*CORE):
-        if path.match("storage/rocksdb/rocksdb_*"):
+        if path.match("storage/rocksdb/*") or path.match("storage/patches/*"):
             continue
         if path.match("storage/memory/*"):
             product.append(path)

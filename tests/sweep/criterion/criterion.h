@@ -4,6 +4,7 @@
 #ifndef FLOTILLA_TESTS_SWEEP_CRITERION_CRITERION_H
 #define FLOTILLA_TESTS_SWEEP_CRITERION_CRITERION_H
 
+#include <math.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -41,6 +42,9 @@ void runner_add(struct runner_test *test);
 #define cr_assert_null(a, ...) cr_assert(!(a))
 #define cr_assert_not_null(a, ...) cr_assert(a)
 #define cr_assert_str_eq(a, b, ...) cr_assert(strcmp(a, b) == 0)
+#define cr_assert_str_neq(a, b, ...) cr_assert(strcmp(a, b) != 0)
+#define cr_assert_str_empty(a, ...) cr_assert(!*(a))
+#define cr_assert_float_eq(a, b, error, ...) cr_assert(fabs((a) - (b)) <= (error))
 #define cr_assert_arr_eq(a, b, size, ...) cr_assert(memcmp(a, b, size) == 0)
 #define cr_assert_fail(...) _Exit(1)
 #define cr_expect cr_assert
@@ -56,6 +60,7 @@ void runner_add(struct runner_test *test);
 #define cr_expect_str_eq cr_assert_str_eq
 #define cr_expect_arr_eq cr_assert_arr_eq
 #define cr_expect_fail cr_assert_fail
+#define cr_skip_test(...) _Exit(0)
 #define cr_log_info(...) ((void)0)
 
 #endif
