@@ -1,0 +1,21 @@
+# ./dev reference: regenerate the tables of flags and metrics in docs/reference/
+# shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
+
+command_help() {
+    cat <<'TEXT'
+./dev reference
+
+Builds the binary, then writes docs/reference/flags.md from its help, and docs/reference/metrics.md
+from what a small cluster on loopback exports. Run it after you change a command, an option or a
+metric: ./dev test fails while the pages are out of date.
+TEXT
+}
+
+command_run() {
+    [[ $# -eq 0 ]] || die "reference: unexpected argument '$1'; see ./dev reference --help"
+    need "$packages_build python3"
+    configure_debug >&2 || die "configuring failed; see above"
+    ninja -C build/debug cmd/flotilla >&2 || die "the build failed; see above"
+    cluster_test_environment
+    exec .dev/reference.py docs/reference
+}
