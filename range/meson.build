@@ -99,7 +99,7 @@ range_sources = files(
   'router/coordinator/transaction.c',
   'router/coordinator/transaction_cut.c',
   'router/interactive/interactive.c',
-  'router/interactive/lock_set.c',
+  'router/claims/lock_set.c',
   'router/interactive/request_status.c',
   'router/interactive/write_buffer.c',
   'snapshot/compact.c',

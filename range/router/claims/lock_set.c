@@ -1,4 +1,4 @@
-#include "range/router/interactive/lock_set.h"
+#include "range/router/claims/lock_set.h"
 
 #include <stdlib.h>
 
