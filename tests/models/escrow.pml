@@ -1,7 +1,7 @@
 /* Adds with bounds to one key by transactions that do not wait for each other (escrow), beside
- * commands of the key's own range. docs/transactions.md has the protocol; who commits when is
- * transactions.pml's matter: here each pending add is decided at any time, in any order, with any
- * commit timestamp that it could have.
+ * commands of the key's own range. docs/internals/transactions.md has the protocol; who commits
+ * when is transactions.pml's matter: here each pending add is decided at any time, in any
+ * order, with any commit timestamp that it could have.
  *
  * Shape (-D): ADDS, STAMPS (given out at most), READER. Each other name is a broken variant. */
 

@@ -1,5 +1,5 @@
 /* A transaction over two ranges: prewrite, parallel commit, recovery, and who reads beside it.
- * docs/transactions.md has the protocol, README.md here what is left out.
+ * docs/internals/transactions.md has the protocol, README.md here what is left out.
  *
  * Range 0 has key 0 and the transactions' records (they are anchored there), range 1 has key 1.
  * Each is one committed log; what is applied is applied everywhere. An attempt is one try of a

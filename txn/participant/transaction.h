@@ -1,5 +1,5 @@
-/* Transactions over several ranges: two-phase commit with parallel commit (docs/transactions.md;
- * its rules were searched in tests/models/transactions.pml).
+/* Transactions over several ranges: two-phase commit with parallel commit
+ * (docs/internals/transactions.md; its rules were searched in tests/models/transactions.pml).
  *
  * A request whose keys lie in several ranges is cut into parts, one a range. Each part is a command
  * of its range (txn_command.part), stamped and logged as any other:
