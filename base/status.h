@@ -19,9 +19,9 @@
     X(UNAVAILABLE, -8, "unavailable")                      \
     X(TIMEOUT, -9, "deadline passed")                      \
     X(NOT_LEADER, -10, "not the leader")                   \
-    X(STALE_EPOCH, -11, "range has changed since")         \
+    X(STALE_EPOCH, -11, "the range has changed")           \
     X(COMPACTED, -12, "log position was compacted away")   \
-    X(EXISTS, -13, "exists already")                       \
+    X(EXISTS, -13, "already exists")                       \
     X(MISMATCH, -14, "belongs to another cluster or node") \
     X(UNSUPPORTED, -15, "not supported")                   \
     X(SHUTDOWN, -16, "shutting down")                      \

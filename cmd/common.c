@@ -177,8 +177,8 @@ bool common_is_data_directory(const char *path) {
 static enum status refuse_nested(const char *path, const char *inner, const char *outer,
                                  struct buf *error) {
     buf_printf(error,
-               "--data-dir %s: the data directory %s lies in the data directory %s; each process "
-               "wants one of its own, beside the others",
+               "--data-dir %s: the data directory %s lies in the data directory %s; give each "
+               "process a separate one, not nested in another",
                path, inner, outer);
     return STATUS_INVALID;
 }
@@ -274,7 +274,7 @@ static enum status make_engine_private(const char *path, struct buf *error) {
             log_warn("directory_made_private", "path=%s former_mode=%04o", engine,
                      found.st_mode & ALLPERMS);
         else
-            status = describe_errno(error, "give mode 0700 to", engine);
+            status = describe_errno(error, "set mode 0700 on", engine);
         if (status != STATUS_OK) file_advice_append(error, engine, FILE_ADVICE_DIRECTORY);
     }
     buf_done(&text);

@@ -23,20 +23,21 @@ struct common_options {
         "log-level", CONFIG_CHOICE, offset, fallback, "debug|info|warn|error|none", 0, 0, \
             help ": debug, info, warn, error or none"                                     \
     }
-#define COMMON_OPTIONS(type)                                                                      \
-    SECURITY_OPTIONS(offsetof(type, common.security)),                                            \
-        LOG_LEVEL_OPTION(offsetof(type, common.log_level), "info", "what to log"),                \
-        {"log-user-keys",                                                                         \
-         CONFIG_BOOL,                                                                             \
-         offsetof(type, common.log_user_keys),                                                    \
-         "false",                                                                                 \
-         "",                                                                                      \
-         0,                                                                                       \
-         0,                                                                                       \
-         "show users' keys in the log (they are redacted otherwise)"},                            \
-    {                                                                                             \
-        "batch-scheduling", CONFIG_BOOL, offsetof(type, common.batch_scheduling), "false", "", 0, \
-            0, "only on a machine of its own: a thread that wakes up waits for a busy processor"  \
+#define COMMON_OPTIONS(type)                                                                       \
+    SECURITY_OPTIONS(offsetof(type, common.security)),                                             \
+        LOG_LEVEL_OPTION(offsetof(type, common.log_level), "info", "the lowest level to log"),     \
+        {"log-user-keys",                                                                          \
+         CONFIG_BOOL,                                                                              \
+         offsetof(type, common.log_user_keys),                                                     \
+         "false",                                                                                  \
+         "",                                                                                       \
+         0,                                                                                        \
+         0,                                                                                        \
+         "show users' keys in the log (they are redacted otherwise)"},                             \
+    {                                                                                              \
+        "batch-scheduling", CONFIG_BOOL, offsetof(type, common.batch_scheduling), "false", "", 0,  \
+            0,                                                                                     \
+            "use SCHED_BATCH, which favours throughput over latency; only for a dedicated machine" \
     }
 
 #define OPTION_COUNT(options) (sizeof(options) / sizeof((options)[0]))

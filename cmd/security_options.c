@@ -59,17 +59,17 @@ static enum status check_age(const char *command, const char *option, const char
     if (age == CLUSTER_AGE_BEFORE_TLS) {
         applied.insecure = true;
         fprintf(stderr,
-                "flotilla %s: WARNING: plaintext to %s, a cluster from before TLS that the whole "
+                "flotilla %s: WARNING: plaintext to %s, a cluster from before TLS, which the whole "
                 "network may read and write; see docs/security.md\n",
                 command, addresses);
     } else {
         buf_printf(error,
-                   "--%s %s is beyond loopback: give --certs-dir for TLS, or --insecure for "
+                   "--%s %s is not a loopback address: give --certs-dir for TLS, or --insecure for "
                    "plaintext",
                    option, addresses);
     }
     if (age == CLUSTER_AGE_UNANSWERED)
-        buf_printf(error, ". A cluster from before TLS needs neither, but nobody answers: %.*s",
+        buf_printf(error, ". A cluster from before TLS needs neither, but no server answers: %.*s",
                    (int)why.len, (const char *)why.data);
     buf_done(&why);
     return age == CLUSTER_AGE_BEFORE_TLS ? STATUS_OK : STATUS_INVALID;
@@ -169,7 +169,7 @@ static enum status parse_mode(const struct security_options *options, struct buf
         *ret_mode = (enum rpc_tls_mode)mode;
         return STATUS_OK;
     }
-    fatal("--tls-mode %s is a choice without a mode", options->tls_mode);
+    fatal("--tls-mode %s is not a known mode", options->tls_mode);
 }
 
 static enum status check_kind(const char *certs_dir, enum principal_kind kind, struct buf *error) {

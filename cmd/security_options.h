@@ -22,11 +22,12 @@ struct security_options {
 
 #define SECURITY_OPTION(at, name, kind, field, fallback, help) \
     { name, kind, (at) + offsetof(struct security_options, field), fallback, "", 0, 0, help }
-#define SECURITY_TLS_MODE(type)                                                         \
-    {                                                                                   \
-        "tls-mode", CONFIG_CHOICE, offsetof(type, common.security.tls_mode), "require", \
-            "require|prefer|allow", 0, 0,                                               \
-            "require; on the way from plaintext, with --insecure: allow, then prefer"   \
+#define SECURITY_TLS_MODE(type)                                                               \
+    {                                                                                         \
+        "tls-mode", CONFIG_CHOICE, offsetof(type, common.security.tls_mode), "require",       \
+            "require|prefer|allow", 0, 0,                                                     \
+            "require, or while migrating from plaintext (with --insecure) first allow, then " \
+            "prefer"                                                                          \
     }
 #define SECURITY_SECONDS(at, name, field, fallback, help)                                    \
     {                                                                                        \
@@ -37,25 +38,29 @@ struct security_options {
 /* `at`: the offset of the struct security_options in the command's values. */
 #define SECURITY_OPTIONS(at)                                                                       \
     SECURITY_OPTION(at, "certs-dir", CONFIG_PATH, certs_dir, "",                                   \
-                    "speak TLS, with ca.crt, tls.crt and tls.key of this directory"),              \
-        SECURITY_OPTION(at, "user", CONFIG_TEXT, user, "",                                         \
-                        "as a client, log in by password; --certs-dir then needs ca.crt only"),    \
+                    "use TLS, with ca.crt, tls.crt and tls.key from this directory"),              \
+        SECURITY_OPTION(                                                                           \
+            at, "user", CONFIG_TEXT, user, "",                                                     \
+            "log in as this user with a password; --certs-dir then needs only ca.crt"),            \
         SECURITY_OPTION(at, "password-file", CONFIG_PATH, password_file, "",                       \
-                        "its first line is the password of --user; default: ask at the terminal"), \
+                        "read the password of --user from the first line of this file instead of " \
+                        "the terminal"),                                                           \
         SECURITY_OPTION(at, "core-dumps", CONFIG_BOOL, core_dumps, "false",                        \
-                        "with --certs-dir: allow core files, which reveal the key"),               \
+                        "with --certs-dir: allow core dumps, which contain the private key"),      \
         SECURITY_OPTION(at, "insecure", CONFIG_BOOL, insecure, "false",                            \
-                        "permit plaintext, in which nobody is authenticated")
+                        "allow plaintext connections, which are not authenticated")
 
 /* Beside COMMON_OPTIONS, in the table of a server. */
 #define SECURITY_SERVER_OPTIONS(type)                                                             \
     SECURITY_TLS_MODE(type),                                                                      \
-        SECURITY_OPTION(offsetof(type, common.security), "insecure-listen-anywhere", CONFIG_BOOL, \
-                        insecure_listen_anywhere, "false",                                        \
-                        "with --insecure: accept plaintext beyond loopback too"),                 \
-        SECURITY_SECONDS(                                                                         \
-            offsetof(type, common.security), "connection-age-s", connection_age_s, "3600",        \
-            "with TLS: an older connection takes no new calls, and ends with its last")
+        SECURITY_OPTION(                                                                          \
+            offsetof(type, common.security), "insecure-listen-anywhere", CONFIG_BOOL,             \
+            insecure_listen_anywhere, "false",                                                    \
+            "with --insecure: also accept plaintext on addresses other than loopback"),           \
+        SECURITY_SECONDS(offsetof(type, common.security), "connection-age-s", connection_age_s,   \
+                         "3600",                                                                  \
+                         "with TLS: a connection older than this takes no new calls, and closes " \
+                         "after its last one")
 
 /* For a client: reads the certificates. With neither those nor --insecure, every address among the
  * `values` of `table` must be a loopback one, or of a cluster from before TLS. With --user it logs

@@ -8,20 +8,21 @@
     X(placement_timestamps_total, COUNTER, "timestamps", "timestamps handed out")                  \
     X(placement_timestamp_requests_total, COUNTER, "requests", "requests for timestamps answered") \
     X(placement_timestamp_waits_total, COUNTER, "requests",                                        \
-      "requests for timestamps that waited for the bound or the lease")                            \
-    X(placement_timestamp_bound, GAUGE, "timestamp", "persisted upper bound")                      \
-    X(placement_registrations_total, COUNTER, "registrations", "registrations accepted")           \
-    X(placement_refusals_total, COUNTER, "registrations", "registrations refused for good")        \
-    X(placement_heartbeats_total, COUNTER, "heartbeats", "node heartbeats merged")                 \
-    X(placement_operators, GAUGE, "operators", "moves, transfers, splits and merges under way")    \
-    X(placement_operators_begun_total, COUNTER, "operators", "operators begun")                    \
-    X(placement_operators_finished_total, COUNTER, "operators",                                    \
-      "operators that did what they were for")                                                     \
+      "timestamp requests that waited for the persisted bound or the lease")                       \
+    X(placement_timestamp_bound, GAUGE, "timestamp", "persisted upper bound of the timestamps")    \
+    X(placement_registrations_total, COUNTER, "registrations", "node registrations accepted")      \
+    X(placement_refusals_total, COUNTER, "registrations",                                          \
+      "node registrations refused permanently")                                                    \
+    X(placement_heartbeats_total, COUNTER, "heartbeats", "node heartbeats processed")              \
+    X(placement_operators, GAUGE, "operators",                                                     \
+      "moves, leader transfers, splits and merges in progress")                                    \
+    X(placement_operators_begun_total, COUNTER, "operators", "operators started")                  \
+    X(placement_operators_finished_total, COUNTER, "operators", "operators that succeeded")        \
     X(placement_operators_given_up_total, COUNTER, "operators",                                    \
-      "operators that were refused, late or pointless")                                            \
+      "operators abandoned because they were refused, timed out or became unnecessary")            \
     X(placement_clock_ahead_ms, GAUGE, "ms",                                                       \
-      "by so much the wall clock is ahead of what is believed of it")                              \
-    X(placement_leading, GAUGE, "", "1 while this member serves")
+      "how far the wall clock is ahead of the time that placement trusts")                         \
+    X(placement_leading, GAUGE, "", "1 while this member leads and serves")
 
 METRICS_DECLARE(PLACEMENT_METRICS)
 void placement_metrics_register(void);

@@ -11,7 +11,7 @@
 #include "txn/command.h"
 
 /* Said with UNAVAILABLE: a server that has no policy yet cannot tell what is allowed. */
-#define RANGE_NO_POLICY "this server has not heard the users from placement yet; ask again"
+#define RANGE_NO_POLICY "this server has not yet received the users from placement; try again"
 
 struct range_permission_check {
     const struct access_policy *policy;

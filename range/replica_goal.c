@@ -84,15 +84,15 @@ static bool refuse_nothing_to_move(const struct prospect *prospect) {
     if (goal->to == 0 || goal->from == 0 || prospect->to) return false;
     if (!prospect->from) {
         settle(prospect, RANGE_STEP_REFUSED,
-               "node %" PRIu64 " has no replica that could be moved; see who has: flotilla admin "
-               "replicas",
+               "node %" PRIu64
+               " has no replica that could be moved; see which nodes do: flotilla admin range show",
                goal->from);
         return true;
     }
     if (is_learner(prospect->from)) {
         settle(prospect, RANGE_STEP_REFUSED,
-               "node %" PRIu64 " has only a learner, left by a move that did not end; remove it, "
-               "and add a replica to node %" PRIu64,
+               "node %" PRIu64 " has only a learner, left by a move that did not finish; remove "
+                               "it, and add a replica to node %" PRIu64,
                goal->from, goal->to);
         return true;
     }
@@ -110,8 +110,8 @@ static bool refuse_lost_copy(const struct prospect *prospect) {
         if (!is_learner(&descriptor->replicas[i])) voters++;
     if (voters <= 2) return false;
     settle(prospect, RANGE_STEP_REFUSED,
-           "node %" PRIu64 " has a voter already: moving another one there would leave the range "
-           "with one voter less; if that is meant: flotilla admin remove-replica",
+           "node %" PRIu64 " already has a voter: a move there would leave the range with one "
+                           "voter fewer; if that is intended: flotilla admin range remove-replica",
            prospect->goal->to);
     return true;
 }
@@ -140,8 +140,8 @@ static bool refuse_lost_quorum(const struct prospect *prospect) {
     } else if (!prospect->goal->to && !prospect->goal->force && answering <= voters / 2 + 1) {
         settle(prospect, RANGE_STEP_REFUSED,
                "without node %" PRIu64 " the range has %" PRIu32 " voters, %" PRIu32
-               " of which answer, and stands still when one more fails: use move-replica, "
-               "or say --force",
+               " of which answer, and is unavailable if one more fails: use move-replica, or give "
+               "--force",
                node, voters, answering);
     } else {
         return false;
@@ -158,9 +158,10 @@ static bool wait_for_learner(const struct prospect *prospect) {
         settle(prospect, RANGE_STEP_WAIT, "the learner on node %" PRIu64 " does not answer yet",
                node);
     else if (progress->gets_snapshot || progress->match == 0)
-        settle(prospect, RANGE_STEP_WAIT, "the learner on node %" PRIu64 " gets a snapshot", node);
+        settle(prospect, RANGE_STEP_WAIT, "the learner on node %" PRIu64 " is receiving a snapshot",
+               node);
     else if (range_replica_lag(prospect->now, progress) > RANGE_PROMOTE_LAG_MAX)
-        settle(prospect, RANGE_STEP_WAIT, "the learner on node %" PRIu64 " catches up", node);
+        settle(prospect, RANGE_STEP_WAIT, "the learner on node %" PRIu64 " is catching up", node);
     else
         return false;
     return true;
@@ -237,7 +238,7 @@ void range_replica_goal_next(const struct range_replica_goal *goal,
         return;
     }
     if (has_voter && !prospect.from) {
-        settle(&prospect, RANGE_STEP_DONE, "as asked for");
+        settle(&prospect, RANGE_STEP_DONE, "as requested");
         return;
     }
     if (refuse_nothing_to_move(&prospect) || refuse_lost_copy(&prospect)) return;

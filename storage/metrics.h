@@ -4,21 +4,25 @@
 
 #include "base/telemetry/metrics.h"
 
-#define STORAGE_METRICS(X)                                                                        \
-    X(storage_sync_latency_us, HISTOGRAM, "us", "time of a write that waits for the disk")        \
-    X(storage_buffered_latency_us, HISTOGRAM, "us", "time of a write that does not")              \
-    X(storage_written_bytes_total, COUNTER, "bytes", "batches written, before any compaction")    \
-    X(storage_written_operations_total, COUNTER, "operations", "puts and deletes written")        \
-    X(storage_syncs_total, COUNTER, "writes", "writes that waited for the disk")                  \
-    X(storage_ingests_total, COUNTER, "ingests", "bulk installations committed")                  \
-    X(storage_ingest_latency_us, HISTOGRAM, "us", "time of preparing and installing in bulk")     \
-    X(storage_ingest_install_us, HISTOGRAM, "us", "of it: installing, the range stands still")    \
-    X(storage_ingested_bytes_total, COUNTER, "bytes", "keys and values installed in bulk")        \
-    X(storage_compaction_paused_us_total, COUNTER, "us", "compactions waited, to spare the disk") \
-    X(storage_trash_bytes, GAUGE, "bytes", "of deleted files, being freed piece by piece")        \
-    X(storage_disk_free_bytes, GAUGE, "bytes", "free on the disk of the data directory")          \
-    X(storage_disk_bytes, GAUGE, "bytes", "size of the disk of the data directory")               \
-    X(storage_failures_total, COUNTER, "failures", "operations that the disk refused")
+#define STORAGE_METRICS(X)                                                                         \
+    X(storage_sync_latency_us, HISTOGRAM, "us", "latency of a synced write")                       \
+    X(storage_buffered_latency_us, HISTOGRAM, "us", "latency of an unsynced write")                \
+    X(storage_written_bytes_total, COUNTER, "bytes",                                               \
+      "bytes of batches written, not counting compaction")                                         \
+    X(storage_written_operations_total, COUNTER, "operations", "puts and deletes written")         \
+    X(storage_syncs_total, COUNTER, "writes", "synced writes")                                     \
+    X(storage_ingests_total, COUNTER, "ingests", "bulk ingests committed")                         \
+    X(storage_ingest_latency_us, HISTOGRAM, "us", "time to prepare and install a bulk ingest")     \
+    X(storage_ingest_install_us, HISTOGRAM, "us",                                                  \
+      "time to install a bulk ingest, during which its range is blocked")                          \
+    X(storage_ingested_bytes_total, COUNTER, "bytes", "bytes of keys and values ingested in bulk") \
+    X(storage_compaction_paused_us_total, COUNTER, "us",                                           \
+      "time that compactions were paused to spare the disk")                                       \
+    X(storage_trash_bytes, GAUGE, "bytes",                                                         \
+      "size of deleted files that are still being freed gradually")                                \
+    X(storage_disk_free_bytes, GAUGE, "bytes", "free space on the disk of the data directory")     \
+    X(storage_disk_bytes, GAUGE, "bytes", "size of the disk of the data directory")                \
+    X(storage_failures_total, COUNTER, "failures", "storage operations that failed")
 
 METRICS_DECLARE(STORAGE_METRICS)
 

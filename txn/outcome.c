@@ -87,7 +87,7 @@ const char *txn_result_text(enum txn_result result) {
     case TXN_REFUSED_GUARD:
         return "a guard does not hold";
     case TXN_REFUSED_EXISTS:
-        return "the key to insert exists already";
+        return "the key to insert already exists";
     case TXN_REFUSED_NOT_A_NUMBER:
         return "the value to add to is not a number";
     case TXN_REFUSED_OVERFLOW:
@@ -99,9 +99,10 @@ const char *txn_result_text(enum txn_result result) {
     case TXN_REFUSED_WRONG_RANGE:
         return "a key is no longer in this range";
     case TXN_REFUSED_WORK:
-        return "the guards and operations look at more than 20,000 keys and KiB of values together";
+        return "the guards and operations read too much: their keys plus KiB of values exceed "
+               "20,000";
     case TXN_REFUSED_TOO_OLD:
-        return "a guard asks what changed since a version from before the history that is kept";
+        return "a guard refers to a version that is older than the retained history";
     case TXN_LOCKED:
         return "another transaction has locked a key";
     case TXN_ENDED:

@@ -108,19 +108,21 @@ static bool is_well_formed(const struct access_change *change) {
 
 enum status access_change_check(const struct access_change *change, struct buf *error) {
     if (!is_well_formed(change)) {
-        buf_printf(error, "this is no change of a user or role; compare the programs' versions");
+        buf_printf(error,
+                   "unknown change to a user or role; check that the programs' versions match");
         return STATUS_INVALID;
     }
     struct access_row row = row_of(change);
     if (!access_name_valid(row.name) ||
         (row.kind == ACCESS_ROW_MEMBER && !access_name_valid(row.item)))
-        buf_printf(error, "a name has 1 to %d letters, digits and . - _ @", ACCESS_NAME_BYTES_MAX);
+        buf_printf(error, "a name must have 1 to %d letters, digits and . - _ @",
+                   ACCESS_NAME_BYTES_MAX);
     else if (is_built_in(row.name) && change->kind != ACCESS_USER_PASSWORD)
-        buf_printf(error, "%.*s is built in and stays as it is: add your own", TEXT(row.name));
+        buf_printf(error, "%.*s is built in and cannot be changed: add your own", TEXT(row.name));
     else if (change->prefix.len > ACCESS_PREFIX_BYTES_MAX)
-        buf_printf(error, "a prefix has at most %u bytes", ACCESS_PREFIX_BYTES_MAX);
+        buf_printf(error, "a prefix may have at most %u bytes", ACCESS_PREFIX_BYTES_MAX);
     else if (change->prefix.len && (change->permissions & ACCESS_MONITOR))
-        buf_printf(error, "monitor is about the whole cluster: give it the empty prefix, ''");
+        buf_printf(error, "monitor applies to the whole cluster: give it the empty prefix, ''");
     else
         return STATUS_OK;
     return STATUS_INVALID;
@@ -133,7 +135,7 @@ static enum status check_named(const struct access_policy *policy, enum access_r
     bool exists = access_rows_of(policy, kind, name).count > 0;
     if (!name.len || exists != adds) return STATUS_OK;
     buf_printf(error, "%s %.*s %s: see `flotilla admin %s list`", noun, TEXT(name),
-               exists ? "exists already" : "does not exist", noun);
+               exists ? "already exists" : "does not exist", noun);
     return exists ? STATUS_EXISTS : STATUS_NOT_FOUND;
 }
 
@@ -202,7 +204,7 @@ static enum status encode_changed(struct buf *out, const struct access_policy *p
     else
         encode_with(out, access_rows_all(policy), &row);
     if (out->len <= ACCESS_POLICY_BYTES_MAX) return STATUS_OK;
-    buf_printf(error, "users and roles together have at most %u bytes: remove some first",
+    buf_printf(error, "users and roles together may have at most %u bytes: remove some first",
                ACCESS_POLICY_BYTES_MAX);
     return STATUS_TOO_LARGE;
 }

@@ -42,9 +42,11 @@ void audit_record(const struct audit_event *event);
 /* For what is yet to be done. False: too many of its kind wait, and the caller must not do it. */
 bool audit_try_record(const struct audit_event *event) MUST_CHECK;
 
-#define AUDIT_METRICS(X)                                                                          \
-    X(audit_records_dropped_total, COUNTER, "records", "audit records that found the queue full") \
-    X(audit_write_failures_total, COUNTER, "writes", "batches of audit records that were lost")
+#define AUDIT_METRICS(X)                                  \
+    X(audit_records_dropped_total, COUNTER, "records",    \
+      "audit records dropped because the queue was full") \
+    X(audit_write_failures_total, COUNTER, "writes",      \
+      "batches of audit records that could not be written")
 
 METRICS_DECLARE(AUDIT_METRICS)
 void audit_metrics_register(void); /* before threads start */

@@ -450,7 +450,7 @@ static enum status on_file_value(void *ctx, const struct config_yaml_pair *pair)
     if (is_for_others(loader, option, pair)) return STATUS_OK;
     if (!option) return refuse_name(loader, key, &source);
     if (option->kind == CONFIG_LIST) {
-        buf_printf(loader->error, "%s: is taken from the command line only (from %s, line %zu)",
+        buf_printf(loader->error, "%s: can be given only on the command line (from %s, line %zu)",
                    pair->key, loader->config_path, pair->line);
         return STATUS_INVALID;
     }
@@ -591,9 +591,9 @@ static enum status refuse_argument(struct loader *loader, const char *argument) 
                "'%s': unexpected (from the command line); options look like --name VALUE",
                argument);
     if (expected && argument[0] == '-')
-        buf_printf(loader->error, ", and what begins with a dash comes after --");
+        buf_printf(loader->error, ", and an operand that begins with a dash must follow --");
     else if (expected)
-        buf_printf(loader->error, ", beside them stands only %s", expected);
+        buf_printf(loader->error, ", and the operands are only %s", expected);
     buf_printf(loader->error, ", see `flotilla %s --help`", loader->table->command);
     return STATUS_INVALID;
 }
@@ -650,8 +650,8 @@ static enum status check_required(struct loader *loader) {
         char variable[CONFIG_VARIABLE_BYTES_MAX];
         config_environment_name(option->name, variable);
         buf_printf(loader->error,
-                   "--%s: required, but given nowhere; give --%s, or `%s:` in the --config file, or"
-                   " %s in the environment; allowed ",
+                   "--%s: required, but not given; give --%s, or `%s:` in the --config file, or %s "
+                   "in the environment; allowed ",
                    option->name, option->name, option->name, variable);
         config_append_allowed(loader->error, option);
         return STATUS_INVALID;

@@ -85,14 +85,14 @@ static enum status check_variable(const struct config_table *const *tables, size
         option = config_nearest_option(tables[i], name, &distance_max);
         if (option && option->kind != CONFIG_LIST) nearest = option;
     }
-    buf_printf(error, "%.*s in the environment is no option of any command; ", (int)variable.len,
-               (const char *)variable.data);
+    buf_printf(error, "%.*s in the environment is not an option of any command; ",
+               (int)variable.len, (const char *)variable.data);
     if (nearest) {
         char meant[CONFIG_VARIABLE_BYTES_MAX];
         config_environment_name(nearest->name, meant);
-        buf_printf(error, "did you mean %s? Else ", meant);
+        buf_printf(error, "did you mean %s? If not, ", meant);
     }
-    buf_printf(error, "unset it, so that nobody takes it for a setting in force");
+    buf_printf(error, "unset it, because it has no effect");
     return STATUS_INVALID;
 }
 

@@ -59,7 +59,7 @@ const char *config_text_labels(struct slice text, struct buf *out) {
         const uint8_t *label = out->data + start, *comma = memchr(label, ',', out->len - start);
         size_t len = comma ? (size_t)(comma - label) : out->len - start;
         if (!is_label(slice_make(label, len)))
-            return "has a label that is not KEY=VALUE in ASCII without blanks";
+            return "has a label that is not KEY=VALUE in ASCII without spaces";
         start += len + 1;
     }
     return NULL;

@@ -74,7 +74,7 @@ static const char *take_part(struct slice *rest, const struct unit *units, struc
         *rest = slice_make(rest->data + 1, rest->len - 1);
         digits = take_while(rest, isdigit);
         if (digits.len == 0 || digits.len > DECIMALS_MAX || !digits_fit(digits, &part->fraction))
-            return "needs one to six digits behind its decimal point";
+            return "needs one to six digits after its decimal point";
         for (size_t i = 0; i < digits.len; i++)
             part->scale *= 10;
     }

@@ -81,9 +81,9 @@ void prometheus_render_process(struct buf *out) {
     render_descriptors(out);
     double fields[STAT_RSS_PAGES + 1];
     if (!read_stat(fields)) return;
-    render(out, "process_resident_memory_bytes", "gauge", "memory in use",
+    render(out, "process_resident_memory_bytes", "gauge", "resident memory",
            fields[STAT_RSS_PAGES] * (double)sysconf(_SC_PAGESIZE));
-    render(out, "process_virtual_memory_bytes", "gauge", "address space in use",
+    render(out, "process_virtual_memory_bytes", "gauge", "virtual memory",
            fields[STAT_VIRTUAL_BYTES]);
     render(out, "process_threads", "gauge", "threads", fields[STAT_THREADS]);
     render_age(fields[STAT_START_TICKS] / (double)sysconf(_SC_CLK_TCK), out);

@@ -30,7 +30,8 @@ void trace_file_close(struct trace_file *file); /* writes what waits; NULL is fi
 
 #define TRACE_FILE_METRICS(X)                                                        \
     X(trace_file_written_total, COUNTER, "traces", "traces written to --trace-file") \
-    X(trace_file_lost_total, COUNTER, "traces", "traces that found the queue full, or no disk")
+    X(trace_file_lost_total, COUNTER, "traces",                                      \
+      "traces dropped because the queue was full or the disk failed")
 
 METRICS_DECLARE(TRACE_FILE_METRICS)
 void trace_file_metrics_register(void); /* before threads start */

@@ -139,7 +139,7 @@ def run_load(system, workload, options, limit_s):
     def on_line(line):
         if line in ("measuring", "measured"):
             taken[line] = accounts(pids)
-        if "that nobody had written" in line:
+        if "that was never written" in line:
             missing.append(line)
 
     result = generator.run(limit_s, on_line)

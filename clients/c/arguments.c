@@ -23,7 +23,7 @@ const char *library_copy_sized(void *own, size_t own_size, const void *given) {
     if (!given) return NULL;
     size_t size = *(const size_t *)given;
     if (size < sizeof(size) || size > SIZED_BYTES_MAX)
-        return "set the member `size` of the configuration or options to their sizeof";
+        return "set the `size` member of the configuration or options struct to its sizeof";
     for (size_t i = own_size; i < size; i++)
         if (((const uint8_t *)given)[i] != 0)
             return "an option is set that this libflotilla does not know; install a newer one";

@@ -24,7 +24,7 @@ static const char *addresses_of(const struct flotilla_config *config) {
 
 static const char *check_members(const struct flotilla_config *config) {
     if (is_set(config->addresses) == is_set(config->placement))
-        return "set either addresses, of routers or nodes, or placement";
+        return "set either addresses (of routers or nodes) or placement";
     if (is_set(config->user) && !(is_set(config->certs_dir) && config->password))
         return "a login needs a password and TLS: set password and certs_dir";
     return NULL;
@@ -41,7 +41,7 @@ static enum status read_config(const struct flotilla_config *given, struct buf *
     const char *addresses = addresses_of(config);
     problem = address_list_problem(slice_from_text(addresses));
     if (!problem && !is_set(config->certs_dir) && !config->insecure && !rpc_all_loopback(addresses))
-        problem = "is beyond loopback: set certs_dir for TLS, or insecure for plaintext";
+        problem = "is not a loopback address: set certs_dir for TLS, or insecure for plaintext";
     if (problem) buf_printf(error, "'%s' %s", addresses, problem);
     return problem ? STATUS_INVALID : STATUS_OK;
 }

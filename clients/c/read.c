@@ -8,8 +8,8 @@ static const char *read_options(const struct flotilla_read_options *given,
                                 struct flotilla_read_options *own) {
     const char *problem = library_copy_sized(own, sizeof(*own), given);
     if (problem) return problem;
-    if (own->stale && own->at > 0) return "the options `at` and `stale` exclude each other";
-    return own->max_age_ms > 0 && !own->stale ? "the option `max_age_ms` belongs to `stale`" : NULL;
+    if (own->stale && own->at > 0) return "the options `at` and `stale` cannot be used together";
+    return own->max_age_ms > 0 && !own->stale ? "the option `max_age_ms` needs `stale`" : NULL;
 }
 
 static struct router_request request_of(enum router_op op,

@@ -287,7 +287,7 @@ static enum flotilla_code read_all(struct reading *reading, bool for_update) {
 static enum flotilla_code get(struct flotilla_txn *txn, struct flotilla_row *rows, size_t count,
                               bool for_update) {
     if (count == 0 || count > RANGE_GET_KEYS_MAX)
-        return library_report_invalid(txn->db, "a get has 1 to 10000 keys");
+        return library_report_invalid(txn->db, "a get takes 1 to 10000 keys");
     struct reading reading = {.txn = txn, .rows = rows};
     struct slice *keys = ARENA_NEW_ARRAY(&reading.arena, struct slice, count);
     for (size_t i = 0; i < count; i++)

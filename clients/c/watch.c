@@ -66,7 +66,7 @@ static void await_end(struct watch *watch) {
         return;
     end(watch, library_client_interrupted(client) ? FLOTILLA_UNAVAILABLE : FLOTILLA_DEADLINE,
         watch->lost.len > 0 ? slice_from_buf(&watch->lost)
-                            : SLICE_LITERAL("the time of the watch is over"));
+                            : SLICE_LITERAL("the watch's time limit has passed"));
 }
 
 /* ---- at a router ---- */

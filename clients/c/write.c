@@ -65,7 +65,7 @@ static enum flotilla_code decide(struct flotilla *db, struct txn_command command
     struct flotilla_write_options own = {0};
     const char *problem = library_copy_sized(&own, sizeof(own), options);
     if (!problem && (unsigned)own.priority > FLOTILLA_PRIORITY_HIGH)
-        problem = "the priority is low, normal or high";
+        problem = "the priority must be low, normal or high";
     if (problem) return library_report_invalid(db, problem);
     const struct library_request_id fresh = library_request_id_new();
     command.request_id =

@@ -19,7 +19,7 @@ struct admin_options {
     ADMIN_OPTION(struct admin_options, name, kind, field, fallback, unit, minimum, maximum, help)
 #define ADMIN_SHARED                                                      \
     OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000, \
-           "give up after so long"),                                      \
+           "give up after this long"),                                    \
         COMMON_OPTIONS(struct admin_options)
 
 static const struct config_option metrics_options[] = {
@@ -30,8 +30,8 @@ static const struct config_option metrics_options[] = {
 
 static const struct config_table metrics_table = {
     .command = "admin metrics",
-    .synopsis = "Prints what a process counts, in the Prometheus text format. Every placement "
-                "member, node and router can be asked.",
+    .synopsis =
+        "Prints the metrics of a placement member, node or router in the Prometheus text format.",
     .examples = "  flotilla admin metrics --address 127.0.0.1:7101\n"
                 "  flotilla admin metrics --address 127.0.0.1:7000 | grep rpc_server_calls\n",
     .options = metrics_options,
@@ -63,7 +63,7 @@ static void metrics_came(void *ctx, const struct rpc_status *status, struct slic
     bool older = status->code == RPC_UNIMPLEMENTED;
     common_complain_text(admin->table->command, "%.*s%s", (int)status->text.len,
                          (const char *)status->text.data,
-                         older ? "; is it a process of flotilla, of this version?" : "");
+                         older ? "; is it a flotilla server of this version?" : "");
     admin->exit_code = CMD_FAILED;
 }
 
@@ -115,7 +115,7 @@ static int run_metrics_command(const struct command_args *args) {
 
 const struct command command_admin_metrics = {
     .name = "metrics",
-    .help = "what a process counts",
+    .help = "print the metrics of one server",
     .run = run_metrics_command,
     .table = &metrics_table,
 };

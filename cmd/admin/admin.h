@@ -14,11 +14,12 @@
 #define ADMIN_PLACEMENT(type)                                                                \
     ADMIN_OPTION(type, "placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001", "", 0, 0, \
                  "addresses of the placement driver's members, comma-separated")
-#define ADMIN_JSON(type) \
-    ADMIN_OPTION(type, "json", CONFIG_BOOL, json, "false", "", 0, 0, "one line of JSON, no text")
+#define ADMIN_JSON(type)                                             \
+    ADMIN_OPTION(type, "json", CONFIG_BOOL, json, "false", "", 0, 0, \
+                 "print one line of JSON instead of text")
 #define ADMIN_WATCH(type)                                              \
     ADMIN_OPTION(type, "watch", CONFIG_BOOL, watch, "false", "", 0, 0, \
-                 "print it again every second, until Ctrl-C")
+                 "print again every second, until Ctrl-C")
 
 /* A router for one command's requests. INVALID with a sentence: an address is unreadable. */
 enum status admin_router_new(struct rpc_loop *loop, const char *placement,

@@ -34,17 +34,17 @@ struct check_options {
 static const struct config_option check_options[] = {
     OPTION("range", CONFIG_U64, range, "0", "", 0, UINT64_MAX, "the range's id; 0: all ranges"),
     OPTION("timeout-s", CONFIG_U64, timeout_s, "60", "s", 1, 86400,
-           "give up on a range after so long"),
-    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "one line of JSON, no text"),
+           "give up on a range after this long"),
+    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "print one line of JSON instead of text"),
     ADMIN_PLACEMENT(struct check_options),
     COMMON_OPTIONS(struct check_options),
 };
 
 static const struct config_table check_table = {
     .command = "admin check",
-    .synopsis = "Has every replica of a range hash its data at the same log index, and compares. "
-                "Clients are served meanwhile. Exits with 0 only if all replicas have answered "
-                "and agree.",
+    .synopsis =
+        "Makes every replica of a range hash its data at the same log index, and compares the "
+        "hashes. Clients are served meanwhile. Exits with 0 only if all replicas answer and agree.",
     .examples = "  flotilla admin check\n"
                 "  flotilla admin check --range 3 --json\n",
     .options = check_options,
@@ -167,7 +167,7 @@ static bool check_range(struct check *check, struct slice key) {
         else if (check->options.range || range_descriptor_contains(&check->attempt.descriptor, key))
             return true;
         else if (rpc_loop_now_us(session->loop) >= deadline_us)
-            return maintenance_fail(session, "placement has not heard of a split: try again");
+            return maintenance_fail(session, "placement has not yet learned of a split: try again");
         else
             admin_pause(session->loop, POLL_US_MAX);
         if (!maintenance_load_map(session)) return false;
@@ -206,18 +206,20 @@ static const char *why_missing(const struct answer *answer) {
 
 static const char *advise(const struct attempt *attempt, enum verdict verdict, bool outvoted) {
     if (verdict == DIFFERENT)
-        return "The hashes cannot tell which replica is whole: equal ones may be copies of one "
-               "damaged replica. Fewer rows suggest a loss, but prove none. Remove no replica yet. "
-               "\"Replicas may differ\" in docs/operations.md says how to find out.";
+        return "The hashes cannot tell which replica is intact: equal ones may be copies of one "
+               "damaged replica. Fewer rows suggest a loss, but do not prove it. Do not remove a "
+               "replica yet. \"Replicas may differ\" in docs/troubleshooting.md says how to find "
+               "out.";
     if (outvoted)
-        return "The directory of the node that cannot read its data is lost as a whole: its "
-               "ranges share their files. Stop that node, keep the directory, and check the disk. "
-               "Start a node with an empty directory, and give it the replicas (flotilla admin "
-               "move-replica). \"Replicas may differ\" in docs/operations.md has the steps.";
+        return "Treat the whole directory of the node that cannot read its data as lost, because "
+               "its ranges share files. Stop that node, keep the directory, and check the disk. "
+               "Start a node with an empty directory, and move the replicas to it (flotilla admin "
+               "range move-replica). \"Replicas may differ\" in docs/troubleshooting.md has the "
+               "steps.";
     for (uint32_t i = 0; i < attempt->descriptor.replica_count; i++)
         if (attempt->answers[i].state == RANGE_CHECKSUM_UNREADABLE)
-            return "Too few replicas can be read to do without any. Keep copies of the nodes' "
-                   "directories, and start the nodes that are down.";
+            return "Too few replicas are readable to give up any of them. Keep copies of the "
+                   "nodes' directories, and start the nodes that are down.";
     return NULL;
 }
 
@@ -306,7 +308,7 @@ static int admin_check(const struct command_args *args) {
 
 const struct command command_admin_check = {
     .name = "check",
-    .help = "compare the data of ranges' replicas",
+    .help = "verify that the replicas of each range hold the same data",
     .run = admin_check,
     .table = &check_table,
 };

@@ -25,17 +25,18 @@ struct contention_options {
                  help)
 
 static const struct config_option option_list[] = {
-    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "one line of JSON instead of text"),
-    OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000, "give up after so long"),
+    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "print one line of JSON instead of text"),
+    OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
+           "give up after this long"),
     ADMIN_PLACEMENT(struct contention_options),
     COMMON_OPTIONS(struct contention_options),
 };
 
 static const struct config_table contention_table = {
     .command = "admin contention",
-    .synopsis = "Prints the requests that wait for a lock at this moment: the key, and the "
-                "transaction that holds it. Keys that you may not read are redacted. Exit code 0 "
-                "only if every node has answered.",
+    .synopsis = "Lists the requests that are waiting for a lock, each with the key and the "
+                "transaction that holds it. Keys that you may not read are redacted. Exits with 0 "
+                "only if every node answers.",
     .examples = "  flotilla admin contention\n"
                 "  flotilla admin contention --json\n",
     .options = option_list,
@@ -178,7 +179,7 @@ static int run_contention(const struct command_args *args) {
         if (command.text.len > 0)
             printf("%.*s", (int)command.text.len, (const char *)command.text.data);
         else if (command.exit_code == CMD_OK)
-            printf("nobody waits for a lock\n");
+            printf("no request is waiting for a lock\n");
     }
     buf_done(&command.text);
     config_free_values(&contention_table, &command.options);
@@ -187,7 +188,7 @@ static int run_contention(const struct command_args *args) {
 
 const struct command command_admin_contention = {
     .name = "contention",
-    .help = "who waits for whose lock",
+    .help = "list the requests that are waiting for locks",
     .run = run_contention,
     .table = &contention_table,
 };

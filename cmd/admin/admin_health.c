@@ -96,7 +96,7 @@ static void judge_counts(struct verdict *verdict, const cJSON *status) {
          "start the nodes of their replicas: `flotilla admin ranges --problems`"},
         {"ranges_under_replicated", "ranges are under-replicated",
          "start or add nodes, or wait for repair: `flotilla admin ranges --problems`"},
-        {"problems_total", "problems hold placement up",
+        {"problems_total", "problems block placement",
          "read their reasons, at the nodes and under `problems`"},
         {"clock_ahead_ms", "ms is how far placement's clock is ahead",
          "set the clock of the leading member's machine"},

@@ -19,9 +19,9 @@ struct token_options {
 
 static const struct config_option token_option_table[] = {
     ADMIN_OPTION(struct token_options, "lifetime-s", CONFIG_U64, lifetime_s, "900", "s", 1,
-                 JOIN_TOKEN_LIFETIME_S_MAX, "the token expires after so long"),
+                 JOIN_TOKEN_LIFETIME_S_MAX, "the token expires after this long"),
     ADMIN_OPTION(struct token_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1,
-                 600000, "give up after so long"),
+                 600000, "give up after this long"),
     ADMIN_PLACEMENT(struct token_options),
     ADMIN_JSON(struct token_options),
     COMMON_OPTIONS(struct token_options),
@@ -31,7 +31,7 @@ static const struct config_table token_table = {
     .command = "admin join-token",
     .synopsis = "Prints a token with which one new node gets its certificate (flotilla node "
                 "--join-token). Keep it secret: a node can read all data. Placement must run with "
-                "--ca-dir. --json also tells the name and the serial number of that certificate.",
+                "--ca-dir. --json also prints the name and the serial number of that certificate.",
     .examples = "  flotilla admin join-token --certs-dir certs/root\n",
     .options = token_option_table,
     .option_count = OPTION_COUNT(token_option_table),
@@ -70,7 +70,7 @@ static int run_join_token(const struct command_args *args) {
 
 const struct command command_admin_join_token = {
     .name = "join-token",
-    .help = "a one-time token with which a new node gets its certificate",
+    .help = "issue a one-time token that gets a new node its certificate",
     .run = run_join_token,
     .table = &token_table,
 };

@@ -24,10 +24,10 @@ struct members_options {
 
 #define MEMBERS_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
     ADMIN_OPTION(struct members_options, name, kind, field, fallback, unit, minimum, maximum, help)
-#define MEMBERS_SHARED(timeout)                                                      \
-    MEMBERS_OPTION("timeout-s", CONFIG_U64, timeout_s, timeout, "s", 1, 86400,       \
-                   "give up after so long; what was begun goes on"),                 \
-        ADMIN_JSON(struct members_options), ADMIN_PLACEMENT(struct members_options), \
+#define MEMBERS_SHARED(timeout)                                                        \
+    MEMBERS_OPTION("timeout-s", CONFIG_U64, timeout_s, timeout, "s", 1, 86400,         \
+                   "stop waiting after this long; a change that has begun continues"), \
+        ADMIN_JSON(struct members_options), ADMIN_PLACEMENT(struct members_options),   \
         COMMON_OPTIONS(struct members_options)
 #define MEMBERS_MEMBER(help) MEMBERS_OPTION("member", CONFIG_TEXT, member, NULL, "", 0, 0, help)
 
@@ -38,55 +38,54 @@ static const struct config_option list_options[] = {
 
 static const struct config_table list_table = {
     .command = "admin members list",
-    .synopsis = "Prints placement's members: where they are, who votes and who leads, whether they "
-                "are heard, and how much of the log they lack.",
+    .synopsis = "Lists the members of placement: their addresses, which vote and which leads, "
+                "whether they are reachable, and how far their logs are behind.",
     .examples = "  flotilla admin members list\n",
     .options = list_options,
     .option_count = OPTION_COUNT(list_options),
 };
 
 static const struct config_option add_options[] = {
-    MEMBERS_OPTION("address", CONFIG_ADDRESS, member, NULL, "", 0, 0,
-                   "where the new member serves"),
+    MEMBERS_OPTION("address", CONFIG_ADDRESS, member, NULL, "", 0, 0, "address of the new member"),
     MEMBERS_SHARED("600"),
 };
 
 static const struct config_table add_table = {
     .command = "admin members add",
-    .synopsis =
-        "Says how to start a new member, and tells how far it is until it has joined, has the "
-        "whole log, and votes. One that would make the number of voters even stands by.",
+    .synopsis = "Prints the command that starts a new member, then shows its progress until it has "
+                "joined, caught up and become a voter. A member that would make the number of "
+                "voters even becomes a standby.",
     .examples = "  flotilla admin members add --address db4.example:7001\n",
     .options = add_options,
     .option_count = OPTION_COUNT(add_options),
 };
 
 static const struct config_option remove_options[] = {
-    MEMBERS_MEMBER("id, name or address of the member that is to go"),
+    MEMBERS_MEMBER("id, name or address of the member to remove"),
     CONFIRM_OPTION(struct members_options),
     MEMBERS_OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
-                   "although fewer than a majority of the others is there"),
+                   "remove it even if fewer than a majority of the others are reachable"),
     MEMBERS_SHARED("30"),
 };
 
 static const struct config_table remove_table = {
     .command = "admin members remove",
-    .synopsis = "Removes a member of placement, and waits until it is gone. A member that stands "
-                "by takes its place; one that leads hands over first. Its process ends, and its "
-                "directory is of no use afterwards.",
+    .synopsis = "Removes a member of placement and waits until it is gone. A standby takes its "
+                "place, and a leader hands over first. The member's process exits, and its data "
+                "directory cannot be used again.",
     .examples = "  flotilla admin members remove --member 3\n",
     .options = remove_options,
     .option_count = OPTION_COUNT(remove_options),
 };
 
 static const struct config_option transfer_options[] = {
-    MEMBERS_MEMBER("id, name or address of the member that is to lead"),
+    MEMBERS_MEMBER("id, name or address of the new leader"),
     MEMBERS_SHARED("30"),
 };
 
 static const struct config_table transfer_table = {
     .command = "admin members transfer-leader",
-    .synopsis = "Makes a member of placement lead, and waits until it does.",
+    .synopsis = "Transfers the leadership of placement to a member, and waits until it leads.",
     .examples = "  flotilla admin members transfer-leader --member 2\n",
     .options = transfer_options,
     .option_count = OPTION_COUNT(transfer_options),
@@ -143,9 +142,9 @@ static void print_member(struct buf *out, const struct placement_member_status *
                (const char *)member->address.data,
                member->voter     ? "votes"
                : member->learner ? "listens"
-                                 : "takes no part");
+                                 : "not participating");
     if (member->leads) buf_printf(out, ", leads");
-    if (member->fate != PLACEMENT_MEMBER_STAYS) buf_printf(out, ", is to leave");
+    if (member->fate != PLACEMENT_MEMBER_STAYS) buf_printf(out, ", leaving");
     if (serves && !member->alive) buf_printf(out, ", SILENT");
     if (serves && member->behind_entries != UINT64_MAX)
         buf_printf(out, ", %" PRIu64 " entries behind", member->behind_entries);
@@ -323,7 +322,7 @@ static int change(struct members_command *command, void (*ask)(struct members_co
         if (!passes && !(asked && command->status == STATUS_NOT_FOUND)) return complain(command);
         if (!pause_ends_in_time(command)) {
             if (command->status == STATUS_OK)
-                buf_printf(&command->text, "it was begun and is not done yet");
+                buf_printf(&command->text, "the change has begun but is not finished yet");
             return complain(command);
         }
     }
@@ -332,7 +331,8 @@ static int change(struct members_command *command, void (*ask)(struct members_co
 static int run_remove(struct members_command *command) {
     if (!find_member(command)) return complain(command);
     if (!confirm(remove_table.command, command->options.yes,
-                 "member %" PRIu64 " and its data directory will never return", command->member))
+                 "member %" PRIu64 " and its data directory can never rejoin the cluster",
+                 command->member))
         return CMD_FAILED;
     return change(command, ask_to_remove, is_removed);
 }
@@ -389,28 +389,28 @@ static int members_add(const struct command_args *args) {
 
 static const struct command command_add = {
     .name = "add",
-    .help = "say how to start one more, and wait for it",
+    .help = "print how to start a new member, and wait until it joins",
     .run = members_add,
     .table = &add_table,
 };
 
 static const struct command command_list = {
     .name = "list",
-    .help = "where they are, who votes and leads",
+    .help = "list the members and their roles",
     .run = members_list,
     .table = &list_table,
 };
 
 static const struct command command_remove = {
     .name = "remove",
-    .help = "let one go for good",
+    .help = "remove a member permanently",
     .run = members_remove,
     .table = &remove_table,
 };
 
 static const struct command command_transfer = {
     .name = "transfer-leader",
-    .help = "let another lead",
+    .help = "transfer the leadership to another member",
     .run = members_transfer,
     .table = &transfer_table,
 };
@@ -420,6 +420,6 @@ static const struct command *const members_parts[] = {&command_list, &command_ad
 
 const struct command command_admin_members = {
     .name = "members",
-    .help = "the members of placement",
+    .help = "list, add or remove members of placement",
     .parts = members_parts,
 };

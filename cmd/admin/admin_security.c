@@ -69,7 +69,7 @@ static void print_first_expiry(const cJSON *servers, struct buf *lines) {
     cJSON_ArrayForEach(server, servers) {
         uint64_t expiry_s = admin_number(server, "expiry_s");
         if (expiry_s == 0)
-            buf_printf(lines, "TLS: %s did not say how it is secured\n",
+            buf_printf(lines, "TLS: %s did not report its security settings\n",
                        admin_text(server, "address"));
         else if (!first || expiry_s < admin_number(first, "expiry_s"))
             first = server;
@@ -89,8 +89,9 @@ void admin_security_report(struct rpc_loop *loop, uint64_t timeout_us, cJSON *st
     if (rpc_tls_dials_plaintext(rpc_loop_tls(loop))) { /* the answers are the proof */
         cJSON_DeleteItemFromObjectCaseSensitive(status, "certificates");
         json_add_bool(status, "insecure", true);
-        buf_printf(lines,
-                   "INSECURE: plaintext is accepted; whoever reaches a port may do everything\n");
+        buf_printf(
+            lines,
+            "INSECURE: plaintext is accepted; anyone who can reach a port has full access\n");
         return;
     }
     bool insecure = false;

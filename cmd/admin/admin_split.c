@@ -21,10 +21,10 @@ struct split_options {
     ADMIN_OPTION(struct split_options, name, kind, field, fallback, unit, minimum, maximum, help)
 
 static const struct config_option split_options[] = {
-    SPLIT_OPTION(
-        "key", CONFIG_TEXT, key, NULL, "", 0, 0,
-        "the first key of the new range; the range that holds it now keeps what is before"),
-    SPLIT_OPTION("timeout-s", CONFIG_U64, timeout_s, "10", "s", 1, 86400, "give up after so long"),
+    SPLIT_OPTION("key", CONFIG_TEXT, key, NULL, "", 0, 0,
+                 "the first key of the new range; the existing range keeps the keys before it"),
+    SPLIT_OPTION("timeout-s", CONFIG_U64, timeout_s, "10", "s", 1, 86400,
+                 "give up after this long"),
     ADMIN_JSON(struct split_options),
     ADMIN_PLACEMENT(struct split_options),
     COMMON_OPTIONS(struct split_options),
@@ -33,8 +33,8 @@ static const struct config_option split_options[] = {
 static const struct config_table split_table = {
     .command = "admin range split",
     .synopsis =
-        "Splits the range that holds a key before that key. No data moves, and nobody notices: "
-        "both halves are led where the range was led. May be run again at any time.",
+        "Splits the range that holds a key, so that a new range begins at that key. No data moves "
+        "and clients are not interrupted: both halves keep the same leader. Safe to run again.",
     .examples = "  flotilla admin range split --key issuer/MUNI-77/\n",
     .options = split_options,
     .option_count = OPTION_COUNT(split_options),
@@ -42,8 +42,9 @@ static const struct config_table split_table = {
 
 static const struct config_option merge_options[] = {
     SPLIT_OPTION("key", CONFIG_TEXT, key, NULL, "", 0, 0,
-                 "the first key of a range; the range before it has its keys from then on"),
-    SPLIT_OPTION("timeout-s", CONFIG_U64, timeout_s, "30", "s", 1, 86400, "give up after so long"),
+                 "the first key of the range to merge into the one before it"),
+    SPLIT_OPTION("timeout-s", CONFIG_U64, timeout_s, "30", "s", 1, 86400,
+                 "give up after this long"),
     ADMIN_JSON(struct split_options),
     ADMIN_PLACEMENT(struct split_options),
     COMMON_OPTIONS(struct split_options),
@@ -51,10 +52,10 @@ static const struct config_option merge_options[] = {
 
 static const struct config_table merge_table = {
     .command = "admin range merge",
-    .synopsis = "Merges the range that begins at a key into the one before it. No data moves. Both "
-                "must have their replicas on the same nodes, and all of these must answer; writes "
-                "to the absorbed range wait for some ten milliseconds. May be run again at any "
-                "time.",
+    .synopsis =
+        "Merges the range that begins at a key into the one before it. No data moves. Both ranges "
+        "must have their replicas on the same nodes, and all of those must be up. Writes to the "
+        "absorbed range wait for some tens of milliseconds. Safe to run again.",
     .examples = "  flotilla admin range merge --key issuer/MUNI-77/\n",
     .options = merge_options,
     .option_count = OPTION_COUNT(merge_options),
@@ -171,14 +172,14 @@ static int admin_merge(const struct command_args *args) {
 
 const struct command command_admin_split = {
     .name = "split",
-    .help = "make a range begin at a key",
+    .help = "split a range in two at a key",
     .run = admin_split,
     .table = &split_table,
 };
 
 const struct command command_admin_merge = {
     .name = "merge",
-    .help = "make no range begin at a key",
+    .help = "merge the two ranges that meet at a key",
     .run = admin_merge,
     .table = &merge_table,
 };

@@ -38,22 +38,22 @@ struct recover_options {
 #define OPTION(...) ADMIN_OPTION(struct recover_options, __VA_ARGS__)
 
 static const struct config_option recover_options[] = {
-    OPTION("dry-run", CONFIG_BOOL, dry_run, "false", "", 0, 0, "show the plan, change nothing"),
+    OPTION("dry-run", CONFIG_BOOL, dry_run, "false", "", 0, 0, "show the plan and change nothing"),
     CONFIRM_OPTION(struct recover_options),
     OPTION("timeout-s", CONFIG_U64, timeout_s, "300", "s", 1, 86400,
-           "give up after so long; running the command again goes on"),
+           "give up after this long; run the command again to continue"),
     OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0,
-           "one line of JSON; the text goes to standard error"),
+           "print one line of JSON, and the text on standard error"),
     ADMIN_PLACEMENT(struct recover_options),
     COMMON_OPTIONS(struct recover_options),
 };
 
 static const struct config_table recover_table = {
     .command = "admin unsafe-recover",
-    .synopsis = "Gives up nodes (by name or id) for good, and lets ranges that have lost their "
-                "majority go on from the replicas that survive. ACKNOWLEDGED WRITES MAY BE LOST. "
-                "Shows first what may be lost, range by range, and asks. Placement and all other "
-                "nodes must be running.",
+    .synopsis = "Permanently gives up the named nodes (by name or id), and restarts the ranges "
+                "that have lost their majority from the surviving replicas. ACKNOWLEDGED WRITES "
+                "MAY BE LOST. It first shows what may be lost, range by range, and asks for "
+                "confirmation. Placement and all other nodes must be running.",
     .examples = "  flotilla admin unsafe-recover db2 db3 --dry-run\n"
                 "  flotilla admin unsafe-recover 2 3 --yes --json\n",
     .options = recover_options,
@@ -107,7 +107,8 @@ static bool add_lost(struct recovery *recovery, const char *name) {
     bool alive = cJSON_IsFalse(admin_item(node, "down"));
     cJSON_Delete(answer);
     if (node_id == 0) {
-        buf_printf(&session->error, " (node %s; one that was given up goes by its id)", name);
+        buf_printf(&session->error, " (node %s; name a node that was already given up by its id)",
+                   name);
         return false;
     }
     if (alive || maintenance_ask_node(session, node_id, &list_replicas))
@@ -186,12 +187,12 @@ static size_t count_steps(const struct recovery *recovery, enum range_unsafe_ver
 
 static void describe_loss(const struct range_survivor *chosen, struct buf *line) {
     time_t seconds = (time_t)((chosen->last_commit_ts >> MVCC_TS_COUNTER_BITS) / 1000);
-    char since[64] = "the range was made";
+    char since[64] = "the range was created";
     struct tm utc;
     if (seconds && gmtime_r(&seconds, &utc))
         (void)strftime(since, sizeof(since), "%F %T UTC", &utc); /* it fits */
     buf_printf(line,
-               "; goes on from node %" PRIu64 " at log index %" PRIu64
+               "; resumes from node %" PRIu64 " at log index %" PRIu64
                "; writes since %s MAY BE LOST",
                chosen->node_id, chosen->last.index, since);
 }
@@ -331,8 +332,9 @@ static bool take_steps(struct recovery *recovery) {
         /* Twice: the right half of a split is reported a moment after the left one. */
         if ((left == 0 && before == 0) || rpc_loop_now_us(session->loop) >= deadline_us)
             return tell_steps(recovery, "remaining") == 0 ||
-                   maintenance_fail(session, "not all keys are served again (docs/operations.md, "
-                                             "The majority of a range's replicas is lost)");
+                   maintenance_fail(session,
+                                    "some keys are still not served (see docs/troubleshooting.md "
+                                    "on a range that has lost its majority)");
         if (left != before && left > 0) fprintf(recovery->text, "%zu ranges to go\n", left);
         before = left;
         admin_pause(session->loop, ROUND_US);
@@ -376,10 +378,10 @@ static int recover(struct recovery *recovery) {
                      count_steps(recovery, RANGE_UNSAFE_SHRINK)))
         return CMD_FAILED;
     if (fence(recovery) && take_steps(recovery)) {
-        fprintf(recovery->text, "done; placement adds replicas as far as it has nodes for them\n");
+        fprintf(recovery->text, "done; placement restores the replicas if it has enough nodes\n");
         return CMD_OK;
     }
-    buf_printf(error, "; to go on: flotilla admin unsafe-recover");
+    buf_printf(error, "; to continue: flotilla admin unsafe-recover");
     for (size_t i = 0; i < recovery->loss.count; i++)
         buf_printf(error, " %" PRIu64, recovery->lost_ids[i]);
     common_complain(recover_table.command, error);
@@ -412,7 +414,7 @@ static int admin_unsafe_recover(const struct command_args *args) {
 
 const struct command command_admin_unsafe_recover = {
     .name = "unsafe-recover",
-    .help = "go on without a majority that is lost for good",
+    .help = "recover ranges that have lost their majority; may lose writes",
     .run = admin_unsafe_recover,
     .table = &recover_table,
 };

@@ -11,7 +11,7 @@
 
 #define RETRY_PAUSE_US 100000u
 /* How release 747247ff refuses an admin request that it does not know. */
-#define UNKNOWN_REQUEST "this version of flotilla does not know what is asked for"
+#define UNKNOWN_REQUEST "this version of flotilla does not support the request"
 
 struct upgrade_options {
     struct common_options common;
@@ -23,7 +23,7 @@ struct upgrade_options {
 static const struct config_option option_list[] = {
     ADMIN_JSON(struct upgrade_options),
     ADMIN_OPTION(struct upgrade_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1,
-                 600000, "give placement so long to answer"),
+                 600000, "how long to wait for placement"),
     ADMIN_PLACEMENT(struct upgrade_options),
     COMMON_OPTIONS(struct upgrade_options),
 };
@@ -31,7 +31,7 @@ static const struct config_option option_list[] = {
 static const struct config_table status_table = {
     .command = "admin upgrade status",
     .synopsis = "Prints the cluster version, the newest version that each node and placement "
-                "member knows, and whether the upgrade can be finalized.",
+                "member supports, and whether the upgrade can be finalized.",
     .examples = "  flotilla admin upgrade status\n"
                 "  flotilla admin upgrade status --json\n",
     .options = option_list,
@@ -41,8 +41,8 @@ static const struct config_table status_table = {
 static const struct config_table finalize_table = {
     .command = "admin upgrade finalize",
     .synopsis = "Lets the cluster use the formats of the new binary. This cannot be undone: "
-                "afterwards no node or placement member starts with the old binary. It is refused "
-                "while one of them is old or unheard.",
+                "afterwards no node or placement member can start with the old binary. It is "
+                "refused while one of them is old or unreachable.",
     .examples = "  flotilla admin upgrade finalize\n",
     .options = option_list,
     .option_count = OPTION_COUNT(option_list),
@@ -88,7 +88,7 @@ static void answer_from_status(struct admin_asker *asker, const cJSON *status, b
         asker->json = json_object();
         placement_upgrade_add_json(&upgrade, asker->json);
         placement_upgrade_print(&upgrade, &asker->text);
-        buf_printf(&asker->text, "other members are listed once a new one leads\n");
+        buf_printf(&asker->text, "the other members are listed once an upgraded member leads\n");
     }
     memory_free(processes);
 }
@@ -163,13 +163,16 @@ static int run_finalize(const struct command_args *args) {
     return run(&finalize_table, PLACEMENT_ADMIN_UPGRADE_FINALIZE, args);
 }
 
-static const struct command command_status = {
-    .name = "status", .help = "how far an upgrade is", .run = run_status, .table = &status_table};
+static const struct command command_status = {.name = "status",
+                                              .help = "show the progress of an upgrade",
+                                              .run = run_status,
+                                              .table = &status_table};
 static const struct command command_finalize = {.name = "finalize",
-                                                .help = "end an upgrade; there is no way back",
+                                                .help =
+                                                    "finalize an upgrade; this cannot be undone",
                                                 .run = run_finalize,
                                                 .table = &finalize_table};
 
 static const struct command *const parts[] = {&command_status, &command_finalize, NULL};
 const struct command command_admin_upgrade = {
-    .name = "upgrade", .help = "follow and finalize a rolling upgrade", .parts = parts};
+    .name = "upgrade", .help = "check and finalize a rolling upgrade", .parts = parts};

@@ -23,7 +23,7 @@ struct user_options {
 #define SHARED                                                                                   \
     ADMIN_JSON(struct user_options),                                                             \
         ADMIN_OPTION(struct user_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, \
-                     600000, "give placement so long to answer"),                                \
+                     600000, "how long to wait for placement"),                                  \
         ADMIN_PLACEMENT(struct user_options), COMMON_OPTIONS(struct user_options)
 
 static const struct config_option plain_options[] = {SHARED};
@@ -31,8 +31,8 @@ static const struct config_option grant_options[] = {
     OPTION("hex", CONFIG_BOOL, hex, "false", "PREFIX is hexadecimal"), SHARED};
 static const struct config_option password_options[] = {
     OPTION("new-password-file", CONFIG_PATH, new_password_file, "",
-           "its first line is the new password; default: ask at the terminal"),
-    OPTION("none", CONFIG_BOOL, none, "false", "take the password away"), SHARED};
+           "read the new password from the first line of this file instead of the terminal"),
+    OPTION("none", CONFIG_BOOL, none, "false", "remove the password"), SHARED};
 
 /* A request, and what its slices point to. */
 struct session {
@@ -71,7 +71,7 @@ static void read_grant(struct session *session) {
             &session->error,
             "PERMISSIONS is a list of read, write, admin, backup and monitor, such as read,write");
     else if (session->options.hex && !kv_parse_hex(change->prefix, &session->prefix))
-        buf_printf(&session->error, "with --hex, PREFIX is pairs of hexadecimal digits");
+        buf_printf(&session->error, "with --hex, PREFIX must be pairs of hexadecimal digits");
     if (session->options.hex) change->prefix = slice_from_buf(&session->prefix);
 }
 
@@ -84,7 +84,7 @@ static void read_new_password(struct session *session) {
     if (!file[0] && !slice_equal(slice_from_secret(&password), slice_from_secret(&again))) {
         buf_printf(&session->error, "the two passwords differ: try again");
     } else if (password.len < PASSWORD_BYTES_MIN || password.len > PASSWORD_BYTES_MAX) {
-        buf_printf(&session->error, "a password has %u to %u bytes", PASSWORD_BYTES_MIN,
+        buf_printf(&session->error, "a password must have %u to %u bytes", PASSWORD_BYTES_MIN,
                    PASSWORD_BYTES_MAX);
     } else {
         session->verifier = password_verifier_new(slice_from_secret(&password));
@@ -167,48 +167,50 @@ static int run(const struct config_table *table, const struct placement_admin_re
         .name = #verb, .help = help_, .run = run_##noun##_##verb, .table = &noun##_##verb##_table}
 
 COMMAND(user, list, LIST(PLACEMENT_ADMIN_USERS), plain_options, OPERANDS("[USER]", 0, 1),
-        "users and their roles", "Prints users, their roles, and who has a password.", "--json");
+        "list users and their roles", "Prints users, their roles, and who has a password.",
+        "--json");
 COMMAND(user, add, CHANGE(ACCESS_USER_ADD), plain_options, OPERANDS("USER", 1, 1), "add a user",
-        "Adds a user, who may do nothing yet. The user logs in with a certificate (flotilla cert "
-        "create-client) or a password (flotilla admin user password).",
+        "Adds a user, who has no permissions yet. The user logs in with a certificate (flotilla "
+        "cert create-client) or a password (flotilla admin user password).",
         "ada");
 COMMAND(user, remove, CHANGE(ACCESS_USER_REMOVE), plain_options, OPERANDS("USER", 1, 1),
         "remove a user",
-        "Removes a user and voids the user's tokens. Revoke the certificates too: they would fit a "
-        "later user of this name.",
+        "Removes a user and invalidates the user's tokens. Revoke the certificates too: they would "
+        "be valid for a later user of the same name.",
         "ada");
 COMMAND(user, password, CHANGE(ACCESS_USER_PASSWORD), password_options, OPERANDS("USER", 1, 1),
-        "set a user's password", "Sets a user's password, and voids the tokens of the old one.",
-        "ada");
+        "set a user's password",
+        "Sets a user's password, and invalidates the tokens issued for the old one.", "ada");
 COMMAND(user, grant, CHANGE(ACCESS_USER_GRANT), plain_options, OPERANDS("USER ROLE", 2, 2),
-        "give a user a role", "Gives a user a role. The roles root and monitor are built in.",
-        "ada shop");
+        "grant a role to a user",
+        "Grants a role to a user. The roles root and monitor are built in.", "ada shop");
 COMMAND(user, revoke, CHANGE(ACCESS_USER_REVOKE), plain_options, OPERANDS("USER ROLE", 2, 2),
-        "take a role from a user", "Takes a role from a user.", "ada shop");
+        "revoke a role from a user", "Revokes a role from a user.", "ada shop");
 
 COMMAND(role, list, LIST(PLACEMENT_ADMIN_ROLES), plain_options, OPERANDS("[ROLE]", 0, 1),
-        "roles and their permissions", "Prints roles, and their permissions on each key prefix.",
-        "--json");
+        "list roles and their permissions",
+        "Prints roles, and their permissions on each key prefix.", "--json");
 COMMAND(role, add, CHANGE(ACCESS_ROLE_ADD), plain_options, OPERANDS("ROLE", 1, 1), "add a role",
-        "Adds a role, which allows nothing yet.", "shop");
+        "Adds a role, which has no permissions yet.", "shop");
 COMMAND(role, remove, CHANGE(ACCESS_ROLE_REMOVE), plain_options, OPERANDS("ROLE", 1, 1),
-        "remove a role", "Removes a role, and takes it from its users.", "shop");
+        "remove a role", "Removes a role, and revokes it from its users.", "shop");
 COMMAND(role, grant, CHANGE(ACCESS_ROLE_GRANT), grant_options,
-        OPERANDS("ROLE PERMISSIONS PREFIX", 3, 3), "give a role permissions on a key prefix",
-        "Gives a role permissions on the keys that begin with PREFIX: read, write, admin, backup, "
+        OPERANDS("ROLE PERMISSIONS PREFIX", 3, 3), "grant a role permissions on a key prefix",
+        "Grants a role permissions on the keys that begin with PREFIX: read, write, admin, backup, "
         "monitor. The empty prefix, '', means every key and the cluster itself.",
         "shop read,write shop/");
 COMMAND(role, revoke, CHANGE(ACCESS_ROLE_REVOKE), grant_options,
-        OPERANDS("ROLE PERMISSIONS PREFIX", 3, 3), "take permissions from a role",
-        "Takes back permissions that a role was granted on exactly this prefix.",
-        "shop write shop/");
+        OPERANDS("ROLE PERMISSIONS PREFIX", 3, 3), "revoke permissions from a role",
+        "Revokes permissions that a role was granted on exactly this prefix.", "shop write shop/");
 
 static const struct command *const user_parts[] = {
     &user_list, &user_add, &user_remove, &user_password, &user_grant, &user_revoke, NULL};
 const struct command command_admin_user = {
-    .name = "user", .help = "who may log in, and with which roles", .parts = user_parts};
+    .name = "user", .help = "manage users, their passwords and roles", .parts = user_parts};
 
 static const struct command *const role_parts[] = {&role_list,  &role_add,    &role_remove,
                                                    &role_grant, &role_revoke, NULL};
-const struct command command_admin_role = {
-    .name = "role", .help = "permissions on key prefixes", .parts = role_parts};
+const struct command command_admin_role = {.name = "role",
+                                           .help =
+                                               "manage roles and their permissions on key prefixes",
+                                           .parts = role_parts};

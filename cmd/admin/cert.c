@@ -35,7 +35,7 @@ static enum status read_certificate(const char *directory, const char *name, str
     struct buf text = {0};
     enum status status = pem_file_read(directory, name, &text, error);
     if (!status && certificate_parse(slice_from_buf(&text), ret_certificate)) {
-        buf_printf(error, "%s/%s does not begin with a certificate in PEM", directory, name);
+        buf_printf(error, "%s/%s does not begin with a PEM certificate", directory, name);
         status = STATUS_CORRUPTION;
     }
     buf_done(&text);
@@ -150,7 +150,8 @@ static enum status check_renewal(const char *certs_dir, const struct principal *
     if (status ||
         strcmp(principal_format(&old.principal, held), principal_format(principal, wanted)) == 0)
         return STATUS_OK;
-    buf_printf(error, "%s is of %s: give %s a --certs-dir of its own", certs_dir, held, wanted);
+    buf_printf(error, "%s belongs to %s: give %s a --certs-dir of its own", certs_dir, held,
+               wanted);
     return STATUS_EXISTS;
 }
 
@@ -174,8 +175,8 @@ static enum status create_node(const struct cert_options *options, struct buf *e
     if (principal_parse(slice_from_text(name), &principal) && principal.kind != PRINCIPAL_USER)
         return issue(options, &principal, error);
     buf_printf(error,
-               "'%s' is none of placement, router, node:ID and node:NAME (at most %d letters, "
-               "digits and ._-@)",
+               "'%s' must be placement, router, node:ID or node:NAME (at most %d letters, digits "
+               "and ._-@)",
                name, ACCESS_NAME_BYTES_MAX);
     return STATUS_INVALID;
 }
@@ -187,7 +188,8 @@ static enum status create_client(const struct cert_options *options, struct buf 
     bool is_name = principal_parse(slice_from_buf(&name), &principal);
     buf_done(&name);
     if (is_name) return issue(options, &principal, error);
-    buf_printf(error, "a user's name has 1 to %d letters, digits and ._-@", ACCESS_NAME_BYTES_MAX);
+    buf_printf(error, "a user's name must have 1 to %d letters, digits and ._-@",
+               ACCESS_NAME_BYTES_MAX);
     return STATUS_INVALID;
 }
 
@@ -225,12 +227,14 @@ static enum status revoke_one(const struct cert_options *options, struct buf *er
 
 #define OPTION(name, kind, field, fallback, help) \
     { name, kind, offsetof(struct cert_options, field), fallback, "", 0, 0, help }
-#define OPTION_CA_DIR OPTION("ca-dir", CONFIG_PATH, ca_dir, NULL, "directory of the authority")
-#define OPTION_JSON OPTION("json", CONFIG_BOOL, json, "false", "one line of JSON, no text")
+#define OPTION_CA_DIR \
+    OPTION("ca-dir", CONFIG_PATH, ca_dir, NULL, "directory of the certificate authority")
+#define OPTION_JSON \
+    OPTION("json", CONFIG_BOOL, json, "false", "print one line of JSON instead of text")
 #define OPTION_LIFETIME(fallback)                                                              \
     {                                                                                          \
         "lifetime-s", CONFIG_U64, offsetof(struct cert_options, lifetime_s), fallback, "s", 1, \
-            LIFETIME_S_MAX, "the certificate expires after so long"                            \
+            LIFETIME_S_MAX, "the certificate expires after this long"                          \
     }
 #define OPTIONS_ISSUE                                                                      \
     OPTION_CA_DIR,                                                                         \
@@ -244,8 +248,8 @@ static enum status revoke_one(const struct cert_options *options, struct buf *er
 static const struct config_option ca_options[] = {OPTION_CA_DIR, OPTION_LIFETIME("315360000")};
 static const struct config_table ca_table = {
     .command = "cert create-ca",
-    .synopsis = "Creates a certificate authority for one cluster: ca.key and ca.crt. An authority "
-                "that exists is never replaced.",
+    .synopsis = "Creates a certificate authority for one cluster: ca.key and ca.crt. An existing "
+                "authority is never replaced.",
     .examples = "  flotilla cert create-ca --ca-dir ca\n",
     .options = ca_options,
     .option_count = OPTION_COUNT(ca_options),
@@ -254,12 +258,12 @@ static const struct config_table ca_table = {
 static const struct config_option node_options[] = {
     OPTIONS_ISSUE,
     OPTION("hosts", CONFIG_WORDS, hosts, AUTHORITY_HOSTS_LOOPBACK,
-           "DNS names and IP addresses at which gRPC clients dial it, comma-separated"),
+           "DNS names and IP addresses that gRPC clients use to reach the server, comma-separated"),
 };
 static const struct config_table node_table = {
     .command = "cert create-node",
-    .synopsis = "Issues a server's key and certificate. The same command renews both; a running "
-                "server takes them up by itself.",
+    .synopsis = "Issues a server's key and certificate. Run it again to renew both; a running "
+                "server reloads them automatically.",
     .examples = "  flotilla cert create-node placement --ca-dir ca --certs-dir certs/placement\n"
                 "  flotilla cert create-node node:db1 --ca-dir ca --certs-dir certs/db1 \\\n"
                 "      --hosts db1.example,192.0.2.1\n",
@@ -271,8 +275,8 @@ static const struct config_table node_table = {
 static const struct config_option client_options[] = {OPTIONS_ISSUE};
 static const struct config_table client_table = {
     .command = "cert create-client",
-    .synopsis = "Issues a user's key and certificate. The user root may do everything; any other, "
-                "what its roles allow.",
+    .synopsis = "Issues a user's key and certificate. The user root has full access; other users "
+                "have what their roles allow.",
     .examples = "  flotilla cert create-client root --ca-dir ca --certs-dir certs/root\n",
     .options = client_options,
     .option_count = OPTION_COUNT(client_options),
@@ -280,12 +284,12 @@ static const struct config_table client_table = {
 };
 
 static const struct config_option show_options[] = {
-    OPTION("certs-dir", CONFIG_PATH, certs_dir, "", "what to show when no PATH is given"),
+    OPTION("certs-dir", CONFIG_PATH, certs_dir, "", "directory to show when no PATH is given"),
     OPTION_JSON,
 };
 static const struct config_table show_table = {
     .command = "cert show",
-    .synopsis = "Prints whom a certificate names, its dates, its serial number, and whether the "
+    .synopsis = "Prints a certificate's identity, its validity, its serial number, and whether the "
                 "ca.crl beside it revokes it. PATH is a file or a certificate directory. The "
                 "certificate's signature is not verified.",
     .examples = "  flotilla cert show certs/db1\n  flotilla cert show ca/ca.crt --json\n",
@@ -341,16 +345,19 @@ static int run_revoke(const struct command_args *args) {
 }
 
 static const struct command *const cert_parts[] = {
-    &(const struct command){"create-ca", "a certificate authority", run_ca, &ca_table},
-    &(const struct command){"create-node", "a server's certificate", run_node, &node_table},
-    &(const struct command){"create-client", "a user's certificate", run_client, &client_table},
-    &(const struct command){"show", "whom one names, and until when", run_show, &show_table},
-    &(const struct command){"revoke", "put one on the revocation list", run_revoke, &revoke_table},
+    &(const struct command){"create-ca", "create a certificate authority", run_ca, &ca_table},
+    &(const struct command){"create-node", "issue a server's certificate", run_node, &node_table},
+    &(const struct command){"create-client", "issue a user's certificate", run_client,
+                            &client_table},
+    &(const struct command){"show", "show a certificate's identity and validity", run_show,
+                            &show_table},
+    &(const struct command){"revoke", "add a certificate to the revocation list", run_revoke,
+                            &revoke_table},
     NULL};
 
 const struct command command_cert = {
     .name = "cert",
-    .help = "certificates for a secure cluster",
+    .help = "create, show and revoke TLS certificates",
     .parts = cert_parts,
     .interruptible = true,
 };

@@ -16,10 +16,10 @@ bool confirm(const char *command, bool yes, const char *format, ...) {
     va_end(arguments);
     (void)fflush(stdout); /* what the question is about comes before it */
     if (!isatty(STDIN_FILENO)) {
-        common_complain_text(command, "%s; nothing was changed: add --yes to go on", sentence);
+        common_complain_text(command, "%s; nothing was changed: add --yes to proceed", sentence);
         return false;
     }
-    fprintf(stderr, "%s. Go on? [y/N] ", sentence);
+    fprintf(stderr, "%s. Proceed? [y/N] ", sentence);
     if (fgets(answer, sizeof(answer), stdin) &&
         (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0))
         return true;

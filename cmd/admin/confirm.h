@@ -6,7 +6,7 @@
 
 /* Entry of an option table whose struct has `bool yes`. */
 #define CONFIRM_OPTION(type) \
-    { "yes", CONFIG_BOOL, offsetof(type, yes), "false", "", 0, 0, "go on without asking" }
+    { "yes", CONFIG_BOOL, offsetof(type, yes), "false", "", 0, 0, "do not ask for confirmation" }
 
 /* Whether `command` may go on. `format` makes a sentence, without a full stop, that says what will
  * happen. Unless `yes`, blocks until the terminal answers; standard input that is no terminal is

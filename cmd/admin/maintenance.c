@@ -122,7 +122,7 @@ static void json_came(void *ctx, enum status status, struct slice text, struct s
     struct question *question = ctx;
     if (!note_answer(question, status, text)) return;
     question->json = cJSON_ParseWithLength((const char *)json.data, json.len);
-    if (!question->json) maintenance_fail(question->session, "placement's answer is no JSON");
+    if (!question->json) maintenance_fail(question->session, "placement's answer is not JSON");
 }
 
 cJSON *maintenance_ask_placement(struct maintenance *session,

@@ -27,14 +27,14 @@ static void print_progress(void *ctx, struct bench_load *load) {
 
 static void signal_caught(void *ctx, uint32_t number) {
     struct load_run *run = ctx;
-    fprintf(stderr, "stopping: what is in flight is settled first\n");
+    fprintf(stderr, "stopping: waiting for the requests in flight\n");
     bench_session_interrupt(run->session);
 }
 
 static enum status check_target(const struct load_options *options, struct buf *error) {
     bool etcd = strcmp(options->target, "etcd") == 0;
     if (etcd && options->stages) {
-        buf_printf(error, "--stages: etcd does not say where its time goes");
+        buf_printf(error, "--stages does not work with etcd, which does not report its stages");
         return STATUS_INVALID;
     }
     if (etcd && options->endpoints[0] == '\0') {
@@ -51,7 +51,7 @@ static enum status check_target(const struct load_options *options, struct buf *
 
 static enum status check_options(const struct load_options *options, struct buf *error) {
     if (options->clients * options->in_flight > BENCH_IN_FLIGHT_MAX) {
-        buf_printf(error, "--clients times --in-flight is %" PRIu64 "; at most %u are possible",
+        buf_printf(error, "--clients times --in-flight is %" PRIu64 "; the limit is %u",
                    options->clients * options->in_flight, BENCH_IN_FLIGHT_MAX);
         return STATUS_INVALID;
     }

@@ -20,49 +20,52 @@ struct load_options {
     { name, kind, offsetof(type, load.field), fallback, unit, minimum, maximum, help }
 #define LOAD_OPTIONS(type)                                                                         \
     LOAD_ENTRY(type, "target", CONFIG_CHOICE, target, "flotilla", "flotilla|etcd", 0, 0,           \
-               "whom to load: flotilla, or etcd to compare with"),                                 \
+               "the system to load: flotilla, or etcd for comparison"),                            \
         LOAD_ENTRY(type, "router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,           \
-                   "addresses of routers, or of nodes, comma-separated"),                          \
+                   "addresses of routers or nodes, comma-separated"),                              \
         LOAD_ENTRY(type, "endpoints", CONFIG_ADDRESSES, endpoints, "", "", 0, 0,                   \
                    "etcd: addresses of its members, comma-separated"),                             \
-        LOAD_ENTRY(type, "spread", CONFIG_BOOL, spreads, "true", "", 0, 0,                         \
-                   "connections go to the addresses in turn; else all to the first that answers"), \
+        LOAD_ENTRY(                                                                                \
+            type, "spread", CONFIG_BOOL, spreads, "true", "", 0, 0,                                \
+            "spread the connections over all addresses, instead of using the first that answers"), \
         LOAD_ENTRY(type, "etcd-remember", CONFIG_BOOL, etcd_remembers, "false", "", 0, 0,          \
-                   "reservations begin with the revision that the client made last, unread"),      \
+                   "etcd: start each reservation from the revision that the client wrote last, "   \
+                   "without reading it"),                                                          \
         LOAD_ENTRY(type, "clients", CONFIG_U64, clients, "8", "", 1, BENCH_CLIENTS_MAX,            \
                    "clients"),                                                                     \
         LOAD_ENTRY(type, "connections", CONFIG_U64, connections, "0", "", 0, BENCH_CLIENTS_MAX,    \
-                   "connections that the clients share; 0: one each"),                             \
+                   "number of connections that the clients share; 0: one per client"),             \
         LOAD_ENTRY(type, "in-flight", CONFIG_U64, in_flight, "32", "", 1, BENCH_IN_FLIGHT_MAX,     \
                    "requests in flight per client; 1: one at a time"),                             \
         LOAD_ENTRY(type, "unary", CONFIG_BOOL, unary, "false", "", 0, 0,                           \
-                   "a gRPC call per request instead of the Pipe stream"),                          \
+                   "make one gRPC call per request instead of using the Pipe stream"),             \
         LOAD_ENTRY(type, "duration-s", CONFIG_U64, duration_s, "10", "s", 0, 86400,                \
                    "how long to issue operations; 0: until --count is reached"),                   \
         LOAD_ENTRY(type, "warm-up-s", CONFIG_U64, warm_up_s, "0", "s", 0, 3600,                    \
-                   "the same load before, which is not measured"),                                 \
+                   "run the load for this long before measuring"),                                 \
         LOAD_ENTRY(type, "count", CONFIG_U64, count, "0", "", 0, UINT64_C(1000000000),             \
-                   "how many operations to issue, if the duration allows; 0: no such bound"),      \
+                   "stop after this many operations, or when the duration ends; 0: no limit"),     \
         LOAD_ENTRY(type, "rate", CONFIG_U64, rate, "0", "/s", 0, 10000000,                         \
-                   "open loop: operations due per second, latency from when due; 0: closed loop"), \
+                   "operations per second in an open loop, with latency measured from the "        \
+                   "scheduled time; 0: closed loop"),                                              \
         LOAD_ENTRY(type, "burst", CONFIG_U64, burst, "1", "", 1, BENCH_IN_FLIGHT_MAX,              \
-                   "with --rate: so many operations are due together"),                            \
+                   "with --rate: schedule operations in bursts of this size"),                     \
         LOAD_ENTRY(type, "timeout-ms", CONFIG_U64, timeout_ms, "2000", "ms", 1, 600000,            \
-                   "deadline of each attempt; undecided operations are sent again"),               \
+                   "deadline of each attempt; operations with an unknown outcome are retried"),    \
         LOAD_ENTRY(type, "settle-s", CONFIG_U64, settle_s, "30", "s", 0, 3600,                     \
-                   "after the run: how long undecided operations are sent again"),                 \
+                   "how long to keep retrying operations with an unknown outcome after the run"),  \
         LOAD_ENTRY(type, "seed", CONFIG_U64, seed, "1", "", 0, UINT64_MAX,                         \
-                   "of the choice of keys and amounts"),                                           \
+                   "random seed for keys and amounts"),                                            \
         LOAD_ENTRY(type, "verify", CONFIG_BOOL, verify, "true", "", 0, 0,                          \
-                   "hold the data against what was acknowledged, at the end"),                     \
+                   "at the end, verify the data against what was acknowledged"),                   \
         LOAD_ENTRY(type, "progress", CONFIG_BOOL, progress, "true", "", 0, 0,                      \
-                   "a line each second on standard error"),                                        \
+                   "print a line of progress each second on standard error"),                      \
         LOAD_ENTRY(type, "stages", CONFIG_BOOL, stages, "false", "", 0, 0,                         \
-                   "show where the time of the measured writes went"),                             \
+                   "break the latency of the measured writes down by stage"),                      \
         LOAD_ENTRY(type, "placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001", "", 0, 0,     \
-                   "--stages: placement's members, which know where the nodes are"),               \
+                   "with --stages: addresses of placement's members, to find the nodes"),          \
         LOAD_ENTRY(type, "json", CONFIG_PATH, json, "", "", 0, 0,                                  \
-                   "file to write the final JSON line to as well")
+                   "also write the final JSON line to this file")
 
 /* What every connection takes in flight at least, whatever --in-flight says. */
 #define LOAD_RUN_IN_FLIGHT_MIN 64u

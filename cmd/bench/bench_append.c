@@ -27,16 +27,19 @@ struct append_options {
 
 static const struct config_option append_option_table[] = {
     APPEND_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
-                  "addresses of routers, or of nodes, comma-separated; the first that answers"),
-    APPEND_OPTION("clients", CONFIG_U64, clients, "8", "", 1, 1024, "transactions at a time"),
-    APPEND_OPTION("duration-s", CONFIG_U64, duration_s, "10", "s", 1, 86400, "of the load"),
+                  "addresses of routers or nodes, comma-separated; the first that answers is used"),
+    APPEND_OPTION("clients", CONFIG_U64, clients, "8", "", 1, 1024,
+                  "number of concurrent transactions"),
+    APPEND_OPTION("duration-s", CONFIG_U64, duration_s, "10", "s", 1, 86400,
+                  "how long to run the load"),
     APPEND_OPTION("think-ms", CONFIG_U64, think_ms, "0", "ms", 0, 10000,
-                  "between a client's steps"),
-    APPEND_OPTION("timeout-ms", CONFIG_U64, timeout_ms, "2000", "ms", 1, 300000, "of a request"),
+                  "pause between a client's steps"),
+    APPEND_OPTION("timeout-ms", CONFIG_U64, timeout_ms, "2000", "ms", 1, 300000,
+                  "time limit for each request"),
     APPEND_OPTION("settle-s", CONFIG_U64, settle_s, "120", "s", 1, 86400,
-                  "for the last outcomes, and again for the final reads"),
+                  "how long to wait for the last outcomes, and again for the final reads"),
     APPEND_OPTION("snapshot-isolation", CONFIG_BOOL, snapshot_isolation, "false", "", 0, 0,
-                  "run under that: write skew is reported, and is no failure"),
+                  "use snapshot isolation; write skew is then reported, but is not a failure"),
     APPEND_OPTION("history", CONFIG_PATH, history, "", "", 0, 0,
                   "write the history to this file, a line of JSON per transaction"),
     COMMON_OPTIONS(struct append_options),
@@ -44,9 +47,10 @@ static const struct config_option append_option_table[] = {
 
 static const struct config_table append_table = {
     .command = "bench append",
-    .synopsis = "Interactive transactions read and append to eight lists under append/0 to "
-                "append/7; split the ranges there. The history is searched for anomalies of "
-                "isolation. Exit code 0: there is none, 1: there is one, or no verdict.",
+    .synopsis =
+        "Runs interactive transactions that read and append to eight lists, append/0 to append/7; "
+        "split the ranges at those keys first. The history is then checked for isolation "
+        "anomalies. Exit codes: 0 none was found, 1 one was found or the check was inconclusive.",
     .examples = "  flotilla bench append --duration-s 30 --history history.jsonl\n",
     .options = append_option_table,
     .option_count = OPTION_COUNT(append_option_table),
@@ -210,7 +214,7 @@ static int cmd_append(const struct command_args *args) {
     if (!complete)
         common_complain_text(append_table.command,
                              "no verdict: nothing was committed, or not all was read back within "
-                             "--settle-s; does the cluster at %s serve?",
+                             "--settle-s; is the cluster at %s up?",
                              options.router);
     json_add_bool(figures, "complete", complete);
     common_print_json_take(figures);
@@ -221,7 +225,7 @@ static int cmd_append(const struct command_args *args) {
 
 const struct command command_bench_append = {
     .name = "append",
-    .help = "interactive transactions on lists, checked for anomalies",
+    .help = "append to lists in transactions, and check for anomalies",
     .run = cmd_append,
     .table = &append_table,
 };

@@ -29,7 +29,7 @@ struct hot_issuer_options {
         HOT_OPTION("issuers", CONFIG_U64, issuers, default_issuers, issuers_min,                \
                    BENCH_ISSUERS_MAX, "number of issuers"),                                     \
             HOT_OPTION("zipf", CONFIG_DOUBLE, zipf, default_zipf, 0, 0,                         \
-                       "skew of the issuers' popularity; 0: all alike"),                        \
+                       "skew of the issuers' popularity; 0: uniform"),                          \
             HOT_OPTION("amount-min", CONFIG_U64, amount_min, "1", 1, UINT32_MAX,                \
                        "smallest amount"),                                                      \
             HOT_OPTION("amount-max", CONFIG_U64, amount_max, "100", 1, UINT32_MAX,              \
@@ -37,9 +37,10 @@ struct hot_issuer_options {
             HOT_OPTION("limit", CONFIG_U64, limit, default_limit, 0, INT64_MAX,                 \
                        "exposure limit of each issuer"),                                        \
             HOT_OPTION("escrow", CONFIG_BOOL, escrow, default_escrow, 0, 0,                     \
-                       "adds return no result, and share their key with open transactions"),    \
+                       "use escrow adds, which return no result and do not wait for open "      \
+                       "transactions on their key"),                                            \
             HOT_OPTION("ledger", CONFIG_PATH, ledger, "", 0, 0,                                 \
-                       "file for the ledger, for `bench verify` later"),                        \
+                       "save the ledger to this file, for a later `bench verify`"),             \
             LOAD_OPTIONS(struct hot_issuer_options), COMMON_OPTIONS(struct hot_issuer_options), \
     }
 
@@ -53,12 +54,12 @@ static const struct config_option bank_options[] = HOT_OPTIONS(2, "256", "0", "1
 
 static const struct config_table hot_issuer_table = {
     .command = "bench hot-issuer",
-    .synopsis = "Makes reservations against issuers' exposure limits: one command each, that adds "
-                "to the exposure within its limit and inserts the reservation. Outcomes that are "
-                "unknown are settled by asking again with the same request id. Then every issuer "
-                "is read back: nothing acknowledged may be missing, nothing refused present, each "
-                "exposure the exact sum of its reservations and within its limit. Exit code 0 "
-                "only if so.",
+    .synopsis = "Makes reservations against issuers' exposure limits. Each is one write that adds "
+                "to the exposure within its limit and inserts the reservation. Unknown outcomes "
+                "are resolved by retrying with the same request id. At the end every issuer is "
+                "read back: every acknowledged reservation must be present, no refused one may be, "
+                "and each exposure must equal the sum of its reservations and be within its limit. "
+                "Exits with 0 only if all of that holds.",
     .examples = "  flotilla bench hot-issuer --duration-s 10\n"
                 "  flotilla bench hot-issuer --issuers 1 --limit 1000000000000 --clients 4 "
                 "--in-flight 128\n"
@@ -70,9 +71,9 @@ static const struct config_table hot_issuer_table = {
 
 static const struct config_table hot_pair_table = {
     .command = "bench hot-pair",
-    .synopsis = "Makes every reservation against the same two issuers, both or neither. They lie "
-                "in two ranges where the keys are cut as `bench split-keys --issuers 2 --ranges 2` "
-                "says. The data is verified at the end, as by `bench hot-issuer`.",
+    .synopsis = "Makes every reservation against the same two issuers, atomically. They are in two "
+                "ranges if the keys are split as `bench split-keys --issuers 2 --ranges 2` prints. "
+                "The data is verified at the end, as by `bench hot-issuer`.",
     .examples = "  flotilla bench hot-pair --duration-s 10\n"
                 "  flotilla bench hot-pair --no-escrow\n",
     .options = hot_pair_options,
@@ -81,8 +82,8 @@ static const struct config_table hot_pair_table = {
 
 static const struct config_table counterparties_table = {
     .command = "bench counterparties",
-    .synopsis = "Makes reservations against two issuers at once, both or neither, wherever they "
-                "lie. The data is verified at the end, as by `bench hot-issuer`.",
+    .synopsis = "Makes each reservation against two issuers atomically, in whichever ranges they "
+                "are. The data is verified at the end, as by `bench hot-issuer`.",
     .examples = "  flotilla bench counterparties --duration-s 10\n"
                 "  flotilla bench counterparties --zipf 0\n",
     .options = counterparties_options,
@@ -92,9 +93,9 @@ static const struct config_table counterparties_table = {
 static const struct config_table bank_table = {
     .command = "bench bank",
     .synopsis =
-        "Moves amounts between the exposures of two issuers, with a row for each side. No balance "
-        "may be further from zero than the limit. Use a cluster without reservations of other "
-        "workloads. The data is verified at the end, as by `bench hot-issuer`.",
+        "Transfers amounts between the exposures of two issuers, with a row for each side. No "
+        "balance may be further from zero than the limit. Use a cluster that has no reservations "
+        "from other workloads. The data is verified at the end, as by `bench hot-issuer`.",
     .examples = "  flotilla bench bank --duration-s 10\n"
                 "  flotilla bench bank --issuers 16 --limit 300\n",
     .options = bank_options,
@@ -154,7 +155,7 @@ static int run_hot_issuer(const struct config_table *table, struct hot_issuer_op
     struct load_run run;
     struct buf error = {0};
     if (options->amount_min > options->amount_max) {
-        common_complain_text(table->command, "--amount-min is above --amount-max");
+        common_complain_text(table->command, "--amount-min is greater than --amount-max");
         return CMD_USAGE;
     }
     enum status status =
@@ -229,15 +230,15 @@ static const struct config_option verify_options[] = {
     VERIFY_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
                   "address of the router"),
     VERIFY_OPTION("timeout-s", CONFIG_U64, timeout_s, "30", "s", 1, 3600,
-                  "give up after so long without progress"),
+                  "give up after this long without progress"),
     COMMON_OPTIONS(struct verify_options),
 };
 
 static const struct config_table verify_table = {
     .command = "bench verify",
-    .synopsis = "Holds the data against the ledger that `bench hot-issuer --ledger FILE` saved, "
-                "for instance after the whole cluster was killed and started again. Exit code 0 "
-                "only if nothing is lost, doubled or overbooked.",
+    .synopsis = "Verifies the data against the ledger that `bench hot-issuer --ledger FILE` saved, "
+                "for instance after the whole cluster was killed and restarted. Exits with 0 only "
+                "if nothing is lost, doubled or overbooked.",
     .examples = "  flotilla bench hot-issuer --ledger run.ledger\n"
                 "  flotilla bench verify --ledger run.ledger\n",
     .options = verify_options,
@@ -303,17 +304,17 @@ static const struct config_option split_options[] = {
     {"workload", CONFIG_CHOICE, offsetof(struct split_options, workload), "hot-issuer",
      "hot-issuer|put", 0, 0, "hot-issuer or put"},
     {"ranges", CONFIG_U64, offsetof(struct split_options, ranges), "16", "", 1, 100000,
-     "ranges to cut the key space into"},
+     "number of ranges to split the key space into"},
     {"issuers", CONFIG_U64, offsetof(struct split_options, issuers), "256", "", 1,
-     BENCH_ISSUERS_MAX, "hot-issuer: as the run will be given"},
+     BENCH_ISSUERS_MAX, "for hot-issuer: the --issuers of the run"},
     {"keys", CONFIG_U64, offsetof(struct split_options, keys), "100000", "", 1, BENCH_KEYS_MAX,
-     "put: as the run will be given"},
+     "for put: the --keys of the run"},
 };
 
 static const struct config_table split_table = {
     .command = "bench split-keys",
-    .synopsis = "Prints the keys, comma-separated, at which to cut the key space at a cluster's "
-                "birth so that a workload spreads over all ranges.",
+    .synopsis = "Prints the comma-separated keys at which to split a new cluster (placement "
+                "--split-keys), so that a workload spreads over all ranges.",
     .examples = "  flotilla placement --insecure --data-dir p1 \\\n"
                 "      --split-keys \"$(flotilla bench split-keys --ranges 16)\"\n",
     .options = split_options,
@@ -348,42 +349,42 @@ static int bench_split_keys(const struct command_args *args) {
 
 const struct command command_bench_hot_issuer = {
     .name = "hot-issuer",
-    .help = "reservations against issuers' limits, one of them hot",
+    .help = "reserve against issuers' limits, one of them hot",
     .run = bench_hot_issuer,
     .table = &hot_issuer_table,
 };
 
 const struct command command_bench_hot_pair = {
     .name = "hot-pair",
-    .help = "reservations against the same two limits, in two ranges",
+    .help = "reserve against the same two limits, in two ranges",
     .run = bench_hot_pair,
     .table = &hot_pair_table,
 };
 
 const struct command command_bench_counterparties = {
     .name = "counterparties",
-    .help = "reservations against two limits at once",
+    .help = "reserve against two limits at once",
     .run = bench_counterparties,
     .table = &counterparties_table,
 };
 
 const struct command command_bench_bank = {
     .name = "bank",
-    .help = "transfers between accounts in different ranges",
+    .help = "transfer between accounts in different ranges",
     .run = bench_bank,
     .table = &bank_table,
 };
 
 const struct command command_bench_verify = {
     .name = "verify",
-    .help = "hold the data against the ledger of an earlier run",
+    .help = "verify the data against the ledger of an earlier run",
     .run = bench_verify,
     .table = &verify_table,
 };
 
 const struct command command_bench_split_keys = {
     .name = "split-keys",
-    .help = "where to cut the key space for a workload",
+    .help = "print split keys that spread a workload over ranges",
     .run = bench_split_keys,
     .table = &split_table,
 };

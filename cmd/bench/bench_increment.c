@@ -23,19 +23,19 @@ struct increment_options {
 
 static const struct config_option increment_option_table[] = {
     {"router", CONFIG_ADDRESSES, offsetof(struct increment_options, router), "127.0.0.1:7000", "",
-     0, 0, "addresses of routers, or of nodes, comma-separated"},
+     0, 0, "addresses of routers or nodes, comma-separated"},
     {"clients", CONFIG_U64, offsetof(struct increment_options, clients), "8", "", 1, 256,
-     "transactions at a time"},
+     "number of concurrent transactions"},
     {"duration-s", CONFIG_U64, offsetof(struct increment_options, duration_s), "10", "s", 1, 86400,
-     "of the load"},
+     "how long to run the load"},
     COMMON_OPTIONS(struct increment_options),
 };
 
 static const struct config_table increment_table = {
     .command = "bench increment",
-    .synopsis = "Interactive transactions lock increment/0 and increment/1 for update, and raise "
-                "both by one; split the ranges at increment/1. Exit code 0: both have grown by the "
-                "number of commits.",
+    .synopsis = "Runs interactive transactions that lock increment/0 and increment/1 for update "
+                "and add one to both; split the ranges at increment/1 first. Exits with 0 only if "
+                "both have grown by the number of commits.",
     .examples = "  flotilla bench increment --clients 64\n",
     .options = increment_option_table,
     .option_count = OPTION_COUNT(increment_option_table),
@@ -96,7 +96,8 @@ static struct client run_clients(const struct increment_options *options, uint64
         struct client *client = &clients[started];
         *client = (struct client){.router = options->router, .end_us = end_us};
         if (pthread_create(&client->thread, NULL, run_client, client) == 0) continue;
-        common_complain_text(increment_table.command, "no more threads; ask for fewer --clients");
+        common_complain_text(increment_table.command,
+                             "cannot start more threads; use fewer --clients");
         all.failed = true;
         break;
     }
@@ -143,7 +144,7 @@ static int cmd_increment(const struct command_args *args) {
 
 const struct command command_bench_increment = {
     .name = "increment",
-    .help = "read-modify-write on one pair of keys, locked for update",
+    .help = "lock two keys for update and increment both",
     .run = cmd_increment,
     .table = &increment_table,
 };

@@ -29,28 +29,32 @@ struct key_value_options {
             KV_OPTION("value-bytes", CONFIG_U64, value_bytes, "256", "bytes", KEY_VALUE_BYTES_MIN, \
                       TXN_VALUE_BYTES_MAX, "size of each value"),                                  \
             KV_OPTION("random-values", CONFIG_BOOL, random_values, "false", "", 0, 0,              \
-                      "values that do not compress"),                                              \
+                      "use random values, which do not compress"),                                 \
             KV_OPTION("distribution", CONFIG_CHOICE, distribution, "uniform",                      \
-                      "uniform|zipf|sequential", 0, 0, "which keys: uniform, zipf or sequential"), \
-            KV_OPTION("zipf", CONFIG_DOUBLE, zipf, "0.99", "", 0, 0, "skew of zipf"),              \
+                      "uniform|zipf|sequential", 0, 0,                                             \
+                      "how keys are chosen: uniform, zipf or sequential"),                         \
+            KV_OPTION("zipf", CONFIG_DOUBLE, zipf, "0.99", "", 0, 0,                               \
+                      "skew of the zipf distribution"),                                            \
             KV_OPTION("read-percent", CONFIG_U64, read_percent, default_read_percent, "%", 0, 100, \
-                      "share of reads"),                                                           \
+                      "percentage of operations that are reads"),                                  \
             KV_OPTION("scan-rows", CONFIG_U64, scan_rows, default_scan_rows, "", 0, 10000,         \
-                      "rows that a read fetches from its key on; 0: its key alone"),               \
-            KV_OPTION("pair-distance", CONFIG_U64, pair_distance, "0", "keys", 0, BENCH_KEYS_MAX,  \
-                      "a write also puts the key so much further on, both or none; 0: one key"),   \
+                      "rows that each read scans from its key; 0: a point read"),                  \
+            KV_OPTION(                                                                             \
+                "pair-distance", CONFIG_U64, pair_distance, "0", "keys", 0, BENCH_KEYS_MAX,        \
+                "each write atomically puts a second key, this many keys further on; 0: one key"), \
             KV_OPTION("read-modify-write", CONFIG_BOOL, read_modify_write, "false", "", 0, 0,      \
-                      "every operation reads its keys and writes them if they are unchanged; "     \
-                      "else it backs off and begins again (not for etcd)"),                        \
+                      "each operation reads its keys and writes them if they are unchanged, or "   \
+                      "else backs off and retries (not for etcd)"),                                \
             KV_OPTION("preload", CONFIG_BOOL, preload, default_preload, "", 0, 0,                  \
                       "write every key once before the run"),                                      \
-            KV_OPTION("request-ids", CONFIG_BOOL, request_ids, "false", "", 0, 0,                  \
-                      "writes carry a request id (a put may be repeated without)"),                \
+            KV_OPTION(                                                                             \
+                "request-ids", CONFIG_BOOL, request_ids, "false", "", 0, 0,                        \
+                "give writes a request id; without one, a retried put may be applied twice"),      \
             KV_OPTION("stale-reads", CONFIG_BOOL, stale_reads, "false", "", 0, 0,                  \
-                      "reads are answered by the asked node from what it has (etcd: by any "       \
-                      "member, serializable)"),                                                    \
+                      "let the node that is asked answer reads from its own replica (etcd: "       \
+                      "serializable reads)"),                                                      \
             KV_OPTION("snapshot-reads", CONFIG_BOOL, snapshot_reads, "false", "", 0, 0,            \
-                      "each read is one cut over all its ranges; overrides --stale-reads"),        \
+                      "each read is one snapshot of all its ranges; overrides --stale-reads"),     \
             LOAD_OPTIONS(struct key_value_options), COMMON_OPTIONS(struct key_value_options),      \
     }
 
@@ -59,9 +63,9 @@ static const struct config_option get_options[] = KV_OPTIONS("100", "true", "0")
 static const struct config_option mixed_options[] = KV_OPTIONS("50", "true", "0");
 static const struct config_option scan_options[] = KV_OPTIONS("100", "true", "100");
 
-#define KV_SYNOPSIS(does)                                                                      \
-    does " Values say which key they belong to, and reads check it; at the end a scan checks " \
-         "that every acknowledged key is there. Exit code 0 only if so."
+#define KV_SYNOPSIS(does)                                                                       \
+    does " Each value identifies its key, and reads check that. At the end a scan checks that " \
+         "every acknowledged key exists. Exits with 0 only if both checks pass."
 
 static const struct config_table put_table = {
     .command = "bench put",
@@ -90,7 +94,7 @@ static const struct config_table mixed_table = {
 
 static const struct config_table scan_table = {
     .command = "bench scan",
-    .synopsis = KV_SYNOPSIS("Writes every key once, then reads rows from a key on."),
+    .synopsis = KV_SYNOPSIS("Writes every key once, then runs short scans."),
     .examples = "  flotilla bench scan --scan-rows 100\n",
     .options = scan_options,
     .option_count = OPTION_COUNT(scan_options),
@@ -161,8 +165,7 @@ static int run_phases(struct load_run *run, const struct key_value_options *opti
     fprintf(stderr, "%.*s", (int)summary.len, (const char *)summary.data);
     if (error.len > 0) goto out;
     if (workload->misses > 0)
-        fprintf(stderr, "%" PRIu64 " reads found a key that nobody had written\n",
-                workload->misses);
+        fprintf(stderr, "%" PRIu64 " reads found a key that was never written\n", workload->misses);
     if (options->load.verify && verify_keys(run, workload, &clean, &error) != STATUS_OK) goto out;
     struct bench_result result = bench_result_of(&report);
     if (load_run_report(run, &result, &error) != STATUS_OK) goto out;
@@ -242,28 +245,28 @@ static int bench_scan(const struct command_args *args) {
 
 const struct command command_bench_put = {
     .name = "put",
-    .help = "single keys, blind writes",
+    .help = "write single keys",
     .run = bench_put,
     .table = &put_table,
 };
 
 const struct command command_bench_get = {
     .name = "get",
-    .help = "single keys, written once and then read",
+    .help = "read single keys",
     .run = bench_get,
     .table = &get_table,
 };
 
 const struct command command_bench_mixed = {
     .name = "mixed",
-    .help = "both",
+    .help = "read and write single keys",
     .run = bench_mixed,
     .table = &mixed_table,
 };
 
 const struct command command_bench_scan = {
     .name = "scan",
-    .help = "rows from a key on",
+    .help = "run short scans",
     .run = bench_scan,
     .table = &scan_table,
 };

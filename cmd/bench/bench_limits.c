@@ -21,18 +21,17 @@ struct limits_options {
 
 static const struct config_option options_of_limits[] = {
     LIMITS_OPTION("directory", CONFIG_PATH, directory, ".", "",
-                  "where the disk is tried: on the disk that nodes would use"),
-    LIMITS_OPTION("seconds", CONFIG_DOUBLE, seconds, "3", "s", "how long each figure takes"),
-    LIMITS_OPTION("json", CONFIG_PATH, json, "", "",
-                  "file to write the final JSON line to as well"),
+                  "directory for the disk test; choose one on the disk that nodes would use"),
+    LIMITS_OPTION("seconds", CONFIG_DOUBLE, seconds, "3", "s", "how long to measure each figure"),
+    LIMITS_OPTION("json", CONFIG_PATH, json, "", "", "also write the final JSON line to this file"),
     COMMON_OPTIONS(struct limits_options),
 };
 
 static const struct config_table limits_table = {
     .command = "bench limits",
-    .synopsis = "Measures what this machine can do at most, part by part: synced writes, engine "
-                "batches, gRPC calls and stream entries, bare sockets. Needs no cluster, and "
-                "nothing else running. Ends with one line of JSON.",
+    .synopsis = "Measures this machine's upper limits, part by part: synced writes, engine "
+                "batches, gRPC calls and stream entries, and bare sockets. It needs no cluster, "
+                "and should run on an idle machine. Ends with one line of JSON.",
     .examples = "  flotilla bench limits\n"
                 "  flotilla bench limits --directory /var/lib/flotilla --json limits.json\n",
     .options = options_of_limits,
@@ -142,7 +141,7 @@ static int bench_limits(const struct command_args *args) {
 
 const struct command command_bench_limits = {
     .name = "limits",
-    .help = "the roofs of this machine: disk, engine, gRPC, sockets",
+    .help = "measure this machine's disk, engine, gRPC and sockets",
     .run = bench_limits,
     .table = &limits_table,
 };

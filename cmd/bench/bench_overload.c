@@ -71,33 +71,34 @@ struct overload {
 
 static const struct config_option overload_option_table[] = {
     OVERLOAD_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
-                    "addresses of routers, or of nodes, comma-separated"),
+                    "addresses of routers or nodes, comma-separated"),
     OVERLOAD_OPTION("connections", CONFIG_U64, connections, "8", "", 1, 256,
                     "connections that the requests are spread over"),
     OVERLOAD_OPTION("keys", CONFIG_U64, keys, "100000", "", 1, BENCH_KEYS_MAX, "number of keys"),
     OVERLOAD_OPTION("ranges", CONFIG_U64, ranges, "1", "", 1, 100000,
-                    "ranges that `bench split-keys --workload put` cut these keys into; above 1, "
-                    "one of them is overloaded by itself, and then all"),
-    OVERLOAD_OPTION("seconds", CONFIG_U64, seconds, "3", "s", 1, 600, "of each run"),
+                    "number of ranges that `bench split-keys --workload put` split these keys "
+                    "into; above 1, one range is overloaded first, and then all"),
+    OVERLOAD_OPTION("seconds", CONFIG_U64, seconds, "3", "s", 1, 600, "duration of each run"),
     OVERLOAD_OPTION("rounds", CONFIG_U64, rounds, "3", "", 1, OVERLOAD_ROUNDS_MAX,
-                    "turns, of each case"),
+                    "number of rounds for each case"),
     OVERLOAD_OPTION("large-bytes", CONFIG_U64, large_bytes, "20000", "bytes", KEY_VALUE_BYTES_MIN,
                     TXN_VALUE_BYTES_MAX, "size of large values; small ones have 16 to 256"),
     OVERLOAD_OPTION("timeout-ms", CONFIG_U64, timeout_ms, "2000", "ms", 1, 600000,
                     "deadline of each attempt"),
     OVERLOAD_OPTION("goodput-min", CONFIG_DOUBLE, goodput_min, "0.8", "", 0, 0,
-                    "share of the best that must be left"),
-    OVERLOAD_OPTION("seed", CONFIG_U64, seed, "1", "", 0, UINT64_MAX, "of the choice of keys"),
+                    "the fraction of peak throughput that must remain under overload"),
+    OVERLOAD_OPTION("seed", CONFIG_U64, seed, "1", "", 0, UINT64_MAX, "random seed for keys"),
     OVERLOAD_OPTION("json", CONFIG_PATH, json, "", "", 0, 0,
-                    "file to write the final JSON line to as well"),
+                    "also write the final JSON line to this file"),
     COMMON_OPTIONS(struct overload_options),
 };
 
 static const struct config_table overload_table = {
     .command = "bench overload",
-    .synopsis = "Asks ten times as much of a cluster as it can do, and shows what it does then: "
-                "the share of its best that is left, how much is refused (busy) and how much ends "
-                "unknown. Exit code 0 only if the share holds in every case.",
+    .synopsis =
+        "Sends a cluster ten times the load that it can handle, and reports the fraction of its "
+        "peak throughput that remains, how many requests are refused as busy, and how many end "
+        "with an unknown outcome. Exits with 0 only if every case reaches --goodput-min.",
     .examples = "  flotilla bench overload --router 127.0.0.1:7101,127.0.0.1:7102 --ranges 16\n",
     .options = overload_option_table,
     .option_count = OPTION_COUNT(overload_option_table),
@@ -354,7 +355,7 @@ static int bench_overload(const struct command_args *args) {
 
 const struct command command_bench_overload = {
     .name = "overload",
-    .help = "ten times what the cluster can do, and what it does then",
+    .help = "offer ten times the capacity, and measure the goodput",
     .run = bench_overload,
     .table = &overload_table,
 };

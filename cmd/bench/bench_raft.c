@@ -24,22 +24,21 @@ struct raft_options {
 
 static const struct config_option options_table[] = {
     {"duration-ms", CONFIG_U64, offsetof(struct raft_options, duration_ms), "1000", "ms", 10,
-     600000, "how long each row is measured, after a tenth of a second of warming up"},
+     600000, "how long to measure each row, after a warm-up of 100 ms"},
     {"payload-bytes", CONFIG_U64, offsetof(struct raft_options, payload_bytes), "256", "bytes", 0,
-     BENCH_RAFT_PAYLOAD_BYTES_MAX, "size of each entry; all of them share the bytes"},
+     BENCH_RAFT_PAYLOAD_BYTES_MAX, "size of each entry; all entries share one buffer"},
     {"batches", CONFIG_WORDS, offsetof(struct raft_options, batches), "1,8,64,512", "", 0, 0,
-     "entries proposed together: a row for each, 1 to 4096"},
+     "numbers of entries to propose together, 1 to 4096, comma-separated; one row for each"},
 };
 
 static const struct config_table table = {
     .command = "bench raft",
-    .synopsis =
-        "Measures the Raft core alone: three replicas in this process, on one thread, with the "
-        "store's settings. Messages are handed over in memory, an entry is durable at once, "
-        "applying does nothing. Each round proposes a batch and goes on until all three have "
-        "applied it. Bytes allocated per entry are those of all three cores, as jemalloc counts "
-        "them for this thread (goal: none). Memory is that of one core whose group has fallen "
-        "idle after work (goal: under 4 KiB). Needs no cluster.",
+    .synopsis = "Measures the Raft core alone: three replicas on one thread of this process, with "
+                "the store's settings. Messages pass through memory, entries are durable at once, "
+                "and applying does nothing. Each round proposes a batch and runs until all three "
+                "have applied it. Bytes allocated per entry cover all three cores, as jemalloc "
+                "counts them for this thread (goal: none). Memory is that of one core whose group "
+                "has gone idle after work (goal: under 4 KiB). It needs no cluster.",
     .examples = "  flotilla bench raft\n"
                 "  flotilla bench raft --batches 1,1024 --payload-bytes 0 --duration-ms 5000\n",
     .options = options_table,
@@ -251,7 +250,7 @@ static int bench_raft(const struct command_args *args) {
         run(&options, &batches);
     } else {
         common_complain_text("bench raft",
-                             "--batches: '%s' is no list of at most %u numbers from 1 to %u",
+                             "--batches: '%s' is not a list of at most %u numbers from 1 to %u",
                              options.batches, BENCH_RAFT_BATCHES_MAX, BENCH_RAFT_BATCH_MAX);
         exit_code = CMD_USAGE;
     }
@@ -261,7 +260,7 @@ static int bench_raft(const struct command_args *args) {
 
 const struct command command_bench_raft = {
     .name = "raft",
-    .help = "the Raft core alone, in this process; needs no cluster",
+    .help = "measure the Raft core alone; needs no cluster",
     .run = bench_raft,
     .table = &table,
 };

@@ -97,7 +97,7 @@ static void page_came(void *ctx, const struct rpc_status *status, struct slice t
         buf_printf(reading->error, "no metrics from %s: %.*s", reading->address,
                    (int)status->text.len, (const char *)status->text.data);
     else if (!bench_stages_read(reading->stages, reading->node, text))
-        buf_printf(reading->error, "the metrics of %s are of another version of flotilla",
+        buf_printf(reading->error, "the metrics of %s are from another version of flotilla",
                    reading->address);
 }
 
@@ -122,7 +122,7 @@ enum status stages_fetch(const struct stages_source *source, struct bench_stages
     ask_addresses(source, &addresses);
     enum status status = addresses.count > 0 ? STATUS_OK : STATUS_UNAVAILABLE;
     if (status != STATUS_OK && error->len == 0)
-        buf_printf(error, "placement at %s knows no node", source->placement);
+        buf_printf(error, "placement at %s has no nodes", source->placement);
     if (status == STATUS_OK) add_routers(&addresses, source->router);
     for (uint32_t i = 0; status == STATUS_OK && i < addresses.count; i++)
         status = read_page(source, addresses.node_ids[i], (const char *)addresses.servers[i].data,
@@ -161,17 +161,17 @@ static const struct config_option stages_options[] = {
     STAGES_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
                 "addresses of the placement driver's members, comma-separated"),
     {"duration-s", CONFIG_U64, offsetof(struct stages_options, duration_s), "10", "s", 1, 86400,
-     "how long to watch"},
-    STAGES_KIND("json", CONFIG_PATH, json, "", "file to write the final JSON line to as well"),
+     "how long to observe the cluster"},
+    STAGES_KIND("json", CONFIG_PATH, json, "", "also write the final JSON line to this file"),
     COMMON_OPTIONS(struct stages_options),
 };
 
 static const struct config_table stages_table = {
     .command = "bench stages",
-    .synopsis = "Watches a cluster under load for a while and prints where the time of its writes "
-                "went: router, the way to the leader, mailbox, timestamp, quorum with the leader's "
-                "disk and each follower at its side, apply, reply. Puts no load on it: use it "
-                "beside a load, or give a load --stages. Ends with one line of JSON.",
+    .synopsis = "Observes a cluster under load and breaks its write latency down by stage: router, "
+                "network to the leader, mailbox, timestamp, quorum (with the leader's disk and "
+                "each follower), apply and reply. It generates no load: run it beside a workload, "
+                "or give the workload --stages. Ends with one line of JSON.",
     .examples = "  flotilla bench stages --duration-s 5\n"
                 "  flotilla bench put --clients 64 --in-flight 1 --unary --stages\n",
     .options = stages_options,
@@ -227,7 +227,7 @@ static int bench_stages_command(const struct command_args *args) {
 
 const struct command command_bench_stages = {
     .name = "stages",
-    .help = "where the time of a running cluster's writes goes",
+    .help = "break a running cluster's write latency down by stage",
     .run = bench_stages_command,
     .table = &stages_table,
 };

@@ -20,15 +20,15 @@ struct timestamps_options {
 static const struct config_option option_list[] = {
     {"placement", CONFIG_ADDRESSES, FIELD(placement), "127.0.0.1:7001", "", 0, 0,
      "addresses of the placement driver's members, comma-separated"},
-    {"batch", CONFIG_U64, FIELD(batch), "128", "", 1, BATCH_MAX, "timestamps of each ask"},
-    {"duration-s", CONFIG_U64, FIELD(duration_s), "3", "s", 1, 60, "how long to ask"},
+    {"batch", CONFIG_U64, FIELD(batch), "128", "", 1, BATCH_MAX, "timestamps per request"},
+    {"duration-s", CONFIG_U64, FIELD(duration_s), "3", "s", 1, 60, "how long to run"},
     COMMON_OPTIONS(struct timestamps_options),
 };
 
 static const struct config_table timestamps_table = {
     .command = "bench timestamps",
-    .synopsis = "Asks placement for timestamps as one worker of a node does, one batch at a time. "
-                "Prints their rate and the latency of an ask, as one line of JSON.",
+    .synopsis = "Requests timestamps from placement as one worker of a node does, one batch at a "
+                "time. Prints their rate and the latency of a request as one line of JSON.",
     .examples = "  flotilla bench timestamps --batch 1\n",
     .options = option_list,
     .option_count = OPTION_COUNT(option_list),
@@ -96,7 +96,7 @@ static int bench_timestamps(const struct command_args *args) {
 
 const struct command command_bench_timestamps = {
     .name = "timestamps",
-    .help = "the speed of placement's timestamp oracle",
+    .help = "measure placement's timestamp oracle",
     .run = bench_timestamps,
     .table = &timestamps_table,
 };

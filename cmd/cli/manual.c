@@ -148,7 +148,7 @@ static bool choose_date(struct manual *manual) {
 
 static int run_manual(const struct command_args *args) {
     if (args->count != 1 || args->words[0][0] == '-') {
-        common_complain_text("manual", "give the directory for the pages: flotilla manual DIR");
+        common_complain_text("manual", "name the directory for the pages: flotilla manual DIR");
         return CMD_USAGE;
     }
     struct manual manual = {.directory = args->words[0]};

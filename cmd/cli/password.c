@@ -23,7 +23,7 @@ enum status password_read(const char *file, const char *option, const char *prom
         password = secret_make(PASSWORD_BYTES_MAX);
         if (!has_terminal() ||
             EVP_read_pw_string((char *)password.data, PASSWORD_BYTES_MAX, prompt, 0) != 0) {
-            buf_printf(error, "no password was typed at a terminal: give %s FILE", option);
+            buf_printf(error, "cannot ask for the password at a terminal: use %s FILE", option);
             secret_done(&password);
             return STATUS_INVALID;
         }

@@ -164,7 +164,7 @@ static void refer_to(const cJSON *from, const char *const *names, cJSON *into) {
     for (; *names; names++)
         if (!cJSON_AddItemReferenceToObject(into, *names,
                                             cJSON_GetObjectItemCaseSensitive(from, *names)))
-            fatal("the status lacks %s, or memory is out", *names);
+            fatal("the status lacks %s, or memory ran out", *names);
 }
 
 void console_add_overview(const struct console_status *status, cJSON *object) {

@@ -85,7 +85,8 @@ static void answer_here(const struct question *question, uint64_t now_us) {
         refuse_without_leader(question);
     } else if (!console_budget_allows(&console->budget, now_us)) {
         refuse(question, RPC_RESOURCE_EXHAUSTED,
-               SLICE_LITERAL("the console has had its share of placement's time; ask less often"));
+               SLICE_LITERAL(
+                   "the console has used up its share of placement's time; poll less often"));
     } else {
         uint64_t before_us = process_thread_us();
         answer(question, leads, now_us);
@@ -129,8 +130,9 @@ static void dial_leader(struct console *console) {
 static void forward(const struct question *asked) {
     struct console *console = asked->console;
     if (console->forward_count == FORWARDS_MAX) {
-        refuse(asked, RPC_UNAVAILABLE,
-               SLICE_LITERAL("too many questions wait for placement's leader; ask again later"));
+        refuse(
+            asked, RPC_UNAVAILABLE,
+            SLICE_LITERAL("too many requests are waiting for placement's leader; try again later"));
         return;
     }
     struct question *question = MEMORY_NEW(struct question);
@@ -184,7 +186,7 @@ static void ask(void *ctx, const struct rpc_console_query *query, rpc_console_an
         .console = console, .view = view_of(query), .query = *query, .done = done, .ctx = done_ctx};
     if (!question.view)
         refuse(&question, RPC_INVALID_ARGUMENT,
-               SLICE_LITERAL("no such view or parameter here; compare the versions"));
+               SLICE_LITERAL("unknown view or parameter; check that the versions match"));
     else if (!query->forwarded && !console->stopped && another_leads(console, now_us))
         forward(&question);
     else

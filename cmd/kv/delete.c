@@ -13,8 +13,9 @@ static const struct config_option delete_option_table[] = {
 
 static const struct config_table delete_table = {
     .command = "delete",
-    .synopsis = "Removes a key; one that is not there is fine. (`flotilla write --guard 'exists "
-                "KEY' --delete KEY` is refused then.) Exit codes as of put.",
+    .synopsis = "Deletes a key. Deleting a key that does not exist succeeds; to have that refused, "
+                "use `flotilla write --guard 'exists KEY' --delete KEY`. The exit codes are those "
+                "of `flotilla put`.",
     .examples = "  flotilla delete greeting\n"
                 "  flotilla delete --hex 6772656574\n",
     .options = delete_option_table,
@@ -45,7 +46,7 @@ static int cmd_delete(const struct command_args *args) {
 
 const struct command command_delete = {
     .name = "delete",
-    .help = "remove a key",
+    .help = "delete a key",
     .run = cmd_delete,
     .table = &delete_table,
 };

@@ -20,25 +20,25 @@ struct export_options {
 
 static const struct config_option export_option_table[] = {
     {"to", CONFIG_PATH, offsetof(struct export_options, to), "", "", 0, 0,
-     "write this file, or standard output for -, with a header and an end that import checks"},
+     "write to this file (- for standard output), with a header and a trailer that import checks"},
     SPAN_PREFIX(struct export_options),
     KV_ENTRY(struct export_options, "at", CONFIG_TEXT, at, "now", "", 0, 0,
-             "the version of the cut: one that was printed before, or 'now'"),
+             "the version to export: one that an earlier command printed, or 'now'"),
     KV_ENTRY(struct export_options, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,
-             "keys and values are hexadecimal, given and printed"),
+             "read and print keys and values in hexadecimal"),
     KV_CONNECTION(struct export_options),
 };
 
 static const struct config_table export_table = {
     .command = "export",
-    .synopsis = "Writes the keys and values from START on and before END, or all, for `flotilla "
-                "import`: a JSON object per line, with key and value, or key_hex and value_hex for "
-                "bytes that are no text. All of it is one consistent cut, while writes go on. "
-                "The file of --to appears only when it is complete, and import refuses a copy "
-                "that is cut off or damaged. Without --to, bare rows go to standard output. "
-                "Progress goes to standard error; --timeout-ms is for each page. Exit code 0: it "
-                "is complete, 1: it could not be written, 2: called wrongly, 3: nobody answered in "
-                "time (the text says how to go on), 5: permission denied.",
+    .synopsis =
+        "Exports the keys from START up to but not including END, or all keys, for `flotilla "
+        "import`. Each line is a JSON object with key and value (key_hex and value_hex for binary "
+        "data). The export is one consistent snapshot and does not block writes. The file of --to "
+        "appears only when it is complete, and import refuses a truncated or damaged copy. Without "
+        "--to, bare rows go to standard output. Progress goes to standard error; --timeout-ms "
+        "applies to each page. Exit codes: 0 complete, 1 the output could not be written, 2 usage "
+        "error, 3 timed out (the message says how to resume), 5 permission denied.",
     .examples = "  flotilla export --to all.jsonl\n"
                 "  flotilla export --prefix issuer/ --to - | gzip >issuers.jsonl.gz\n"
                 "  flotilla export a m --at 467139245670400000 --to a-to-m.jsonl\n",
@@ -105,8 +105,8 @@ static void say_how_to_go_on(const struct export_run *run) {
 static void explain_empty_span(const struct export_run *run) {
     const struct span *span = &run->span;
     if (run->progress.rows == 0 && span->start.len > 0 && span->end.len == 0)
-        common_complain_text("export",
-                             "no keys from START on; for a file: flotilla export --to FILE");
+        common_complain_text(
+            "export", "no keys from START on; to write a file, use: flotilla export --to FILE");
 }
 
 static bool is_standard_output(const char *path) {
@@ -148,7 +148,8 @@ static int export_span(struct export_run *run, uint64_t at) {
     if (exit_code == CMD_UNAVAILABLE && run->as_of > 0 && !run->framed) say_how_to_go_on(run);
     if (exit_code == CMD_UNAVAILABLE && run->framed)
         common_complain_text("export", "incomplete, so %s; run it again",
-                             run->file.stream ? "the file is not written" : "it has no end");
+                             run->file.stream ? "the file was not written"
+                                              : "the output has no trailer");
     if (exit_code != CMD_OK) return exit_code;
     if (run->framed && !run->cut_off) end_frame(run);
     if (run->cut_off) return CMD_FAILED; /* kv_main tells of standard output */
@@ -182,7 +183,7 @@ static int cmd_export(const struct command_args *args) {
 
 const struct command command_export = {
     .name = "export",
-    .help = "one consistent cut of a span, as JSON lines",
+    .help = "write a consistent snapshot of keys as JSON lines",
     .run = cmd_export,
     .table = &export_table,
 };

@@ -17,8 +17,8 @@ static const struct config_option get_option_table[] = {
 
 static const struct config_table get_table = {
     .command = "get",
-    .synopsis = "Prints the value of a key and ends the line. Exit code 0: found, 1: there is no "
-                "such key, 2: called wrongly, 3: nobody could tell in time, 5: permission denied.",
+    .synopsis = "Prints the value of a key, followed by a newline. Exit codes: 0 found, 1 no such "
+                "key, 2 usage error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla get greeting\n"
                 "  flotilla get greeting --json          # with its version\n"
                 "  flotilla get --hex 6772656574\n"
@@ -95,7 +95,7 @@ static int cmd_get(const struct command_args *args) {
 
 const struct command command_get = {
     .name = "get",
-    .help = "the value of a key",
+    .help = "print the value of a key",
     .run = cmd_get,
     .table = &get_table,
 };

@@ -40,17 +40,17 @@ struct import_options {
 
 static const struct config_option import_option_table[] = {
     {"from-line", CONFIG_U64, offsetof(struct import_options, from_line), "1", "", 0, 0,
-     "skip the lines before this one, to go on after a failure"},
+     "start at this line, to resume after a failure"},
     {"format", CONFIG_CHOICE, offsetof(struct import_options, format), "auto", "auto|jsonl|csv|tsv",
-     0, 0, "jsonl, csv or tsv; auto: by the first line and the name of the file"},
+     0, 0, "jsonl, csv or tsv; auto detects it from the first line and the file name"},
     {"delimiter", CONFIG_TEXT, offsetof(struct import_options, delimiter), "", "", 0, 0,
-     "of CSV: one character, or 'tab'; default: the comma, semicolon or tab of the first line"},
+     "CSV: one character, or 'tab'; if empty, the comma, semicolon or tab found in the first line"},
     {"key-column", CONFIG_TEXT, offsetof(struct import_options, key_column), "", "", 0, 0,
-     "of CSV: the header's name for the keys; default: key, or key_hex"},
+     "CSV: name of the column with the keys; if empty, key or key_hex"},
     {"value-column", CONFIG_TEXT, offsetof(struct import_options, value_column), "", "", 0, 0,
-     "of CSV: the header's name for the values; default: value, or value_hex"},
+     "CSV: name of the column with the values; if empty, value or value_hex"},
     {"header", CONFIG_BOOL, offsetof(struct import_options, header), "true", "", 0, 0,
-     "of CSV: --no-header says that the first line is a row, of a key and a value"},
+     "CSV: the first line is a header; with --no-header it is a row of key and value"},
     KV_REQUEST_ID(struct import_options),
     KV_CONNECTION(struct import_options),
 };
@@ -58,14 +58,13 @@ static const struct config_option import_option_table[] = {
 static const struct config_table import_table = {
     .command = "import",
     .synopsis =
-        "Sets the keys that FILE has, or standard input: a JSON object per line, as `flotilla "
-        "export` writes them, or CSV or TSV with the columns key and value. What `export --to` "
-        "wrote is checked first, and nothing is imported unless it is whole. It writes in batches, "
-        "so it is not atomic; --timeout-ms is for each. "
-        "It stops at the first failure, and says from which line to go on. Progress goes to "
-        "standard error. Exit code 0: all is imported, 1: a line is wrong or a batch was refused, "
-        "2: called wrongly, 3: a batch was not done in time, 4: unknown whether it was, 5: "
-        "permission denied.",
+        "Imports keys from FILE or standard input: JSON lines as `flotilla export` writes them, or "
+        "CSV or TSV with the columns key and value. A file from `export --to` is verified first, "
+        "and nothing is imported unless it is intact. Rows are written in batches, so an import is "
+        "not atomic; --timeout-ms applies to each batch. It stops at the first failure and prints "
+        "the line to resume from. Progress goes to standard error. Exit codes: 0 all imported, 1 a "
+        "line is invalid or a batch was refused, 2 usage error, 3 a batch timed out, 4 the outcome "
+        "of a batch is unknown, 5 permission denied.",
     .examples = "  flotilla import all.jsonl\n"
                 "  flotilla import limits.csv --key-column Account --value-column Limit\n"
                 "  zcat issuers.jsonl.gz | flotilla import\n"
@@ -131,7 +130,7 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
     struct slice why =
         decided ? slice_from_text(txn_result_text(reply->outcome->result)) : reply->text;
     const char *outcome =
-        unknown ? "unknown whether an earlier run did them; this one did not" : "not done";
+        unknown ? "unknown whether an earlier run imported them; this one did not" : "not done";
     if (reply->code == ROUTER_UNKNOWN) outcome = "unknown whether done";
     common_complain_text("import", "%s, lines %" PRIu64 " to %" PRIu64 ": %s: %.*s", import->name,
                          import->batch.first_line, import->next_line - 1,
@@ -222,11 +221,10 @@ static void say_how_to_go_on(const struct import *import, int exit_code) {
     else if (exit_code == CMD_FAILED && !unknown && !import->refused && import->progress.rows == 0)
         common_complain_text("import", "nothing is imported by this run");
     else
-        common_complain_text("import",
-                             "the lines before %" PRIu64 " are imported; go on with --from-line "
-                             "%" PRIu64 "%s%s",
-                             line, line, unknown ? " --request-id " : "",
-                             unknown ? import->id : "");
+        common_complain_text(
+            "import",
+            "the lines before %" PRIu64 " are imported; resume with --from-line %" PRIu64 "%s%s",
+            line, line, unknown ? " --request-id " : "", unknown ? import->id : "");
 }
 
 static int import_from(struct import *import, int fd) {
@@ -272,7 +270,7 @@ static const char *choose_reading(const struct import_options *options, const ch
     bool has_names = csv.names.key || csv.names.value;
     bool is_table = csv.prefers_tab || is(format, "csv");
     if (strlen(delimiter) > 1 || strpbrk(delimiter, "\" \r\n"))
-        return "--delimiter is one character other than a quote or a space, or 'tab'";
+        return "--delimiter must be 'tab', or one character other than a quote or a space";
     if (csv.no_header && has_names)
         return "--key-column and --value-column need a header; leave out --no-header";
     *ret_reading = (struct row_reader_options){.csv = csv, .from_line = options->from_line};
@@ -301,8 +299,10 @@ static int run_import(struct kv_session *session, void *target) {
     const char *path = options->kv.operands.count > 0 ? options->kv.operands.items[0].text : "-";
     const char *given_id = options->kv.request_id;
     if (strlen(given_id) > IMPORT_ID_BYTES_MAX) {
-        common_complain_text("import", "--request-id may have %zu bytes: a line's number is added",
-                             IMPORT_ID_BYTES_MAX);
+        common_complain_text(
+            "import",
+            "--request-id may have at most %zu bytes here, because a line number is appended",
+            IMPORT_ID_BYTES_MAX);
         return CMD_USAGE;
     }
     struct row_reader_options reading;
@@ -334,7 +334,7 @@ static int cmd_import(const struct command_args *args) {
 
 const struct command command_import = {
     .name = "import",
-    .help = "set keys from an export, JSON lines or CSV",
+    .help = "load keys from an export, JSON lines or CSV",
     .run = cmd_import,
     .table = &import_table,
 };

@@ -151,8 +151,8 @@ bool kv_bytes(const struct kv_session *session, const char *what, const char *te
     }
     if (kv_parse_hex(slice_from_text(text), ret_bytes)) return true;
     common_complain_text(session->table->command,
-                         "%s '%s' is not hexadecimal (pairs of 0-9 and a-f), as --hex says", what,
-                         text);
+                         "%s '%s' is not hexadecimal (pairs of 0-9 and a-f), which --hex requires",
+                         what, text);
     return false;
 }
 
@@ -185,7 +185,7 @@ static bool take_value(const struct kv_session *session, const char *name, struc
                        struct buf *ret_bytes) {
     const char *command = session->table->command;
     if (text.len > TXN_VALUE_BYTES_MAX) {
-        common_complain_text(command, "%s has more than %u bytes, the most a value may have", name,
+        common_complain_text(command, "%s has more than %u bytes, the limit for a value", name,
                              TXN_VALUE_BYTES_MAX);
         return false;
     }
@@ -196,7 +196,7 @@ static bool take_value(const struct kv_session *session, const char *name, struc
     while (text.len > 0 && isspace(text.data[text.len - 1]))
         text.len--;
     if (kv_parse_hex(text, ret_bytes)) return true;
-    common_complain_text(command, "%s is not hexadecimal, as --hex says", name);
+    common_complain_text(command, "%s is not hexadecimal, which --hex requires", name);
     return false;
 }
 
@@ -306,9 +306,10 @@ bool kv_parse_at(const struct kv_session *session, uint64_t *ret_at) {
     *ret_at = now ? RANGE_AT_NOW : strtoull(text, (char **)&end, 10);
     bool sound = now || (text[0] != '-' && *end == 0 && *ret_at > 0 && *ret_at < RANGE_AT_NOW);
     if (sound && !session->options->stale) return true;
-    common_complain_text(session->table->command,
-                         sound ? "--at and --stale exclude each other"
-                               : "--at takes 'now', or a version or as_of that was printed before");
+    common_complain_text(
+        session->table->command,
+        sound ? "--at and --stale cannot be used together"
+              : "--at takes 'now', or a version or as_of that an earlier command printed");
     return false;
 }
 
@@ -328,7 +329,7 @@ static bool parse_max_age(const struct kv_session *session, uint64_t *ret_ms) {
             *ret_ms = count * units[i].ms;
     if (*ret_ms > 0 && session->options->stale) return true;
     common_complain_text(session->table->command,
-                         *ret_ms > 0 ? "--max-age belongs to --stale"
+                         *ret_ms > 0 ? "--max-age needs --stale"
                                      : "--max-age takes a number and its unit: 500ms, 5s or 2m");
     return false;
 }
@@ -460,8 +461,8 @@ static int say_decided(const struct write_ctx *write, const struct txn_outcome *
     if (outcome->result != TXN_DONE) return CMD_FAILED;
     if (write->session->output_errno == 0) return CMD_OK;
     common_complain_text(write->session->table->command,
-                         "done, but nobody takes the answer. Run the same command again with "
-                         "--request-id %s to get it; it is never done twice",
+                         "done, but the result could not be printed. Run the same command again "
+                         "with --request-id %s to get it; it is never done twice",
                          write->request_id);
     return CMD_UNKNOWN; /* CMD_FAILED would say "refused" */
 }
@@ -479,8 +480,8 @@ static int say_undecided(const struct write_ctx *write, enum router_code code, c
     }
     if (unknown) {
         common_complain_text(session->table->command,
-                             "unknown whether %s: %s. Run the same command again with "
-                             "--request-id %s to learn it; it is never done twice",
+                             "unknown whether %s: %s. Run the same command again with --request-id "
+                             "%s to find out; it is never done twice",
                              code == ROUTER_UNKNOWN ? "it was done"
                                                     : "an earlier run did it; this one did not",
                              why, write->request_id);

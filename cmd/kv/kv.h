@@ -22,36 +22,37 @@ struct kv_options {
 /* Entries for the option table of a struct with a member `kv`. */
 #define KV_ENTRY(type, name, kind, field, fallback, unit, minimum, maximum, help) \
     { name, kind, offsetof(type, kv.field), fallback, unit, minimum, maximum, help }
-#define KV_OPTIONS(type)                                                            \
-    KV_ENTRY(type, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,                      \
-             "keys and values are hexadecimal, given and printed"),                 \
-        KV_ENTRY(type, "json", CONFIG_BOOL, json, "false", "", 0, 0,                \
-                 "print JSON, a line each; bytes that are no text are <name>_hex"), \
+#define KV_OPTIONS(type)                                                 \
+    KV_ENTRY(type, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,           \
+             "read and print keys and values in hexadecimal"),           \
+        KV_ENTRY(type, "json", CONFIG_BOOL, json, "false", "", 0, 0,     \
+                 "print JSON lines; binary data appears as <name>_hex"), \
         KV_CONNECTION(type)
-#define KV_CONNECTION(type)                                                                 \
-    KV_ENTRY(type, "router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,          \
-             "addresses of routers, or of nodes, comma-separated; the first that answers"), \
-        KV_ENTRY(type, "timeout-ms", CONFIG_U64, timeout_ms, "10000", "ms", 1, 3600000,     \
-                 "give up after so long"),                                                  \
-        SECURITY_OPTIONS(offsetof(type, kv.common.security)),                               \
-        LOG_LEVEL_OPTION(offsetof(type, kv.common.log_level), "error", "what to log")
-#define KV_STALE(type)                                                             \
-    KV_ENTRY(type, "stale", CONFIG_BOOL, stale, "false", "", 0, 0,                 \
-             "what any replica has, however old; answered without a quorum, too"), \
-        KV_ENTRY(type, "max-age", CONFIG_DURATION, max_age, "", "", 0, 0,          \
-                 "with --stale: no older than that (500ms, 5s, 2m), or the leader is asked")
+#define KV_CONNECTION(type)                                                                     \
+    KV_ENTRY(type, "router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,              \
+             "addresses of routers or nodes, comma-separated; the first that answers is used"), \
+        KV_ENTRY(type, "timeout-ms", CONFIG_U64, timeout_ms, "10000", "ms", 1, 3600000,         \
+                 "give up after this long"),                                                    \
+        SECURITY_OPTIONS(offsetof(type, kv.common.security)),                                   \
+        LOG_LEVEL_OPTION(offsetof(type, kv.common.log_level), "error", "the lowest level to log")
+#define KV_STALE(type)                                                                            \
+    KV_ENTRY(type, "stale", CONFIG_BOOL, stale, "false", "", 0, 0,                                \
+             "read from any replica, however far behind; works without a quorum"),                \
+        KV_ENTRY(type, "max-age", CONFIG_DURATION, max_age, "", "", 0, 0,                         \
+                 "with --stale: ask the leader if the replica's data is older than this (500ms, " \
+                 "5s, 2m)")
 #define KV_AT(type)                                     \
     KV_ENTRY(type, "at", CONFIG_TEXT, at, "", "", 0, 0, \
-             "the state as of that version, one consistent cut of all ranges; or 'now'")
-#define KV_REQUEST_ID(type)                                        \
-    KV_ENTRY(                                                      \
-        type, "request-id", CONFIG_TEXT, request_id, "", "", 0, 0, \
-        "your id for this write; a retry must repeat the write exactly; default: a fresh one")
+             "read a consistent snapshot of all ranges at this version, or at 'now'")
+#define KV_REQUEST_ID(type)                                                                        \
+    KV_ENTRY(type, "request-id", CONFIG_TEXT, request_id, "", "", 0, 0,                            \
+             "idempotency key of this write; a retry must repeat the write exactly; generated if " \
+             "empty")
 
 #define KV_PRIORITY(type)                                                                       \
     {                                                                                           \
         "priority", CONFIG_CHOICE, offsetof(type, priority), "normal", "low|normal|high", 0, 0, \
-            "low, normal or high: in a conflict over locks the lower one gives way"             \
+            "low, normal or high; the lower priority gives way in a lock conflict"              \
     }
 
 struct kv_session;

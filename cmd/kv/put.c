@@ -9,18 +9,18 @@ struct put_options {
 
 static const struct config_option put_option_table[] = {
     {"value-file", CONFIG_PATH, offsetof(struct put_options, value_file), "", "", 0, 0,
-     "the value is what this file holds, instead of VALUE"},
+     "read the value from this file instead of VALUE"},
     KV_REQUEST_ID(struct put_options),
     KV_OPTIONS(struct put_options),
 };
 
 static const struct config_table put_table = {
     .command = "put",
-    .synopsis = "Sets the value of a key; a VALUE of - is standard input, as it is, to its end. "
-                "Sent again with the same request id until it is decided. Exit code 0: done, "
-                "1: refused (the request id was used for something else), 2: called wrongly, "
-                "3: not done in time, nothing was changed, 4: unknown (the text says how to go "
-                "on), 5: permission denied.",
+    .synopsis =
+        "Sets the value of a key. A VALUE of - reads all of standard input, unchanged. The write "
+        "is retried under one request id until its outcome is known. Exit codes: 0 done, 1 refused "
+        "(the request id was used for a different write), 2 usage error, 3 timed out and nothing "
+        "was changed, 4 outcome unknown (the message says how to find out), 5 permission denied.",
     .examples = "  flotilla put greeting 'hello, world'\n"
                 "  flotilla put picture --value-file picture.jpg\n"
                 "  gzip <report.txt | flotilla put report -\n"

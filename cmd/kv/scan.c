@@ -17,13 +17,15 @@ struct scan_options {
 
 static const struct config_option scan_option_table[] = {
     SPAN_PREFIX(struct scan_options),
-    SCAN_OPTION("limit", CONFIG_U64, limit, "0", "rows", 0, UINT64_MAX, "at most so many; 0: all"),
-    SCAN_OPTION("reverse", CONFIG_BOOL, reverse, "false", "", 0, 0, "the last key first"),
+    SCAN_OPTION("limit", CONFIG_U64, limit, "0", "rows", 0, UINT64_MAX,
+                "print at most this many keys; 0: no limit"),
+    SCAN_OPTION("reverse", CONFIG_BOOL, reverse, "false", "", 0, 0, "scan in descending order"),
     SCAN_OPTION("keys-only", CONFIG_BOOL, keys_only, "false", "", 0, 0, "leave out the values"),
     SCAN_OPTION("count-only", CONFIG_BOOL, count_only, "false", "", 0, 0,
-                "print how many keys there are, and nothing else"),
+                "print only the number of keys"),
     SCAN_OPTION("per-range", CONFIG_BOOL, per_range, "false", "", 0, 0,
-                "each range and page at its own instant: needs neither placement nor history"),
+                "read each range and page at its own point in time; needs neither placement nor "
+                "old versions"),
     KV_STALE(struct scan_options),
     KV_AT(struct scan_options),
     KV_OPTIONS(struct scan_options),
@@ -31,12 +33,11 @@ static const struct config_option scan_option_table[] = {
 
 static const struct config_table scan_table = {
     .command = "scan",
-    .synopsis = "Prints keys and values in the order of the keys, from START on and before END; "
-                "without them all. A line each: key, tab, value; control characters, the backslash "
-                "and bytes that are no text as \\xHH. All of it is one consistent cut, unless "
-                "--per-range or --stale is given. "
-                "Exit code 0: all was read, 2: called wrongly, 3: nobody could tell in time, 5: "
-                "permission denied.",
+    .synopsis = "Prints keys and values in key order, from START up to but not including END, or "
+                "all of them. Each line is a key, a tab and a value; control characters, "
+                "backslashes and binary data are printed as \\xHH. The result is one consistent "
+                "snapshot, unless --per-range or --stale is given. Exit codes: 0 complete, 2 usage "
+                "error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla scan --prefix issuer/MUNI-77/\n"
                 "  flotilla scan a b --limit 10 --reverse\n"
                 "  flotilla scan --keys-only --json\n"
@@ -130,7 +131,7 @@ static int cmd_scan(const struct command_args *args) {
 
 const struct command command_scan = {
     .name = "scan",
-    .help = "keys and values in order",
+    .help = "list keys and values in order",
     .run = cmd_scan,
     .table = &scan_table,
 };

@@ -4,7 +4,7 @@ bool span_choose(const struct kv_session *session, const char *command, const ch
                  struct span *span) {
     const struct config_list *operands = &kv_session_options(session)->operands;
     if (prefix[0] && operands->count > 0) {
-        common_complain_text(command, "--prefix takes the place of START and END; give either");
+        common_complain_text(command, "give either --prefix or START and END, not both");
         return false;
     }
     if (prefix[0]) {

@@ -5,10 +5,10 @@
 #include "cmd/kv/kv.h"
 
 /* For the table of a struct with the members `kv` and `prefix`. */
-#define SPAN_PREFIX(type)                                             \
-    {                                                                 \
-        "prefix", CONFIG_TEXT, offsetof(type, prefix), "", "", 0, 0,  \
-            "the keys that begin with this, instead of START and END" \
+#define SPAN_PREFIX(type)                                            \
+    {                                                                \
+        "prefix", CONFIG_TEXT, offsetof(type, prefix), "", "", 0, 0, \
+            "only keys with this prefix, instead of START and END"   \
     }
 #define SPAN_OPERANDS(type) \
     .operands = "[START [END]]", .operands_offset = offsetof(type, kv.operands), .operands_max = 2

@@ -31,42 +31,45 @@ struct txn_options {
     { name, kind, offsetof(struct txn_options, field), fallback, unit, minimum, maximum, help }
 
 static const struct config_option txn_option_table[] = {
-    TXN_OPTION("snapshot-isolation", CONFIG_BOOL, snapshot_isolation, "false", "", 0, 0,
-               "conflict on what is written or locked, not on all that was read"),
+    TXN_OPTION(
+        "snapshot-isolation", CONFIG_BOOL, snapshot_isolation, "false", "", 0, 0,
+        "detect conflicts only on keys that are written or locked, not on all that were read"),
     TXN_OPTION("read-only", CONFIG_BOOL, read_only, "false", "", 0, 0,
-               "no writes; any amount of reads"),
-    TXN_OPTION("at", CONFIG_U64, at, "0", "", 0, UINT64_MAX, "read-only, as of that version"),
+               "allow no writes, and any number of reads"),
+    TXN_OPTION("at", CONFIG_U64, at, "0", "", 0, UINT64_MAX, "run read-only at this version"),
     TXN_OPTION("request-id", CONFIG_TEXT, request_id, "", "", 0, 0,
-               "of the runs under one id, one commits at most; default: a fresh one"),
+               "idempotency key: at most one run with this id commits; generated if empty"),
     TXN_OPTION("status", CONFIG_TEXT, status, "", "", 0, 0,
-               "run nothing: settle the outcome of --request-id, whose anchor is this KEY (of a "
-               "transaction: the id again)"),
+               "run nothing, but resolve the outcome of --request-id; the value is the write's "
+               "anchor key, or for a transaction the id again"),
     KV_PRIORITY(struct txn_options),
     TXN_OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0,
-               "keys and values are hexadecimal, given and printed"),
+               "read and print keys and values in hexadecimal"),
     TXN_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
-               "addresses of routers, or of nodes, comma-separated; the first that answers"),
+               "addresses of routers or nodes, comma-separated; the first that answers is used"),
     TXN_OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 3600000,
-               "for each statement"),
+               "time limit for each statement"),
     TXN_OPTION("deadline-ms", CONFIG_U64, deadline_ms, "300000", "ms", 1, 300000,
-               "for the whole transaction"),
+               "time limit for the whole transaction"),
     SECURITY_OPTIONS(offsetof(struct txn_options, common.security)),
-    LOG_LEVEL_OPTION(offsetof(struct txn_options, common.log_level), "error", "what to log"),
+    LOG_LEVEL_OPTION(offsetof(struct txn_options, common.log_level), "error",
+                     "the lowest level to log"),
 };
 
-#define STATEMENTS                                                                             \
-    "get KEY..., lock KEY... (get for update), scan [START [END]], put KEY VALUE, insert KEY " \
-    "VALUE, delete KEY, add KEY DELTA [min N] [max N], savepoint, undo (back to the last "     \
-    "savepoint, which goes), commit, rollback"
+#define STATEMENTS                                                                              \
+    "get KEY..., lock KEY... (get for update), scan [START [END]], put KEY VALUE, insert KEY "  \
+    "VALUE, delete KEY, add KEY DELTA [min N] [max N], savepoint, undo (roll back to the last " \
+    "savepoint and release it), commit, rollback"
 
 static const struct config_table txn_table = {
     .command = "txn",
-    .synopsis = "Runs one transaction, a statement per line of standard input: " STATEMENTS
-                ". Keys and values are written as for `flotilla write`. Reads print key, tab and "
-                "value; a key without a value stands alone. Input that ends without commit is "
-                "rolled back. Exit code 0: committed, or rolled back as asked, 1: not committed (a "
-                "conflict, a refusal, no commit), 2: called wrongly, 3: not committed in time, 4: "
-                "unknown (the text says how to go on), 5: permission denied.",
+    .synopsis =
+        "Runs one transaction, read from standard input with one statement per line: " STATEMENTS
+        ". Keys and values are written as for `flotilla write`. Reads print a key, a tab and a "
+        "value; a key that has no value is printed alone. If the input ends without commit, the "
+        "transaction is rolled back. Exit codes: 0 committed, or rolled back on request, 1 not "
+        "committed (a conflict, a refusal or no commit), 2 usage error, 3 not committed in time, 4 "
+        "outcome unknown (the message says how to find out), 5 permission denied.",
     .examples = "  printf 'get limit\\nadd used 5\\ncommit\\n' | flotilla txn\n"
                 "  flotilla txn --request-id order-4711 --status order-4711\n",
     .options = txn_option_table,
@@ -90,9 +93,8 @@ static struct flotilla_bytes bytes_of(struct slice slice) {
 static int say_unknown(const struct flotilla_report *report) {
     struct buf text = {0};
     buf_printf(&text,
-               "unknown whether it is committed: %s. Run it again under its request id, or settle "
-               "it with flotilla txn "
-               "--request-id '%s' --hex --status ",
+               "unknown whether it is committed: %s. Run it again under its request id, or resolve "
+               "it with flotilla txn --request-id '%s' --hex --status ",
                report->text, (const char *)report->request_id.data);
     kv_append_word(&text, slice_make(report->anchor.data, report->anchor.len), true);
     common_complain("txn", &text);
@@ -152,7 +154,7 @@ static int refuse(struct shell *shell, const char *text) {
 
 static int scan(struct shell *shell, const struct txn_command *keys) {
     struct flotilla_interval interval = {0};
-    if (keys->op_count > 2) return refuse(shell, "write scan [START [END]]");
+    if (keys->op_count > 2) return refuse(shell, "usage: scan [START [END]]");
     if (keys->op_count > 0) interval.start = bytes_of(keys->ops[0].key);
     if (keys->op_count > 1) interval.end = bytes_of(keys->ops[1].key);
     return check(shell, flotilla_txn_scan(shell->txn, &interval, print_row, shell));
@@ -174,13 +176,13 @@ static bool is(const char *word, const char *name) {
 static int refuse_word(struct shell *shell, const char *word) {
     buf_printf(&shell->error, "'");
     kv_append_word(&shell->error, slice_make(word, strnlen(word, WORD_SHOWN_BYTES)), false);
-    return refuse(shell, "' is no statement; the statements are " STATEMENTS);
+    return refuse(shell, "' is not a statement; the statements are " STATEMENTS);
 }
 
 static int control(struct shell *shell, const char *word, const char *rest) {
     if (!is(word, "rollback") && !is(word, "commit") && !is(word, "savepoint") && !is(word, "undo"))
         return refuse_word(shell, word);
-    if (rest[strspn(rest, " \t")]) return refuse(shell, "this statement stands alone on its line");
+    if (rest[strspn(rest, " \t")]) return refuse(shell, "this statement takes no arguments");
     if (is(word, "rollback")) return CMD_OK;
     if (is(word, "commit")) {
         shell->where[0] = 0;
@@ -189,7 +191,7 @@ static int control(struct shell *shell, const char *word, const char *rest) {
     }
     if (is(word, "savepoint")) {
         if (shell->savepoint_count == SAVEPOINTS_MAX)
-            return refuse(shell, "there may be 100 savepoints at a time");
+            return refuse(shell, "at most 100 savepoints can be open at a time");
         shell->savepoints[shell->savepoint_count++] = flotilla_txn_savepoint(shell->txn);
         return GO_ON;
     }
@@ -295,7 +297,7 @@ static int run_status(struct shell *shell) {
         buf_append(&anchor, text);
     } else if (!kv_parse_hex(text, &anchor)) {
         buf_done(&anchor);
-        return refuse(shell, "the key of --status is not hexadecimal, as --hex says");
+        return refuse(shell, "the key of --status is not hexadecimal, which --hex requires");
     }
     if (kv_probe_router("txn", options->router) != CMD_OK) {
         buf_done(&anchor);
@@ -314,7 +316,7 @@ static int allow_for_earlier_runs(const struct txn_options *options, int code) {
     if (!options->request_id[0] || (code != CMD_UNAVAILABLE && code != CMD_DENIED)) return code;
     common_complain_text("txn",
                          "unknown whether an earlier run is committed. Run it again with "
-                         "--request-id '%s' to learn it; it is never committed twice",
+                         "--request-id '%s' to find out; it is never committed twice",
                          options->request_id);
     return CMD_UNKNOWN;
 }
@@ -341,7 +343,7 @@ static int cmd_txn(const struct command_args *args) {
 
 const struct command command_txn = {
     .name = "txn",
-    .help = "a transaction: reads and writes from standard input",
+    .help = "run a transaction from standard input",
     .run = cmd_txn,
     .table = &txn_table,
 };

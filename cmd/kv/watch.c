@@ -19,26 +19,25 @@ struct watch_options {
 
 static const struct config_option watch_option_table[] = {
     WATCH_OPTION("prefix", CONFIG_LIST, prefixes, "", "", 0, 0,
-                 "all keys that begin with this; may be given several times"),
-    WATCH_OPTION(
-        "after", CONFIG_U64, after, "0", "version", 0, UINT64_MAX,
-        "what happened since this version, too; 0: from now on, 1: all that is remembered"),
+                 "watch all keys with this prefix; may be repeated"),
+    WATCH_OPTION("after", CONFIG_U64, after, "0", "version", 0, UINT64_MAX,
+                 "first replay the changes after this version; 0: none, 1: all that are retained"),
     WATCH_OPTION("limit", CONFIG_U64, limit, "0", "events", 0, UINT64_MAX,
-                 "end after so many; 0: never"),
+                 "exit after this many events; 0: no limit"),
     WATCH_OPTION("previous", CONFIG_BOOL, previous, "false", "", 0, 0,
-                 "print the value before, too"),
+                 "also print the previous value"),
     KV_OPTIONS(struct watch_options),
 };
 
 static const struct config_table watch_table = {
     .command = "watch",
     .synopsis =
-        "Prints what happens to the keys, or to all if none is named, until it is interrupted. A "
-        "line each: version, put or delete, key, value, tabs between them; bytes as in `flotilla "
-        "scan`. Of each key every version comes once and in order, whatever fails meanwhile; "
-        "between keys there is no order. Exit code 0: --limit was reached, or interrupted, 2: "
-        "called wrongly, 1: what happened after --after is forgotten by now, 3: nobody listens at "
-        "--router when it starts, 5: permission denied.",
+        "Prints changes to the given keys, or to all keys, until it is interrupted. Each line has "
+        "the version, put or delete, the key and the value, separated by tabs and escaped as by "
+        "`flotilla scan`. Every version of a key arrives once and in order, even across failures; "
+        "different keys are not ordered. Exit codes: 0 --limit was reached or it was interrupted, "
+        "1 the changes since --after are no longer retained, 2 usage error, 3 --router could not "
+        "be reached at the start, 5 permission denied.",
     .examples = "  flotilla watch issuer/MUNI-77/exposure\n"
                 "  flotilla watch --prefix issuer/ --previous --json\n"
                 "  flotilla watch --after 1 --limit 10\n",
@@ -112,7 +111,7 @@ static void on_progress(void *ctx, uint64_t version) {}
 static void on_over(void *ctx, uint64_t compacted, struct slice why) {
     struct watch *watch = ctx;
     if (compacted > 0)
-        common_complain_text("watch", "%.*s; read the keys, and watch --after %" PRIu64,
+        common_complain_text("watch", "%.*s; read the keys again, then watch --after %" PRIu64,
                              (int)why.len, (const char *)why.data, compacted);
     else
         common_complain_text("watch", "%.*s", (int)why.len, (const char *)why.data);
@@ -128,7 +127,7 @@ static void on_denied(void *ctx, struct slice why) {
 }
 
 static void on_lost(void *ctx, enum rpc_failover_verdict verdict, struct slice why) {
-    common_complain_text("watch", "no watch at present, it is tried again: %.*s", (int)why.len,
+    common_complain_text("watch", "the watch is disconnected, retrying: %.*s", (int)why.len,
                          (const char *)why.data);
 }
 
@@ -199,7 +198,7 @@ static int cmd_watch(const struct command_args *args) {
 
 const struct command command_watch = {
     .name = "watch",
-    .help = "what happens to keys, as it happens",
+    .help = "stream changes to keys",
     .run = cmd_watch,
     .table = &watch_table,
 };

@@ -13,12 +13,14 @@ struct write_options {
     { name, CONFIG_LIST, offsetof(struct write_options, parts), "", "", 0, 0, help }
 
 static const struct config_option write_option_table[] = {
-    WRITE_PART("guard", "'exists KEY', 'absent KEY', 'equals KEY VALUE', 'version KEY N', "
-                        "'unchanged KEY N' or 'unchanged START END N' (no write since version N)"),
-    WRITE_PART("put", "'KEY VALUE': sets the value"),
-    WRITE_PART("insert", "'KEY VALUE': sets it, refused when the key has one"),
-    WRITE_PART("delete", "'KEY': removes it"),
-    WRITE_PART("add", "'KEY DELTA [min N] [max N] [escrow]': adds to a number, within bounds"),
+    WRITE_PART(
+        "guard",
+        "a condition that must hold: 'exists KEY', 'absent KEY', 'equals KEY VALUE', 'version KEY "
+        "N', 'unchanged KEY N' or 'unchanged START END N' (no write since version N)"),
+    WRITE_PART("put", "'KEY VALUE': set the value"),
+    WRITE_PART("insert", "'KEY VALUE': set the value; refused if the key exists"),
+    WRITE_PART("delete", "'KEY': delete the key"),
+    WRITE_PART("add", "'KEY DELTA [min N] [max N] [escrow]': add to a number, within bounds"),
     KV_PRIORITY(struct write_options),
     KV_REQUEST_ID(struct write_options),
     KV_OPTIONS(struct write_options),
@@ -27,14 +29,14 @@ static const struct config_option write_option_table[] = {
 static const struct config_table write_table = {
     .command = "write",
     .synopsis =
-        "Checks all guards, then does all operations in their order, at one instant, or nothing. "
-        "The keys may lie in any ranges. A VALUE is all that follows the blank behind the key; - "
-        "is standard input (once). A KEY with blanks stands in double quotes, where \\\", \\\\ and "
-        "\\xHH mean a quote, a backslash and a byte. Prints the sums of the adds, then the "
-        "version. "
-        "Sent again with the same request id until it is decided. Exit code 0: done, 1: refused "
-        "(the text says by what; nothing was changed), 2: called wrongly, 3: not done in time, "
-        "nothing was changed, 4: unknown (the text says how to go on), 5: permission denied.",
+        "Checks all guards, then applies all operations in order, atomically: all of them or none. "
+        "The keys may be in any ranges. A VALUE is everything after the space that follows the "
+        "key; one VALUE may be - for standard input. Put a KEY with spaces in double quotes, where "
+        "\\\", \\\\ and \\xHH stand for a quote, a backslash and a byte. Prints the results of the "
+        "adds, then the version. The write is retried under one request id until its outcome is "
+        "known. Exit codes: 0 done, 1 refused and nothing was changed (the message says why), 2 "
+        "usage error, 3 timed out and nothing was changed, 4 outcome unknown (the message says how "
+        "to find out), 5 permission denied.",
     .examples =
         "  flotilla write --add 'issuer/MUNI-77/exposure +250000 min 0 max 5000000' \\\n"
         "      --insert 'issuer/MUNI-77/reservation/R-88421 250000'\n"
@@ -71,7 +73,7 @@ static int cmd_write(const struct command_args *args) {
 
 const struct command command_write = {
     .name = "write",
-    .help = "guards and operations, all or nothing",
+    .help = "apply several writes atomically, if their guards hold",
     .run = cmd_write,
     .table = &write_table,
 };

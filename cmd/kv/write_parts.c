@@ -78,7 +78,7 @@ static bool take_escape(struct reader *in, struct buf *out) {
         return true;
     }
     if (c != 'x' || !isxdigit((unsigned char)in->at[1]) || !isxdigit((unsigned char)in->at[2]))
-        return refuse(in, "in quotes a backslash begins \\\", \\\\ or \\xHH");
+        return refuse(in, "inside quotes, a backslash must begin \\\", \\\\ or \\xHH");
     bool right = kv_parse_hex(slice_make(in->at + 1, 2), out);
     in->at += 3;
     return right;
@@ -100,7 +100,7 @@ static bool take_quoted(struct reader *in, struct slice *ret_key) {
     }
     if (right) {
         in->at++;
-        right = strchr(" \t", *in->at) || refuse(in, "a blank is missing behind the quotes");
+        right = strchr(" \t", *in->at) || refuse(in, "a space is missing after the closing quote");
     }
     if (right) *ret_key = keep(in, slice_from_buf(&key));
     buf_done(&key);
@@ -111,7 +111,7 @@ static bool convert(struct reader *in, struct slice text, struct slice *ret_byte
     struct buf bytes = {0};
     bool right = true;
     if (in->hex)
-        right = kv_parse_hex(text, &bytes) || refuse(in, "not hexadecimal, as --hex says");
+        right = kv_parse_hex(text, &bytes) || refuse(in, "not hexadecimal, which --hex requires");
     else
         buf_append(&bytes, text);
     if (right) *ret_bytes = keep(in, slice_from_buf(&bytes));
@@ -132,7 +132,7 @@ static bool take_value(struct reader *in, struct slice *value) {
     const char *text = in->at + 1;
     in->at += strlen(in->at);
     if (strcmp(text, "-") != 0) return convert(in, slice_from_text(text), value);
-    if (in->parts->input) return refuse(in, "standard input can be the value of one part only");
+    if (in->parts->input) return refuse(in, "only one value can come from standard input");
     in->parts->input = value;
     return true;
 }
@@ -154,13 +154,14 @@ static bool parse_i64(struct slice word, int64_t *ret_number) {
 }
 
 static bool take_i64(struct reader *in, int64_t *ret_number) {
-    return parse_i64(take_word(in), ret_number) || refuse(in, "not a whole number of 64 bits");
+    return parse_i64(take_word(in), ret_number) ||
+           refuse(in, "not a whole number that fits in 64 bits");
 }
 
 static bool take_version(struct reader *in, uint64_t *ret_version) {
     int64_t number = 0;
     if (!take_i64(in, &number)) return false;
-    if (number < 0) return refuse(in, "a version is not negative");
+    if (number < 0) return refuse(in, "a version cannot be negative");
     *ret_version = (uint64_t)number;
     return true;
 }
@@ -213,8 +214,7 @@ static bool read_add(struct reader *in, struct txn_op *op) {
             continue;
         }
         bool is_minimum = word_is(word, "min");
-        if (!is_minimum && !word_is(word, "max"))
-            return refuse(in, "neither min nor max nor escrow");
+        if (!is_minimum && !word_is(word, "max")) return refuse(in, "expected min, max or escrow");
         if (!take_i64(in, is_minimum ? &op->minimum : &op->maximum)) return false;
     }
     return true;
@@ -237,8 +237,8 @@ enum status write_parts_parse(const struct config_list *list, bool hex, struct w
     struct reader in = {.parts = ret, .hex = hex, .error = error};
     struct txn_command *command = &ret->command;
     if (list->count == 0 || list->count > TXN_COMMAND_PARTS_MAX) {
-        buf_printf(error, "%zu guards and operations are given; 1 to %u are possible", list->count,
-                   TXN_COMMAND_PARTS_MAX);
+        buf_printf(error, "%zu guards and operations were given; a write takes 1 to %u",
+                   list->count, TXN_COMMAND_PARTS_MAX);
         return STATUS_INVALID;
     }
     command->guards = arena_alloc(&ret->arena, list->count * sizeof(struct txn_guard));
@@ -251,7 +251,7 @@ enum status write_parts_parse(const struct config_list *list, bool hex, struct w
         bool right = strcmp(in.option, "guard") == 0
                          ? read_guard(&in, &command->guards[command->guard_count++])
                          : read_op(&in, &command->ops[command->op_count++]);
-        if (right && !at_end(&in)) right = refuse(&in, "there is more than belongs there");
+        if (right && !at_end(&in)) right = refuse(&in, "unexpected text at the end");
         if (!right) return STATUS_INVALID;
     }
     return STATUS_OK;
@@ -275,8 +275,7 @@ enum status write_parts_parse_statement(const struct config_list_item *item, boo
     struct txn_op *op = ARENA_NEW_ARRAY(&ret->arena, struct txn_op, 1);
     *op = (struct txn_op){0};
     ret->command = (struct txn_command){.op_count = 1, .ops = op};
-    bool right =
-        read_op(&in, op) && (at_end(&in) || refuse(&in, "there is more than belongs there"));
+    bool right = read_op(&in, op) && (at_end(&in) || refuse(&in, "unexpected text at the end"));
     return right ? STATUS_OK : STATUS_INVALID;
 }
 

@@ -16,7 +16,7 @@ static void set_path(struct cluster_root *root, const char *path) {
 static enum status make_given(struct cluster_root *root, const char *given, struct buf *error) {
     enum status status = common_make_directory(given, error);
     if (status == STATUS_OK && rmdir(given) != 0) {
-        buf_printf(error, "%s is not empty; it wants a directory of its own", given);
+        buf_printf(error, "%s is not empty; choose a new or empty directory", given);
         return STATUS_EXISTS;
     }
     if (status == STATUS_OK) status = common_make_directory(given, error);

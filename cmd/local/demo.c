@@ -63,42 +63,43 @@ struct demo_options {
 static const struct config_option demo_option_table[] = {
     DEMO_U64("seconds", seconds, "10", "s", 2, 86400, "how long to load the cluster"),
     DEMO_U64("nodes", nodes, "3", "", 1, DEMO_NODES_MAX,
-             "nodes; from 3 on every range has 3 replicas"),
-    DEMO_U64("ranges", ranges, "16", "", 1, 4096, "ranges that the issuers are spread over"),
+             "number of nodes; with 3 or more, every range has 3 replicas"),
+    DEMO_U64("ranges", ranges, "16", "", 1, 4096, "number of ranges to spread the issuers over"),
     {"workload", CONFIG_CHOICE, offsetof(struct demo_options, workload), "hot-issuer",
      "hot-issuer|counterparties|bank", 0, 0,
-     "hot-issuer; or over two ranges at once: counterparties, bank"},
+     "hot-issuer, or one that spans two ranges: counterparties or bank"},
     {"kill-leader", CONFIG_BOOL, offsetof(struct demo_options, kill_leader), "false", "", 0, 0,
-     "kill the node that leads the hottest range in the middle, restart it later"},
+     "halfway through, kill the node that leads the hottest range, and restart it later"},
     {"grow", CONFIG_BOOL, offsetof(struct demo_options, grow), "false", "", 0, 0,
-     "ranges split when they hold 1 MiB, so that it is seen"},
+     "split ranges at 1 MiB, so that splits can be seen"},
     {"secure", CONFIG_BOOL, offsetof(struct demo_options, secure), "false", "", 0, 0,
-     "mutual TLS everywhere, with certificates that it makes itself"},
+     "use mutual TLS everywhere, with generated certificates"},
     {"keep", CONFIG_BOOL, offsetof(struct demo_options, keep), "false", "", 0, 0,
      "keep data and logs"},
     {"data-dir", CONFIG_PATH, offsetof(struct demo_options, data_dir), "", "", 0, 0,
-     "directory for data and logs, new or empty; default: a temporary one"},
+     "new or empty directory for data and logs; a temporary one if not given"},
     DEMO_U64("issuers", issuers, "256", "", 1, BENCH_ISSUERS_MAX,
-             "issuers that are reserved against"),
+             "number of issuers to reserve against"),
     {"zipf", CONFIG_DOUBLE, offsetof(struct demo_options, zipf), "0.99", "", 0, 0,
      "skew of the issuers' popularity"},
     DEMO_U64("clients", clients, "4", "", 1, BENCH_CLIENTS_MAX, "clients"),
     DEMO_U64("in-flight", in_flight, "32", "", 1, 4096, "requests in flight per client"),
-    DEMO_U64("rate", rate, "0", "/s", 0, 10000000, "of requests; 0: as many as are answered"),
-    DEMO_U64("burst", burst, "1", "", 1, 4096, "with --rate: so many requests are due together"),
+    DEMO_U64("rate", rate, "0", "/s", 0, 10000000,
+             "requests per second; 0: as fast as they are answered"),
+    DEMO_U64("burst", burst, "1", "", 1, 4096, "with --rate: send requests in bursts of this size"),
     DEMO_U64("limit", limit, "0", "", 0, INT64_MAX,
-             "exposure limit of each issuer but the hottest, which no run fills; 0: what the "
-             "popular ones fill in the given seconds"),
-    DEMO_U64("seed", seed, "1", "", 0, UINT64_MAX, "of the choice of issuers and amounts"),
+             "exposure limit of every issuer except the hottest, which never fills; 0: a limit "
+             "that the popular ones reach during the run"),
+    DEMO_U64("seed", seed, "1", "", 0, UINT64_MAX, "random seed for issuers and amounts"),
     COMMON_OPTIONS(struct demo_options),
 };
 
 static const struct config_table demo_table = {
     .command = "demo",
-    .synopsis = "Starts a whole cluster on this machine, loads it with reservations against "
-                "issuers of which one is hot, kills the busiest node on request, and proves from "
-                "the data that nothing was lost, doubled or overbooked. Exit code 0 only if so, "
-                "and only if the cluster served again after the kill.",
+    .synopsis = "Starts a cluster on this machine and loads it with reservations against issuers, "
+                "one of which is hot. With --kill-leader it kills the busiest node. At the end it "
+                "verifies from the data that nothing was lost, doubled or overbooked. Exits with 0 "
+                "only if that holds, and if the cluster served again after the kill.",
     .examples = "  flotilla demo --seconds 20 --kill-leader\n"
                 "  flotilla demo --seconds 20 --ranges 1 --grow\n"
                 "  flotilla demo --workload bank --kill-leader\n"
@@ -287,7 +288,7 @@ static void restart_timer_fired(struct rpc_timer *timer) {
         return;
     }
     demo->fault = FAULT_RESTARTED;
-    print_event(demo, "%s is started again", node->child.name);
+    print_event(demo, "%s is restarted", node->child.name);
 }
 
 static void plan_fault(struct demo *demo) {
@@ -363,8 +364,8 @@ static enum status connect_all(struct demo *demo) {
     }
     if (demo->failed || bench_session_interrupted(demo->session)) return STATUS_SHUTDOWN;
     fprintf(stderr,
-            "%" PRIu64 " ranges on %" PRIu64 " nodes are led; %" PRIu64 " clients with %" PRIu64
-            " requests in flight each, for %" PRIu64 " s\n",
+            "%" PRIu64 " ranges on %" PRIu64 " nodes have leaders; %" PRIu64
+            " clients with %" PRIu64 " requests in flight each, for %" PRIu64 " s\n",
             options->ranges, options->nodes, options->clients, options->in_flight,
             options->seconds);
     return STATUS_OK;
@@ -377,7 +378,7 @@ static bool runs(const struct demo *demo, const char *workload) {
 /* False: said what is wrong. */
 static bool check_workload(const struct demo *demo) {
     if (runs(demo, "hot-issuer") || demo->options.issuers > 1) return true;
-    common_complain_text("demo", "--workload %s: it needs two --issuers at least",
+    common_complain_text("demo", "--workload %s needs at least two --issuers",
                          demo->options.workload);
     return false;
 }
@@ -475,8 +476,8 @@ static bool catches_up(struct demo *demo, struct bench_session *session,
     }
     if (late && !same)
         buf_printf(&demo->error,
-                   "node %u, started again, has %" PRIu64 " rows (checksum %016" PRIx64
-                   ") after %u s, and the cluster %" PRIu64 " (%016" PRIx64 ")",
+                   "node %u, restarted, has %" PRIu64 " rows (checksum %016" PRIx64
+                   ") after %u s, but the cluster has %" PRIu64 " (%016" PRIx64 ")",
                    demo->killed_index + 1, own.rows, own.checksum, SETTLE_US / 1000000,
                    wanted->rows, wanted->checksum);
     buf_done(&own.scratch);
@@ -496,7 +497,7 @@ static bool restarted_has_all(struct demo *demo) {
     bool same =
         digest_all(demo, demo->session, &wanted) == STATUS_OK && catches_up(demo, session, &wanted);
     if (same)
-        fprintf(stderr, "node %u, started again, has the same %" PRIu64 " rows itself\n",
+        fprintf(stderr, "node %u, restarted, has the same %" PRIu64 " rows itself\n",
                 demo->killed_index + 1, wanted.rows);
     bench_session_free(session);
     buf_done(&wanted.scratch);
@@ -591,7 +592,7 @@ static int cmd_demo(const struct command_args *args) {
 
 const struct command command_demo = {
     .name = "demo",
-    .help = "a whole cluster on this machine, under load, with a failure on request",
+    .help = "run a local cluster under load, and verify its data",
     .run = cmd_demo,
     .table = &demo_table,
 };

@@ -36,18 +36,17 @@ struct dev_options {
 
 static const struct config_option dev_option_table[] = {
     DEV_OPTION("nodes", CONFIG_U64, nodes, "0", "", 0, DEMO_NODES_MAX,
-               "nodes; from 3 on every range has 3 replicas. 0: as many as the data directory has, "
-               "or 1"),
-    DEV_OPTION(
-        "port", CONFIG_U64, port, "7000", "", 1024, 65000,
-        "port of the router; placement has the next one, the nodes those from PORT + 101 on; "
-        "each serves HTTP 50 above its own"),
+               "number of nodes; with 3 or more, every range has 3 replicas; 0: as many as the "
+               "data directory has, or 1"),
+    DEV_OPTION("port", CONFIG_U64, port, "7000", "", 1024, 65000,
+               "port of the router; placement uses PORT + 1 and the nodes PORT + 101 upwards; each "
+               "serves HTTP on its own port + 50"),
     DEV_OPTION("data-dir", CONFIG_PATH, data_dir, "", "", 0, 0,
-               "directory that keeps data and logs: new, empty, or of an earlier dev-cluster, "
-               "which goes on; default: a temporary one"),
+               "directory for data and logs: new, empty, or from an earlier dev-cluster, which "
+               "resumes; a temporary one if not given"),
     DEV_OPTION("secure", CONFIG_BOOL, secure, "false", "", 0, 0,
-               "mutual TLS everywhere, with certificates that it makes itself; its data directory "
-               "stays secure"),
+               "use mutual TLS everywhere, with generated certificates; the data directory "
+               "remembers this"),
     DEV_OPTION("keep", CONFIG_BOOL, keep, "false", "", 0, 0, "keep the temporary directory"),
     DEV_OPTION("ready-file", CONFIG_PATH, ready_file, "", "", 0, 0,
                "file to write the router's address to, once the cluster serves"),
@@ -56,10 +55,10 @@ static const struct config_option dev_option_table[] = {
 
 static const struct config_table dev_table = {
     .command = "dev-cluster",
-    .synopsis = "Starts a whole cluster on this machine and stays up: placement, one node with one "
-                "replica of everything, and a router. Ctrl-C ends it cleanly and removes its data, "
-                "unless --keep or --data-dir says otherwise. For development: whoever needs the "
-                "data to outlive a disk starts three nodes on three machines.",
+    .synopsis = "Starts a cluster on this machine and keeps it running: placement, a router, and "
+                "by default one node. Ctrl-C stops it cleanly and removes its data, unless --keep "
+                "or --data-dir is given. It is for development: data survives the loss of a disk "
+                "only with three nodes on three machines.",
     .examples = "  flotilla dev-cluster\n"
                 "  flotilla dev-cluster --data-dir ~/flotilla      # goes on where it ended\n"
                 "  flotilla dev-cluster --nodes 3 --port 17000\n",
@@ -177,7 +176,7 @@ static void print_welcome(const struct dev_cluster *dev) {
            dev->cluster.placement_port + DEMO_HTTP_PORT_OFFSET,
            options->secure ? " (needs a client certificate: docs/security.md)" : "");
     if (!options->secure)
-        printf("insecure: everyone on this machine may do everything; see --secure\n");
+        printf("insecure: anyone on this machine has full access; see --secure\n");
     printf("data and logs: %s%s\n\n", cluster_root_path(&dev->root),
            dev->root.keep ? "" : " (removed at the end)");
     if (options->secure) {
@@ -188,7 +187,10 @@ static void print_welcome(const struct dev_cluster *dev) {
     }
     printf("    flotilla put greeting 'hello, world'%s\n", (const char *)to_router.data);
     printf("    flotilla get greeting%s\n", (const char *)to_router.data);
-    printf("    flotilla admin status%s\n\nCtrl-C ends it.\n", (const char *)to_placement.data);
+    printf("    flotilla admin status%s\n"
+           "\n"
+           "Ctrl-C stops it.\n",
+           (const char *)to_placement.data);
     (void)fflush(stdout); /* nobody to tell when stdout is gone */
     buf_done(&to_router);
     buf_done(&to_placement);
@@ -255,7 +257,7 @@ static int cmd_dev_cluster(const struct command_args *args) {
 
 const struct command command_dev_cluster = {
     .name = "dev-cluster",
-    .help = "a cluster on this machine that stays up: placement, node and router in one",
+    .help = "start a local cluster for development",
     .run = cmd_dev_cluster,
     .table = &dev_table,
 };

@@ -52,11 +52,11 @@ enum status csv_columns_read(const struct csv_record *header, struct csv_names n
         enum role role = role_of(name, names, &hex);
         if (role == ROLE_OTHER && !names.key && !names.value && !is_named(name, "version"))
             return refuse_column(name,
-                                 "would be dropped; if that is meant, choose the others with "
+                                 "would be dropped; if that is intended, choose the others with "
                                  "--key-column and --value-column",
                                  error);
         if (role == ROLE_OTHER) continue;
-        if (seen[role]) return refuse_column(name, "is there twice; remove one", error);
+        if (seen[role]) return refuse_column(name, "appears twice; remove one", error);
         seen[role] = true;
         *(role == ROLE_KEY ? &columns.key : &columns.value) = (struct csv_column){i, hex};
     }
@@ -85,7 +85,7 @@ static enum status check_unnamed(const struct csv_columns *columns, const struct
     for (size_t i = 0; i < columns->width && i < UNNAMED_MAX; i++) {
         if (!(columns->unnamed >> i & 1) || csv_record_field(record, i).len == 0) continue;
         buf_printf(error,
-                   "field %zu has no name and would be dropped; if that is meant, choose the "
+                   "field %zu has no name and would be dropped; if that is intended, choose the "
                    "others with --key-column and --value-column",
                    i + 1);
         return STATUS_INVALID;

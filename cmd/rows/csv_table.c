@@ -68,8 +68,8 @@ static enum status choose_delimiter(struct csv_table *table, struct slice line, 
         if (byte == '"') in_quotes = !in_quotes;
         if (in_quotes || byte == 0 || byte == found || !strchr(DELIMITERS, byte)) continue;
         if (found) {
-            buf_printf(error, "it is no header, and has more than one of comma, semicolon and tab; "
-                              "say which separates the fields with --delimiter");
+            buf_printf(error, "it is not a header, and has more than one of comma, semicolon and "
+                              "tab; choose the separator with --delimiter");
             return STATUS_INVALID;
         }
         found = byte;
@@ -81,7 +81,7 @@ static enum status choose_delimiter(struct csv_table *table, struct slice line, 
 static enum status refuse_missing_header(const struct csv_table *table, struct buf *error) {
     const struct csv_names *names = &table->options.names;
     buf_printf(error,
-               "it is no header with the columns \"%s\" and \"%s\"; name the columns with "
+               "it is not a header with the columns \"%s\" and \"%s\"; name the columns with "
                "--key-column and --value-column, or give --no-header if this line is a row",
                names->key ? names->key : "key", names->value ? names->value : "value");
     return STATUS_INVALID;

@@ -15,8 +15,8 @@ static const char *temporary_directory(void) {
 
 static enum status refuse_copy(struct buf *error) {
     buf_printf(error,
-               "an export from a pipe is checked in a temporary file, and %s cannot take it: %s; "
-               "set TMPDIR, or import a file",
+               "an export from a pipe is checked in a temporary file, which cannot be written in "
+               "%s: %s; set TMPDIR, or import a file",
                temporary_directory(), strerror(errno));
     return STATUS_IO;
 }

@@ -5,7 +5,7 @@
 #include "base/json.h"
 #include "cmd/kv/kv.h"
 
-#define EXPECTED "a line is {\"key\":\"...\",\"value\":\"...\"}"
+#define EXPECTED "each line must be {\"key\":\"...\",\"value\":\"...\"}"
 #define NAME_SHOWN_BYTES 40u
 
 void json_row_append(struct buf *out, struct slice key, struct slice value, bool hex) {
@@ -56,7 +56,7 @@ static enum status parse_object(struct slice line, struct buf *error, cJSON **re
     if (line.data[first] == '[')
         return refuse(error, "it begins an array, but " EXPECTED "; `jq -c '.[]'` converts it");
     if (line.data[first] != '{')
-        return refuse(error, "it is no JSON object; " EXPECTED ", or give --format csv or tsv");
+        return refuse(error, "it is not a JSON object; " EXPECTED ", or give --format csv or tsv");
     if (check_escapes(line, error) != STATUS_OK) return STATUS_INVALID;
     const char *text = (const char *)line.data, *end = text;
     cJSON *object = cJSON_ParseWithLengthOpts(text, line.len, &end, false);
@@ -65,8 +65,8 @@ static enum status parse_object(struct slice line, struct buf *error, cJSON **re
         *ret_object = object;
         return STATUS_OK;
     }
-    buf_printf(error, "%s at byte %zu; " EXPECTED ", which `jq -c .` makes of other layouts",
-               object ? "more follows the object" : "the JSON is broken or cut off", stop + 1);
+    buf_printf(error, "%s at byte %zu; " EXPECTED ", which `jq -c .` produces from other layouts",
+               object ? "text follows the object" : "the JSON is broken or cut off", stop + 1);
     cJSON_Delete(object);
     return STATUS_INVALID;
 }
@@ -117,7 +117,7 @@ static enum status take_member(struct field *field, const cJSON *member, struct 
     }
     bool is_hex = strcmp(member->string, field->hex_name) == 0;
     if (!cJSON_IsString(member) && (is_hex || number.len == 0)) {
-        buf_printf(error, "\"%s\" is no string; put it in quotes", member->string);
+        buf_printf(error, "\"%s\" is not a string; put it in quotes", member->string);
         return STATUS_INVALID;
     }
     struct slice text = cJSON_IsString(member) ? slice_from_text(member->valuestring) : number;
@@ -142,7 +142,7 @@ static enum status refuse_member(const cJSON *member, struct buf *error) {
 static enum status check_size(const char *name, size_t len, size_t bytes_min, size_t bytes_max,
                               struct buf *error) {
     if (len >= bytes_min && len <= bytes_max) return STATUS_OK;
-    buf_printf(error, "the %s has %zu bytes; allowed are %zu to %zu", name, len, bytes_min,
+    buf_printf(error, "the %s has %zu bytes; it must have %zu to %zu", name, len, bytes_min,
                bytes_max);
     return STATUS_INVALID;
 }

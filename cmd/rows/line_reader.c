@@ -81,7 +81,7 @@ enum status line_reader_next(struct line_reader *reader, struct buf *error,
         slice_make(reader->pending.data + reader->start, reader->searched - reader->start);
     if (end_len == 0 && line.len == 0) return STATUS_NOT_FOUND;
     if (line.len > reader->line_bytes_max) {
-        buf_printf(error, "it is longer than %zu bytes, the most a line may have",
+        buf_printf(error, "it is longer than %zu bytes, the limit for a line",
                    reader->line_bytes_max);
         return STATUS_TOO_LARGE;
     }

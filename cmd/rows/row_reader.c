@@ -24,8 +24,9 @@ static enum status refuse(struct buf *error, const char *sentence) {
 
 static enum status take_end(struct row_reader *reader, struct export_tally end, struct buf *error) {
     if (reader->state != ROW_IN_EXPORT)
-        return refuse(error, "an export ends here whose header is missing, and perhaps rows too; "
-                             "if you have removed the header yourself, remove this line as well");
+        return refuse(error,
+                      "this is the trailer of an export whose header is missing, and perhaps rows "
+                      "too; if you removed the header yourself, remove this line as well");
     if (end.rows != reader->tally.rows) {
         buf_printf(error,
                    "the export was written with %" PRIu64 " rows, but has %" PRIu64
@@ -42,10 +43,11 @@ static enum status take_end(struct row_reader *reader, struct export_tally end, 
 
 static enum status take_header(struct row_reader *reader, struct buf *error) {
     if (reader->state == ROW_IN_EXPORT)
-        return refuse(error, "an export begins here, but the one before it has no end: that one "
-                             "was cut off");
+        return refuse(
+            error,
+            "an export begins here, but the one before it has no trailer, so that one was cut off");
     if (reader->state == ROW_IN_JSON)
-        return refuse(error, "an export begins here, behind other rows; import it by itself");
+        return refuse(error, "an export begins here, after other rows; import it by itself");
     reader->state = ROW_IN_EXPORT;
     reader->tally = (struct export_tally){0};
     return STATUS_NOT_FOUND;
@@ -110,7 +112,7 @@ static enum status take_line(struct row_reader *reader, struct slice line, struc
 
 static enum status take_end_of_input(const struct row_reader *reader, struct buf *error) {
     if (reader->state == ROW_IN_EXPORT)
-        return refuse(error, "the export has no end, so it was cut off; export it again");
+        return refuse(error, "the export has no trailer, so it was cut off; export it again");
     return csv_table_end(&reader->table, error) == STATUS_OK ? STATUS_NOT_FOUND : STATUS_INVALID;
 }
 

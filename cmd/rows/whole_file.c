@@ -16,7 +16,7 @@ static enum status describe_errno(const struct whole_file *file, const char *doi
 enum status whole_file_open(struct whole_file *file, const char *path, struct buf *error) {
     struct stat found;
     if (stat(path, &found) == 0 && !S_ISREG(found.st_mode)) {
-        buf_printf(error, "%s is no regular file; name one, or write to standard output with -",
+        buf_printf(error, "%s is not a regular file; name one, or write to standard output with -",
                    path);
         return STATUS_INVALID;
     }

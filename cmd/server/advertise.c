@@ -23,8 +23,8 @@ enum status advertise_check(const char *listen, const char *advertise, const cha
     const char *told = given ? advertise : listen;
     if (!advertise_is_wildcard(told)) return STATUS_OK;
     buf_printf(error,
-               "%s %s: the others would be told this address and cannot reach %s there; %s "
-               "--advertise HOST:PORT, the address at which they can",
+               "%s %s: other servers would be given this address and cannot reach %s there; %s "
+               "--advertise HOST:PORT, with an address that they can reach",
                given ? "--advertise" : "--listen", told, who, given ? "give" : "add");
     return STATUS_INVALID;
 }

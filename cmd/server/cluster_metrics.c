@@ -10,17 +10,18 @@ static void render_ranges(const struct placement_status *status, struct buf *out
         uint32_t value;
     } gauges[] = {
         {"flotilla_cluster_ranges", "ranges", status->range_count},
-        {"flotilla_cluster_ranges_without_leader", "ranges of which no leader is known",
+        {"flotilla_cluster_ranges_without_leader", "ranges without a known leader",
          status->ranges_without_leader},
         {"flotilla_cluster_ranges_under_replicated",
-         "ranges with fewer voters on living nodes than the replication factor",
+         "ranges with fewer voters on live nodes than the replication factor",
          status->ranges_under_replicated},
         {"flotilla_cluster_ranges_damaged",
-         "ranges whose replicas differ, or of which one cannot be read", status->damage.damaged},
+         "ranges whose replicas differ, or that have an unreadable replica",
+         status->damage.damaged},
         {"flotilla_cluster_ranges_never_compared", "ranges whose replicas were never compared",
          status->damage.never_compared},
         {"flotilla_cluster_oldest_comparison_age_seconds",
-         "age of the oldest of the ranges' last comparisons of replicas",
+         "time since the least recently checked range had its replicas compared",
          (uint32_t)(status->damage.oldest_ms_ago / 1000)},
     };
     for (size_t i = 0; i < sizeof(gauges) / sizeof(gauges[0]); i++) {
@@ -31,7 +32,8 @@ static void render_ranges(const struct placement_status *status, struct buf *out
 
 static void render_nodes(const struct placement_status *status, struct buf *out) {
     const char *name = "flotilla_cluster_node_up";
-    prometheus_describe(out, name, "gauge", "0: the node is silent, or has stopped");
+    prometheus_describe(out, name, "gauge",
+                        "1 if the node is up, 0 if it is silent or has stopped");
     for (uint32_t i = 0; i < status->node_count; i++)
         buf_printf(out, "%s{node=\"%" PRIu64 "\"} %d\n", name, status->nodes[i].node_id,
                    !status->nodes[i].down);

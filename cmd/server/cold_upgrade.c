@@ -16,8 +16,8 @@ static enum status check(const struct rpc_protocol_probe *probe, struct buf *err
     if (!found) return STATUS_OK;
     buf_printf(
         error,
-        ": the two cannot work together, so this upgrade cannot roll. The data "
-        "directory is not converted. Start the old binary on it again, or " RPC_PROTOCOL_WAY_OUT);
+        ": the two cannot work together, so a rolling upgrade is not possible. The data directory "
+        "is not converted. Start the old binary on it again, or " RPC_PROTOCOL_WAY_OUT);
     return STATUS_MISMATCH;
 }
 

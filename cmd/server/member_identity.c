@@ -19,8 +19,8 @@ static enum status check_not_a_node(struct storage_engine *engine, struct buf *e
         buf_printf(error, "cannot read the data directory: %s", status_text(status));
         return status;
     }
-    buf_printf(error, "the data directory belongs to a range store (flotilla node): give "
-                      "placement a directory of its own");
+    buf_printf(error,
+               "the data directory belongs to a node: give placement a directory of its own");
     return STATUS_MISMATCH;
 }
 
@@ -59,9 +59,8 @@ static enum status check_cluster_version(const struct member_identity *identity,
                                          struct buf *error) {
     if (identity->cluster_version <= PLACEMENT_CLUSTER_VERSION_NEWEST) return STATUS_OK;
     buf_printf(error,
-               "this member's binary is too old: it knows cluster version %u, and the cluster is "
-               "finalized at "
-               "version %u; start it with a newer binary (its data is intact)",
+               "this member's binary is too old: it supports cluster version %u, and the cluster "
+               "is finalized at version %u; start it with a newer binary (its data is intact)",
                PLACEMENT_CLUSTER_VERSION_NEWEST, identity->cluster_version);
     return STATUS_UNSUPPORTED;
 }
@@ -73,9 +72,9 @@ static enum status load(struct storage_engine *engine, struct buf *error,
     if (status == STATUS_OK) {
         status = decode(slice_from_buf(&value), ret_identity);
         if (status != STATUS_OK)
-            buf_printf(error, "the member's identity record is damaged, or of a newer version: "
-                              "start the newer binary, or replace this member (docs/operations.md, "
-                              "A member of placement is lost)");
+            buf_printf(error, "the member's identity record is damaged, or from a newer version: "
+                              "start the newer binary, or replace this member "
+                              "(docs/troubleshooting.md, A member of placement is lost)");
         else
             status = check_cluster_version(ret_identity, error);
     } else if (status != STATUS_NOT_FOUND) {

@@ -26,11 +26,11 @@ static enum status refuse_network(const struct plaintext_server *server, struct 
 static enum status refuse_fallback(enum security_past past, struct buf *error) {
     if (past == SECURITY_PAST_TLS)
         buf_printf(error, "this data directory has been served with TLS: give --certs-dir again, "
-                          "or --insecure to let in whoever reaches the port");
+                          "or --insecure to let in anyone who can reach the port");
     else
         buf_printf(error, "this data directory may have been served with TLS, since it was "
                           "restored or last used by a release that does not record that: give "
-                          "--certs-dir, or --insecure to let in whoever reaches the port");
+                          "--certs-dir, or --insecure to let in anyone who can reach the port");
     return STATUS_INVALID;
 }
 

@@ -33,27 +33,26 @@ struct shell_options {
     { name, kind, offsetof(struct shell_options, field), fallback, "", 0, 0, help }
 
 static const struct config_option shell_option_table[] = {
-    SHELL_OPTION("history-file", CONFIG_PATH, history_file, "~/.flotilla_history",
-                 "keeps the lines that were typed, but those that begin with a blank; '': none"),
-    SHELL_OPTION("hex", CONFIG_BOOL, hex, "false",
-                 "keys and values are hexadecimal, given and printed"),
-    SHELL_OPTION("json", CONFIG_BOOL, json, "false", "the commands print JSON"),
+    SHELL_OPTION(
+        "history-file", CONFIG_PATH, history_file, "~/.flotilla_history",
+        "file for the command history, which omits lines that begin with a space; '': no file"),
+    SHELL_OPTION("hex", CONFIG_BOOL, hex, "false", "read and print keys and values in hexadecimal"),
+    SHELL_OPTION("json", CONFIG_BOOL, json, "false", "make the commands print JSON"),
     SHELL_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000",
-                 "addresses of routers, or of nodes, comma-separated; the first that answers"),
+                 "addresses of routers or nodes, comma-separated; the first that answers is used"),
     ADMIN_PLACEMENT(struct shell_options),
     SECURITY_OPTIONS(offsetof(struct shell_options, common.security)),
     LOG_LEVEL_OPTION(offsetof(struct shell_options, common.log_level), "error",
-                     "what the shell itself logs"),
+                     "the lowest level that the shell itself logs"),
 };
 
 static const struct config_table shell_table = {
     .command = "shell",
-    .synopsis =
-        "Runs commands of flotilla, a line each, with these options; a password is asked for once. "
-        "Words are quoted as in sh, \\xHH is a byte, and # begins a comment. At a terminal Tab "
-        "completes commands, options and keys, Ctrl-C ends the command that runs, and `exit` or "
-        "Ctrl-D ends the shell. Other input is a script: it ends at the first command that fails, "
-        "with that command's exit code.",
+    .synopsis = "Runs flotilla commands, one per line, with these options; a password is asked for "
+                "only once. Words are quoted as in sh, \\xHH is a byte, and # begins a comment. At "
+                "a terminal, Tab completes commands, options and keys, Ctrl-C interrupts the "
+                "running command, and `exit` or Ctrl-D exits. Any other input runs as a script, "
+                "which stops at the first command that fails and exits with its code.",
     .examples = "  flotilla shell\n"
                 "  flotilla shell --router db1:7000 --certs-dir certs --user alice\n"
                 "  printf 'put a 1\\nget a\\n' | flotilla shell\n",
@@ -116,7 +115,8 @@ static bool is(const char *word, const char *name) {
 /* A mistake of the line itself leaves a sentence in `error`. */
 static int run_words(struct shell *shell, const struct shell_words *words) {
     if (words->open_quote) {
-        buf_printf(&shell->error, "a %c is open; close it on the same line", words->open_quote);
+        buf_printf(&shell->error, "a %c is not closed; close it on the same line",
+                   words->open_quote);
         return CMD_USAGE;
     }
     if (words->count == 0) return CMD_OK;
@@ -141,7 +141,7 @@ static int converse(struct shell *shell) {
     const struct shell_editor_config config = {.root = shell->root,
                                                .history_path = options->history_file,
                                                .router = options->hex ? NULL : options->router};
-    printf("flotilla %s at %s. `help` lists the commands, Tab completes, Ctrl-D leaves.\n",
+    printf("flotilla %s at %s. `help` lists the commands, Tab completes, Ctrl-D exits.\n",
            common_version(), options->router);
     shell_editor_open(&config);
     while (!shell->ended) {
@@ -200,7 +200,7 @@ static int cmd_shell(const struct command_args *args) {
 
 const struct command command_shell = {
     .name = "shell",
-    .help = "these commands at a prompt, with history and completion of keys",
+    .help = "run commands at a prompt, with history and completion",
     .run = cmd_shell,
     .table = &shell_table,
 };

@@ -108,7 +108,7 @@ static int wait_for(pid_t pid) {
         ASSERT(errno == EINTR);
     if (WIFEXITED(status)) return WEXITSTATUS(status);
     if (WTERMSIG(status) != SIGINT)
-        common_complain_text("shell", "the command was ended: %s", strsignal(WTERMSIG(status)));
+        common_complain_text("shell", "the command was killed: %s", strsignal(WTERMSIG(status)));
     return EXIT_CODE_OF_SIGNAL + WTERMSIG(status);
 }
 
@@ -121,7 +121,7 @@ int shell_child_run(const struct shell_child *child) {
     arena_done(&launch.arena);
     int exit_code = pid < 0 ? CMD_FAILED : wait_for(pid);
     if (exit_code == EXIT_CODE_NOT_STARTED)
-        common_complain_text("shell", "cannot run the command; a word of it may be too long for "
-                                      "the system: give a large value with --value-file");
+        common_complain_text("shell", "cannot run the command; an argument may be too long for the "
+                                      "system: pass a large value with --value-file");
     return exit_code;
 }

@@ -37,9 +37,9 @@ static void load_history(void) {
     if (fd < 0 || fstat(fd, &file) != 0)
         give_up_history(strerror(errno));
     else if (!S_ISREG(file.st_mode) || (file.st_size > 0 && read_history(path) != 0))
-        give_up_history("it is no history file");
+        give_up_history("it is not a history file");
     else if (fchmod(fd, S_IRUSR | S_IWUSR) != 0)
-        give_up_history("it cannot be closed to other users");
+        give_up_history("it cannot be made private");
     if (fd >= 0) (void)close(fd); /* nothing was written */
 }
 

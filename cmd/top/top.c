@@ -34,12 +34,13 @@ struct top_options {
 
 static const struct config_option option_list[] = {
     OPTION("once", CONFIG_BOOL, once, "false", "", 0, 0,
-           "print one frame and exit, as when the output is no terminal"),
+           "print one frame and exit; this is also done when the output is not a terminal"),
     OPTION("interval-ms", CONFIG_U64, interval_ms, "1000", "ms", 200, 3600000,
-           "pause between two frames"),
-    OPTION("limit", CONFIG_U64, ranges, "10", "ranges", 1, 500, "list so many of the hottest"),
+           "time between two frames"),
+    OPTION("limit", CONFIG_U64, ranges, "10", "ranges", 1, 500,
+           "number of hottest keys and ranges to list"),
     OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
-           "give a member of placement up after so long"),
+           "give up on a placement member after this long"),
     ADMIN_JSON(struct top_options),
     ADMIN_PLACEMENT(struct top_options),
     COMMON_OPTIONS(struct top_options),
@@ -47,10 +48,9 @@ static const struct config_option option_list[] = {
 
 static const struct config_table top_table = {
     .command = "top",
-    .synopsis = "Shows the cluster's health, its rates and write latency, each node, the most "
-                "written keys and the hottest ranges, and keeps them up to date. q or Ctrl-C ends "
-                "it. It needs the permission monitor, and names the most written keys only among "
-                "those that you may read.",
+    .synopsis = "Shows a live view of the cluster's health, rates and write latency, its nodes, "
+                "the most written keys and the hottest ranges. Press q or Ctrl-C to exit. It needs "
+                "the monitor permission, and shows only keys that you may read.",
     .examples = "  flotilla top\n"
                 "  flotilla top --placement 127.0.0.1:7001 --once\n"
                 "  flotilla top --json\n",
@@ -103,7 +103,8 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice js
         if (top->answer) return;
     }
     if (status->code == RPC_OK || status->code == RPC_UNIMPLEMENTED)
-        why = SLICE_LITERAL("it has no console that this program can read; compare the versions");
+        why = SLICE_LITERAL(
+            "this program cannot read its console API; check that their versions match");
     bool away = status->code == RPC_UNAVAILABLE || status->code == RPC_DEADLINE_EXCEEDED;
     if (!away) buf_printf(&top->error, "placement at %s: ", rpc_client_address(top->asked));
     buf_printf(&top->error, "%.*s%s", (int)why.len, (const char *)why.data,
@@ -258,7 +259,7 @@ static int run_top(const struct command_args *args) {
 
 const struct command command_top = {
     .name = "top",
-    .help = "nodes, rates, latency, the hottest keys and ranges, kept up to date",
+    .help = "show a live view of nodes, latency and hot keys",
     .run = run_top,
     .table = &top_table,
 };

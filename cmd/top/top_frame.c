@@ -110,7 +110,7 @@ static void print_overview(const struct frame *frame, const cJSON *overview) {
     buf_printf(frame->out, "writes/s %s   reads/s %s   write p50 %s   p99 %s%s\n",
                count(load, "writes_per_s").text, count(load, "reads_per_s").text,
                time_us(load, "write_p50_us").text, time_us(load, "write_p99_us").text,
-               admin_number(load, "nodes_missing") ? "   (not of all nodes)" : "");
+               admin_number(load, "nodes_missing") ? "   (some nodes are missing)" : "");
 }
 
 static void print_state(const struct frame *frame, const cJSON *node) {

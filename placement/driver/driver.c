@@ -57,10 +57,11 @@ static enum status check_members(const struct placement_config *config, struct b
     }
     if (!config->member_id || !found || config->member_count > PLACEMENT_MEMBERS_MAX ||
         (config->member_count > 0 && config->member_count % 2 == 0)) {
-        buf_printf(error,
-                   "placement is founded by 1, 3 or 5 members with positive ids, this one (%" PRIu64
-                   ") among them",
-                   config->member_id);
+        buf_printf(
+            error,
+            "placement must start with 1, 3 or 5 members with positive ids, this one (%" PRIu64
+            ") among them",
+            config->member_id);
         return STATUS_INVALID;
     }
     return STATUS_OK;
@@ -75,12 +76,12 @@ static enum status check_config(const struct placement_config *config, struct bu
                    PLACEMENT_REPLICAS_MAX - 1);
     } else if (config->birth_nodes && config->birth_nodes < config->replication_factor) {
         buf_printf(error,
-                   "%u nodes at birth are fewer than the replication factor %u: every replica of "
-                   "a range needs a node of its own",
+                   "%u initial nodes (--birth-nodes) are fewer than the replication factor %u: "
+                   "every replica of a range needs a node of its own",
                    config->birth_nodes, config->replication_factor);
     } else if (config->birth_nodes > PLACEMENT_NODES_MAX) {
-        buf_printf(error, "%u nodes at birth: at most %u", config->birth_nodes,
-                   PLACEMENT_NODES_MAX);
+        buf_printf(error, "%u initial nodes (--birth-nodes): at most %u are allowed",
+                   config->birth_nodes, PLACEMENT_NODES_MAX);
     } else if (config->initial_ranges < 1 ||
                config->initial_ranges > PLACEMENT_INITIAL_RANGES_MAX) {
         buf_printf(error, "%u initial ranges: must be 1 to %u", config->initial_ranges,
@@ -130,8 +131,8 @@ static void say_ignored(const struct placement_driver *driver,
                    state->split_key_count + 1);
     if (options.len)
         log_warn("placement_options_ignored",
-                 "options=\"%.*s\" reason=\"the cluster was formed with others, for good; one with "
-                 "these begins in an empty --data-dir\"",
+                 "options=\"%.*s\" reason=\"the cluster was formed with other values, which cannot "
+                 "change; to use these, start with an empty --data-dir\"",
                  (int)options.len - 1, (const char *)options.data + 1);
     buf_done(&options);
 }
@@ -393,8 +394,8 @@ void placement_driver_run(struct placement_driver *driver, uint64_t now_us) {
         if (!placement_driver_turn(driver, now_us)) continue;
         enum status status = storage_write(driver->engine, driver->batch, STORAGE_SYNCED);
         if (status)
-            fatal("placement member %" PRIu64 ": writing its log failed: %s; it stops, because "
-                  "nothing may be promised any more",
+            fatal("placement member %" PRIu64 ": writing its log failed: %s; it stops, because it "
+                                              "can no longer guarantee durability",
                   driver->config.member_id, status_text(status));
         if (driver->clock->monotonic_us) now_us = clock_monotonic_us(driver->clock);
         placement_driver_synced(driver, now_us);

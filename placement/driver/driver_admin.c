@@ -82,7 +82,7 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
                                           .json = slice_from_buf(&json)};
     if (!lines.len) {
         reply.status = STATUS_NOT_FOUND;
-        reply.text = SLICE_LITERAL("there is none of that name or id");
+        reply.text = SLICE_LITERAL("there is no node with that name or id");
     }
     done(ctx, &reply);
     buf_done(&lines);
@@ -185,7 +185,7 @@ static bool read_state(struct slice value, enum placement_node_state *ret_state,
         *ret_state = (enum placement_node_state)i;
         if (slice_equal(value, slice_from_text(placement_node_state_name(*ret_state)))) return true;
     }
-    buf_printf(text, "a node's state is up, draining, removing or forgotten");
+    buf_printf(text, "a node's state must be up, draining, removing or forgotten");
     return false;
 }
 
@@ -200,7 +200,7 @@ static enum status check_described(struct placement_driver *driver,
             continue;
         buf_printf(&driver->text,
                    "range %" PRIu64
-                   " has no leader to tell where its replicas are, and may need this node: start "
+                   " has no leader to report where its replicas are, and may need this node: start "
                    "the nodes that are down, or see `flotilla admin unsafe-recover`",
                    range_id);
         return STATUS_UNAVAILABLE;
@@ -216,7 +216,8 @@ static enum status check_forgotten(struct placement_driver *driver,
     struct placement_status status;
     uint64_t node_id = node->node_id;
     if (!driver->planning.survey.view.complete) {
-        buf_printf(&driver->text, "placement does not know yet who has what; ask again");
+        buf_printf(&driver->text,
+                   "placement does not know yet which nodes have which replicas; try again");
         return STATUS_UNAVAILABLE;
     }
     placement_driver_status(driver, driver->now_us, &status);
@@ -242,7 +243,7 @@ static enum status check_lost(struct placement_driver *driver, uint64_t node_id)
                               driver->config.silence_ms * 1000))
         return STATUS_OK;
     buf_printf(&driver->text,
-               "node %" PRIu64 " is not known to be down: stop it, and ask again in a moment",
+               "node %" PRIu64 " is not known to be down: stop it, and try again in a moment",
                node_id);
     return STATUS_INVALID;
 }
@@ -377,21 +378,21 @@ static void set_rule(const struct admin_call *call) {
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
     if (rule->start.len > PLACEMENT_KEY_BYTES_MAX || rule->end.len > PLACEMENT_KEY_BYTES_MAX ||
         (rule->end.len && slice_compare(rule->start, rule->end) >= 0))
-        buf_printf(&driver->text, "the keys from --start to --end are none");
+        buf_printf(&driver->text, "--end must come after --start");
     else if (rule->replicas >= PLACEMENT_REPLICAS_MAX ||
              (rule->replicas && rule->replicas % 2 == 0))
         buf_printf(&driver->text, "%u replicas: must be odd, 1 to %u", rule->replicas,
                    PLACEMENT_REPLICAS_MAX - 1);
     else if (rule->replicas_in.len > PLACEMENT_LABELS_BYTES_MAX ||
              rule->leader_in.len > PLACEMENT_LABELS_BYTES_MAX)
-        buf_printf(&driver->text, "a label has at most %u bytes", PLACEMENT_LABELS_BYTES_MAX);
+        buf_printf(&driver->text, "a label may have at most %u bytes", PLACEMENT_LABELS_BYTES_MAX);
     else if (!is_level(&settings, rule->spread_over) ||
              (rule->replicas_in.len &&
               !placement_survey_place(&settings, rule->replicas_in, &level, &place)) ||
              (rule->leader_in.len &&
               !placement_survey_place(&settings, rule->leader_in, &level, &place)))
-        buf_printf(&driver->text, "a rule names one of the levels that the setting `levels` has, "
-                                  "as in --spread-over zone, --replicas-in region=eu");
+        buf_printf(&driver->text, "a rule must name a level from the setting `levels`, as in "
+                                  "--spread-over zone, --replicas-in region=eu");
     else if (is_list(rule->replicas_in) || is_list(rule->leader_in))
         buf_printf(&driver->text,
                    "--replicas-in, --followers-in and --leader-in take one label each");
@@ -410,7 +411,7 @@ static void cancel_operator(const struct admin_call *call) {
     struct placement_driver *driver = call->driver;
     uint64_t operator_id = call->request->operator_id;
     if (planner_end(driver->planning.planner, operator_id, PLAN_CANCELLED,
-                    SLICE_LITERAL("a person has cancelled it")) != STATUS_OK) {
+                    SLICE_LITERAL("cancelled by an administrator")) != STATUS_OK) {
         buf_printf(&driver->text,
                    "no operator %" PRIu64 " is under way: `flotilla admin operators list`",
                    operator_id);
@@ -440,7 +441,7 @@ static uint32_t steps_of(struct placement_driver *driver, const struct plan_rang
     if (target && target->state == PLACEMENT_NODE_REMOVING)
         buf_printf(&driver->text, "node %" PRIu64 " is being removed: undrain it first", to);
     else if (request->value.len > PLACEMENT_KEY_BYTES_MAX)
-        buf_printf(&driver->text, "a key has at most %u bytes", PLACEMENT_KEY_BYTES_MAX);
+        buf_printf(&driver->text, "a key may have at most %u bytes", PLACEMENT_KEY_BYTES_MAX);
     else if (is_kind(request, "move") && to != from)
         steps[0].kind = PLAN_STEP_MOVE;
     else if (is_kind(request, "lead") && to && !from)
@@ -450,8 +451,8 @@ static uint32_t steps_of(struct placement_driver *driver, const struct plan_rang
     else if (is_kind(request, "merge") && !to && !from)
         steps[0].kind = PLAN_STEP_MERGE;
     else
-        buf_printf(&driver->text, "an operator is move (--from one node, --to another, or both), "
-                                  "lead (--to), split, merge or scatter");
+        buf_printf(&driver->text, "an operator must be move (--from one node, --to another, or "
+                                  "both), lead (--to), split, merge or scatter");
     return driver->text.len ? 0 : 1;
 }
 
@@ -570,7 +571,7 @@ void placement_driver_admin(struct placement_driver *driver,
         tell(driver, request->what, request->key, request->operator_id, done, ctx);
         return;
     }
-    buf_printf(&driver->text, "this version of flotilla does not know what is asked for");
+    buf_printf(&driver->text, "this version of flotilla does not support the request");
     refuse(&call, STATUS_INVALID);
 }
 

@@ -69,7 +69,7 @@ enum status placement_backup_restore(struct placement_backup *backup,
     if (status) return status;
     if (restore->wall_ms < backup->wall_ms || restore->wall_ms - backup->wall_ms > AGE_MS_MAX) {
         buf_printf(error, "by this machine's clock the backup is from the future, or more than ten "
-                          "years old: set the clock right");
+                          "years old: correct the clock");
         return STATUS_MISMATCH;
     }
     skip_ahead(backup, restore);

@@ -22,7 +22,7 @@ static void move_replica(struct plan_round *round, uint32_t range, uint32_t from
     uint64_t node_id = round->view->nodes[from].node_id;
     if (plan_live_voters(round, range) < row->replica_count) {
         plan_problem(round->planner, node_id, row->range_id,
-                     "waits for its other replicas: one does not answer, or does not vote");
+                     "waits for its other replicas: one does not answer, or is not a voter");
         return;
     }
     struct plan_obstacles obstacles;
@@ -55,7 +55,7 @@ static void drain_range(struct plan_round *round, uint32_t range) {
     }
     if (row->leader != PLAN_NOWHERE && view->nodes[row->leader].state == PLAN_NODE_DRAINING)
         plan_problem(round->planner, view->nodes[row->leader].node_id, row->range_id,
-                     "cannot be led elsewhere: no other replica answers on a node that may lead");
+                     "cannot move its leader: no other replica answers on a node that may lead");
     for (uint32_t i = 0; i < row->replica_count; i++) {
         uint32_t node = row->replicas[i].node;
         if (!plan_node_answers(round, node)) continue;
@@ -79,7 +79,7 @@ static void warn_of_quorum(struct plan_round *round, uint32_t range) {
         if (row->replicas[i].role == PLAN_VOTER && plan_node_answers(round, node) &&
             round->view->nodes[node].state == PLAN_NODE_DRAINING)
             plan_problem(round->planner, round->view->nodes[node].node_id, row->range_id,
-                         "loses its quorum if this node is stopped: start the silent ones first");
+                         "loses its quorum if this node is stopped: start the silent nodes first");
     }
 }
 

@@ -98,12 +98,12 @@ const char *plan_merge_align(const struct plan_view *view, uint32_t left,
         moves += !plan_replica_at(b, a->replicas[i].node);
     if (moves == 0) return NULL;
     if (a->rule != b->rule) return "they have different rules: `flotilla admin rules get`";
-    if (moves + 2 > PLAN_STEPS_MAX) return "too many replicas would move: move some first";
-    if (b->leader == PLAN_NOWHERE) return "the right one has no known leader: ask again";
+    if (moves + 2 > PLAN_STEPS_MAX) return "too many replicas would have to move: move some first";
+    if (b->leader == PLAN_NOWHERE) return "the right-hand range has no known leader: try again";
     operator_->step_count = 0;
     add_moves(view, a, b, operator_);
     if (!keeps_isolation(view, a, operator_))
-        return "replicas of the right one share a place: move them apart first";
+        return "replicas of the right-hand range share a place: move them apart first";
     operator_->steps[operator_->step_count++] =
         (struct plan_step){.kind = PLAN_STEP_LEAD, .to = view->nodes[b->leader].node_id};
     operator_->steps[operator_->step_count++] = (struct plan_step){.kind = PLAN_STEP_MERGE};
@@ -152,8 +152,8 @@ static bool merge(struct plan_round *round, uint32_t left, uint32_t follower) {
         follower = left;
     }
     (void)snprintf(operator_.reason, sizeof(operator_.reason),
-                   "ranges %" PRIu64 " and %" PRIu64 " are small and have little to do",
-                   a->range_id, b->range_id);
+                   "ranges %" PRIu64 " and %" PRIu64 " are small and nearly idle", a->range_id,
+                   b->range_id);
     plan_begin(round, follower, &operator_);
     return true;
 }

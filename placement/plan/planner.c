@@ -115,7 +115,7 @@ void planner_round(struct planner *planner, const struct plan_view *view) {
     for (uint32_t i = 0; i < planner->entry_count;)
         if (!judge(planner, view, planner->entries[i])) i++;
     if (!view->complete) {
-        plan_problem(planner, 0, 0, "nothing is planned until every living node has reported");
+        plan_problem(planner, 0, 0, "nothing is planned until every live node has reported");
         return;
     }
     struct plan_round round;
@@ -146,7 +146,7 @@ enum status planner_add(struct planner *planner, const struct plan_view *view, u
         range++;
     if (range == view->range_count) return refuse(error, STATUS_INVALID, "there is no such range");
     if (step_count == 0 || step_count > PLAN_STEPS_MAX)
-        return refuse(error, STATUS_INVALID, "an operator has 1 to 12 steps");
+        return refuse(error, STATUS_INVALID, "an operator must have 1 to 12 steps");
     struct plan_operator operator_ = {
         .range_id = range_id,
         .scheduler = PLAN_BY_HAND,
@@ -166,14 +166,14 @@ enum status planner_add(struct planner *planner, const struct plan_view *view, u
     }
     struct plan_entry *earlier = plan_operators_of(planner, range_id);
     if (earlier && earlier->operator_.scheduler == PLAN_BY_HAND)
-        return refuse(error, STATUS_EXISTS, "another operator that a person wants is under way");
+        return refuse(error, STATUS_EXISTS, "another manually requested operator is under way");
     if (step_count == 1 && steps[0].kind == PLAN_STEP_MERGE) {
         const char *why = plan_merge_align(view, range, &operator_);
         if (why) return refuse(error, STATUS_INVALID, why);
     }
     if (earlier)
-        plan_operators_end(planner, earlier, PLAN_CANCELLED, "a person wants something else");
-    (void)snprintf(operator_.reason, sizeof(operator_.reason), "a person wants it");
+        plan_operators_end(planner, earlier, PLAN_CANCELLED, "replaced by a manual request");
+    (void)snprintf(operator_.reason, sizeof(operator_.reason), "requested manually");
     operator_.key = buf_from_slice(key);
     *ret_operator_id = plan_operators_add(planner, &operator_)->operator_.operator_id;
     return STATUS_OK;

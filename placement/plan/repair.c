@@ -34,7 +34,7 @@ static void replace(struct plan_round *round, uint32_t range, uint32_t lost) {
         const struct plan_node *node = &view->nodes[lost];
         if (node->unfit)
             (void)plan_move(round, PLAN_REPAIR, range, to, lost,
-                            "node %" PRIu64 " has lost what it had promised", node_id);
+                            "node %" PRIu64 " has lost acknowledged data", node_id);
         else
             (void)plan_move(round, PLAN_REPAIR, range, to, lost,
                             "node %" PRIu64 " has been silent for %" PRIu64 " s", node_id,
@@ -119,8 +119,9 @@ static void repair_range(struct plan_round *round, uint32_t range, bool urgent) 
     uint64_t lost_id = lost == PLAN_NOWHERE ? 0 : round->view->nodes[lost].node_id;
     if (urgent && live <= voters / 2)
         plan_problem(round->planner, lost_id, row->range_id,
-                     "stands still: %" PRIu32 " of %" PRIu32 " voters answer, no majority; start "
-                     "the nodes of the others, or see `flotilla admin unsafe-recover --help`",
+                     "is unavailable: %" PRIu32 " of %" PRIu32
+                     " voters answer, no majority; start the nodes of the others, or see `flotilla "
+                     "admin unsafe-recover --help`",
                      live, voters);
     if (live <= voters / 2 || urgent != (live == voters / 2 + 1)) return;
     if (!plan_range_free_if_urgent(round, range, lost_id) ||
@@ -136,7 +137,7 @@ static void repair_range(struct plan_round *round, uint32_t range, bool urgent) 
     else if (extra != PLAN_NOWHERE &&
              round->view->now_ms - round->planner->first_round_ms >= LEFTOVER_MS)
         (void)plan_move(round, PLAN_REPAIR, range, PLAN_NOWHERE, extra,
-                        "a learner is left over from a move that did not end");
+                        "a learner is left over from a move that did not finish");
 }
 
 /* Whether there is anything to do, at the cost of a look. */

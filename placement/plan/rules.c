@@ -68,10 +68,10 @@ static bool move_home(struct plan_round *round, uint32_t range) {
         struct plan_wish wish = {.range = range, .from = node, .crowded = true};
         uint32_t to = plan_target_for(round, &wish, &obstacles);
         if (to == PLAN_NOWHERE)
-            tell_unplaced(round, range, &obstacles, "a replica is not where its rule wants it");
+            tell_unplaced(round, range, &obstacles, "a replica is not where its rule requires");
         else
             (void)plan_move(round, PLAN_RULES, range, to, node,
-                            "its rule wants no replica on node %" PRIu64,
+                            "its rule allows no replica on node %" PRIu64,
                             round->view->nodes[node].node_id);
         return true;
     }
@@ -115,7 +115,7 @@ static void lead_home(struct plan_round *round, uint32_t range) {
         uint32_t node = row->replicas[i].node;
         if (plan_may_lead(round, range, node)) {
             (void)plan_transfer(round, PLAN_RULES, range, node,
-                                "its rule wants it to be led elsewhere than on node %" PRIu64,
+                                "its rule does not allow node %" PRIu64 " to lead it",
                                 view->nodes[row->leader].node_id);
             return;
         }
@@ -130,7 +130,7 @@ static void lead_home(struct plan_round *round, uint32_t range) {
         uint32_t to = plan_target_for(round, &wish, &obstacles);
         if (to == PLAN_NOWHERE) continue;
         (void)plan_move(round, PLAN_RULES, range, to, node,
-                        "its rule wants it to be led where it has no replica");
+                        "its rule requires a leader where it has no replica");
         return;
     }
 }

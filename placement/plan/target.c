@@ -111,8 +111,8 @@ void plan_obstacles_print(const struct plan_obstacles *obstacles,
     } rows[] = {
         {obstacles->crowded, "would put two replicas into one place"},
         {obstacles->full, "have a disk above 85%"},
-        {obstacles->elsewhere, "are where the rule does not want the range"},
-        {obstacles->away, "are away, slow, draining or being removed"},
+        {obstacles->elsewhere, "are where the rule does not allow the range"},
+        {obstacles->away, "are down, slow, draining or being removed"},
     };
     size_t len = 0;
     text[0] = 0;

@@ -53,8 +53,8 @@ struct slice placement_driver_not_leader_text(struct placement_driver *driver) {
                    (int)address.len, (const char *)address.data);
     else if (leader)
         buf_printf(&driver->text,
-                   "placement member %" PRIu64 " has only begun to lead, or has "
-                   "lost contact with the other members",
+                   "placement member %" PRIu64
+                   " has only just become the leader, or has lost contact with the other members",
                    driver->config.member_id);
     else
         buf_printf(&driver->text, "placement member %" PRIu64 " knows no leader",

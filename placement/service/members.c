@@ -228,10 +228,9 @@ static enum status check_join_form(const struct placement_join_request *request,
     const char *problem = NULL;
     if (request->address.len > 0) problem = address_parse(request->address, ADDRESS_TO_DIAL, NULL);
     if (problem)
-        buf_printf(text, "the member's address, as it is told to others, %s: check --advertise",
-                   problem);
+        buf_printf(text, "the member's advertised address %s: check --advertise", problem);
     else if (request->name.len > PLACEMENT_MEMBER_NAME_BYTES_MAX || !printable(request->name))
-        buf_printf(text, "a member's name has at most %u printable bytes, without spaces",
+        buf_printf(text, "a member's name may have at most %u printable bytes, without spaces",
                    PLACEMENT_MEMBER_NAME_BYTES_MAX);
     else if (memcmp(&request->uuid, &no_uuid, sizeof(no_uuid)) == 0)
         buf_printf(text, "a member that joins needs the uuid of its data directory");
@@ -251,8 +250,8 @@ static bool address_is_taken(const struct placement_driver *driver,
             !is_heard(driver, member->member_id, PRESENT_US))
             continue;
         buf_printf(text,
-                   "address %s is placement member %" PRIu64 "'s, which was heard just now: give "
-                   "this one another --listen or --advertise",
+                   "address %s belongs to placement member %" PRIu64
+                   ", which is running: give this one another --listen or --advertise",
                    member->address, member->member_id);
         return true;
     }
@@ -290,7 +289,7 @@ void placement_driver_join(struct placement_driver *driver,
     } else if (driver->state.command_version > PLACEMENT_COMMAND_VERSION_FIRST &&
                request->command_version < driver->state.command_version) {
         buf_printf(&driver->text,
-                   "this member's program is too old to read placement's log: upgrade it");
+                   "this member's binary is too old to read placement's log: upgrade it");
         refuse_join(driver, STATUS_MISMATCH, 0, done, ctx);
     } else if (address_is_taken(driver, request, &driver->text)) {
         refuse_join(driver, STATUS_EXISTS, RETRY_MS, done, ctx);
@@ -376,9 +375,10 @@ static enum status check_removal(const struct placement_driver *driver, uint64_t
     }
     if (!voter || force || placement_member_may_leave(looks, count, member_id)) return STATUS_OK;
     buf_printf(text,
-               "without member %" PRIu64 " fewer than a majority of the others would be there, and "
-               "placement would stand still: start those that are silent, or a new one (flotilla "
-               "placement --join), or insist with --force",
+               "without member %" PRIu64
+               " fewer than a majority of the others would be up, and placement would be "
+               "unavailable: start those that are silent, or a new one (flotilla placement "
+               "--join), or override with --force",
                member_id);
     return STATUS_INVALID;
 }
@@ -390,7 +390,7 @@ enum status placement_driver_remove_member(struct placement_driver *driver, uint
     struct raft_log_id id;
     if (!record_of(driver, member_id)) {
         buf_printf(&driver->text, "there is no placement member %" PRIu64 "%s", member_id,
-                   in_configuration(driver, member_id) ? " that has said where it is" : "");
+                   in_configuration(driver, member_id) ? " with a known address" : "");
     } else {
         status = check_removal(driver, member_id, force, &driver->text);
     }

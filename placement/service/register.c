@@ -49,8 +49,7 @@ static enum status check_form(const struct placement_register_request *request, 
     static const struct placement_uuid no_uuid;
     const char *problem = address_parse(request->address, ADDRESS_TO_DIAL, NULL);
     if (problem)
-        buf_printf(text, "the node's address, as it is told to others, %s: check --advertise",
-                   problem);
+        buf_printf(text, "the node's advertised address %s: check --advertise", problem);
     else if (request->version.len > PLACEMENT_VERSION_BYTES_MAX || !printable(request->version))
         buf_printf(text, "a node's version has at most %u printable bytes",
                    PLACEMENT_VERSION_BYTES_MAX);
@@ -114,8 +113,8 @@ static enum status check_certificate(struct placement_driver *driver,
     if (!id || request->node_id || placement_state_node(state, id)) return STATUS_OK;
     if (id == state->next_node_id && driver->waiter_count == 0) return STATUS_OK;
     buf_printf(&driver->text,
-               "node:%" PRIu64 " waits for its turn, the next id is %" PRIu64 ": start the nodes "
-               "before it, or give it a certificate with a name",
+               "node:%" PRIu64 " must wait its turn, as the next id is %" PRIu64
+               ": start the nodes before it, or give it a certificate with a name",
                id, state->next_node_id);
     return STATUS_UNAVAILABLE;
 }
@@ -166,8 +165,8 @@ static enum status check_alive(struct placement_driver *driver,
         *ret_retry_after_ms = silent_in_ms(driver, same->node_id);
         buf_printf(&driver->text,
                    "node %" PRIu64 " is running at %.*s with a copy of this data directory; if it "
-                   "was stopped just now, this passes in %" PRIu64 " ms, else start this node with "
-                   "an empty --data-dir",
+                                   "was stopped just now, this clears in %" PRIu64
+                   " ms; otherwise start this node with an empty --data-dir",
                    same->node_id, (int)same->address.len, (const char *)same->address.data,
                    *ret_retry_after_ms);
         return STATUS_EXISTS;
@@ -185,8 +184,9 @@ static enum status check_alive(struct placement_driver *driver,
             continue;
         *ret_retry_after_ms = silent_in_ms(driver, node->node_id);
         buf_printf(&driver->text,
-                   "address %.*s is node %" PRIu64 "'s, which is running; if it was stopped just "
-                   "now, this passes in %" PRIu64 " ms, else give this node another --advertise",
+                   "address %.*s is node %" PRIu64
+                   "'s, which is running; if it was stopped just now, this clears in %" PRIu64
+                   " ms; otherwise give this node another --advertise",
                    (int)request->address.len, (const char *)request->address.data, node->node_id,
                    *ret_retry_after_ms);
         return STATUS_EXISTS;

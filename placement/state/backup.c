@@ -31,11 +31,13 @@ enum status placement_backup_decode(struct slice bytes, struct placement_backup 
     uint64_t checksum = decode_u64(&in);
     if (!decoder_finished(&in) ||
         checksum != checksum64(slice_make(bytes.data, bytes.len - sizeof(checksum)))) {
-        buf_printf(error, "the backup is damaged or cut short: take another, an older one will do");
+        buf_printf(error,
+                   "the backup is damaged or cut short: use another one, even if it is older");
         return STATUS_CORRUPTION;
     }
     if (version == VERSION && placement_state_restore(&backup->state, snapshot) == STATUS_OK)
         return STATUS_OK;
-    buf_printf(error, "the backup is of a newer version of flotilla: use that program");
+    buf_printf(error,
+               "the backup is from a newer version of flotilla: restore it with that version");
     return STATUS_UNSUPPORTED;
 }

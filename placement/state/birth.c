@@ -41,7 +41,7 @@ static const char *read_key_byte(const char *at, struct buf *key) {
 static enum status check_split_key(struct slice key, struct slice previous, uint32_t number,
                                    size_t bytes_so_far, struct buf *error) {
     if (!key.len)
-        buf_printf(error, "split key %u is empty: remove the surplus comma", number);
+        buf_printf(error, "split key %u is empty: remove the extra comma", number);
     else if (key.len > PLACEMENT_KEY_BYTES_MAX)
         buf_printf(error, "split key %u has %zu bytes; at most %u are allowed", number, key.len,
                    PLACEMENT_KEY_BYTES_MAX);

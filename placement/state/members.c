@@ -180,8 +180,8 @@ static enum status apply_set(struct placement_members *members,
     if (!member && members->count == PLACEMENT_MEMBER_RECORDS_MAX) {
         if (text)
             buf_printf(text,
-                       "placement has %u members already, with those that stand by or leave: "
-                       "remove one first (flotilla admin members remove)",
+                       "placement has %u members already, counting standbys and those that are "
+                       "leaving: remove one first (flotilla admin members remove)",
                        members->count);
         return STATUS_TOO_LARGE;
     }

@@ -27,26 +27,27 @@ struct setting {
  * them too. */
 static const struct setting table[] = {
     {"balance-interval", VALUE_DURATION, OF_PLAN(balance_interval_ms), 0, YEAR_MS, "4s",
-     "balancing sends a node one replica in this time at most; 0s: as fast as it can"},
+     "balancing sends a node at most one replica per this interval; 0s: no limit"},
     {"leaders-after", VALUE_DURATION, OF_PLAN(leaders_after_ms), 0, YEAR_MS, "30s",
-     "a node that has started is given no leaders for so long: it may stop again at once"},
+     "a node gets no leaderships for this long after it starts, in case it stops again"},
     {"levels", VALUE_LEVELS, 0, 0, 0, LEVELS_DEFAULT,
-     "labels that say where a node is, the widest place first; replicas are spread over them"},
+     "labels that give a node's location, widest first; replicas are spread over them"},
     {"merge-after", VALUE_DURATION, OF_PLAN(merge_after_ms), 1000, YEAR_MS, "10m",
-     "a range is cold when it had little to do for so long"},
+     "a range counts as cold after it has been nearly idle for this long"},
     {"merge-below", VALUE_BYTES, OF_PLAN(merge_bytes), 0, UINT64_C(1) << 40, "20MiB",
-     "two neighbours that are cold and hold less together are merged; 0: never"},
+     "merge two adjacent cold ranges that together are smaller than this; 0: never"},
     {"moves", VALUE_COUNT, OF_PLAN(moves_max), 1, 4096, "64",
-     "replicas on their way at a time, in the whole cluster"},
+     "most replica moves at a time in the whole cluster"},
     {"node-moves", VALUE_COUNT, OF_PLAN(node_moves_max), 1, 1024, "2",
-     "replicas that come to one node, or leave it, at a time"},
+     "most replica moves at a time to or from one node"},
     {"operator-timeout", VALUE_DURATION, OF_PLAN(operator_ms), 1000, YEAR_MS, "10m",
-     "an operator that takes longer is given up"},
-    {"paused", VALUE_SCHEDULERS, 0, 0, 0, "as --paused says", "schedulers that begin nothing"},
+     "abandon an operator that takes longer than this"},
+    {"paused", VALUE_SCHEDULERS, 0, 0, 0, "as --paused says", "schedulers that start no operators"},
     {"replace-after", VALUE_DURATION, OF_PLAN(replace_after_ms), 1000, YEAR_MS,
-     "as --replace-after says", "the replicas of a node that was silent for so long are replaced"},
+     "as --replace-after says",
+     "replace the replicas of a node that has been silent for this long"},
     {"transfers", VALUE_COUNT, OF_PLAN(transfers_max), 1, 4096, "64",
-     "leaderships on their way at a time"},
+     "most leader transfers at a time"},
 };
 
 #define SETTING_COUNT (sizeof(table) / sizeof(table[0]))
@@ -186,7 +187,7 @@ static void say_what_may_be(const struct setting *setting, struct buf *text) {
         [VALUE_COUNT] = "a number",
         [VALUE_DURATION] = "a time such as 90s, 10m or 2h",
         [VALUE_BYTES] = "a size such as 0, 512KiB or 20MiB",
-        [VALUE_LEVELS] = "at most four keys of labels, comma-separated",
+        [VALUE_LEVELS] = "at most four label keys, comma-separated",
         [VALUE_SCHEDULERS] = "all, none, or names of schedulers, comma-separated",
     };
     buf_printf(text, "%s is %s", setting->key, forms[setting->kind]);
@@ -227,7 +228,7 @@ enum status placement_settings_check(struct slice key, struct slice value, struc
     uint64_t number;
     uint32_t paused;
     if (!setting) {
-        buf_printf(text, "there is no setting %.*s; there are", (int)key.len,
+        buf_printf(text, "there is no setting %.*s; the settings are", (int)key.len,
                    (const char *)key.data);
         for (uint32_t i = 0; i < SETTING_COUNT; i++)
             buf_printf(text, "%s%s", i ? ", " : " ", table[i].key);

@@ -147,7 +147,7 @@ static enum status refuse_set_back(const struct placement_node *node,
     buf_printf(text, "an older copy, a disk that lost its tail, or a second copy that runs). Its "
                      "replicas have forgotten what they promised and must not vote: start a node "
                      "with an empty --data-dir and move this one's replicas there (flotilla admin "
-                     "move-replica), or put the newest directory back");
+                     "range move-replica), or put the newest directory back");
     return STATUS_MISMATCH;
 }
 
@@ -187,15 +187,15 @@ enum status placement_state_check_registration(const struct placement_state *sta
     if (understood < state->range_version &&
         state->range_version > PLACEMENT_CLUSTER_VERSION_AUTOMATIC) {
         buf_printf(text,
-                   "this node's binary is too old: it knows cluster version %u, and the cluster is "
-                   "finalized at version %u; start it with a newer binary (its data is intact)",
+                   "this node's binary is too old: it supports cluster version %u, and the cluster "
+                   "is finalized at version %u; start it with a newer binary (its data is intact)",
                    understood, state->range_version);
         return STATUS_MISMATCH;
     }
     if (understood < state->range_version) {
         buf_printf(text,
-                   "this node's program understands ranges of version %u, and the cluster's are of "
-                   "version %u since all nodes had been upgraded: start it with a newer program",
+                   "this node's binary supports ranges of version %u, and the cluster's are of "
+                   "version %u since all nodes had been upgraded: start it with a newer binary",
                    understood, state->range_version);
         return STATUS_MISMATCH;
     }

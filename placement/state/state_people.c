@@ -61,8 +61,8 @@ enum status placement_check_name(struct slice name, struct buf *text) {
     if (name.len <= PLACEMENT_NAME_BYTES_MAX && is_word(name) && !placement_parse_node_id(name))
         return STATUS_OK;
     buf_printf(text,
-               "a node's name has at most %u printable bytes, without space, comma and equals "
-               "sign, and is no number (that would be taken for an id)",
+               "a node's name may have at most %u printable bytes, with no space, comma or equals "
+               "sign, and must not be a number (which would be read as an id)",
                PLACEMENT_NAME_BYTES_MAX);
     return STATUS_INVALID;
 }
@@ -115,7 +115,7 @@ enum status placement_check_name_free(const struct placement_state *state,
                                       struct buf *text) {
     const struct placement_node *holder = name.len ? placement_state_find_node(state, name) : NULL;
     if (!holder || holder == node) return STATUS_OK;
-    buf_printf(text, "node %" PRIu64 " at %.*s is called %.*s: give this one another name",
+    buf_printf(text, "node %" PRIu64 " at %.*s is already called %.*s: give this one another name",
                holder->node_id, (int)holder->address.len, (const char *)holder->address.data,
                (int)name.len, (const char *)name.data);
     return STATUS_EXISTS;
@@ -213,8 +213,8 @@ void placement_apply_rule(struct placement_state *state, const struct placement_
     else if (rule->replicas == 0)
         buf_printf(outcome->text, "no rule begins at that key");
     else
-        buf_printf(outcome->text, "another rule has some of these keys: end that one first, or "
-                                  "choose keys beside it");
+        buf_printf(outcome->text, "another rule covers some of these keys: delete that one first, "
+                                  "or choose keys outside it");
 }
 
 struct access_policy *placement_state_policy(const struct placement_state *state) {

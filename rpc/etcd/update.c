@@ -96,8 +96,7 @@ static void finish_refused(struct etcd_call *call) {
 
 static void finish_unreadable(struct etcd_call *call, bool maybe_done) {
     struct rpc_status status = {.code = RPC_INTERNAL,
-                                .text =
-                                    SLICE_LITERAL("the answer of etcd is not one to this request")};
+                                .text = SLICE_LITERAL("etcd's answer does not match this request")};
     etcd_call_fail(call, &status, maybe_done);
 }
 

@@ -259,12 +259,12 @@ enum status rpc_message_check(const struct rpc_message_limits *limits,
     }
     count_message(&count, type, bytes, 1);
     if (count.elements > limits->elements_max) {
-        buf_printf(error, "%s has more than %u elements in its lists, as many as are allowed",
+        buf_printf(error, "%s has more than %u elements in its lists, which is the limit",
                    type->name, limits->elements_max);
         return STATUS_TOO_LARGE;
     }
     if (count.fields > limits->fields_max) {
-        buf_printf(error, "%s has more than %u fields, as many as are allowed", type->name,
+        buf_printf(error, "%s has more than %u fields, which is the limit", type->name,
                    limits->fields_max);
         return STATUS_TOO_LARGE;
     }

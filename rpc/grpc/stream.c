@@ -294,7 +294,7 @@ static void deliver(struct rpc_stream *stream, struct slice message) {
     if (!stream->events || is_closing(stream)) return;
     if (stream->expects_handshake && !stream->opened) {
         rpc_stream_close(stream, RPC_FAILED_PRECONDITION,
-                         "the server took an internal stream without saying who it is");
+                         "the server accepted an internal stream without identifying itself");
         return;
     }
     if (message.len == 0 && stream->events->on_outdated && stream->handshake.certificate) {
@@ -305,7 +305,7 @@ static void deliver(struct rpc_stream *stream, struct slice message) {
     if (bytes_max == 0) bytes_max = RPC_MESSAGE_BYTES_MAX;
     if (message.len > bytes_max) {
         rpc_stream_close(stream, RPC_RESOURCE_EXHAUSTED,
-                         "a message of %zu bytes came; at most %u are allowed", message.len,
+                         "a message of %zu bytes was received; at most %u are allowed", message.len,
                          bytes_max);
         return;
     }

@@ -7,7 +7,7 @@
 static const struct {
     const char *words, *question;
 } hints[] = {
-    {NO_NAME, "is the name of the host right?"},
+    {NO_NAME, "is the host name correct?"},
     {"certificate verify failed",
      "has its certificate expired, or is its CA missing from ca.crt in " CERTS_DIR "?"},
     {"certificate is revoked", "does it need a new one, from `flotilla cert create-node`?"},

@@ -17,7 +17,7 @@ static enum rpc_code authenticate(const struct http_admission *admission,
                                   struct rpc_credentials *credentials, struct buf *error) {
     if (request->embedded_elsewhere) { /* The browser shows its user's certificate for any page. */
         buf_printf(error,
-                   "a page of another origin has sent the request; link to this one instead");
+                   "the request came from a page of another origin; link to this page instead");
         return RPC_PERMISSION_DENIED;
     }
     if (credentials->certificate.principal.kind == PRINCIPAL_INSECURE)

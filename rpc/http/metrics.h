@@ -5,14 +5,14 @@
 
 #include "base/telemetry/metrics.h"
 
-#define HTTP_METRICS(X)                                                                   \
-    X(http_requests_total, COUNTER, "requests", "HTTP requests that were read")           \
-    X(http_requests_overdue_total, COUNTER, "requests",                                   \
-      "HTTP requests that the event loop did not take in time")                           \
-    X(http_connections_open, GAUGE, "connections", "HTTP connections")                    \
-    X(http_connections_cut_total, COUNTER, "connections",                                 \
-      "HTTP connections that were ended for lack of room, or for too much time or bytes") \
-    X(http_connections_unused_total, COUNTER, "connections",                              \
+#define HTTP_METRICS(X)                                                     \
+    X(http_requests_total, COUNTER, "requests", "HTTP requests received")   \
+    X(http_requests_overdue_total, COUNTER, "requests",                     \
+      "HTTP requests that the event loop did not take in time")             \
+    X(http_connections_open, GAUGE, "connections", "open HTTP connections") \
+    X(http_connections_cut_total, COUNTER, "connections",                   \
+      "HTTP connections closed at a limit on their number, time or bytes")  \
+    X(http_connections_unused_total, COUNTER, "connections",                \
       "HTTP connections that ended without a request: failed handshakes, port scans")
 
 METRICS_DECLARE(HTTP_METRICS)

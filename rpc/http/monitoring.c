@@ -4,7 +4,8 @@
 
 static void render_metrics(const void *ctx, struct buf *out) {
     const struct http_monitoring *monitoring = ctx;
-    prometheus_describe(out, "flotilla_build_info", "gauge", "always 1; see its labels");
+    prometheus_describe(out, "flotilla_build_info", "gauge",
+                        "always 1; the labels give the role and the version");
     buf_printf(out, "flotilla_build_info{role=\"%s\",version=\"%s\"} 1\n", monitoring->role,
                monitoring->version);
     prometheus_render_process(out);

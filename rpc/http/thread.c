@@ -122,8 +122,8 @@ static void collect_answers(struct http_thread *thread) {
             resume_take(connection, request->code, http_message_from_answer(request));
         } else {
             metric_add(&metric_http_requests_overdue_total, 1);
-            resume_unavailable(connection, "the event loop does not turn; look at the log and the "
-                                           "disk, and restart the process if it lasts\n");
+            resume_unavailable(connection, "the event loop is stuck; check the log and the disk, "
+                                           "and restart the process if this persists\n");
         }
         http_request_free(request);
     }

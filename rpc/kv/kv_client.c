@@ -521,7 +521,7 @@ static void refuse_busy(struct kv_client *client, uint64_t now_us, router_done_f
     struct router_reply reply = {
         .code = ROUTER_BUSY,
         .retry_after_us = (uint32_t)prng_between(&client->prng, us / 2 + 1, us + us / 2),
-        .text = slice_from_text("more waits for the connection to the router than it can carry in "
+        .text = slice_from_text("the connection to the router is too backed up to send this in "
                                 "time; this attempt changed nothing"),
     };
     done(ctx, &reply);

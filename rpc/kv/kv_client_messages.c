@@ -167,7 +167,7 @@ void kv_request_to_proto(struct arena *arena, const struct router_request *reque
     case ROUTER_SPLIT:
     case ROUTER_MERGE:
     case ROUTER_WATCH:
-        ASSERT(!"not part of the public face");
+        ASSERT(!"not part of the public API");
     }
 }
 
@@ -236,7 +236,7 @@ void kv_reply_from_proto(struct arena *arena, kv_request_case request_case, bool
     }
     if ((int)reply->response_case != (int)request_case + 2) {
         ret_reply->code = write ? ROUTER_UNKNOWN : ROUTER_UNAVAILABLE;
-        ret_reply->text = SLICE_LITERAL("the router's answer is not one to this request");
+        ret_reply->text = SLICE_LITERAL("the router's answer does not match this request");
         return;
     }
     ret_reply->code = ROUTER_OK;

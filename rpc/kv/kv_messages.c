@@ -103,12 +103,12 @@ static bool read_mode(Flotilla__V1__ReadMode mode, uint64_t at, uint64_t max_age
     request->read_mode = (enum range_read_mode)mode;
     request->max_age_ms = max_age_ms;
     if (max_age_ms > 0 && request->read_mode != RANGE_READ_STALE) {
-        buf_printf(error, "max_age_ms belongs to READ_MODE_STALE");
+        buf_printf(error, "max_age_ms needs READ_MODE_STALE");
         return false;
     }
     if (at == 0 && request->read_mode != RANGE_READ_AT) return true;
     if (request->read_mode != RANGE_READ_AT && request->read_mode != RANGE_READ_LINEARIZABLE) {
-        buf_printf(error, "a read at a timestamp has READ_MODE_SNAPSHOT, or none");
+        buf_printf(error, "a read at a timestamp needs READ_MODE_SNAPSHOT, or no mode");
         return false;
     }
     request->read_mode = RANGE_READ_AT;
@@ -140,7 +140,7 @@ static bool read_claim(struct arena *arena, const Flotilla__V1__Claim *from,
                                   .request_id = rpc_slice_from_bytes(from->request_id)};
     request->claim = claim;
     if (range_claim_is_sound(claim)) return true;
-    buf_printf(error, "a claim has a known action, and a request id of 1 to 64 bytes");
+    buf_printf(error, "a claim needs a known action, and a request id of 1 to 64 bytes");
     return false;
 }
 
@@ -265,8 +265,7 @@ static bool read_write(struct arena *arena, const Flotilla__V1__WriteRequest *wr
         return false;
     }
     if ((unsigned)write->priority > TXN_PRIORITY_HIGH) {
-        buf_printf(error, "priority %d is unknown; it is low, normal or high",
-                   (int)write->priority);
+        buf_printf(error, "priority %d is unknown; use low, normal or high", (int)write->priority);
         return false;
     }
     request->priority = (enum txn_priority)write->priority;

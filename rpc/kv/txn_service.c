@@ -201,7 +201,7 @@ static void read_or_write(struct session *session, const Flotilla__V1__TransactR
         recharge(session);
     } else if (command->guard_count > 0 || command->request_id.len > 0 || step->for_update) {
         buf_printf(error,
-                   "a write in a transaction has operations alone: read instead of guarding");
+                   "a write in a transaction takes only operations: read instead of using guards");
     } else {
         for (uint32_t i = 0; i < command->op_count; i++)
             router_txn_write(session->txn, &command->ops[i]);
@@ -213,7 +213,7 @@ static void read_or_write(struct session *session, const Flotilla__V1__TransactR
 static void take_step(struct session *session, const Flotilla__V1__TransactRequest *step,
                       struct buf *error) {
     if ((session->state == NEW) != (step->step_case == STEP(BEGIN))) {
-        buf_printf(error, "the first step of a transaction is begin, and no other is");
+        buf_printf(error, "begin must be the first step of a transaction, and only the first");
     } else if (step->step_case == STEP(BEGIN)) {
         begin(session, step->begin);
     } else if (step->step_case == STEP(COMMIT)) {
@@ -266,7 +266,8 @@ static void on_timer(struct rpc_timer *timer) {
         rpc_stream_close(session->stream, RPC_CANCELLED, "the client does not read its answers");
     else
         end(session, ROUTER_TXN_DEADLINE,
-            SLICE_LITERAL("the transaction's deadline passed; begin may give it up to 5 minutes"));
+            SLICE_LITERAL(
+                "the transaction's deadline passed; begin can set one of up to 5 minutes"));
 }
 
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
@@ -290,9 +291,10 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
         return;
     }
     if (service->count >= TXN_SERVICE_STREAMS_MAX) {
-        rpc_stream_refuse(stream, RPC_RESOURCE_EXHAUSTED,
-                          "this router has %u open transactions; ask another, or after a pause",
-                          TXN_SERVICE_STREAMS_MAX);
+        rpc_stream_refuse(
+            stream, RPC_RESOURCE_EXHAUSTED,
+            "this router has %u open transactions; use another router, or retry after a pause",
+            TXN_SERVICE_STREAMS_MAX);
         return;
     }
     struct session *session = MEMORY_NEW(struct session);

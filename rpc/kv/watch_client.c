@@ -91,8 +91,9 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
     }
     if (response->compacted > 0) {
         client->over = true;
-        client->events->over(client->ctx, response->compacted,
-                             SLICE_LITERAL("what happened since then is forgotten by now"));
+        client->events->over(
+            client->ctx, response->compacted,
+            SLICE_LITERAL("the changes since that version are no longer retained"));
     }
 }
 

@@ -138,7 +138,7 @@ static void on_policy_timer(struct rpc_timer *timer) {
 static const char *check(const Flotilla__V1__WatchRequest *request) {
     if (request->n_intervals == 0) return "a watch needs an interval of keys";
     if (request->n_intervals > ROUTER_WATCH_INTERVALS_MAX)
-        return "a watch has 1000 intervals at most";
+        return "a watch may have at most 1000 intervals";
     for (size_t i = 0; i < request->n_intervals; i++) {
         const struct router_interval interval = {rpc_slice_from_bytes(request->intervals[i]->start),
                                                  rpc_slice_from_bytes(request->intervals[i]->end)};
@@ -168,7 +168,7 @@ static void begin(struct watcher *watcher, const Flotilla__V1__WatchRequest *req
     const char *wrong = check(request);
     if (wrong || watcher->intervals) {
         rpc_stream_close(watcher->stream, RPC_INVALID_ARGUMENT, "%s",
-                         wrong ? wrong : "a call has one watch");
+                         wrong ? wrong : "a call may have only one watch");
         return;
     }
     keep_intervals(watcher, request);
@@ -200,7 +200,7 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
 static void on_half_close(void *ctx, struct rpc_stream *stream) {
     const struct watcher *watcher = ctx;
     if (!watcher->watch)
-        rpc_stream_close(stream, RPC_INVALID_ARGUMENT, "a watch begins with a request");
+        rpc_stream_close(stream, RPC_INVALID_ARGUMENT, "a watch must begin with a request");
 }
 
 static void on_drained(void *ctx, struct rpc_stream *stream) {

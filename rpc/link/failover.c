@@ -10,7 +10,7 @@
 #define STALL_US 750000u
 
 #define TOKEN_OVERDUE \
-    "the token has ended, and the new login has had no answer; is placement running?"
+    "the token has expired, and the new login got no answer; is placement running?"
 
 struct endpoint {
     struct buf address;        /* with a zero byte */

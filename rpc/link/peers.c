@@ -128,7 +128,7 @@ static void link_message(void *ctx, struct slice message) {
     if (rpc_link_peer_incarnation(channel->link) < channel->peer->incarnation) return;
     if (deliver(channel->peer, channel->kind, message) == STATUS_OK) return;
     log_protocol_error(channel->peer, channel->kind);
-    rpc_link_reset(channel->link, "the peer breaks protocol");
+    rpc_link_reset(channel->link, "the peer violates the protocol");
 }
 
 static const struct rpc_link_events link_events = {
@@ -304,10 +304,10 @@ void rpc_peers_refuse(struct rpc_peers *peers, uint64_t from) {
     lock_for_reading(peers);
     const struct rpc_peer *peer = find_peer(peers, from);
     const struct rpc_peer_channel *channel = peer ? &peer->channels[RPC_CHANNEL_RAFT] : NULL;
-    if (channel && channel->link) rpc_link_drop(channel->link, "the peer breaks protocol");
+    if (channel && channel->link) rpc_link_drop(channel->link, "the peer violates the protocol");
     if (channel && channel->inbound)
         rpc_stream_close(channel->inbound->stream, RPC_INVALID_ARGUMENT,
-                         "%s %" PRIu64 " was sent what no correct one sends", peers->config.noun,
+                         "%s %" PRIu64 " received an invalid message", peers->config.noun,
                          peers->identity.node_id);
     unlock(peers);
 }

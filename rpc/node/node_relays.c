@@ -52,8 +52,8 @@ static void pass(struct node_relay *relay, struct rpc_stream *from, struct rpc_s
     /* UNAVAILABLE: that side ends, and takes this one with it. */
     if (status != STATUS_OK && status != STATUS_UNAVAILABLE) {
         rpc_stream_close(relay->caller, RPC_RESOURCE_EXHAUSTED,
-                         "the relay to node %" PRIu64 " is full: %u bytes wait", relay->to_node,
-                         RPC_RELAY_QUEUE_BYTES_MAX);
+                         "the relay to node %" PRIu64 " is full: %u bytes are queued",
+                         relay->to_node, RPC_RELAY_QUEUE_BYTES_MAX);
         hang_up(relay);
         return;
     }
@@ -158,7 +158,7 @@ static const struct rpc_stream_events caller_events = {
 static void late(struct rpc_timer *timer) {
     struct node_relay *relay = CONTAINER_OF(timer, struct node_relay, timer);
     rpc_stream_close(relay->caller, RPC_DEADLINE_EXCEEDED,
-                     "node %" PRIu64 " reached no node %" PRIu64 " within %u ms",
+                     "node %" PRIu64 " could not reach node %" PRIu64 " within %u ms",
                      relay->node->identity.node_id, relay->to_node, RPC_RELAY_OPEN_MS);
     hang_up(relay);
 }
@@ -168,8 +168,8 @@ void rpc_node_open_relay(void *ctx, struct rpc_stream *stream) {
     if (!rpc_node_serving(node, stream)) return;
     if (node->relay_count >= RPC_NODE_RELAYS_MAX) {
         rpc_stream_refuse(stream, RPC_RESOURCE_EXHAUSTED,
-                          "busy: node %" PRIu64 " has %u relays, as many as are allowed; ask "
-                          "another node",
+                          "busy: node %" PRIu64
+                          " has %u relays, which is the limit; ask another node",
                           node->identity.node_id, node->relay_count);
         return;
     }

@@ -45,7 +45,7 @@ static void session_send(struct range_session *base, struct slice frame) {
     /* UNAVAILABLE: the router is gone, and asks again elsewhere. */
     if (status == STATUS_BUSY)
         rpc_stream_close(session->stream, RPC_RESOURCE_EXHAUSTED,
-                         "the router does not read its replies: %u bytes wait",
+                         "the router does not read its replies: %u bytes are queued",
                          RPC_STREAM_QUEUE_BYTES_DEFAULT);
     else if (status == STATUS_TOO_LARGE)
         rpc_stream_close(session->stream, RPC_INTERNAL,

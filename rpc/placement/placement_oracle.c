@@ -37,7 +37,7 @@ static void send_ask(struct placement_oracle *oracle, uint32_t worker) {
     request.n_asks = 1;
     request.asks = asks;
     if (rpc_stream_send_message(oracle->stream, &request.base))
-        rpc_stream_close(oracle->stream, RPC_CANCELLED, "the stream takes no more asks");
+        rpc_stream_close(oracle->stream, RPC_CANCELLED, "the stream accepts no more requests");
 }
 
 /* Any thread. */

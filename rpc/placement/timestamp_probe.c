@@ -22,7 +22,7 @@ static void ask(struct run *run, struct rpc_stream *stream) {
     request.asks = asks;
     run->asked_us = clock_monotonic_us(clock_system());
     if (rpc_stream_send_message(stream, &request.base))
-        rpc_stream_close(stream, RPC_CANCELLED, "the stream takes no more asks");
+        rpc_stream_close(stream, RPC_CANCELLED, "the stream accepts no more requests");
 }
 
 static bool take_grant(struct run *run, struct slice bytes) {
@@ -33,11 +33,12 @@ static bool take_grant(struct run *run, struct slice bytes) {
         return false;
     const Flotilla__V1__TimestampResponse *response = (const void *)message;
     if (response->n_grants != 1 || response->grants[0]->count != run->probe->batch) {
-        buf_printf(run->error, "an ask was refused; `flotilla admin members list` says who leads");
+        buf_printf(run->error,
+                   "a request was refused; `flotilla admin members list` shows the leader");
         return false;
     }
     if (response->grants[0]->first < run->next_ts) {
-        buf_printf(run->error, "a timestamp went back");
+        buf_printf(run->error, "a timestamp went backwards");
         return false;
     }
     run->next_ts = response->grants[0]->first + run->probe->batch;

@@ -123,7 +123,8 @@ static void node_down(void *ctx, const struct rpc_status *reason) {
 
 static void node_message(void *ctx, struct slice message) {
     struct node_entry *entry = ctx;
-    if (!take_replies(entry, message)) rpc_link_reset(entry->link, "the node breaks protocol");
+    if (!take_replies(entry, message))
+        rpc_link_reset(entry->link, "the node violates the protocol");
 }
 
 static const struct rpc_link_events node_events = {
@@ -185,7 +186,8 @@ static void relay_down(void *ctx) {
 
 static void relay_message(void *ctx, struct slice message) {
     struct node_entry *entry = ctx;
-    if (!take_replies(entry, message)) rpc_relay_reset(entry->relay, "the node breaks protocol");
+    if (!take_replies(entry, message))
+        rpc_relay_reset(entry->relay, "the node violates the protocol");
 }
 
 static const struct rpc_relay_events relay_events = {

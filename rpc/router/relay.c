@@ -117,7 +117,7 @@ static void stream_message(void *ctx, struct rpc_stream *stream, struct slice me
         struct slice frame = SLICE_EMPTY;
         if (!rpc_frame_open(message, &frames) || !rpc_frame_next(&frames, &frame) ||
             frame.len > 0) {
-            fail(relay, SLICE_LITERAL("the node breaks protocol"));
+            fail(relay, SLICE_LITERAL("the node violates the protocol"));
             return;
         }
         message = slice_make(frames.at, decoder_left(&frames));

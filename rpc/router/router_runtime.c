@@ -61,12 +61,12 @@ static bool take_page(struct router_runtime *runtime, enum status status, struct
     }
     if (map->born && rpc_node_client_set_cluster(runtime->nodes, map->cluster_id) != STATUS_OK) {
         complain(runtime,
-                 SLICE_LITERAL("placement answers for another cluster than before; start this "
-                               "process anew if that is meant, else check the address"));
+                 SLICE_LITERAL("placement now answers for a different cluster; restart this "
+                               "process if that is intended, or else check the address"));
         return false; /* the map in use stays */
     }
     if (!map->born) {
-        complain(runtime, SLICE_LITERAL("the cluster is not born yet: nodes are missing"));
+        complain(runtime, SLICE_LITERAL("the cluster is not formed yet: nodes are missing"));
         if (!runtime->mapped) tell_unmapped(runtime);
     } else {
         if (!runtime->mapped) {

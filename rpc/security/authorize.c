@@ -98,19 +98,19 @@ enum rpc_code rpc_authorize(const struct rpc_authorizer *authorizer,
         return RPC_UNAUTHENTICATED;
     }
     if (token_has_ended(&authorizer->tokens, &credentials->token)) {
-        buf_printf(error, "the token is valid no longer; log in again");
+        buf_printf(error, "the token is no longer valid; log in again");
         return RPC_UNAUTHENTICATED;
     }
     if (role != RPC_ROLE_ANYONE && is_unknown_user(authorizer->policy, principal)) {
         buf_printf(error,
-                   "the certificate is of %s, who is no user of this cluster; an administrator can "
-                   "change that with `flotilla admin user add`",
+                   "the certificate is for %s, who is not a user of this cluster; an administrator "
+                   "can add the user with `flotilla admin user add`",
                    principal->name);
         return RPC_UNAUTHENTICATED;
     }
     if (allows(&rules[role], authorizer->policy, principal)) return RPC_OK;
     if (principal->kind == PRINCIPAL_ANONYMOUS) {
-        buf_printf(error, "the caller is anonymous; show a client certificate or log in");
+        buf_printf(error, "the caller is anonymous; present a client certificate or log in");
         return RPC_UNAUTHENTICATED;
     }
     if (principal->kind == PRINCIPAL_USER && rules[role].permissions && !authorizer->policy) {

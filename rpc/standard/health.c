@@ -59,7 +59,7 @@ static void check(void *ctx, struct rpc_call *call, struct slice request) {
     struct rpc_health *health = ctx;
     struct slice service;
     if (!parse_request(request, &service)) {
-        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "that is no HealthCheckRequest");
+        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "the message is not a HealthCheckRequest");
         return;
     }
     enum serving_status status = find_status(health, service);

@@ -114,7 +114,8 @@ static void answer(void *ctx, struct rpc_stream *stream, struct slice message) {
             question = field; /* of a oneof the last one counts */
     }
     if (in.failed) {
-        rpc_stream_close(stream, RPC_INVALID_ARGUMENT, "that is no ServerReflectionRequest");
+        rpc_stream_close(stream, RPC_INVALID_ARGUMENT,
+                         "the message is not a ServerReflectionRequest");
         return;
     }
     struct buf response = {0};

@@ -126,7 +126,7 @@ static enum status check_free_space(const struct storage_rocksdb_config *config,
     uint64_t free_bytes = (uint64_t)info.f_bavail * info.f_frsize;
     if (free_bytes >= config->min_free_bytes) return STATUS_OK;
     char text[96];
-    snprintf(text, sizeof(text), "%llu bytes are free, %llu are asked for",
+    snprintf(text, sizeof(text), "%llu bytes are free, %llu are required",
              (unsigned long long)free_bytes, (unsigned long long)config->min_free_bytes);
     storage_rocksdb_explain(error, config, STATUS_NO_SPACE, text);
     return STATUS_NO_SPACE;

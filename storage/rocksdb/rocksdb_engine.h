@@ -8,10 +8,10 @@
 
 /* What an operator does about a node's directory that is damaged. Never an older copy, never all
  * nodes at once: the others have everything that was acknowledged. */
-#define STORAGE_ROCKSDB_NODE_WAY_OUT                                                         \
-    "do not repair it and put no older copy in its place: check the disk, set the "          \
-    "directory aside, start a new node with an empty one, and give it this node's replicas " \
-    "with `flotilla admin move-replica` (docs/operations.md, A node's data is lost)"
+#define STORAGE_ROCKSDB_NODE_WAY_OUT                                                              \
+    "do not repair it or put an older copy in its place: check the disk, set the directory "      \
+    "aside, start a new node with an empty one, and give it this node's replicas with `flotilla " \
+    "admin range move-replica` (docs/troubleshooting.md, A node's data is lost)"
 
 struct storage_rocksdb_config {
     const char *directory;            /* created when missing, parents included */

@@ -256,7 +256,7 @@ Test(base_config, refused_values_are_explained) {
 /* Protects against running with a data directory nobody chose. */
 Test(base_config, a_required_option_is_asked_for) {
     struct loaded result = load(NO_FILE, NULL);
-    assert_refused(&result, "--data-dir: required, but given nowhere; give --data-dir, or"
+    assert_refused(&result, "--data-dir: required, but not given; give --data-dir, or"
                             " `data-dir:` in the --config file, or FLOTILLA_DATA_DIR in the"
                             " environment; allowed text");
 }
@@ -426,7 +426,7 @@ Test(base_config, operands_with_a_dash_are_told_from_options) {
     cr_expect(!call.loud);
     config_free_values(&call_table, &call);
     cr_expect_eq(load_call(ARGUMENTS("key", "-loud"), &call, error), STATUS_INVALID);
-    cr_expect(strstr(error, "comes after --"), "%s", error);
+    cr_expect(strstr(error, "must follow --"), "%s", error);
     cr_expect_eq(load_call(ARGUMENTS("a", "b", "c"), &call, error), STATUS_INVALID);
     cr_expect(strstr(error, "KEY [VALUE]"), "%s", error);
     cr_expect_eq(load_call(ARGUMENTS("--loud"), &call, error), STATUS_INVALID);

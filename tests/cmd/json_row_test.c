@@ -41,7 +41,7 @@ Test(json_row, refuses_what_would_be_misread) {
     refuses("{\"key\":\"a\\u0000b\",\"value\":\"\"}", "key_hex");
     refuses("{\"key\":\"C:\\users\",\"value\":\"\"}", "four hexadecimal digits");
     refuses("{\"key\":\"caf\xe9\",\"value\":\"\"}", "UTF-8");
-    refuses("{\"key\":\"a\",\"value\":\"1\"}\r{\"key\":\"b\",\"value\":\"2\"}", "more follows");
+    refuses("{\"key\":\"a\",\"value\":\"1\"}\r{\"key\":\"b\",\"value\":\"2\"}", "text follows");
     refuses("{\"key\":\"a\",\"key_hex\":\"62\",\"value\":\"\"}", "give one");
     refuses("{\"key\":\"a\",\"value\":1.10}", "in quotes");
     refuses("{\"key\":\"a\",\"value\":\"\",\"deleted\":true}", "\"deleted\" is not known");
@@ -51,7 +51,7 @@ Test(json_row, refuses_what_would_be_misread) {
 Test(json_row, names_the_way_out) {
     refuses("[{\"key\":\"a\",\"value\":\"1\"}]", "jq -c '.[]'");
     refuses("{", "jq -c .");
-    refuses("a\t1", "no JSON object");
+    refuses("a\t1", "not a JSON object");
     refuses("{\"key_hex\":\"abc\",\"value\":\"\"}", "pairs");
     refuses("{\"key\":\"\",\"value\":\"\"}", "1 to 4096");
 }

@@ -104,7 +104,7 @@ Test(row_reader, takes_the_columns_that_the_user_names) {
 Test(row_reader, refuses_a_table_that_it_would_have_to_guess_at) {
     refuses(&table, "account,limit\na,1\n", "line 1:", "--key-column");
     refuses(&table, "a,\nb,1\n", "line 1:", "--no-header");
-    refuses(&table, "a title\n", "line 1:", "no header");
+    refuses(&table, "a title\n", "line 1:", "not a header");
     refuses(&table, "a;1,5\n", "line 1:", "--delimiter");
     refuses(&any, "key,value,note\n", "line 1:", "\"note\" would be dropped");
     refuses(&any, "key,value,Key\n", "line 1:", "twice");

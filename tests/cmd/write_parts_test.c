@@ -103,7 +103,7 @@ Test(write_parts, one_value_may_be_standard_input) {
     cr_expect_eq(parts.input, &parts.command.ops[1].value);
     write_parts_done(&parts);
     cr_expect_eq(parse(PAIRS("put", "a -", "put", "b -"), false, &parts, error), STATUS_INVALID);
-    cr_expect(strstr(error, "one part only"), "%s", error);
+    cr_expect(strstr(error, "only one value"), "%s", error);
     write_parts_done(&parts);
 }
 
@@ -115,19 +115,19 @@ Test(write_parts, mistakes_are_explained) {
     } wrong[] = {
         {"guard", "missing k", "no such guard", false},
         {"guard", "absent", "the key is missing", false},
-        {"guard", "absent a b", "more than belongs there", false},
+        {"guard", "absent a b", "unexpected text", false},
         {"guard", "version k x", "not a whole number", false},
-        {"guard", "version k -1", "not negative", false},
+        {"guard", "version k -1", "cannot be negative", false},
         {"put", "k", "the value is missing", false},
         {"delete", "", "the key is missing", false},
-        {"delete", "a b", "more than belongs there", false},
+        {"delete", "a b", "unexpected text", false},
         {"add", "k", "not a whole number", false},
         {"add", "k 9223372036854775808", "not a whole number", false},
-        {"add", "k 1 below 5", "neither min nor max", false},
+        {"add", "k 1 below 5", "expected min, max", false},
         {"add", "k 1 min", "not a whole number", false},
         {"put", "\"k v", "a quote is not closed", false},
-        {"put", "\"k\"v", "a blank is missing", false},
-        {"put", "\"k\\n\" v", "a backslash begins", false},
+        {"put", "\"k\"v", "a space is missing", false},
+        {"put", "\"k\\n\" v", "a backslash must begin", false},
         {"put", "6b0 76", "not hexadecimal", true},
         {"put", "6b 7g", "not hexadecimal", true},
     };

@@ -43,7 +43,7 @@ function health({ healthy, findings, problems }) {
 }
 
 const insecure = () => verdict("warn", "INSECURE: plaintext is accepted",
-  h("p", prose("Whoever reaches a port may do everything. Give each process a `--certs-dir`.")));
+  h("p", prose("Anyone who can reach a port has full access. Give each process a `--certs-dir`.")));
 
 const tile = (path, label, value, note, tone) =>
   h("a.tile", { href: path }, h("span.label", label), h("strong", value),

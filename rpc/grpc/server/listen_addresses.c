@@ -71,13 +71,14 @@ enum status rpc_listen_explain(const char *listen, const union rpc_socket_addres
         buf_printf(error, ", which includes %s", (const char *)numeric.data);
     buf_done(&numeric);
     if (cause == EADDRINUSE) {
-        buf_printf(error, ": another process listens there; stop it, or choose another port "
-                          "(port 0 takes any free one)");
+        buf_printf(error, ": another process listens there; stop it, or choose another port (port "
+                          "0 picks a free one)");
         return STATUS_LOCKED;
     }
     buf_printf(error, ": %s; choose %s", strerror(cause),
-               cause == EADDRNOTAVAIL ? "an address of this machine, or a name that has no others"
-                                      : "another address or port");
+               cause == EADDRNOTAVAIL
+                   ? "an address of this machine, or a name that resolves only to such addresses"
+                   : "another address or port");
     return STATUS_INVALID;
 }
 

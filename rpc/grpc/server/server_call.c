@@ -42,14 +42,15 @@ static void refuse_text(struct rpc_server *server, struct rpc_accept *accept, en
 
 void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept) {
     if (!accept->payload) {
-        refuse_text(server, accept, RPC_INVALID_ARGUMENT, "%s takes one message, none came",
+        refuse_text(server, accept, RPC_INVALID_ARGUMENT, "%s takes one message, but none was sent",
                     rpc_method_path(accept->method->method));
         return;
     }
     size_t bytes = grpc_byte_buffer_length(accept->payload);
     uint32_t bytes_max = accept->method->method->bytes_max;
     if (bytes_max && bytes > bytes_max) {
-        refuse_text(server, accept, RPC_INVALID_ARGUMENT, "%s takes at most %u bytes; %zu came",
+        refuse_text(server, accept, RPC_INVALID_ARGUMENT,
+                    "%s takes at most %u bytes; %zu were sent",
                     rpc_method_path(accept->method->method), bytes_max, bytes);
         return;
     }

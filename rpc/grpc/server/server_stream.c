@@ -72,7 +72,7 @@ void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept
     if (server->stream_count >=
         rpc_server_share(&accept->credentials, server->config.streams_max)) {
         struct buf text = {0};
-        buf_printf(&text, "busy: %u streams are open, as many as are allowed; retry after a pause",
+        buf_printf(&text, "busy: %u streams are open, which is the limit; retry after a pause",
                    server->stream_count);
         rpc_server_refuse(server, accept, RPC_RESOURCE_EXHAUSTED, slice_from_buf(&text));
         buf_done(&text);

@@ -121,7 +121,7 @@ static enum status fetch_authority_from(const struct applicant *applicant, const
         BIO_do_connect_retry(connection, HANDSHAKE_TIMEOUT_S, -1) > 0)
         status = save_pinned(applicant, SSL_get_peer_cert_chain(ssl));
     else
-        buf_printf(applicant->error, "nobody speaks TLS at %s", address);
+        buf_printf(applicant->error, "no server answers with TLS at %s", address);
     BIO_free_all(connection);
     SSL_CTX_free(context);
     ERR_clear_error();

@@ -45,7 +45,7 @@ static struct join_call *call_new(const struct join_service *service, struct rpc
     *join = (struct join_call){.service = service, .call = call};
     arena_init(&join->arena, REQUEST_BYTES_MAX);
     if (rpc_call_principal(call)->kind == PRINCIPAL_INSECURE)
-        buf_printf(&join->error, "join tokens do not travel in plaintext: use --certs-dir");
+        buf_printf(&join->error, "join tokens are never sent in plaintext: use --certs-dir");
     else if (!rpc_message_unpack_request(&join->arena, type, bytes, &join->error, &join->request))
         return join;
     rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)join->error.len,
@@ -133,7 +133,8 @@ static void serve_create(void *ctx, struct rpc_call *call, struct slice bytes) {
     if (!join) return;
     const Flotilla__V1__CreateJoinTokenRequest *request = (const void *)join->request;
     bool bounded = request->lifetime_s > 0 && request->lifetime_s <= JOIN_TOKEN_LIFETIME_S_MAX;
-    if (!bounded) buf_printf(&join->error, "a token lasts 1 to %u s", JOIN_TOKEN_LIFETIME_S_MAX);
+    if (!bounded)
+        buf_printf(&join->error, "a token must last 1 to %u s", JOIN_TOKEN_LIFETIME_S_MAX);
     if (!bounded || !make_token(join)) {
         token_added(join, &(struct placement_admin_reply){.status = STATUS_INVALID});
         return;

@@ -41,7 +41,7 @@ static const Flotilla__V1__LoginResponse *read_response(struct arena *arena, str
     const Flotilla__V1__LoginResponse *response = (const void *)message;
     if (grpc_header_nonbin_value_is_legal(grpc_slice_from_static_string(response->token)))
         return response;
-    buf_printf(error, "its token is no text");
+    buf_printf(error, "its token is not text");
     return NULL;
 }
 

@@ -122,7 +122,7 @@ static enum status certify(const struct authority *authority,
 enum status authority_create(const char *ca_dir, int64_t lifetime_s, struct buf *error) {
     if (pem_file_exists(ca_dir, AUTHORITY_FILE_KEY) ||
         pem_file_exists(ca_dir, CERTIFICATE_FILE_CA)) {
-        buf_printf(error, "%s holds an authority already: use it, or name a new directory", ca_dir);
+        buf_printf(error, "%s already holds an authority: use it, or name a new directory", ca_dir);
         return STATUS_EXISTS;
     }
     /* Issuers are looked up by name, and two are trusted while one replaces the other. */
@@ -250,7 +250,7 @@ enum status authority_sign(const struct authority *authority,
                            struct buf *certificate_pem, struct buf *error) {
     EVP_PKEY *key = pem_request_key(request_pem);
     if (!key) {
-        buf_printf(error, "a signing request is PEM, and signed by its own key on P-256");
+        buf_printf(error, "a signing request must be PEM, and signed by its own P-256 key");
         return STATUS_INVALID;
     }
     enum status status = certify(authority, profile, key, certificate_pem, error);
@@ -339,7 +339,7 @@ enum status authority_revoke(const struct authority *authority, const char *seri
     int lock = open(authority->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     enum status status = number ? STATUS_IO : STATUS_INVALID;
     if (!number)
-        buf_printf(error, "'%s' is no serial number: `flotilla cert show` prints it", serial);
+        buf_printf(error, "'%s' is not a serial number: `flotilla cert show` prints it", serial);
     else if (lock < 0 || flock(lock, LOCK_EX) != 0)
         buf_printf(error, "cannot lock %s: %s", authority->directory, strerror(errno));
     else

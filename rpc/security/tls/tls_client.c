@@ -43,7 +43,7 @@ static unsigned kinds_that_serve(const char *method) {
 static const char *check_server(struct tls_client *client, const char *pem, const char *chain) {
     struct certificate server;
     const struct trust_store *trust = client->files->trust;
-    if (!pem || !chain) return "the server has shown no certificate";
+    if (!pem || !chain) return "the server presented no certificate";
     const char *wrong = trust_verify(trust, slice_from_text(pem), slice_from_text(chain), &server);
     if (wrong) return wrong;
     if (!(client->kinds & KIND(server.principal.kind)))

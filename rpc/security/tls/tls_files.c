@@ -161,7 +161,7 @@ static bool check_same_principal(const struct tls_files *files, const struct tls
     const struct principal *a = &files->own.principal, *b = &present->own.principal;
     return (a->kind == b->kind && strcmp(a->name, b->name) == 0) ||
            refuse(error, CERTIFICATE_FILE_OWN,
-                  "it is missing or names another principal, which takes a restart");
+                  "it is missing or names another principal, which needs a restart");
 }
 
 /* ---- both ---- */

@@ -108,8 +108,8 @@ class CommandLine(unittest.TestCase):
             with open(directory + "/node1/engine/CURRENT", "w", encoding="ascii"):
                 pass
             for role in ("node", "placement"):
-                self.complains([role, "--data-dir", directory], directory + "/node1", "of its own")
-                self.complains([role, "--data-dir", directory + "/node1/x"], directory + "/node1", "of its own")
+                self.complains([role, "--data-dir", directory], directory + "/node1", "a separate one")
+                self.complains([role, "--data-dir", directory + "/node1/x"], directory + "/node1", "a separate one")
 
     def test_habits_from_etcdctl(self):
         self.complains(["--router", "h:1", "get", "k"], "options come after the command")

@@ -129,7 +129,7 @@ class InputFiles(unittest.TestCase):
         parts = export.splitlines(keepends=True)
         self.assertEqual(b"".join(parts[1:-1]), lines("whole/", 2500))
         self.good("delete", "whole/00000")
-        for text, said in ((b"".join(parts[:-1]), "line 2502: the export has no end"),
+        for text, said in ((b"".join(parts[:-1]), "line 2502: the export has no trailer"),
                            (export[:len(export) // 2], "cut off"),
                            (b"".join(parts[:9] + parts[10:]), "2500 rows, but has 2499"),
                            (export.replace(b"02499", b"02498"), "checksum")):

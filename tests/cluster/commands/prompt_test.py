@@ -128,7 +128,7 @@ class Shell(unittest.TestCase):
     def test_another_file_is_not_overwritten_by_the_history(self):
         (self.home / "notes").write_text("my notes\n")
         self.prompt("--history-file", "notes").enter("version")
-        self.assertIn("no history file", self.greeting)
+        self.assertIn("not a history file", self.greeting)
         self.assertEqual((self.home / "notes").read_text(), "my notes\n")
 
     def test_a_script_ends_at_its_first_failure(self):

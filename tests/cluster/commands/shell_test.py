@@ -130,7 +130,7 @@ class Shell(unittest.TestCase):
             return self.cluster.run("write", "--add", "write/exposure +250000 min 0 max 500000",
                                     "--insert", f"write/reservation/{number} 250000", *options)
         self.assertTrue(reserve(1)[1].startswith(b"write/exposure\t250000\ndone: version "))
-        self.assertIn("write/reservation/1: the key to insert exists", reserve(1)[2])
+        self.assertIn("write/reservation/1: the key to insert already exists", reserve(1)[2])
         self.assertEqual(reserve(2, "--request-id", "two")[0], OK)
         self.assertIn(b"done by an earlier attempt", reserve(2, "--request-id", "two")[1])
         code, out, err = reserve(3)

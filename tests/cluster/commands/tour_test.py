@@ -35,7 +35,7 @@ class Tour(unittest.TestCase):
             "FLOTILLA_RATE": "300", "FLOTILLA_BURST": "60"}
 
     @contextlib.contextmanager
-    def terminal(self, name, text, ready="Ctrl-C ends it"):
+    def terminal(self, name, text, ready="Ctrl-C stops it"):
         """Runs a server until the block is left."""
         server = cluster.Process(name, self.directory, [])
         with open(server.log_path, "ab") as log:

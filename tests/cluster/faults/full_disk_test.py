@@ -109,11 +109,11 @@ class FullDisk(unittest.TestCase):
         node, node_id, [mount] = c.nodes[0], c.node_id(0), self.mounts
         keys = self.write_beyond_the_disk(node)
         self.assertTrue(node.running(), node.tail())
-        self.assertIn("leaders go to other nodes", node.log())
+        self.assertIn("leaderships move to other nodes", node.log())
         self.assertLess(metric(node, "storage_disk_free_bytes"), metric(node, "storage_disk_bytes") / 4)
         self.assertFalse([r for r in c.status()["ranges"] if r["leader_node"] == node_id])
         self.grow()
-        wait_until("there is room", lambda: "writes are taken again" in node.log(), 20, poll_s=0.1)
+        wait_until("there is room", lambda: "writes are accepted again" in node.log(), 20, poll_s=0.1)
         one = c.status()["ranges"][0]["id"]
 
         def leads_again():

@@ -246,7 +246,7 @@ def test_check():
         result = admin(c, "check", "--json", code=1)
         assert [r["verdict"] for r in result["ranges"]] == ["consistent"] * 3 + ["different"], result
         assert result["ranges"][3]["outvoted"] == [], result
-        assert "cannot tell which replica is whole" in admin(c, "check", "--range", 4, code=1)
+        assert "cannot tell which replica is intact" in admin(c, "check", "--range", 4, code=1)
 
 
 if __name__ == "__main__":

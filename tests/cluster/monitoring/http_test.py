@@ -53,7 +53,7 @@ class Health(unittest.TestCase):
         with stopped_loop(c.router):
             answer = get(c.router, "/healthz")
         self.assertEqual(answer.status, 503)
-        self.assertIn("does not turn", answer.text)
+        self.assertIn("is stuck", answer.text)
         self.assertEqual(get(c.router, "/healthz")[:2], (200, "ok\n"))
 
     def test_readyz_says_why_not(self):

@@ -111,7 +111,7 @@ def an_empty_node_is_there_and_serves():
 def what_cannot_be_is_refused():
     a_follower = follower()
     refuses("node 99", "not known", "admin status", options=("--from", a_follower, "--to", 99))
-    refuses("already", "one voter less", options=("--from", a_follower, "--to", replicas()["leader_node"]))
+    refuses("already", "one voter fewer", options=("--from", a_follower, "--to", replicas()["leader_node"]))
     refuses("node 99", "not known", command="add-replica", options=("--node", 99))
     code, result, _ = admin("remove-replica", "--node", free_node())
     assert code == 0 and result["steps"] == 0, "what is so already needs no step"
@@ -143,7 +143,7 @@ def every_node_gives_its_replica_away():
 def the_target_is_killed_while_it_gets_the_snapshot():
     source, target = follower(), free_node()
     mover = begin_move(source, target)
-    wait_line(mover, "gets a snapshot")
+    wait_line(mover, "receiving a snapshot")
     node = c.nodes[c.index_of(target)]
     node.kill()
     assert mover.running(), mover.tail()
@@ -156,7 +156,7 @@ def the_target_is_killed_while_it_gets_the_snapshot():
 def the_leader_is_killed_in_the_middle_of_a_move():
     source, target = follower(), free_node()
     mover = begin_move(source, target)
-    wait_line(mover, "gets a snapshot")
+    wait_line(mover, "receiving a snapshot")
     leader = replicas()["leader_node"]
     node = c.nodes[c.index_of(leader)]
     node.kill()

@@ -84,11 +84,11 @@ class Cert(unittest.TestCase):
                 ("create-ca --ca-dir ca", 1, "already"),
                 ("create-client bob --ca-dir ca --certs-dir ada", 1, "is of user:ada"),
                 ("create-client ada --ca-dir other --certs-dir ada", 2, "another authority"),
-                ("create-node user:root --ca-dir ca --certs-dir x", 2, "none of"),
+                ("create-node user:root --ca-dir ca --certs-dir x", 2, "must be placement"),
                 ("create-node router --ca-dir ca --certs-dir x --hosts a,URI:placement:", 2, "DNS name"),
                 ("create-node router --ca-dir none --certs-dir x", 1, "create-ca"),
                 ("revoke ada --ca-dir other", 1, "another authority"),
-                ("revoke bob --ca-dir ca", 2, "no serial number")]:
+                ("revoke bob --ca-dir ca", 2, "not a serial number")]:
             self.assertIn(text, self.cert(line, code))
         os.chmod("ca/ca.key", 0o644)
         self.assertIn("chmod 600", self.cert("revoke ada --ca-dir ca", 2))

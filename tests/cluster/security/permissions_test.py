@@ -175,7 +175,7 @@ class Keys(unittest.TestCase):
         answers = gone.Transact(iter(steps.get, None), timeout=30)
         next(answers)
         c.admin("user", "remove", "gone")
-        self.assertIn("no user of this cluster", failure(lambda: next(answers))[1])
+        self.assertIn("not a user of this cluster", failure(lambda: next(answers))[1])
         self.assertEqual(failure(lambda: next(gone.Transact(iter([]), timeout=30)))[0], UNAUTHENTICATED)
         self.assertEqual(shell("gone", "get", "g/1")[0], EXIT_DENIED)
 

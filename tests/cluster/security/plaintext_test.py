@@ -161,7 +161,7 @@ class BeyondLoopback(Refusals):
                 "router", "--listen", address, "--placement", c.placement_address], 0, NO_OPTIONS)
             router.launch()
             wait_until("the router waits", lambda: "what=cluster_age" in router.log())
-            self.refuses(["get", "k", "--router", address], "nobody answers")
+            self.refuses(["get", "k", "--router", address], "no server answers")
             self.assertEqual(router.stop(), 0)
             self.assertFalse(os.path.exists(router.ready_path))
 

@@ -139,7 +139,7 @@ class Operations(unittest.TestCase):
                              ["UNAUTHENTICATED", "UNAVAILABLE", "UNAVAILABLE"])
             with example.grpc.insecure_channel(c.placement_address) as channel:
                 for method in "CreateJoinToken", "IssueCertificate":
-                    with self.assertRaisesRegex(example.grpc.RpcError, "not travel in plaintext"):
+                    with self.assertRaisesRegex(example.grpc.RpcError, "never sent in plaintext"):
                         channel.unary_unary(f"/flotilla.v1.Placement/{method}")(b"", timeout=30)
 
     def test_a_login_without_a_server_is_unavailable(self):

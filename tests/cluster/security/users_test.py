@@ -219,7 +219,7 @@ class Users(unittest.TestCase):
         self.assertEqual(metrics(c.router, who)[0], 0)
         self.assertEqual(c.router.stop(), 0)
         c.router.start()
-        self.assertIn("has not heard the users", metrics(c.router, who)[2])
+        self.assertIn("has not yet received the users", metrics(c.router, who)[2])
         for _ in range(10):  # more than may fail
             self.assertEqual(try_login(c.router, "max", PASSWORD)[0], "UNAVAILABLE")
         for member in c.members:
@@ -291,7 +291,7 @@ class Users(unittest.TestCase):
             token = token_of("lin")
             wait_until("a later token has ended", lambda: call(
                 c.router, "Metrics/Read", token=token)[0] == "UNAUTHENTICATED", poll_s=0.3)
-            wait_audit("valid no longer", action="/flotilla.v1.KeyValue/Pipe", principal="user:lin")
+            wait_audit("no longer valid", action="/flotilla.v1.KeyValue/Pipe", principal="user:lin")
             shell.communicate("commit\n", 30)
         self.assertEqual(shell.returncode, 0)
         self.assertEqual(run(["get", "k", "--router", c.router_address])[1].strip(), "v")

@@ -92,13 +92,13 @@ Test(placement_admin, refusals_say_what_to_do) {
     } rows[] = {
         {PLACEMENT_ADMIN_NODE_SET, "nobody", "state", "up", STATUS_NOT_FOUND, "admin nodes"},
         {PLACEMENT_ADMIN_NODE_SET, "1", "state", "asleep", STATUS_INVALID, "draining"},
-        {PLACEMENT_ADMIN_NODE_SET, "1", "name", "17", STATUS_INVALID, "taken for an id"},
+        {PLACEMENT_ADMIN_NODE_SET, "1", "name", "17", STATUS_INVALID, "read as an id"},
         {PLACEMENT_ADMIN_NODE_SET, "1", "labels", "zone", STATUS_INVALID, "zone=a"},
         {PLACEMENT_ADMIN_SETTING_SET, "", "moves", "many", STATUS_INVALID, "a number from 1"},
         {PLACEMENT_ADMIN_SETTING_SET, "", "mooves", "1", STATUS_NOT_FOUND, "moves"},
         {PLACEMENT_ADMIN_SCHEDULER_SET, "", "sleep", "paused", STATUS_INVALID, "balance-leaders"},
         {PLACEMENT_ADMIN_NODES, "nobody", "", "", STATUS_NOT_FOUND, "none"},
-        {(enum placement_admin_what)99, "", "", "", STATUS_INVALID, "does not know"},
+        {(enum placement_admin_what)99, "", "", "", STATUS_INVALID, "does not support"},
     };
     uint64_t applied = group_status(&group).applied_index;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {

@@ -74,7 +74,7 @@ Test(plan_drain, says_when_nobody_else_may_lead) {
     for (uint32_t i = 0; i < cluster.view.node_count; i++)
         cluster.nodes[i].state = PLAN_NODE_DRAINING;
     cluster_round(&cluster);
-    cr_assert(cluster_says(&cluster, "cannot be led elsewhere"));
+    cr_assert(cluster_says(&cluster, "cannot move its leader"));
 }
 
 Test(plan_drain, says_that_it_is_paused) {

@@ -200,7 +200,7 @@ Test(rpc_message, what_is_too_much_is_refused_before_it_is_unpacked) {
         cr_assert_null(message);
         cr_assert_eq(arena.used_bytes, 0);
         buf_append_byte(&error, 0);
-        cr_assert(strstr((const char *)error.data, "as many as are allowed"), "%s", error.data);
+        cr_assert(strstr((const char *)error.data, "which is the limit"), "%s", error.data);
         buf_done(&bytes);
         buf_done(&error);
         arena_done(&arena);
