@@ -30,7 +30,7 @@ static const struct range_reply *change(struct range_replica *leader,
 Test(range_change_rules, a_learner_votes_only_when_it_is_near) {
     for (uint32_t more = 0; more < 2; more++) {
         struct range_replica *leader = leader_of("vvl");
-        script.silent[3] = true;
+        solo.silent[3] = true;
         for (uint32_t i = 0; i < RANGE_PROMOTE_LAG_MAX + more; i++)
             script_put(leader, "d");
         cr_assert_eq(change(leader, RANGE_PROMOTE, 3)->code,
@@ -46,7 +46,7 @@ Test(range_change_rules, none_is_proposed_while_something_else_is_under_way) {
                 script_commit(leader, RANGE_ENTRY_MERGE_BEGIN, BYTES(SPAN, CONF, 9, 1, 1));
             script_commit(leader, RANGE_ENTRY_MERGE_END, BYTES(merge));
         }
-        script.silent[2] = script.silent[3] = true;
+        solo.silent[2] = solo.silent[3] = true;
         if (row == 1)
             script_ask(leader,
                        (struct range_request){.kind = RANGE_SPLIT, .split_key = BYTES('e')});
@@ -61,7 +61,7 @@ Test(range_change_rules, none_is_proposed_while_something_else_is_under_way) {
 Test(range_change_rules, is_answered_by_its_own_entry_which_a_merge_makes_void) {
     for (int merges = 0; merges < 2; merges++) {
         struct range_replica *leader = leader_of("vvv");
-        script.silent[2] = script.silent[3] = true;
+        solo.silent[2] = solo.silent[3] = true;
         uint8_t index =
             script_append(leader, RANGE_ENTRY_MERGE_BEGIN, BYTES(merges ? SPAN : 1, CONF, 9, 1, 1));
         const struct range_reply *reply = change(leader, RANGE_ADD_LEARNER, 4);
@@ -77,7 +77,7 @@ Test(range_change_rules, a_lost_proposal_does_not_hold_up_the_next_leadership) {
     for (int splits = 0; splits < 2; splits++) {
         struct range_replica *leader = leader_of("vvv");
         struct raft_log_id kept = leader->applied.applied;
-        script.silent[2] = script.silent[3] = true;
+        solo.silent[2] = solo.silent[3] = true;
         for (int i = 0; i < 5; i++)
             script_append(leader, RANGE_ENTRY_MERGE_END, BYTES(1));
         const struct range_reply *reply =
@@ -92,7 +92,7 @@ Test(range_change_rules, a_lost_proposal_does_not_hold_up_the_next_leadership) {
                                           .entry_count = 1,
                                           .entries = &entry});
         cr_assert_eq(reply->code, RANGE_REPLY_UNKNOWN);
-        script.silent[2] = false;
+        solo.silent[2] = false;
         cr_assert_eq(change(script_elect(leader), RANGE_ADD_LEARNER, 4)->code, RANGE_REPLY_OK);
     }
 }
@@ -100,13 +100,13 @@ Test(range_change_rules, a_lost_proposal_does_not_hold_up_the_next_leadership) {
 Test(range_change_rules, a_joint_configuration_is_left_after_a_transfer_that_failed) {
     struct range_replica *leader = leader_of("vvvl");
     struct range_replica_change swap[] = {{RANGE_PROMOTE, 4}, {RANGE_REMOVE, 3}};
-    script.silent[2] = script.silent[3] = true;
+    solo.silent[2] = solo.silent[3] = true;
     const struct range_reply *reply = script_ask(
         leader,
         (struct range_request){.kind = RANGE_CHANGE_REPLICAS, .change_count = 2, .changes = swap});
     uint64_t entered = script_last_index(leader);
     range_transfer_to_node(leader->worker, 2, 2);
-    script.silent[2] = false;
+    solo.silent[2] = false;
     script_hear(2, 2, MESSAGE(APPEND_RESPONSE, .log.index = entered));
     script_pass(ELECTION_US + TICK_US);
     cr_assert(leader->descriptor.joint && reply->code == UNANSWERED);
@@ -126,7 +126,7 @@ Test(range_change_rules, what_is_known_of_a_replica_moves_with_its_place) {
 }
 
 Test(range_change_rules, the_node_of_every_replica_gets_beats) {
-    script.config.quiesce_ticks = 15;
+    solo.config.quiesce_ticks = 15;
     script_restart();
     struct range_replica *follower = script_follower(2, "c", "m");
     cr_assert_not_null(idmap_get(&follower->worker->outbox.peers, 3));
@@ -134,7 +134,7 @@ Test(range_change_rules, the_node_of_every_replica_gets_beats) {
     cr_assert_not_null(idmap_get(&follower->worker->outbox.peers, 4));
     cr_assert(range_migration_begin(follower->worker, 2, 1));
     script_run();
-    cr_assert_not_null(idmap_get(&script.store->workers[1]->outbox.peers, 4));
+    cr_assert_not_null(idmap_get(&solo.store->workers[1]->outbox.peers, 4));
 }
 
 Test(range_change_rules, a_leader_that_is_not_listed_yet_is_answered) {
@@ -149,26 +149,26 @@ Test(range_change_rules, a_leader_that_is_not_listed_yet_is_answered) {
 /* ---- removal ---- */
 
 Test(range_change_rules, a_removed_leader_answers_everybody_and_leaves_nothing) {
-    script.store->config.retention_ms = 1000;
+    solo.store->config.retention_ms = 1000;
     script_lock(script_leader(4, "m", ""), "n");
     struct range_replica *leader = script_leader(2, "c", "m");
     script_put(leader, "e");
     struct script_waiters waiters = script_wait(leader, "d");
-    script.silent[2] = script.silent[3] = true;
+    solo.silent[2] = solo.silent[3] = true;
     const struct range_reply *changed = change(leader, RANGE_ADD_LEARNER, 4);
     const struct range_reply *read = script_ask(
         leader, (struct range_request){
                     .kind = RANGE_GET, .key_count = 1, .keys = (struct slice[]){BYTES('e')}});
     const struct range_reply *moved =
         script_ask(leader, (struct range_request){.kind = RANGE_TRANSFER, .to_node = 2});
-    range_store_order(script.store, &(struct range_order){1, 2, RANGE_ORDER_LEAD, 2});
+    range_store_order(solo.store, &(struct range_order){1, 2, RANGE_ORDER_LEAD, 2});
     script_run();
     script_remove(leader);
     cr_assert(script_all_heard(waiters, RANGE_REPLY_NOT_LEADER) &&
               changed->code == RANGE_REPLY_UNKNOWN);
     cr_assert(read->code == RANGE_REPLY_NOT_LEADER && moved->code == RANGE_REPLY_NOT_LEADER);
     cr_assert(!script_has_rows("c", "m") && script_has_rows("m", ""));
-    cr_assert_eq(txn_locks_count(script.store->locks), 1);
+    cr_assert_eq(txn_locks_count(solo.store->locks), 1);
 }
 
 Test(range_change_rules, one_may_go_with_work_on_its_way_to_the_disk_and_the_engine) {
@@ -218,7 +218,7 @@ Test(range_change_rules, those_of_a_newer_descriptor_are_asked_once_in_a_while) 
         script_jump(rows[i].after_us);
         script_forget();
         script_notify(2, notice_of("v--vv", rows[i].conf_version));
-        cr_assert_eq(script.sent_count, rows[i].asked, "row %zu", i);
+        cr_assert_eq(solo.sent_count, rows[i].asked, "row %zu", i);
     }
     const struct raft_message *question = &script_sent(5, RAFT_MSG_HEARTBEAT_RESPONSE)->message;
     cr_assert(question->reject && question->to == REPLICA(5) && question->from == REPLICA(1));
@@ -232,7 +232,7 @@ Test(range_change_rules, a_quiet_leader_makes_sure_that_it_still_is_one) {
         for (int i = 0; i < 30; i++)
             range_remove_ask_membership(leader);
         script_run();
-        cr_assert_eq(script.sent_count > 0, quiet);
+        cr_assert_eq(solo.sent_count > 0, quiet);
     }
     cr_assert(script_sent(3, RAFT_MSG_HEARTBEAT)->message.quiesce);
     script_notify(2, notice_of("vvvv", CONF));
@@ -276,10 +276,9 @@ Test(range_change_rules, a_tombstone_refuses_who_asks_and_tells_who_knows_less) 
             struct raft_message message = {.kind = rows[i].kind, .term = TERM};
             script_forget();
             script_hear(3, 2, message);
-            cr_assert(script.sent_count == 1 && script_sent(3, 0), "who is gone hears only that");
+            cr_assert(solo.sent_count == 1 && script_sent(3, 0), "who is gone hears only that");
             script_hear(2, 2, message);
-            cr_assert_eq(script.sent_count,
-                         1u + (rows[i].response != 0) + (ahead && rows[i].tells));
+            cr_assert_eq(solo.sent_count, 1u + (rows[i].response != 0) + (ahead && rows[i].tells));
             if (rows[i].response == 0) continue;
             message = script_sent(2, rows[i].response)->message;
             cr_assert(message.reject && message.term == rows[i].term);
@@ -302,7 +301,7 @@ Test(range_change_rules, only_a_complaint_to_a_follower_hears_what_is_committed)
 
 Test(range_change_rules, a_write_in_the_log_of_a_removed_leader_is_unknown_and_no_load) {
     struct range_replica *leader = leader_of("vvv");
-    script.silent[2] = script.silent[3] = true;
+    solo.silent[2] = solo.silent[3] = true;
     const struct range_reply *reply = script_put(leader, "d");
     script_remove(leader);
     cr_assert(reply->code == RANGE_REPLY_UNKNOWN && leader->worker->load.pace.queued == 0);
@@ -316,10 +315,10 @@ static bool outlasts(struct range_replica *tombstone, int times) {
     uint64_t range_id = range_replica_id(tombstone);
     if (times > 0) range_tombstone_look(tombstone);
     for (int i = 0; i < times; i++) {
-        range_store_all_current(script.store);
-        script.now_us += RANGE_TOMBSTONE_PAUSE_US - 1;
-        range_store_all_current(script.store); /* too soon to count */
-        script.now_us++;
+        range_store_all_current(solo.store);
+        solo.now_us += RANGE_TOMBSTONE_PAUSE_US - 1;
+        range_store_all_current(solo.store); /* too soon to count */
+        solo.now_us++;
     }
     range_tombstone_look(tombstone);
     return range_worker_find_any(worker, range_id) != NULL;
@@ -334,7 +333,7 @@ Test(range_change_rules, a_tombstone_goes_after_three_confirmations_of_its_own) 
         cr_assert_not(outlasts(script_find(id), 1));
         cr_assert_eq(worker->report.sampled, &worker->all);
     }
-    cr_assert_eq(script.store->owners.by_range.count, 0);
+    cr_assert_eq(solo.store->owners.by_range.count, 0);
     script_restart();
     cr_assert_null(script_find(2));
 }
@@ -344,15 +343,15 @@ Test(range_change_rules, a_tombstone_stays_while_a_later_replica_may_be_coming) 
     struct list_node ballot;
     uint64_t holder;
     script_remove(replica);
-    cr_assert(range_spans_take(&script.store->spans, 2, BYTES('c'), BYTES('m'), &holder));
+    cr_assert(range_spans_take(&solo.store->spans, 2, BYTES('c'), BYTES('m'), &holder));
     cr_assert(outlasts(replica, 3));
-    range_spans_release(&script.store->spans, 2);
+    range_spans_release(&solo.store->spans, 2);
     list_push_back(&replica->worker->ballots.cast, &ballot);
     cr_assert(outlasts(replica, 0));
     list_remove(&ballot);
-    range_owners_move(&script.store->owners, 2, 1);
+    range_owners_move(&solo.store->owners, 2, 1);
     cr_assert(outlasts(replica, 0));
-    range_owners_set(&script.store->owners, 2, 1);
+    range_owners_set(&solo.store->owners, 2, 1);
     cr_assert_not(outlasts(replica, 0));
     script_restart();
     cr_assert_not_null(script_find(2), "the record was the other worker's");
@@ -368,9 +367,9 @@ Test(range_change_rules, the_unborn_say_after_a_heartbeat_interval_that_they_hav
     script_hear(4, 4, MESSAGE(HEARTBEAT, .context = 7, .sent_us = 5));
     script_hear(5, 6, MESSAGE(HEARTBEAT, .quiesce = true));
     script_pass(4 * TICK_US);
-    cr_assert_eq(script.sent_count, 0);
+    cr_assert_eq(solo.sent_count, 0);
     script_pass(3 * TICK_US);
-    cr_assert_eq(script.sent_count, 3);
+    cr_assert_eq(solo.sent_count, 3);
     const struct raft_message *said = &script_sent(3, RAFT_MSG_APPEND_RESPONSE)->message;
     cr_assert(said->reject && said->log.index == 30 && said->sent_us == 0 && said->term == TERM);
     said = &script_sent(4, RAFT_MSG_HEARTBEAT_RESPONSE)->message;
@@ -384,7 +383,7 @@ Test(range_change_rules, an_early_message_reaches_the_newborn_or_nobody) {
     cr_assert_eq(raft_leader(replica->raft), REPLICA(3));
     cr_assert(list_empty(&replica->worker->early.oldest));
     script_hear(4, 4, MESSAGE(HEARTBEAT));
-    range_owners_set(&script.store->owners, 4, 1); /* as a split does */
+    range_owners_set(&solo.store->owners, 4, 1); /* as a split does */
     script_jump(ELECTION_US);
     cr_assert_null(script_sent(4, RAFT_MSG_HEARTBEAT_RESPONSE));
 }
@@ -394,18 +393,18 @@ Test(range_change_rules, a_tombstone_does_not_speak_for_its_successor) {
     script_forget();
     script_hear(3, 2, MESSAGE(HEARTBEAT, .to = REPLICA(5)));
     script_jump(ELECTION_US);
-    cr_assert(script.sent_count == 1 && script.sent[0].message.from == REPLICA(5));
+    cr_assert(solo.sent_count == 1 && solo.sent[0].message.from == REPLICA(5));
 }
 
 Test(range_change_rules, early_messages_are_bounded_in_number_and_size) {
     for (uint64_t i = 1; i <= RANGE_EARLY_MESSAGES_MAX + 1; i++)
         script_hear(2, 2 * i, MESSAGE(HEARTBEAT));
-    cr_assert_eq(script.sent_count, 1, "the one too many is answered at once");
+    cr_assert_eq(solo.sent_count, 1, "the one too many is answered at once");
     static const uint8_t large[RANGE_EARLY_BYTES_MAX + 1];
     struct range_raft_envelope envelope = {.range_id = 2, .message = {large, sizeof(large)}};
-    cr_assert_not(range_early_keep(script.store->workers[0], 2, &envelope));
+    cr_assert_not(range_early_keep(solo.store->workers[0], 2, &envelope));
     envelope.message.len--;
-    cr_assert(range_early_keep(script.store->workers[0], 2, &envelope));
+    cr_assert(range_early_keep(solo.store->workers[0], 2, &envelope));
 }
 
 Test(range_change_rules, nothing_is_said_for_an_initial_range_or_to_a_malformed_message) {
@@ -417,10 +416,10 @@ Test(range_change_rules, nothing_is_said_for_an_initial_range_or_to_a_malformed_
         if (flaw == 3) buf_append_byte(&bytes, 0);
         struct range_raft_envelope envelope = {2, RANGE_INITIAL_CONF_VERSION + (flaw != 4),
                                                slice_from_buf(&bytes)};
-        range_stray_message(script.store->workers[0], 2, &envelope);
+        range_stray_message(solo.store->workers[0], 2, &envelope);
         buf_done(&bytes);
         script_jump(ELECTION_US);
-        cr_assert_eq(script.sent_count, flaw == 0, "flaw %d", flaw);
+        cr_assert_eq(solo.sent_count, flaw == 0, "flaw %d", flaw);
     }
 }
 
@@ -429,17 +428,17 @@ Test(range_change_rules, a_removal_during_a_disk_write_is_not_taken_for_durable)
     struct range_worker *worker = replica->worker;
     range_remove_begin(replica);
     range_remove_durable(worker);
-    cr_assert(range_spans_holds(&script.store->spans, 2) && !range_replica_is_idle(replica));
+    cr_assert(range_spans_holds(&solo.store->spans, 2) && !range_replica_is_idle(replica));
     script_forget();
     script_hear(3, 2, MESSAGE(VOTE)); /* it comes before the deletion is staged */
-    cr_assert(replica->life == RANGE_TOMBSTONE && script.sent_count == 0);
+    cr_assert(replica->life == RANGE_TOMBSTONE && solo.sent_count == 0);
 }
 
 /* ---- unsafe recovery ---- */
 
 static void fence(uint64_t node) {
-    cr_assert_eq(range_fence_add(&script.store->fence, script.engine, node), STATUS_OK);
-    script.silent[node] = true;
+    cr_assert_eq(range_fence_add(&solo.store->fence, solo.engine, node), STATUS_OK);
+    solo.silent[node] = true;
 }
 
 static void recover(struct range_replica *replica, uint64_t floor, bool thaw) {
@@ -501,10 +500,10 @@ Test(range_change_rules, the_only_survivor_does_not_apply_its_removal) {
     for (size_t i = 0; i < COUNT(rows); i++) {
         struct range_descriptor before = script_range(2, "", "", rows[i].before),
                                 after = script_range(2, "", "", rows[i].after);
-        cr_assert_eq(range_fence_strands(&script.store->fence, &before, &after), rows[i].strands);
+        cr_assert_eq(range_fence_strands(&solo.store->fence, &before, &after), rows[i].strands);
     }
     struct range_replica *replica = leader_of("vv");
-    script.silent[2] = true;
+    solo.silent[2] = true;
     change(replica, RANGE_REMOVE, 1);
     fence(2);
     recover(replica, 100, false);
@@ -518,8 +517,7 @@ Test(range_change_rules, a_fence_takes_the_majority_of_either_half) {
     for (size_t i = 0; i < COUNT(taken) + COUNT(kept); i++) {
         struct range_descriptor descriptor =
             script_range(2, "", "", i < COUNT(taken) ? taken[i] : kept[i - COUNT(taken)]);
-        cr_assert_eq(range_fence_takes_majority(&script.store->fence, &descriptor),
-                     i < COUNT(taken));
+        cr_assert_eq(range_fence_takes_majority(&solo.store->fence, &descriptor), i < COUNT(taken));
     }
 }
 
@@ -559,7 +557,7 @@ Test(range_change_rules, ceded_keys_lose_rows_and_locks_and_the_rest_is_a_range)
     rest.epoch.conf_version++;
     cr_assert(range_descriptor_equal(&script_find(SCRIPT_FIRST_ID)->descriptor, &rest));
     cr_assert(script_has_rows("c", "e") && !script_has_rows("e", "h") && script_has_rows("h", "m"));
-    cr_assert(txn_locks_count(script.store->locks) == 2 && !range_merge_binds(replica));
+    cr_assert(txn_locks_count(solo.store->locks) == 2 && !range_merge_binds(replica));
     cr_assert_eq(script_count(script_elect(script_create(script_range(4, "e", "h", "v"))), "g"), 1);
 }
 
@@ -577,7 +575,7 @@ Test(range_change_rules, outgoing_survivors_stay_only_when_nobody_else_would) {
     for (size_t i = 0; i < COUNT(rows); i++) {
         struct range_descriptor made = script_range(2, "", "", rows[i][0]),
                                 expected = script_range(2, "", "", rows[i][1]);
-        cr_assert_eq(range_fence_keep_survivors(&script.store->fence, &made), i == 0);
+        cr_assert_eq(range_fence_keep_survivors(&solo.store->fence, &made), i == 0);
         cr_assert(range_descriptor_equal(&made, &expected));
     }
 }
@@ -587,7 +585,7 @@ Test(range_change_rules, no_epoch_is_proposed_in_a_merge_or_without_an_id_for_th
         struct range_replica *replica = leader_of("vvv");
         uint64_t id;
         if (merges) script_commit(replica, RANGE_ENTRY_MERGE_BEGIN, BYTES(SPAN, CONF, 9, 1, 1));
-        while (!merges && range_ids_take(script.store, &id)) {
+        while (!merges && range_ids_take(solo.store, &id)) {
         }
         fence(3);
         range_unsafe_recovery_step(

@@ -25,11 +25,11 @@ static void anew(void) {
 }
 
 static uint32_t refused(void) {
-    return range_store_take_refusals(script.store, refusals);
+    return range_store_take_refusals(solo.store, refusals);
 }
 
 static void order(struct range_order what) {
-    range_store_order(script.store, &what);
+    range_store_order(solo.store, &what);
     script_pass(TICK_US);
 }
 
@@ -37,8 +37,8 @@ static void order(struct range_order what) {
 static uint64_t offered_to(void) {
     uint64_t node = 0;
     script_run();
-    for (uint32_t i = 0; i < script.sent_count; i++)
-        if (script.sent[i].message.kind == RAFT_MSG_TIMEOUT_NOW) node = script.sent[i].node;
+    for (uint32_t i = 0; i < solo.sent_count; i++)
+        if (solo.sent[i].message.kind == RAFT_MSG_TIMEOUT_NOW) node = solo.sent[i].node;
     script_forget();
     return node;
 }
@@ -60,7 +60,7 @@ Test(range_order_rules, the_impossible_is_refused_at_once_and_again_when_repeate
         cr_assert(refused() == 1 && refusals[0].operator_id == 5 && refusals[0].text[0], "row %zu",
                   i / 2);
         script_jump(SECOND_US);
-        cr_assert(refused() == 0 && range_store_orders_ended(script.store) == i + 1);
+        cr_assert(refused() == 0 && range_store_orders_ended(solo.store) == i + 1);
     }
 }
 
@@ -85,9 +85,9 @@ Test(range_order_rules, one_that_differs_in_anything_is_a_new_one) {
         order(ORDER(LEAD, 1));
         order((struct range_order){4, 2, RANGE_ORDER_LEAD, 5});
         script_jump(SECOND_US);
-        cr_assert_eq(range_store_orders_ended(script.store), 1);
+        cr_assert_eq(range_store_orders_ended(solo.store), 1);
         order(others[i]);
-        cr_assert_eq(range_store_orders_ended(script.store), 2, "row %zu", i);
+        cr_assert_eq(range_store_orders_ended(solo.store), 2, "row %zu", i);
     }
 }
 
@@ -118,17 +118,17 @@ Test(range_order_rules, a_split_keeps_its_key_and_happens_once) {
     script_pass(SECOND_US);
     order(ORDER(MERGE, .span_version = SPAN));
     cr_assert(leader->descriptor.end.data[0] == 'e' && refused() == 0);
-    cr_assert_eq(range_store_orders_ended(script.store), 2);
+    cr_assert_eq(range_store_orders_ended(solo.store), 2);
 }
 
 Test(range_order_rules, what_is_hindered_without_a_break_is_refused_in_the_end) {
     const struct range_order split = ORDER(SPLIT, .span_version = SPAN, .key = BYTES('e'));
     uint64_t id;
-    while (range_ids_take(script.store, &id)) {
+    while (range_ids_take(solo.store, &id)) {
     }
     for (int phase = 0; phase < 4; phase++) { /* hindered, only busy for two, hindered again */
-        script.store->version = phase % 3 == 0 ? RANGE_VERSION_FIRST : RANGE_VERSION_NEWEST;
-        script.now_us += SLOW_LOOK_US;
+        solo.store->version = phase % 3 == 0 ? RANGE_VERSION_FIRST : RANGE_VERSION_NEWEST;
+        solo.now_us += SLOW_LOOK_US;
         order(split);
         script_jump(PATIENCE_US - SLOW_LOOK_US);
         cr_assert_eq(refused(), 0);
@@ -144,7 +144,7 @@ Test(range_order_rules, a_quiet_leader_wakes_to_hear_whom_it_waits_for) {
         script_quieten(leader);
         script_progress(leader, 2)->recently_active = script_progress(leader, 4)->recently_active =
             false;
-        script.silent[2] = script.silent[4] = true;
+        solo.silent[2] = solo.silent[4] = true;
         order(orders[i]);
         cr_assert(!raft_quiet(leader->raft) && offered_to() == 0 && refused() == 0);
         script_jump(PATIENCE_US);
@@ -155,7 +155,7 @@ Test(range_order_rules, a_quiet_leader_wakes_to_hear_whom_it_waits_for) {
 Test(range_order_rules, leadership_is_not_offered_to_who_lags) {
     for (uint32_t more = 0; more < 2; more++) {
         anew();
-        script.silent[2] = true;
+        solo.silent[2] = true;
         for (uint32_t i = 0; i < RANGE_PROMOTE_LAG_MAX + more; i++)
             script_put(leader, "d");
         order(ORDER(LEAD, 2));
@@ -191,7 +191,7 @@ Test(range_order_rules, a_merge_is_given_up_after_three_rollbacks) {
     order(ORDER(MERGE, .span_version = SPAN)); /* busy: that does not count */
     script_stall(1, false);
     for (int attempt = 0; attempt < 3; attempt++) {
-        script.now_us += SLOW_LOOK_US;
+        solo.now_us += SLOW_LOOK_US;
         order(ORDER(MERGE, .span_version = SPAN));
         script_jump(SLOW_LOOK_US);
         cr_assert(right->range_state.freeze.left_id == 2 && refused() == 0);
@@ -237,13 +237,13 @@ Test(range_order_rules, only_a_leader_transfers_and_only_to_another_voter) {
     script_forget();
     range_transfer_to_node(leader->worker, 2, 3);
     script_run();
-    cr_assert(leader->transfer.to_node == 0 && script.sent_count == 0);
+    cr_assert(leader->transfer.to_node == 0 && solo.sent_count == 0);
 }
 
 Test(range_order_rules, nobody_who_is_on_the_way_out_is_asked_to_lead) {
     script_reset();
     leader = script_create(script_range(2, "c", "m", "vodi"));
-    script.silent[2] = script.silent[3] = script.silent[4] = true;
+    solo.silent[2] = solo.silent[3] = solo.silent[4] = true;
     cr_assert_eq(raft_start_election(leader->raft, RAFT_CAMPAIGN_TRANSFER), STATUS_OK);
     for (uint64_t node = 2; node <= 4; node++)
         script_hear(node, 2, (struct raft_message){.kind = RAFT_MSG_VOTE_RESPONSE, .term = TERM});
@@ -270,7 +270,7 @@ static void hand_back(uint64_t node) {
 Test(range_order_rules, draining_prefers_who_answers_and_is_furthest) {
     for (uint64_t behind = 2; behind <= 3; behind++) {
         anew();
-        script.silent[behind] = true;
+        solo.silent[behind] = true;
         script_put(leader, "d");
         cr_assert_eq(drain_once(), 5 - behind);
     }
@@ -298,8 +298,8 @@ Test(range_order_rules, draining_gives_up_when_all_have_handed_it_back) {
     hand_back(drain_once());
     hand_back(drain_once());
     cr_assert(drain_once() == 0 && leader->transfer.given_up);
-    range_drain_begin(&drain, script.store, UINT64_MAX);
-    range_drain_step(&drain, script.now_us);
+    range_drain_begin(&drain, solo.store, UINT64_MAX);
+    range_drain_step(&drain, solo.now_us);
     cr_assert(drain.kept == 1 && drain.left == 0);
     range_transfer_forget_returns(leader->worker);
     cr_assert(!leader->transfer.given_up && drain_once() == 2);
@@ -308,9 +308,9 @@ Test(range_order_rules, draining_gives_up_when_all_have_handed_it_back) {
 Test(range_order_rules, draining_gives_a_silent_voter_its_time) {
     for (int returned = 0; returned < 2; returned++) {
         anew();
-        script.silent[3] = true;
+        solo.silent[3] = true;
         if (returned) hand_back(drain_once());
-        script.silent[2] = true;
+        solo.silent[2] = true;
         script_progress(leader, 2)->recently_active = script_progress(leader, 3)->recently_active =
             false;
         cr_assert(drain_once() == 0 && !leader->transfer.given_up);
@@ -323,7 +323,7 @@ Test(range_order_rules, draining_gives_a_silent_voter_its_time) {
 
 Test(range_order_rules, a_node_waits_a_while_to_hear_each_successor) {
     struct range_drain drain;
-    range_drain_begin(&drain, script.store, UINT64_MAX);
+    range_drain_begin(&drain, solo.store, UINT64_MAX);
     for (uint64_t node = 2; node <= 3; node++) {
         if (node == 3) script_elect(leader);
         script_pass(TICK_US);
@@ -341,7 +341,7 @@ Test(range_order_rules, a_node_waits_a_while_to_hear_each_successor) {
 Test(range_order_rules, a_node_leaves_at_its_deadline_or_with_nothing_to_hand_over) {
     struct range_drain drain;
     script_elect(script_create(script_range(4, "m", "", "v")));
-    range_drain_begin(&drain, script.store, 100);
+    range_drain_begin(&drain, solo.store, 100);
     cr_assert(!range_drain_step(&drain, 99) && range_drain_step(&drain, 100) && drain.left == 1);
     script_follow(leader, 2);
     cr_assert_not(range_drain_step(&drain, 1));

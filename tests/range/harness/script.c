@@ -1,133 +1,30 @@
 #include "tests/range/harness/script.h"
 
 #include <stdio.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "base/assert.h"
-#include "base/log.h"
 #include "raft/internal.h"
 #include "raft/message_codec.h"
 #include "range/admin/membership.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/harness/cluster.h"
-#include "tests/range/harness/cluster_accounts.h"
 
-#define FATAL_EXIT 42
-#define CALLS_MAX 1024u
+#define VOTES (1u << RAFT_MSG_VOTE | 1u << RAFT_MSG_PRE_VOTE)
 /* A worker that waits for a stalled one never rests. */
 #define ROUNDS_MAX 64u
 
-struct script script;
-
-static struct {
-    struct arena arena; /* of all that the test may look at */
-    struct range_reply *replies[CALLS_MAX];
-    uint32_t calls, answered; /* of script.sent, by the peers */
-    uint32_t timestamps_wanted[RANGE_WORKERS_MAX];
-    uint64_t electing; /* the range whose peers grant their votes */
-} own;
-
-/* ---- what the store sends ---- */
-
-static struct buf borrowed(struct slice bytes) {
-    return (struct buf){.data = (uint8_t *)(uintptr_t)bytes.data, .len = bytes.len};
-}
-
-static void move_to_arena(struct range_descriptor *descriptor) {
-    struct range_descriptor owned = *descriptor;
-    descriptor->start = borrowed(arena_copy(&own.arena, slice_from_buf(&owned.start)));
-    descriptor->end = borrowed(arena_copy(&own.arena, slice_from_buf(&owned.end)));
-    range_descriptor_done(&owned);
-}
-
-static void send_raft(void *ctx, uint64_t node, struct slice frame) {
-    struct decoder messages;
-    struct range_raft_envelope envelope;
-    ASSERT(node > 1 && node <= SCRIPT_NODES);
-    ASSERT(range_raft_frame_open(frame, &messages) == STATUS_OK);
-    while (range_raft_frame_next(&messages, &envelope)) {
-        if (envelope.range_id == 0) continue;
-        ASSERT_CMP(script.sent_count, <, SCRIPT_SENT_MAX);
-        struct script_sent *sent = &script.sent[script.sent_count++];
-        *sent = (struct script_sent){.node = node, .range_id = envelope.range_id};
-        if (envelope.removed) {
-            ASSERT(range_raft_frame_decode_removed(envelope.message, &sent->notice) == STATUS_OK);
-            move_to_arena(&sent->notice.descriptor);
-            continue;
-        }
-        struct decoder in = decoder_make(envelope.message);
-        struct raft_message message;
-        ASSERT(raft_decode_message(&in, &own.arena, &message) == STATUS_OK);
-        sent->message = message;
-        raft_message_done(&message);
-    }
-}
-
-static void send_snapshot(void *ctx, uint64_t node, struct slice frame) {
-    ASSERT(node > 1 && node <= SCRIPT_NODES && script.frame_count < SCRIPT_SENT_MAX);
-    struct range_snapshot_frame *kept = &script.frames[script.frame_count++];
-    ASSERT(range_snapshot_decode(arena_copy(&own.arena, frame), kept) == STATUS_OK);
-}
-
-static void send_replies(struct range_session *session, struct slice frame) {
-    struct decoder calls;
-    struct slice call;
-    ASSERT(range_frame_open(arena_copy(&own.arena, frame), &calls) == STATUS_OK);
-    while (range_frame_next(&calls, &call)) {
-        struct range_descriptor *descriptor = arena_alloc(&own.arena, sizeof(*descriptor));
-        struct range_reply reply;
-        *descriptor = (struct range_descriptor){0};
-        ASSERT(range_reply_decode(call, &own.arena, descriptor, &reply) == STATUS_OK);
-        move_to_arena(descriptor);
-        ASSERT(own.replies[reply.call_id]->code == UNANSWERED);
-        *own.replies[reply.call_id] = reply;
-    }
-}
-
-static void ask_oracle(void *ctx, uint32_t worker, uint32_t count) {
-    own.timestamps_wanted[worker] = count;
-}
-
-static uint64_t read_clock(void *ctx) {
-    return script.now_us;
-}
-
-static void keep_session(struct range_session *session) { /* it is static */
-}
-
 /* ---- peers ---- */
 
-static void hand_in(uint64_t node, uint64_t range_id, struct raft_message message) {
-    struct buf frame = {0};
-    if (message.from == 0) message.from = REPLICA(node);
-    if (message.to == 0) message.to = REPLICA(1);
-    range_raft_frame_begin(&frame);
-    range_raft_frame_add(&frame, range_id, CONF, &message);
-    ASSERT(range_store_raft_frame(script.store, node, slice_from_buf(&frame)) == STATUS_OK);
-    buf_done(&frame);
+static void peers_ignore(unsigned kinds) {
+    for (uint64_t node = 2; node <= SOLO_NODES; node++)
+        solo.peers[node].ignores = kinds;
 }
 
-static void answer(const struct script_sent *sent) {
-    const struct raft_message *asked = &sent->message;
-    struct raft_message response = {.from = asked->to, .to = asked->from, .term = asked->term};
-    bool votes = own.electing == sent->range_id;
-    if (script.silent[sent->node]) return;
-    if (asked->kind == RAFT_MSG_APPEND) {
-        response.kind = RAFT_MSG_APPEND_RESPONSE;
-        response.log.index = asked->log.index + asked->entry_count;
-    } else if (asked->kind == RAFT_MSG_HEARTBEAT && !asked->quiesce) {
-        response.kind = RAFT_MSG_HEARTBEAT_RESPONSE;
-        response.context = asked->context;
-    } else if (asked->kind == RAFT_MSG_PRE_VOTE && votes) {
-        response.kind = RAFT_MSG_PRE_VOTE_RESPONSE;
-    } else if (asked->kind == RAFT_MSG_VOTE && votes) {
-        response.kind = RAFT_MSG_VOTE_RESPONSE;
-    } else {
-        return;
-    }
-    hand_in(sent->node, sent->range_id, response);
+static void hand_in(uint64_t node, uint64_t range_id, struct raft_message message) {
+    if (message.from == 0) message.from = REPLICA(node);
+    if (message.to == 0) message.to = REPLICA(1);
+    solo_message_of(node, range_id, message);
 }
 
 void script_hear(uint64_t node, uint64_t range_id, struct raft_message message) {
@@ -140,7 +37,7 @@ void script_notify(uint64_t range_id, struct range_removed_notice notice) {
     if (notice.replica_id == 0) notice.replica_id = REPLICA(1);
     range_raft_frame_begin(&frame);
     range_raft_frame_add_removed(&frame, range_id, &notice);
-    ASSERT(range_store_raft_frame(script.store, 2, slice_from_buf(&frame)) == STATUS_OK);
+    ASSERT(range_store_raft_frame(solo.store, 2, slice_from_buf(&frame)) == STATUS_OK);
     buf_done(&frame);
     script_run();
 }
@@ -206,10 +103,9 @@ void script_change(struct range_replica *replica, struct range_replica_change ch
     buf_done(&bytes);
 }
 
-const struct script_sent *script_sent(uint64_t node, enum raft_message_kind kind) {
-    for (uint32_t i = script.sent_count; i-- > 0;)
-        if (script.sent[i].node == node && script.sent[i].message.kind == kind)
-            return &script.sent[i];
+const struct solo_sent *script_sent(uint64_t node, enum raft_message_kind kind) {
+    for (uint32_t i = solo.sent_count; i-- > 0;)
+        if (solo.sent[i].node == node && solo.sent[i].message.kind == kind) return &solo.sent[i];
     return NULL;
 }
 
@@ -218,65 +114,48 @@ uint64_t script_commit_sent(const struct range_replica *leader) {
 }
 
 void script_forget(void) {
-    script.sent_count = script.frame_count = own.answered = 0;
+    solo.sent_count = solo.frame_count = 0;
 }
 
 /* ---- the node ---- */
 
-enum status script_start(void) {
-    static const struct clock clock = {.monotonic_us = read_clock, .wall_ms = read_clock};
-    struct range_transport transport = {.send_raft = send_raft, .send_snapshot = send_snapshot};
-    struct range_oracle oracle = {.request = ask_oracle};
-    struct buf error = {0};
-    enum status status = range_store_open(&script.config, script.engine, &transport, &oracle,
-                                          &clock, &error, &script.store);
-    ASSERT((status == STATUS_OK) == (error.len == 0));
-    buf_done(&error);
-    if (status != STATUS_OK) return status;
-    range_store_set_version(script.store, RANGE_VERSION_NEWEST);
-    range_store_give_ids(script.store, SCRIPT_FIRST_ID, RANGE_IDS_STOCK);
-    return STATUS_OK;
-}
-
 void script_stop(void) {
-    if (script.store) range_store_free(script.store);
-    script.store = NULL;
-    memset(own.timestamps_wanted, 0, sizeof(own.timestamps_wanted));
+    solo_close();
+    for (uint64_t node = 2; node <= SOLO_NODES; node++)
+        buf_done(&solo.peers[node].answers);
     script_forget();
 }
 
 void script_restart(void) {
     script_stop();
-    ASSERT(script_start() == STATUS_OK);
+    ASSERT(solo_open() == STATUS_OK);
     script_run();
 }
 
 void script_init(void) {
-    log_set_level(LOG_NONE);
-    memset(&own, 0, sizeof(own));
-    memset(&script, 0, offsetof(struct script, sent));
-    arena_init(&own.arena, 0);
-    script.config = (struct range_store_config){.node_id = 1,
-                                                .workers = 2,
-                                                .tick_us = TICK_US,
-                                                .heartbeat_ticks = 5,
-                                                .election_ticks = ELECTION_US / TICK_US,
-                                                .log_entries_kept = 10000,
-                                                .log_bytes_kept = 1u << 26,
-                                                .effects_bytes = 1u << 16,
-                                                .seed = 1};
-    script.engine = memory_engine_new();
-    script.now_us = 100 * SECOND_US;
-    script.next_ts = 1000;
+    solo_init();
+    solo.config = (struct range_store_config){.node_id = 1,
+                                              .workers = 2,
+                                              .tick_us = TICK_US,
+                                              .heartbeat_ticks = 5,
+                                              .election_ticks = ELECTION_US / TICK_US,
+                                              .log_entries_kept = 10000,
+                                              .log_bytes_kept = 1u << 26,
+                                              .effects_bytes = 1u << 16,
+                                              .seed = 1};
+    solo.first_range_id = SCRIPT_FIRST_ID;
+    solo.conf_version = CONF;
+    solo.next_ts = 1000;
+    solo.oracle_ignores_time = solo.records = true;
+    memset(solo.silent, 0, sizeof(solo.silent));
+    peers_ignore(VOTES);
     script_restart();
 }
 
 void script_done(void) {
     script_stop();
-    for (uint32_t call = 1; call <= own.calls; call++)
-        ASSERT(own.replies[call]->code != UNANSWERED);
-    storage_close(script.engine);
-    arena_done(&own.arena);
+    ASSERT_CMP(solo_unanswered(), ==, 0);
+    solo_done();
 }
 
 void script_reset(void) {
@@ -286,42 +165,27 @@ void script_reset(void) {
 
 void script_turn(struct range_worker *worker) {
     ASSERT(pthread_mutex_trylock(&worker->turn_lock) == 0); /* no neighbour has kept it */
-    if (range_worker_turn(worker, script.now_us)) {
-        ASSERT(storage_write(script.engine, range_worker_batch(worker), STORAGE_SYNCED) ==
-               STATUS_OK);
-        range_worker_synced(worker, script.now_us);
-    }
+    solo_turn_of(worker);
     ASSERT(pthread_mutex_unlock(&worker->turn_lock) == 0);
-    range_worker_check(worker);
-    cluster_check_accounts(worker);
     cluster_check_durable(worker);
-}
-
-static bool run_worker(struct range_worker *worker, bool anyway) {
-    uint32_t *wanted = &own.timestamps_wanted[worker->index];
-    if (*wanted > 0 && !script.oracle_held) {
-        range_store_timestamps(script.store, worker->index, script.next_ts, *wanted);
-        script.next_ts += *wanted;
-        *wanted = 0;
-    }
-    if (worker->syncing || !(anyway || range_worker_pending(worker))) return false;
-    script_turn(worker);
-    return true;
 }
 
 void script_run(void) {
     bool busy = true;
     for (uint32_t round = 0; busy && round < ROUNDS_MAX; round++) {
-        busy = !script.background_held && range_store_work(script.store);
-        for (uint32_t i = 0; i < script.store->worker_count; i++)
-            busy |= run_worker(script.store->workers[i], round == 0);
-        while (own.answered < script.sent_count)
-            answer(&script.sent[own.answered++]);
+        solo_deliver();
+        busy = !solo.background_held && range_store_work(solo.store);
+        for (uint32_t i = 0; i < solo.store->worker_count; i++) {
+            struct range_worker *worker = solo.store->workers[i];
+            if (worker->syncing || !(round == 0 || range_worker_pending(worker))) continue;
+            script_turn(worker);
+            busy = true;
+        }
     }
 }
 
 void script_jump(uint64_t us) {
-    script.now_us += us;
+    solo.now_us += us;
     script_run();
 }
 
@@ -331,24 +195,7 @@ void script_pass(uint64_t us) {
 }
 
 void script_stall(uint32_t worker, bool stalled) {
-    script.store->workers[worker]->syncing = stalled;
-}
-
-static void end_child(const char *reason) {
-    _exit(FATAL_EXIT);
-}
-
-bool script_dies(void (*function)(void)) {
-    int status;
-    ASSERT(fflush(NULL) == 0);
-    pid_t child = fork();
-    if (child == 0) {
-        fatal_set_handler(end_child);
-        function();
-        _exit(0);
-    }
-    ASSERT(child > 0 && waitpid(child, &status, 0) == child);
-    return WIFEXITED(status) && WEXITSTATUS(status) == FATAL_EXIT;
+    solo.store->workers[worker]->syncing = stalled;
 }
 
 /* ---- ranges ---- */
@@ -357,8 +204,8 @@ struct range_descriptor script_range(uint64_t range_id, const char *start, const
                                      const char *roles) {
     static const char letters[] = "-vliod"; /* by enum range_replica_role */
     struct range_descriptor descriptor = {.range_id = range_id,
-                                          .start = borrowed(slice_from_text(start)),
-                                          .end = borrowed(slice_from_text(end)),
+                                          .start = solo_borrow(slice_from_text(start)),
+                                          .end = solo_borrow(slice_from_text(end)),
                                           .epoch = {.conf_version = CONF, .span_version = SPAN},
                                           .joint = strpbrk(roles, "iod") != NULL,
                                           .next_replica_id = REPLICA(strlen(roles) + 1)};
@@ -373,11 +220,11 @@ struct range_descriptor script_range(uint64_t range_id, const char *start, const
 }
 
 struct range_replica *script_find(uint64_t range_id) {
-    return range_worker_find_any(range_store_owner(script.store, range_id), range_id);
+    return range_worker_find_any(range_store_owner(solo.store, range_id), range_id);
 }
 
 struct range_replica *script_create(struct range_descriptor descriptor) {
-    range_store_create(script.store, &descriptor, false);
+    range_store_create(solo.store, &descriptor, false);
     script_run();
     return script_find(descriptor.range_id);
 }
@@ -389,11 +236,11 @@ void script_follow(struct range_replica *replica, uint64_t node) {
 }
 
 struct range_replica *script_elect(struct range_replica *replica) {
-    own.electing = range_replica_id(replica);
+    peers_ignore(0);
     range_replica_touch(replica);
     ASSERT(raft_start_election(replica->raft, RAFT_CAMPAIGN_TRANSFER) == STATUS_OK);
     script_run();
-    own.electing = 0;
+    peers_ignore(VOTES);
     ASSERT(replica->leads);
     return replica;
 }
@@ -435,20 +282,9 @@ uint64_t script_last_index(const struct range_replica *replica) {
 
 const struct range_reply *script_ask(const struct range_replica *replica,
                                      struct range_request request) {
-    static struct range_session session = {
-        .send = send_replies, .retain = keep_session, .release = keep_session};
-    struct range_reply *reply = arena_alloc(&own.arena, sizeof(*reply));
-    struct buf frame = {0};
-    *reply = (struct range_reply){.code = UNANSWERED};
-    request.call_id = ++own.calls;
-    ASSERT_CMP(request.call_id, <, CALLS_MAX);
-    own.replies[request.call_id] = reply;
     request.range_id = range_replica_id(replica);
     request.epoch = replica->descriptor.epoch;
-    range_frame_begin(&frame);
-    range_request_encode(&frame, &request);
-    ASSERT(range_store_requests(script.store, &session, slice_from_buf(&frame)) == STATUS_OK);
-    buf_done(&frame);
+    const struct range_reply *reply = solo_send(request);
     script_run();
     return reply;
 }
@@ -513,7 +349,7 @@ struct script_waiters script_wait(const struct range_replica *leader, const char
                                                   .start = slice_from_text(other),
                                                   .end = slice_from_buf(&leader->descriptor.end),
                                                   .watch = &question});
-    script.oracle_held = true;
+    solo.oracle_held = true;
     waiters.write = script_put(leader, other);
     ASSERT_CMP(waiters.write->code, ==, UNANSWERED);
     ASSERT_CMP(waiters.locked->code, ==, UNANSWERED);
@@ -532,7 +368,7 @@ bool script_has_rows(const char *start, const char *end) {
     for (enum storage_family family = STORAGE_DATA; family <= STORAGE_META; family++) {
         mvcc_span_bounds(family, slice_from_text(start), slice_from_text(end), &lower, &upper);
         struct storage_iterator *rows = storage_iterator_new(
-            script.engine, NULL, family, slice_from_buf(&lower), slice_from_buf(&upper));
+            solo.engine, NULL, family, slice_from_buf(&lower), slice_from_buf(&upper));
         storage_iterator_seek_first(rows);
         found |= storage_iterator_valid(rows);
         storage_iterator_free(rows);

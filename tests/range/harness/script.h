@@ -1,20 +1,18 @@
-/* One real store, node 1, whose peers, clients and clock are played by the test. It brings a
- * replica into a rare state in a few lines, where tests/range/harness/cluster.h would need a lucky
- * seed.
+/* Steps that bring a replica of solo.h's store into a rare state in a few lines, where cluster.h
+ * would need a lucky seed.
  *
  * The store has two workers: a range with an even id is worker 0's. Time stands still unless a
- * function says otherwise. Peers acknowledge appends and heartbeats. Every function that hands
+ * function says otherwise. Peers vote only in script_elect. Every function that hands
  * something in runs the workers until they rest, and checks their invariants after each turn. */
 #ifndef FLOTILLA_TESTS_RANGE_SCRIPT_H
 #define FLOTILLA_TESTS_RANGE_SCRIPT_H
-
-#include <criterion/criterion.h>
 
 #include "range/core/replica_state.h"
 #include "range/formats/entry.h"
 #include "range/formats/raft_frame.h"
 #include "range/formats/snapshot.h"
 #include "range/worker/worker.h"
+#include "tests/range/harness/solo.h"
 
 /* No two of these are alike, so that a field which is taken for another one shows. */
 #define REPLICA(node) (UINT64_C(10) + (node)) /* its id */
@@ -22,12 +20,10 @@
 #define SPAN 7u                               /* span_version */
 #define TERM 6u                               /* of the first leader */
 
-#define TICK_US UINT64_C(10000)
+#define TICK_US SOLO_TICK_US
 #define ELECTION_US (15 * TICK_US)
-#define SECOND_US UINT64_C(1000000)
-#define UNANSWERED ((enum range_reply_code)99)
-#define SCRIPT_NODES 6u
-#define SCRIPT_SENT_MAX 8192u
+#define SECOND_US SOLO_SECOND_US
+#define UNANSWERED ((enum range_reply_code)SOLO_WAITS)
 #define SCRIPT_FIRST_ID 100u /* of the ranges that splits make */
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -35,32 +31,11 @@
 #define BYTES(...) \
     slice_make((const uint8_t[]){__VA_ARGS__}, sizeof((const uint8_t[]){__VA_ARGS__}))
 
-/* A Raft message without its entries, or (kind 0) a notice of removal. */
-struct script_sent {
-    uint64_t node, range_id;
-    struct raft_message message;
-    struct range_removed_notice notice;
-};
-
-extern struct script {
-    struct range_store_config config; /* of the next start */
-    struct storage_engine *engine;
-    struct range_store *store;
-    uint64_t now_us, next_ts;
-    bool silent[SCRIPT_NODES + 1]; /* by node: it answers nothing */
-    bool oracle_held, background_held;
-    /* What the store has sent since script_forget. */
-    struct script_sent sent[SCRIPT_SENT_MAX];
-    struct range_snapshot_frame frames[SCRIPT_SENT_MAX];
-    uint32_t sent_count, frame_count;
-} script;
-
 /* ---- the node ---- */
 void script_init(void);
 void script_done(void);
 void script_reset(void); /* as new, for the next row of a table */
 void script_stop(void);
-enum status script_start(void) MUST_CHECK;
 void script_restart(void);
 void script_turn(struct range_worker *worker); /* one, with its disk write */
 void script_run(void);
@@ -68,8 +43,6 @@ void script_pass(uint64_t us); /* tick by tick */
 void script_jump(uint64_t us); /* at once: nobody's election time-out ends */
 /* The worker takes no turn and lets no neighbour in, as in the middle of a long disk write. */
 void script_stall(uint32_t worker, bool stalled);
-/* Whether the function ends the process by fatal(). It runs in a copy of this one. */
-bool script_dies(void (*function)(void));
 
 /* ---- ranges ---- */
 /* Borrows the keys; never freed. `roles` has a letter for each node from 1 on: voter, learner,
@@ -100,7 +73,7 @@ uint8_t script_commit(struct range_replica *replica, enum range_entry_kind kind,
 void script_change(struct range_replica *replica, struct range_replica_change change,
                    uint64_t conf_version);
 /* The last one of its kind to that node; NULL: none. */
-const struct script_sent *script_sent(uint64_t node, enum raft_message_kind kind);
+const struct solo_sent *script_sent(uint64_t node, enum raft_message_kind kind);
 /* The highest commit index that was sent to node 2. */
 uint64_t script_commit_sent(const struct range_replica *leader);
 void script_forget(void);

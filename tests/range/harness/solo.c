@@ -57,10 +57,12 @@ static void release(struct range_session *session) {
     solo.session_refs--;
 }
 
-static void agree(struct solo_peer *peer, uint64_t range_id, const struct raft_message *asked) {
+static void agree(uint64_t node, uint64_t range_id, const struct raft_message *asked) {
+    struct solo_peer *peer = &solo.peers[node];
     bool votes = asked->kind == RAFT_MSG_VOTE || asked->kind == RAFT_MSG_PRE_VOTE;
     bool follows = asked->kind == RAFT_MSG_APPEND || asked->kind == RAFT_MSG_HEARTBEAT;
-    if (!(votes || follows) || asked->quiesce || (peer->ignores & 1u << asked->kind)) return;
+    bool ignores = solo.silent[node] || (peer->ignores & 1u << asked->kind);
+    if (!(votes || follows) || asked->quiesce || ignores) return;
     struct raft_message answer = {.kind = asked->kind + 1, /* each is followed by its response */
                                   .from = asked->to,
                                   .to = asked->from,
@@ -70,30 +72,60 @@ static void agree(struct solo_peer *peer, uint64_t range_id, const struct raft_m
     if (follows) answer.promised_us = solo.config.election_ticks * SOLO_TICK_US;
     if (asked->kind == RAFT_MSG_APPEND) answer.log.index = asked->log.index + asked->entry_count;
     if (peer->answers.len == 0) range_raft_frame_begin(&peer->answers);
-    range_raft_frame_add(&peer->answers, range_id, 5, &answer);
+    range_raft_frame_add(&peer->answers, range_id, solo.conf_version, &answer);
+}
+
+struct buf solo_borrow(struct slice bytes) {
+    return (struct buf){.data = (uint8_t *)(uintptr_t)bytes.data, .len = bytes.len};
+}
+
+static void record(struct solo_sent sent) {
+    if (!solo.records) return;
+    ASSERT_CMP(solo.sent_count, <, SOLO_SENT_MAX);
+    solo.sent[solo.sent_count++] = sent;
+}
+
+static void take_notice(uint64_t node, const struct range_raft_envelope *envelope) {
+    struct solo_sent sent = {.node = node, .range_id = envelope->range_id};
+    struct range_descriptor *range = &sent.notice.descriptor;
+    ASSERT(range_raft_frame_decode_removed(envelope->message, &sent.notice) == STATUS_OK);
+    range->start = solo_borrow(solo_keep(&range->start));
+    range->end = solo_borrow(solo_keep(&range->end));
+    record(sent);
 }
 
 static void take_raft(void *ctx, uint64_t node, struct slice frame) {
     struct decoder messages;
     struct range_raft_envelope envelope;
     ASSERT(node > 1 && range_raft_frame_open(frame, &messages) == STATUS_OK);
-    if (node > 3) return;
+    ASSERT(node <= SOLO_NODES || !solo.records);
+    if (node > SOLO_NODES) return;
     struct solo_peer *peer = &solo.peers[node];
     peer->frames++;
     while (range_raft_frame_next(&messages, &envelope)) {
         peer->beats += envelope.range_id == 0;
-        if (envelope.range_id == 0 || envelope.removed) continue;
+        if (envelope.range_id == 0) continue;
+        if (envelope.removed) {
+            take_notice(node, &envelope);
+            continue;
+        }
         struct decoder in = decoder_make(envelope.message);
         struct raft_message message;
         ASSERT(raft_decode_message(&in, &solo.arena, &message) == STATUS_OK);
         peer->got[message.kind]++;
         peer->last = message;
-        agree(peer, envelope.range_id, &message);
+        record((struct solo_sent){.node = node, .range_id = envelope.range_id, .message = message});
+        agree(node, envelope.range_id, &message);
         raft_message_done(&message);
     }
 }
 
-static void lose_snapshot(void *ctx, uint64_t node, struct slice frame) {}
+static void take_snapshot(void *ctx, uint64_t node, struct slice frame) {
+    if (!solo.records) return;
+    ASSERT(node > 1 && node <= SOLO_NODES && solo.frame_count < SOLO_SENT_MAX);
+    struct range_snapshot_frame *kept = &solo.frames[solo.frame_count++];
+    ASSERT(range_snapshot_decode(arena_copy(&solo.arena, frame), kept) == STATUS_OK);
+}
 
 static void refuse(void *ctx, uint64_t node) {
     solo.refusals++;
@@ -108,20 +140,26 @@ static void want_timestamps(void *ctx, uint32_t worker, uint32_t count) {
 
 void solo_init(void) {
     log_set_level(LOG_NONE);
-    solo = (struct solo){.config = {.node_id = 1,
-                                    .workers = 1,
-                                    .tick_us = SOLO_TICK_US,
-                                    .heartbeat_ticks = 5,
-                                    .election_ticks = 15,
-                                    .lease_drift_ppm = 10000,
-                                    .lease_reads = true,
-                                    .log_entries_kept = 10000,
-                                    .log_bytes_kept = 64u << 20,
-                                    .snapshot_bytes_per_s = 100u << 20,
-                                    .seed = 1},
-                         .engine = memory_engine_new(),
-                         .session = {take_replies, retain, release},
-                         .now_us = 100 * SOLO_SECOND_US};
+    memset(&solo, 0, offsetof(struct solo, sent));
+    call_count = 0;
+    solo.config = (struct range_store_config){.node_id = 1,
+                                              .workers = 1,
+                                              .tick_us = SOLO_TICK_US,
+                                              .heartbeat_ticks = 5,
+                                              .election_ticks = 15,
+                                              .lease_drift_ppm = 10000,
+                                              .lease_reads = true,
+                                              .log_entries_kept = 10000,
+                                              .log_bytes_kept = 64u << 20,
+                                              .snapshot_bytes_per_s = 100u << 20,
+                                              .seed = 1};
+    solo.engine = memory_engine_new();
+    solo.session = (struct range_session){take_replies, retain, release};
+    solo.now_us = 100 * SOLO_SECOND_US;
+    solo.first_range_id = 1000;
+    solo.conf_version = 5;
+    for (uint64_t node = 4; node <= SOLO_NODES; node++)
+        solo.silent[node] = true;
     arena_init(&solo.arena, 0);
 }
 
@@ -135,19 +173,23 @@ void solo_done(void) {
             cr_expect_fail("call %u was never answered", i + 1);
         range_descriptor_done(&calls[i]->descriptor);
     }
-    buf_done(&solo.peers[2].answers);
-    buf_done(&solo.peers[3].answers);
+    for (uint64_t node = 2; node <= SOLO_NODES; node++)
+        buf_done(&solo.peers[node].answers);
     arena_done(&solo.arena);
+}
+
+void solo_close(void) {
+    range_store_free(solo.store);
+    solo.store = NULL;
+    memset(solo.timestamps_wanted, 0, sizeof(solo.timestamps_wanted));
 }
 
 enum status solo_open(void) {
     static const struct clock clock = {.monotonic_us = read_us, .wall_ms = read_ms};
-    const struct range_transport transport = {NULL, take_raft, lose_snapshot, refuse};
+    const struct range_transport transport = {NULL, take_raft, take_snapshot, refuse};
     const struct range_oracle oracle = {NULL, want_timestamps};
     struct buf error = {0};
-    range_store_free(solo.store);
-    solo.store = NULL;
-    memset(solo.timestamps_wanted, 0, sizeof(solo.timestamps_wanted));
+    solo_close();
     enum status status = range_store_open(&solo.config, solo.engine, &transport, &oracle, &clock,
                                           &error, &solo.store);
     ASSERT((status == STATUS_OK) == (error.len == 0));
@@ -156,17 +198,18 @@ enum status solo_open(void) {
     solo.worker = range_store_worker(solo.store, 0);
     ASSERT_CMP(range_store_version(solo.store), ==, RANGE_VERSION_FIRST);
     range_store_set_version(solo.store, RANGE_VERSION_NEWEST);
-    range_store_give_ids(solo.store, 1000, 16);
+    range_store_give_ids(solo.store, solo.first_range_id, RANGE_IDS_STOCK);
     return STATUS_OK;
 }
 
 void solo_create(uint64_t range_id, const char *start, const char *end, bool campaign) {
-    struct range_descriptor descriptor = {.range_id = range_id,
-                                          .start = buf_from_slice(slice_from_text(start)),
-                                          .end = buf_from_slice(slice_from_text(end)),
-                                          .epoch = {.conf_version = 5, .span_version = 7},
-                                          .replica_count = 3,
-                                          .next_replica_id = 4};
+    struct range_descriptor descriptor = {
+        .range_id = range_id,
+        .start = buf_from_slice(slice_from_text(start)),
+        .end = buf_from_slice(slice_from_text(end)),
+        .epoch = {.conf_version = solo.conf_version, .span_version = 7},
+        .replica_count = 3,
+        .next_replica_id = 4};
     for (uint32_t i = 0; i < 3; i++)
         descriptor.replicas[i] =
             (struct range_replica_ref){.replica_id = i + 1, .node_id = i + 1, .role = RANGE_VOTER};
@@ -206,18 +249,19 @@ struct range_status solo_status(uint64_t range_id) {
 
 /* ---- driving ---- */
 
-void solo_turn(void) {
-    for (uint32_t i = 0; i < solo.config.workers; i++) {
-        struct range_worker *worker = range_store_worker(solo.store, i);
-        if (range_worker_turn(worker, solo.now_us)) {
-            ASSERT(storage_write(solo.engine, range_worker_batch(worker), STORAGE_SYNCED) ==
-                   STATUS_OK);
-            solo.syncs++;
-            range_worker_synced(worker, solo.now_us);
-        }
-        range_worker_check(worker);
-        cluster_check_accounts(worker);
+void solo_turn_of(struct range_worker *worker) {
+    if (range_worker_turn(worker, solo.now_us)) {
+        ASSERT(storage_write(solo.engine, range_worker_batch(worker), STORAGE_SYNCED) == STATUS_OK);
+        solo.syncs++;
+        range_worker_synced(worker, solo.now_us);
     }
+    range_worker_check(worker);
+    cluster_check_accounts(worker);
+}
+
+void solo_turn(void) {
+    for (uint32_t i = 0; i < solo.config.workers; i++)
+        solo_turn_of(range_store_worker(solo.store, i));
 }
 
 static void deliver_frame(uint64_t node, struct buf *frame) {
@@ -226,10 +270,10 @@ static void deliver_frame(uint64_t node, struct buf *frame) {
 }
 
 void solo_deliver(void) {
-    for (uint64_t node = 2; node <= 3 && !solo.peers_held; node++)
+    for (uint64_t node = 2; node <= SOLO_NODES && !solo.peers_held; node++)
         if (solo.peers[node].answers.len > 0) deliver_frame(node, &solo.peers[node].answers);
     uint64_t now_ts = solo.now_us / 1000 << MVCC_TS_COUNTER_BITS;
-    if (solo.next_ts < now_ts) solo.next_ts = now_ts;
+    if (solo.next_ts < now_ts && !solo.oracle_ignores_time) solo.next_ts = now_ts;
     for (uint32_t i = 0; i < solo.config.workers && !solo.oracle_held; i++) {
         if (solo.timestamps_wanted[i] == 0) continue;
         range_store_timestamps(solo.store, i, solo.next_ts, solo.timestamps_wanted[i]);
@@ -288,7 +332,12 @@ void solo_expect_fatal(const char *words) {
 }
 
 void solo_expect_fatal_in(void (*action)(void), const char *words) {
+    cr_assert(solo_dies(action, words), "it did not stop with \"%s\"", words);
+}
+
+bool solo_dies(void (*action)(void), const char *words) {
     int status;
+    ASSERT(fflush(NULL) == 0);
     pid_t child = fork();
     ASSERT(child >= 0);
     if (child == 0) {
@@ -298,18 +347,22 @@ void solo_expect_fatal_in(void (*action)(void), const char *words) {
         _exit(2);
     }
     ASSERT(waitpid(child, &status, 0) == child);
-    cr_assert_eq(status, 0, "it did not stop with \"%s\": status %#x", words, status);
+    return status == 0;
 }
 
 /* ---- peers ---- */
 
-void solo_message(uint64_t range_id, struct raft_message message) {
+void solo_message_of(uint64_t node, uint64_t range_id, struct raft_message message) {
     struct buf frame = {0};
+    range_raft_frame_begin(&frame);
+    range_raft_frame_add(&frame, range_id, solo.conf_version, &message);
+    deliver_frame(node, &frame);
+}
+
+void solo_message(uint64_t range_id, struct raft_message message) {
     if (message.from == 0) message.from = 2;
     if (message.to == 0) message.to = 1;
-    range_raft_frame_begin(&frame);
-    range_raft_frame_add(&frame, range_id, 5, &message);
-    deliver_frame(message.from, &frame);
+    solo_message_of(message.from, range_id, message);
 }
 
 void solo_beat(uint64_t node, struct range_beat beat) {
@@ -493,6 +546,13 @@ uint64_t solo_write(struct range_request request) {
     ASSERT_CMP(reply->code, ==, RANGE_REPLY_OK);
     ASSERT_CMP(reply->outcome.result, ==, TXN_DONE);
     return reply->outcome.commit_ts;
+}
+
+uint32_t solo_unanswered(void) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < call_count; i++)
+        count += (int)calls[i]->reply.code == SOLO_WAITS;
+    return count;
 }
 
 const char *solo_value(const char *key) {

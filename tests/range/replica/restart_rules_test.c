@@ -9,7 +9,7 @@ static void init(void) {
     script_init();
     script_lock(script_leader(2, "c", "m"), "d");
     script_follower(5, "m", "");
-    cr_assert_eq(range_fence_add(&script.store->fence, script.engine, 6), STATUS_OK);
+    cr_assert_eq(range_fence_add(&solo.store->fence, solo.engine, 6), STATUS_OK);
     script_stop();
 }
 
@@ -22,12 +22,12 @@ static void anew(void) {
 
 /* An empty value deletes. */
 static void overwrite(enum storage_family family, struct slice key, struct slice value) {
-    struct storage_batch *batch = storage_batch_new(script.engine);
+    struct storage_batch *batch = storage_batch_new(solo.engine);
     if (value.len > 0)
         storage_batch_put(batch, family, key, value);
     else
         storage_batch_delete(batch, family, key);
-    cr_assert_eq(storage_write(script.engine, batch, STORAGE_SYNCED), STATUS_OK);
+    cr_assert_eq(storage_write(solo.engine, batch, STORAGE_SYNCED), STATUS_OK);
     storage_batch_free(batch);
 }
 
@@ -40,7 +40,7 @@ static enum status start_with(struct slice key, struct range_descriptor descript
     range_replica_record_encode(&bytes, &record);
     overwrite(STORAGE_META, key, slice_from_buf(&bytes));
     buf_done(&bytes);
-    return script_start();
+    return solo_open();
 }
 
 Test(range_restart_rules, a_row_that_is_damaged_or_missing_stops_the_start) {
@@ -59,7 +59,7 @@ Test(range_restart_rules, a_row_that_is_damaged_or_missing_stops_the_start) {
     for (size_t i = 0; i < COUNT(rows); i++) {
         anew();
         overwrite(rows[i].family, rows[i].key, rows[i].value);
-        cr_assert_eq(script_start(), STATUS_CORRUPTION, "row %zu", i);
+        cr_assert_eq(solo_open(), STATUS_CORRUPTION, "row %zu", i);
     }
 }
 
@@ -72,8 +72,8 @@ Test(range_restart_rules, records_have_to_fit_their_keys_each_other_and_the_node
                  STATUS_CORRUPTION);
     cr_assert_eq(start_with(BYTES(0, 'r', ID(8)), script_range(8, "", "", "vvv"), true), STATUS_OK);
     script_stop();
-    script.config.node_id = 2;
-    cr_assert_eq(script_start(), STATUS_MISMATCH);
+    solo.config.node_id = 2;
+    cr_assert_eq(solo_open(), STATUS_MISMATCH);
 }
 
 Test(range_restart_rules, a_removal_that_was_applied_is_finished) {
@@ -89,15 +89,15 @@ static void start_with_fault(enum status fault) {
         enum status status = fault;
         for (uint64_t countdown = 0; status != STATUS_OK; countdown++) {
             anew();
-            memory_engine_fail(script.engine, operation, countdown, fault);
-            status = script_start();
-            cr_assert_eq(status, memory_engine_failed(script.engine) ? fault : STATUS_OK);
+            memory_engine_fail(solo.engine, operation, countdown, fault);
+            status = solo_open();
+            cr_assert_eq(status, memory_engine_failed(solo.engine) ? fault : STATUS_OK);
             script_stop();
-            memory_engine_crash(script.engine, memory_engine_unsynced_writes(script.engine));
-            cr_assert_eq(script_start(), STATUS_OK);
+            memory_engine_crash(solo.engine, memory_engine_unsynced_writes(solo.engine));
+            cr_assert_eq(solo_open(), STATUS_OK);
             cr_assert_eq(script_find(2)->applied.applied.index, RANGE_INITIAL_INDEX + 2);
-            cr_assert(txn_locks_count(script.store->locks) == 1 &&
-                      range_fence_has(&script.store->fence, 6));
+            cr_assert(txn_locks_count(solo.store->locks) == 1 &&
+                      range_fence_has(&solo.store->fence, 6));
         }
     }
 }
@@ -111,23 +111,23 @@ Test(range_restart_rules, corruption_anywhere_fails_the_start) {
 }
 
 Test(range_restart_rules, a_fence_counts_when_it_is_durable_and_fences_are_bounded) {
-    memory_engine_crash(script.engine, 0);
+    memory_engine_crash(solo.engine, 0);
     script_restart();
-    struct range_fence *fence = &script.store->fence;
-    memory_engine_fail(script.engine, MEMORY_ENGINE_WRITE, 0, STATUS_IO);
-    cr_assert(range_fence_add(fence, script.engine, 7) == STATUS_IO && !range_fence_has(fence, 7));
+    struct range_fence *fence = &solo.store->fence;
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_WRITE, 0, STATUS_IO);
+    cr_assert(range_fence_add(fence, solo.engine, 7) == STATUS_IO && !range_fence_has(fence, 7));
     fence->count = RANGE_FENCED_MAX;
-    cr_assert_eq(range_fence_add(fence, script.engine, 6), STATUS_OK);
-    cr_assert_eq(range_fence_add(fence, script.engine, 7), STATUS_TOO_LARGE);
+    cr_assert_eq(range_fence_add(fence, solo.engine, 6), STATUS_OK);
+    cr_assert_eq(range_fence_add(fence, solo.engine, 7), STATUS_TOO_LARGE);
     anew();
     for (uint32_t i = 0; i < RANGE_FENCED_MAX; i++)
         overwrite(STORAGE_META, BYTES(0, 'f', 1, 0, 0, 0, 0, 0, (uint8_t)(i >> 8), (uint8_t)i),
                   BYTES(1));
-    cr_assert_eq(script_start(), STATUS_CORRUPTION);
+    cr_assert_eq(solo_open(), STATUS_CORRUPTION);
 }
 
 Test(range_restart_rules, the_next_entry_may_have_been_applied_in_part) {
-    cr_assert_eq(script_start(), STATUS_OK);
+    cr_assert_eq(solo_open(), STATUS_OK);
     cr_assert_eq(script_find(2)->apply.entry_commands, RANGE_ENTRY_APPLIED_UNKNOWN);
     cr_assert_not_null(script_find(2)->report.published, "the first report lists it");
 }

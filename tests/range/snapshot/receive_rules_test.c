@@ -49,17 +49,17 @@ static void prepare(uint64_t range_id, const char *start, const char *end) {
 static enum range_snapshot_verdict answer(void) {
     enum range_snapshot_verdict verdict = NO_ANSWER;
     script_run();
-    if (script.frame_count == 0) return verdict;
-    script.frames[0] = script.frames[script.frame_count - 1];
-    script.frame_count = 0;
-    cr_assert(script.frames[0].snapshot_id == stream.id &&
-              script.frames[0].range_id == stream.range_id);
-    cr_assert_eq(range_snapshot_decode_ack(script.frames[0].body, &verdict), STATUS_OK);
+    if (solo.frame_count == 0) return verdict;
+    solo.frames[0] = solo.frames[solo.frame_count - 1];
+    solo.frame_count = 0;
+    cr_assert(solo.frames[0].snapshot_id == stream.id &&
+              solo.frames[0].range_id == stream.range_id);
+    cr_assert_eq(range_snapshot_decode_ack(solo.frames[0].body, &verdict), STATUS_OK);
     return verdict;
 }
 
 static enum range_snapshot_verdict send_take(struct buf *frame) {
-    cr_assert_eq(range_store_snapshot_frame(script.store, 2, slice_from_buf(frame)), STATUS_OK);
+    cr_assert_eq(range_store_snapshot_frame(solo.store, 2, slice_from_buf(frame)), STATUS_OK);
     buf_done(frame);
     return answer();
 }
@@ -106,18 +106,18 @@ static enum range_snapshot_verdict row(enum storage_family family, const char *k
 static void begin(uint64_t range_id, const char *start, const char *end) {
     prepare(range_id, start, end);
     cr_assert_eq(header(), RANGE_SNAPSHOT_CONTINUE);
-    cr_assert_eq(script.frames[0].sequence, 1);
+    cr_assert_eq(solo.frames[0].sequence, 1);
 }
 
 static uint32_t receives(void) {
-    return script.store->workers[0]->snapshots.receive_count;
+    return solo.store->workers[0]->snapshots.receive_count;
 }
 
 /* All is staged; the installation waits for `background_held`. */
 static void finish_but_hold(void) {
-    script.background_held = true;
+    solo.background_held = true;
     cr_assert_eq(finish(), NO_ANSWER);
-    cr_assert(range_store_work(script.store));
+    cr_assert(range_store_work(solo.store));
     cr_assert_eq(answer(), NO_ANSWER);
 }
 
@@ -193,21 +193,21 @@ Test(range_receive_rules, one_that_the_log_has_overtaken_is_not_needed) {
 }
 
 Test(range_receive_rules, too_many_or_too_little_room_is_busy_and_holds_no_keys) {
-    script.store->config.snapshots_max = 2;
+    solo.store->config.snapshots_max = 2;
     begin(2, "c", "d");
     begin(4, "d", "e");
     struct stream second = stream;
     prepare(6, "e", "f");
     cr_assert_eq(header(), RANGE_SNAPSHOT_BUSY);
-    cr_assert_eq(script.store->spans.count, 2);
+    cr_assert_eq(solo.store->spans.count, 2);
     stream = second;
-    script.background_held = true;
-    range_store_set_room(script.store, RANGE_ROOM_NONE, BYTES('x'));
+    solo.background_held = true;
+    range_store_set_room(solo.store, RANGE_ROOM_NONE, BYTES('x'));
     cr_assert_eq(answer(), RANGE_SNAPSHOT_REFUSED);
-    range_snapshot_refuse_staged(script.store->workers[0]);
+    range_snapshot_refuse_staged(solo.store->workers[0]);
     script_jump(RANGE_SNAPSHOT_ABANDON_US);
     cr_assert_eq(finish(), RANGE_SNAPSHOT_UNKNOWN);
-    script.background_held = false;
+    solo.background_held = false;
     cr_assert(answer() == NO_ANSWER && receives() == 0);
     cr_assert_eq(header(), RANGE_SNAPSHOT_BUSY);
 }
@@ -224,11 +224,11 @@ Test(range_receive_rules, repeated_and_early_frames_hear_what_is_expected) {
     for (int exists = 0; exists < 2; exists++) {
         begin_anew(exists);
         cr_assert_eq(row(STORAGE_DATA, "c", 8), RANGE_SNAPSHOT_CONTINUE);
-        cr_assert(header() == RANGE_SNAPSHOT_CONTINUE && script.frames[0].sequence == 2);
+        cr_assert(header() == RANGE_SNAPSHOT_CONTINUE && solo.frames[0].sequence == 2);
         struct stream before = stream;
         for (uint64_t sequence = 1; sequence <= 3; sequence += 2) {
             stream.sequence = sequence;
-            cr_assert(finish() == RANGE_SNAPSHOT_CONTINUE && script.frames[0].sequence == 2);
+            cr_assert(finish() == RANGE_SNAPSHOT_CONTINUE && solo.frames[0].sequence == 2);
         }
         stream.id++;
         cr_assert_eq(finish(), RANGE_SNAPSHOT_UNKNOWN);
@@ -244,10 +244,10 @@ Test(range_receive_rules, repeated_and_early_frames_hear_what_is_expected) {
 Test(range_receive_rules, a_new_one_replaces_one_that_is_being_staged) {
     for (int exists = 0; exists < 2; exists++) {
         begin_anew(exists);
-        script.background_held = true;
+        solo.background_held = true;
         row(STORAGE_DATA, "d", 8);
         begin(2, "c", "m");
-        script.background_held = false;
+        solo.background_held = false;
         cr_assert_eq(finish(), RANGE_SNAPSHOT_INSTALLED);
         cr_assert(receives() == 0 && !script_has_rows("c", "m"));
     }
@@ -263,14 +263,14 @@ Test(range_receive_rules, nothing_disturbs_one_that_is_whole) {
         cr_assert_eq(header(), RANGE_SNAPSHOT_BUSY);
         stream.id--;
         script_hear(2, 2, (struct raft_message){.kind = RAFT_MSG_HEARTBEAT, .term = TERM + 1});
-        range_snapshot_refuse_staged(script.store->workers[0]);
+        range_snapshot_refuse_staged(solo.store->workers[0]);
         struct range_descriptor heir = script_range(8, "", "", "vvv");
         heir.epoch.span_version = 99;
-        range_inbox_overlapped(script.store, 2, &heir);
+        range_inbox_overlapped(solo.store, 2, &heir);
         script_forget();
         script_jump(RANGE_SNAPSHOT_ABANDON_US);
-        cr_assert_eq(script.sent_count, 0);
-        script.background_held = false;
+        cr_assert_eq(solo.sent_count, 0);
+        solo.background_held = false;
         cr_assert_eq(answer(), RANGE_SNAPSHOT_INSTALLED);
         cr_assert_eq(script_find(2)->applied.applied.index, INDEX);
     }
@@ -297,20 +297,20 @@ Test(range_receive_rules, ends_when_its_replica_is_created_or_removed) {
 
 Test(range_receive_rules, keeps_one_window_of_chunks_while_it_stages) {
     begin(2, "c", "m");
-    script.background_held = true;
+    solo.background_held = true;
     for (uint32_t i = 0; i <= RANGE_SNAPSHOT_WINDOW; i++)
         cr_assert_eq(chunk(SLICE_EMPTY, false), NO_ANSWER);
     cr_assert_eq(finish(), RANGE_SNAPSHOT_CONTINUE);
-    script.background_held = false;
+    solo.background_held = false;
     cr_assert_eq(answer(), RANGE_SNAPSHOT_CONTINUE);
-    cr_assert_eq(script.frames[0].sequence, RANGE_SNAPSHOT_WINDOW + 2);
+    cr_assert_eq(solo.frames[0].sequence, RANGE_SNAPSHOT_WINDOW + 2);
 }
 
 Test(range_receive_rules, records_lie_in_the_range_in_order_and_add_up) {
     for (int flaw = 0; flaw < 11; flaw++) {
         begin(2, "c", "m");
         cr_assert_eq(row(STORAGE_LOCK, "c", 0), RANGE_SNAPSHOT_CONTINUE);
-        script.background_held = true; /* so the flaw is staged together with a sound chunk */
+        solo.background_held = true; /* so the flaw is staged together with a sound chunk */
         row(STORAGE_LOCK, "e", 0);
         if (flaw == 0) row(STORAGE_LOCK, "e", 0);
         if (flaw == 1) row(STORAGE_LOCK, "d", 0);
@@ -324,7 +324,7 @@ Test(range_receive_rules, records_lie_in_the_range_in_order_and_add_up) {
         if (flaw == 9) stream.totals.stream_checksum++;
         if (flaw == 10) finish(); /* a chunk follows the last one */
         chunk(SLICE_EMPTY, flaw >= 8);
-        script.background_held = false;
+        solo.background_held = false;
         cr_assert_eq(answer(), RANGE_SNAPSHOT_REFUSED, "flaw %d", flaw);
         cr_assert(receives() == 0 && !script_find(2));
     }
@@ -333,21 +333,21 @@ Test(range_receive_rules, records_lie_in_the_range_in_order_and_add_up) {
 static void send_the_rest(void) {
     row(STORAGE_DATA, "d", 8);
     finish_but_hold();
-    cr_assert(range_store_work(script.store));
+    cr_assert(range_store_work(solo.store));
 }
 
 Test(range_receive_rules, a_disk_that_fails_stops_the_node) {
     begin(2, "c", "m");
-    cr_assert_not(script_dies(send_the_rest));
+    cr_assert_not(solo_dies(send_the_rest, ""));
     for (uint64_t writes = 0; writes < 2; writes++) {
-        memory_engine_fail(script.engine, MEMORY_ENGINE_WRITE, writes, STATUS_IO);
-        cr_assert(script_dies(send_the_rest));
+        memory_engine_fail(solo.engine, MEMORY_ENGINE_WRITE, writes, STATUS_IO);
+        cr_assert(solo_dies(send_the_rest, ""));
     }
-    memory_engine_fail_after(script.engine, 0, STATUS_OK);
+    memory_engine_fail_after(solo.engine, 0, STATUS_OK);
     finish_but_hold();
-    script.background_held = false;
-    memory_engine_fail(script.engine, MEMORY_ENGINE_SYNC, 0, STATUS_IO);
-    cr_assert(script_dies(script_run));
+    solo.background_held = false;
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_SYNC, 0, STATUS_IO);
+    cr_assert(solo_dies(script_run, ""));
 }
 
 /* ---- installing ---- */
@@ -355,7 +355,7 @@ Test(range_receive_rules, a_disk_that_fails_stops_the_node) {
 Test(range_receive_rules, the_replica_becomes_all_that_the_header_says) {
     for (int exists = 0; exists < 2; exists++) {
         script_reset();
-        script.store->config.quiesce_ticks = 15;
+        solo.store->config.quiesce_ticks = 15;
         if (exists) script_follower(2, "c", "m");
         prepare_with(script_range(2, "c", "m", "vv-l"));
         stream.header.range_state =
@@ -381,7 +381,7 @@ Test(range_receive_rules, a_birth_keeps_its_vote_and_hears_what_was_said_meanwhi
     script_hear(3, 2, (struct raft_message){.kind = RAFT_MSG_VOTE, .term = 9, .log = {8, 60}});
     finish_but_hold();
     script_hear(3, 2, (struct raft_message){.kind = RAFT_MSG_HEARTBEAT, .term = 9});
-    script.background_held = false;
+    solo.background_held = false;
     script_run();
     cr_assert_eq(raft_leader(script_find(2)->raft), REPLICA(3));
     script_restart();
@@ -399,8 +399,8 @@ Test(range_receive_rules, what_was_known_of_the_old_content_is_forgotten) {
     cr_assert(replica->effects.newest == 0 && replica->log_bytes == 0);
     cr_assert_eq(replica->forgetting.last_deletion_ts, UINT64_MAX);
     cr_assert_eq(replica->apply.entry_commands, RANGE_ENTRY_APPLIED_UNKNOWN);
-    cr_assert_eq(txn_locks_count(script.store->locks), 0);
-    script.next_ts = 9000;
+    cr_assert_eq(txn_locks_count(solo.store->locks), 0);
+    solo.next_ts = 9000;
     cr_assert_eq(script_count(script_elect(replica), "d"), 1);
 }
 
@@ -433,7 +433,7 @@ Test(range_receive_rules, proposals_that_it_may_hold_are_unknown) {
     const struct range_reply *replies[3];
     prepare(2, "c", "m");
     stream.snapshot.id.index = stream.header.state.applied.index = script_last_index(replica) + 1;
-    script.silent[2] = script.silent[3] = true;
+    solo.silent[2] = solo.silent[3] = true;
     for (size_t i = 0; i < COUNT(replies); i++) {
         replies[i] = script_put(replica, "d");
         script_pass(RANGE_GATHER_US_MAX + TICK_US);
@@ -451,7 +451,7 @@ Test(range_receive_rules, after_a_missed_split_the_rows_and_locks_of_the_rest_go
         begin(2, "c", "m");
         cr_assert_eq(finish(), RANGE_SNAPSHOT_INSTALLED);
         cr_assert(script_has_rows("a", "c") && !script_has_rows("c", ""));
-        cr_assert_eq(txn_locks_count(script.store->locks), 1);
+        cr_assert_eq(txn_locks_count(solo.store->locks), 1);
     }
 }
 
@@ -474,7 +474,7 @@ Test(range_receive_rules, after_missed_merges_all_who_were_absorbed_go) {
         cr_assert(!script_has_rows("c", "n") && script_has_rows("n", "o") &&
                   !script_has_rows("o", "t"));
         cr_assert_eq(script_has_rows("t", ""), i < 2);
-        cr_assert_eq(txn_locks_count(script.store->locks), i < 2);
+        cr_assert_eq(txn_locks_count(solo.store->locks), i < 2);
         script_restart();
         cr_assert(!script_find(4)->raft && (script_find(6)->raft != NULL) == (i < 2));
         cr_assert_eq(script_put(script_find(5), "n")->descriptor->range_id, 2);
@@ -517,7 +517,7 @@ Test(range_receive_rules, a_crash_before_the_installation_leaves_all_where_they_
     for (uint32_t i = 0; i <= RANGE_POSITION_SLOTS; i++)
         script_put(busy, "z"); /* every shared row of apply states is written anew */
     script_stop();
-    cr_assert_eq(script_start(), STATUS_OK);
+    cr_assert_eq(solo_open(), STATUS_OK);
     cr_assert_eq(script_find(2)->applied.last_commit_ts, own_ts);
     cr_assert_eq(script_find(4)->applied.last_commit_ts, other_ts);
 }
@@ -552,7 +552,7 @@ Test(range_receive_rules, a_birth_is_installed_once_however_many_syncs_pass) {
     begin(2, "c", "m");
     finish_but_hold();
     script_put(busy, "n");
-    script.background_held = false;
+    solo.background_held = false;
     cr_assert_eq(answer(), RANGE_SNAPSHOT_INSTALLED);
 }
 

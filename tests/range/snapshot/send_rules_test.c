@@ -28,14 +28,14 @@ static void write_rows(uint32_t count) {
 /* The header has left. Each row will be a chunk. */
 static void init(void) {
     script_init();
-    script.store->config.snapshot_chunk_bytes = 1;
-    script.silent[4] = script.silent[5] = true;
+    solo.store->config.snapshot_chunk_bytes = 1;
+    solo.silent[4] = solo.silent[5] = true;
     leader = script_elect(script_create(script_range(2, "c", "m", "vvvll")));
     other = script_elect(script_create(script_range(4, "m", "t", "vvvll")));
     write_rows(ROWS);
     cut_index = leader->applied.applied.index;
     ask_for_one(leader, 4);
-    cr_assert_eq(script.frame_count, 1);
+    cr_assert_eq(solo.frame_count, 1);
 }
 
 TestSuite(range_send_rules, .init = init, .fini = script_done, .timeout = 60);
@@ -43,19 +43,19 @@ TestSuite(range_send_rules, .init = init, .fini = script_done, .timeout = 60);
 /* These return how many frames come of it. */
 static uint32_t acknowledge(uint64_t next, enum range_snapshot_verdict verdict) {
     struct buf frame = {0};
-    uint32_t before = script.frame_count;
-    range_snapshot_encode_ack(&frame, script.frames[0].range_id, script.frames[0].snapshot_id, next,
+    uint32_t before = solo.frame_count;
+    range_snapshot_encode_ack(&frame, solo.frames[0].range_id, solo.frames[0].snapshot_id, next,
                               verdict);
-    cr_assert_eq(range_store_snapshot_frame(script.store, 4, slice_from_buf(&frame)), STATUS_OK);
+    cr_assert_eq(range_store_snapshot_frame(solo.store, 4, slice_from_buf(&frame)), STATUS_OK);
     buf_done(&frame);
     script_run();
-    return script.frame_count - before;
+    return solo.frame_count - before;
 }
 
 static uint32_t wait_us(uint64_t us) {
-    uint32_t before = script.frame_count;
+    uint32_t before = solo.frame_count;
     script_jump(us);
-    return script.frame_count - before;
+    return solo.frame_count - before;
 }
 
 static uint32_t sends(void) {
@@ -73,20 +73,20 @@ static void report_match(uint64_t index) {
 }
 
 Test(range_send_rules, the_window_moves_by_true_acknowledgements_alone) {
-    script.background_held = true;
+    solo.background_held = true;
     cr_assert_eq(acknowledge(0, RANGE_SNAPSHOT_BUSY), 0);
     cr_assert_eq(acknowledge(0, RANGE_SNAPSHOT_UNKNOWN), 0);
-    script.background_held = false;
+    solo.background_held = false;
     cr_assert_eq(acknowledge(2, RANGE_SNAPSHOT_CONTINUE), 0, "chunk 1 was never sent");
     cr_assert_eq(acknowledge(1, RANGE_SNAPSHOT_CONTINUE), RANGE_SNAPSHOT_WINDOW);
     cr_assert_eq(acknowledge(3, RANGE_SNAPSHOT_CONTINUE), 2);
     cr_assert_eq(acknowledge(2, RANGE_SNAPSHOT_CONTINUE), 0);
     cr_assert_eq(wait_us(RANGE_SNAPSHOT_RESEND_US - TICK_US), 0);
     cr_assert_eq(wait_us(TICK_US), RANGE_SNAPSHOT_WINDOW);
-    cr_assert_eq(script.frames[script.frame_count - RANGE_SNAPSHOT_WINDOW].sequence, 3);
+    cr_assert_eq(solo.frames[solo.frame_count - RANGE_SNAPSHOT_WINDOW].sequence, 3);
     cr_assert_eq(acknowledge(7, RANGE_SNAPSHOT_CONTINUE), 4);
     cr_assert_eq(acknowledge(ROWS, RANGE_SNAPSHOT_CONTINUE), 0);
-    cr_assert_not(range_store_has_work(script.store));
+    cr_assert_not(range_store_has_work(solo.store));
 }
 
 Test(range_send_rules, what_is_written_behind_its_index_is_not_sent) {
@@ -98,25 +98,25 @@ Test(range_send_rules, what_is_written_behind_its_index_is_not_sent) {
 }
 
 Test(range_send_rules, nothing_is_read_before_the_header_is_taken) {
-    script.background_held = true;
+    solo.background_held = true;
     ask_for_one(other, 4);
-    cr_assert(sends() == 2 && !range_store_has_work(script.store));
+    cr_assert(sends() == 2 && !range_store_has_work(solo.store));
 }
 
 Test(range_send_rules, a_broken_stream_is_resumed_at_once) {
-    range_store_unreachable(script.store, 5);
+    range_store_unreachable(solo.store, 5);
     cr_assert_eq(wait_us(0), 0);
-    range_store_unreachable(script.store, 4);
+    range_store_unreachable(solo.store, 4);
     cr_assert_eq(wait_us(0), 1);
 }
 
 Test(range_send_rules, answers_about_another_one_are_ignored) {
-    script.frames[0].range_id = 4;
+    solo.frames[0].range_id = 4;
     acknowledge(0, RANGE_SNAPSHOT_REFUSED);
-    script.frames[0].range_id = 6;
+    solo.frames[0].range_id = 6;
     acknowledge(0, RANGE_SNAPSHOT_REFUSED);
-    script.frames[0].range_id = 2;
-    script.frames[0].snapshot_id++;
+    solo.frames[0].range_id = 2;
+    solo.frames[0].snapshot_id++;
     acknowledge(0, RANGE_SNAPSHOT_REFUSED);
     cr_assert_eq(sends(), 1);
 }
@@ -144,7 +144,7 @@ Test(range_send_rules, ends_when_it_is_of_no_use_and_leaves_the_others) {
         init();
         ask_for_one(other, 4);
         script_change(leader, (struct range_replica_change){RANGE_REMOVE, 5}, CONF);
-        script.background_held = true;
+        solo.background_held = true;
         acknowledge(1, RANGE_SNAPSHOT_CONTINUE);
         cr_assert_eq(kept_from(), cut_index);
         if (way == 0) report_match(cut_index);
@@ -154,7 +154,7 @@ Test(range_send_rules, ends_when_it_is_of_no_use_and_leaves_the_others) {
         if (way == 3) script_remove(leader);
         cr_assert(range_snapshot_reads(leader->worker, &leader->descriptor),
                   "its job is under way");
-        script.background_held = false;
+        solo.background_held = false;
         cr_assert_eq(wait_us(0), 0);
         cr_assert(sends() == 1 && kept_from() == NONE, "way %d", way);
         cr_assert_not(range_snapshot_reads(leader->worker, &leader->descriptor));
@@ -166,12 +166,12 @@ Test(range_send_rules, each_receiver_has_its_own_and_the_oldest_keeps_the_log) {
     ask_for_one(leader, 5);
     cr_assert(sends() == 2 && kept_from() == cut_index);
     struct range_snapshot_header header;
-    cr_assert_eq(range_snapshot_decode_header(script.frames[1].body, &header), STATUS_OK);
+    cr_assert_eq(range_snapshot_decode_header(solo.frames[1].body, &header), STATUS_OK);
     cr_assert_eq(header.range_state.merge.id, cut_index + 1);
     cr_assert_eq(header.state.last_commit_ts, leader->applied.last_commit_ts);
     range_descriptor_done(&header.descriptor);
     write_rows(RANGE_LOG_TAIL + 1);
-    script.frames[0] = script.frames[1];
+    solo.frames[0] = solo.frames[1];
     acknowledge(0, RANGE_SNAPSHOT_INSTALLED);
     cr_assert(sends() == 1 && kept_from() == cut_index);
 }
@@ -185,13 +185,13 @@ Test(range_send_rules, one_under_way_is_kept_while_the_log_goes_on_behind_it) {
     leader->host.log.first_index = cut_index + 1;
     cr_assert_eq(range_snapshot_cut(leader, REPLICA(4), &snapshot), STATUS_OK);
     range_snapshot_start(leader, &message);
-    cr_assert(snapshot.id.index == cut_index && script.frame_count == 1);
+    cr_assert(snapshot.id.index == cut_index && solo.frame_count == 1);
     leader->host.log.first_index++;
     cr_assert_eq(range_snapshot_cut(leader, REPLICA(4), &snapshot), STATUS_OK);
     cr_assert(snapshot.id.index == cut_index + 2 && sends() == 1);
     snapshot.id.index = cut_index; /* the core's message for the one that was given up */
     range_snapshot_start(leader, &message);
-    cr_assert(script.frame_count == 1 && script_progress(leader, 4)->state == RAFT_PROGRESS_PROBE);
+    cr_assert(solo.frame_count == 1 && script_progress(leader, 4)->state == RAFT_PROGRESS_PROBE);
 }
 
 Test(range_send_rules, only_one_that_is_turned_away_for_long_yields_to_another_node) {
@@ -199,7 +199,7 @@ Test(range_send_rules, only_one_that_is_turned_away_for_long_yields_to_another_n
     for (int taken = 0; taken < 2; taken++) {
         script_done();
         init();
-        script.store->config.snapshots_max = 1;
+        solo.store->config.snapshots_max = 1;
         if (taken) acknowledge(1, RANGE_SNAPSHOT_CONTINUE);
         wait_us(RANGE_SNAPSHOT_YIELD_US - TICK_US);
         cr_assert_eq(range_snapshot_cut(other, REPLICA(5), &snapshot), STATUS_BUSY);
@@ -213,7 +213,7 @@ Test(range_send_rules, only_one_that_is_turned_away_for_long_yields_to_another_n
 
 Test(range_send_rules, workers_share_the_rate_and_save_up_little) {
     int64_t *tokens = &leader->worker->snapshots.tokens;
-    script.store->config.snapshot_bytes_per_s = 200;
+    solo.store->config.snapshot_bytes_per_s = 200;
     wait_us(0);
     cr_assert_eq(*tokens, RANGE_SNAPSHOT_CHUNK_BYTES);
     *tokens = 0;
@@ -224,7 +224,7 @@ Test(range_send_rules, workers_share_the_rate_and_save_up_little) {
     cr_assert_eq(*tokens, -950);
     wait_us(5 * SECOND_US);
     cr_assert_eq(*tokens, -850);
-    script.store->config.snapshot_bytes_per_s = 200000000;
+    solo.store->config.snapshot_bytes_per_s = 200000000;
     wait_us(SECOND_US);
     wait_us(TICK_US);
     cr_assert_eq(*tokens, 10000000);
@@ -255,14 +255,14 @@ Test(range_send_rules, the_log_is_kept_for_the_receiver_while_it_follows) {
 }
 
 static void read_chunks(void) {
-    cr_assert(range_store_work(script.store));
+    cr_assert(range_store_work(solo.store));
 }
 
 static void send_with_fault(enum status fault) {
-    script.background_held = true;
+    solo.background_held = true;
     acknowledge(1, RANGE_SNAPSHOT_CONTINUE);
-    memory_engine_fail(script.engine, MEMORY_ENGINE_READ, 0, fault);
-    cr_assert(script_dies(read_chunks));
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, fault);
+    cr_assert(solo_dies(read_chunks, ""));
 }
 
 Test(range_send_rules, a_failed_read_is_never_taken_for_the_end_of_the_range) {
@@ -279,12 +279,12 @@ Test(range_send_rules, its_replica_stays_with_its_worker_meanwhile) {
     acknowledge(0, RANGE_SNAPSHOT_INSTALLED);
     cr_assert_eq(leader->worker->index, 0, "the log is kept by this worker");
     ask_for_one(leader, 5);
-    script.frames[0] = script.frames[1];
-    script.background_held = true;
+    solo.frames[0] = solo.frames[1];
+    solo.background_held = true;
     acknowledge(1, RANGE_SNAPSHOT_CONTINUE);
     script_follow(leader, 2);
     cr_assert_eq(leader->worker->index, 0, "chunks are being read");
-    script.background_held = false;
+    solo.background_held = false;
     script_run();
     cr_assert_eq(leader->worker->index, 1);
 }
@@ -316,9 +316,9 @@ Test(range_send_rules, holds_the_safe_point_of_keys_that_were_split_off) {
 }
 
 Test(range_send_rules, compaction_stops_at_the_snapshot_up_to_a_limit_of_its_own) {
-    script.store->config.log_compact_step = 1;
-    script.store->config.log_entries_kept = 2;
-    script.store->config.log_snapshot_entries = 8;
+    solo.store->config.log_compact_step = 1;
+    solo.store->config.log_entries_kept = 2;
+    solo.store->config.log_snapshot_entries = 8;
     write_rows(8);
     cr_assert_eq(leader->applied.truncated.index, cut_index);
     write_rows(1);

@@ -91,9 +91,9 @@ Test(range_merge_rules, needs_a_neighbour_here_and_a_cluster_that_knows_merges) 
     cr_assert_eq(propose_at(SLICE_EMPTY), STATUS_INVALID);
     led_by(1, 1);
     cr_assert_eq(propose_at(BYTES('c')), STATUS_INVALID);
-    script.store->version = RANGE_VERSION_FIRST;
+    solo.store->version = RANGE_VERSION_FIRST;
     cr_assert_eq(propose(), STATUS_INVALID);
-    script.store->version = RANGE_VERSION_LIVING;
+    solo.store->version = RANGE_VERSION_LIVING;
     script_stall(1, true);
     cr_assert_eq(propose(), STATUS_BUSY);
     script_stall(1, false);
@@ -105,7 +105,7 @@ Test(range_merge_rules, needs_a_neighbour_here_and_a_cluster_that_knows_merges) 
 Test(range_merge_rules, does_not_begin_with_a_neighbour_that_is_being_born_or_frozen) {
     uint64_t holder;
     left = script_leader(LEFT, "c", "m");
-    cr_assert(range_spans_take(&script.store->spans, RIGHT, BYTES('m'), BYTES('t'), &holder));
+    cr_assert(range_spans_take(&solo.store->spans, RIGHT, BYTES('m'), BYTES('t'), &holder));
     cr_assert_eq(range_merge_propose(left, BYTES('m'), &(struct buf){0}, NULL), STATUS_BUSY);
     led_by(1, 1);
     freeze(1);
@@ -120,7 +120,7 @@ Test(range_merge_rules, does_not_begin_with_a_neighbour_that_is_being_born_or_fr
 
 Test(range_merge_rules, a_request_behind_the_beginning_is_not_taken_for_the_merge) {
     led_by(1, 1);
-    script.silent[2] = script.silent[3] = true;
+    solo.silent[2] = solo.silent[3] = true;
     uint8_t merge = begin();
     const struct range_reply *reply =
         script_ask(left, (struct range_request){.kind = RANGE_SPLIT, .split_key = BYTES('e')});
@@ -146,7 +146,7 @@ Test(range_merge_rules, waits_while_either_range_is_in_another_merge) {
     cr_assert_eq(propose(), STATUS_BUSY);
 
     led_by(1, 1);
-    script.silent[2] = script.silent[3] = true;
+    solo.silent[2] = solo.silent[3] = true;
     cr_assert_eq(propose(), STATUS_OK);
     cr_assert_eq(propose(), STATUS_BUSY, "the first one is in the log");
 }
@@ -168,7 +168,7 @@ Test(range_merge_rules, does_not_begin_with_a_replica_that_is_away_or_probed) {
 Test(range_merge_rules, does_not_begin_with_a_replica_that_lags) {
     for (uint32_t more = 0; more < 2; more++) {
         led_by(1, 1);
-        script.silent[3] = true;
+        solo.silent[3] = true;
         for (uint32_t i = 0; i < RANGE_PROMOTE_LAG_MAX + more; i++)
             script_put(right, "n");
         cr_assert_eq(propose(), more ? STATUS_UNAVAILABLE : STATUS_OK);
@@ -271,10 +271,10 @@ Test(range_merge_rules, who_waits_at_either_range_has_to_ask_again) {
 Test(range_merge_rules, absorbs_only_when_every_replica_has_the_freeze) {
     led_by(1, 1);
     begin();
-    script.silent[3] = true;
+    solo.silent[3] = true;
     script_pass(5 * TICK_US);
     cr_assert(frozen() && !merged());
-    script.silent[3] = false;
+    solo.silent[3] = false;
     script_pass(ELECTION_US);
     cr_assert(merged());
 
@@ -290,10 +290,10 @@ Test(range_merge_rules, is_rolled_back_when_its_time_is_over_and_not_before) {
     freeze(begin());
     script_jump(PATIENCE_US - TICK_US);
     cr_assert(!merged() && !left->range_state.merge.over, "the right leader may still read");
-    script.silent[2] = script.silent[3] = true;
+    solo.silent[2] = solo.silent[3] = true;
     script_pass(4 * TICK_US);
     cr_assert_eq(script_last_index(left), left->range_state.merge.id + 1, "one end is proposed");
-    script.silent[2] = script.silent[3] = false;
+    solo.silent[2] = solo.silent[3] = false;
     script_pass(ELECTION_US);
     cr_assert(left->range_state.merge.over && range_merge_binds(left));
     script_elect(right);
@@ -307,7 +307,7 @@ Test(range_merge_rules, each_step_is_proposed_once) {
         begin();
         script_pass(steps * TICK_US);
         uint64_t entries = script_last_index(left) + script_last_index(right);
-        script.silent[2] = script.silent[3] = true;
+        solo.silent[2] = solo.silent[3] = true;
         script_pass(4 * TICK_US);
         cr_assert_eq(script_last_index(left) + script_last_index(right), entries + 1);
     }
@@ -440,12 +440,12 @@ static void absorb_the_missing(void) {
 Test(range_merge_rules, a_node_without_the_right_replica_stops) {
     led_by(2, 2);
     script_commit(left, RANGE_ENTRY_MERGE_BEGIN, BYTES(SPAN, CONF, 9, 1, 1));
-    cr_assert(script_dies(absorb_the_missing));
+    cr_assert(solo_dies(absorb_the_missing, ""));
     led_by(2, 2);
     begin();
     script_remove(right);
     script_pass(TICK_US);
-    cr_assert(script_dies(absorb_the_missing));
+    cr_assert(solo_dies(absorb_the_missing, ""));
 }
 
 static void set_history(struct range_replica *replica, uint8_t safe_point, uint8_t swept) {
@@ -483,7 +483,7 @@ Test(range_merge_rules, the_tombstone_tells_peers_and_clients_who_has_its_keys) 
     for (size_t i = 0; i < COUNT(kinds); i++) {
         script_forget();
         script_hear(3, RIGHT, (struct raft_message){.kind = kinds[i], .term = TERM});
-        const struct script_sent *sent = script_sent(3, 0);
+        const struct solo_sent *sent = script_sent(3, 0);
         cr_assert(sent->range_id == RIGHT && sent->notice.replica_id == REPLICA(3));
         cr_assert(sent->notice.descriptor.range_id == LEFT &&
                   sent->notice.committed.index == frozen_at);
@@ -520,7 +520,7 @@ Test(range_merge_rules, an_absorbed_replica_goes_unless_its_neighbour_here_needs
 Test(range_merge_rules, a_check_holds_the_safe_point_of_keys_that_were_absorbed) {
     struct raft_log_id id;
     led_by(2, 2);
-    script.background_held = true;
+    solo.background_held = true;
     script_commit(right, RANGE_ENTRY_CHECKSUM, BYTES(1, 0, 0, 0, 0, 0, 0, 0));
     merge_by_entries();
     cr_assert(merged());
@@ -529,7 +529,7 @@ Test(range_merge_rules, a_check_holds_the_safe_point_of_keys_that_were_absorbed)
                  STATUS_OK);
     script_pass(2 * SECOND_US);
     cr_assert_eq(left->forgetting.engine_safe_point, 0);
-    script.background_held = false;
+    solo.background_held = false;
     script_pass(2 * TICK_US);
     cr_assert_eq(left->forgetting.engine_safe_point, 50);
 }

@@ -44,13 +44,13 @@ Test(range_split_rules, an_entry_that_does_not_fit_is_void) {
 Test(range_split_rules, is_not_proposed_without_ids_or_in_a_merge_or_among_old_nodes) {
     struct range_replica *parent = script_leader(2, "c", "t");
     uint64_t last = script_last_index(parent), id;
-    script.store->version = RANGE_VERSION_FIRST;
+    solo.store->version = RANGE_VERSION_FIRST;
     cr_assert_eq(script_ask(parent, SPLIT_AT('m'))->code, RANGE_REPLY_UNAVAILABLE);
-    script.store->version = RANGE_VERSION_LIVING;
-    while (range_ids_take(script.store, &id)) {
+    solo.store->version = RANGE_VERSION_LIVING;
+    while (range_ids_take(solo.store, &id)) {
     }
     cr_assert_eq(script_ask(parent, SPLIT_AT('m'))->code, RANGE_REPLY_BUSY);
-    range_store_give_ids(script.store, 500, 1);
+    range_store_give_ids(solo.store, 500, 1);
     uint8_t merge = script_commit(parent, RANGE_ENTRY_MERGE_BEGIN, BYTES(SPAN, CONF, 9, 1, 1));
     script_commit(parent, RANGE_ENTRY_MERGE_END, BYTES(merge));
     cr_assert_eq(script_ask(parent, SPLIT_AT('m'))->code, RANGE_REPLY_BUSY);
@@ -59,12 +59,12 @@ Test(range_split_rules, is_not_proposed_without_ids_or_in_a_merge_or_among_old_n
 
 Test(range_split_rules, who_asked_for_a_void_one_does_not_hear_of_another) {
     struct range_replica *parent = script_leader(2, "c", "t");
-    script.silent[2] = script.silent[3] = true;
+    solo.silent[2] = solo.silent[3] = true;
     split(parent, 4, 1);
     const struct range_reply *reply = script_ask(parent, SPLIT_AT('e'));
     cr_assert_eq(reply->code, UNANSWERED);
     cr_assert_eq(parent->worker->clients.held_bytes, 0, "it needs its frame no more");
-    script.silent[2] = false;
+    solo.silent[2] = false;
     script_pass(ELECTION_US);
     cr_assert_eq(reply->code, RANGE_REPLY_BUSY);
 }
@@ -73,7 +73,7 @@ Test(range_split_rules, one_in_the_log_is_unknown_when_its_leader_goes) {
     for (int removed = 0; removed < 2; removed++) {
         script_reset();
         struct range_replica *parent = script_leader(2, "c", "t");
-        script.silent[2] = script.silent[3] = true;
+        solo.silent[2] = solo.silent[3] = true;
         const struct range_reply *reply = script_ask(parent, SPLIT_AT('m'));
         cr_assert_eq(script_ask(parent, SPLIT_AT('e'))->code, RANGE_REPLY_BUSY);
         if (removed)
@@ -114,16 +114,16 @@ Test(range_split_rules, only_who_is_named_and_still_leads_leads_the_right_half) 
     cr_assert_not(split(script_follower(2, "c", "t"), 4, 1)->leads);
     script_reset();
     struct range_replica *parent = script_leader(2, "c", "t");
-    range_store_decline(script.store);
+    range_store_decline(solo.store);
     struct range_replica *right = split(parent, 4, 1);
     cr_assert(!right->leads && right->raft->declines);
 }
 
 Test(range_split_rules, a_follower_tells_of_its_half_and_keeps_its_promise_there) {
-    script.config.lease_reads = true;
+    solo.config.lease_reads = true;
     script_restart();
     struct range_replica *right = split(script_follower(2, "c", "t"), 4, 3);
-    const struct script_sent *sent = script_sent(3, RAFT_MSG_APPEND_RESPONSE);
+    const struct solo_sent *sent = script_sent(3, RAFT_MSG_APPEND_RESPONSE);
     cr_assert(sent->range_id == 4 && sent->message.term == TERM && !sent->message.reject);
     cr_assert_eq(sent->message.log.index, RANGE_INITIAL_INDEX);
     script_hear(2, 4, (struct raft_message){.kind = RAFT_MSG_VOTE, .term = 9, .log = {8, 20}});
@@ -156,7 +156,7 @@ Test(range_split_rules, both_halves_are_one_write_and_the_right_one_waits_for_a_
         cr_assert_gt(storage_batch_count(parent->worker->log_batch), 0, "else nothing is synced");
         if (synced) script_run();
         script_stop();
-        if (synced) memory_engine_crash(script.engine, 0);
+        if (synced) memory_engine_crash(solo.engine, 0);
         script_restart();
         cr_assert(!is_whole(script_find(2)) && script_find(4)->raft);
     }
@@ -165,7 +165,7 @@ Test(range_split_rules, both_halves_are_one_write_and_the_right_one_waits_for_a_
 Test(range_split_rules, a_half_that_was_removed_here_stays_away_and_its_rows_go) {
     for (uint32_t workers = 1; workers <= 2; workers++) {
         script_reset();
-        script.config.workers = workers;
+        solo.config.workers = workers;
         script_restart();
         script_remove(script_follower(5, "m", "t"));
         struct range_replica *parent = script_leader(2, "c", "t");
@@ -189,7 +189,7 @@ Test(range_split_rules, a_half_that_was_removed_here_leaves_no_locks) {
                           BYTES(30, 0, 0, 0, 0, 0, 0, 0, 5, 1, 'f', 1, 'm'));
         else
             split(parent, 5, 1);
-        cr_assert_eq(txn_locks_count(script.store->locks), by_recovery ? 1 : 2);
+        cr_assert_eq(txn_locks_count(solo.store->locks), by_recovery ? 1 : 2);
         cr_assert_eq(script_put(script_leader(6, "m", "t"), "n")->code, RANGE_REPLY_OK);
     }
 }
@@ -221,7 +221,7 @@ Test(range_split_rules, the_tombstone_of_an_earlier_replica_makes_way) {
 
 Test(range_split_rules, creation_leaves_alone_what_is_or_was_here) {
     struct range_descriptor first = script_range(2, "c", "t", "vvv");
-    range_store_create(script.store, &first, true);
+    range_store_create(solo.store, &first, true);
     script_run();
     cr_assert_not_null(script_sent(2, RAFT_MSG_PRE_VOTE), "it was to stand at once");
     cr_assert_eq(raft_role(script_create(script_range(6, "", "c", "vvv"))->raft), RAFT_FOLLOWER);
@@ -242,7 +242,7 @@ static bool splits_at_size(struct range_replica *replica, uint64_t bytes) {
 
 Test(range_split_rules, splits_from_its_size_on_and_searches_seldom) {
     struct range_replica *replica = script_leader(2, "c", "t");
-    script.store->config.split_bytes = 100000;
+    solo.store->config.split_bytes = 100000;
     script_put(replica, "d/1/a");
     script_put(replica, "d/1/b");
     cr_assert_not(splits_at_size(replica, 100000), "one group stays together");
@@ -251,11 +251,11 @@ Test(range_split_rules, splits_from_its_size_on_and_searches_seldom) {
     cr_assert_not(splits_at_size(replica, 100000));
     script_jump(SECOND_US);
     cr_assert_not(splits_at_size(replica, 99999));
-    script.store->version = RANGE_VERSION_FIRST;
+    solo.store->version = RANGE_VERSION_FIRST;
     cr_assert_not(splits_at_size(replica, 100000));
-    script.store->version = RANGE_VERSION_LIVING;
+    solo.store->version = RANGE_VERSION_LIVING;
     cr_assert(splits_at_size(replica, 100000));
-    cr_assert_gt(replica->splits.retry_us, script.now_us);
+    cr_assert_gt(replica->splits.retry_us, solo.now_us);
 }
 
 Test(range_split_rules, a_leader_that_grows_fast_is_measured_out_of_turn) {
@@ -263,7 +263,7 @@ Test(range_split_rules, a_leader_that_grows_fast_is_measured_out_of_turn) {
                          *follower = script_follower(4, "m", "");
     const struct list_node *grown = &leader->worker->splits.grown;
     range_split_grown(leader, 50);
-    script.store->config.split_bytes = 1600;
+    solo.store->config.split_bytes = 1600;
     range_split_grown(leader, 49);
     range_split_grown(follower, 1000);
     cr_assert(list_empty(grown));
@@ -286,7 +286,7 @@ static void look(struct range_replica *replica, uint64_t operations_per_s, int t
 /* With a write to each letter. */
 static struct range_replica *loaded(const char *keys) {
     script_reset();
-    script.store->config.split_operations_per_s = 100;
+    solo.store->config.split_operations_per_s = 100;
     struct range_replica *replica = script_leader(2, "", "");
     for (; *keys; keys++)
         script_put(replica, (char[]){*keys, 0});
@@ -334,9 +334,9 @@ Test(range_split_rules, a_load_that_moves_on_is_not_cut_behind_its_back) {
 
 Test(range_split_rules, load_has_to_last_without_a_break) {
     struct range_replica *replica = loaded("ab");
-    script.store->config.split_operations_per_s = 0; /* never */
+    solo.store->config.split_operations_per_s = 0; /* never */
     look(replica, 100, HOT_LOOKS);
-    script.store->config.split_operations_per_s = 100;
+    solo.store->config.split_operations_per_s = 100;
     look(replica, 100, HOT_LOOKS - 1);
     look(replica, 99, 1);
     look(replica, 100, HOT_LOOKS - 1);
@@ -407,11 +407,11 @@ Test(range_split_rules, a_locked_interval_is_locked_in_both_halves) {
 
 Test(range_split_rules, a_new_leader_proposes_none_before_it_has_applied_its_own_term) {
     struct range_replica *parent = script_create(script_range(2, "c", "t", "vvv"));
-    script.silent[2] = script.silent[3] = true;
+    solo.silent[2] = solo.silent[3] = true;
     cr_assert_eq(raft_start_election(parent->raft, RAFT_CAMPAIGN_TRANSFER), STATUS_OK);
     script_hear(2, 2, (struct raft_message){.kind = RAFT_MSG_VOTE_RESPONSE, .term = TERM});
     cr_assert_eq(script_ask(parent, SPLIT_AT('m'))->code, RANGE_REPLY_BUSY);
-    script.silent[2] = false;
+    solo.silent[2] = false;
     script_pass(ELECTION_US / 2);
     cr_assert(range_replica_may_propose(parent));
     script_follow(parent, 2);
@@ -424,7 +424,7 @@ Test(range_split_rules, a_node_that_declines_while_the_half_is_born_does_not_lea
     cr_assert_eq(range_split_propose(parent, BYTES('m'), &text, &(struct raft_log_id){0}),
                  STATUS_OK);
     script_turn(parent->worker);
-    range_store_decline(script.store);
+    range_store_decline(solo.store);
     script_run();
     cr_assert_not(script_find(SCRIPT_FIRST_ID)->leads);
 }
@@ -441,14 +441,14 @@ Test(range_split_rules, a_lopsided_load_names_no_point) {
 }
 
 static void search_by_size(void) {
-    script.store->config.split_bytes = 1;
+    solo.store->config.split_bytes = 1;
     splits_at_size(script_find(2), 1);
 }
 
 static void search_with_fault(enum status fault) {
     loaded("ab");
-    memory_engine_fail(script.engine, MEMORY_ENGINE_READ, 0, fault);
-    cr_assert(script_dies(search_by_size) && script_dies(search_by_order));
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, fault);
+    cr_assert(solo_dies(search_by_size, "") && solo_dies(search_by_order, ""));
 }
 
 Test(range_split_rules, a_failed_read_in_the_search_for_the_middle_stops_the_node) {

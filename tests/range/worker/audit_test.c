@@ -35,7 +35,7 @@ static void let_ada_administer(const char *prefix) {
     struct access_policy *policy = access_policy_new();
     for (size_t i = 0; i < COUNT(changes); i++)
         cr_assert_eq(access_policy_change(&policy, &changes[i], &(struct buf){0}), STATUS_OK);
-    range_store_set_policy(script.store, policy);
+    range_store_set_policy(solo.store, policy);
     access_policy_unref(policy);
 }
 

@@ -6,7 +6,7 @@
 TestSuite(range_worker_rules, .init = script_init, .fini = script_done, .timeout = 60);
 
 static struct range_worker *worker(uint32_t index) {
-    return script.store->workers[index];
+    return solo.store->workers[index];
 }
 
 static bool migrates(struct range_replica *replica) {
@@ -50,9 +50,9 @@ Test(range_worker_rules, a_replica_moves_when_nothing_of_it_is_under_way) {
         if (row == 3) replica->snapshots.receive = &receive;
         if (row == 4) list_push_back(&worker(1)->ballots.cast, &ballot);
         if (row == 5) list_push_back(&worker(0)->apply.round, &replica->apply.in_round);
-        if (row == 6) cr_assert_eq(pthread_mutex_lock(&script.store->migrating), 0);
+        if (row == 6) cr_assert_eq(pthread_mutex_lock(&solo.store->migrating), 0);
         cr_assert_not(migrates(replica), "row %d", row);
-        if (row == 6) cr_assert_eq(pthread_mutex_unlock(&script.store->migrating), 0);
+        if (row == 6) cr_assert_eq(pthread_mutex_unlock(&solo.store->migrating), 0);
         replica->unsynced = replica->apply.held = false;
         replica->snapshots.receive = NULL;
         list_remove(&ballot);
@@ -76,18 +76,18 @@ Test(range_worker_rules, one_that_cannot_move_holds_up_the_next_for_a_while) {
 
 Test(range_worker_rules, messages_follow_when_none_is_left_in_the_old_mailbox) {
     struct range_replica *replica = script_leader(2, "c", "m");
-    range_store_transfer(script.store, 2, 3);
+    range_store_transfer(solo.store, 2, 3);
     cr_assert(migrates(replica));
-    cr_assert_eq(range_owners_route(&script.store->owners, 2), 0);
+    cr_assert_eq(range_owners_route(&solo.store->owners, 2), 0);
     cr_assert_not(range_migration_begin(worker(0), 4, 1));
     script_run();
-    cr_assert(range_owners_route(&script.store->owners, 2) == 1 &&
+    cr_assert(range_owners_route(&solo.store->owners, 2) == 1 &&
               script_sent(3, RAFT_MSG_TIMEOUT_NOW));
 }
 
 Test(range_worker_rules, all_that_belongs_to_a_replica_moves_with_it) {
-    script.store->config.retention_ms = 1000;
-    script.store->config.split_bytes = 16;
+    solo.store->config.retention_ms = 1000;
+    solo.store->config.split_bytes = 16;
     struct range_replica *replica = script_leader(2, "c", "m");
     struct script_waiters waiters = script_wait(replica, "d");
     range_orders_take(worker(0), (struct range_order){1, 2, RANGE_ORDER_LEAD, 1});
@@ -102,7 +102,7 @@ Test(range_worker_rules, all_that_belongs_to_a_replica_moves_with_it) {
     cr_assert(is_in(&replica->lock_waits.in_waited, &worker(1)->lock_waits.waited));
     cr_assert(is_in(&replica->splits.in_grown, &worker(1)->splits.grown));
     cr_assert(worker(0)->clients.pending_count == 0 && script_all_heard(waiters, UNANSWERED));
-    script.oracle_held = false;
+    solo.oracle_held = false;
     script_run();
     cr_assert(waiters.write->code == RANGE_REPLY_OK && replica->effects.newest != 0);
     worker(0)->reads.context = 90;
@@ -123,7 +123,7 @@ Test(range_worker_rules, requests_in_the_log_and_reads_move_too) {
     for (size_t i = 0; i < COUNT(requests); i++) {
         script_reset();
         struct range_replica *replica = script_leader(2, "c", "m");
-        script.silent[2] = script.silent[3] = true;
+        solo.silent[2] = solo.silent[3] = true;
         script_put(replica, "d");
         script_ask(replica, requests[i]);
         cr_assert(migrates(replica) && worker(1)->clients.pending_count == 2, "row %zu", i);
@@ -140,7 +140,7 @@ Test(range_worker_rules, a_worker_remembers_no_value_of_a_replica_that_comes_bac
 
 Test(range_worker_rules, a_raft_message_in_the_old_mailbox_is_passed_on) {
     struct range_replica *replica = script_follower(2, "c", "m");
-    range_store_unreachable(script.store, 5); /* something is queued, so messages do not follow */
+    range_store_unreachable(solo.store, 5); /* something is queued, so messages do not follow */
     cr_assert(migrates(replica));
     script_follow(replica, 3);
     cr_assert_eq(range_replica_leader_node(replica), 3);
@@ -152,7 +152,7 @@ Test(range_worker_rules, a_quiet_leader_that_has_moved_looks_at_its_followers_an
     script_jump(SECOND_US);
     worker(0)->now_us++;
     cr_assert(migrates(replica) && replica->waking.look_again);
-    cr_assert_eq(replica->raft->now_us, script.now_us + 1, "its lease is judged by this time");
+    cr_assert_eq(replica->raft->now_us, solo.now_us + 1, "its lease is judged by this time");
 }
 
 Test(range_worker_rules, a_neighbour_is_held_only_between_its_turns) {
@@ -163,7 +163,7 @@ Test(range_worker_rules, a_neighbour_is_held_only_between_its_turns) {
     worker(0)->visits.waited = true;
     cr_assert_not(range_neighbour_hold(worker(0), 3, &held), "it waits once a turn");
     worker(0)->visits.waited = false;
-    script.store->visit_waits = true;
+    solo.store->visit_waits = true;
     cr_assert_not(range_neighbour_hold(worker(0), 3, &held), "two could wait for each other");
     cr_assert_eq(pthread_mutex_unlock(&worker(1)->turn_lock), 0);
     worker(1)->stopped = true;
@@ -189,10 +189,10 @@ Test(range_worker_rules, a_visitor_that_has_waited_finds_that_the_range_has_move
     cr_assert_eq(pthread_create(&visitor, NULL, visit, &held), 0);
     while (!worker(1)->visits.wanted)
         sched_yield();
-    range_owners_set(&script.store->owners, 3, 0);
+    range_owners_set(&solo.store->owners, 3, 0);
     cr_assert_eq(pthread_mutex_unlock(&worker(1)->turn_lock), 0);
     cr_assert_eq(pthread_join(visitor, NULL), 0);
-    cr_assert(!held && worker(0)->visits.waited && !script.store->visit_waits);
+    cr_assert(!held && worker(0)->visits.waited && !solo.store->visit_waits);
     script_run();
 }
 
@@ -202,7 +202,7 @@ Test(range_worker_rules, a_visitor_that_has_waited_finds_that_the_range_has_move
 static void load(const uint64_t ranges[3], const uint64_t others[2]) {
     static const char *const keys[] = {"a", "b", "c", "d"};
     script_reset();
-    script.config.workers = 3;
+    solo.config.workers = 3;
     script_restart();
     for (uint64_t i = 0; i < 3; i++) {
         struct range_replica *replica = script_follower(3 * (i + 1), keys[i], keys[i + 1]);
@@ -238,7 +238,7 @@ Test(range_worker_rules, the_busiest_gives_to_the_idlest_what_makes_them_most_eq
 
 Test(range_worker_rules, what_is_new_or_has_just_moved_stays) {
     load((uint64_t[]){200, 450, 350}, (uint64_t[]){0, 0});
-    script_find(9)->rates.since_us = script.now_us - 9 * SECOND_US;
+    script_find(9)->rates.since_us = solo.now_us - 9 * SECOND_US;
     cr_assert_eq(chosen(), 6);
     range_balance_look(worker(0)); /* range 6 is on its way: no other one counts as moved */
     cr_assert_eq(chosen(), 3);
@@ -251,7 +251,7 @@ Test(range_worker_rules, what_is_new_or_has_just_moved_stays) {
 /* ---- tables ---- */
 
 Test(range_worker_rules, the_highest_removed_replica_is_remembered) {
-    struct range_owners *owners = &script.store->owners;
+    struct range_owners *owners = &solo.store->owners;
     range_owners_note_gone(owners, 3, 7);
     range_owners_note_gone(owners, 3, 5);
     cr_assert(range_owners_gone(owners, 3) == 7 && range_owners_get(owners, 3) == 1);
@@ -262,7 +262,7 @@ Test(range_worker_rules, the_highest_removed_replica_is_remembered) {
 }
 
 Test(range_worker_rules, spans_touch_and_never_overlap) {
-    struct range_spans *spans = &script.store->spans;
+    struct range_spans *spans = &solo.store->spans;
     uint64_t holder = 0;
     cr_assert(range_spans_take(spans, 1, BYTES('c'), BYTES('f'), &holder));
     cr_assert(range_spans_take(spans, 2, BYTES('m'), SLICE_EMPTY, &holder));
@@ -289,19 +289,19 @@ Test(range_worker_rules, spans_touch_and_never_overlap) {
 
 Test(range_worker_rules, ids_are_wanted_below_the_stock_and_kept_in_few_batches) {
     uint64_t id, last = 0;
-    cr_assert_eq(range_store_ids_wanted(script.store), 0);
-    cr_assert(range_ids_take(script.store, &id) && range_store_ids_wanted(script.store) > 0);
-    range_store_give_ids(script.store, 9000, 0);
+    cr_assert_eq(range_store_ids_wanted(solo.store), 0);
+    cr_assert(range_ids_take(solo.store, &id) && range_store_ids_wanted(solo.store) > 0);
+    range_store_give_ids(solo.store, 9000, 0);
     for (uint64_t i = 1; i <= RANGE_ID_BATCHES_MAX; i++)
-        range_store_give_ids(script.store, 1000 * i, 2);
-    while (range_ids_take(script.store, &id))
+        range_store_give_ids(solo.store, 1000 * i, 2);
+    while (range_ids_take(solo.store, &id))
         last = id;
     cr_assert_eq(last, 1000 * (RANGE_ID_BATCHES_MAX - 1) + 1);
-    range_store_give_ids(script.store, 1000 * RANGE_ID_BATCHES_MAX + 1, 1);
-    cr_assert_not(range_ids_take(script.store, &id));
+    range_store_give_ids(solo.store, 1000 * RANGE_ID_BATCHES_MAX + 1, 1);
+    cr_assert_not(range_ids_take(solo.store, &id));
 }
 
 Test(range_worker_rules, the_cluster_version_is_never_taken_back) {
-    range_store_set_version(script.store, RANGE_VERSION_FIRST);
-    cr_assert_eq(range_store_version(script.store), RANGE_VERSION_NEWEST);
+    range_store_set_version(solo.store, RANGE_VERSION_FIRST);
+    cr_assert_eq(range_store_version(solo.store), RANGE_VERSION_NEWEST);
 }
