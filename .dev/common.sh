@@ -90,7 +90,7 @@ package_manager() { # apt-get's arguments...
 need() { # a list of package names
     local missing
     if ! command -v dpkg-query >/dev/null; then
-        say "Not a Debian system: the equivalents of these must be there: $*"
+        say "Not a Debian system: install the equivalents of these packages: $*"
         return
     fi
     # shellcheck disable=SC2086,SC2048 # the lists are words
@@ -98,7 +98,7 @@ need() { # a list of package names
     [[ ${#missing[@]} -gt 0 ]] || return 0
     if [[ $(id -u) -ne 0 ]]; then
         command -v sudo >/dev/null ||
-            die "these packages are missing, and neither root nor sudo is at hand: ${missing[*]}"
+            die "these packages are missing, and neither root nor sudo is available: ${missing[*]}"
     fi
     say "Installing ${#missing[@]} packages: ${missing[*]}"
     package_manager update -q || die "apt-get update failed; is the network there?"

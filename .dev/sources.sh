@@ -21,7 +21,7 @@ fill_cache() { # entry, function
 }
 
 fill_entry() { # function
-    mkdir -p "$cache" || die "the cache $cache cannot be made; name another place in XDG_CACHE_HOME"
+    mkdir -p "$cache" || die "the cache $cache cannot be created; choose another place with XDG_CACHE_HOME"
     exec 9>"$entry.lock"
     flock 9
     [[ ! -f $entry/ready ]] || exit 0
@@ -59,10 +59,10 @@ fetch_source() { # source package, the binary package that gives the version
     say "Fetching the source package $1 $version"
     if [[ ! -d apt ]]; then
         source_lists apt
-        apt_apart update || die "the lists of source packages cannot be had; see $log"
+        apt_apart update || die "the lists of source packages cannot be downloaded; see $log"
     fi
     { apt_apart source --download-only "$1=$version" && dpkg-source -x "$1"_*.dsc "$1" >>"$log" 2>&1; } ||
-        die "the source package $1 $version cannot be had: if Debian has a newer one, upgrade $2; see $log"
+        die "the source package $1 $version cannot be downloaded: if Debian has a newer one, upgrade $2; see $log"
 }
 
 # ---- RocksDB -------------------------------------------------------------------------------------

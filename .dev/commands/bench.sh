@@ -1,4 +1,4 @@
-# ./dev bench: the load generator
+# ./dev bench: run the load generator, or an experiment
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {
@@ -8,14 +8,15 @@ command_help() {
 ./dev bench raft [--duration-ms 1000] [--batches 1,8,64,512]
 ./dev bench instructions [PATH...] [--check] [--update] [--tolerance 5] [--profile] [--json FILE]
 
-Builds Flotilla and runs its load generator against a running router. Three need none: `limits` measures
-the roofs of this machine (disk, engine, gRPC, sockets) in less than a minute, `raft` the Raft core alone
-(entries and steps per second, bytes allocated per entry, memory of an idle core).
+Builds Flotilla and runs its load generator against a running router. Two commands need no cluster:
+`limits` measures this machine's limits (disk, engine, gRPC, sockets) in less than a minute, `raft`
+the Raft core alone (entries and steps per second, bytes allocated per entry, memory of an idle
+core).
 
 `instructions` counts the instructions of hot paths under callgrind, which do not depend on the
-neighbours, and shows the change against bench/instructions.json. Exit code 1 only with --check and
-when a path grew by more than --tolerance percent; --update rewrites the file (of the named paths, or
-all); --profile shows where each path's instructions go.
+machine's load, and shows the change against bench/instructions.json. Exit code 1 only with --check
+and when a path grew by more than --tolerance percent; --update rewrites the file (of the named
+paths, or all); --profile shows where each path's instructions go.
 
 Every option of the load generator:
 
@@ -26,82 +27,88 @@ Every option of the load generator:
                     [--with postgresql] [--tls]
 
 Measures the build that is shipped: the first run compiles its libraries (./dev libraries). With
-DEV_LIBRARIES=system it measures the demo's build; so do the experiments below. Values do not compress.
+DEV_LIBRARIES=system it measures the demo's build; so do the experiments below. Values do not
+compress.
 
-Starts a cluster of three etcd members and one of three Flotilla nodes, alternately, each on this disk with
-fsync on, drives both through the same load generator, and writes medians, ratios and charts to
-build/benchmarks/. Ends with one line of JSON. --quick is one short round, under four minutes; a full run takes
-over an hour and can be interrupted and continued with --resume. --neighbours measures everything a second time
-beside one nice-15 compute loop per processor; exit code 1 when a row falls below half of its quiet ratio.
---tls measures both systems with mutual TLS too; exit code 1 when a row falls below 0.8 of its plaintext ratio.
-With --neighbours that must hold beside the loops too.
---with postgresql puts a primary with two standbys beside them (pgbench). Every option:
+Starts a cluster of three etcd members and one of three Flotilla nodes, alternately, each on this
+disk with fsync on, drives both through the same load generator, and writes medians, ratios and
+charts to build/benchmarks/. Ends with one line of JSON. --quick is one short round, under four
+minutes; a full run takes over an hour and can be interrupted and continued with --resume.
+--neighbours measures everything a second time beside one nice-15 compute loop per processor; exit
+code 1 when a row falls below half of its quiet ratio. --tls measures both systems with mutual TLS
+too; exit code 1 when a row falls below 0.8 of its plaintext ratio. With --neighbours that must hold
+beside the loops too. --with postgresql adds a primary with two standbys to the comparison
+(pgbench). Every option:
 
     ./dev bench compare --options
 
 ./dev bench scale [--groups LIST] [--rounds N] [--minutes M] [--resume] [--out DIR]
 
-Puts against the number of ranges (1 to 1,024), the size of values (16 B to 64 KiB) and the offered load, and
-what idle ranges cost; each on a fresh cluster, in turns, into build/benchmarks/scale.*. Measures again when
-others use the machine meanwhile. Ends with one line of JSON; exit code 1 when any number of ranges is more
-than 15% slower than one. Every option: ./dev bench scale --help
+Measures puts against the number of ranges (1 to 1,024), the size of values (16 B to 64 KiB) and the
+offered load, and what idle ranges cost; each on a fresh cluster, in turns, into
+build/benchmarks/scale.*. Measures again when others use the machine meanwhile. Ends with one line
+of JSON; exit code 1 when any number of ranges is more than 15% slower than one. Every option: ./dev
+bench scale --help
 
 ./dev bench transactions [--groups NAME...] [--rounds N] [--seconds S]
 
-Writes over several ranges beside those of one and beside etcd, snapshot scans and orphan locks: one
-table, each row with its target. Five minutes. Exit code 1 when one is missed. The same as
-./dev bench compare --transactions.
+Compares multi-range writes with single-range writes and with etcd, and measures snapshot scans and
+orphan locks, each against its target. Takes five minutes. Exit code 1 when one is missed.
+The same as ./dev bench compare --transactions.
 
 ./dev bench slow-follower [--pairs N] [--seconds S] [--clients LIST] [--delay-ms D]
 
-Makes the disk of one of three nodes slow and quick in turns (strace delays its syncs) under puts, and compares
-the medians; shows the follower's append latency beside the quorum's. Exit code 1 when the median rose by more
-than 10%.
+Makes the disk of one of three nodes alternately slow and fast (strace delays its syncs) under puts,
+and compares the medians; shows the follower's append latency next to the quorum's. Exit code 1 when
+the median rose by more than 10%.
 
 ./dev bench elections [--timeouts-ms LIST] [--rounds N] [--seconds S] [--loops N] [--disk-mib N]
 
-What the election time-out is chosen by: the gap after a killed leader on a quiet machine, against elections per
-minute while busy loops compete for the processors. Ends with one line of JSON.
+Helps to choose the election timeout: compares the gap after a leader is killed on a quiet machine
+with elections per minute while busy loops compete for the processors. Ends with one line of JSON.
 
 ./dev bench split [--splits N] [--writers N]
 
-Splits ranges that are written to, again and again: the longest write around each split, beside as long a time
-without one. Exit code 1 when it is above 50 ms at the 99th percentile.
+Repeatedly splits ranges under writes, and compares the longest write around each split with an
+equal period without one. Exit code 1 when it is above 50 ms at the 99th percentile.
 
 ./dev bench merge [--merges N] [--writers N]
 
-The same of merges. Exit code 1 above 150 ms.
+The same for merges. Exit code 1 above 150 ms.
 
 ./dev bench grow [--mib N] [--kills N]
 
-Writes two gigabytes into one range, which becomes about thirty, kills nodes on the way, and reads all of it back.
-Then deletes it. Exit code 1 unless the ranges are merged again.
+Writes two gigabytes into one range, which becomes about thirty, kills nodes on the way, and reads
+all of it back. Then deletes it. Exit code 1 unless the ranges are merged again.
 
 ./dev bench quiet [--ranges N] [--seconds S]
 
-What 10,000 ranges cost that nobody uses: processor time of a node when idle and while another node is down, memory
-per range, and how long a node takes to serve again. Ends with one line of JSON.
+Measures the cost of 10,000 idle ranges: processor time of a node when idle and while another node
+is down, memory per range, and how long a node takes to serve again. Ends with one line of JSON.
 
 ./dev bench thaw [--rounds N] [--still-s S] [--value-bytes N] [--in-flight N]
 
-Stops one of three nodes for some seconds under puts and lets it go on: what is left of the puts while it catches
-up, in the median and in the worst second. Exit code 1 when the worst is below 30% of before.
+Pauses one of three nodes for some seconds under puts, resumes it, and measures the throughput while
+it catches up, in the median and in the worst second. Exit code 1 when the worst is below 30% of the
+rate before.
 
 ./dev bench snapshot [--rounds N] [--mib N] [--rate N] [--seconds S] [--node-options TEXT]
 
-Moves the replica of a large range to a node and away from it again, while the node's other ranges are written:
-their p99 and longest gap, and the node's longest turn and disk write, with and without. Ends with one line of JSON.
+Moves the replica of a large range to a node and away from it again, while the node's other ranges
+are written. Reports their p99 and longest gap, and the node's longest turn and disk write, with and
+without the move. Ends with one line of JSON.
 
 ./dev bench placement [oracle|transfer|failover|move|scale-out|members]... [--small] [--rate N]
 
-Placement's figures, each beside its bound: timestamps, leader transfer, a killed node, a replica
-that moves, two nodes more, and placement's leader killed, frozen and cut off. Ends with one line of
-JSON; exit code 1 when a bound is missed.
+Measures placement, each figure against its bound: timestamps, leader transfer, a killed node, a
+replica that moves, two added nodes, and placement's leader killed, frozen and cut off. Ends with
+one line of JSON; exit code 1 when a bound is missed.
 
 ./dev bench queue [--rounds N] [--rows N] [--overwrites N] [--retention-s S]
 
-What history costs: scans a queue that was filled and emptied a hundred times beside one that was filled once, and
-overwrites a key a million times. Exit code 1 when the old queue takes half as long again, or the key keeps its history.
+Measures the cost of old versions: scans a queue that was filled and emptied a hundred times and one
+that was filled once, and overwrites a key a million times. Exit code 1 when the old queue takes 50%
+longer, or the key keeps its history.
 TEXT
     [[ ${1:-} != compare ]] || return 0
     help_of_program "$flotilla" bench "$@"

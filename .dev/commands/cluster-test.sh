@@ -1,4 +1,4 @@
-# ./dev cluster-test: run one test of real processes
+# ./dev cluster-test: run one test that starts real processes
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {

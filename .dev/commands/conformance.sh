@@ -1,4 +1,4 @@
-# ./dev conformance: public data files through the Raft core
+# ./dev conformance: run public test data through the Raft core
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {

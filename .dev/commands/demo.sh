@@ -1,4 +1,4 @@
-# ./dev demo: a whole cluster on this machine, under load, with a failure on request
+# ./dev demo: run a local cluster under load, optionally kill a node, and verify the data
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {

@@ -1,4 +1,4 @@
-# ./dev fuzz: random bytes into whatever parses them, for as long as you like
+# ./dev fuzz: fuzz the parsers and decoders
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 fuzz_targets() {
@@ -87,17 +87,17 @@ command_help() {
     cat <<'TEXT'
 ./dev fuzz [NAME...] [--minutes M] [--jobs J] [--list]
 
-Builds the fuzz targets with clang, libFuzzer and the address and undefined-behaviour sanitizers, and
-runs one after the other at low priority, from the committed inputs and what earlier runs kept. Ends
-with one line of JSON; exit code 0 only if nothing was found.
+Builds the fuzz targets with clang, libFuzzer and the address and undefined-behaviour sanitizers,
+and runs one after the other at low priority, from the committed inputs and what earlier runs kept.
+Ends with one line of JSON; exit code 0 only if nothing was found.
 
     NAME          targets (default: all; --list prints them)
-    --minutes M   for each (default 1)
+    --minutes M   time per target (default 1)
     --jobs J      processes at a time (default 1)
 
     ./dev fuzz raft_entry raft_message snapshot_frame txn_command --minutes 10
 
-What was found is in build/fuzz-findings/: it goes into tests/fuzz/corpus/NAME/ with its repair. The
+Findings are saved in build/fuzz-findings/; commit each to tests/fuzz/corpus/NAME/ with its fix. The
 grown corpora stay in build/fuzz-corpus/.
 TEXT
 }

@@ -1,4 +1,4 @@
-# ./dev libraries: RocksDB and gRPC compiled for production, as packages have them
+# ./dev libraries: build RocksDB and gRPC for production, as the packages use them
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {
@@ -7,9 +7,10 @@ command_help() {
 
 Builds RocksDB and gRPC (with Abseil) for production from Debian's own source packages: without the
 assertions that Debian's binary packages are compiled with. That takes about 15 minutes on two
-processors, once for each version and set of flags; ./dev package and ./dev bench compare do it by
-themselves. The result stays in ~/.cache/flotilla, or under $XDG_CACHE_HOME. The demo and the tests use
-Debian's binaries, with one file of RocksDB patched. `flotilla version` says which are in use.
+processors, once for each version and set of flags; ./dev package and ./dev bench compare do it
+automatically. The result stays in ~/.cache/flotilla, or under $XDG_CACHE_HOME. The demo and the
+tests use Debian's binaries, with one file of RocksDB patched. `flotilla version` says which are in
+use.
 
     --build     also build the program and the C library with them, in build/production/
     --path      only patch the system's RocksDB, and print the value of meson's -Dpkg_config_path

@@ -1,4 +1,4 @@
-# ./dev lint: static checks
+# ./dev lint: run the static checks
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 shell_files() {
@@ -94,14 +94,15 @@ command_help() {
     cat <<'TEXT'
 ./dev lint [--new]
 
-With --new it does what continuous integration does: it checks the layering of all files, and runs clang-tidy,
-flake8, shellcheck and mypy on the files that are newer than release 747247ff. Without:
+With --new it does what continuous integration does: it checks the layering of all files, and runs
+clang-tidy, flake8, shellcheck and mypy on the files that are newer than release 747247ff.
 
-Runs clang-tidy, cppcheck, shellcheck, the check of the folders' layering, the check that every patch of
-tests/mutations still applies, and the check that the tests which docs/testing-raft.md names exist. Prose in Markdown
-must keep to 100 columns, and its relative links and anchors must lead somewhere.
-Builds the release binary and checks its hardening, and that of the systemd units. Fails on any finding.
-clang-tidy reads only files that have changed since it found them clean; remove build/tidy to read all.
+Without --new it runs clang-tidy, cppcheck, shellcheck, the check of the folders' layering, the
+check that every patch of tests/mutations still applies, and the check that the tests which
+docs/testing-raft.md names exist. Prose in Markdown must keep to 100 columns, and its relative links
+and anchors must lead somewhere. Builds the release binary and checks its hardening, and that of the
+systemd units. Fails on any finding. clang-tidy reads only files that have changed since it found
+them clean; remove build/tidy to read all.
 TEXT
 }
 

@@ -1,4 +1,4 @@
-# ./dev mutate: bugs put into a copy of the code, which the simulators' rules must catch
+# ./dev mutate: inject known bugs, and check that the simulators catch them
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {

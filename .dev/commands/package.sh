@@ -1,4 +1,4 @@
-# ./dev package: build the Debian packages; try them in a clean root
+# ./dev package: build the Debian packages, and optionally test them in a clean root
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {
@@ -7,8 +7,8 @@ command_help() {
 
 Builds flotilla, libflotilla1, libflotilla-dev and flotilla-bench into build/package/, from a copy
 of the tree, and runs lintian. The program is linked with the libraries for production, which the
-first run compiles (./dev libraries). Ends with one line of JSON; exit code 0 only if lintian finds no
-error and the test, if asked for, passes. debian/README.md tells how to use them.
+first run compiles (./dev libraries). Ends with one line of JSON; exit code 0 only if lintian finds
+no error and the test, if asked for, passes. debian/README.md tells how to use them.
 
     --test      as root: installs, starts, upgrades, removes and purges them in a clean Debian 12.
                 It comes from this machine's apt sources, and stays in build/package-root/.
@@ -61,7 +61,7 @@ command_run() {
     build_packages "$version"
     say "lintian"
     lintian --fail-on error build/package/*.changes >&2 ||
-        die "lintian found errors; lintian-explain-tags TAG says how to mend each"
+        die "lintian found errors; lintian-explain-tags TAG says how to fix each"
     if [[ $# -gt 0 ]]; then
         tests/package/clean_root.sh build/package build/package-root "${@:2}" >&2 ||
             die "the test of the packages failed; see above. Its root stays in build/package-root/run"

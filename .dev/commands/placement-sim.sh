@@ -1,20 +1,20 @@
-# ./dev placement-sim: the planner against up to 1,000 virtual nodes
+# ./dev placement-sim: simulate the planner on up to 1,000 nodes
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {
     cat <<'TEXT'
 ./dev placement-sim [--scenario NAME] [--nodes N] [--seed S] [--ignore-time]
 
-Runs the planner of production against virtual clusters. Prints for each scenario: operators, bytes
-moved beside their lower bound, the spread of replicas, bytes, leaders and load, time to balance,
+Runs the production planner against virtual clusters. Prints for each scenario: operators, bytes
+moved against their lower bound, the spread of replicas, bytes, leaders and load, time to balance,
 flaps, and the longest round. Ends with one line of JSON; exit code 0 only if all bounds of
-docs/placement.md hold. All of it takes a few minutes on one processor.
+docs/placement.md hold. A full run takes a few minutes on one processor.
 
     --scenario NAME  scale-out, scale-in, rack-loss, zone-loss, hot-spots, unequal-disks,
                      slow-node, mass-split, flapping-node, rolling-restart (default: all)
     --nodes N        30 to 1000 (default), with 100 times as many ranges
-    --seed S         of sizes, loads and the first layout (default 1)
-    --ignore-time    do not judge the processor time of a round
+    --seed S         random seed for sizes, loads and the initial layout (default 1)
+    --ignore-time    do not check the processor time of a round
 TEXT
 }
 

@@ -1,4 +1,4 @@
-# ./dev sweep: every small mutant of a file: which of them does no test notice?
+# ./dev sweep: find the small mutations of a file that no test catches
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {

@@ -195,7 +195,7 @@ count_unit_tests() { # build name
         return
     fi
     for file in "build/$1"/meson-logs/{realtime,unit}.code; do
-        [[ -f $file ]] || { fail_stage "there is no $file: its tests have not ended" && return; }
+        [[ -f $file ]] || { fail_stage "there is no $file: its tests did not finish" && return; }
     done
     for file in "build/$1"/meson-logs/*.code; do
         code=$(cat "$file")
@@ -437,9 +437,9 @@ command_help() {
 ./dev test [--quick] [--serial] [--ci] [--secure] [--filter TEXT]
 
 Builds with gcc and runs the tests of real clusters, side by side. Meanwhile clang builds twice, and
-the unit tests run three times: as gcc has built them, under the address and undefined-behaviour
-sanitizers, and those with threads under the thread sanitizer. Ends with a line of JSON and a line of
-text.
+the unit tests run three times: as gcc built them, under the address and undefined-behaviour
+sanitizers, and those with threads under the thread sanitizer. Ends with a line of JSON and a line
+of text.
 
     --quick          the gcc build and its unit tests only
     --serial         one cluster test at a time, and nothing beside it: for a busy machine

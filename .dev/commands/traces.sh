@@ -1,15 +1,15 @@
-# ./dev traces: our own stories of the Raft core
+# ./dev traces: run or rewrite the Raft core's trace tests
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {
     cat <<'TEXT'
 ./dev traces [--rewrite]
 
-Runs our own traces of the Raft core, tests/raft/traces/*.trace: stories of a group, told as commands
-and what they lead to (./dev test runs them too). Without options shows the first difference of each
-file that is not as it is told. Ends with one line of JSON; exit code 0 only if all are.
+Runs the Raft core's trace tests, tests/raft/traces/*.trace, which list commands to a group and
+their expected output (./dev test runs them too). Shows the first difference in each file that
+fails. Ends with one line of JSON; exit code 0 only if all pass.
 
-    --rewrite    what happens replaces what is expected; comments stay. Then read the difference.
+    --rewrite    replace the expected output with the actual one, keeping comments; review the diff
 TEXT
 }
 

@@ -14,11 +14,11 @@ rolling  Three members of placement, three nodes and a router go from $last_rele
          back, in several orders. Reservations and transactions over several ranges run meanwhile,
          some through the released libflotilla; no client may see an error, and the data is verified.
          Then the upgrade is finalized, and the old binary must be refused.
-cold     A rolling upgrade from $first_release must be refused in words, with the way back open.
+cold     A rolling upgrade from $first_release must be refused with a clear message, and leave the old binary usable.
 
 Ends with a line "N passed, N failed". Exit code 0 only if none failed.
 
-    --seed N                 shuffles the last order of restarts another way
+    --seed N                 random seed for the last order of restarts
     --release BINARY         use this build of $last_release: cmd/flotilla in a build directory that has
                              rpc/library/libflotilla.so too
     --first-release BINARY   use this build of $first_release
