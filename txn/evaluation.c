@@ -276,6 +276,7 @@ static enum status find_record(struct txn_evaluation *eval, struct txn_request_r
 
 enum status txn_evaluation_replay(struct txn_evaluation *eval, bool *ret_found) {
     struct txn_request_record record;
+    *ret_found = false;
     enum status status = find_record(eval, &record, ret_found);
     if (*ret_found && txn_attempt_supersedes(eval->command, &record)) *ret_found = false;
     if (status != STATUS_OK || !*ret_found) return status;
