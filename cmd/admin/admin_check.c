@@ -208,13 +208,13 @@ static const char *advise(const struct attempt *attempt, enum verdict verdict, b
     if (verdict == DIFFERENT)
         return "The hashes cannot tell which replica is intact: equal ones may be copies of one "
                "damaged replica. Fewer rows suggest a loss, but do not prove it. Do not remove a "
-               "replica yet. \"Replicas may differ\" in docs/troubleshooting.md says how to find "
+               "replica yet. \"A range is damaged\" in docs/troubleshooting.md says how to find "
                "out.";
     if (outvoted)
         return "Treat the whole directory of the node that cannot read its data as lost, because "
                "its ranges share files. Stop that node, keep the directory, and check the disk. "
                "Start a node with an empty directory, and move the replicas to it (flotilla admin "
-               "range move-replica). \"Replicas may differ\" in docs/troubleshooting.md has the "
+               "range move-replica). \"A range is damaged\" in docs/troubleshooting.md has the "
                "steps.";
     for (uint32_t i = 0; i < attempt->descriptor.replica_count; i++)
         if (attempt->answers[i].state == RANGE_CHECKSUM_UNREADABLE)

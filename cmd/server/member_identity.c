@@ -74,7 +74,7 @@ static enum status load(struct storage_engine *engine, struct buf *error,
         if (status != STATUS_OK)
             buf_printf(error, "the member's identity record is damaged, or from a newer version: "
                               "start the newer binary, or replace this member "
-                              "(docs/troubleshooting.md, A member of placement is lost)");
+                              "(docs/troubleshooting.md, A placement member is lost)");
         else
             status = check_cluster_version(ret_identity, error);
     } else if (status != STATUS_NOT_FOUND) {

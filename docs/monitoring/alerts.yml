@@ -1,5 +1,5 @@
 # Prometheus alert rules for Flotilla. One job whose name begins with "flotilla" is one cluster.
-# README.md says how each is tested.
+# docs/monitoring.md links each alert to its remedy.
 groups:
   - name: flotilla
     rules:

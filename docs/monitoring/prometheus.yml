@@ -1,4 +1,4 @@
-# Scrapes `flotilla dev-cluster`. README.md has the few lines more that TLS needs.
+# Scrapes `flotilla dev-cluster`. docs/monitoring.md has the extra lines that TLS needs.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

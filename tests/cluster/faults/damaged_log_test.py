@@ -89,7 +89,7 @@ class DamagedLog(unittest.TestCase):
                 damage(logs("node3"))
                 self.assertEqual(node.launch().wait(20), 1, node.tail())
                 last = node.log().strip().splitlines()[-1]
-                for words in ("write-ahead log", "move-replica", "empty", "docs/operations.md"):
+                for words in ("write-ahead log", "move-replica", "empty", "docs/troubleshooting.md"):
                     self.assertIn(words, last)
                 shutil.rmtree(c.path("node3"))
                 shutil.copytree(kept, c.path("node3"))
