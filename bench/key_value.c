@@ -224,7 +224,7 @@ static bool judge_read(struct key_value *workload, const struct bench_op *op,
     if (row->version == 0) {
         /* `written` may have been set after the read was sent, so only a key known then counts. */
         if (op->must_exist) {
-            buf_printf(error, "key %" PRIu64 " was acknowledged and is not there", op->subject);
+            buf_printf(error, "key %" PRIu64 " was acknowledged and is missing", op->subject);
             return false;
         }
         workload->misses++;
@@ -234,7 +234,7 @@ static bool judge_read(struct key_value *workload, const struct bench_op *op,
     append_key(&workload->key, op->subject);
     struct slice digits = slice_make(workload->key.data + sizeof(KEY_VALUE_PREFIX) - 1, KEY_DIGITS);
     if (value_belongs(digits, row->value)) return true;
-    buf_printf(error, "key %" PRIu64 " has a value that is not its own", op->subject);
+    buf_printf(error, "key %" PRIu64 " has the value of another key", op->subject);
     return false;
 }
 

@@ -118,8 +118,8 @@ static enum status read_entries(struct ledger *ledger, FILE *file, size_t count,
             sscanf(line, "%zu %" SCNu32 " %" SCNu32 " %15s", &written_n, &issuer, &amount,
                    state_text) != 4 ||
             written_n != n || !parse_state(state_text, &state)) {
-            buf_printf(error, "%s: line %zu is not entry %zu of a ledger; was the file cut?", path,
-                       n + 2, n);
+            buf_printf(error, "%s: line %zu is not entry %zu of a ledger; is the file truncated?",
+                       path, n + 2, n);
             return STATUS_CORRUPTION;
         }
         (void)ledger_add(ledger, issuer, amount); /* it is n: just checked */

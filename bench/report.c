@@ -48,7 +48,7 @@ void bench_append_summary(struct buf *out, const struct bench_report *report) {
                ms(histogram_quantile(latency, 0.9)), ms(histogram_quantile(latency, 0.99)),
                ms(histogram_quantile(latency, 0.999)), ms(latency->max), ms(totals->gap_us));
     buf_printf(out,
-               "attempts sent again %" PRIu64 " (unknown %" PRIu64 ", timed out %" PRIu64
+               "attempts retried %" PRIu64 " (unknown %" PRIu64 ", timed out %" PRIu64
                ", busy %" PRIu64 ", unavailable %" PRIu64 ")\n",
                totals->retries, totals->unknowns, totals->timeouts, totals->busy,
                totals->unavailable);

@@ -128,7 +128,8 @@ static struct named find_named(const struct command_args *args) {
     size_t used;
     struct named named = {.command =
                               command_tree_find(args->root, args->words, args->count, &used)};
-    named.rest = (struct command_args){args->root, args->words + used, args->count - used};
+    named.rest = (struct command_args){args->root, args->words + used, args->count - used,
+                                       named.command->table};
     buf_printf(&named.path, "flotilla");
     for (size_t i = 0; i < used; i++)
         buf_printf(&named.path, " %s", args->words[i]);

@@ -23,6 +23,7 @@ struct command_args {
     const struct command *root; /* the tree of all commands */
     char **words;               /* those after the command's name */
     size_t count;
+    const struct config_table *table; /* its options; commands that share a function differ in it */
 };
 
 /* A title in the help of a group, above the part `first`. */

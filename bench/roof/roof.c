@@ -46,7 +46,7 @@ enum status roof_peer_start(struct roof_peer *peer, roof_serve_fn *serve, struct
         buf_printf(error, "cannot start the peer: %s", strerror(fork_error));
         status = STATUS_IO;
     } else if (read(pipe_fds[0], &peer->port, sizeof(peer->port)) != sizeof(peer->port)) {
-        buf_printf(error, "the peer ended before it served; its reason stands above");
+        buf_printf(error, "the peer exited before it served; see its error above");
         (void)waitpid(pid, NULL, 0); /* it has ended, or is about to */
         status = STATUS_IO;
     } else {

@@ -39,7 +39,6 @@ static const struct config_table metrics_table = {
 };
 
 struct admin {
-    const struct config_table *table;
     struct admin_options options;
     struct rpc_loop *loop;
     bool answered;
@@ -61,7 +60,7 @@ static void metrics_came(void *ctx, const struct rpc_status *status, struct slic
         return;
     }
     bool older = status->code == RPC_UNIMPLEMENTED;
-    common_complain_text(admin->table->command, "%.*s%s", (int)status->text.len,
+    common_complain_text(metrics_table.command, "%.*s%s", (int)status->text.len,
                          (const char *)status->text.data,
                          older ? "; is it a flotilla server of this version?" : "");
     admin->exit_code = CMD_FAILED;
@@ -95,27 +94,22 @@ enum status admin_router_new(struct rpc_loop *loop, const char *placement,
     return router_runtime_new(loop, &config, error, ret_runtime);
 }
 
-static int run_admin(const struct config_table *table, void (*run)(struct admin *admin),
-                     const struct command_args *args) {
-    struct admin admin = {.table = table};
-    int loaded = common_load(table, args, &admin.options, &admin.options.common);
+static int run(const struct command_args *args) {
+    struct admin admin = {0};
+    int loaded = common_load(args->table, args, &admin.options, &admin.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     /* The answer speaks for itself; connections coming and going do not matter here. */
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
     admin.loop = security_loop_new();
-    run(&admin);
+    run_metrics(&admin);
     rpc_loop_free(admin.loop);
-    config_free_values(table, &admin.options);
+    config_free_values(args->table, &admin.options);
     return admin.exit_code;
-}
-
-static int run_metrics_command(const struct command_args *args) {
-    return run_admin(&metrics_table, run_metrics, args);
 }
 
 const struct command command_admin_metrics = {
     .name = "metrics",
     .help = "print the metrics of one server",
-    .run = run_metrics_command,
+    .run = run,
     .table = &metrics_table,
 };

@@ -419,7 +419,4 @@ static const struct command *const members_parts[] = {&command_list, &command_ad
                                                       &command_transfer, NULL};
 
 const struct command command_admin_members = {
-    .name = "members",
-    .help = "list, add or remove members of placement",
-    .parts = members_parts,
-};
+    .name = "members", .help = "list, add or remove members of placement", .parts = members_parts};

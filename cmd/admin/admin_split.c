@@ -137,9 +137,10 @@ static int ask_until_done(struct split *split) {
     return CMD_OK;
 }
 
-static int run(const struct config_table *table, enum router_op op,
-               const struct command_args *args) {
-    struct split split = {.table = table, .op = op};
+static int run(const struct command_args *args) {
+    const struct config_table *table = args->table;
+    struct split split = {.table = table,
+                          .op = table == &split_table ? ROUTER_SPLIT : ROUTER_MERGE};
     struct buf error = {0};
     int exit_code = CMD_USAGE;
     int loaded = common_load(table, args, &split.options, &split.options.common);
@@ -162,24 +163,12 @@ static int run(const struct config_table *table, enum router_op op,
     return exit_code;
 }
 
-static int admin_split(const struct command_args *args) {
-    return run(&split_table, ROUTER_SPLIT, args);
-}
-
-static int admin_merge(const struct command_args *args) {
-    return run(&merge_table, ROUTER_MERGE, args);
-}
-
 const struct command command_admin_split = {
-    .name = "split",
-    .help = "split a range in two at a key",
-    .run = admin_split,
-    .table = &split_table,
-};
+    .name = "split", .help = "split a range in two at a key", .run = run, .table = &split_table};
 
 const struct command command_admin_merge = {
     .name = "merge",
     .help = "merge the two ranges that meet at a key",
-    .run = admin_merge,
+    .run = run,
     .table = &merge_table,
 };

@@ -333,8 +333,8 @@ static bool take_steps(struct recovery *recovery) {
         if ((left == 0 && before == 0) || rpc_loop_now_us(session->loop) >= deadline_us)
             return tell_steps(recovery, "remaining") == 0 ||
                    maintenance_fail(session,
-                                    "some keys are still not served (see docs/troubleshooting.md "
-                                    "on a range that has lost its majority)");
+                                    "some keys are still not served (docs/troubleshooting.md, A "
+                                    "range has lost its majority)");
         if (left != before && left > 0) fprintf(recovery->text, "%zu ranges to go\n", left);
         before = left;
         admin_pause(session->loop, ROUND_US);

@@ -141,8 +141,10 @@ static int ask(struct admin_asker *asker, enum placement_admin_what what, bool j
     return CMD_OK;
 }
 
-static int run(const struct config_table *table, enum placement_admin_what what,
-               const struct command_args *args) {
+static int run(const struct command_args *args) {
+    const struct config_table *table = args->table;
+    enum placement_admin_what what =
+        table == &status_table ? PLACEMENT_ADMIN_UPGRADE : PLACEMENT_ADMIN_UPGRADE_FINALIZE;
     struct upgrade_options options = {0};
     struct admin_asker asker;
     int exit_code = common_load(table, args, &options, &options.common);
@@ -155,22 +157,11 @@ static int run(const struct config_table *table, enum placement_admin_what what,
     return exit_code;
 }
 
-static int run_status(const struct command_args *args) {
-    return run(&status_table, PLACEMENT_ADMIN_UPGRADE, args);
-}
-
-static int run_finalize(const struct command_args *args) {
-    return run(&finalize_table, PLACEMENT_ADMIN_UPGRADE_FINALIZE, args);
-}
-
-static const struct command command_status = {.name = "status",
-                                              .help = "show the progress of an upgrade",
-                                              .run = run_status,
-                                              .table = &status_table};
+static const struct command command_status = {
+    .name = "status", .help = "show an upgrade's progress", .run = run, .table = &status_table};
 static const struct command command_finalize = {.name = "finalize",
-                                                .help =
-                                                    "finalize an upgrade; this cannot be undone",
-                                                .run = run_finalize,
+                                                .help = "finalize an upgrade, irreversibly",
+                                                .run = run,
                                                 .table = &finalize_table};
 
 static const struct command *const parts[] = {&command_status, &command_finalize, NULL};

@@ -210,7 +210,5 @@ const struct command command_admin_user = {
 
 static const struct command *const role_parts[] = {&role_list,  &role_add,    &role_remove,
                                                    &role_grant, &role_revoke, NULL};
-const struct command command_admin_role = {.name = "role",
-                                           .help =
-                                               "manage roles and their permissions on key prefixes",
-                                           .parts = role_parts};
+const struct command command_admin_role = {
+    .name = "role", .help = "manage roles and their permissions", .parts = role_parts};

@@ -189,29 +189,14 @@ static int run_hot_issuer(const struct config_table *table, struct hot_issuer_op
     return exit_code;
 }
 
-static int run_table(const struct config_table *table, const struct command_args *args) {
+static int run_workload(const struct command_args *args) {
+    const struct config_table *table = args->table;
     struct hot_issuer_options options = {0};
     int loaded = common_load(table, args, &options, &options.common);
     if (loaded != COMMON_GO_ON) return loaded;
     int exit_code = run_hot_issuer(table, &options);
     config_free_values(table, &options);
     return exit_code;
-}
-
-static int bench_hot_issuer(const struct command_args *args) {
-    return run_table(&hot_issuer_table, args);
-}
-
-static int bench_hot_pair(const struct command_args *args) {
-    return run_table(&hot_pair_table, args);
-}
-
-static int bench_counterparties(const struct command_args *args) {
-    return run_table(&counterparties_table, args);
-}
-
-static int bench_bank(const struct command_args *args) {
-    return run_table(&bank_table, args);
 }
 
 /* ---- verify ---- */
@@ -350,28 +335,28 @@ static int bench_split_keys(const struct command_args *args) {
 const struct command command_bench_hot_issuer = {
     .name = "hot-issuer",
     .help = "reserve against issuers' limits, one of them hot",
-    .run = bench_hot_issuer,
+    .run = run_workload,
     .table = &hot_issuer_table,
 };
 
 const struct command command_bench_hot_pair = {
     .name = "hot-pair",
     .help = "reserve against the same two limits, in two ranges",
-    .run = bench_hot_pair,
+    .run = run_workload,
     .table = &hot_pair_table,
 };
 
 const struct command command_bench_counterparties = {
     .name = "counterparties",
     .help = "reserve against two limits at once",
-    .run = bench_counterparties,
+    .run = run_workload,
     .table = &counterparties_table,
 };
 
 const struct command command_bench_bank = {
     .name = "bank",
     .help = "transfer between accounts in different ranges",
-    .run = bench_bank,
+    .run = run_workload,
     .table = &bank_table,
 };
 

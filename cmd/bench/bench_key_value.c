@@ -217,56 +217,35 @@ static int run_key_value(const struct config_table *table, const char *unit,
     return exit_code;
 }
 
-static int run_command(const struct config_table *table, const char *unit,
-                       const struct command_args *args) {
+/* What the report calls the operations. */
+static const char *unit_of(const struct config_table *table) {
+    if (table == &put_table) return "puts";
+    if (table == &get_table) return "gets";
+    return table == &scan_table ? "scans" : "operations";
+}
+
+static int run_command(const struct command_args *args) {
+    const struct config_table *table = args->table;
     struct key_value_options options = {0};
     int loaded = common_load(table, args, &options, &options.common);
     if (loaded != COMMON_GO_ON) return loaded;
-    int exit_code = run_key_value(table, unit, &options);
+    int exit_code = run_key_value(table, unit_of(table), &options);
     config_free_values(table, &options);
     return exit_code;
 }
 
-static int bench_put(const struct command_args *args) {
-    return run_command(&put_table, "puts", args);
-}
-
-static int bench_get(const struct command_args *args) {
-    return run_command(&get_table, "gets", args);
-}
-
-static int bench_mixed(const struct command_args *args) {
-    return run_command(&mixed_table, "operations", args);
-}
-
-static int bench_scan(const struct command_args *args) {
-    return run_command(&scan_table, "scans", args);
-}
-
 const struct command command_bench_put = {
-    .name = "put",
-    .help = "write single keys",
-    .run = bench_put,
-    .table = &put_table,
-};
+    .name = "put", .help = "write single keys", .run = run_command, .table = &put_table};
 
 const struct command command_bench_get = {
-    .name = "get",
-    .help = "read single keys",
-    .run = bench_get,
-    .table = &get_table,
-};
+    .name = "get", .help = "read single keys", .run = run_command, .table = &get_table};
 
 const struct command command_bench_mixed = {
     .name = "mixed",
     .help = "read and write single keys",
-    .run = bench_mixed,
+    .run = run_command,
     .table = &mixed_table,
 };
 
 const struct command command_bench_scan = {
-    .name = "scan",
-    .help = "run short scans",
-    .run = bench_scan,
-    .table = &scan_table,
-};
+    .name = "scan", .help = "run short scans", .run = run_command, .table = &scan_table};

@@ -41,12 +41,8 @@ static int run(struct kv_session *session, void *target) {
 
 static int cmd_delete(const struct command_args *args) {
     struct delete_options options = {0};
-    return kv_main(&delete_table, args, &options, &options.kv, run);
+    return kv_main(args, &options, &options.kv, run);
 }
 
 const struct command command_delete = {
-    .name = "delete",
-    .help = "delete a key",
-    .run = cmd_delete,
-    .table = &delete_table,
-};
+    .name = "delete", .help = "delete a key", .run = cmd_delete, .table = &delete_table};

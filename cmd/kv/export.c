@@ -178,7 +178,7 @@ static int run_export(struct kv_session *session, void *target) {
 
 static int cmd_export(const struct command_args *args) {
     struct export_options options = {0};
-    return kv_main(&export_table, args, &options, &options.kv, run_export);
+    return kv_main(args, &options, &options.kv, run_export);
 }
 
 const struct command command_export = {

@@ -90,12 +90,8 @@ static int run(struct kv_session *session, void *target) {
 
 static int cmd_get(const struct command_args *args) {
     struct get_options options = {0};
-    return kv_main(&get_table, args, &options, &options.kv, run);
+    return kv_main(args, &options, &options.kv, run);
 }
 
 const struct command command_get = {
-    .name = "get",
-    .help = "print the value of a key",
-    .run = cmd_get,
-    .table = &get_table,
-};
+    .name = "get", .help = "print the value of a key", .run = cmd_get, .table = &get_table};

@@ -329,7 +329,7 @@ static int run_import(struct kv_session *session, void *target) {
 
 static int cmd_import(const struct command_args *args) {
     struct import_options options = {0};
-    return kv_main(&import_table, args, &options, &options.kv, run_import);
+    return kv_main(args, &options, &options.kv, run_import);
 }
 
 const struct command command_import = {

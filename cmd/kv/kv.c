@@ -62,8 +62,9 @@ static int check_output(const struct kv_session *session, int exit_code) {
     return exit_code == CMD_OK ? CMD_FAILED : exit_code;
 }
 
-int kv_main(const struct config_table *table, const struct command_args *args, void *target,
-            struct kv_options *options, int (*run)(struct kv_session *session, void *target)) {
+int kv_main(const struct command_args *args, void *target, struct kv_options *options,
+            int (*run)(struct kv_session *session, void *target)) {
+    const struct config_table *table = args->table;
     int loaded = common_load(table, args, target, &options->common);
     if (loaded != COMMON_GO_ON) return loaded;
     struct kv_session session = {.table = table, .options = options};

@@ -58,8 +58,8 @@ struct kv_options {
 struct kv_session;
 
 /* Loads the options into `target`, whose member is `options`, and runs the command. */
-int kv_main(const struct config_table *table, const struct command_args *args, void *target,
-            struct kv_options *options, int (*run)(struct kv_session *session, void *target));
+int kv_main(const struct command_args *args, void *target, struct kv_options *options,
+            int (*run)(struct kv_session *session, void *target));
 
 const struct kv_options *kv_session_options(const struct kv_session *session);
 

@@ -67,12 +67,8 @@ static int run(struct kv_session *session, void *target) {
 
 static int cmd_put(const struct command_args *args) {
     struct put_options options = {0};
-    return kv_main(&put_table, args, &options, &options.kv, run);
+    return kv_main(args, &options, &options.kv, run);
 }
 
 const struct command command_put = {
-    .name = "put",
-    .help = "set the value of a key",
-    .run = cmd_put,
-    .table = &put_table,
-};
+    .name = "put", .help = "set the value of a key", .run = cmd_put, .table = &put_table};

@@ -126,12 +126,8 @@ static int run(struct kv_session *session, void *target) {
 
 static int cmd_scan(const struct command_args *args) {
     struct scan_options options = {0};
-    return kv_main(&scan_table, args, &options, &options.kv, run);
+    return kv_main(args, &options, &options.kv, run);
 }
 
 const struct command command_scan = {
-    .name = "scan",
-    .help = "list keys and values in order",
-    .run = cmd_scan,
-    .table = &scan_table,
-};
+    .name = "scan", .help = "list keys and values in order", .run = cmd_scan, .table = &scan_table};

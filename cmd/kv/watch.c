@@ -193,12 +193,8 @@ static int run(struct kv_session *session, void *target) {
 
 static int cmd_watch(const struct command_args *args) {
     struct watch_options options = {0};
-    return kv_main(&watch_table, args, &options, &options.kv, run);
+    return kv_main(args, &options, &options.kv, run);
 }
 
 const struct command command_watch = {
-    .name = "watch",
-    .help = "stream changes to keys",
-    .run = cmd_watch,
-    .table = &watch_table,
-};
+    .name = "watch", .help = "stream changes to keys", .run = cmd_watch, .table = &watch_table};

@@ -68,7 +68,7 @@ static int run(struct kv_session *session, void *target) {
 
 static int cmd_write(const struct command_args *args) {
     struct write_options options = {0};
-    return kv_main(&write_table, args, &options, &options.kv, run);
+    return kv_main(args, &options, &options.kv, run);
 }
 
 const struct command command_write = {
