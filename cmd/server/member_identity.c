@@ -19,8 +19,9 @@ static enum status check_not_a_node(struct storage_engine *engine, struct buf *e
         buf_printf(error, "cannot read the data directory: %s", status_text(status));
         return status;
     }
-    buf_printf(error,
-               "the data directory belongs to a node: give placement a directory of its own");
+    buf_printf(
+        error,
+        "the data directory belongs to `flotilla node`: give placement a directory of its own");
     return STATUS_MISMATCH;
 }
 

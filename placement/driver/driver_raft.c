@@ -17,8 +17,9 @@ static enum status check_not_a_node(const struct placement_driver *driver, struc
     buf_done(&identity);
     if (status == STATUS_NOT_FOUND) return STATUS_OK;
     if (status) return status;
-    buf_printf(error,
-               "the data directory belongs to a node: give placement a directory of its own");
+    buf_printf(
+        error,
+        "the data directory belongs to `flotilla node`: give placement a directory of its own");
     return STATUS_MISMATCH;
 }
 

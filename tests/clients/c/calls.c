@@ -432,9 +432,9 @@ Test(plaintext, carries_no_password_and_leaves_loopback_only_when_asked_to) {
         struct flotilla_config config;
         const char *words;
     } cases[] = {
-        {{size, .addresses = beyond}, "beyond loopback"},
-        {{size, .addresses = beyond, .certs_dir = ""}, "beyond loopback"},
-        {{size, .placement = beyond}, "beyond loopback"},
+        {{size, .addresses = beyond}, "not a loopback address"},
+        {{size, .addresses = beyond, .certs_dir = ""}, "not a loopback address"},
+        {{size, .placement = beyond}, "not a loopback address"},
         {{size, .addresses = "127.0.0.1:1", .insecure = true, .user = "ada", .password = "secret"},
          "needs a password and TLS"},
     };

@@ -149,7 +149,7 @@ class BeyondLoopback(Refusals):
                        ["admin", "status", "--placement", servers.placement_address],
                        ["placement", "--backup", servers.path("backup"),
                         "--placement", servers.placement_address]):
-            self.refuses(client, "beyond loopback")
+            self.refuses(client, "not a loopback address")
         for process in reversed(servers.processes()):
             process.kill()
             self.refuses(process.arguments, "--insecure-listen-anywhere")

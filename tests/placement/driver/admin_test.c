@@ -97,7 +97,7 @@ Test(placement_admin, refusals_say_what_to_do) {
         {PLACEMENT_ADMIN_SETTING_SET, "", "moves", "many", STATUS_INVALID, "a number from 1"},
         {PLACEMENT_ADMIN_SETTING_SET, "", "mooves", "1", STATUS_NOT_FOUND, "moves"},
         {PLACEMENT_ADMIN_SCHEDULER_SET, "", "sleep", "paused", STATUS_INVALID, "balance-leaders"},
-        {PLACEMENT_ADMIN_NODES, "nobody", "", "", STATUS_NOT_FOUND, "none"},
+        {PLACEMENT_ADMIN_NODES, "nobody", "", "", STATUS_NOT_FOUND, "no node"},
         {(enum placement_admin_what)99, "", "", "", STATUS_INVALID, "does not support"},
     };
     uint64_t applied = group_status(&group).applied_index;

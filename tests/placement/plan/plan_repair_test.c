@@ -288,5 +288,5 @@ Test(plan_repair, a_joint_configuration_is_no_lost_quorum) {
     for (uint32_t i = 0; i < cluster.ranges[0].replica_count; i++)
         cluster.ranges[0].replicas[i].role = PLAN_CHANGING;
     cluster_round(&cluster);
-    cr_assert(!cluster_says(&cluster, "stands still"));
+    cr_assert(!cluster_says(&cluster, "is unavailable"));
 }
