@@ -3,13 +3,10 @@
  *
  * Keys are sampled. Each operation draws a number and is kept when that is below a threshold, which
  * is halved whenever the samples are too many. So all operations have the same chance, and nearly
- * all cost one multiplication. A sample is the key's group (split_point.h). That may be
+ * all cost one multiplication. A sample is the key's group (split_point.c). That may be
  * the whole key, so only who may read it is shown it (docs/security.md). */
 #ifndef FLOTILLA_RANGE_ACTIVITY_H
 #define FLOTILLA_RANGE_ACTIVITY_H
-
-#include <pthread.h>
-#include <stdatomic.h>
 
 #include "base/telemetry/key_counts.h"
 
@@ -23,7 +20,7 @@ struct range_store;
 /* A write is a command at its leader, refused or not. A read is one key, or one scan. */
 enum range_operation { RANGE_WRITES, RANGE_READS, RANGE_OPERATIONS };
 
-/* As stages.h explains them, in their order. */
+/* As stages.c explains them, in their order. */
 #define RANGE_SLOW_STAGES 7u
 extern const char *const range_slow_stage_names[RANGE_SLOW_STAGES];
 
@@ -47,48 +44,5 @@ struct range_activity {
 /* Any thread. The result needs range_activity_done. */
 void range_store_take_activity(struct range_store *store, struct range_activity *ret_activity);
 void range_activity_done(struct range_activity *activity);
-
-/* ---- inside range/ ---- */
-
-struct range_sampler {
-    uint64_t draw;              /* the last one; the worker's */
-    _Atomic uint64_t total;     /* operations ever; the worker writes it */
-    _Atomic uint64_t threshold; /* written under the lock, as all below */
-    uint64_t total_taken;
-    uint32_t count, cap;
-    struct range_sample *samples;
-};
-
-/* Of a worker. */
-struct range_worker_activity {
-    pthread_mutex_t lock;
-    struct range_sampler samplers[RANGE_OPERATIONS];
-    uint32_t slow_count;
-    struct range_slow_write slow[RANGE_SLOW_WRITES_MAX];
-};
-
-void range_worker_activity_init(struct range_worker_activity *activity);
-void range_worker_activity_done(struct range_worker_activity *activity);
-void range_activity_sample(struct range_worker_activity *activity, enum range_operation kind,
-                           struct slice key);
-void range_activity_note_slow(struct range_worker_activity *activity,
-                              const struct range_slow_write *write);
-
-/* Counts an operation. True: range_activity_sample is to be told its key. The generator is a linear
- * congruential one of its own: looking at the load must not change what else the worker draws. */
-static inline bool range_activity_count(struct range_worker_activity *activity,
-                                        enum range_operation kind) {
-    struct range_sampler *sampler = &activity->samplers[kind];
-    uint64_t total = atomic_load_explicit(&sampler->total, memory_order_relaxed);
-    atomic_store_explicit(&sampler->total, total + 1, memory_order_relaxed);
-    sampler->draw = sampler->draw * UINT64_C(6364136223846793005) + 1;
-    return sampler->draw <= atomic_load_explicit(&sampler->threshold, memory_order_relaxed);
-}
-
-/* Which of its `count` keys the write that was just counted is told by. */
-static inline uint32_t range_activity_pick(const struct range_worker_activity *activity,
-                                           uint32_t count) {
-    return (uint16_t)(activity->samplers[RANGE_WRITES].draw >> 16) % count;
-}
 
 #endif

@@ -1,4 +1,4 @@
-/* What a transaction says about its locks for update (update_locks.h). It travels with the keys of
+/* What a transaction says about its locks for update (update_locks.c). It travels with the keys of
  * a GET, which then reads nothing: the version of each row is an enum range_claim_answer. */
 #ifndef FLOTILLA_RANGE_CLAIM_H
 #define FLOTILLA_RANGE_CLAIM_H

@@ -5,7 +5,6 @@
 #include "base/slice.h"
 
 struct range_store;
-struct range_worker;
 
 struct range_contention {
     uint64_t range_id;
@@ -20,8 +19,5 @@ struct range_contention {
  * Any thread. Slices are valid during the callback. */
 typedef void range_contention_fn(void *ctx, const struct range_contention *wait);
 void range_store_contention(struct range_store *store, range_contention_fn *each, void *ctx);
-
-/* The worker's thread, at each tick. */
-void range_contention_publish(struct range_worker *worker);
 
 #endif

@@ -185,3 +185,17 @@ enum status range_descriptor_decode(struct decoder *in, struct range_descriptor 
     range_descriptor_done(ret_descriptor);
     return STATUS_CORRUPTION;
 }
+
+#define GROUP_SLASHES 2u
+
+size_t range_key_group_len(struct slice key) {
+    uint32_t slashes = 0;
+    for (size_t i = 0; i < key.len; i++)
+        if (key.data[i] == '/' && ++slashes == GROUP_SLASHES) return i + 1;
+    return 0;
+}
+
+struct slice range_key_group(struct slice key) {
+    size_t len = range_key_group_len(key);
+    return len > 0 ? slice_make(key.data, len) : key;
+}

@@ -120,7 +120,7 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 #define RANGE_GET_STEPS 2u /* of a key that is looked up */
 
 /* ---- watches ---- */
-#define RANGE_EFFECTS_BYTES (4u << 20)      /* remembered effects, per worker (effects.h) */
+#define RANGE_EFFECTS_BYTES (4u << 20)      /* remembered effects, per worker (effects.c) */
 #define RANGE_WATCH_CLOSING_US_MAX 1000000u /* for the answer to one whose time is over */
 #define RANGE_WATCHES_MAX 16384u            /* that wait, per worker */
 
@@ -143,7 +143,7 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 /* The same in keys that are looked up in the engine: each takes as long as dozens of steps. */
 #define RANGE_APPLY_ROUND_SEEKS 1024u
 
-/* ---- apply states (positions.h) ---- */
+/* ---- apply states (positions.c) ---- */
 #define RANGE_POSITION_SLOTS 64u /* rows that hold the states of a round each, per worker */
 #define RANGE_POSITION_ROW_MAX \
     4096u /* states in one of them; further ones have rows of their own */
@@ -223,7 +223,7 @@ _Static_assert(RANGE_APPEND_BYTES_MAX + TXN_COMMAND_BYTES_MAX + RANGE_FRAME_FLUS
                    RANGE_FRAME_BYTES_MAX,
                "an append with the largest entry still fits behind a frame not yet flushed");
 
-/* Longer than any message is on its way, and than any report of a node is old (tombstone.h). */
+/* Longer than any message is on its way, and than any report of a node is old (tombstone.c). */
 #define RANGE_TOMBSTONE_PAUSE_US UINT64_C(3600000000)
 
 #endif

@@ -18,14 +18,13 @@
 #define RANGE_FLOOR_MAX (UINT64_C(1) << 52)
 
 struct range_store;
-struct range_worker;
 
 enum range_maintenance_kind {
-    RANGE_MAINTAIN_CHECKSUM = 1,    /* range_id, check_id: the leader proposes it (checksum.h) */
+    RANGE_MAINTAIN_CHECKSUM = 1,    /* range_id, check_id: the leader proposes it (checksum.c) */
     RANGE_MAINTAIN_CHECKSUM_RESULT, /* check_id */
     RANGE_MAINTAIN_REPLICAS,
-    RANGE_MAINTAIN_FENCE,   /* node_id (fence.h) */
-    RANGE_MAINTAIN_RECOVER, /* range_id, floor and all behind it: one step (unsafe_recovery.h) */
+    RANGE_MAINTAIN_FENCE,   /* node_id (fence.c) */
+    RANGE_MAINTAIN_RECOVER, /* range_id, floor and all behind it: one step (unsafe_recovery.c) */
     RANGE_MAINTAIN_CREATE,  /* start, end, floor: an empty range, unless this node has such keys */
     RANGE_MAINTAIN_DISCARD, /* range_id, span_version: deletes a replica that has no majority */
 };
@@ -94,7 +93,5 @@ void range_survivors_done(struct range_survivors *survivors);
  * TOO_LARGE, IO. */
 enum status range_store_maintain(struct range_store *store, struct slice bytes,
                                  struct buf *reply) MUST_CHECK;
-/* The part of it that the range's worker does, in its turn. */
-void range_maintenance_take(struct range_worker *worker, struct slice bytes);
 
 #endif

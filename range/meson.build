@@ -114,6 +114,7 @@ range_sources = files(
   'split_merge/split_load.c',
   'split_merge/split_point.c',
   'stats/activity.c',
+  'stats/heat.c',
   'stats/rates.c',
   'stats/stages.c',
   'stats/status.c',

@@ -24,8 +24,5 @@ struct range_orphan_sweep {
  * nothing on a node without locks. Any thread. */
 void range_orphans_sweep(struct range_store *store, struct range_orphan_sweep *sweep,
                          struct buf *out);
-/* The same of one range, always from the first transaction, for locks up to that timestamp. */
-void range_orphans_append(struct range_store *store, const struct range_descriptor *range,
-                          uint64_t old_ts, struct buf *out);
 
 #endif

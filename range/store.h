@@ -209,7 +209,7 @@ uint32_t range_store_version(const struct range_store *store);
  * first one, all users but root are answered UNAVAILABLE. */
 void range_store_set_policy(struct range_store *store, struct access_policy *policy);
 /* Placement says: every node is there, and no replica has an outdated descriptor. Tombstones are
- * collected by it (tombstone.h). Always from the same thread. */
+ * collected by it (tombstone.c). Always from the same thread. */
 void range_store_all_current(struct range_store *store);
 
 /* Leaders go elsewhere (shutdown, draining). Ask range_store_status how many are left, and which of
@@ -230,7 +230,7 @@ bool range_store_declines(struct range_store *store);
 void range_store_transfer(struct range_store *store, uint64_t range_id, uint64_t to_node);
 
 /* ---- orders ----
- * What placement wants of a range that this node leads (orders.h): told again and again until it
+ * What placement wants of a range that this node leads (orders.c): told again and again until it
  * shows in the reports, and forgotten when it is not. */
 enum range_order_kind {
     RANGE_ORDER_MOVE = 1, /* `to_node` has a voter, `from_node` no replica; either may be 0 */

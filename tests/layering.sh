@@ -1,11 +1,11 @@
 #!/bin/bash
-# Checks the one-way dependencies of docs/architecture.md by reading every #include. Prints one line for
-# each violation and ends with exit code 1 if there was one. Without arguments it checks the tree it is in;
-# with a directory, that one.
+# Checks the one-way dependencies of docs/internals/architecture.md by reading every #include, and
+# the size of folders. Prints one line for each violation and ends with exit code 1 if there was one.
+# Without arguments it checks the tree it is in; with a directory, that one.
 set -euo pipefail
 cd "${1:-$(dirname "$0")/..}"
 
-folders="base raft storage txn range placement rpc bench cmd"
+folders="base raft storage txn range placement rpc clients bench cmd"
 # Libraries inside of a folder, with dependencies of their own.
 inner_folders="raft/host placement/plan"
 
@@ -21,9 +21,18 @@ allowed_for() {
     placement) echo placement/plan raft raft/host txn storage base ;;
     range) echo raft raft/host txn storage base ;;
     rpc) echo range placement placement/plan raft raft/host txn storage base ;;
+    clients) echo rpc range placement txn base ;;
     bench | cmd | tests) echo "$folders $inner_folders" ;;
     esac
 }
+
+# The components of a node's store, from low to high. Each includes only those before it, by their
+# one header range/NAME/NAME.h; formats/ has no state, and a header for each format. Only the two
+# that orchestrate include the state of others. Headers directly in range/ are everybody's.
+range_order="formats core apply node inbox requests stats snapshot peers locks read compare gc
+    split_merge admin replica repair worker"
+range_orchestrators="replica worker"
+SOURCES_PER_FOLDER_MAX=32
 
 # Libraries that belong to one folder: a pattern of the header and who may include it.
 library_rules() {
@@ -77,6 +86,36 @@ check_own() { # file folder included
     fi
 }
 
+is_below() { # lower higher order
+    local name
+    for name in $3; do
+        [[ $name != "$2" ]] || return 1
+        [[ $name != "$1" ]] || return 0
+    done
+    return 1
+}
+
+check_range() { # file included
+    [[ $2 =~ ^range/([a-z_]+)/(.*)$ && $1 != tests/* ]] || return 0
+    local theirs=${BASH_REMATCH[1]} header=${BASH_REMATCH[2]} own=""
+    [[ ! $1 =~ ^range/([a-z_]+)/ ]] || own=${BASH_REMATCH[1]}
+    if [[ $own == "$theirs" || ($theirs == router && $1 != range/*) ]]; then
+        return 0
+    elif ! contains "${range_order//$'\n'/ }" "$own" || ! is_below "$theirs" "$own" "$range_order"; then
+        complain "$1" "\"$2\" is not below it (range_order in tests/layering.sh)"
+    elif [[ $theirs != formats && $header != "$theirs.h" ]] && ! contains "$range_orchestrators" "$own"; then
+        complain "$1" "range/$theirs/ keeps \"$2\" to itself; include range/$theirs/$theirs.h"
+    fi
+}
+
+check_sizes() { # folder
+    local count folder
+    while read -r count folder; do
+        [[ $count -le $SOURCES_PER_FOLDER_MAX ]] ||
+            complain "$folder/" "$count source files are too many for one folder; make a sub-folder"
+    done < <(find "$1" \( -name '*.[ch]' -o -name '*.py' \) -printf '%h\n' | sort | uniq -c)
+}
+
 check_library() { # file folder included
     local pattern who
     while read -r pattern who; do
@@ -103,12 +142,14 @@ for top in $folders tests; do
         folder=$owner
         if [[ ${included:0:1} == '"' ]]; then
             check_own "$file" "$folder" "$name"
+            check_range "$file" "$name"
         fi
         # A library in quotes is still that library.
         check_library "$file" "$folder" "$name"
         check_purity "$file" "$folder" "$name"
     done < <(grep -rEo --include='*.[ch]' '^[[:space:]]*#[[:space:]]*include[[:space:]]*("[^"]+"|<[^>]+>)' "$top" |
         sed -E 's/:[[:space:]]*#[[:space:]]*include[[:space:]]*/:/')
+    check_sizes "$top"
     files=$((files + $(find "$top" -name '*.[ch]' | wc -l)))
 done
 

@@ -10,16 +10,19 @@
  *
  * The core is told in the middle of the round, before the round is written: until then nothing it
  * decides leaves this worker, and a write that fails ends the process. */
-#include "range/admin/change.h"
+#include "range/admin/internal.h"
 
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "base/log.h"
-#include "range/admin/membership.h"
 #include "range/metrics.h"
-#include "range/snapshot/snapshot_send.h"
-#include "range/worker/worker.h"
+#include "range/node/node.h"
+#include "range/peers/peers.h"
+#include "range/requests/requests.h"
+#include "range/snapshot/snapshot.h"
+#include "range/split_merge/split_merge.h"
+#include "range/stats/stats.h"
 
 /* ---- asking ---- */
 
@@ -76,7 +79,7 @@ static uint64_t leave_patience_us(const struct range_replica *replica) {
 /* Before an entry of its own term is applied, the log may hold a change that nobody here knows. */
 static bool under_way(const struct range_replica *replica) {
     return !range_replica_may_propose(replica) || replica->descriptor.joint ||
-           range_merge_binds(replica) || replica->changes.index > replica->applied.applied.index;
+           range_merge_binds(replica) || replica->changes->index > replica->applied.applied.index;
 }
 
 enum status range_change_propose(struct range_replica *replica, const struct range_request *request,
@@ -101,7 +104,7 @@ enum status range_change_propose(struct range_replica *replica, const struct ran
     status = raft_propose_conf_change(replica->raft, &change, ret_id);
     buf_done(&context);
     if (status != STATUS_OK) return STATUS_BUSY; /* it hands its leadership over */
-    replica->changes.index = ret_id->index;
+    replica->changes->index = ret_id->index;
     return STATUS_OK;
 }
 
@@ -109,8 +112,8 @@ enum status range_change_propose(struct range_replica *replica, const struct ran
  * may make it miss the moment. */
 void range_change_tick(struct range_replica *replica) {
     if (!replica->leads || !replica->descriptor.joint) return;
-    if (replica->worker->now_us < replica->changes.leave_retry_us) return;
-    replica->changes.leave_retry_us = replica->worker->now_us + leave_patience_us(replica);
+    if (replica->worker->now_us < replica->changes->leave_retry_us) return;
+    replica->changes->leave_retry_us = replica->worker->now_us + leave_patience_us(replica);
     struct raft_conf_change leave = {.transition = RAFT_TRANSITION_AUTO};
     range_replica_touch(replica);
     enum status status = raft_propose_conf_change(replica->raft, &leave, NULL);
@@ -130,7 +133,7 @@ static void reply_changed(struct range_pending *pending) {
 }
 
 void range_change_settle(struct range_replica *replica, struct raft_log_id applied) {
-    LIST_FOR_EACH_SAFE (node, &replica->changes.requests) {
+    LIST_FOR_EACH_SAFE (node, &replica->changes->requests) {
         struct range_pending *pending = range_pending_of(node);
         if (pending->changed && !replica->descriptor.joint)
             reply_changed(pending);
@@ -144,20 +147,17 @@ void range_change_settle(struct range_replica *replica, struct raft_log_id appli
 /* The descriptor has changed, and everything that was derived from the one before follows. */
 void range_change_follow(struct range_replica *replica, const struct range_descriptor *before) {
     const struct range_descriptor *after = &replica->descriptor;
-    replica->transfer.offered =
-        range_descriptor_move_bits(replica->transfer.offered, before, after);
-    replica->transfer.returned =
-        range_descriptor_move_bits(replica->transfer.returned, before, after);
+    range_transfer_changed(replica, before);
     range_stages_changed(replica);
     range_liveness_watch(replica);
     range_snapshot_abort_gone(replica);
-    replica->changes.leave_retry_us = replica->worker->now_us + leave_patience_us(replica);
+    replica->changes->leave_retry_us = replica->worker->now_us + leave_patience_us(replica);
     log_info("range_replicas_changed", "%s conf_version=%" PRIu64 " replicas=%" PRIu32 " joint=%d",
              replica->log_prefix, after->epoch.conf_version, after->replica_count, after->joint);
 }
 
 static void note_changed(struct range_replica *replica, struct raft_log_id id) {
-    LIST_FOR_EACH (node, &replica->changes.requests) {
+    LIST_FOR_EACH (node, &replica->changes->requests) {
         struct range_pending *pending = range_pending_of(node);
         if (pending->id.index == id.index) pending->changed = true;
     }
@@ -166,7 +166,7 @@ static void note_changed(struct range_replica *replica, struct raft_log_id id) {
 /* The only survivor of a range does not follow a change that would delete it. No other replica is
  * left that could apply the entry otherwise. */
 static bool undo_if_stranded(struct range_replica *replica, const struct range_descriptor *before) {
-    if (!range_fence_strands(&replica->worker->store->fence, before, &replica->descriptor))
+    if (!range_fence_strands(replica->worker->store->fence, before, &replica->descriptor))
         return false;
     range_descriptor_copy(&replica->descriptor, before);
     return true;
@@ -197,7 +197,7 @@ void range_change_apply(struct range_replica *replica, const struct raft_entry *
     struct range_descriptor before = {0};
     range_descriptor_copy(&before, &replica->descriptor);
     bool kept =
-        leaves && range_fence_keep_survivors(&replica->worker->store->fence, &replica->descriptor);
+        leaves && range_fence_keep_survivors(replica->worker->store->fence, &replica->descriptor);
     if (!range_state_binds(&replica->range_state) &&
         range_membership_advance(&replica->descriptor, &change, leaves ? NULL : &membership) &&
         !undo_if_stranded(replica, &before)) {
@@ -220,13 +220,13 @@ void range_change_apply(struct range_replica *replica, const struct raft_entry *
 /* ---- with the life and the role of the replica ---- */
 
 void range_change_attach(struct range_replica *replica) {
-    list_init(&replica->changes.requests);
+    list_init(&replica->changes->requests);
 }
 
 void range_change_lead(struct range_replica *replica) {
-    replica->changes.index = 0;
+    replica->changes->index = 0;
 }
 
 void range_change_step_down(struct range_replica *replica) {
-    range_pending_refuse_all(&replica->changes.requests, RANGE_REPLY_UNKNOWN);
+    range_pending_refuse_all(&replica->changes->requests, RANGE_REPLY_UNKNOWN);
 }

@@ -1,4 +1,14 @@
-#include "range/admin/membership.h"
+/* What a range's entry of a configuration change carries beside the core's change, and what follows
+ * from one change for the descriptor. Pure functions; membership.c uses them at the leader and when
+ * such an entry is applied.
+ *
+ *   context := version u8 (1) ‖ conf_version varint ‖ count varint ‖ (replica id varint ‖
+ *              node varint)*
+ *
+ * conf_version is the one that the change was made for: under another one it is no change. The
+ * pairs are the replicas that join, with the range's next replica ids in order. The entry that
+ * leaves a joint configuration has no bytes at all; the core makes it. */
+#include "range/admin/internal.h"
 
 #include <inttypes.h>
 

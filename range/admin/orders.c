@@ -1,4 +1,14 @@
-#include "range/admin/orders.h"
+/* What placement wants of a range: to be carried out by its leader, step by step, with the
+ * functions that a person's requests use.
+ *
+ *   taken      by the replica that leads; a newer operator's takes the place of an older one's
+ *   looked at  a few times a second: what is missing is proposed or begun, and looked at again
+ *   reached    nothing is missing; it stays so, or is looked after, while the order is repeated
+ *   refused    it cannot be done, or others have stood in its way for too long: placement is told
+ *   dropped    the replica leads no more, or placement has not repeated the order for a while
+ *
+ * Nothing of it is kept on disk, and nothing but the range itself says how far it has come. */
+#include "range/admin/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -6,9 +16,10 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "range/peers/peers.h"
 #include "range/replica_goal.h"
-#include "range/split_merge/split_point.h"
-#include "range/worker/worker.h"
+#include "range/split_merge/split_merge.h"
+#include "range/stats/stats.h"
 
 #define LOOK_US 50000u
 /* A handed-over leadership, a split and a merge need some time to show, and cost service. */
@@ -29,7 +40,7 @@ enum outcome {
 };
 
 struct range_standing_order {
-    struct list_node link; /* worker->orders.standing */
+    struct list_node link; /* worker->orders->standing */
     struct range_replica *replica;
     struct range_order order;
     struct buf key; /* order.key */
@@ -70,7 +81,7 @@ static void tell_refusal(struct range_order_reports *reports,
 }
 
 uint32_t range_store_take_refusals(struct range_store *store, struct range_refusal *ret_refusals) {
-    struct range_order_reports *reports = &store->order_reports;
+    struct range_order_reports *reports = store->order_reports;
     ASSERT(pthread_mutex_lock(&reports->lock) == 0);
     uint32_t count = reports->refusal_count;
     memcpy(ret_refusals, reports->refusals, count * sizeof(*ret_refusals));
@@ -80,7 +91,7 @@ uint32_t range_store_take_refusals(struct range_store *store, struct range_refus
 }
 
 uint64_t range_store_orders_ended(const struct range_store *store) {
-    return atomic_load(&store->order_reports.ended);
+    return atomic_load(&store->order_reports->ended);
 }
 
 /* ---- taking ---- */
@@ -92,35 +103,35 @@ static bool same(const struct range_order *a, const struct range_order *b) {
 }
 
 void range_orders_forget(struct range_replica *replica) {
-    struct range_standing_order *standing = replica->orders.standing;
+    struct range_standing_order *standing = replica->orders->standing;
     if (!standing) return;
-    replica->orders.standing = NULL;
+    replica->orders->standing = NULL;
     list_remove(&standing->link);
     buf_done(&standing->key);
     memory_free(standing);
 }
 
 void range_orders_move(struct range_replica *replica, struct range_worker *to) {
-    struct range_standing_order *standing = replica->orders.standing;
+    struct range_standing_order *standing = replica->orders->standing;
     if (!standing) return;
     list_remove(&standing->link);
-    list_push_back(&to->orders.standing, &standing->link);
+    list_push_back(&to->orders->standing, &standing->link);
 }
 
 /* The next step of an operator comes under its id. */
 void range_orders_take(struct range_worker *worker, struct range_order order) {
     struct range_replica *replica = range_worker_find(worker, order.range_id);
     if (!replica || !replica->leads) return; /* who leads by now is told, too */
-    struct range_standing_order *standing = replica->orders.standing;
+    struct range_standing_order *standing = replica->orders->standing;
     if (standing && order.operator_id < standing->order.operator_id) return;
     if (standing && same(&standing->order, &order)) {
         standing->received_us = worker->now_us;
         /* It was not heard. */
-        if (standing->outcome == REFUSED) tell_refusal(&worker->store->order_reports, standing);
+        if (standing->outcome == REFUSED) tell_refusal(worker->store->order_reports, standing);
         return;
     }
     range_orders_forget(replica);
-    standing = replica->orders.standing = MEMORY_NEW(struct range_standing_order);
+    standing = replica->orders->standing = MEMORY_NEW(struct range_standing_order);
     *standing = (struct range_standing_order){.replica = replica,
                                               .order = order,
                                               .lead_term = replica->lead_term,
@@ -128,7 +139,7 @@ void range_orders_take(struct range_worker *worker, struct range_order order) {
                                               .outcome = GOES_ON};
     buf_assign(&standing->key, order.key);
     standing->order.key = slice_from_buf(&standing->key);
-    list_push_back(&worker->orders.standing, &standing->link);
+    list_push_back(&worker->orders->standing, &standing->link);
     log_info(
         "range_order", "%s operator=%" PRIu64 " kind=%d to_node=%" PRIu64 " from_node=%" PRIu64,
         replica->log_prefix, order.operator_id, (int)order.kind, order.to_node, order.from_node);
@@ -223,7 +234,7 @@ static enum outcome lead(struct range_standing_order *standing, struct buf *text
 
 /* Where the load is cut in two, if it has much to do; else in the middle of its bytes. */
 static enum status find_cut(struct range_replica *replica, struct buf *ret_key) {
-    if (range_split_load_point(replica, ret_key)) return STATUS_OK;
+    if (range_heat_middle(replica, ret_key)) return STATUS_OK;
     return range_split_point(replica->worker->store->engine, &replica->descriptor, ret_key);
 }
 
@@ -300,7 +311,7 @@ static enum outcome lose_patience(struct range_standing_order *standing, enum ou
 
 static void look(struct range_standing_order *standing) {
     const struct range_replica *replica = standing->replica;
-    struct range_order_reports *reports = &replica->worker->store->order_reports;
+    struct range_order_reports *reports = replica->worker->store->order_reports;
     enum outcome before = standing->outcome;
     struct buf text = {0};
     standing->look_us = replica->worker->now_us + LOOK_US;
@@ -319,7 +330,7 @@ static void look(struct range_standing_order *standing) {
 }
 
 void range_orders_tick(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->orders.standing) {
+    LIST_FOR_EACH_SAFE (node, &worker->orders->standing) {
         struct range_standing_order *standing =
             CONTAINER_OF(node, struct range_standing_order, link);
         const struct range_replica *replica = standing->replica;

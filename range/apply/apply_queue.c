@@ -1,8 +1,8 @@
-#include "range/apply/apply_queue.h"
+/* Committed entries that wait for an apply round (apply.c). */
+#include "range/apply/internal.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "range/worker/worker.h"
 
 static void grow_jobs(struct range_apply_job **jobs, uint32_t count, uint32_t *cap) {
     if (count <= *cap) return;
@@ -14,20 +14,20 @@ static void grow_jobs(struct range_apply_job **jobs, uint32_t count, uint32_t *c
 void range_apply_add(struct range_replica *replica, const struct raft_entry *entries,
                      uint32_t count) {
     struct range_worker *worker = replica->worker;
-    grow_jobs(&worker->apply.jobs, worker->apply.job_count + 1, &worker->apply.job_cap);
-    worker->apply.jobs[worker->apply.job_count++] =
+    grow_jobs(&worker->applying->jobs, worker->applying->job_count + 1, &worker->applying->job_cap);
+    worker->applying->jobs[worker->applying->job_count++] =
         (struct range_apply_job){.replica = replica, .entries = entries, .count = count};
 }
 
 void range_apply_hold(struct range_worker *worker, struct range_apply_job *job) {
-    struct range_worker_apply *apply = &worker->apply;
+    struct range_worker_applying *apply = worker->applying;
     grow_jobs(&apply->held_jobs, apply->held_count + 1, &apply->held_cap);
     apply->held_jobs[apply->held_count++] = *job;
     job->count = 0;
 }
 
 void range_apply_resume(struct range_worker *worker) {
-    struct range_worker_apply *apply = &worker->apply;
+    struct range_worker_applying *apply = worker->applying;
     uint32_t held = apply->held_count;
     if (held == 0) return;
     grow_jobs(&apply->jobs, apply->job_count + held, &apply->job_cap);
@@ -49,15 +49,15 @@ static uint32_t drop_jobs(struct range_apply_job *jobs, uint32_t count,
 }
 
 void range_apply_detach(struct range_replica *replica) {
-    struct range_worker_apply *apply = &replica->worker->apply;
-    ASSERT(list_empty(&replica->apply.in_round));
+    struct range_worker_applying *apply = replica->worker->applying;
+    ASSERT(list_empty(&replica->applying->in_round));
     apply->job_count = drop_jobs(apply->jobs, apply->job_count, replica);
     apply->held_count = drop_jobs(apply->held_jobs, apply->held_count, replica);
     replica->apply.held = false;
 }
 
 bool range_apply_waits(const struct range_replica *replica) {
-    const struct range_worker_apply *apply = &replica->worker->apply;
+    const struct range_worker_applying *apply = replica->worker->applying;
     for (uint32_t i = 0; i < apply->job_count; i++)
         if (apply->jobs[i].replica == replica && apply->jobs[i].count > 0) return true;
     return replica->apply.held;
@@ -73,7 +73,7 @@ static size_t count_bytes(const struct range_apply_job *jobs, uint32_t count,
 }
 
 size_t range_apply_bytes(const struct range_replica *replica) {
-    const struct range_worker_apply *apply = &replica->worker->apply;
+    const struct range_worker_applying *apply = replica->worker->applying;
     return count_bytes(apply->jobs, apply->job_count, replica) +
            count_bytes(apply->held_jobs, apply->held_count, replica);
 }
@@ -84,9 +84,14 @@ void range_apply_skip(struct range_replica *replica) {
     raft_apply_done(replica->raft, replica->applied.applied.index, bytes);
 }
 
+bool range_replica_is_idle(const struct range_replica *replica) {
+    return replica->life == RANGE_ACTIVE && !replica->unsynced &&
+           list_empty(&replica->applying->in_round) && !range_apply_waits(replica);
+}
+
 /* ---- with the life and the role of the replica ---- */
 
 void range_apply_attach(struct range_replica *replica) {
-    list_init(&replica->apply.in_round);
-    list_init(&replica->apply.in_slot);
+    list_init(&replica->applying->in_round);
+    list_init(&replica->applying->in_slot);
 }

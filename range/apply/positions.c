@@ -1,11 +1,33 @@
-#include "range/apply/positions.h"
+/* Apply states of all ranges of a round in one row, instead of a row for each.
+ *
+ * With many ranges of a little traffic each, an apply state per range and round was a third of all
+ * rows written (docs/lab/scale.md). So a worker writes one row per apply round that holds the
+ * states of the ranges in it, in the same batch as their effects, into one of a fixed number of
+ * slots, in turn. A range that is only in the row to be overwritten next gets a row of its own in
+ * the batch that overwrites it: at every instant the newest state of each range is in the engine,
+ * in a slot or in its own row.
+ *
+ * P1  The state of a replica is the one with the highest applied index, and of these the one with
+ *     the highest timestamp, among its own row and the rows of all slots that name it. (States of
+ *     one replica only move forward, also in the middle of an entry.)
+ * P2  A replica whose own row is older than its state is in the list of one slot, and the row of
+ *     that slot holds its state.
+ * P3  A row names the replica, not only the range: what an earlier life of the range on this node
+ *     left behind is nobody's state.
+ * P4  After recovery all states are in rows of their own and the slots are gone, so that a node may
+ *     start with another number of workers.
+ *
+ * Row, STORAGE_RAFT, key 'p' ‖ worker (1) ‖ slot (1):
+ *   version u8 (1) ‖ per replica: range id, replica id, applied index, applied term, truncated
+ *   index, truncated term, all varint ‖ last commit timestamp u64 */
+#include "range/apply/internal.h"
 
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/memory.h"
-#include "range/worker/worker.h"
+#include "storage/engine_impl.h"
 
 #define ROW_VERSION 1u
 #define ROW_PREFIX 'p'
@@ -36,7 +58,7 @@ void range_positions_done(struct range_positions *positions) {
 }
 
 void range_positions_forget(struct range_replica *replica) {
-    list_remove(&replica->apply.in_slot);
+    list_remove(&replica->applying->in_slot);
 }
 
 /* ---- a round ---- */
@@ -55,27 +77,27 @@ static void encode_position(struct buf *out, const struct range_replica *replica
 /* Moves the round's replicas into the slot, and their states into the row. */
 static uint32_t fill_row(struct range_worker *worker, struct list_node *slot,
                          struct storage_batch *batch) {
-    struct buf *row = &worker->apply.positions.row;
+    struct buf *row = &worker->applying->positions.row;
     uint32_t count = 0;
     uint32_t max = range_limit(worker->store->config.position_row_max, RANGE_POSITION_ROW_MAX);
     buf_clear(row);
     encode_u8(row, ROW_VERSION);
-    LIST_FOR_EACH (node, &worker->apply.round) {
-        struct range_replica *replica = CONTAINER_OF(node, struct range_replica, apply.in_round);
-        list_remove(&replica->apply.in_slot);
+    LIST_FOR_EACH (node, &worker->applying->round) {
+        struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_applying, in_round);
+        list_remove(&replica->applying->in_slot);
         if (count == max) {
             range_replica_put_apply_state(replica, batch, &replica->apply.state);
             continue;
         }
         encode_position(row, replica);
-        list_push_back(slot, &replica->apply.in_slot);
+        list_push_back(slot, &replica->applying->in_slot);
         count++;
     }
     return count;
 }
 
 void range_positions_put(struct range_worker *worker, struct storage_batch *batch) {
-    struct range_positions *positions = &worker->apply.positions;
+    struct range_positions *positions = &worker->applying->positions;
     struct list_node *slot = &positions->slots[positions->next], *node;
     struct list_node fresh;
     list_init(&fresh);
@@ -83,7 +105,7 @@ void range_positions_put(struct range_worker *worker, struct storage_batch *batc
     if (count == 0) return;
     /* Who is still in the slot is not in this round: what is applied is in the row that goes. */
     while ((node = list_pop_front(slot)) != NULL) {
-        struct range_replica *replica = CONTAINER_OF(node, struct range_replica, apply.in_slot);
+        struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_applying, in_slot);
         range_replica_put_apply_state(replica, batch, &replica->applied);
     }
     while ((node = list_pop_front(&fresh)) != NULL)

@@ -1,11 +1,24 @@
-#include "range/compare/checksum.h"
+/* The consistency check: each replica hashes its range as it is at one entry of the log.
+ *
+ *   CHECKSUM := check id u64 ‖ [mode u8, from RANGE_VERSION_FINALIZED on]
+ *
+ * The entry takes a snapshot of the engine, which is hashed beside the turns, a portion at a time.
+ * Rows that an engine may have dropped by the range's safe point are left out, so it does not
+ * matter which replica has compacted. Results stay in memory until later ones need their place.
+ *
+ * Paced jobs take turns, the oldest first, and together read compare_bytes_per_s. They wait between
+ * their portions without a thread, so a snapshot waits for one portion at most. */
+#include "range/compare/internal.h"
 
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "range/inbox/inbox.h"
+#include "range/maintenance.h"
 #include "range/metrics.h"
-#include "range/worker/worker.h"
+#include "range/requests/requests.h"
+#include "storage/engine_impl.h"
 #include "storage/forget.h"
 #include "storage/mvcc.h"
 #include "txn/sweep.h"
@@ -154,7 +167,7 @@ static void finish(struct range_checksums *checksums, struct range_checksum_job 
 
 static void portion_done(struct range_job *base) {
     struct range_checksum_job *job = CONTAINER_OF(base, struct range_checksum_job, job);
-    struct range_checksums *checksums = &base->worker->store->checksums;
+    struct range_checksums *checksums = base->worker->store->checksums;
     metric_add(&metric_range_checksum_bytes_total, (int64_t)job->read_bytes);
     if (job->snapshot && !job->paced) {
         range_background_submit(base->worker, base, hash_portion, portion_done);
@@ -262,7 +275,7 @@ void range_checksums_cancel(struct range_checksums *checksums, uint64_t check_id
 }
 
 void range_checksums_tick(struct range_worker *worker) {
-    struct range_checksums *checksums = &worker->store->checksums;
+    struct range_checksums *checksums = worker->store->checksums;
     struct range_checksum_job *oldest = NULL;
     if (atomic_load(&checksums->paced) == 0) return;
     lock(checksums);
@@ -342,10 +355,10 @@ void range_checksum_begin(struct range_replica *replica, uint64_t index,
     storage_forget_map_init(&job->safe_point);
     storage_forget_map_set(&job->safe_point, SLICE_EMPTY, SLICE_EMPTY,
                            txn_safe_point(replica->range_state.safe_point));
-    if (!keep(&store->checksums, job))
+    if (!keep(store->checksums, job))
         job_free(job);
     else if (!paced)
         range_background_submit(replica->worker, &job->job, hash_portion, portion_done);
-    replica->admin.broadcast_commit = replica->leads;
+    replica->apply.broadcast_commit = replica->leads;
     replica->apply.record_changed = true; /* only then the round's end broadcasts */
 }

@@ -1,5 +1,17 @@
-/* A comparison that is under way: the answers of the replicas, and the verdict. */
-#include "range/compare/compare.h"
+/* Comparing the replicas of a range, from RANGE_VERSION_FINALIZED on.
+ *
+ *   1. The leader proposes a CHECKSUM entry (checksum.c): when the range is due
+ *      (compare_schedule.c), or for `flotilla admin check`.
+ *   2. Every replica hashes its data, and tells whoever leads how far it is, again and again. So a
+ *      lost frame or a new leader costs time only.
+ *   3. When every replica has finished or is silent, the leader proposes a VERDICT entry
+ *      (verdict.h). It changes range_state.compared, which heartbeats report to placement.
+ *
+ * A replica has one comparison at a time. A newer CHECKSUM entry or a snapshot ends it, and so does
+ * a split or a merge: a verdict counts only for the span that was hashed.
+ *
+ * A comparison that is under way: the answers of the replicas, and the verdict. */
+#include "range/compare/internal.h"
 
 #include <inttypes.h>
 
@@ -8,7 +20,8 @@
 #include "base/memory.h"
 #include "range/formats/verdict.h"
 #include "range/metrics.h"
-#include "range/worker/worker.h"
+#include "range/peers/peers.h"
+#include "range/requests/requests.h"
 
 /* A follower repeats its answer so often. */
 #define REPEAT_US 500000u
@@ -19,7 +32,7 @@
 #define VERDICT_WAIT_US 600000000u
 
 struct range_comparison {
-    struct list_node link; /* worker->comparing.under_way */
+    struct list_node link; /* worker->comparing->under_way */
     struct range_replica *replica;
     uint64_t check_id, span_version;
     bool paced;
@@ -36,18 +49,18 @@ struct range_comparison {
 };
 
 static void drop(struct range_replica *replica) {
-    struct range_comparison *comparison = replica->comparing.under_way;
+    struct range_comparison *comparison = replica->comparing->under_way;
     if (!comparison) return;
-    replica->comparing.under_way = NULL;
+    replica->comparing->under_way = NULL;
     list_remove(&comparison->link);
     memory_free(comparison);
 }
 
 /* A hash that is not paced goes on, because `admin check` waits for it. */
 static void end(struct range_replica *replica) {
-    const struct range_comparison *comparison = replica->comparing.under_way;
+    const struct range_comparison *comparison = replica->comparing->under_way;
     if (comparison && comparison->paced)
-        range_checksums_cancel(&replica->worker->store->checksums, comparison->check_id);
+        range_checksums_cancel(replica->worker->store->checksums, comparison->check_id);
     drop(replica);
 }
 
@@ -73,8 +86,8 @@ void range_compare_apply_checksum(struct range_replica *replica, const struct ra
         comparison->answers[i] = comparison->own;
     }
     list_init(&comparison->link);
-    list_push_back(&replica->worker->comparing.under_way, &comparison->link);
-    replica->comparing.under_way = comparison;
+    list_push_back(&replica->worker->comparing->under_way, &comparison->link);
+    replica->comparing->under_way = comparison;
 }
 
 static void log_verdict(const struct range_replica *replica, const struct range_verdict *verdict) {
@@ -106,14 +119,14 @@ void range_compare_apply_verdict(struct range_replica *replica, const struct raf
     enum status status = range_verdict_decode(body, &verdict);
     if (status != STATUS_OK)
         range_apply_fail(replica, entry, "its verdict: %s", status_text(status));
-    const struct range_comparison *comparison = replica->comparing.under_way;
+    const struct range_comparison *comparison = replica->comparing->under_way;
     if (comparison && comparison->own.index <= verdict.index) end(replica);
     if (verdict.span_version == replica->descriptor.epoch.span_version) {
         log_verdict(replica, &verdict);
         if (replica->leads) count_verdict(verdict.outcome);
         range_verdict_note(&verdict, &replica->range_state.compared);
     }
-    replica->admin.broadcast_commit = replica->leads;
+    replica->apply.broadcast_commit = replica->leads;
     replica->apply.record_changed = true;
 }
 
@@ -121,7 +134,7 @@ void range_compare_apply_verdict(struct range_replica *replica, const struct raf
 
 void range_compare_hear(struct range_replica *replica, uint64_t from_node,
                         const struct range_answer *answer) {
-    struct range_comparison *comparison = replica->comparing.under_way;
+    struct range_comparison *comparison = replica->comparing->under_way;
     if (!comparison || comparison->own.index != answer->index) return;
     for (uint32_t i = 0; i < comparison->count; i++) {
         /* Frames may overtake each other, so a final answer stays. */
@@ -137,7 +150,7 @@ static void follow_own_hash(struct range_comparison *comparison) {
     struct range_worker *worker = comparison->replica->worker;
     struct range_checksum result = {0};
     if (comparison->own.state != RANGE_CHECKSUM_RUNNING) return;
-    range_checksums_get(&worker->store->checksums, comparison->check_id, &result);
+    range_checksums_get(worker->store->checksums, comparison->check_id, &result);
     range_descriptor_done(&result.descriptor);
     if (result.index != comparison->own.index) result.state = RANGE_CHECKSUM_UNKNOWN;
     if (result.state != RANGE_CHECKSUM_RUNNING) {
@@ -203,7 +216,7 @@ static bool advance(struct range_comparison *comparison) {
     if (replica->life != RANGE_ACTIVE) return false; /* a snapshot is being installed */
     if (comparison->span_version != replica->descriptor.epoch.span_version) {
         end(replica);
-        replica->comparing.not_before_ms = 0;
+        replica->comparing->not_before_ms = 0;
         range_compare_follow(replica);
         return false;
     }
@@ -223,7 +236,7 @@ static bool advance(struct range_comparison *comparison) {
 void range_compare_tick(struct range_worker *worker) {
     bool busy = false;
     range_checksums_tick(worker);
-    LIST_FOR_EACH_SAFE (node, &worker->comparing.under_way)
+    LIST_FOR_EACH_SAFE (node, &worker->comparing->under_way)
         busy = advance(CONTAINER_OF(node, struct range_comparison, link)) || busy;
     if (!busy) range_compare_begin_due(worker);
 }
@@ -235,17 +248,17 @@ void range_compare_overtaken(struct range_replica *replica) {
 }
 
 void range_compare_move(struct range_replica *replica, struct range_worker *to) {
-    struct range_replica_comparing *comparing = &replica->comparing;
+    struct range_replica_comparing *comparing = replica->comparing;
     if (comparing->due.slot != 0) {
-        heap_remove(&replica->worker->comparing.due, &comparing->due);
-        heap_push(&to->comparing.due, &comparing->due, comparing->due.key);
+        heap_remove(&replica->worker->comparing->due, &comparing->due);
+        heap_push(&to->comparing->due, &comparing->due, comparing->due.key);
     }
     if (!comparing->under_way) return;
     list_remove(&comparing->under_way->link);
-    list_push_back(&to->comparing.under_way, &comparing->under_way->link);
+    list_push_back(&to->comparing->under_way, &comparing->under_way->link);
 }
 
 void range_compare_detach(struct range_replica *replica) {
     drop(replica);
-    heap_remove(&replica->worker->comparing.due, &replica->comparing.due);
+    heap_remove(&replica->worker->comparing->due, &replica->comparing->due);
 }

@@ -1,40 +1,36 @@
-/* Comparing the replicas of a range, from RANGE_VERSION_FINALIZED on.
- *
- *   1. The leader proposes a CHECKSUM entry (checksum.h): when the range is due
- *      (compare_schedule.c), or for `flotilla admin check`.
- *   2. Every replica hashes its data, and tells whoever leads how far it is, again and again. So a
- *      lost frame or a new leader costs time only.
- *   3. When every replica has finished or is silent, the leader proposes a VERDICT entry
- *      (verdict.h). It changes range_state.compared, which heartbeats report to placement.
- *
- * A replica has one comparison at a time. A newer CHECKSUM entry or a snapshot ends it, and so does
- * a split or a merge: a verdict counts only for the span that was hashed. */
+/* Comparing the replicas of a range. */
 #ifndef FLOTILLA_RANGE_COMPARE_H
 #define FLOTILLA_RANGE_COMPARE_H
 
-#include "base/containers/heap.h"
-#include "base/containers/list.h"
-#include "base/slice.h"
+#include "range/core/core.h"
 
-struct raft_entry;
 struct range_answer;
-struct range_comparison;
-struct range_replica;
-struct range_worker;
+struct range_checksum;
 
-/* Of a replica. */
-struct range_replica_comparing {
-    struct range_comparison *under_way; /* owned; NULL: none */
-    struct heap_node due;               /* worker->comparing.due, while it leads */
-    uint64_t not_before_ms;             /* by the oracle: the pause after an attempt */
+/* ---- checksum.c ---- */
+
+/* Never renumbered: they are in logs. */
+enum range_checksum_mode {
+    RANGE_CHECKSUM_ALONE = 0, /* not written; no verdict follows */
+    RANGE_CHECKSUM_AT_ONCE,   /* for `admin check`, with a verdict (compare.h) */
+    RANGE_CHECKSUM_PACED,     /* in the background, with a verdict */
 };
 
-/* Of a worker. */
-struct range_worker_comparing {
-    struct list_node under_way; /* struct range_comparison */
-    struct heap due;            /* the ranges that it leads, by when they are due */
-    uint64_t next_us;           /* none begins before; 0: the worker has not ticked yet */
-};
+void range_checksums_init(struct range_checksums *checksums);
+void range_checksums_done(struct range_checksums *checksums);
+/* Any thread. Replaces `ret_result`. */
+void range_checksums_get(struct range_checksums *checksums, uint64_t check_id,
+                         struct range_checksum *ret_result);
+/* Keys of the descriptor are being hashed: the engine must hear of no higher safe point. */
+bool range_checksums_read(struct range_checksums *checksums,
+                          const struct range_descriptor *descriptor);
+
+/* False: the replica may not propose now. */
+bool range_checksum_propose(struct range_replica *replica, uint64_t check_id,
+                            enum range_checksum_mode mode);
+/* struct range_entry_type */
+enum status range_checksum_check(struct slice body, struct buf *why) MUST_CHECK;
+bool range_checksum_alone(struct slice body);
 
 /* ---- compare.c ---- */
 
@@ -53,13 +49,7 @@ void range_compare_overtaken(struct range_replica *replica);
 void range_compare_move(struct range_replica *replica, struct range_worker *to);
 void range_compare_detach(struct range_replica *replica);
 
-/* ---- compare_schedule.c ---- */
-
 /* The replica's role or range_state has changed. */
 void range_compare_follow(struct range_replica *replica);
-/* Begins the comparison that is most overdue, if the pace allows one. */
-void range_compare_begin_due(struct range_worker *worker);
-/* The oracle's time; 0: it is being asked for. */
-uint64_t range_compare_now_ms(struct range_worker *worker);
 
 #endif

@@ -3,9 +3,8 @@
  * A worker keeps the ranges that it leads in a heap, so an idle range costs nothing until it is
  * due. That time follows from the range's replicated state: a restart or a new leader neither
  * repeats a comparison nor puts one off. */
-#include "range/compare/compare.h"
+#include "range/compare/internal.h"
 
-#include "range/worker/worker.h"
 #include "storage/mvcc.h"
 
 /* A node that has just started has catching up to do. */
@@ -31,7 +30,7 @@ static uint64_t eighth_at_most(const struct range_worker *worker, uint64_t max_m
 
 /* If all ranges are due at once, they can begin within an eighth of the period. */
 static uint64_t pause_ms(const struct range_worker *worker) {
-    uint64_t count = worker->comparing.due.count;
+    uint64_t count = worker->comparing->due.count;
     uint64_t share_ms = eighth_at_most(worker, PAUSE_MS_MAX * count) / count;
     return share_ms > PAUSE_MS_MIN ? share_ms : PAUSE_MS_MIN;
 }
@@ -41,32 +40,32 @@ static uint64_t due_ms(const struct range_replica *replica) {
     uint64_t wait_ms = compared->damaged_ms ? eighth_at_most(replica->worker, RETRY_MS_MAX)
                                             : range_checksum_cycle_ms(period_ms(replica->worker));
     uint64_t at_ms = compared->at_ms ? compared->at_ms + wait_ms : 0;
-    return at_ms > replica->comparing.not_before_ms ? at_ms : replica->comparing.not_before_ms;
+    return at_ms > replica->comparing->not_before_ms ? at_ms : replica->comparing->not_before_ms;
 }
 
 void range_compare_follow(struct range_replica *replica) {
-    struct heap *due = &replica->worker->comparing.due;
-    heap_remove(due, &replica->comparing.due);
+    struct heap *due = &replica->worker->comparing->due;
+    heap_remove(due, &replica->comparing->due);
     if (replica->leads && period_ms(replica->worker) > 0)
-        heap_push(due, &replica->comparing.due, due_ms(replica));
+        heap_push(due, &replica->comparing->due, due_ms(replica));
 }
 
 uint64_t range_compare_now_ms(struct range_worker *worker) {
-    if (worker->commands.newest_ts == 0) {
-        worker->commands.time_wanted = true;
+    if (worker->oracle.newest_ts == 0) {
+        worker->oracle.time_wanted = true;
         return 0;
     }
-    return (worker->commands.newest_ts >> MVCC_TS_COUNTER_BITS) +
-           (worker->now_us - worker->commands.newest_us) / 1000;
+    return (worker->oracle.newest_ts >> MVCC_TS_COUNTER_BITS) +
+           (worker->now_us - worker->oracle.newest_us) / 1000;
 }
 
 static void put_off(struct range_replica *replica, uint64_t until_ms) {
-    replica->comparing.not_before_ms = until_ms;
+    replica->comparing->not_before_ms = until_ms;
     range_compare_follow(replica);
 }
 
 void range_compare_begin_due(struct range_worker *worker) {
-    struct range_worker_comparing *comparing = &worker->comparing;
+    struct range_worker_comparing *comparing = worker->comparing;
     if (comparing->next_us == 0)
         comparing->next_us = worker->now_us + 1000 * eighth_at_most(worker, START_DELAY_MS_MAX);
     struct heap_node *first = heap_min(&comparing->due);
@@ -75,14 +74,14 @@ void range_compare_begin_due(struct range_worker *worker) {
         return;
     uint64_t now_ms = range_compare_now_ms(worker);
     if (now_ms == 0 || now_ms < first->key) return;
-    if (range_checksums_paced(&worker->store->checksums) >= PACED_JOBS_MAX) return;
-    struct range_replica *replica = CONTAINER_OF(first, struct range_replica, comparing.due);
-    if (replica->comparing.under_way ||
+    if (range_checksums_paced(worker->store->checksums) >= PACED_JOBS_MAX) return;
+    struct range_replica *replica = RANGE_REPLICA_OF(first, range_replica_comparing, due);
+    if (replica->comparing->under_way ||
         !range_checksum_propose(replica, prng_next(&worker->prng), RANGE_CHECKSUM_PACED)) {
         put_off(replica, now_ms + BUSY_MS);
         return;
     }
-    worker->commands.time_wanted = true; /* so that the verdict's time is not a stale estimate */
+    worker->oracle.time_wanted = true; /* so that the verdict's time is not a stale estimate */
     comparing->next_us = worker->now_us + 1000 * pause_ms(worker);
     put_off(replica, now_ms + eighth_at_most(worker, RETRY_MS_MAX));
 }

@@ -1,4 +1,5 @@
-#include "range/core/fatal.h"
+/* Ends of the process: the disk has failed, or an entry cannot be applied. */
+#include "range/core/core.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -6,7 +7,6 @@
 
 #include "base/assert.h"
 #include "raft/peer.h"
-#include "range/worker/worker.h"
 
 void range_worker_fatal(const struct range_worker *worker, const char *operation, uint64_t range_id,
                         enum status status) {

@@ -1,7 +1,7 @@
-#include "range/core/replica_state.h"
+/* What every part may ask of a replica, and the rows that hold its state. Calls none of them. */
+#include "range/core/core.h"
 
-#include "range/apply/apply_queue.h"
-#include "range/worker/worker.h"
+#include "storage/engine_impl.h"
 
 struct range_replica *range_worker_find_any(const struct range_worker *worker, uint64_t range_id) {
     struct idmap_node *node = idmap_get(&worker->ranges, range_id);
@@ -15,18 +15,13 @@ struct range_replica *range_worker_find(const struct range_worker *worker, uint6
 
 void range_replica_touch(struct range_replica *replica) {
     if (list_empty(&replica->in_touched))
-        list_push_back(&replica->worker->ready.touched, &replica->in_touched);
+        list_push_back(&replica->worker->touched, &replica->in_touched);
     if (replica->raft) raft_set_now(replica->raft, replica->worker->now_us);
-}
-
-bool range_replica_is_idle(const struct range_replica *replica) {
-    return replica->life == RANGE_ACTIVE && !replica->unsynced &&
-           list_empty(&replica->apply.in_round) && !range_apply_waits(replica);
 }
 
 bool range_replica_may_propose(const struct range_replica *replica) {
     return replica->leads && replica->applied.applied.term == replica->lead_term &&
-           replica->admin.exclusive_index <= replica->applied.applied.index &&
+           replica->exclusive_index <= replica->applied.applied.index &&
            !raft_conf_change_pending(replica->raft);
 }
 
@@ -50,7 +45,7 @@ uint64_t range_replica_leader_node(const struct range_replica *replica) {
     uint64_t node_id = range_replica_node_of(replica, raft_leader(replica->raft));
     /* Between handing over and hearing from the new leader, the likely one is a better hint than
      * none. */
-    return node_id ? node_id : replica->transfer.to_node;
+    return node_id ? node_id : replica->offered_to_node;
 }
 
 void range_replica_put_record(const struct range_replica *replica, struct storage_batch *batch) {
@@ -58,7 +53,7 @@ void range_replica_put_record(const struct range_replica *replica, struct storag
                                           .replica_id = replica->replica_id,
                                           .descriptor = replica->descriptor,
                                           .conf = replica->conf,
-                                          .committed = replica->removal.committed,
+                                          .committed = replica->removed_at,
                                           .range_state = replica->range_state};
     range_replica_record_put(&record, batch);
 }

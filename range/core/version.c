@@ -1,5 +1,5 @@
 /* The cluster version: what every node understands (range/store.h). */
-#include "range/worker/worker.h"
+#include "range/core/core.h"
 
 void range_store_set_version(struct range_store *store, uint32_t version) {
     uint32_t known = atomic_load(&store->version);

@@ -6,7 +6,7 @@
  *   command  := length varint ‖ encoded txn_command, stamped
  *
  * The bodies of the other kinds, admin commands, are laid out where each is applied
- * (entry_kinds.h).
+ * (entry_kinds.c).
  *
  * span_version is the one under which the leader checked the keys. When the range was split or
  * merged in between, every command of the entry is refused at apply, identically on every replica.
@@ -22,15 +22,15 @@
 /* Never renumbered: they are in logs. */
 enum range_entry_kind {
     RANGE_ENTRY_COMMANDS = 1,
-    RANGE_ENTRY_SPLIT = 2,       /* split.h */
-    RANGE_ENTRY_SAFE_POINT = 3,  /* safe_point.h */
+    RANGE_ENTRY_SPLIT = 2,       /* split.c */
+    RANGE_ENTRY_SAFE_POINT = 3,  /* safe_point.c */
     RANGE_ENTRY_MERGE_BEGIN = 4, /* of the left neighbour, which decides */
     RANGE_ENTRY_FREEZE = 5,      /* of the right one */
     RANGE_ENTRY_ABSORB = 6,
     RANGE_ENTRY_MERGE_END = 7, /* rolled back */
     RANGE_ENTRY_THAW = 8,
-    RANGE_ENTRY_CHECKSUM = 9,     /* checksum.h */
-    RANGE_ENTRY_RAISE_EPOCH = 10, /* unsafe_recovery.h */
+    RANGE_ENTRY_CHECKSUM = 9,     /* checksum.c */
+    RANGE_ENTRY_RAISE_EPOCH = 10, /* unsafe_recovery.c */
     RANGE_ENTRY_VERDICT = 11,     /* verdict.h */
     RANGE_ENTRY_KIND_COUNT,
 };

@@ -10,7 +10,7 @@
  * and is yet to be deleted (remove.c).
  *
  * Apply state, STORAGE_RAFT (raft_log state 'a'), in the same batch as the effects it stands for,
- * unless that batch has it in a row that it shares with others (positions.h):
+ * unless that batch has it in a row that it shares with others (positions.c):
  *   version u8 (1) ‖ applied index u64 ‖ applied term u64 ‖ truncated index u64 ‖ truncated term
  *   u64 ‖ last commit timestamp u64 */
 #ifndef FLOTILLA_RANGE_RECORD_H

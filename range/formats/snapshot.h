@@ -16,8 +16,8 @@
  *
  * The MSG_SNAPSHOT of the Raft core rides in the header, and is stepped only when the last chunk
  * has arrived: for the core a snapshot arrives whole or not at all. */
-#ifndef FLOTILLA_RANGE_SNAPSHOT_H
-#define FLOTILLA_RANGE_SNAPSHOT_H
+#ifndef FLOTILLA_RANGE_FORMATS_SNAPSHOT_H
+#define FLOTILLA_RANGE_FORMATS_SNAPSHOT_H
 
 #include "base/codec.h"
 #include "range/formats/record.h"

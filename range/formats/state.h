@@ -24,7 +24,7 @@
 #include "range/descriptor.h"
 
 /* The last merge that a range has begun with its right neighbour, unless it has absorbed it
- * (merge.h). */
+ * (merge.c). */
 struct range_merge {
     uint64_t id;                    /* log index of its beginning; 0: none */
     bool over;                      /* rolled back */

@@ -13,13 +13,13 @@
  *
  *   unsynced   the safe point was applied, but a power cut may undo that, not what engines dropped
  *   synced     it is durable; but an open snapshot of the engine may still read below it */
-#include "range/gc/forget.h"
+#include "range/gc/internal.h"
 
 #include "base/assert.h"
-#include "range/gc/safe_point.h"
+#include "range/compare/compare.h"
 #include "range/limits.h"
-#include "range/snapshot/snapshot_send.h"
-#include "range/worker/worker.h"
+#include "range/locks/locks.h"
+#include "range/snapshot/snapshot.h"
 #include "storage/mvcc.h"
 #include "txn/sweep.h"
 
@@ -44,43 +44,43 @@ static uint64_t step_us(const struct range_worker *worker) {
 
 static void wait_for_sync(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
-    if (replica->range_state.safe_point <= replica->forgetting.engine_safe_point) return;
+    if (replica->range_state.safe_point <= replica->forgetting->engine_safe_point) return;
     /* It may have been durable with an older one. */
-    list_remove(&replica->forgetting.in_publishing);
-    if (list_empty(&worker->forgetting.unsynced))
-        worker->forgetting.unsynced_since_us = worker->now_us;
-    list_push_back(&worker->forgetting.unsynced, &replica->forgetting.in_publishing);
+    list_remove(&replica->forgetting->in_publishing);
+    if (list_empty(&worker->forgetting->unsynced))
+        worker->forgetting->unsynced_since_us = worker->now_us;
+    list_push_back(&worker->forgetting->unsynced, &replica->forgetting->in_publishing);
 }
 
 void range_forget_synced(struct range_worker *worker) {
     struct list_node *node;
-    while ((node = list_pop_front(&worker->forgetting.unsynced)) != NULL)
-        list_push_back(&worker->forgetting.synced, node);
+    while ((node = list_pop_front(&worker->forgetting->unsynced)) != NULL)
+        list_push_back(&worker->forgetting->synced, node);
 }
 
 /* False: the engine has to do others first. */
 static bool reclaim(struct range_replica *replica) {
     const struct range_descriptor *descriptor = &replica->descriptor;
     bool rests = replica->applied.last_commit_ts <= replica->range_state.safe_point;
-    if (!rests || replica->forgetting.written_bytes < RECLAIM_BYTES) return true;
+    if (!rests || replica->forgetting->written_bytes < RECLAIM_BYTES) return true;
     if (storage_reclaim(replica->worker->store->engine, slice_from_buf(&descriptor->start),
                         slice_from_buf(&descriptor->end)) != STATUS_OK)
         return false;
-    replica->forgetting.written_bytes = 0;
+    replica->forgetting->written_bytes = 0;
     return true;
 }
 
 static void tell_engine(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->forgetting.synced) {
+    LIST_FOR_EACH_SAFE (node, &worker->forgetting->synced) {
         struct range_replica *replica =
-            CONTAINER_OF(node, struct range_replica, forgetting.in_publishing);
+            RANGE_REPLICA_OF(node, range_replica_forgetting, in_publishing);
         const struct range_descriptor *descriptor = &replica->descriptor;
         if (range_snapshot_reads(worker, descriptor)) continue;
-        if (range_checksums_read(&worker->store->checksums, descriptor)) continue;
+        if (range_checksums_read(worker->store->checksums, descriptor)) continue;
         uint64_t safe_point = replica->range_state.safe_point;
         storage_set_safe_point(worker->store->engine, slice_from_buf(&descriptor->start),
                                slice_from_buf(&descriptor->end), txn_safe_point(safe_point));
-        replica->forgetting.engine_safe_point = safe_point;
+        replica->forgetting->engine_safe_point = safe_point;
         if (reclaim(replica)) list_remove(node);
     }
 }
@@ -90,22 +90,22 @@ static void tell_engine(struct range_worker *worker) {
 /* They all wait equally long, so the first one is due first. */
 static void enter_due(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
-    list_remove(&replica->forgetting.in_due);
-    replica->forgetting.due_us = worker->now_us + step_us(worker);
-    list_push_back(&worker->forgetting.due, &replica->forgetting.in_due);
+    list_remove(&replica->forgetting->in_due);
+    replica->forgetting->due_us = worker->now_us + step_us(worker);
+    list_push_back(&worker->forgetting->due, &replica->forgetting->in_due);
 }
 
 /* In turn, tick by tick. */
 static void enter_busy(struct range_replica *replica, uint64_t wait_us) {
     struct range_worker *worker = replica->worker;
-    list_remove(&replica->forgetting.in_due);
-    replica->forgetting.due_us = worker->now_us + wait_us;
-    list_push_back(&worker->forgetting.busy, &replica->forgetting.in_due);
+    list_remove(&replica->forgetting->in_due);
+    replica->forgetting->due_us = worker->now_us + wait_us;
+    list_push_back(&worker->forgetting->busy, &replica->forgetting->in_due);
 }
 
 static bool has_deleted_keys(const struct range_replica *replica) {
     const struct range_state *state = &replica->range_state;
-    return state->safe_point > state->swept && replica->forgetting.last_deletion_ts > state->swept;
+    return state->safe_point > state->swept && replica->forgetting->last_deletion_ts > state->swept;
 }
 
 static bool has_history(const struct range_replica *replica) {
@@ -114,7 +114,7 @@ static bool has_history(const struct range_replica *replica) {
 }
 
 void range_forget_written(struct range_replica *replica, size_t bytes, uint64_t deletions) {
-    struct range_replica_forgetting *forgetting = &replica->forgetting;
+    struct range_replica_forgetting *forgetting = replica->forgetting;
     forgetting->written_bytes += bytes;
     if (deletions > 0) forgetting->last_deletion_ts = replica->apply.state.last_commit_ts;
     if (!replica->leads || !list_empty(&forgetting->in_due)) return;
@@ -124,7 +124,7 @@ void range_forget_written(struct range_replica *replica, size_t bytes, uint64_t 
 }
 
 void range_forget_follow(struct range_replica *replica) {
-    struct range_replica_forgetting *forgetting = &replica->forgetting;
+    struct range_replica_forgetting *forgetting = replica->forgetting;
     wait_for_sync(replica);
     if (!replica->leads) {
         list_remove(&forgetting->in_due);
@@ -139,35 +139,36 @@ void range_forget_follow(struct range_replica *replica) {
 }
 
 void range_forget_gained(struct range_replica *replica) {
-    replica->forgetting.last_deletion_ts = UINT64_MAX;
-    replica->forgetting.sweep_safe_point = 0;
-    replica->forgetting.engine_safe_point = 0; /* to the engine, for the keys that came */
+    replica->forgetting->last_deletion_ts = UINT64_MAX;
+    replica->forgetting->sweep_safe_point = 0;
+    replica->forgetting->engine_safe_point = 0; /* to the engine, for the keys that came */
 }
 
 void range_forget_attach(struct range_replica *replica) {
-    replica->forgetting = (struct range_replica_forgetting){.last_deletion_ts = UINT64_MAX};
-    list_init(&replica->forgetting.in_due);
-    list_init(&replica->forgetting.in_publishing);
+    *replica->forgetting =
+        (struct range_replica_forgetting){.replica = replica, .last_deletion_ts = UINT64_MAX};
+    list_init(&replica->forgetting->in_due);
+    list_init(&replica->forgetting->in_publishing);
 }
 
 /* In turn there, since only those who wait equally long may be among the due. Whether its safe
  * point is durable is that worker's to find out again. */
 void range_forget_move(struct range_replica *replica, struct range_worker *to) {
-    struct range_replica_forgetting *forgetting = &replica->forgetting;
+    struct range_replica_forgetting *forgetting = replica->forgetting;
     if (!list_empty(&forgetting->in_due)) {
         list_remove(&forgetting->in_due);
-        list_push_back(&to->forgetting.busy, &forgetting->in_due);
+        list_push_back(&to->forgetting->busy, &forgetting->in_due);
     }
     if (list_empty(&forgetting->in_publishing)) return;
     list_remove(&forgetting->in_publishing);
-    if (list_empty(&to->forgetting.unsynced)) to->forgetting.unsynced_since_us = to->now_us;
-    list_push_back(&to->forgetting.unsynced, &forgetting->in_publishing);
+    if (list_empty(&to->forgetting->unsynced)) to->forgetting->unsynced_since_us = to->now_us;
+    list_push_back(&to->forgetting->unsynced, &forgetting->in_publishing);
 }
 
 void range_forget_detach(struct range_replica *replica) {
-    list_remove(&replica->forgetting.in_due);
-    list_remove(&replica->forgetting.in_publishing);
-    buf_done(&replica->forgetting.sweep_next);
+    list_remove(&replica->forgetting->in_due);
+    list_remove(&replica->forgetting->in_publishing);
+    buf_done(&replica->forgetting->sweep_next);
     range_forget_attach(replica);
 }
 
@@ -177,18 +178,18 @@ void range_forget_detach(struct range_replica *replica) {
 static bool propose(struct range_replica *replica, const struct range_safe_point *change) {
     struct raft_log_id id;
     if (range_safe_point_propose(replica, change, &id) != STATUS_OK) return false;
-    replica->forgetting.proposed_index = id.index;
+    replica->forgetting->proposed_index = id.index;
     return true;
 }
 
 /* The safe point that the range may have by now; 0: the time has to be asked for first. */
 static uint64_t target_of(const struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
-    uint64_t retention = retention_ts(worker), now_ts = worker->commands.newest_ts;
-    uint64_t age_us = worker->now_us - worker->commands.newest_us;
+    uint64_t retention = retention_ts(worker), now_ts = worker->oracle.newest_ts;
+    uint64_t age_us = worker->now_us - worker->oracle.newest_us;
     /* An answer that was asked for here is still good when the range has its turn again. */
     if (now_ts == 0 || age_us > step_us(worker) + 2 * RETRY_US) {
-        worker->commands.time_wanted = true;
+        worker->oracle.time_wanted = true;
         return 0;
     }
     uint64_t target = now_ts > retention ? now_ts - retention : 0;
@@ -202,7 +203,7 @@ static uint64_t target_of(const struct range_replica *replica) {
 
 /* Worth an entry: a step further, or the last one. */
 static bool is_worth_it(const struct range_replica *replica, uint64_t target) {
-    const struct range_replica_forgetting *forgetting = &replica->forgetting;
+    const struct range_replica_forgetting *forgetting = replica->forgetting;
     if (target <= forgetting->since_ts || target <= replica->range_state.safe_point) return false;
     return target >= replica->applied.last_commit_ts ||
            target - forgetting->since_ts >= retention_ts(replica->worker) / STEPS_PER_RETENTION;
@@ -212,16 +213,16 @@ static bool raise(struct range_replica *replica) {
     if (replica->applied.last_commit_ts <= replica->range_state.safe_point) return false;
     uint64_t target = target_of(replica);
     if (!is_worth_it(replica, target)) return false;
-    bool none_deleted = replica->forgetting.last_deletion_ts <= replica->range_state.swept;
+    bool none_deleted = replica->forgetting->last_deletion_ts <= replica->range_state.swept;
     struct range_safe_point change = {.safe_point = target, .swept = none_deleted ? target : 0};
     if (!propose(replica, &change)) return false;
-    replica->forgetting.since_ts = target;
+    replica->forgetting->since_ts = target;
     return true;
 }
 
 /* A part of the range, from where the search stands. */
 static void search(struct range_replica *replica) {
-    struct range_replica_forgetting *forgetting = &replica->forgetting;
+    struct range_replica_forgetting *forgetting = replica->forgetting;
     const struct range_descriptor *descriptor = &replica->descriptor;
     struct slice start = slice_from_buf(&forgetting->sweep_next);
     struct slice end = slice_from_buf(&descriptor->end);
@@ -251,7 +252,7 @@ static void search(struct range_replica *replica) {
 }
 
 static bool begin_search(struct range_replica *replica) {
-    struct range_replica_forgetting *forgetting = &replica->forgetting;
+    struct range_replica_forgetting *forgetting = replica->forgetting;
     if (!has_deleted_keys(replica)) return false;
     if (forgetting->last_deletion_ts == UINT64_MAX)
         forgetting->last_deletion_ts = replica->applied.last_commit_ts;
@@ -262,7 +263,7 @@ static bool begin_search(struct range_replica *replica) {
 
 /* Does the next thing for the range, and says when to look again. True: it took its time. */
 static bool look_after(struct range_replica *replica) {
-    struct range_replica_forgetting *forgetting = &replica->forgetting;
+    struct range_replica_forgetting *forgetting = replica->forgetting;
     struct range_worker *worker = replica->worker;
     if (!range_replica_may_propose(replica) ||
         range_store_version(worker->store) < RANGE_VERSION_LIVING) {
@@ -275,7 +276,7 @@ static bool look_after(struct range_replica *replica) {
         return true;
     } else if (raise(replica)) {
         enter_busy(replica, 0);
-    } else if (worker->commands.time_wanted) {
+    } else if (worker->oracle.time_wanted) {
         enter_busy(replica, RETRY_US);
     } else if (has_history(replica)) {
         enter_due(replica);
@@ -287,26 +288,25 @@ static bool look_after(struct range_replica *replica) {
 
 /* NULL: the list is empty. */
 static struct range_replica *first_of(struct list_node *list) {
-    return list_empty(list) ? NULL
-                            : CONTAINER_OF(list->next, struct range_replica, forgetting.in_due);
+    return list_empty(list) ? NULL : RANGE_REPLICA_OF(list->next, range_replica_forgetting, in_due);
 }
 
 /* Those who are due queue behind the busy ones, so that none of these keeps them out. */
 static void look_after_some(struct range_worker *worker) {
     for (uint32_t i = 0; i < LOOKS_PER_TICK; i++) {
-        struct range_replica *replica = first_of(&worker->forgetting.due);
-        if (replica && replica->forgetting.due_us <= worker->now_us) enter_busy(replica, 0);
-        replica = first_of(&worker->forgetting.busy);
+        struct range_replica *replica = first_of(&worker->forgetting->due);
+        if (replica && replica->forgetting->due_us <= worker->now_us) enter_busy(replica, 0);
+        replica = first_of(&worker->forgetting->busy);
         if (!replica) return;
-        if (replica->forgetting.due_us > worker->now_us) /* to the end */
-            enter_busy(replica, replica->forgetting.due_us - worker->now_us);
+        if (replica->forgetting->due_us > worker->now_us) /* to the end */
+            enter_busy(replica, replica->forgetting->due_us - worker->now_us);
         else if (look_after(replica))
             return;
     }
 }
 
 void range_forget_tick(struct range_worker *worker) {
-    struct range_worker_forgetting *forgetting = &worker->forgetting;
+    struct range_worker_forgetting *forgetting = worker->forgetting;
     if (!list_empty(&forgetting->synced)) tell_engine(worker);
     if (!list_empty(&forgetting->unsynced) &&
         worker->now_us >= forgetting->unsynced_since_us + SYNC_PATIENCE_US)

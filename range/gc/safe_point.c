@@ -1,9 +1,15 @@
-#include "range/gc/safe_point.h"
+/* The safe point of a range: history below it may be gone, on some replicas sooner than on others.
+ * An entry of the log raises it, and removes deleted keys.
+ *
+ *   body := safe point u64 ‖ swept u64 ‖ first key ‖ last key (length-prefixed; both empty: none)
+ *
+ * Deleted keys from the first to the last one are removed (txn/sweep.h), as far as they are the
+ * range's and its safe point allows. `swept`: the leader found no others up to there. */
+#include "range/gc/internal.h"
 
 #include "base/assert.h"
 #include "range/metrics.h"
-#include "range/requests/admin.h"
-#include "range/worker/worker.h"
+#include "range/requests/requests.h"
 #include "txn/sweep.h"
 
 enum status range_safe_point_propose(struct range_replica *replica,
@@ -19,8 +25,7 @@ enum status range_safe_point_propose(struct range_replica *replica,
     buf_done(&body);
     /* No command behind it may have a timestamp that is not above it: should the oracle go back,
      * that is found out before they reach the log (propose.c). */
-    if (status == STATUS_OK && change->safe_point > replica->commands.last_proposed_ts)
-        replica->commands.last_proposed_ts = change->safe_point;
+    if (status == STATUS_OK) range_propose_only_above(replica, change->safe_point);
     return status;
 }
 
@@ -107,5 +112,5 @@ void range_safe_point_apply(struct range_replica *replica, const struct raft_ent
     if (change.first.len == 0 || sweep(replica, entry, &change))
         raise_swept(replica, change.swept);
     else
-        replica->forgetting.sweep_safe_point = 0; /* the leader's search begins anew */
+        replica->forgetting->sweep_safe_point = 0; /* the leader's search begins anew */
 }

@@ -1,7 +1,15 @@
-#include "range/inbox/background.h"
+/* Work beside the turns of the workers: what takes so long that all other ranges of a worker would
+ * wait for it.
+ *
+ * A worker hands a job over; `run` is called once, on a thread of range_store_run_background (or by
+ * whoever calls range_store_work), and then `done` in a later turn of the worker, any number of
+ * turns later. In between the worker goes on with whatever comes: so `run` may touch only what
+ * belongs to the job, and the engine, and what the job consists of must stay until `done`. If the
+ * store is closed before that, `done` is never called; no thread runs anything then, and the owner
+ * frees what it has. An engine that fails ends the process, as on a worker's thread. */
+#include "range/inbox/internal.h"
 
 #include "base/assert.h"
-#include "range/worker/worker.h"
 
 static void lock(struct range_background *background) {
     ASSERT(pthread_mutex_lock(&background->lock) == 0);
@@ -32,7 +40,7 @@ void range_background_stop(struct range_background *background) {
 void range_background_submit(struct range_worker *worker, struct range_job *job,
                              void (*run)(struct range_job *job),
                              void (*done)(struct range_job *job)) {
-    struct range_background *background = &worker->store->background;
+    struct range_background *background = worker->store->background;
     ASSERT(!job->busy);
     *job = (struct range_job){.run = run, .done = done, .busy = true, .worker = worker};
     list_init(&job->link);
@@ -50,9 +58,9 @@ void range_background_finish(struct range_job *job) {
 
 void range_background_forget(struct range_job *job) {
     if (!job->busy) return;
-    lock(&job->worker->store->background);
+    lock(job->worker->store->background);
     list_remove(&job->link);
-    unlock(&job->worker->store->background);
+    unlock(job->worker->store->background);
 }
 
 static void run(struct range_job *job) {
@@ -61,16 +69,16 @@ static void run(struct range_job *job) {
 }
 
 bool range_store_has_work(struct range_store *store) {
-    lock(&store->background);
-    bool has = !list_empty(&store->background.jobs);
-    unlock(&store->background);
+    lock(store->background);
+    bool has = !list_empty(&store->background->jobs);
+    unlock(store->background);
     return has;
 }
 
 bool range_store_work(struct range_store *store) {
-    lock(&store->background);
-    struct list_node *first = list_pop_front(&store->background.jobs);
-    unlock(&store->background);
+    lock(store->background);
+    struct list_node *first = list_pop_front(&store->background->jobs);
+    unlock(store->background);
     if (first) run(CONTAINER_OF(first, struct range_job, link));
     return first != NULL;
 }
@@ -87,6 +95,6 @@ static struct range_job *wait_for_job(struct range_background *background) {
 
 void range_store_run_background(struct range_store *store) {
     struct range_job *job;
-    while ((job = wait_for_job(&store->background)) != NULL)
+    while ((job = wait_for_job(store->background)) != NULL)
         run(job);
 }

@@ -1,13 +1,17 @@
-/* The way into a worker: the functions of range/store.h that other threads call. */
-#include "range/inbox/inbox.h"
+/* What other threads hand to a worker: items in its mailbox. Frames are copied once, and split per
+ * worker only when there are several (inbox.c). What clients ask comes behind all others, so that
+ * no crowd of them keeps a heartbeat waiting, and a turn takes only a part of it.
+ *
+ * The way into a worker: the functions of range/store.h that other threads call. */
+#include "range/inbox/internal.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "range/formats/raft_frame.h"
 #include "range/formats/snapshot.h"
 #include "range/metrics.h"
+#include "range/node/node.h"
 #include "range/request.h"
-#include "range/worker/worker.h"
 
 void range_item_ref(struct range_item *item) {
     item->refs++;
@@ -110,18 +114,18 @@ static enum status split_requests(struct range_store *store, struct range_sessio
     struct buf *frames = memory_zalloc(store->worker_count * sizeof(struct buf));
     struct slice call;
     uint64_t call_id, range_id;
-    range_owners_hold(&store->owners);
+    range_owners_hold(store->owners);
     while (range_frame_next(&calls, &call)) {
         enum status peeked = range_request_peek(call, &call_id, &range_id);
         ASSERT(peeked == STATUS_OK);
-        copy_call(&frames[range_owners_route(&store->owners, range_id)], call);
+        copy_call(&frames[range_owners_route(store->owners, range_id)], call);
     }
     for (uint32_t i = 0; i < store->worker_count; i++) {
         struct slice frame = slice_from_buf(&frames[i]);
         if (frame.len > 0 && push_requests(store->workers[i], session, frame) == STATUS_OK)
             buf_clear(&frames[i]);
     }
-    range_owners_release(&store->owners);
+    range_owners_release(store->owners);
     for (uint32_t i = 0; i < store->worker_count; i++) {
         if (frames[i].len > 0)
             range_store_refuse_frame(session, slice_from_buf(&frames[i]), RANGE_RETRY_AFTER_US);
@@ -175,15 +179,15 @@ static void copy_envelope(struct buf *frame, const struct range_raft_envelope *e
 enum status range_store_raft_frame(struct range_store *store, uint64_t from_node,
                                    struct slice frame) {
     struct decoder messages;
-    if (range_fence_has(&store->fence, from_node)) return STATUS_OK;
+    if (range_fence_has(store->fence, from_node)) return STATUS_OK;
     enum status status = range_raft_frame_open(frame, &messages);
     if (status != STATUS_OK) return STATUS_CORRUPTION;
     if (store->worker_count == 1) return push_raft(store->workers[0], from_node, frame);
     struct buf *frames = memory_zalloc(store->worker_count * sizeof(struct buf));
     struct range_raft_envelope envelope;
-    range_owners_hold(&store->owners);
+    range_owners_hold(store->owners);
     while (range_raft_frame_next(&messages, &envelope)) {
-        uint32_t owner = range_owners_route(&store->owners, envelope.range_id);
+        uint32_t owner = range_owners_route(store->owners, envelope.range_id);
         bool beat = envelope.range_id == 0; /* concerns the ranges of every worker */
         for (uint32_t i = beat ? 0 : owner; i < (beat ? store->worker_count : owner + 1); i++)
             copy_envelope(&frames[i], &envelope);
@@ -196,7 +200,7 @@ enum status range_store_raft_frame(struct range_store *store, uint64_t from_node
         }
         buf_done(&frames[i]);
     }
-    range_owners_release(&store->owners);
+    range_owners_release(store->owners);
     memory_free(frames);
     return status;
 }
@@ -217,17 +221,17 @@ static enum status push_item(struct range_worker *worker, struct range_item *ite
 static enum status push_to_range(struct range_store *store, uint64_t range_id,
                                  struct range_item *item) {
     item->range_id = range_id;
-    range_owners_hold(&store->owners);
-    uint32_t worker = range_owners_route(&store->owners, range_id);
+    range_owners_hold(store->owners);
+    uint32_t worker = range_owners_route(store->owners, range_id);
     enum status status = push_item(store->workers[worker], item);
-    range_owners_release(&store->owners);
+    range_owners_release(store->owners);
     return status;
 }
 
 enum status range_store_snapshot_frame(struct range_store *store, uint64_t from_node,
                                        struct slice frame) {
     struct range_snapshot_frame decoded;
-    if (range_fence_has(&store->fence, from_node)) return STATUS_OK;
+    if (range_fence_has(store->fence, from_node)) return STATUS_OK;
     if (range_snapshot_decode(frame, &decoded) != STATUS_OK) return STATUS_CORRUPTION;
     struct range_item *item = item_new(RANGE_ITEM_SNAPSHOT, frame);
     item->node_id = from_node;
@@ -368,6 +372,6 @@ void range_inbox_pass_on_envelope(struct range_worker *to, uint64_t from_node,
 }
 
 void range_store_stop(struct range_store *store) {
-    range_background_stop(&store->background);
+    range_background_stop(store->background);
     push_control_to_all(store, RANGE_ITEM_STOP, 0);
 }

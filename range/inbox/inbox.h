@@ -1,18 +1,13 @@
-/* What other threads hand to a worker: items in its mailbox. Frames are copied once, and split per
- * worker only when there are several (inbox.c). What clients ask comes behind all others, so that
- * no crowd of them keeps a heartbeat waiting, and a turn takes only a part of it. */
+/* What reaches a worker from other threads: the items of its mailbox, and finished jobs. */
 #ifndef FLOTILLA_RANGE_INBOX_H
 #define FLOTILLA_RANGE_INBOX_H
 
-#include "base/containers/mailbox.h"
-#include "base/slice.h"
-#include "range/store.h"
-
-#define RANGE_LANE_NODES MAILBOX_FIRST    /* of other nodes, and of this one's own parts */
-#define RANGE_LANE_CLIENTS MAILBOX_SECOND /* RANGE_ITEM_REQUESTS */
+#include "range/core/core.h"
 
 struct range_job;
 struct range_raft_envelope;
+
+/* ---- inbox.c ---- */
 
 enum range_item_kind {
     RANGE_ITEM_REQUESTS,    /* data: a request frame */
@@ -50,16 +45,10 @@ struct range_item {
     uint8_t data[];
 };
 
-static inline struct range_item *range_item_of(struct mailbox_item *link) {
-    return (struct range_item *)(void *)((char *)link - offsetof(struct range_item, link));
-}
-
 static inline struct slice range_item_bytes(const struct range_item *item) {
     return slice_make(item->data, item->len);
 }
 
-/* From the thread that has run it. Lost when the worker stops. */
-void range_inbox_job(struct range_worker *worker, struct range_job *job);
 /* A snapshot of the other range is not taken because this one holds a part of its keys: it may be
  * no more. */
 void range_inbox_overlapped(struct range_store *store, uint64_t range_id,
@@ -85,5 +74,27 @@ void range_inbox_pass_on_envelope(struct range_worker *to, uint64_t from_node,
 struct range_item *range_item_of_call(struct slice call);
 /* Of RANGE_ITEM_ORDER; its key borrows from the item. */
 struct range_order range_item_order(const struct range_item *item);
+
+/* ---- background.c ---- */
+
+struct range_job {
+    void (*run)(struct range_job *job);
+    void (*done)(struct range_job *job);
+    bool busy;             /* handed over, `done` yet to come; the worker's */
+    struct list_node link; /* store->background->jobs, while nobody runs it */
+    struct range_worker *worker;
+};
+
+void range_background_init(struct range_background *background);
+void range_background_done(struct range_background *background);
+
+/* By the worker. Not while the job is busy. */
+void range_background_submit(struct range_worker *worker, struct range_job *job,
+                             void (*run)(struct range_job *job),
+                             void (*done)(struct range_job *job));
+/* The worker's turn has found that the job has run. */
+void range_background_finish(struct range_job *job);
+/* Before a job is freed: it is not busy, or the store is closed and nobody runs anything. */
+void range_background_forget(struct range_job *job);
 
 #endif

@@ -1,8 +1,10 @@
 /* A worker publishes its waits as bytes, which never leave the process. */
-#include "range/contention.h"
+#include "range/locks/internal.h"
 
 #include "base/assert.h"
-#include "range/worker/worker.h"
+#include "range/contention.h"
+#include "range/inbox/inbox.h"
+#include "range/requests/requests.h"
 
 static void encode_wait(struct buf *out, const struct range_pending *pending) {
     struct range_worker *worker = pending->replica->worker;
@@ -32,30 +34,30 @@ static void encode_waits(struct buf *out, const struct list_node *waiting, uint3
 void range_contention_publish(struct range_worker *worker) {
     struct buf waits = {0};
     uint32_t count = 0;
-    if (worker->lock_waits.count == 0 && worker->lock_waits.published.len == 0) return;
-    LIST_FOR_EACH (node, &worker->lock_waits.waited) {
-        struct range_replica *replica =
-            CONTAINER_OF(node, struct range_replica, lock_waits.in_waited);
-        encode_waits(&waits, &replica->lock_waits.waiting, &count);
+    if (range_pending_lock_wait_count(worker) == 0 && worker->lock_waits->published.len == 0)
+        return;
+    LIST_FOR_EACH (node, &worker->lock_waits->waited) {
+        struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_lock_waits, in_waited);
+        encode_waits(&waits, &replica->lock_waits->waiting, &count);
     }
-    LIST_FOR_EACH (node, &worker->lock_waits.claimed) {
+    LIST_FOR_EACH (node, &worker->lock_waits->claimed) {
         struct range_update_locks *locks =
             CONTAINER_OF(node, struct range_update_locks, in_claimed);
         encode_waits(&waits, &locks->waiting, &count);
     }
-    ASSERT(pthread_mutex_lock(&worker->report.lock) == 0);
-    buf_done(&worker->lock_waits.published);
-    worker->lock_waits.published = waits;
-    ASSERT(pthread_mutex_unlock(&worker->report.lock) == 0);
+    ASSERT(pthread_mutex_lock(&worker->published_lock) == 0);
+    buf_done(&worker->lock_waits->published);
+    worker->lock_waits->published = waits;
+    ASSERT(pthread_mutex_unlock(&worker->published_lock) == 0);
 }
 
 void range_store_contention(struct range_store *store, range_contention_fn *each, void *ctx) {
     struct buf waits = {0};
     for (uint32_t i = 0; i < store->worker_count; i++) {
         struct range_worker *worker = store->workers[i];
-        ASSERT(pthread_mutex_lock(&worker->report.lock) == 0);
-        buf_append(&waits, slice_from_buf(&worker->lock_waits.published));
-        ASSERT(pthread_mutex_unlock(&worker->report.lock) == 0);
+        ASSERT(pthread_mutex_lock(&worker->published_lock) == 0);
+        buf_append(&waits, slice_from_buf(&worker->lock_waits->published));
+        ASSERT(pthread_mutex_unlock(&worker->published_lock) == 0);
     }
     struct decoder in = decoder_make(slice_from_buf(&waits));
     while (decoder_left(&in) > 0) {

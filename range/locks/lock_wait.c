@@ -1,17 +1,22 @@
-/* Deadlocks. A command of one range and a read hold nothing while they wait. A prewrite holds the
+/* Requests that met the lock of a transaction over several ranges (txn/locks/locks.h). They wait
+ * until the lock is gone, and are then begun anew: nothing of them was done. Whoever waits too long
+ * is told whose lock it is, and its router sees to the transaction
+ * (range/router/coordinator/recovery.c).
+ *
+ * Deadlocks. A command of one range and a read hold nothing while they wait. A prewrite holds the
  * locks of its transaction's other parts, so it waits only for younger transactions; for an older
  * one it is refused, and its coordinator rolls back and tries again, as old as it was (wait-die,
  * Rosenkrantz and others 1978). So no circle closes, and nobody is refused for ever. A higher
  * priority counts as older (txn/locks/priority.h). */
-#include "range/locks/lock_wait.h"
+#include "range/locks/internal.h"
 
 #include "base/assert.h"
 #include "range/contention.h"
+#include "range/inbox/inbox.h"
 #include "range/metrics.h"
 #include "range/orphans.h"
-#include "range/read/read_index.h"
-#include "range/requests/authorize.h"
-#include "range/worker/worker.h"
+#include "range/requests/requests.h"
+#include "range/stats/stats.h"
 #include "storage/mvcc.h"
 
 /* Prewrites that are let go on at a time: each takes the lock that it waited for, most likely. */
@@ -38,9 +43,9 @@ void range_lock_reload(struct range_worker *worker, const struct range_descripto
 
 /* Locks up to this timestamp are old, by the oracle's last answer and the time since. */
 static uint64_t orphans_ts(const struct range_worker *worker) {
-    uint64_t now_ms = (worker->commands.newest_ts >> MVCC_TS_COUNTER_BITS) +
-                      (worker->now_us - worker->commands.newest_us) / 1000;
-    if (worker->commands.newest_ts == 0 || now_ms < RANGE_ORPHAN_AGE_MS) return 0;
+    uint64_t now_ms = (worker->oracle.newest_ts >> MVCC_TS_COUNTER_BITS) +
+                      (worker->now_us - worker->oracle.newest_us) / 1000;
+    if (worker->oracle.newest_ts == 0 || now_ms < RANGE_ORPHAN_AGE_MS) return 0;
     return (now_ms - RANGE_ORPHAN_AGE_MS) << MVCC_TS_COUNTER_BITS;
 }
 
@@ -52,9 +57,9 @@ void range_lock_refuse(struct range_pending *pending, struct slice detail) {
     struct buf text = {0};
     if (!range_may_see_locks(worker, pending->client)) detail = SLICE_EMPTY;
     buf_append(&text, detail);
-    if (worker->now_us >= replica->lock_waits.orphans_due_us &&
+    if (worker->now_us >= replica->lock_waits->orphans_due_us &&
         txn_lock_decode(detail, &met) == STATUS_OK && met.ts <= old_ts) {
-        replica->lock_waits.orphans_due_us = worker->now_us + RANGE_ORPHANS_EVERY_US;
+        replica->lock_waits->orphans_due_us = worker->now_us + RANGE_ORPHANS_EVERY_US;
         range_orphans_append(worker->store, &replica->descriptor, old_ts, &text);
     }
     metric_add(&metric_range_refused_locked_total, 1);
@@ -73,10 +78,10 @@ static void wait(struct range_pending *pending, struct slice detail,
         return;
     }
     pending->since_us = worker->now_us;
-    list_push_back(&replica->lock_waits.waiting, &pending->link);
+    list_push_back(&replica->lock_waits->waiting, &pending->link);
     metric_add(&metric_range_lock_waits_total, 1);
-    if (list_empty(&replica->lock_waits.in_waited))
-        list_push_back(&worker->lock_waits.waited, &replica->lock_waits.in_waited);
+    if (list_empty(&replica->lock_waits->in_waited))
+        list_push_back(&worker->lock_waits->waited, &replica->lock_waits->in_waited);
 }
 
 static bool is_older(uint64_t age, const struct txn_id *id, const struct txn_lock *lock) {
@@ -144,7 +149,7 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
     const struct txn_part *part = command->part;
     uint32_t barriers = 0;
     if (part->phase != TXN_PREWRITE) return false;
-    LIST_FOR_EACH (link, &replica->lock_waits.waiting) {
+    LIST_FOR_EACH (link, &replica->lock_waits->waiting) {
         const struct range_pending *pending = range_pending_of(link);
         if (pending->state != RANGE_PENDING_LOCKED_COMMAND) continue;
         if (barriers++ == BARRIERS_MAX) break;
@@ -166,7 +171,7 @@ static void go_on(struct range_pending *pending) {
     range_pending_end_wait(pending);
     if (reads) {
         pending->state = RANGE_PENDING_READ;
-        range_read_again(pending);
+        pending->resume(pending);
         return;
     }
     pending->state = RANGE_PENDING_WAITING;
@@ -220,10 +225,10 @@ static void follow_holder(struct range_pending *pending, const struct txn_lock *
 
 void range_lock_wait_look(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
-    if (list_empty(&replica->lock_waits.waiting)) return;
+    if (list_empty(&replica->lock_waits->waiting)) return;
     struct taken taken = {.count = 0};
     arena_reset(&worker->arena);
-    LIST_FOR_EACH_SAFE (link, &replica->lock_waits.waiting) {
+    LIST_FOR_EACH_SAFE (link, &replica->lock_waits->waiting) {
         struct range_pending *pending = range_pending_of(link);
         struct txn_lock lock = range_pending_awaited(pending), holder;
         if (find_holder(pending, &lock, &holder)) {
@@ -238,7 +243,7 @@ void range_lock_wait_look(struct range_replica *replica) {
         }
         go_on(pending);
     }
-    if (list_empty(&replica->lock_waits.waiting)) list_remove(&replica->lock_waits.in_waited);
+    if (list_empty(&replica->lock_waits->waiting)) list_remove(&replica->lock_waits->in_waited);
 }
 
 /* A step of a transaction stays: its coordinator would send it again at once. */
@@ -249,18 +254,17 @@ static bool is_out_of_time(const struct range_pending *pending) {
 
 /* Who has waited for long says whose lock it is: its owner may be gone. */
 void range_lock_wait_tick(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->lock_waits.waited) {
-        struct range_replica *replica =
-            CONTAINER_OF(node, struct range_replica, lock_waits.in_waited);
+    LIST_FOR_EACH_SAFE (node, &worker->lock_waits->waited) {
+        struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_lock_waits, in_waited);
         range_lock_wait_look(replica);
-        LIST_FOR_EACH_SAFE (link, &replica->lock_waits.waiting) {
+        LIST_FOR_EACH_SAFE (link, &replica->lock_waits->waiting) {
             struct range_pending *pending = range_pending_of(link);
             if (worker->now_us < pending->since_us + RANGE_LOCK_PATIENCE_US &&
                 !is_out_of_time(pending))
                 continue;
             range_lock_refuse(pending, range_item_bytes(pending->lock));
         }
-        if (list_empty(&replica->lock_waits.waiting)) list_remove(&replica->lock_waits.in_waited);
+        if (list_empty(&replica->lock_waits->waiting)) list_remove(&replica->lock_waits->in_waited);
     }
     metric_set(&metric_range_locks, (int64_t)txn_locks_count(worker->store->locks));
     range_contention_publish(worker);
@@ -268,13 +272,13 @@ void range_lock_wait_tick(struct range_worker *worker) {
 
 void range_lock_wait_refuse_all(struct range_replica *replica, enum range_reply_code code) {
     range_update_locks_drop(replica, code);
-    range_pending_refuse_all(&replica->lock_waits.waiting, code);
-    list_remove(&replica->lock_waits.in_waited);
+    range_pending_refuse_all(&replica->lock_waits->waiting, code);
+    list_remove(&replica->lock_waits->in_waited);
 }
 
 /* ---- with the life and the role of the replica ---- */
 
 void range_lock_wait_attach(struct range_replica *replica) {
-    list_init(&replica->lock_waits.waiting);
-    list_init(&replica->lock_waits.in_waited);
+    list_init(&replica->lock_waits->waiting);
+    list_init(&replica->lock_waits->in_waited);
 }

@@ -1,8 +1,9 @@
-#include "range/orphans.h"
+#include "range/locks/internal.h"
 
 #include <stdlib.h>
 
-#include "range/worker/worker.h"
+#include "range/orphans.h"
+#include "txn/locks/locks.h"
 
 struct span {
     struct slice start, end;

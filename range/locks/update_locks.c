@@ -1,15 +1,24 @@
-/* Deadlocks. A transaction that holds locks gives way when the holder that it would wait for is
+/* Locks for update: a queue of claims per key, in the leader's memory alone. The first claim holds
+ * the lock. Other claims and other writes wait; reads do not.
+ *
+ * They spare transactions their conflicts, and safety does not rest on them: the guards of the
+ * commit see to that. So they are dropped whenever the leader or the span changes.
+ *
+ * Threads: the replica's worker.
+ *
+ * Deadlocks. A transaction that holds locks gives way when the holder that it would wait for is
  * blocked itself and outranks it (cautious waiting, Hsu and Zhang 1992, with ranks). In a cycle all
  * are blocked, so its lowest member gives way. A prewrite has locks elsewhere, and never waits:
  * its router claims the keys for it (range/router/coordinator/write_claims.c).
  *
  * A request waits for RANGE_CLAIM_PATIENCE_US at most, and is then sent again. */
-#include "range/locks/update_locks.h"
+#include "range/locks/internal.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "range/inbox/inbox.h"
 #include "range/metrics.h"
-#include "range/worker/worker.h"
+#include "range/requests/requests.h"
 #include "txn/status_probe.h"
 
 struct queue {
@@ -54,7 +63,7 @@ static bool excludes_writes(const struct claim *holder) {
 }
 
 static struct queue *find_queue(const struct range_replica *replica, struct slice key) {
-    struct bytesmap_node *node = bytesmap_get(&replica->update_locks.queues, key);
+    struct bytesmap_node *node = bytesmap_get(&replica->update_locks->queues, key);
     return node ? CONTAINER_OF(node, struct queue, by_key) : NULL;
 }
 
@@ -70,13 +79,13 @@ static size_t claim_bytes(struct slice key) {
 }
 
 static struct queue *add_queue(struct range_replica *replica, struct slice key) {
-    struct range_update_locks *locks = &replica->update_locks;
+    struct range_update_locks *locks = replica->update_locks;
     struct queue *queue = memory_zalloc(sizeof(*queue) + key.len);
     memcpy(queue->key, key.data, key.len);
     list_init(&queue->claims);
     bytesmap_put(&locks->queues, &queue->by_key, slice_make(queue->key, key.len));
     if (list_empty(&locks->in_claimed))
-        list_push_back(&replica->worker->lock_waits.claimed, &locks->in_claimed);
+        list_push_back(&replica->worker->lock_waits->claimed, &locks->in_claimed);
     return queue;
 }
 
@@ -127,7 +136,7 @@ static void remove_claim(struct range_replica *replica, struct claim *claim) {
     queue->writes -= claim->for_write;
     memory_free(claim);
     if (--queue->length > 0) return;
-    ASSERT(bytesmap_remove(&replica->update_locks.queues, queue->by_key.key));
+    ASSERT(bytesmap_remove(&replica->update_locks->queues, queue->by_key.key));
     memory_free(queue);
 }
 
@@ -142,12 +151,12 @@ static struct claim *touch(struct range_replica *replica, struct slice key,
     claim->granted = claim == holder_of(claim->queue);
     claim->expires_us = replica->worker->now_us + RANGE_CLAIM_TTL_US;
     list_remove(&claim->in_replica);
-    list_push_back(&replica->update_locks.claims, &claim->in_replica);
+    list_push_back(&replica->update_locks->claims, &claim->in_replica);
     return claim;
 }
 
 static void expire(struct range_replica *replica, uint64_t now_us) {
-    LIST_FOR_EACH_SAFE (link, &replica->update_locks.claims) {
+    LIST_FOR_EACH_SAFE (link, &replica->update_locks->claims) {
         struct claim *claim = CONTAINER_OF(link, struct claim, in_replica);
         if (claim->expires_us > now_us) return;
         remove_claim(replica, claim);
@@ -182,7 +191,7 @@ static void send_back(struct range_pending *pending) {
 
 /* Writes stand before claims, so they pass between one holder and the next. */
 static void wait(struct range_pending *pending, const struct claim *holder, bool may_wait) {
-    struct list_node *waiting = &pending->replica->update_locks.waiting;
+    struct list_node *waiting = &pending->replica->update_locks->waiting;
     const struct txn_lock lock = {.key = holder->queue->by_key.key,
                                   .kind = TXN_LOCK_READ,
                                   .id = holder->id,
@@ -217,7 +226,7 @@ static void write_again(struct range_pending *pending) {
 }
 
 static void wake(struct range_replica *replica) {
-    LIST_FOR_EACH_SAFE (link, &replica->update_locks.waiting) {
+    LIST_FOR_EACH_SAFE (link, &replica->update_locks->waiting) {
         struct range_pending *pending = range_pending_of(link);
         const struct queue *queue = find_queue(replica, range_pending_awaited(pending).key);
         struct claim *holder = queue ? holder_of(queue) : NULL;
@@ -326,10 +335,9 @@ void range_update_locks_write(struct range_pending *pending, const struct txn_co
 /* ---- with time, and with the life of the replica ---- */
 
 void range_update_locks_tick(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->lock_waits.claimed) {
-        struct range_replica *replica =
-            CONTAINER_OF(node, struct range_replica, update_locks.in_claimed);
-        struct range_update_locks *locks = &replica->update_locks;
+    LIST_FOR_EACH_SAFE (node, &worker->lock_waits->claimed) {
+        struct range_replica *replica = RANGE_REPLICA_OF(node, range_update_locks, in_claimed);
+        struct range_update_locks *locks = replica->update_locks;
         expire(replica, worker->now_us);
         wake(replica);
         if (list_empty(&locks->claims) && list_empty(&locks->waiting)) list_remove(node);
@@ -337,13 +345,13 @@ void range_update_locks_tick(struct range_worker *worker) {
 }
 
 void range_update_locks_attach(struct range_replica *replica) {
-    list_init(&replica->update_locks.claims);
-    list_init(&replica->update_locks.waiting);
-    list_init(&replica->update_locks.in_claimed);
+    list_init(&replica->update_locks->claims);
+    list_init(&replica->update_locks->waiting);
+    list_init(&replica->update_locks->in_claimed);
 }
 
 void range_update_locks_drop(struct range_replica *replica, enum range_reply_code code) {
-    struct range_update_locks *locks = &replica->update_locks;
+    struct range_update_locks *locks = replica->update_locks;
     range_pending_refuse_all(&locks->waiting, code);
     expire(replica, UINT64_MAX);
     bytesmap_done(&locks->queues);

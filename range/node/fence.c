@@ -1,4 +1,10 @@
-#include "range/node/fence.h"
+/* Nodes that a person has declared lost (unsafe recovery). This node takes no frame from them,
+ * ever: their logs may contradict what the survivors have committed since.
+ *
+ * STORAGE_META, key 0x00 ‖ 'f' ‖ node id (8, BE); no value. */
+#include "range/node/internal.h"
+
+#include "storage/engine_impl.h"
 
 #define PREFIX SLICE_LITERAL("\0f")
 #define PREFIX_END SLICE_LITERAL("\0g")

@@ -1,7 +1,9 @@
-#include "range/node/ids.h"
+/* Ids for ranges that come into being here. Placement hands them out through its log, each one once
+ * for ever; a node has a few in stock, so that a split waits for nobody. Those that a process had
+ * left when it ended are never used. */
+#include "range/node/internal.h"
 
 #include "base/assert.h"
-#include "range/worker/worker.h"
 
 void range_ids_init(struct range_ids *ids) {
     ASSERT(pthread_mutex_init(&ids->lock, NULL) == 0);
@@ -20,7 +22,7 @@ static void unlock(struct range_ids *ids) {
 }
 
 bool range_ids_take(struct range_store *store, uint64_t *ret_id) {
-    struct range_ids *ids = &store->ids;
+    struct range_ids *ids = store->ids;
     lock(ids);
     struct range_id_batch *first = &ids->batches[0];
     bool found = first->left > 0;
@@ -37,7 +39,7 @@ bool range_ids_take(struct range_store *store, uint64_t *ret_id) {
 }
 
 void range_store_give_ids(struct range_store *store, uint64_t first, uint32_t count) {
-    struct range_ids *ids = &store->ids;
+    struct range_ids *ids = store->ids;
     if (count == 0) return;
     lock(ids);
     uint32_t batch = 0;
@@ -52,7 +54,7 @@ void range_store_give_ids(struct range_store *store, uint64_t first, uint32_t co
 }
 
 uint32_t range_store_ids_wanted(struct range_store *store) {
-    struct range_ids *ids = &store->ids;
+    struct range_ids *ids = store->ids;
     lock(ids);
     uint64_t left = 0;
     for (uint32_t i = 0; i < RANGE_ID_BATCHES_MAX; i++)

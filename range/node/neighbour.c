@@ -1,9 +1,15 @@
-#include "range/node/neighbour.h"
+/* Another replica of this store, for a moment. Ranges that are merged need each other, and may
+ * belong to different workers: then the other worker stands still while its replica is looked at or
+ * changed, between two of its turns.
+ *
+ * A worker that always has something to do is never found idle, so it is waited for: when its turn
+ * is over it lets the other one in. In a store one worker waits at a time, so no two can wait for
+ * each other; and once in a turn, so that a turn has an end. */
+#include "range/node/internal.h"
 
 #include <time.h>
 
 #include "base/assert.h"
-#include "range/worker/worker.h"
 
 static bool try_lock(struct range_worker *worker) {
     return pthread_mutex_trylock(&worker->turn_lock) == 0;
@@ -22,20 +28,20 @@ static void pause_briefly(void) {
 /* False: it is not this worker's turn to wait. */
 static bool wait_for(struct range_worker *worker, struct range_worker *owner) {
     struct range_store *store = worker->store;
-    if (worker->visits.waited || atomic_exchange(&store->visit_waits, true)) return false;
-    worker->visits.waited = true;
-    atomic_store(&owner->visits.wanted, true);
+    if (worker->visits->waited || atomic_exchange(&store->visit_waits, true)) return false;
+    worker->visits->waited = true;
+    atomic_store(&owner->visits->wanted, true);
     while (!try_lock(owner))
         pause_briefly();
-    atomic_store(&owner->visits.wanted, false);
+    atomic_store(&owner->visits->wanted, false);
     atomic_store(&store->visit_waits, false);
     return true;
 }
 
 void range_neighbour_let_in(struct range_worker *worker) {
-    if (!atomic_load(&worker->visits.wanted)) return;
+    if (!atomic_load(&worker->visits->wanted)) return;
     unlock(worker);
-    while (atomic_load(&worker->visits.wanted))
+    while (atomic_load(&worker->visits->wanted))
         pause_briefly();
     ASSERT(pthread_mutex_lock(&worker->turn_lock) == 0);
 }
@@ -65,7 +71,7 @@ static bool hold(struct range_worker *worker, uint64_t range_id, bool waits,
     struct range_worker *owner = range_store_owner(worker->store, range_id);
     if (owner != worker) {
         if (!hold_worker(worker, owner, waits)) return false;
-        /* It may have gone to another worker meanwhile (migration.h), and does not any more. */
+        /* It may have gone to another worker meanwhile (migration.c), and does not any more. */
         if (range_store_owner(worker->store, range_id) != owner) {
             unlock(owner);
             return false;

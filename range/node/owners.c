@@ -1,4 +1,14 @@
-#include "range/node/owners.h"
+/* Which worker of a store owns a range: a table, since the right half of a split starts where its
+ * parent is, and replicas go from one worker to another (migration.c). A range that the table does
+ * not name belongs to the worker that its id says; so a message for a range that nobody here has
+ * yet finds its way, too.
+ *
+ * Messages follow the owner a little later: as long as some of a range wait in the mailbox of its
+ * former owner, all others go there as well, and that one passes them on. So they arrive in the
+ * order in which they came.
+ *
+ * Any thread may look; entries are made by the owner, before anything of the range can arrive. */
+#include "range/node/internal.h"
 
 #include "base/assert.h"
 #include "base/containers/list.h"

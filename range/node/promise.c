@@ -1,9 +1,20 @@
-#include "range/node/promise.h"
+/* How long the replicas of this node may have promised to leaders to keep still (raft/README.md,
+ * L5), as a record that survives them: election time-outs are settings, and a node may come back
+ * with a shorter one.
+ *
+ * P1  The record is at least the longest promise that may still run. So it is raised, synced,
+ * before any replica answers a leader, and lowered no sooner than that the promises of earlier
+ * lives are over by this node's clock. P2  What the record says at the start is how long every
+ * replica found on disk keeps still then, whether or not this node reads under leases itself:
+ * others do, by its promises.
+ *
+ * STORAGE_META, key 0x00 ‖ 'p':  version u8 (1) ‖ microseconds varint */
+#include "range/node/internal.h"
 
 #include <inttypes.h>
 
 #include "base/codec.h"
-#include "range/worker/worker.h"
+#include "storage/engine_impl.h"
 
 #define RECORD_VERSION 1u
 
@@ -64,9 +75,9 @@ enum status range_promise_open(struct range_store *store, struct buf *error) {
                        : "");
         return status;
     }
-    store->promise.grace_us = recorded_us > 0 ? recorded_us : own_us;
+    store->promise->grace_us = recorded_us > 0 ? recorded_us : own_us;
     if (recorded_us > own_us) {
-        store->promise.lowers_at_us = clock_monotonic_us(store->clock) + recorded_us;
+        store->promise->lowers_at_us = clock_monotonic_us(store->clock) + recorded_us;
         log_info("range_promise_outlives_setting",
                  "node=%" PRIu64 " promised_us=%" PRIu64 " election_timeout_us=%" PRIu64,
                  store->config.node_id, recorded_us, own_us);
@@ -75,7 +86,7 @@ enum status range_promise_open(struct range_store *store, struct buf *error) {
 }
 
 void range_promise_tick(struct range_worker *worker) {
-    struct range_promise *promise = &worker->store->promise;
+    struct range_promise *promise = worker->store->promise;
     if (worker->index != 0 || promise->lowers_at_us == 0 || worker->now_us < promise->lowers_at_us)
         return;
     promise->lowers_at_us = 0;

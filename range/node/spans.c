@@ -1,4 +1,12 @@
-#include "range/node/spans.h"
+/* Who holds which keys on this node: one holder for each span, over all workers of a store.
+ *
+ *   taken     before a replica is created, and before a snapshot that gives birth to one is staged
+ *   changed   with the descriptor: a split, a merge, a snapshot of another span
+ *   released  when the data of a removed replica is deleted, durably; or a birth was given up
+ *
+ * So replicas on their way out still hold their keys: nothing is born over rows that are yet to be
+ * deleted, and no deletion meets rows of somebody else. Any thread. */
+#include "range/node/internal.h"
 
 #include "base/assert.h"
 #include "base/containers/list.h"

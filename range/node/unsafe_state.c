@@ -1,17 +1,17 @@
 /* What splits and removals must know of an unsafe recovery. It calls neither of them. */
+#include "range/node/internal.h"
+
 #include "raft/membership/force.h"
-#include "range/repair/unsafe_recovery.h"
-#include "range/worker/worker.h"
 
 bool range_unsafe_recovery_pending(const struct range_replica *replica) {
     return raft_is_forced(replica->raft) ||
-           range_fence_takes_majority(&replica->worker->store->fence, &replica->descriptor);
+           range_fence_takes_majority(replica->worker->store->fence, &replica->descriptor);
 }
 
 bool range_unsafe_recovery_keeps(const struct range_replica *replica,
                                  const struct range_descriptor *newer) {
     for (uint32_t i = 0; i < newer->replica_count; i++)
-        if (!range_fence_has(&replica->worker->store->fence, newer->replicas[i].node_id))
+        if (!range_fence_has(replica->worker->store->fence, newer->replicas[i].node_id))
             return false;
     return range_unsafe_recovery_pending(replica);
 }

@@ -15,7 +15,7 @@
  *
  * Only ranges that relied on the node wake (tikv#19070), and not all in one tick: finding them is
  * one walk over the replicas, waking them is work for RANGE_WAKES_PER_TICK at a time. */
-#include "range/peers/liveness.h"
+#include "range/peers/internal.h"
 
 #include <inttypes.h>
 
@@ -24,7 +24,6 @@
 #include "base/memory.h"
 #include "range/formats/raft_frame.h"
 #include "range/metrics.h"
-#include "range/worker/worker.h"
 
 /* ---- who is alive ---- */
 
@@ -33,7 +32,7 @@ static uint32_t patience_ticks(const struct range_worker *worker) {
 }
 
 static const struct range_peer *find_peer(const struct range_worker *worker, uint64_t node_id) {
-    struct idmap_node *node = idmap_get(&worker->outbox.peers, node_id);
+    struct idmap_node *node = idmap_get(&worker->outbox->peers, node_id);
     return node ? CONTAINER_OF(node, struct range_peer, by_node) : NULL;
 }
 
@@ -61,27 +60,56 @@ bool range_liveness_heard(const struct range_worker *worker, uint64_t node_id) {
     return peer && all_heard(worker, peer);
 }
 
+void range_liveness_publish(struct range_worker *worker) {
+    ASSERT(pthread_mutex_lock(&worker->published_lock) == 0);
+    if (worker->liveness->heard_cap < worker->outbox->peers.count) {
+        worker->liveness->heard_cap = (uint32_t)worker->outbox->peers.count;
+        worker->liveness->heard =
+            memory_realloc(worker->liveness->heard,
+                           worker->liveness->heard_cap * sizeof(*worker->liveness->heard));
+    }
+    worker->liveness->heard_count = 0;
+    for (struct idmap_node *node = NULL; (node = idmap_next(&worker->outbox->peers, node)) != NULL;)
+        worker->liveness->heard[worker->liveness->heard_count++] = (struct range_heard_node){
+            node->id, all_heard(worker, CONTAINER_OF(node, struct range_peer, by_node))};
+    ASSERT(pthread_mutex_unlock(&worker->published_lock) == 0);
+}
+
+enum range_hearing range_store_hears(struct range_store *store, uint64_t node_id) {
+    enum range_hearing hearing = RANGE_HEARING_UNKNOWN;
+    for (uint32_t i = 0; i < store->worker_count; i++) {
+        struct range_worker *worker = store->workers[i];
+        ASSERT(pthread_mutex_lock(&worker->published_lock) == 0);
+        for (uint32_t j = 0; j < worker->liveness->heard_count && hearing != RANGE_HEARS_NOT; j++) {
+            if (worker->liveness->heard[j].node_id != node_id) continue;
+            hearing = worker->liveness->heard[j].heard ? RANGE_HEARS : RANGE_HEARS_NOT;
+        }
+        ASSERT(pthread_mutex_unlock(&worker->published_lock) == 0);
+    }
+    return hearing;
+}
+
 /* ---- what follows from it ---- */
 
 static void enqueue(struct range_replica *replica) {
-    if (list_empty(&replica->waking.in_waking))
-        list_push_back(&replica->worker->liveness.waking, &replica->waking.in_waking);
+    if (list_empty(&replica->waking->in_waking))
+        list_push_back(&replica->worker->liveness->waking, &replica->waking->in_waking);
 }
 
 /* Notes what the change means to one replica. */
 static void note_lost(struct range_replica *replica, uint64_t node_id, bool restarted) {
     if (!replica->leads && range_replica_leader_node(replica) == node_id) {
-        replica->waking.suspected = raft_leader(replica->raft);
-        if (replica->waking.suspected != RAFT_NO_REPLICA) enqueue(replica);
+        replica->waking->suspected = raft_leader(replica->raft);
+        if (replica->waking->suspected != RAFT_NO_REPLICA) enqueue(replica);
     } else if (restarted && replica->leads) {
-        replica->waking.wake_leader = true;
+        replica->waking->wake_leader = true;
         enqueue(replica);
     }
 }
 
 static void note_heard(struct range_replica *replica) {
     if (!replica->leads || !raft_quiet(replica->raft)) return;
-    replica->waking.look_again = true;
+    replica->waking->look_again = true;
     enqueue(replica);
 }
 
@@ -120,22 +148,23 @@ static void wake(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
     const struct range_descriptor *descriptor = &replica->descriptor;
     range_replica_touch(replica);
-    if (replica->waking.suspected == raft_leader(replica->raft)) raft_suspect_leader(replica->raft);
-    if (replica->waking.wake_leader && replica->leads) raft_wake(replica->raft);
-    for (uint32_t i = 0; replica->waking.look_again && i < descriptor->replica_count; i++) {
+    if (replica->waking->suspected == raft_leader(replica->raft))
+        raft_suspect_leader(replica->raft);
+    if (replica->waking->wake_leader && replica->leads) raft_wake(replica->raft);
+    for (uint32_t i = 0; replica->waking->look_again && i < descriptor->replica_count; i++) {
         const struct range_replica_ref *ref = &descriptor->replicas[i];
         if (!range_liveness_away(worker, ref->node_id))
             raft_report_reachable(replica->raft, ref->replica_id);
     }
-    replica->waking.suspected = RAFT_NO_REPLICA;
-    replica->waking.wake_leader = replica->waking.look_again = false;
+    replica->waking->suspected = RAFT_NO_REPLICA;
+    replica->waking->wake_leader = replica->waking->look_again = false;
 }
 
 static void wake_some(struct range_worker *worker) {
     for (uint32_t i = 0; i < RANGE_WAKES_PER_TICK; i++) {
-        struct list_node *node = list_pop_front(&worker->liveness.waking);
+        struct list_node *node = list_pop_front(&worker->liveness->waking);
         if (!node) return;
-        wake(CONTAINER_OF(node, struct range_replica, waking.in_waking));
+        wake(RANGE_REPLICA_OF(node, range_replica_waking, in_waking));
     }
 }
 
@@ -198,24 +227,24 @@ void range_liveness_tick(struct range_worker *worker) {
     struct range_beat beat = {.incarnation = config->seed ? config->seed : 1,
                               .worker = worker->index,
                               .workers = worker->store->worker_count};
-    bool beats = ++worker->liveness.beat_elapsed >= config->heartbeat_ticks;
-    if (beats) worker->liveness.beat_elapsed = 0;
+    bool beats = ++worker->liveness->beat_elapsed >= config->heartbeat_ticks;
+    if (beats) worker->liveness->beat_elapsed = 0;
     for (struct idmap_node *node = NULL;
-         (node = idmap_next(&worker->outbox.peers, node)) != NULL;) {
+         (node = idmap_next(&worker->outbox->peers, node)) != NULL;) {
         struct range_peer *peer = CONTAINER_OF(node, struct range_peer, by_node);
         watch_peer(worker, peer);
         if (beats) range_outbox_add_beat(worker, peer, &beat);
     }
-    if (beats) range_status_publish_hearing(worker);
+    if (beats) range_liveness_publish(worker);
     wake_some(worker);
 }
 
 /* ---- with the life and the role of the replica ---- */
 
 void range_liveness_attach(struct range_replica *replica) {
-    list_init(&replica->waking.in_waking);
+    list_init(&replica->waking->in_waking);
 }
 
 void range_liveness_detach(struct range_replica *replica) {
-    list_remove(&replica->waking.in_waking);
+    list_remove(&replica->waking->in_waking);
 }

@@ -1,18 +1,19 @@
 /* Raft messages of a turn, gathered into one frame per node. */
-#include "range/peers/outbox.h"
+#include "range/peers/internal.h"
 
 #include "base/memory.h"
 #include "range/formats/raft_frame.h"
+#include "range/formats/verdict.h"
 #include "range/metrics.h"
-#include "range/snapshot/snapshot_send.h"
-#include "range/worker/worker.h"
+#include "range/snapshot/snapshot.h"
+#include "range/stats/stats.h"
 
 struct range_peer *range_outbox_peer(struct range_worker *worker, uint64_t node_id) {
-    struct idmap_node *node = idmap_get(&worker->outbox.peers, node_id);
+    struct idmap_node *node = idmap_get(&worker->outbox->peers, node_id);
     if (node) return CONTAINER_OF(node, struct range_peer, by_node);
     struct range_peer *peer = MEMORY_NEW(struct range_peer);
     list_init(&peer->in_dirty);
-    idmap_put(&worker->outbox.peers, &peer->by_node, node_id);
+    idmap_put(&worker->outbox->peers, &peer->by_node, node_id);
     return peer;
 }
 
@@ -28,7 +29,7 @@ static void send_frame(struct range_worker *worker, struct range_peer *peer) {
 
 static void open_frame(struct range_worker *worker, struct range_peer *peer) {
     if (peer->frame.len == 0) range_raft_frame_begin(&peer->frame);
-    if (list_empty(&peer->in_dirty)) list_push_back(&worker->outbox.dirty, &peer->in_dirty);
+    if (list_empty(&peer->in_dirty)) list_push_back(&worker->outbox->dirty, &peer->in_dirty);
 }
 
 /* By kind: what a range costs in messages is not seen in the sum. */
@@ -106,18 +107,18 @@ void range_outbox_add_beat(struct range_worker *worker, struct range_peer *peer,
 
 void range_outbox_flush(struct range_worker *worker) {
     struct list_node *node;
-    while ((node = list_pop_front(&worker->outbox.dirty)) != NULL)
+    while ((node = list_pop_front(&worker->outbox->dirty)) != NULL)
         send_frame(worker, CONTAINER_OF(node, struct range_peer, in_dirty));
 }
 
 void range_outbox_free(struct range_worker *worker) {
     struct idmap_node *node;
-    while ((node = idmap_next(&worker->outbox.peers, NULL)) != NULL) {
+    while ((node = idmap_next(&worker->outbox->peers, NULL)) != NULL) {
         struct range_peer *peer = CONTAINER_OF(node, struct range_peer, by_node);
-        idmap_remove(&worker->outbox.peers, node->id);
+        idmap_remove(&worker->outbox->peers, node->id);
         buf_done(&peer->frame);
         memory_free(peer->watches);
         memory_free(peer);
     }
-    idmap_done(&worker->outbox.peers);
+    idmap_done(&worker->outbox->peers);
 }

@@ -1,10 +1,10 @@
 /* Leadership to other nodes: asked for by a client or the operator, or because the node drains. */
-#include "range/peers/transfer.h"
+#include "range/peers/internal.h"
 
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "range/worker/worker.h"
+#include "range/requests/requests.h"
 
 static void reply_done(struct range_pending *pending) {
     struct range_reply reply = {
@@ -16,7 +16,7 @@ static void reply_done(struct range_pending *pending) {
 static enum status begin(struct range_replica *replica, const struct range_replica_ref *to) {
     range_replica_touch(replica);
     enum status status = raft_transfer_leader(replica->raft, to->replica_id);
-    if (status == STATUS_OK) replica->transfer.to_node = to->node_id;
+    if (status == STATUS_OK) replica->offered_to_node = to->node_id;
     log_info("range_transfer", "%s to_node=%" PRIu64 " status=%s", replica->log_prefix, to->node_id,
              status_name(status));
     return status;
@@ -25,7 +25,7 @@ static enum status begin(struct range_replica *replica, const struct range_repli
 /* Answered when the other node leads (range_transfer_follow), or by the deadline. */
 void range_transfer_request(struct range_pending *pending) {
     struct range_replica *replica = pending->replica;
-    list_push_back(&replica->transfer.requests, &pending->link);
+    list_push_back(&replica->transfer->requests, &pending->link);
     const struct range_replica_ref *to =
         range_descriptor_on_node(&replica->descriptor, pending->to_node);
     if (to->replica_id == replica->replica_id)
@@ -43,9 +43,9 @@ void range_transfer_to_node(struct range_worker *worker, uint64_t range_id, uint
 }
 
 void range_transfer_follow(struct range_replica *replica) {
-    if (list_empty(&replica->transfer.requests) || replica->seen_leader == RAFT_NO_REPLICA) return;
+    if (list_empty(&replica->transfer->requests) || replica->seen_leader == RAFT_NO_REPLICA) return;
     uint64_t leader_node = range_replica_leader_node(replica);
-    LIST_FOR_EACH_SAFE (node, &replica->transfer.requests) {
+    LIST_FOR_EACH_SAFE (node, &replica->transfer->requests) {
         struct range_pending *pending = range_pending_of(node);
         if (pending->to_node == leader_node)
             reply_done(pending);
@@ -60,7 +60,7 @@ void range_transfer_regain_lease(struct range_replica *replica) {
     const struct range_worker *worker = replica->worker;
     if (!raft_lease_forfeited(replica->raft) || !worker->store->config.lease_reads) return;
     if (worker->draining || worker->room.room != RANGE_ROOM_ROOMY ||
-        !list_empty(&replica->transfer.requests))
+        !list_empty(&replica->transfer->requests))
         return;
     struct raft_view view;
     raft_view(replica->raft, &view);
@@ -105,14 +105,14 @@ static const struct range_replica_ref *best_successor(const struct range_replica
 }
 
 static void note_return(struct range_replica *replica) {
-    replica->transfer.returned |= replica->transfer.offered;
+    replica->transfer->returned |= replica->figures.drain_offered;
 }
 
 /* Nobody who handed it back; and who did not take it at all only if there is no other. */
 static const struct range_replica_ref *drain_successor(const struct range_replica *replica) {
     const struct range_replica_ref *fresh =
-        best_successor(replica, replica->transfer.returned | replica->transfer.offered);
-    return fresh ? fresh : best_successor(replica, replica->transfer.returned);
+        best_successor(replica, replica->transfer->returned | replica->figures.drain_offered);
+    return fresh ? fresh : best_successor(replica, replica->transfer->returned);
 }
 
 static bool all_returned(const struct range_replica *replica) {
@@ -120,7 +120,7 @@ static bool all_returned(const struct range_replica *replica) {
     for (uint32_t i = 0; i < descriptor->replica_count; i++) {
         const struct range_replica_ref *other = &descriptor->replicas[i];
         if (other->replica_id == replica->replica_id || !range_replica_stays_voter(other)) continue;
-        if (!(replica->transfer.returned & bit_of(descriptor, other))) return false;
+        if (!(replica->transfer->returned & bit_of(descriptor, other))) return false;
     }
     return true;
 }
@@ -129,22 +129,22 @@ static bool all_returned(const struct range_replica *replica) {
 static bool others_had_time(const struct range_replica *replica) {
     const struct range_worker *worker = replica->worker;
     const struct range_store_config *config = &worker->store->config;
-    return worker->now_us - replica->transfer.leads_since_us >=
+    return worker->now_us - replica->transfer->leads_since_us >=
            config->election_ticks * config->tick_us;
 }
 
 static void drain_one(struct range_replica *replica, uint64_t retry_us) {
     const struct range_replica_ref *to = drain_successor(replica);
-    bool given_up = !to && replica->transfer.returned != 0 &&
+    bool given_up = !to && replica->transfer->returned != 0 &&
                     (all_returned(replica) || others_had_time(replica));
-    if (given_up != replica->transfer.given_up) {
-        replica->transfer.given_up = given_up;
+    if (given_up != replica->figures.drain_given_up) {
+        replica->figures.drain_given_up = given_up;
         range_replica_touch(replica); /* so that the report says it */
     }
     if (!to) return; /* nobody to hand over to; asked again at the next tick */
-    replica->transfer.retry_us = replica->worker->now_us + retry_us;
+    replica->transfer->retry_us = replica->worker->now_us + retry_us;
     if (begin(replica, to) == STATUS_OK) /* refused: tried again after retry_us */
-        replica->transfer.offered = bit_of(&replica->descriptor, to);
+        replica->figures.drain_offered = bit_of(&replica->descriptor, to);
 }
 
 void range_transfer_drain(struct range_worker *worker) {
@@ -152,7 +152,7 @@ void range_transfer_drain(struct range_worker *worker) {
     uint64_t retry_us = RANGE_TRANSFER_RETRY_ELECTIONS * config->election_ticks * config->tick_us;
     LIST_FOR_EACH (node, &worker->all) {
         struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_all);
-        if (!replica->leads || worker->now_us < replica->transfer.retry_us) continue;
+        if (!replica->leads || worker->now_us < replica->transfer->retry_us) continue;
         drain_one(replica, retry_us);
     }
 }
@@ -160,28 +160,36 @@ void range_transfer_drain(struct range_worker *worker) {
 void range_transfer_forget_returns(struct range_worker *worker) {
     LIST_FOR_EACH (node, &worker->all) {
         struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_all);
-        replica->transfer.returned = replica->transfer.offered = 0;
-        replica->transfer.given_up = false;
+        replica->transfer->returned = replica->figures.drain_offered = 0;
+        replica->figures.drain_given_up = false;
     }
+}
+
+void range_transfer_changed(struct range_replica *replica, const struct range_descriptor *before) {
+    const struct range_descriptor *after = &replica->descriptor;
+    replica->figures.drain_offered =
+        range_descriptor_move_bits(replica->figures.drain_offered, before, after);
+    replica->transfer->returned =
+        range_descriptor_move_bits(replica->transfer->returned, before, after);
 }
 
 /* ---- with the life and the role of the replica ---- */
 
 void range_transfer_attach(struct range_replica *replica) {
-    list_init(&replica->transfer.requests);
+    list_init(&replica->transfer->requests);
 }
 
 void range_transfer_lead(struct range_replica *replica) {
-    replica->transfer.to_node = 0;
-    replica->transfer.retry_us = 0;
-    replica->transfer.leads_since_us = replica->worker->now_us;
+    replica->offered_to_node = 0;
+    replica->transfer->retry_us = 0;
+    replica->transfer->leads_since_us = replica->worker->now_us;
     note_return(replica);
 }
 
 void range_transfer_step_down(struct range_replica *replica) {
-    replica->transfer.given_up = false;
+    replica->figures.drain_given_up = false;
 }
 
 void range_transfer_detach(struct range_replica *replica) {
-    range_pending_refuse_all(&replica->transfer.requests, RANGE_REPLY_NOT_LEADER);
+    range_pending_refuse_all(&replica->transfer->requests, RANGE_REPLY_NOT_LEADER);
 }

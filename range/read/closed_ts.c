@@ -1,6 +1,8 @@
-#include "range/read/closed_ts.h"
+/* The closed timestamp of the keys that one request reads. Locks of other keys do not hold it back,
+ * so it is at least that of the whole range (range_closed_ts), which bounds the safe point. */
+#include "range/read/internal.h"
 
-#include "range/worker/worker.h"
+#include "txn/locks/locks.h"
 
 struct interval {
     struct slice start, end; /* empty end: no end */

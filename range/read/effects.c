@@ -1,10 +1,16 @@
-#include "range/read/effects.h"
+/* What commands have changed of late: keys and commit timestamps, of all ranges of a worker, in one
+ * ring that forgets the oldest. Who watches a range hears from here what is new, and the load of a
+ * range is judged by it. Values are read where they lie, at their timestamps.
+ *
+ * The effects of a range are a chain from the newest to the oldest. It stays true when the range is
+ * split: each half goes on with the chain, and passes over the other's keys. After anything else
+ * that changes what the range holds (a snapshot, a merge) the chain begins anew. */
+#include "range/read/internal.h"
 
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "range/worker/worker.h"
 
 /* A record lies in one piece; what is too short at the ring's end for one is passed over. */
 struct record {
@@ -30,7 +36,7 @@ static const struct record *find(const struct range_worker_effects *effects, uin
 }
 
 static void make_ring(struct range_worker *worker) {
-    struct range_worker_effects *effects = &worker->effects;
+    struct range_worker_effects *effects = worker->effects;
     uint32_t configured = worker->store->config.effects_bytes;
     effects->bytes = range_limit(configured, RANGE_EFFECTS_BYTES) & ~(size_t)7u;
     effects->ring = memory_alloc(effects->bytes);
@@ -47,7 +53,7 @@ static uint64_t make_room(struct range_worker_effects *effects, size_t bytes) {
 
 static void note_key(struct range_replica *replica, struct slice key, uint64_t commit_ts,
                      uint64_t before_ts) {
-    struct range_worker_effects *effects = &replica->worker->effects;
+    struct range_worker_effects *effects = replica->worker->effects;
     if (!effects->ring) make_ring(replica->worker);
     if (record_bytes(key.len) > effects->bytes) { /* in a test */
         range_effects_forget(replica);
@@ -55,10 +61,10 @@ static void note_key(struct range_replica *replica, struct slice key, uint64_t c
     }
     uint64_t position = make_room(effects, record_bytes(key.len));
     uint8_t *at = place(effects, position);
-    struct record record = {replica->effects.newest, commit_ts, before_ts, (uint32_t)key.len};
+    struct record record = {replica->effects->newest, commit_ts, before_ts, (uint32_t)key.len};
     memcpy(at, &record, sizeof(record));
     memcpy(at + sizeof(record), key.data, key.len);
-    replica->effects.newest = position;
+    replica->effects->newest = position;
 }
 
 void range_effects_note(struct range_replica *replica, const struct txn_command *command,
@@ -69,7 +75,7 @@ void range_effects_note(struct range_replica *replica, const struct txn_command 
 }
 
 void range_effects_forget(struct range_replica *replica) {
-    replica->effects.newest = 0;
+    replica->effects->newest = 0;
 }
 
 static struct range_effect effect_of(const struct record *record) {
@@ -80,8 +86,8 @@ static struct range_effect effect_of(const struct record *record) {
 
 uint32_t range_effects_newest(const struct range_replica *replica, struct range_effect *effects,
                               uint32_t most) {
-    const struct range_worker_effects *all = &replica->worker->effects;
-    const struct record *record = find(all, replica->effects.newest);
+    const struct range_worker_effects *all = replica->worker->effects;
+    const struct record *record = find(all, replica->effects->newest);
     uint32_t count = 0;
     for (; record && count < most; record = find(all, record->before))
         effects[count++] = effect_of(record);
@@ -105,8 +111,8 @@ static uint32_t drop_repeated(struct range_effect *effects, uint32_t count) {
 bool range_effects_since(const struct range_replica *replica, uint64_t after, struct slice start,
                          struct slice end, uint32_t most, struct arena *arena,
                          struct range_effect **ret_effects, uint32_t *ret_count) {
-    const struct range_worker_effects *all = &replica->worker->effects;
-    uint64_t position = replica->effects.newest, before_ts = replica->applied.last_commit_ts;
+    const struct range_worker_effects *all = replica->worker->effects;
+    uint64_t position = replica->effects->newest, before_ts = replica->applied.last_commit_ts;
     uint32_t count = 0, cap = 0, looked_at = 0;
     struct range_effect *effects = NULL;
     while (before_ts > after) {
@@ -134,5 +140,5 @@ bool range_effects_since(const struct range_replica *replica, uint64_t after, st
 }
 
 void range_effects_done(struct range_worker *worker) {
-    memory_free(worker->effects.ring);
+    memory_free(worker->effects->ring);
 }

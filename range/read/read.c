@@ -18,16 +18,15 @@
  * Reads see the newest version of every key: only this worker writes to the range, and nothing is
  * served while an apply round is half written, so the engine's latest state is the state at
  * applied.applied, or some commands further where a round ended in the middle of an entry. */
-#include "range/read/read.h"
+#include "range/read/internal.h"
 
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "range/locks/locks.h"
 #include "range/metrics.h"
-#include "range/read/closed_ts.h"
-#include "range/read/read_at.h"
-#include "range/read/read_index.h"
-#include "range/worker/worker.h"
+#include "range/requests/requests.h"
+#include "range/stats/stats.h"
 #include "storage/mvcc.h"
 
 /* ---- serving ---- */
@@ -60,16 +59,14 @@ static struct range_reply reply_to(const struct range_replica *replica,
 
 static void answer(struct range_replica *replica, struct range_client *client,
                    const struct range_reply *reply) {
-    replica->report.reads_total++;
+    replica->figures.reads_total++;
     metric_add(&metric_range_reads_total, 1);
     range_client_reply(replica->worker, client, reply);
 }
 
 static void count_read(struct range_replica *replica, struct slice key) {
-    struct range_worker_activity *activity = &replica->worker->activity;
-    if (range_activity_count(activity, RANGE_READS))
-        range_activity_sample(activity, RANGE_READS, key);
-    range_split_load_read(replica, key);
+    range_activity_read(replica->worker, key);
+    range_heat_read(replica, key);
 }
 
 /* Up to which commit timestamp the read sees versions. A stale one leaves out what lies above an
@@ -111,7 +108,7 @@ static void serve_get(struct range_replica *replica, struct range_client *client
         bytes += version.value.len;
         steps += version.value.len / MVCC_STEP_BYTES;
     }
-    worker->reads.steps += steps < steps_max ? steps : steps_max;
+    worker->reads->steps += steps < steps_max ? steps : steps_max;
     struct range_reply reply = reply_to(replica, request);
     reply.rows = rows;
     reply.row_count = count;
@@ -229,9 +226,9 @@ static bool meets_lock(const struct range_replica *replica, const struct range_r
 static uint64_t scan_steps_max(struct range_worker *worker, const struct range_request *request) {
     uint64_t steps = range_read_steps_max(worker);
     if (request->read_mode != RANGE_READ_AT || steps <= RANGE_SCAN_SHARE_STEPS) return steps;
-    if (worker->load.pace.queued > 0)
-        worker->reads.share_until_us = worker->now_us + RANGE_SCAN_SHARE_US;
-    return worker->now_us < worker->reads.share_until_us ? RANGE_SCAN_SHARE_STEPS : steps;
+    if (range_overload_has_commands(worker))
+        worker->reads->share_until_us = worker->now_us + RANGE_SCAN_SHARE_US;
+    return worker->now_us < worker->reads->share_until_us ? RANGE_SCAN_SHARE_STEPS : steps;
 }
 
 static void serve_scan(struct range_replica *replica, struct range_client *client,
@@ -257,7 +254,7 @@ static void serve_scan(struct range_replica *replica, struct range_client *clien
         if (status != STATUS_OK)
             range_worker_fatal(worker, "scan", range_replica_id(replica), status);
     }
-    worker->reads.steps += steps_max - pace.steps_left;
+    worker->reads->steps += steps_max - pace.steps_left;
     struct range_reply reply = reply_to(replica, request);
     reply.rows = scan.rows;
     reply.row_count = scan.count;
@@ -300,6 +297,7 @@ static void wait_for_lock(struct range_pending *pending, const struct txn_lock *
         list_remove(&pending->link);
         range_read_at_enqueue(pending, RANGE_AT_NOW);
     } else {
+        pending->resume = range_read_again;
         range_lock_wait_read(pending, lock);
     }
 }
@@ -337,8 +335,8 @@ static void serve_pending(struct range_pending *pending) {
  * or these would wait for ever. */
 static bool may_serve_at_once(const struct range_replica *replica) {
     const struct range_worker *worker = replica->worker;
-    return replica->life == RANGE_ACTIVE && worker->reads.steps < range_read_steps_max(worker) &&
-           (!worker->reads.left || list_empty(&replica->reads.indexed));
+    return replica->life == RANGE_ACTIVE && worker->reads->steps < range_read_steps_max(worker) &&
+           (!worker->reads->left || list_empty(&replica->reads->indexed));
 }
 
 bool range_read_try_lease(struct range_replica *replica, struct range_client *client,
@@ -387,10 +385,10 @@ static bool serve_indexed(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
     uint64_t applied = replica->applied.applied.index;
     if (replica->life == RANGE_INSTALLING) return true; /* served when it is in */
-    LIST_FOR_EACH_SAFE (link, &replica->reads.indexed) {
+    LIST_FOR_EACH_SAFE (link, &replica->reads->indexed) {
         struct range_pending *pending = range_pending_of(link);
         if (pending->index > applied) continue;
-        if (worker->reads.steps >= 2 * range_read_steps_max(worker)) return false;
+        if (worker->reads->steps >= 2 * range_read_steps_max(worker)) return false;
         serve_pending(pending);
     }
     return true;
@@ -398,13 +396,13 @@ static bool serve_indexed(struct range_replica *replica) {
 
 /* The next turn begins with the range behind the one that this turn ended with. */
 void range_read_serve(struct range_worker *worker) {
-    worker->reads.left = false;
-    LIST_FOR_EACH_SAFE (node, &worker->reads.reading) {
-        struct range_replica *replica = CONTAINER_OF(node, struct range_replica, reads.in_reading);
+    worker->reads->left = false;
+    LIST_FOR_EACH_SAFE (node, &worker->reads->reading) {
+        struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_reads, in_reading);
         if (!serve_indexed(replica)) {
-            worker->reads.left = true;
-            list_remove(&replica->reads.in_reading);
-            list_push_back(&worker->reads.reading, &replica->reads.in_reading);
+            worker->reads->left = true;
+            list_remove(&replica->reads->in_reading);
+            list_push_back(&worker->reads->reading, &replica->reads->in_reading);
             return;
         }
         range_read_follow(replica);

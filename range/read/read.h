@@ -1,43 +1,29 @@
-/* Linearizable reads at the leader, and stale ones at any replica. */
+/* Reads and watches. */
 #ifndef FLOTILLA_RANGE_READ_H
 #define FLOTILLA_RANGE_READ_H
 
-#include "base/containers/list.h"
-#include "range/limits.h"
-#include <stdbool.h>
-#include <stdint.h>
+#include "range/core/core.h"
 
-struct raft_read_state;
 struct range_client;
 struct range_pending;
-struct range_replica;
-struct range_request;
-struct range_worker;
 
-/* Reads that share one ReadIndex context. */
-struct range_read_round {
-    uint64_t context;       /* 0: unused */
-    struct list_node reads; /* struct range_pending */
+/* ---- effects.c ---- */
+
+struct range_effect {
+    struct slice key; /* borrowed until the next command is applied */
+    uint64_t commit_ts;
 };
 
-/* Of a replica. */
-struct range_replica_reads {
-    struct list_node unindexed; /* wait for a ReadIndex round */
-    struct range_read_round rounds[RANGE_READ_ROUNDS_MAX];
-    uint32_t round_first, round_count; /* a ring */
-    struct list_node indexed;          /* know their index, wait for it to be applied */
-    struct list_node in_reading;       /* worker->reads.reading: one of them is filled */
-};
+/* The command has had its effect; `before_ts` is the commit timestamp of the one before it. */
+void range_effects_note(struct range_replica *replica, const struct txn_command *command,
+                        uint64_t before_ts);
+void range_effects_forget(struct range_replica *replica);
+/* Up to `most` of the newest keys that commands named, the newest first; returns how many. */
+uint32_t range_effects_newest(const struct range_replica *replica, struct range_effect *effects,
+                              uint32_t most);
+void range_effects_done(struct range_worker *worker);
 
-/* Of a worker. */
-struct range_worker_reads {
-    struct list_node reading;
-    uint64_t steps;          /* that reads have taken in this turn */
-    bool left;               /* some could be served, were it not for the steps */
-    uint64_t context;        /* last one given out */
-    struct list_node timed;  /* struct range_pending: wait for the oracle (read_at.c) */
-    uint64_t share_until_us; /* snapshot scans keep to RANGE_SCAN_SHARE_STEPS */
-};
+/* ---- read.c ---- */
 
 /* True when the read was answered at once. */
 bool range_read_try_lease(struct range_replica *replica, struct range_client *client,
@@ -52,5 +38,45 @@ bool range_read_try_stale(struct range_replica *replica, struct range_client *cl
 bool range_read_serve_at(struct range_replica *replica, struct range_client *client,
                          const struct range_request *request);
 void range_read_serve(struct range_worker *worker);
+
+/* ---- read_at.c ---- */
+
+/* `at` as the client said. */
+void range_read_at_enqueue(struct range_pending *pending, uint64_t at);
+/* The oracle has answered, or will not any more. */
+void range_read_at_answered(struct range_worker *worker);
+/* The replica goes to another worker: its reads wait for that one's answers. */
+void range_read_at_move(struct range_replica *replica, struct range_worker *to);
+
+/* ---- read_index.c ---- */
+
+uint64_t range_read_steps_max(const struct range_worker *worker); /* of one read */
+void range_read_enqueue(struct range_pending *pending);
+/* A stale read whose turn has no steps left for it. */
+void range_read_enqueue_stale(struct range_pending *pending);
+void range_read_ask(struct range_worker *worker);
+void range_read_indexed(struct range_replica *replica, const struct raft_read_state *state);
+/* Leadership is over: what has no index yet gets NOT_LEADER. */
+void range_read_step_down(struct range_replica *replica);
+
+/* With the life and the role of the replica (replica.h). */
+void range_read_attach(struct range_replica *replica);
+void range_read_detach(struct range_replica *replica);
+
+/* ---- watch.c ---- */
+
+void range_watch_enqueue(struct range_pending *pending);
+/* Commands were applied: those who wait may have something to hear. */
+void range_watch_changed(struct range_replica *replica);
+/* Answers whoever there is something for, within what a turn does for reads. */
+void range_watch_serve(struct range_worker *worker);
+/* Its time is over: it hears how far there was nothing. That is not the last command, which may be
+ * of last year, but a timestamp of now, once it is certain that nothing is to come below it. */
+void range_watch_expire(struct range_pending *pending);
+void range_watch_refuse_all(struct range_replica *replica, enum range_reply_code code);
+
+/* With the life and the role of the replica (replica.h). */
+void range_watch_attach(struct range_replica *replica);
+void range_watch_detach(struct range_replica *replica);
 
 #endif

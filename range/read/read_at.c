@@ -14,14 +14,13 @@
  *
  * What was superseded below the safe point may be gone: a read from before it is refused (read.c).
  */
-#include "range/read/read_at.h"
+#include "range/read/internal.h"
 
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "raft/raft.h"
-#include "range/read/read_index.h"
-#include "range/worker/worker.h"
+#include "range/requests/requests.h"
 
 static void fence(struct range_pending *pending) {
     struct raft_view view;
@@ -33,13 +32,13 @@ static void fence(struct range_pending *pending) {
 void range_read_at_enqueue(struct range_pending *pending, uint64_t at) {
     struct range_worker *worker = pending->replica->worker;
     pending->at = at;
-    if (at <= worker->commands.newest_ts) {
+    if (at <= worker->oracle.newest_ts) {
         fence(pending);
         return;
     }
-    pending->answer = worker->commands.asked + 1;
-    worker->commands.time_wanted = true;
-    list_push_back(&worker->reads.timed, &pending->link);
+    pending->answer = worker->oracle.asked + 1;
+    worker->oracle.time_wanted = true;
+    list_push_back(&worker->reads->timed, &pending->link);
 }
 
 static void refuse_unknown(struct range_pending *pending, uint64_t newest_ts) {
@@ -53,10 +52,10 @@ static void refuse_unknown(struct range_pending *pending, uint64_t newest_ts) {
 }
 
 void range_read_at_answered(struct range_worker *worker) {
-    uint64_t newest_ts = worker->commands.newest_ts;
-    LIST_FOR_EACH_SAFE (node, &worker->reads.timed) {
+    uint64_t newest_ts = worker->oracle.newest_ts;
+    LIST_FOR_EACH_SAFE (node, &worker->reads->timed) {
         struct range_pending *pending = range_pending_of(node);
-        if (pending->answer > worker->commands.answered) return; /* they came in order */
+        if (pending->answer > worker->oracle.answered) return; /* they came in order */
         list_remove(&pending->link);
         if (pending->at == RANGE_AT_NOW) pending->at = newest_ts;
         if (pending->at > newest_ts)
@@ -67,19 +66,19 @@ void range_read_at_answered(struct range_worker *worker) {
 }
 
 void range_read_at_move(struct range_replica *replica, struct range_worker *to) {
-    LIST_FOR_EACH_SAFE (node, &replica->worker->reads.timed) {
+    LIST_FOR_EACH_SAFE (node, &replica->worker->reads->timed) {
         struct range_pending *pending = range_pending_of(node);
         if (pending->replica != replica) continue;
         range_pending_move(pending, to);
-        pending->answer = to->commands.asked + 1;
-        to->commands.time_wanted = true;
+        pending->answer = to->oracle.asked + 1;
+        to->oracle.time_wanted = true;
         list_remove(node);
-        list_push_back(&to->reads.timed, node);
+        list_push_back(&to->reads->timed, node);
     }
 }
 
 void range_read_at_refuse(struct range_replica *replica) {
-    LIST_FOR_EACH_SAFE (node, &replica->worker->reads.timed) {
+    LIST_FOR_EACH_SAFE (node, &replica->worker->reads->timed) {
         struct range_pending *pending = range_pending_of(node);
         if (pending->replica == replica) range_pending_refuse(pending, RANGE_REPLY_NOT_LEADER);
     }

@@ -1,9 +1,10 @@
-#include "range/read/read_index.h"
+/* Reads that wait: for an index, by lease or ReadIndex (thesis 6.4), and for its being applied.
+ * read.c serves them. */
+#include "range/read/internal.h"
 
 #include "base/assert.h"
 #include "range/metrics.h"
-#include "range/read/read_at.h"
-#include "range/worker/worker.h"
+#include "range/requests/requests.h"
 
 uint64_t range_read_steps_max(const struct range_worker *worker) {
     uint32_t max = worker->store->config.read_steps_max;
@@ -16,30 +17,30 @@ bool range_read_lease_index(struct range_replica *replica, uint64_t *ret_index) 
 }
 
 void range_read_follow(struct range_replica *replica) {
-    bool reads = !list_empty(&replica->reads.unindexed) || !list_empty(&replica->reads.indexed);
+    bool reads = !list_empty(&replica->reads->unindexed) || !list_empty(&replica->reads->indexed);
     if (!reads)
-        list_remove(&replica->reads.in_reading);
-    else if (list_empty(&replica->reads.in_reading))
-        list_push_back(&replica->worker->reads.reading, &replica->reads.in_reading);
+        list_remove(&replica->reads->in_reading);
+    else if (list_empty(&replica->reads->in_reading))
+        list_push_back(&replica->worker->reads->reading, &replica->reads->in_reading);
 }
 
 void range_read_enqueue(struct range_pending *pending) {
     struct range_replica *replica = pending->replica;
     range_replica_touch(replica);
-    list_push_back(&replica->reads.unindexed, &pending->link);
+    list_push_back(&replica->reads->unindexed, &pending->link);
     range_read_follow(replica);
 }
 
 void range_read_enqueue_stale(struct range_pending *pending) {
     struct range_replica *replica = pending->replica;
     pending->index = 0; /* whatever is applied */
-    list_push_back(&replica->reads.indexed, &pending->link);
+    list_push_back(&replica->reads->indexed, &pending->link);
     metric_add(&metric_range_reads_stale_total, 1);
     range_read_follow(replica);
 }
 
 void range_read_again(struct range_pending *pending) {
-    list_push_back(&pending->replica->reads.indexed, &pending->link);
+    list_push_back(&pending->replica->reads->indexed, &pending->link);
     range_read_follow(pending->replica);
 }
 
@@ -47,7 +48,7 @@ static void give_index(struct range_pending *pending, uint64_t index) {
     struct range_replica *replica = pending->replica;
     list_remove(&pending->link);
     pending->index = index > pending->index_least ? index : pending->index_least;
-    list_push_back(&replica->reads.indexed, &pending->link);
+    list_push_back(&replica->reads->indexed, &pending->link);
 }
 
 static void move_all(struct list_node *from, struct list_node *to) {
@@ -57,55 +58,55 @@ static void move_all(struct list_node *from, struct list_node *to) {
 }
 
 static void begin_round(struct range_replica *replica) {
-    uint64_t context = ++replica->worker->reads.context;
+    uint64_t context = ++replica->worker->reads->context;
     enum status status = raft_read_index(replica->raft, context);
     if (status != STATUS_OK) {
-        range_pending_refuse_all(&replica->reads.unindexed,
+        range_pending_refuse_all(&replica->reads->unindexed,
                                  status == STATUS_BUSY ? RANGE_REPLY_BUSY : RANGE_REPLY_NOT_LEADER);
         return;
     }
     uint32_t slot =
-        (replica->reads.round_first + replica->reads.round_count) % RANGE_READ_ROUNDS_MAX;
-    struct range_read_round *round = &replica->reads.rounds[slot];
+        (replica->reads->round_first + replica->reads->round_count) % RANGE_READ_ROUNDS_MAX;
+    struct range_read_round *round = &replica->reads->rounds[slot];
     ASSERT(round->context == 0 && list_empty(&round->reads));
     round->context = context;
-    move_all(&replica->reads.unindexed, &round->reads);
-    replica->reads.round_count++;
+    move_all(&replica->reads->unindexed, &round->reads);
+    replica->reads->round_count++;
 }
 
 static void ask_for_replica(struct range_replica *replica) {
     uint64_t index = 0;
     range_replica_touch(replica);
     if (range_read_lease_index(replica, &index)) {
-        LIST_FOR_EACH_SAFE (node, &replica->reads.unindexed) {
+        LIST_FOR_EACH_SAFE (node, &replica->reads->unindexed) {
             struct range_pending *pending = range_pending_of(node);
             if (!pending->quorum) give_index(pending, index);
         }
     }
-    if (!list_empty(&replica->reads.unindexed) &&
-        replica->reads.round_count < RANGE_READ_ROUNDS_MAX)
+    if (!list_empty(&replica->reads->unindexed) &&
+        replica->reads->round_count < RANGE_READ_ROUNDS_MAX)
         begin_round(replica);
 }
 
 void range_read_ask(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->reads.reading) {
-        struct range_replica *replica = CONTAINER_OF(node, struct range_replica, reads.in_reading);
-        if (!list_empty(&replica->reads.unindexed)) ask_for_replica(replica);
+    LIST_FOR_EACH_SAFE (node, &worker->reads->reading) {
+        struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_reads, in_reading);
+        if (!list_empty(&replica->reads->unindexed)) ask_for_replica(replica);
         range_read_follow(replica);
     }
 }
 
 static void close_first_round(struct range_replica *replica) {
-    replica->reads.rounds[replica->reads.round_first].context = 0;
-    replica->reads.round_first = (replica->reads.round_first + 1) % RANGE_READ_ROUNDS_MAX;
-    replica->reads.round_count--;
+    replica->reads->rounds[replica->reads->round_first].context = 0;
+    replica->reads->round_first = (replica->reads->round_first + 1) % RANGE_READ_ROUNDS_MAX;
+    replica->reads->round_count--;
 }
 
 /* Contexts are answered in order; an answer to a later one is an answer to those before it, whose
  * reads began earlier and may see more than they asked for. */
 void range_read_indexed(struct range_replica *replica, const struct raft_read_state *state) {
-    while (replica->reads.round_count > 0) {
-        struct range_read_round *round = &replica->reads.rounds[replica->reads.round_first];
+    while (replica->reads->round_count > 0) {
+        struct range_read_round *round = &replica->reads->rounds[replica->reads->round_first];
         if (round->context > state->context) return; /* of a leadership that is over */
         LIST_FOR_EACH_SAFE (node, &round->reads)
             give_index(range_pending_of(node), state->index);
@@ -116,9 +117,9 @@ void range_read_indexed(struct range_replica *replica, const struct raft_read_st
 
 void range_read_step_down(struct range_replica *replica) {
     range_read_at_refuse(replica);
-    range_pending_refuse_all(&replica->reads.unindexed, RANGE_REPLY_NOT_LEADER);
-    while (replica->reads.round_count > 0) {
-        struct range_read_round *round = &replica->reads.rounds[replica->reads.round_first];
+    range_pending_refuse_all(&replica->reads->unindexed, RANGE_REPLY_NOT_LEADER);
+    while (replica->reads->round_count > 0) {
+        struct range_read_round *round = &replica->reads->rounds[replica->reads->round_first];
         range_pending_refuse_all(&round->reads, RANGE_REPLY_NOT_LEADER);
         close_first_round(replica);
     }
@@ -127,15 +128,15 @@ void range_read_step_down(struct range_replica *replica) {
 /* ---- with the life and the role of the replica ---- */
 
 void range_read_attach(struct range_replica *replica) {
-    list_init(&replica->reads.unindexed);
-    list_init(&replica->reads.indexed);
-    list_init(&replica->reads.in_reading);
+    list_init(&replica->reads->unindexed);
+    list_init(&replica->reads->indexed);
+    list_init(&replica->reads->in_reading);
     for (uint32_t i = 0; i < RANGE_READ_ROUNDS_MAX; i++)
-        list_init(&replica->reads.rounds[i].reads);
+        list_init(&replica->reads->rounds[i].reads);
 }
 
 void range_read_detach(struct range_replica *replica) {
-    range_pending_refuse_all(&replica->reads.indexed, RANGE_REPLY_NOT_LEADER);
+    range_pending_refuse_all(&replica->reads->indexed, RANGE_REPLY_NOT_LEADER);
     range_read_step_down(replica);
-    list_remove(&replica->reads.in_reading);
+    list_remove(&replica->reads->in_reading);
 }

@@ -1,4 +1,7 @@
-/* A watch that waits costs nothing until something is applied. Then the keys that changed since it
+/* Watches of a range: requests that wait until something happens to their keys (watch_message.h).
+ * Served by the leader, from what is applied.
+ *
+ * A watch that waits costs nothing until something is applied. Then the keys that changed since it
  * looked last are found in the worker's effects, and their versions read from the engine. What is
  * not in the effects any more (a slow client, a new leader, a restart) is scanned for in the
  * versions themselves, key by key, up to a fixed timestamp, in as many answers as it takes.
@@ -6,18 +9,14 @@
  * Commit timestamps grow along a range's log, also over changes of leadership, splits and merges.
  * So "everything up to `after`" means the same to every replica that has applied so much, and one
  * that has not makes the watch wait until it has. */
-#include "range/read/watch.h"
+#include "range/read/internal.h"
 
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "range/locks/locks.h"
 #include "range/metrics.h"
-#include "range/read/closed_ts.h"
-#include "range/read/effects.h"
-#include "range/read/read_at.h"
-#include "range/read/read_index.h"
-#include "range/requests/authorize.h"
-#include "range/worker/worker.h"
+#include "range/requests/requests.h"
 #include "storage/mvcc.h"
 
 /* Effects that one look passes; more of them are cheaper to scan for. */
@@ -36,14 +35,14 @@ struct look {
 };
 
 void range_watch_changed(struct range_replica *replica) {
-    if (!list_empty(&replica->watches.waiting) && list_empty(&replica->watches.in_changed))
-        list_push_back(&replica->worker->watches.changed, &replica->watches.in_changed);
+    if (!list_empty(&replica->watches->waiting) && list_empty(&replica->watches->in_changed))
+        list_push_back(&replica->worker->watches->changed, &replica->watches->in_changed);
 }
 
 void range_watch_enqueue(struct range_pending *pending) {
     struct range_replica *replica = pending->replica;
-    replica->worker->watches.count++;
-    list_push_back(&replica->watches.waiting, &pending->link);
+    range_pending_begin_watch(pending);
+    list_push_back(&replica->watches->waiting, &pending->link);
     range_watch_changed(replica);
 }
 
@@ -275,12 +274,10 @@ static bool has_seen_all(const struct range_pending *pending) {
 /* Behind a lock it has the patience of a read: the lock's router may be dead. */
 static void limit_wait_for_lock(struct range_pending *pending) {
     const struct range_replica *replica = pending->replica;
-    struct heap *deadlines = &replica->worker->clients.deadlines;
     uint64_t until_us = replica->worker->now_us + RANGE_LOCK_PATIENCE_US;
     if (pending->deadline.key <= until_us || closed_ts(pending) == replica->applied.last_commit_ts)
         return;
-    heap_remove(deadlines, &pending->deadline);
-    heap_push(deadlines, &pending->deadline, until_us);
+    range_pending_set_deadline(pending, until_us);
 }
 
 /* Who has no time to wait is answered by the first look. False: it is to be gone on with. */
@@ -291,7 +288,7 @@ static bool look_at_waiting(struct range_pending *pending) {
     bool done = answered || !waits || has_seen_all(pending);
     if (!answered && !waits) answer_seen(pending, 0);
     if (!answered && waits) limit_wait_for_lock(pending);
-    worker->watches.steps += 1 + look.steps;
+    worker->watches->steps += 1 + look.steps;
     return done;
 }
 
@@ -299,25 +296,25 @@ static bool look_at_waiting(struct range_pending *pending) {
 static bool look_at_all(struct range_replica *replica) {
     if (replica->life == RANGE_INSTALLING) return true; /* looked at when the snapshot is in */
     bool all = true;
-    LIST_FOR_EACH_SAFE (link, &replica->watches.waiting) {
+    LIST_FOR_EACH_SAFE (link, &replica->watches->waiting) {
         struct range_pending *pending = range_pending_of(link);
         if (pending->looked && has_seen_all(pending)) {
             limit_wait_for_lock(pending); /* one may have come right behind what it has seen */
             continue;
         }
-        if (replica->worker->watches.steps >= range_read_steps_max(replica->worker)) return false;
+        if (replica->worker->watches->steps >= range_read_steps_max(replica->worker)) return false;
         if (!look_at_waiting(pending)) all = false;
     }
     return all;
 }
 
 void range_watch_serve(struct range_worker *worker) {
-    worker->watches.steps = 0;
-    while (!list_empty(&worker->watches.changed)) {
+    worker->watches->steps = 0;
+    while (!list_empty(&worker->watches->changed)) {
         struct range_replica *replica =
-            CONTAINER_OF(worker->watches.changed.next, struct range_replica, watches.in_changed);
+            RANGE_REPLICA_OF(worker->watches->changed.next, range_replica_watches, in_changed);
         if (!look_at_all(replica)) return;
-        list_remove(&replica->watches.in_changed);
+        list_remove(&replica->watches->in_changed);
     }
 }
 
@@ -343,11 +340,8 @@ void range_watch_expire(struct range_pending *pending) {
         answer_seen(pending, 0);
         return;
     }
-    worker->watches.count--;
-    pending->state = RANGE_PENDING_READ;
-    heap_remove(&worker->clients.deadlines, &pending->deadline);
-    heap_push(&worker->clients.deadlines, &pending->deadline,
-              worker->now_us + RANGE_WATCH_CLOSING_US_MAX);
+    range_pending_end_watch(pending);
+    range_pending_set_deadline(pending, worker->now_us + RANGE_WATCH_CLOSING_US_MAX);
     list_remove(&pending->link);
     range_read_at_enqueue(pending, RANGE_AT_NOW);
 }
@@ -374,17 +368,17 @@ void range_watch_closed(struct range_pending *pending) {
 }
 
 void range_watch_refuse_all(struct range_replica *replica, enum range_reply_code code) {
-    range_pending_refuse_all(&replica->watches.waiting, code);
+    range_pending_refuse_all(&replica->watches->waiting, code);
 }
 
 /* ---- with the life and the role of the replica ---- */
 
 void range_watch_attach(struct range_replica *replica) {
-    list_init(&replica->watches.waiting);
-    list_init(&replica->watches.in_changed);
+    list_init(&replica->watches->waiting);
+    list_init(&replica->watches->in_changed);
 }
 
 void range_watch_detach(struct range_replica *replica) {
     range_watch_refuse_all(replica, RANGE_REPLY_NOT_LEADER);
-    list_remove(&replica->watches.in_changed);
+    list_remove(&replica->watches->in_changed);
 }

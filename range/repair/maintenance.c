@@ -1,10 +1,13 @@
-#include "range/maintenance.h"
+#include "range/repair/internal.h"
 
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "range/repair/unsafe_recovery.h"
-#include "range/worker/worker.h"
+#include "range/compare/compare.h"
+#include "range/inbox/inbox.h"
+#include "range/maintenance.h"
+#include "range/node/node.h"
+#include "storage/engine_impl.h"
 
 static void add_replica(void *reply, const struct range_status *status) {
     encode_varint(reply, status->replica_id);
@@ -50,7 +53,7 @@ static enum status add_tombstones(struct range_store *store, struct buf *reply) 
 
 static void add_checksum(struct range_store *store, uint64_t check_id, struct buf *reply) {
     struct range_checksum result = {0};
-    range_checksums_get(&store->checksums, check_id, &result);
+    range_checksums_get(store->checksums, check_id, &result);
     encode_u8(reply, (uint8_t)result.state);
     if (result.state == RANGE_CHECKSUM_UNKNOWN) return;
     encode_varint(reply, result.index);
@@ -63,7 +66,7 @@ static void add_checksum(struct range_store *store, uint64_t check_id, struct bu
 static enum status fence(struct range_store *store, uint64_t node_id, struct buf *reply) {
     enum status status = node_id == store->config.node_id
                              ? STATUS_INVALID
-                             : range_fence_add(&store->fence, store->engine, node_id);
+                             : range_fence_add(store->fence, store->engine, node_id);
     if (status == STATUS_OK)
         log_warn("range_node_fenced", "node=%" PRIu64 " lost_node=%" PRIu64, store->config.node_id,
                  node_id);

@@ -1,9 +1,14 @@
 /* The entry by which a recovered range outdates every descriptor of the history that it lost. */
+#include "range/repair/internal.h"
+
 #include <inttypes.h>
 
-#include "range/repair/unsafe_recovery.h"
-#include "range/replica/cede.h"
-#include "range/worker/worker.h"
+#include "range/locks/locks.h"
+#include "range/maintenance.h"
+#include "range/read/read.h"
+#include "range/replica/replica.h"
+#include "range/requests/requests.h"
+#include "range/split_merge/split_merge.h"
 #include "txn/evaluate.h"
 
 struct raise {
@@ -59,7 +64,7 @@ static void cede(struct range_replica *replica, const struct raise *raise) {
     range_cede(replica, &ceded);
     range_descriptor_done(&ceded);
     range_merge_forget(replica);
-    range_descriptor_done(&replica->splits.sibling);
+    range_descriptor_done(&replica->sibling);
 }
 
 void range_raise_epoch_apply(struct range_replica *replica, const struct raft_entry *entry,
@@ -76,7 +81,7 @@ void range_raise_epoch_apply(struct range_replica *replica, const struct raft_en
     replica->apply.record_changed = true;
     /* Nodes may have tombstones of replicas that only the lost history had. */
     if (replica->descriptor.next_replica_id < floor) replica->descriptor.next_replica_id = floor;
-    range_pending_refuse_all(&replica->commands.waiting, RANGE_REPLY_STALE_EPOCH);
+    range_propose_refuse_waiting(replica, RANGE_REPLY_STALE_EPOCH);
     range_lock_wait_refuse_all(replica, RANGE_REPLY_STALE_EPOCH);
     range_watch_refuse_all(replica, RANGE_REPLY_STALE_EPOCH);
     log_warn("range_unsafe_recovery", "%s index=%" PRIu64 " epoch=%" PRIu64, replica->log_prefix,

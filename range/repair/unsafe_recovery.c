@@ -1,18 +1,41 @@
-/* Whatever is refused here is tried again by the next step. */
-#include "range/repair/unsafe_recovery.h"
+/* A range goes on without its replicas on fenced nodes (fence.c), also when they were its majority.
+ *
+ * Nothing is rewritten. The survivor that unsafe_plan.h has chosen is elected by all surviving
+ * voters (raft_force_quorum) and commits its whole log. Splits, merges and joint configurations
+ * that were half done end by their own rules. Then, by entries of the log:
+ *
+ *   THAW         if it is frozen for a merge that no survivor of its left neighbour has heard of
+ *   RAISE_EPOCH  above what routers and placement may remember of the lost history; replica ids too
+ *   a change     removes the lost replicas; a learner that leads becomes a voter
+ *
+ * Surviving nodes may lack replicas that the descriptor lists. The request has those that were
+ * `deleted`, and as node_id one more node without its voter. These replicas are not waited for, and
+ * are removed with the lost ones.
+ *
+ *   RAISE_EPOCH := floor u64 [‖ range id varint ‖ start, end: varint length ‖ bytes]
+ *
+ * The second part is for a range that has missed splits. It cedes [start, end), which newer ranges
+ * have, and deletes its rows there. What it has behind `end` becomes a range of that id with the
+ * old span_version, and is recovered in its turn.
+ *
+ * Whatever is refused here is tried again by the next step. */
+#include "range/repair/internal.h"
 
 #include "base/assert.h"
 #include "raft/membership/force.h"
 #include "raft/membership/id_set.h"
-#include "range/replica/role.h"
-#include "range/split_merge/freeze.h"
-#include "range/worker/worker.h"
+#include "range/admin/admin.h"
+#include "range/maintenance.h"
+#include "range/node/node.h"
+#include "range/replica/replica.h"
+#include "range/requests/requests.h"
+#include "range/split_merge/split_merge.h"
 
 static struct raft_id_set lost_replicas(const struct range_replica *replica) {
     struct raft_id_set lost = {0};
     for (uint32_t i = 0; i < replica->descriptor.replica_count; i++) {
         const struct range_replica_ref *ref = &replica->descriptor.replicas[i];
-        if (range_fence_has(&replica->worker->store->fence, ref->node_id))
+        if (range_fence_has(replica->worker->store->fence, ref->node_id))
             ASSERT(raft_id_set_add(&lost, ref->replica_id));
     }
     return lost;
@@ -96,6 +119,6 @@ void range_unsafe_recovery_step(struct range_replica *replica,
 void range_unsafe_recovery_discard(struct range_replica *replica,
                                    const struct range_maintenance *request) {
     if (replica->descriptor.epoch.span_version == request->span_version &&
-        range_fence_takes_majority(&replica->worker->store->fence, &replica->descriptor))
+        range_fence_takes_majority(replica->worker->store->fence, &replica->descriptor))
         range_remove_begin(replica);
 }

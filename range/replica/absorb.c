@@ -1,4 +1,14 @@
-#include "range/replica/absorb.h"
+/* The left one of two ranges that are merged (merge.c) takes the right one's place.
+ *
+ * By its log: each replica waits until the right one beside it is as the FREEZE left it, and takes
+ * over its keys, its last commit timestamp and its safe point, in one batch with its tombstone. The
+ * right one's log is complete on each node by then, so nobody has to be asked for it.
+ *
+ * By a snapshot: who has slept through the merge gets what both had. Whatever other replicas hold
+ * the snapshot's keys goes in the same operation, if the snapshot proves that their ranges are no
+ * more: a range keeps its first key for life, so one whose first key is in a later span of another
+ * range was absorbed. */
+#include "range/replica/internal.h"
 
 #include <inttypes.h>
 
@@ -7,9 +17,8 @@
 #include "range/formats/raft_frame.h"
 #include "range/formats/verdict.h"
 #include "range/metrics.h"
-#include "range/node/neighbour.h"
-#include "range/split_merge/absorb_entry.h"
-#include "range/worker/worker.h"
+#include "range/node/node.h"
+#include "storage/engine_impl.h"
 #include "txn/evaluate.h"
 
 /* ---- the right replica ---- */
@@ -29,13 +38,13 @@ static void end_replica(struct range_replica *right, uint64_t left_id, struct ra
                         struct storage_batch *batch) {
     range_positions_keep(right); /* should the batch with its tombstone not be written */
     raft_log_destroy(&right->host.log, batch);
-    right->removal.committed = right->applied.applied;
+    right->removed_at = right->applied.applied;
     range_replica_retire(right);
     right->descriptor.epoch.span_version = epoch.span_version;
     right->range_state = (struct range_state){.freeze = right->range_state.freeze};
     right->range_state.freeze.left_id = left_id;
     range_life_enter(right, RANGE_TOMBSTONE);
-    range_owners_note_gone(&right->worker->store->owners, range_replica_id(right),
+    range_owners_note_gone(right->worker->store->owners, range_replica_id(right),
                            right->replica_id);
     range_replica_put_record(right, batch);
 }
@@ -47,7 +56,7 @@ static uint64_t greater(uint64_t a, uint64_t b) {
 }
 
 static void answer_requests(struct range_replica *left) {
-    LIST_FOR_EACH_SAFE (node, &left->merges.requests) {
+    LIST_FOR_EACH_SAFE (node, &left->merges->requests) {
         struct range_pending *pending = range_pending_of(node);
         struct range_reply reply = {.call_id = pending->call_id,
                                     .code = RANGE_REPLY_OK,
@@ -73,8 +82,8 @@ static void take_over(struct range_replica *left, struct range_replica *right) {
     range_compared_join(&left->range_state.compared, &right->range_state.compared);
     left->range_state.merge = (struct range_merge){0};
     left->apply.record_changed = true;
-    left->admin.broadcast_commit = left->leads;
-    range_spans_join(&left->worker->store->spans, descriptor->range_id, range_replica_id(right));
+    left->apply.broadcast_commit = left->leads;
+    range_spans_join(left->worker->store->spans, descriptor->range_id, range_replica_id(right));
     end_replica(right, descriptor->range_id, descriptor->epoch, left->worker->apply.batch);
 }
 
@@ -100,9 +109,9 @@ void range_absorb_apply(struct range_replica *left, const struct raft_entry *ent
     range_neighbour_release(&right);
     if (left->apply.held) return;
     range_merge_follow(left);
-    range_effects_forget(left);                   /* it has not seen what the right one did */
-    range_descriptor_done(&left->splits.sibling); /* it may be the one that is no more */
-    range_pending_refuse_all(&left->commands.waiting, RANGE_REPLY_STALE_EPOCH);
+    range_effects_forget(left);            /* it has not seen what the right one did */
+    range_descriptor_done(&left->sibling); /* it may be the one that is no more */
+    range_propose_refuse_waiting(left, RANGE_REPLY_STALE_EPOCH);
     range_lock_wait_refuse_all(left, RANGE_REPLY_STALE_EPOCH);
     answer_requests(left);
     metric_add(&metric_range_merges_total, 1);
@@ -133,7 +142,7 @@ static enum status each_overlapped(struct range_worker *worker,
     enum status status = STATUS_OK;
     uint64_t other_id;
     while (status == STATUS_OK &&
-           (other_id = range_spans_other(&worker->store->spans, descriptor->range_id,
+           (other_id = range_spans_other(worker->store->spans, descriptor->range_id,
                                          slice_from_buf(&start), end, &next)) != 0) {
         struct range_neighbour other;
         status = STATUS_BUSY;
@@ -215,7 +224,7 @@ bool range_absorb_redirect(struct range_worker *worker, struct range_client *cli
 void range_absorb_tell(const struct range_replica *tombstone, uint64_t node_id,
                        uint64_t replica_id) {
     struct range_removed_notice notice = {.replica_id = replica_id,
-                                          .committed = tombstone->removal.committed,
+                                          .committed = tombstone->removed_at,
                                           .descriptor = tombstone->descriptor};
     notice.descriptor.range_id = tombstone->range_state.freeze.left_id; /* who has its keys */
     range_outbox_add_removed(tombstone->worker, node_id, range_replica_id(tombstone), &notice);
@@ -226,7 +235,7 @@ static bool is_needed(const struct range_replica *replica, uint64_t span_version
     struct range_worker *worker = replica->worker;
     struct range_neighbour left;
     uint64_t left_id =
-        range_spans_end_at(&worker->store->spans, slice_from_buf(&replica->descriptor.start));
+        range_spans_end_at(worker->store->spans, slice_from_buf(&replica->descriptor.start));
     if (left_id == 0) return false;
     if (!range_neighbour_try(worker, left_id, &left)) return true; /* asked again */
     bool needed = !left.replica || (range_life_takes_part(left.replica->life) &&

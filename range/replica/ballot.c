@@ -1,11 +1,28 @@
-#include "range/replica/ballot.h"
+/* Votes of replicas that are yet to be born.
+ *
+ * A range that a split has made begins with the replicas of the whole, and some of their nodes may
+ * not have one yet: who slept through the split, and got a snapshot from behind it, is given the
+ * right half by a snapshot, too. Until then it would be one voter less; with another one lost,
+ * nobody could be elected to send that snapshot. So a node votes for a replica that it is yet to
+ * get: any log is as good as none. Its birth takes the vote over.
+ *
+ * A refusal carries the term of the last vote, as that of a replica does. A pre-vote raises no term
+ * (thesis 9.6): a candidate that missed an election would else ask about the same term for ever.
+ *
+ * The vote has a row of its own beside the hard state. A split may give the range to another worker
+ * while the one that its id says has a vote on the way to the disk: that vote is told to nobody,
+ * and must not replace what the replica there has written meanwhile.
+ *
+ * (Replicas that join later vote once they have caught up, so they are there. Initial ranges are
+ * not meant: who is missing there is about to be created.) */
+#include "range/replica/internal.h"
 
 #include <inttypes.h>
 
 #include "base/log.h"
 #include "base/memory.h"
 #include "raft/message_codec.h"
-#include "range/worker/worker.h"
+#include "range/node/internal.h"
 
 struct ballot {
     struct list_node link;
@@ -22,7 +39,7 @@ static struct raft_log log_of(const struct range_worker *worker, uint64_t range_
 static struct raft_hard_state last_vote(struct range_worker *worker, uint64_t range_id) {
     struct raft_hard_state state = {0};
     struct buf bytes = {0};
-    for (struct list_node *node = worker->ballots.cast.prev; node != &worker->ballots.cast;
+    for (struct list_node *node = worker->ballots->cast.prev; node != &worker->ballots->cast;
          node = node->prev) {
         const struct ballot *ballot = CONTAINER_OF(node, struct ballot, link);
         if (ballot->range_id == range_id) return ballot->state;
@@ -41,7 +58,7 @@ static void cast(struct range_worker *worker, const struct ballot *vote) {
     struct buf bytes = {0};
     *ballot = *vote;
     list_init(&ballot->link);
-    list_push_back(&worker->ballots.cast, &ballot->link);
+    list_push_back(&worker->ballots->cast, &ballot->link);
     struct raft_log log = log_of(worker, vote->range_id);
     raft_encode_hard_state(&bytes, &vote->state);
     raft_log_put_state(&log, worker->log_batch, RAFT_LOG_BALLOT, slice_from_buf(&bytes));
@@ -74,7 +91,7 @@ void range_ballot_ask(struct range_worker *worker, uint64_t from_node, uint64_t 
 
 void range_ballot_synced(struct range_worker *worker) {
     struct list_node *node;
-    while ((node = list_pop_front(&worker->ballots.cast)) != NULL) {
+    while ((node = list_pop_front(&worker->ballots->cast)) != NULL) {
         struct ballot *ballot = CONTAINER_OF(node, struct ballot, link);
         if (range_store_owner(worker->store, ballot->range_id) == worker)
             range_outbox_add_stray(worker, ballot->to_node, ballot->range_id, &ballot->response);
@@ -93,6 +110,6 @@ bool range_ballot_take_over(struct range_worker *worker, uint64_t range_id,
 
 void range_ballot_free(struct range_worker *worker) {
     struct list_node *node;
-    while ((node = list_pop_front(&worker->ballots.cast)) != NULL)
+    while ((node = list_pop_front(&worker->ballots->cast)) != NULL)
         memory_free(CONTAINER_OF(node, struct ballot, link));
 }

@@ -1,22 +1,24 @@
-#include "range/replica/cede.h"
+/* A replica gives up its last keys, and no replica of this node takes them: after unsafe recovery,
+ * or in a split whose right half was removed here before. On the worker's thread. */
+#include "range/replica/internal.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "range/worker/worker.h"
+#include "range/node/node.h"
 #include "txn/evaluate.h"
 
 void range_cede(struct range_replica *replica, const struct range_descriptor *keys) {
-    struct range_worker_apply *apply = &replica->worker->apply;
-    if (!apply->ceded) {
-        apply->ceded = MEMORY_NEW(struct range_descriptor);
-        apply->ceded->range_id = range_replica_id(replica);
-        buf_assign(&apply->ceded->end, slice_from_buf(&keys->end));
+    struct range_worker *worker = replica->worker;
+    if (!worker->apply.ceded) {
+        worker->apply.ceded = MEMORY_NEW(struct range_descriptor);
+        worker->apply.ceded->range_id = range_replica_id(replica);
+        buf_assign(&worker->apply.ceded->end, slice_from_buf(&keys->end));
     }
-    ASSERT_CMP(apply->ceded->range_id, ==, range_replica_id(replica));
-    buf_assign(&apply->ceded->start, slice_from_buf(&keys->start));
-    apply->round_commands = UINT32_MAX; /* full: nothing comes behind it */
-    txn_apply_flush(apply->txn);        /* else locks of this round would follow the deletion */
-    range_remove_put_rows_deletion(keys, apply->batch);
+    ASSERT_CMP(worker->apply.ceded->range_id, ==, range_replica_id(replica));
+    buf_assign(&worker->apply.ceded->start, slice_from_buf(&keys->start));
+    worker->applying->round_commands = UINT32_MAX; /* full: nothing comes behind it */
+    txn_apply_flush(worker->apply.txn); /* else locks of this round would follow the deletion */
+    range_remove_put_rows_deletion(keys, worker->apply.batch);
 }
 
 void range_cede_durable(struct range_worker *worker) {
@@ -25,7 +27,7 @@ void range_cede_durable(struct range_worker *worker) {
     uint64_t holder;
     range_lock_reload(worker, ceded);
     txn_apply_forget(worker->apply.txn);
-    ASSERT(range_spans_change(&worker->store->spans, kept->range_id, slice_from_buf(&kept->start),
+    ASSERT(range_spans_change(worker->store->spans, kept->range_id, slice_from_buf(&kept->start),
                               slice_from_buf(&kept->end), &holder));
     range_descriptor_done(ceded);
     memory_free(ceded);

@@ -1,16 +1,18 @@
-/* Creating replicas with an empty log. All of a range's first replicas begin at the same position
+/* Replicas that come into being with an empty log: at cluster birth, and by a split. (The others
+ * are born by a snapshot.)
+ *
+ * Creating replicas with an empty log. All of a range's first replicas begin at the same position
  * (limits.h says why not at zero), and take part in nothing before their records are durable. */
-#include "range/replica/create.h"
+#include "range/replica/internal.h"
 
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "range/replica/cede.h"
-#include "range/replica/role.h"
-#include "range/snapshot/incoming.h"
-#include "range/worker/worker.h"
+#include "range/node/internal.h"
+#include "range/node/node.h"
+#include "storage/engine_impl.h"
 #include "txn/evaluate.h"
 
 struct range_creation {
@@ -35,7 +37,7 @@ static struct range_apply_state initial_state(uint64_t last_commit_ts) {
 }
 
 static void remember_creation(struct range_worker *worker, const struct range_creation *creation) {
-    struct range_worker_creations *creations = &worker->creations;
+    struct range_worker_creations *creations = worker->creations;
     if (creations->count == creations->cap) {
         creations->cap = creations->cap ? creations->cap * 2 : 16;
         creations->items =
@@ -49,7 +51,7 @@ static void remember_creation(struct range_worker *worker, const struct range_cr
 
 static bool take_span(struct range_worker *worker, const struct range_descriptor *descriptor) {
     uint64_t holder;
-    if (range_spans_take(&worker->store->spans, descriptor->range_id,
+    if (range_spans_take(worker->store->spans, descriptor->range_id,
                          slice_from_buf(&descriptor->start), slice_from_buf(&descriptor->end),
                          &holder))
         return true;
@@ -100,7 +102,7 @@ void range_create_replica(struct range_worker *worker, struct slice bytes, bool 
 /* A tombstone of an earlier replica makes way; one of this replica or a later one does not. */
 static bool was_removed_here(struct range_worker *worker, uint64_t range_id, uint64_t replica_id) {
     struct range_replica *held = range_worker_find_any(worker, range_id);
-    if (range_owners_gone(&worker->store->owners, range_id) >= replica_id) return true;
+    if (range_owners_gone(worker->store->owners, range_id) >= replica_id) return true;
     if (!held) return false;
     ASSERT_CMP(held->life, ==, RANGE_TOMBSTONE); /* else it would hold the span */
     if (held->replica_id >= replica_id) return true;
@@ -111,7 +113,7 @@ static bool was_removed_here(struct range_worker *worker, uint64_t range_id, uin
 void range_create_right_half(struct range_replica *parent, const struct range_descriptor *right,
                              uint64_t leader, bool leads) {
     struct range_worker *worker = parent->worker;
-    struct range_spans *spans = &worker->store->spans;
+    struct range_spans *spans = worker->store->spans;
     struct storage_batch *batch = worker->apply.batch;
     struct slice key = slice_from_buf(&right->start);
     if (was_removed_here(worker, right->range_id, parent->replica_id)) {
@@ -120,7 +122,7 @@ void range_create_right_half(struct range_replica *parent, const struct range_de
     }
     range_spans_split(spans, range_replica_id(parent), key, right->range_id);
     /* Before the last vote is looked up: from now on the former owner tells of none. */
-    range_owners_set(&worker->store->owners, right->range_id, worker->index);
+    range_owners_set(worker->store->owners, right->range_id, worker->index);
     struct range_replica_record record = {.replica_id = parent->replica_id,
                                           .descriptor = *right,
                                           .conf = range_conf_from_descriptor(right),
@@ -136,7 +138,7 @@ void range_create_right_half(struct range_replica *parent, const struct range_de
     creation.leads = leads && !voted;
     if (!voted && leader != parent->replica_id) creation.leader = leader;
     creation.replica->applied = initial_state(parent->apply.state.last_commit_ts);
-    creation.replica->effects = parent->effects;
+    *creation.replica->effects = *parent->effects;
     write_initial_state(creation.replica, batch, &creation.hard_state);
     /* What the round writes is not synced; the next turn's batch is, and is behind it. */
     range_replica_put_record(creation.replica, worker->log_batch);
@@ -158,7 +160,7 @@ static void tell_birth(struct range_replica *replica, uint64_t leader) {
 }
 
 uint64_t range_create_next_durable(struct range_worker *worker) {
-    struct range_worker_creations *creations = &worker->creations;
+    struct range_worker_creations *creations = worker->creations;
     if (creations->activated == creations->count) {
         creations->activated = creations->count = 0;
         return 0;

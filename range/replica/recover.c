@@ -1,11 +1,13 @@
 /* Starting from what the engine holds: every replica record becomes a replica again, and goes on
  * from its persisted applied index. */
-#include "range/replica/recover.h"
+#include "range/replica/internal.h"
 
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "range/worker/worker.h"
+#include "range/node/internal.h"
+#include "range/node/node.h"
+#include "storage/engine_impl.h"
 
 /* One sentence for the operator: what is broken, and what to do. */
 static enum status explain(struct buf *error, uint64_t range_id, const char *what,
@@ -22,7 +24,7 @@ static enum status explain(struct buf *error, uint64_t range_id, const char *wha
 struct recovery {
     struct range_store *store;
     struct range_position_table positions;
-    struct storage_batch *batch; /* puts every state into a row of its own (P4 of positions.h) */
+    struct storage_batch *batch; /* puts every state into a row of its own (P4 of positions.c) */
     uint64_t count;
 };
 
@@ -48,10 +50,10 @@ static enum status recover_replica(struct recovery *recovery,
     struct range_replica *replica = range_replica_new(worker, record);
     uint64_t holder;
     if (record->tombstone) {
-        range_owners_note_gone(&store->owners, range_id, record->replica_id);
+        range_owners_note_gone(store->owners, range_id, record->replica_id);
         return STATUS_OK;
     }
-    if (!range_spans_take(&store->spans, range_id, slice_from_buf(&record->descriptor.start),
+    if (!range_spans_take(store->spans, range_id, slice_from_buf(&record->descriptor.start),
                           slice_from_buf(&record->descriptor.end), &holder))
         return explain(error, range_id, "another range has a part of its keys", STATUS_CORRUPTION);
     enum status status = raft_log_open(&replica->host.log, store->engine, range_id);

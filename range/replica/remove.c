@@ -1,4 +1,4 @@
-/* A replica that is no longer one: how it goes, and what stays of it. Of its life (life.h):
+/* A replica that is no longer one: how it goes, and what stays of it. Of its life (life.c):
  *
  *   to LEAVING     its own removal was applied (apply.c), or somebody who applied it said so
  *                  (range_remove_notified). Its Raft core is gone, who waited is answered
@@ -10,7 +10,7 @@
  * A tombstone refuses the votes that its replica is still asked for, and says what it knows to be
  * committed: who asks may need no more than that to leave the configuration in which it asks
  * (raft/election.c, raft_learn_commit). */
-#include "range/replica/remove.h"
+#include "range/replica/internal.h"
 
 #include <inttypes.h>
 
@@ -18,9 +18,8 @@
 #include "base/log.h"
 #include "range/formats/raft_frame.h"
 #include "range/metrics.h"
-#include "range/repair/unsafe_recovery.h"
-#include "range/replica/absorb.h"
-#include "range/worker/worker.h"
+#include "range/node/node.h"
+#include "storage/engine_impl.h"
 #include "storage/mvcc.h"
 
 /* ---- going ---- */
@@ -31,8 +30,8 @@ void range_remove_begin(struct range_replica *replica) {
              replica->replica_id, replica->descriptor.epoch.conf_version);
     range_replica_retire(replica);
     range_life_enter(replica, RANGE_LEAVING);
-    replica->removal.committed = replica->applied.applied;
-    list_push_back(&worker->removals.leaving, &replica->removal.in_leaving);
+    replica->removed_at = replica->applied.applied;
+    list_push_back(&worker->removals->leaving, &replica->removal->in_leaving);
 }
 
 void range_remove_put_rows_deletion(const struct range_descriptor *descriptor,
@@ -50,9 +49,8 @@ void range_remove_put_rows_deletion(const struct range_descriptor *descriptor,
 }
 
 void range_remove_stage(struct range_worker *worker) {
-    LIST_FOR_EACH (node, &worker->removals.leaving) {
-        struct range_replica *replica =
-            CONTAINER_OF(node, struct range_replica, removal.in_leaving);
+    LIST_FOR_EACH (node, &worker->removals->leaving) {
+        struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_removal, in_leaving);
         if (replica->life == RANGE_DELETING) continue; /* staged already, not yet durable */
         raft_log_destroy(&replica->host.log, worker->log_batch);
         range_remove_put_rows_deletion(&replica->descriptor, worker->log_batch);
@@ -63,16 +61,15 @@ void range_remove_stage(struct range_worker *worker) {
 }
 
 void range_remove_durable(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->removals.leaving) {
-        struct range_replica *replica =
-            CONTAINER_OF(node, struct range_replica, removal.in_leaving);
+    LIST_FOR_EACH_SAFE (node, &worker->removals->leaving) {
+        struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_removal, in_leaving);
         if (replica->life != RANGE_DELETING) continue;
         list_remove(node);
         range_positions_forget(replica); /* not before: its state is needed until it is deleted */
         range_life_enter(replica, RANGE_TOMBSTONE);
         range_lock_reload(worker, &replica->descriptor);
-        range_spans_release(&worker->store->spans, range_replica_id(replica));
-        range_owners_note_gone(&worker->store->owners, range_replica_id(replica),
+        range_spans_release(worker->store->spans, range_replica_id(replica));
+        range_owners_note_gone(worker->store->owners, range_replica_id(replica),
                                replica->replica_id);
         metric_add(&metric_range_replicas_removed_total, 1);
     }
@@ -131,11 +128,11 @@ void range_remove_ask_membership(struct range_replica *replica) {
 static void ask_around(struct range_replica *replica, const struct range_descriptor *newer) {
     struct range_worker *worker = replica->worker;
     const struct range_store_config *config = &worker->store->config;
-    if (worker->now_us >= replica->removal.asked_us + config->election_ticks * config->tick_us)
-        replica->removal.asked_version = 0;
-    if (newer->epoch.conf_version <= replica->removal.asked_version) return;
-    replica->removal.asked_version = newer->epoch.conf_version;
-    replica->removal.asked_us = worker->now_us;
+    if (worker->now_us >= replica->removal->asked_us + config->election_ticks * config->tick_us)
+        replica->removal->asked_version = 0;
+    if (newer->epoch.conf_version <= replica->removal->asked_version) return;
+    replica->removal->asked_version = newer->epoch.conf_version;
+    replica->removal->asked_us = worker->now_us;
     for (uint32_t i = 0; i < newer->replica_count; i++) {
         const struct range_replica_ref *other = &newer->replicas[i];
         if (other->replica_id != replica->replica_id)
@@ -147,7 +144,7 @@ static void ask_around(struct range_replica *replica, const struct range_descrip
  * must not be forgotten with it. */
 static void end_as_notified(struct range_replica *replica, struct raft_log_id committed) {
     range_remove_begin(replica);
-    if (committed.index > replica->removal.committed.index) replica->removal.committed = committed;
+    if (committed.index > replica->removed_at.index) replica->removed_at = committed;
 }
 
 /* Somebody is further than this leader: awake, it hears from its followers or steps down. */
@@ -183,7 +180,7 @@ bool range_remove_is_gone(const struct range_descriptor *descriptor, uint64_t re
 void range_remove_tell(const struct range_replica *replica, uint64_t node_id, uint64_t replica_id) {
     struct range_removed_notice notice = {.replica_id = replica_id,
                                           .committed = replica->life >= RANGE_DELETING
-                                                           ? replica->removal.committed
+                                                           ? replica->removed_at
                                                            : replica->applied.applied,
                                           .descriptor = replica->descriptor};
     range_outbox_add_removed(replica->worker, node_id, range_replica_id(replica), &notice);

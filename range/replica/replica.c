@@ -1,4 +1,28 @@
-#include "range/replica/replica.h"
+/* One replica of one range: its Raft group member, its log, what it has applied, and who waits for
+ * it.
+ *
+ * Its life is one state, with a table of what may follow (life.c).
+ *
+ * It consists of what core.h shares and of one part for each component. This file attaches them
+ * when it is made, and detaches them when it is active no more: who waits there is answered. role.c
+ * tells them when it begins to lead, and when it steps down. No part calls either; what they need
+ * is in core.h.
+ *
+ * Invariants (range_check walks them):
+ *   R1  applied.applied, descriptor, conf, range_state and the engine's content are of one moment:
+ *       they change together, after the batch or snapshot that holds them was written. (Within
+ *       the round of a change of replicas, descriptor and conf are ahead: change.c. The content
+ *       may have the first commands of the next entry, up to last_commit_ts: apply.c.) The
+ *       descriptor and conf say the same.
+ *   R2  applied and log fit together: H1 of raft/host/host.h.
+ *   R3  waiting commands, unanswered ReadIndex rounds and snapshot sends exist only while it leads,
+ *       in the term `lead_term`.
+ *   R4  commands.proposed is sorted by log position; each is above applied.applied.index.
+ *   R5  commands.pending_count and pending_bytes are those of the waiting and proposed commands.
+ *   R6  Outside of a turn: it is in worker->awake if and only if its Raft core is not quiet.
+ *   R7  load.pace.queued is the work of the waiting commands (load.waiting_work) and of those in
+ *       the log that this leadership proposed and that are not applied; 0 when it does not lead. */
+#include "range/replica/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -6,24 +30,60 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "range/apply/apply_queue.h"
 #include "range/metrics.h"
-#include "range/read/read_index.h"
-#include "range/replica/role.h"
-#include "range/replica/work.h"
-#include "range/snapshot/incoming.h"
-#include "range/snapshot/snapshot_send.h"
-#include "range/worker/worker.h"
+#include "range/node/internal.h"
 
 static uint64_t random_below(void *ctx, uint64_t bound) {
     return prng_below((struct prng *)ctx, bound);
+}
+
+static struct range_replica *allocate(void) {
+    struct range_whole_replica *whole = MEMORY_NEW(struct range_whole_replica);
+    struct range_replica *replica = &whole->shared;
+    replica->applying = &whole->applying;
+    replica->commands = &whole->commands;
+    replica->load = &whole->load;
+    replica->stages = &whole->stages;
+    replica->report = &whole->report;
+    replica->admin = &whole->admin;
+    replica->rates = &whole->rates;
+    replica->heat = &whole->heat;
+    replica->snapshots = &whole->snapshots;
+    replica->transfer = &whole->transfer;
+    replica->waking = &whole->waking;
+    replica->lock_waits = &whole->lock_waits;
+    replica->update_locks = &whole->update_locks;
+    replica->reads = &whole->reads;
+    replica->effects = &whole->effects;
+    replica->watches = &whole->watches;
+    replica->comparing = &whole->comparing;
+    replica->forgetting = &whole->forgetting;
+    replica->splits = &whole->splits;
+    replica->merges = &whole->merges;
+    replica->changes = &whole->changes;
+    replica->orders = &whole->orders;
+    replica->removal = &whole->removal;
+    whole->applying.replica = replica;
+    whole->commands.replica = replica;
+    whole->report.replica = replica;
+    whole->waking.replica = replica;
+    whole->lock_waits.replica = replica;
+    whole->update_locks.replica = replica;
+    whole->reads.replica = replica;
+    whole->watches.replica = replica;
+    whole->comparing.replica = replica;
+    whole->forgetting.replica = replica;
+    whole->splits.replica = replica;
+    whole->merges.replica = replica;
+    whole->removal.replica = replica;
+    return replica;
 }
 
 static void attach_parts(struct range_replica *replica) {
     list_init(&replica->in_all);
     list_init(&replica->in_touched);
     list_init(&replica->in_awake);
-    list_init(&replica->removal.in_leaving);
+    list_init(&replica->removal->in_leaving);
     range_apply_attach(replica);
     range_propose_attach(replica);
     range_read_attach(replica);
@@ -43,7 +103,7 @@ static void attach_parts(struct range_replica *replica) {
 struct range_replica *range_replica_new(struct range_worker *worker,
                                         const struct range_replica_record *record) {
     const struct range_store_config *config = &worker->store->config;
-    struct range_replica *replica = MEMORY_NEW(struct range_replica);
+    struct range_replica *replica = allocate();
     uint64_t range_id = record->descriptor.range_id;
     attach_parts(replica);
     replica->worker = worker;
@@ -51,7 +111,7 @@ struct range_replica *range_replica_new(struct range_worker *worker,
     replica->life = record->tombstone ? RANGE_TOMBSTONE : RANGE_CREATING;
     replica->conf = record->conf;
     replica->range_state = record->range_state;
-    replica->removal.committed = record->committed;
+    replica->removed_at = record->committed;
     range_descriptor_copy(&replica->descriptor, &record->descriptor);
     raft_host_init(&replica->host, worker->store->engine, range_id, &replica->applied.applied,
                    &replica->applied.truncated);
@@ -82,7 +142,7 @@ static void detach_parts(struct range_replica *replica) {
     range_status_detach(replica);
     range_liveness_detach(replica);
     range_split_detach(replica);
-    range_split_load_forget(replica);
+    range_heat_forget(replica);
     range_forget_detach(replica);
     range_compare_detach(replica);
     range_orders_forget(replica);
@@ -110,14 +170,14 @@ void range_replica_retire(struct range_replica *replica) {
 void range_replica_free(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
     range_replica_retire(replica);
-    list_remove(&replica->removal.in_leaving);
+    list_remove(&replica->removal->in_leaving);
     idmap_remove(&worker->ranges, range_replica_id(replica));
-    if (worker->report.sampled == &replica->in_all) worker->report.sampled = replica->in_all.prev;
+    if (worker->report->sampled == &replica->in_all) worker->report->sampled = replica->in_all.prev;
     list_remove(&replica->in_all);
     range_positions_forget(replica);
     range_descriptor_done(&replica->descriptor);
-    range_descriptor_done(&replica->splits.sibling);
-    memory_free(replica);
+    range_descriptor_done(&replica->sibling);
+    memory_free(CONTAINER_OF(replica, struct range_whole_replica, shared));
 }
 
 static bool is_away(void *ctx, uint64_t replica_id) {
@@ -137,7 +197,7 @@ static struct raft_config raft_config_of(struct range_replica *replica, bool bou
         .check_quorum = true,
         .read_mode = RAFT_READ_QUORUM, /* leases are asked for read by read: raft_lease_read */
         .lease_drift_ppm = config->lease_drift_ppm,
-        .restart_grace_us = bound ? replica->worker->store->promise.grace_us : 0,
+        .restart_grace_us = bound ? replica->worker->store->promise->grace_us : 0,
         .append_bytes_max =
             config->append_bytes_max ? config->append_bytes_max : RANGE_APPEND_BYTES_MAX,
         .apply_bytes_max = RANGE_APPLY_BYTES_MAX,
@@ -172,7 +232,7 @@ void range_replica_activate(struct range_replica *replica, const struct raft_har
     struct raft_config config = raft_config_of(replica, bound);
     struct raft_storage storage = raft_host_storage(&replica->host, cut_snapshot);
     struct raft_hard_state initial = raft_host_start(&replica->host, hard_state);
-    replica->apply.entry_commands = RANGE_ENTRY_APPLIED_UNKNOWN;
+    replica->applying->entry_commands = RANGE_ENTRY_APPLIED_UNKNOWN;
     replica->raft =
         raft_new(&config, &storage, &initial, &replica->conf, replica->applied.applied.index);
     range_life_enter(replica, RANGE_ACTIVE);

@@ -1,149 +1,139 @@
-/* One replica of one range: its Raft group member, its log, what it has applied, and who waits for
- * it. Transparent inside range/ only; owned completely by one worker, never locked.
- *
- * Its life is one state, with a table of what may follow (life.h).
- *
- * It consists of parts, a struct and a file each. replica.c attaches them when it is made, and
- * detaches them when it is active no more: who waits there is answered. role.c tells them when it
- * begins to lead, and when it steps down. No part calls either; what they need is replica_state.h.
- *
- * Invariants (range_check walks them):
- *   R1  applied.applied, descriptor, conf, range_state and the engine's content are of one moment:
- *       they change together, after the batch or snapshot that holds them was written. (Within
- *       the round of a change of replicas, descriptor and conf are ahead: change.c. The content
- *       may have the first commands of the next entry, up to last_commit_ts: apply.c.) The
- *       descriptor and conf say the same.
- *   R2  applied and log fit together: H1 of raft/host/host.h.
- *   R3  waiting commands, unanswered ReadIndex rounds and snapshot sends exist only while it leads,
- *       in the term `lead_term`.
- *   R4  commands.proposed is sorted by log position; each is above applied.applied.index.
- *   R5  commands.pending_count and pending_bytes are those of the waiting and proposed commands.
- *   R6  Outside of a turn: it is in worker->awake if and only if its Raft core is not quiet.
- *   R7  load.pace.queued is the work of the waiting commands (load.waiting_work) and of those in
- *       the log that this leadership proposed and that are not applied; 0 when it does not lead. */
+/* The life of whole replicas: birth, role, split, merge, removal and restart. */
 #ifndef FLOTILLA_RANGE_REPLICA_H
 #define FLOTILLA_RANGE_REPLICA_H
 
-#include "base/containers/hashmap.h"
-#include "base/containers/list.h"
-#include "base/prng.h"
-#include "raft/host/host.h"
-#include "range/admin/change.h"
-#include "range/admin/orders.h"
-#include "range/compare/compare.h"
-#include "range/core/life.h"
-#include "range/core/replica_state.h"
-#include "range/formats/record.h"
-#include "range/gc/forget.h"
-#include "range/locks/lock_wait.h"
-#include "range/locks/update_locks.h"
-#include "range/peers/liveness.h"
-#include "range/peers/transfer.h"
-#include "range/read/effects.h"
-#include "range/read/read.h"
-#include "range/read/watch.h"
-#include "range/replica/remove.h"
-#include "range/requests/admin.h"
-#include "range/requests/overload.h"
-#include "range/requests/propose.h"
-#include "range/split_merge/merge.h"
-#include "range/split_merge/split.h"
-#include "range/split_merge/split_load.h"
-#include "range/stats/rates.h"
-#include "range/stats/stages.h"
-#include "range/stats/status.h"
-#include "range/store.h"
-#include "range/worker/apply.h"
-#include "range/worker/balance.h"
-#include "range/worker/snapshot_receive.h"
+#include "range/core/core.h"
 
-struct range_replica {
-    /* What most turns need comes first, down to the first replicas of the descriptor:
-     * range_prefetch_replica fetches it before its turn comes. */
-    struct range_worker *worker; /* the owner */
-    struct idmap_node by_id;     /* in worker->ranges, by range id */
-    struct list_node in_touched; /* worker->ready.touched: may have ready work */
-    struct list_node in_awake;   /* worker->awake: is ticked */
-    uint64_t replica_id;
-    enum range_life life; /* changed by range_life_enter alone */
-    struct raft *raft;    /* NULL unless range_life_has_core */
+struct range_client;
+struct range_raft_envelope;
 
-    struct raft_host host; /* log and hard state */
-    uint64_t log_bytes;    /* of the entries in the log, roughly: those before a restart count 0 */
-    bool unsynced;         /* part of it is in worker->log_batch: later promises wait */
+/* ---- absorb.c ---- */
 
-    struct range_apply_state applied; /* what the engine holds */
-    struct range_replica_apply apply;
-    struct range_replica_commands commands;
-    struct range_load load;
+/* struct range_entry_type. Leaves apply.held when the right replica is not ready yet. */
+void range_absorb_apply(struct range_replica *left, const struct raft_entry *entry,
+                        struct slice body);
 
-    /* Leadership, followed by range_replica_follow_role. */
-    bool leads;
-    uint64_t lead_term;
-    uint64_t seen_leader; /* replica id last seen leading; 0: none */
+/* Who else holds keys of the descriptor here: OK: nobody, or ranges that are no more. BUSY: that
+ * cannot be told now. INVALID: ranges that live. */
+enum status range_absorb_judge(struct range_worker *worker,
+                               const struct range_descriptor *descriptor) MUST_CHECK;
+/* Ends their replicas, whose tombstones go into the batch. False: not all yet, call it again. */
+bool range_absorb_overlapped(struct range_worker *worker, const struct range_descriptor *descriptor,
+                             struct storage_batch *batch);
 
-    struct range_replica_stages stages;
-    struct range_replica_report report;
+/* A request for a range whose keys went to its left neighbour hears who has them. False: nobody of
+ * whom this node knows. */
+bool range_absorb_redirect(struct range_worker *worker, struct range_client *client,
+                           const struct range_request *request);
 
-    /* What it is. */
-    struct range_descriptor descriptor; /* as of applied.applied */
-    struct raft_conf_state conf;        /* as of applied.applied */
-    struct range_state range_state;     /* as of applied.applied */
-    struct list_node in_all;            /* worker->all, in order of creation */
-    bool campaign;                      /* stand for election as soon as active */
-    struct prng prng;                   /* election time-outs */
-    char log_prefix[48];
-    /* Replicas that joined behind what is applied here, the leader among them perhaps, and where
-     * they were heard from: the descriptor does not know them yet, and they want answers. A ring.
-     */
-    struct range_replica_ref peer_cache[RANGE_PEER_CACHE_MAX];
-    uint32_t peer_cache_at;
+/* The same of a range of this worker; the descriptor is encoded. */
+void range_absorb_overlaps(struct range_worker *worker, uint64_t range_id, struct slice newer);
 
-    struct range_replica_transfer transfer;
-    struct range_replica_waking waking;
-    struct range_replica_reads reads;
-    struct range_replica_lock_waits lock_waits;
-    struct range_update_locks update_locks;
-    struct range_replica_changes changes;
-    struct range_replica_admin admin;
-    struct range_replica_splits splits;
-    struct range_replica_effects effects;
-    struct range_replica_rates rates;
-    struct range_replica_heat heat;
-    struct range_replica_watches watches;
-    struct range_replica_removal removal;
-    struct range_replica_merges merges;
-    struct range_replica_balance balance;
-    struct range_replica_snapshots snapshots;
-    struct range_replica_forgetting forgetting;
-    struct range_replica_orders orders;
-    struct range_replica_comparing comparing;
-};
+/* ---- ballot.c ---- */
 
-static inline uint64_t range_replica_id(const struct range_replica *replica) {
-    return replica->descriptor.range_id;
-}
+/* What was cast is durable: it is told. */
+void range_ballot_synced(struct range_worker *worker);
+/* A replica is born: true when it had voted before, in this term or a later one, which it goes on
+ * with. */
+bool range_ballot_take_over(struct range_worker *worker, uint64_t range_id,
+                            struct raft_hard_state *hard_state);
+void range_ballot_free(struct range_worker *worker);
+
+/* ---- cede.c ---- */
+
+/* In an apply round, which ends with this entry: deletes the rows of `keys`, which begin where the
+ * replica's descriptor ends by now. One entry may cede several times. */
+void range_cede(struct range_replica *replica, const struct range_descriptor *keys);
+/* That round (apply.ceded) is durable: the keys' locks are forgotten, and others may hold them. */
+void range_cede_durable(struct range_worker *worker);
+
+/* ---- create.c ---- */
+
+void range_create_replica(struct range_worker *worker, struct slice descriptor, bool campaign);
+/* In an apply round of the parent, whose descriptor is that of the left half by now: this node's
+ * replica of the right half, or, when a later one was removed here before, the end of its rows.
+ * `leader`: replica id that all of the group have voted for. `leads`: it is this one, and leads as
+ * soon as its birth is durable. */
+void range_create_right_half(struct range_replica *parent, const struct range_descriptor *right,
+                             uint64_t leader, bool leads);
+/* The log batch is durable: activates the next replica that it has made, and returns the id of its
+ * range; 0: no more. */
+uint64_t range_create_next_durable(struct range_worker *worker);
+
+/* ---- early.c ---- */
+
+/* What is kept for the range, borrowed until it is dropped; NULL: nothing. */
+const struct range_raft_envelope *range_early_find(const struct range_worker *worker,
+                                                   uint64_t range_id, uint64_t *ret_from_node);
+void range_early_drop(struct range_worker *worker, uint64_t range_id); /* what was found */
+/* Nobody was born for these. */
+void range_early_tick(struct range_worker *worker);
+void range_early_free(struct range_worker *worker);
+
+/* ---- recover.c ---- */
+
+enum status range_recover(struct range_store *store, struct buf *error) MUST_CHECK;
+
+/* ---- remove.c ---- */
+
+/* The replica is removed: its Raft core ends here, its data goes with the next log batch. */
+void range_remove_begin(struct range_replica *replica);
+/* Somebody says so, in the message of a `removed` envelope. */
+void range_remove_notified(struct range_replica *replica, struct slice message);
+void range_remove_stage(struct range_worker *worker);
+void range_remove_durable(struct range_worker *worker);
+/* It was a replica and is none: ids are not used twice. */
+bool range_remove_is_gone(const struct range_descriptor *descriptor, uint64_t replica_id);
+/* Asks another replica what has become of this one, as a follower that misses its leader does. */
+void range_remove_ask(struct range_replica *replica, uint64_t node_id, uint64_t replica_id);
+/* A quiet replica makes sure that it still is one. */
+void range_remove_ask_membership(struct range_replica *replica);
+/* Tells it. */
+void range_remove_tell(const struct range_replica *replica, uint64_t node_id, uint64_t replica_id);
+/* Deletes the rows of a span, of all families. */
+void range_remove_put_rows_deletion(const struct range_descriptor *descriptor,
+                                    struct storage_batch *batch);
+
+/* ---- role.c ---- */
+
+/* To be called after everything that can change role, term or leader. Refuses what waited for a
+ * leadership that is over. */
+void range_replica_follow_role(struct range_replica *replica);
+/* To be called after everything that can make it go quiet or wake. */
+void range_replica_follow_quiet(struct range_replica *replica);
+
+/* ---- stray.c ---- */
+
+/* A Raft message for a replica that is not active here. */
+void range_stray_message(struct range_worker *worker, uint64_t from_node,
+                         const struct range_raft_envelope *envelope);
+
+/* Somebody complains to a replica that does not lead either: it says what it knows is committed. */
+void range_stray_complaint(struct range_replica *replica, uint64_t from_node,
+                           const struct raft_message *message);
+
+/* ---- tombstone.c ---- */
+
+/* Its worker's look at it, in turn with all others. May free it. */
+void range_tombstone_look(struct range_replica *tombstone);
+
+/* ---- work.c ---- */
+
+/* Keeps a copy until the log batch of the turn is durable. */
+void range_work_wait_for_sync(struct range_worker *worker, const struct range_work *work);
+/* Everything that the work promises is durable. */
+void range_work_release(const struct range_work *work);
+
+/* ---- replica.c ---- */
 
 /* Known to the worker from now on: CREATING, or TOMBSTONE if the record is one. */
 struct range_replica *range_replica_new(struct range_worker *worker,
                                         const struct range_replica_record *record);
-/* Active no more: its core and everything in memory that belongs to it goes, who waits is answered.
- * It stays known to the worker. */
-void range_replica_retire(struct range_replica *replica);
 void range_replica_free(struct range_replica *replica);
 /* The log and apply state are in the engine: starts the Raft group member. `bound`: a leader may
  * count on a promise that was given here before, by an earlier life of it or of the range it was
  * split from. */
 void range_replica_activate(struct range_replica *replica, const struct raft_hard_state *hard_state,
                             bool bound);
-
-/* Hints, for loops over many replicas (raft.h, "Of thousands of groups"): first the replica, then
- * its core, then what the core's next steps need. Each must have arrived before the next one. */
-void range_prefetch_replica(const struct range_replica *replica);
-void range_prefetch_core(const struct range_replica *replica);
-void range_prefetch_lists(const struct range_replica *replica);
-
-/* Asserts the invariants above, those of the Raft core included. For tests; slow. */
-void range_check(const struct range_replica *replica);
 
 #endif

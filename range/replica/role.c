@@ -1,12 +1,11 @@
-#include "range/replica/role.h"
+/* A replica follows its Raft core: it begins and ceases to lead, goes quiet and wakes. Each part is
+ * told from here. */
+#include "range/replica/internal.h"
 
 #include <inttypes.h>
 
 #include "base/log.h"
 #include "range/metrics.h"
-#include "range/read/read_index.h"
-#include "range/snapshot/snapshot_send.h"
-#include "range/worker/worker.h"
 
 static void leadership_gained(struct range_replica *replica, uint64_t term) {
     replica->leads = true;

@@ -1,10 +1,10 @@
 /* A replica applies a split (split.c has the rules). */
+#include "range/replica/internal.h"
+
 #include <inttypes.h>
 
 #include "base/log.h"
 #include "range/metrics.h"
-#include "range/split_merge/split.h"
-#include "range/worker/worker.h"
 #include "txn/evaluate.h"
 
 static bool fits(const struct range_replica *replica, const struct range_split *split) {
@@ -32,7 +32,7 @@ static void make_halves(struct range_descriptor *left, struct range_descriptor *
 /* Those who wait with a timestamp or without were checked against the whole span; nothing of them
  * is in the log. Reads find out when they are served. */
 static void refuse_waiting(struct range_replica *replica) {
-    range_pending_refuse_all(&replica->commands.waiting, RANGE_REPLY_STALE_EPOCH);
+    range_propose_refuse_waiting(replica, RANGE_REPLY_STALE_EPOCH);
     range_lock_wait_refuse_all(replica, RANGE_REPLY_STALE_EPOCH);
     range_watch_refuse_all(replica, RANGE_REPLY_STALE_EPOCH);
 }
@@ -52,7 +52,7 @@ void range_split_apply(struct range_replica *replica, const struct raft_entry *e
     make_halves(&replica->descriptor, &right, &split);
     range_merge_forget(replica);
     replica->apply.record_changed = true;
-    replica->admin.broadcast_commit = replica->leads;
+    replica->apply.broadcast_commit = replica->leads;
     bool leads =
         replica->leads && replica->replica_id == split.leader && !replica->worker->declines;
     range_create_right_half(replica, &right, split.leader, leads);
@@ -60,7 +60,7 @@ void range_split_apply(struct range_replica *replica, const struct raft_entry *e
              replica->log_prefix, entry->id.index, right.range_id, log_key(split.key),
              right.epoch.span_version);
     metric_add(&metric_range_splits_total, 1);
-    range_descriptor_copy(&replica->splits.sibling, &right);
+    range_descriptor_copy(&replica->sibling, &right);
     refuse_waiting(replica);
     struct range_reply reply = {.code = RANGE_REPLY_OK,
                                 .kind = RANGE_SPLIT,

@@ -1,12 +1,13 @@
-#include "range/replica/stray.h"
+/* Raft messages for a replica that is not here: one that was removed, or one that is yet to be
+ * born. */
+#include "range/replica/internal.h"
 
 #include <inttypes.h>
 
 #include "base/log.h"
 #include "raft/message_codec.h"
 #include "range/formats/raft_frame.h"
-#include "range/replica/absorb.h"
-#include "range/worker/worker.h"
+#include "range/node/internal.h"
 
 static void answer(struct range_worker *worker, uint64_t to_node, uint64_t range_id,
                    const struct raft_message *question, struct raft_message response) {
@@ -48,7 +49,7 @@ static void answer_for_tombstone(struct range_replica *tombstone, uint64_t from_
     bool gone = range_remove_is_gone(&tombstone->descriptor, message->from);
     if (asks && !gone)
         answer_committed(tombstone->worker, from_node, range_replica_id(tombstone), message,
-                         tombstone->removal.committed);
+                         tombstone->removed_at);
     bool leads = message->kind == RAFT_MSG_HEARTBEAT;
     bool knows_less = envelope->conf_version < tombstone->descriptor.epoch.conf_version;
     if ((asks || leads) && range_absorb_is_tombstone(tombstone))

@@ -1,17 +1,16 @@
-#include "range/replica/work.h"
+/* Ready work whose promises wait for the disk. */
+#include "range/replica/internal.h"
 
 #include "base/memory.h"
 #include "range/metrics.h"
-#include "range/replica/role.h"
-#include "range/worker/worker.h"
 
 void range_work_wait_for_sync(struct range_worker *worker, const struct range_work *work) {
-    if (worker->ready.work_count == worker->ready.work_cap) {
-        worker->ready.work_cap = worker->ready.work_cap ? worker->ready.work_cap * 2 : 64;
-        worker->ready.works = memory_realloc(worker->ready.works,
-                                             worker->ready.work_cap * sizeof(*worker->ready.works));
+    if (worker->ready->work_count == worker->ready->work_cap) {
+        worker->ready->work_cap = worker->ready->work_cap ? worker->ready->work_cap * 2 : 64;
+        worker->ready->works = memory_realloc(
+            worker->ready->works, worker->ready->work_cap * sizeof(*worker->ready->works));
     }
-    worker->ready.works[worker->ready.work_count++] = *work;
+    worker->ready->works[worker->ready->work_count++] = *work;
     work->replica->unsynced = true;
     worker->log_needs_sync = true;
 }
@@ -34,6 +33,6 @@ void range_work_release(const struct range_work *work) {
 
 void range_work_detach(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
-    for (uint32_t i = 0; i < worker->ready.work_count; i++)
-        if (worker->ready.works[i].replica == replica) worker->ready.works[i].replica = NULL;
+    for (uint32_t i = 0; i < worker->ready->work_count; i++)
+        if (worker->ready->works[i].replica == replica) worker->ready->works[i].replica = NULL;
 }

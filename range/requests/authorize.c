@@ -6,14 +6,13 @@
  *
  * Direct: the session is the user's, and what its requests name is ignored. Nobody stands in
  * between, so it needs more. */
-#include "range/requests/authorize.h"
+#include "range/requests/internal.h"
 
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "range/metrics.h"
 #include "range/permissions.h"
-#include "range/worker/worker.h"
 
 void range_authorizer_init(struct range_authorizer *authorizer) {
     ASSERT(pthread_mutex_init(&authorizer->lock, NULL) == 0);
@@ -25,7 +24,7 @@ void range_authorizer_done(struct range_authorizer *authorizer) {
 }
 
 void range_store_set_policy(struct range_store *store, struct access_policy *policy) {
-    struct range_authorizer *authorizer = &store->authorizer;
+    struct range_authorizer *authorizer = store->authorizer;
     ASSERT(pthread_mutex_lock(&authorizer->lock) == 0);
     struct access_policy *before = authorizer->policy;
     authorizer->policy = access_policy_ref(policy);
@@ -168,7 +167,7 @@ static void deny_server(struct range_worker *worker, struct range_client *client
 
 bool range_may_see_locks(struct range_worker *worker, const struct range_client *client) {
     if (client->session->user.len == 0) return true;
-    struct access_policy *policy = ref_policy(&worker->store->authorizer);
+    struct access_policy *policy = ref_policy(worker->store->authorizer);
     struct range_permission_check check = {.policy = policy, .user = client->session->user};
     bool may = permits_everywhere(&check, ACCESS_ADMIN);
     access_policy_unref(policy);
@@ -183,7 +182,7 @@ bool range_authorize(struct range_worker *worker, struct range_client *client,
     }
     bool direct = client->session->user.len > 0;
     if (!direct && request->user.len == 0) return true; /* a server's own */
-    struct access_policy *policy = ref_policy(&worker->store->authorizer);
+    struct access_policy *policy = ref_policy(worker->store->authorizer);
     struct range_permission_check check = {.policy = policy,
                                            .user = direct ? client->session->user : request->user};
     bool permitted = permits(&check, worker, request, direct);

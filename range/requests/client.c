@@ -1,15 +1,20 @@
-#include "range/requests/client.h"
+/* Who waits for an answer: sessions as a worker sees them, and pending requests.
+ *
+ * A worker keeps one range_client per session that something of is under way here: replies of a
+ * turn gather in its frame and leave together. The reference counts are plain integers, because
+ * only the worker touches them; the session itself is retained once. */
+#include "range/requests/internal.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "range/inbox/inbox.h"
 #include "range/metrics.h"
-#include "range/worker/worker.h"
 
 #define FREE_PENDINGS_MAX 4096u
 
 struct range_client *range_client_get(struct range_worker *worker, struct range_session *session) {
     uint64_t id = (uint64_t)(uintptr_t)session;
-    struct idmap_node *node = idmap_get(&worker->clients.by_session, id);
+    struct idmap_node *node = idmap_get(&worker->clients->by_session, id);
     struct range_client *client = NULL;
     if (node) {
         client = CONTAINER_OF(node, struct range_client, by_session);
@@ -18,14 +23,14 @@ struct range_client *range_client_get(struct range_worker *worker, struct range_
         client->session = session;
         session->retain(session);
         list_init(&client->in_dirty);
-        idmap_put(&worker->clients.by_session, &client->by_session, id);
+        idmap_put(&worker->clients->by_session, &client->by_session, id);
     }
     client->refs++;
     return client;
 }
 
 static void mark_dirty(struct range_worker *worker, struct range_client *client) {
-    if (list_empty(&client->in_dirty)) list_push_back(&worker->clients.dirty, &client->in_dirty);
+    if (list_empty(&client->in_dirty)) list_push_back(&worker->clients->dirty, &client->in_dirty);
 }
 
 void range_client_put(struct range_worker *worker, struct range_client *client) {
@@ -49,7 +54,7 @@ void range_client_reply(struct range_worker *worker, struct range_client *client
 }
 
 static void client_free(struct range_worker *worker, struct range_client *client) {
-    idmap_remove(&worker->clients.by_session, client->by_session.id);
+    idmap_remove(&worker->clients->by_session, client->by_session.id);
     buf_done(&client->frame);
     client->session->release(client->session);
     memory_free(client);
@@ -57,7 +62,7 @@ static void client_free(struct range_worker *worker, struct range_client *client
 
 void range_clients_flush(struct range_worker *worker) {
     struct list_node *node;
-    while ((node = list_pop_front(&worker->clients.dirty)) != NULL) {
+    while ((node = list_pop_front(&worker->clients->dirty)) != NULL) {
         struct range_client *client = CONTAINER_OF(node, struct range_client, in_dirty);
         send_frame(client);
         if (client->refs == 0) client_free(worker, client);
@@ -66,19 +71,19 @@ void range_clients_flush(struct range_worker *worker) {
 
 void range_clients_free(struct range_worker *worker) {
     struct idmap_node *node;
-    while ((node = idmap_next(&worker->clients.by_session, NULL)) != NULL) {
+    while ((node = idmap_next(&worker->clients->by_session, NULL)) != NULL) {
         struct range_client *client = CONTAINER_OF(node, struct range_client, by_session);
         list_remove(&client->in_dirty);
         client_free(worker, client);
     }
-    idmap_done(&worker->clients.by_session);
-    while (worker->clients.free_pendings) {
+    idmap_done(&worker->clients->by_session);
+    while (worker->clients->free_pendings) {
         struct range_pending *next =
-            (struct range_pending *)worker->clients.free_pendings->link.next;
-        memory_free(worker->clients.free_pendings);
-        worker->clients.free_pendings = next;
+            (struct range_pending *)worker->clients->free_pendings->link.next;
+        memory_free(worker->clients->free_pendings);
+        worker->clients->free_pendings = next;
     }
-    heap_done(&worker->clients.deadlines);
+    heap_done(&worker->clients->deadlines);
 }
 
 void range_refuse_text(struct range_worker *worker, struct range_client *client, uint64_t call_id,
@@ -115,7 +120,7 @@ void range_refuse_not_leader(const struct range_replica *replica, struct range_c
 
 void range_refuse_stale_epoch(const struct range_replica *replica, struct range_client *client,
                               uint64_t call_id) {
-    const struct range_descriptor *sibling = &replica->splits.sibling;
+    const struct range_descriptor *sibling = &replica->sibling;
     struct range_reply reply = {.call_id = call_id,
                                 .code = RANGE_REPLY_STALE_EPOCH,
                                 .descriptor = &replica->descriptor,
@@ -125,10 +130,10 @@ void range_refuse_stale_epoch(const struct range_replica *replica, struct range_
 }
 
 static struct range_pending *take_free(struct range_worker *worker) {
-    struct range_pending *pending = worker->clients.free_pendings;
+    struct range_pending *pending = worker->clients->free_pendings;
     if (!pending) return (struct range_pending *)memory_alloc(sizeof(struct range_pending));
-    worker->clients.free_pendings = (struct range_pending *)pending->link.next;
-    worker->clients.free_count--;
+    worker->clients->free_pendings = (struct range_pending *)pending->link.next;
+    worker->clients->free_count--;
     return pending;
 }
 
@@ -145,8 +150,8 @@ struct range_pending *range_pending_new(struct range_replica *replica, struct ra
     list_init(&pending->link);
     client->refs++;
     range_item_ref(frame);
-    heap_push(&worker->clients.deadlines, &pending->deadline, deadline_us);
-    worker->clients.pending_count++;
+    heap_push(&worker->clients->deadlines, &pending->deadline, deadline_us);
+    worker->clients->pending_count++;
     return pending;
 }
 
@@ -175,19 +180,19 @@ void range_pending_move(struct range_pending *pending, struct range_worker *to) 
     uint64_t deadline_us = pending->deadline.key;
     range_client_put(from, pending->client);
     pending->client = client;
-    heap_remove(&from->clients.deadlines, &pending->deadline);
-    heap_push(&to->clients.deadlines, &pending->deadline, deadline_us);
-    from->clients.pending_count--;
-    to->clients.pending_count++;
+    heap_remove(&from->clients->deadlines, &pending->deadline);
+    heap_push(&to->clients->deadlines, &pending->deadline, deadline_us);
+    from->clients->pending_count--;
+    to->clients->pending_count++;
     if (pending->state == RANGE_PENDING_WATCH) {
-        from->watches.count--;
-        to->watches.count++;
+        from->clients->watch_count--;
+        to->clients->watch_count++;
     }
     if (pending->lock) {
-        from->lock_waits.count--;
-        to->lock_waits.count++;
-        from->lock_waits.bytes -= wait_bytes(pending);
-        to->lock_waits.bytes += wait_bytes(pending);
+        from->clients->lock_wait_count--;
+        to->clients->lock_wait_count++;
+        from->clients->lock_wait_bytes -= wait_bytes(pending);
+        to->clients->lock_wait_bytes += wait_bytes(pending);
     }
     take_own_frame(pending);
     pending->covered = false; /* what the former worker asked the oracle for is not for it */
@@ -195,16 +200,35 @@ void range_pending_move(struct range_pending *pending, struct range_worker *to) 
 }
 
 bool range_pending_begin_wait(struct range_pending *pending, struct slice lock) {
-    struct range_worker_lock_waits *waits = &pending->replica->worker->lock_waits;
+    struct range_worker_clients *waits = pending->replica->worker->clients;
     size_t bytes = wait_bytes(pending);
-    if (waits->count >= RANGE_LOCK_WAITS_MAX) return false;
-    if (bytes > 0 && waits->bytes + bytes > RANGE_LOCK_WAIT_BYTES_MAX) return false;
+    if (waits->lock_wait_count >= RANGE_LOCK_WAITS_MAX) return false;
+    if (bytes > 0 && waits->lock_wait_bytes + bytes > RANGE_LOCK_WAIT_BYTES_MAX) return false;
     /* A command keeps no more than it is charged for. */
     if (bytes > 0 && range_item_bytes(pending->frame).len > bytes) take_own_frame(pending);
     pending->lock = range_item_of_call(lock);
-    waits->count++;
-    waits->bytes += bytes;
+    waits->lock_wait_count++;
+    waits->lock_wait_bytes += bytes;
     return true;
+}
+
+uint32_t range_pending_lock_wait_count(const struct range_worker *worker) {
+    return worker->clients->lock_wait_count;
+}
+
+void range_pending_begin_watch(struct range_pending *pending) {
+    pending->replica->worker->clients->watch_count++;
+}
+
+void range_pending_end_watch(struct range_pending *pending) {
+    pending->replica->worker->clients->watch_count--;
+    pending->state = RANGE_PENDING_READ;
+}
+
+void range_pending_set_deadline(struct range_pending *pending, uint64_t deadline_us) {
+    struct heap *deadlines = &pending->replica->worker->clients->deadlines;
+    heap_remove(deadlines, &pending->deadline);
+    heap_push(deadlines, &pending->deadline, deadline_us);
 }
 
 bool range_pending_near_deadline(const struct range_pending *pending) {
@@ -220,8 +244,8 @@ struct txn_lock range_pending_awaited(const struct range_pending *pending) {
 }
 
 void range_pending_end_wait(struct range_pending *pending) {
-    pending->replica->worker->lock_waits.count--;
-    pending->replica->worker->lock_waits.bytes -= wait_bytes(pending);
+    pending->replica->worker->clients->lock_wait_count--;
+    pending->replica->worker->clients->lock_wait_bytes -= wait_bytes(pending);
     list_remove(&pending->link);
     range_item_unref(pending->lock);
     pending->lock = NULL;
@@ -229,35 +253,35 @@ void range_pending_end_wait(struct range_pending *pending) {
 
 static void uncount_command(struct range_pending *pending) {
     struct range_replica *replica = pending->replica;
-    ASSERT_CMP(replica->commands.pending_count, >, 0);
-    ASSERT_CMP(replica->commands.pending_bytes, >=, pending->bytes.len);
-    replica->commands.pending_count--;
-    replica->commands.pending_bytes -= pending->bytes.len;
-    replica->worker->clients.pending_bytes -= pending->bytes.len;
+    ASSERT_CMP(replica->commands->pending_count, >, 0);
+    ASSERT_CMP(replica->commands->pending_bytes, >=, pending->bytes.len);
+    replica->commands->pending_count--;
+    replica->commands->pending_bytes -= pending->bytes.len;
+    replica->worker->clients->pending_bytes -= pending->bytes.len;
     if (pending->state != RANGE_PENDING_WAITING) return;
     range_overload_withdraw(pending);
-    replica->commands.waiting_count--;
-    if (replica->commands.waiting_count == 0) list_remove(&replica->commands.in_waiting);
+    replica->commands->waiting_count--;
+    if (replica->commands->waiting_count == 0) list_remove(&replica->commands->in_waiting);
 }
 
 void range_pending_free(struct range_pending *pending) {
     struct range_worker *worker = pending->replica->worker;
     if (pending->state == RANGE_PENDING_WAITING || pending->state == RANGE_PENDING_PROPOSED)
         uncount_command(pending);
-    if (pending->state == RANGE_PENDING_WATCH) worker->watches.count--;
+    if (pending->state == RANGE_PENDING_WATCH) worker->clients->watch_count--;
     if (pending->lock) range_pending_end_wait(pending);
     list_remove(&pending->link);
-    heap_remove(&worker->clients.deadlines, &pending->deadline);
+    heap_remove(&worker->clients->deadlines, &pending->deadline);
     range_pending_release_frame(pending);
     range_client_put(worker, pending->client);
-    worker->clients.pending_count--;
-    if (worker->clients.free_count >= FREE_PENDINGS_MAX) {
+    worker->clients->pending_count--;
+    if (worker->clients->free_count >= FREE_PENDINGS_MAX) {
         memory_free(pending);
         return;
     }
-    pending->link.next = (struct list_node *)(void *)worker->clients.free_pendings;
-    worker->clients.free_pendings = pending;
-    worker->clients.free_count++;
+    pending->link.next = (struct list_node *)(void *)worker->clients->free_pendings;
+    worker->clients->free_pendings = pending;
+    worker->clients->free_count++;
 }
 
 void range_pending_refuse_text(struct range_pending *pending, enum range_reply_code code,

@@ -8,12 +8,11 @@
  * memtable is written out. While a snapshot is on its way, and until its receiver has caught up,
  * what follows it is worth more: without that part the receiver would need another one at once, and
  * never catch up where writing goes on. RANGE_LOG_SNAPSHOT_* bound it. */
-#include "range/snapshot/compact.h"
+#include "range/snapshot/internal.h"
 
 #include "base/assert.h"
 #include "range/metrics.h"
-#include "range/snapshot/snapshot_send.h"
-#include "range/worker/worker.h"
+#include "storage/engine_impl.h"
 
 static uint64_t compact_step(const struct range_replica *replica) {
     const struct range_store_config *config = &replica->worker->store->config;

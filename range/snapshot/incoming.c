@@ -1,11 +1,13 @@
-#include "range/snapshot/incoming.h"
+/* A snapshot that is coming in (snapshot_receive.c): what is kept of it, what its sender is
+ * answered, and every way in which it ends. */
+#include "range/snapshot/internal.h"
 
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "range/worker/worker.h"
+#include "range/node/node.h"
 
 void range_incoming_answer_frame(struct range_worker *worker, uint64_t to_node,
                                  const struct range_snapshot_frame *frame, uint64_t next,
@@ -26,7 +28,7 @@ void range_incoming_answer(const struct range_snapshot_receive *receive,
 static void receive_free(struct range_snapshot_receive *receive) {
     range_background_forget(&receive->job);
     list_remove(&receive->link);
-    receive->worker->snapshots.receive_count--;
+    receive->worker->snapshots->receive_count--;
     range_snapshot_writer_done(&receive->writer);
     storage_batch_free(receive->batch);
     range_descriptor_done(&receive->descriptor);
@@ -54,20 +56,20 @@ void range_incoming_discard(struct range_snapshot_receive *receive) {
 void range_incoming_end(struct range_snapshot_receive *receive) {
     ASSERT(!receive->dropped);
     if (!receive->replica && !receive->born)
-        range_spans_release(&receive->worker->store->spans, receive->range_id);
-    if (receive->replica) receive->replica->snapshots.receive = NULL;
+        range_spans_release(receive->worker->store->spans, receive->range_id);
+    if (receive->replica) receive->replica->snapshots->receive = NULL;
     receive->replica = NULL;
     receive->dropped = true;
     if (!receive->job.busy) range_incoming_discard(receive);
 }
 
 void range_snapshot_drop_receive(struct range_replica *replica) {
-    if (replica->snapshots.receive) range_incoming_end(replica->snapshots.receive);
+    if (replica->snapshots->receive) range_incoming_end(replica->snapshots->receive);
 }
 
 struct range_snapshot_receive *range_incoming_find_birth(struct range_worker *worker,
                                                          uint64_t range_id) {
-    LIST_FOR_EACH (node, &worker->snapshots.receives) {
+    LIST_FOR_EACH (node, &worker->snapshots->receives) {
         struct range_snapshot_receive *receive = range_incoming_of(node);
         if (!receive->replica && !receive->dropped && receive->range_id == range_id) return receive;
     }
@@ -80,12 +82,12 @@ void range_snapshot_drop_birth(struct range_worker *worker, uint64_t range_id) {
 }
 
 void range_snapshot_free_receives(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->snapshots.receives)
+    LIST_FOR_EACH_SAFE (node, &worker->snapshots->receives)
         receive_free(range_incoming_of(node));
 }
 
 void range_snapshot_refuse_staged(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->snapshots.receives) {
+    LIST_FOR_EACH_SAFE (node, &worker->snapshots->receives) {
         struct range_snapshot_receive *receive = range_incoming_of(node);
         if (receive->complete || receive->dropped) continue;
         log_warn("range_snapshot_no_room",
@@ -120,13 +122,13 @@ static void expire(struct range_snapshot_receive *receive) {
 }
 
 void range_snapshot_expire_receives(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->snapshots.receives)
+    LIST_FOR_EACH_SAFE (node, &worker->snapshots->receives)
         if (!range_incoming_of(node)->complete && !range_incoming_of(node)->dropped)
             expire(range_incoming_of(node));
 }
 
 void range_snapshot_drop_unneeded(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->snapshots.receives) {
+    LIST_FOR_EACH_SAFE (node, &worker->snapshots->receives) {
         struct range_snapshot_receive *receive = range_incoming_of(node);
         struct range_replica *replica = receive->replica;
         if (!replica || !receive->complete || replica->life == RANGE_INSTALLING ||

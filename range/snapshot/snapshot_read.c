@@ -1,7 +1,10 @@
-#include "range/snapshot/snapshot_read.h"
+/* The content of a range as of an engine snapshot, chunk by chunk: the heavy part of sending one.
+ * Knows no worker and no replica, so that any thread may read, one at a time. */
+#include "range/snapshot/internal.h"
 
 #include "base/assert.h"
 #include "range/formats/snapshot.h"
+#include "storage/engine_impl.h"
 #include "storage/mvcc.h"
 
 static const enum storage_family families[] = {STORAGE_DATA, STORAGE_LOCK, STORAGE_META};

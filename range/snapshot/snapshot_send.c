@@ -6,7 +6,7 @@
  *   pump      every turn: chunks are sent under the byte rate limit, at most RANGE_SNAPSHOT_WINDOW
  *             of them without acknowledgement; frames in the window are kept, so that a broken
  *             stream resumes where the receiver stands. The next ones are read meanwhile, beside
- *             the turns (background.h)
+ *             the turns (background.c)
  *   end       INSTALLED, REFUSED, or silence for RANGE_SNAPSHOT_ABANDON_US; the core is told, and
  *             asks again when the follower still needs one. It ends, too, when it is of no use any
  *             more: the leadership is over, the follower is no replica or has caught up by the log.
@@ -16,7 +16,7 @@
  *
  * What has ended while a chunk of it is being read stays in the list, without a replica, until that
  * is done. */
-#include "range/snapshot/snapshot_send.h"
+#include "range/snapshot/internal.h"
 
 #include <inttypes.h>
 
@@ -26,12 +26,9 @@
 #include "raft/message_codec.h"
 #include "range/formats/snapshot.h"
 #include "range/metrics.h"
-#include "range/snapshot/compact.h"
-#include "range/snapshot/snapshot_read.h"
-#include "range/worker/worker.h"
 
 struct snapshot_send {
-    struct list_node link; /* worker->snapshots.sends */
+    struct list_node link; /* worker->snapshots->sends */
     struct range_worker *worker;
     struct range_replica *replica; /* NULL: it has ended */
     uint64_t to_replica, to_node, snapshot_id;
@@ -55,7 +52,7 @@ struct snapshot_send {
 };
 
 struct snapshot_tail {
-    struct list_node link; /* worker->snapshots.tails */
+    struct list_node link; /* worker->snapshots->tails */
     struct range_replica *replica;
     uint64_t to_replica;
     uint64_t match;    /* what it is known to have */
@@ -68,7 +65,7 @@ static struct snapshot_send *send_of(struct list_node *link) {
 }
 
 static struct snapshot_send *find_send(const struct range_replica *replica, uint64_t to_replica) {
-    LIST_FOR_EACH (node, &replica->worker->snapshots.sends) {
+    LIST_FOR_EACH (node, &replica->worker->snapshots->sends) {
         struct snapshot_send *send = send_of(node);
         if (send->replica == replica && send->to_replica == to_replica) return send;
     }
@@ -91,14 +88,14 @@ static void tail_begin(struct range_replica *replica, uint64_t to_replica, uint6
                                    .to_replica = to_replica,
                                    .match = match,
                                    .moved_us = replica->worker->now_us};
-    list_push_back(&replica->worker->snapshots.tails, &tail->link);
+    list_push_back(&replica->worker->snapshots->tails, &tail->link);
     metric_add(&metric_range_snapshot_followers, 1);
 }
 
 static void send_free(struct snapshot_send *send) {
     range_background_forget(&send->job);
     list_remove(&send->link);
-    send->worker->snapshots.send_count--;
+    send->worker->snapshots->send_count--;
     range_snapshot_reader_done(&send->reader);
     range_descriptor_done(&send->descriptor);
     for (uint32_t i = 0; i < RANGE_SNAPSHOT_WINDOW; i++)
@@ -115,7 +112,7 @@ static void send_end(struct snapshot_send *send) {
 }
 
 void range_snapshot_free_sends(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->snapshots.sends)
+    LIST_FOR_EACH_SAFE (node, &worker->snapshots->sends)
         send_free(send_of(node));
 }
 
@@ -134,16 +131,16 @@ static void finish(struct snapshot_send *send, bool failed) {
 }
 
 void range_snapshot_abort_sends(struct range_replica *replica) {
-    LIST_FOR_EACH_SAFE (node, &replica->worker->snapshots.sends) {
+    LIST_FOR_EACH_SAFE (node, &replica->worker->snapshots->sends) {
         struct snapshot_send *send = send_of(node);
         if (send->replica == replica) send_end(send);
     }
-    LIST_FOR_EACH_SAFE (node, &replica->worker->snapshots.tails)
+    LIST_FOR_EACH_SAFE (node, &replica->worker->snapshots->tails)
         if (tail_of(node)->replica == replica) tail_free(tail_of(node));
 }
 
 void range_snapshot_abort_gone(struct range_replica *replica) {
-    LIST_FOR_EACH_SAFE (node, &replica->worker->snapshots.sends) {
+    LIST_FOR_EACH_SAFE (node, &replica->worker->snapshots->sends) {
         struct snapshot_send *send = send_of(node);
         if (send->replica == replica &&
             !range_descriptor_replica(&replica->descriptor, send->to_replica))
@@ -154,19 +151,19 @@ void range_snapshot_abort_gone(struct range_replica *replica) {
 /* The engine's snapshots do not keep what it is allowed to forget. */
 bool range_snapshot_reads(const struct range_worker *worker,
                           const struct range_descriptor *descriptor) {
-    LIST_FOR_EACH (node, &worker->snapshots.sends)
+    LIST_FOR_EACH (node, &worker->snapshots->sends)
         if (range_descriptors_overlap(&send_of(node)->descriptor, descriptor)) return true;
     return false;
 }
 
 uint64_t range_snapshot_lowest_index(const struct range_replica *replica) {
     uint64_t lowest = UINT64_MAX;
-    LIST_FOR_EACH (node, &replica->worker->snapshots.sends) {
+    LIST_FOR_EACH (node, &replica->worker->snapshots->sends) {
         const struct snapshot_send *send = send_of(node);
         if (send->replica == replica && send->state.applied.index < lowest)
             lowest = send->state.applied.index;
     }
-    LIST_FOR_EACH (node, &replica->worker->snapshots.tails) {
+    LIST_FOR_EACH (node, &replica->worker->snapshots->tails) {
         const struct snapshot_tail *tail = tail_of(node);
         if (tail->replica == replica && tail->match < lowest) lowest = tail->match;
     }
@@ -185,12 +182,12 @@ static void tell_outrun(const struct range_replica *replica, uint64_t to_replica
 }
 
 void range_snapshot_outrun(const struct range_replica *replica, uint64_t index) {
-    LIST_FOR_EACH (node, &replica->worker->snapshots.sends) {
+    LIST_FOR_EACH (node, &replica->worker->snapshots->sends) {
         struct snapshot_send *send = send_of(node);
         if (send->replica == replica && send->state.applied.index < index)
             tell_outrun(replica, send->to_replica, send->state.applied.index, &send->outrun);
     }
-    LIST_FOR_EACH (node, &replica->worker->snapshots.tails) {
+    LIST_FOR_EACH (node, &replica->worker->snapshots->tails) {
         struct snapshot_tail *tail = tail_of(node);
         if (tail->replica == replica && tail->match < index)
             tell_outrun(replica, tail->to_replica, tail->match, &tail->outrun);
@@ -218,8 +215,8 @@ static struct snapshot_send *cut_new(struct range_replica *replica,
     send->range_state = replica->range_state;
     range_descriptor_copy(&send->descriptor, &replica->descriptor);
     send->cut_us = send->heard_us = worker->now_us;
-    list_push_back(&worker->snapshots.sends, &send->link);
-    worker->snapshots.send_count++;
+    list_push_back(&worker->snapshots->sends, &send->link);
+    worker->snapshots->send_count++;
     metric_add(&metric_range_snapshot_followers, 1);
     return send;
 }
@@ -227,7 +224,7 @@ static struct snapshot_send *cut_new(struct range_replica *replica,
 /* A node whose disk is nearly full turns snapshots away for as long as that lasts. Those that are
  * offered to it must not keep others from a node that has room. */
 static bool make_way(struct range_worker *worker, uint64_t to_node) {
-    LIST_FOR_EACH (node, &worker->snapshots.sends) {
+    LIST_FOR_EACH (node, &worker->snapshots->sends) {
         struct snapshot_send *send = send_of(node);
         if (send->acknowledged > 0 || send->to_node == to_node ||
             worker->now_us < send->cut_us + RANGE_SNAPSHOT_YIELD_US)
@@ -250,7 +247,7 @@ enum status range_snapshot_cut(struct range_replica *replica, uint64_t to_replic
     }
     if (!send) {
         struct range_worker *worker = replica->worker;
-        if (worker->snapshots.send_count >=
+        if (worker->snapshots->send_count >=
                 range_limit(worker->store->config.snapshots_max, RANGE_SNAPSHOT_SENDS_MAX) &&
             !make_way(worker, to->node_id))
             return STATUS_BUSY;
@@ -266,7 +263,7 @@ static void transmit(struct snapshot_send *send, uint64_t sequence) {
     struct slice frame = slice_from_buf(&send->window[sequence % RANGE_SNAPSHOT_WINDOW]);
     transport->send_snapshot(transport->ctx, send->to_node, frame);
     send->sent_us = worker->now_us;
-    worker->snapshots.tokens -= (int64_t)frame.len;
+    worker->snapshots->tokens -= (int64_t)frame.len;
     metric_add(&metric_range_snapshot_bytes_sent_total, (int64_t)frame.len);
 }
 
@@ -360,11 +357,11 @@ static void pump_one(struct snapshot_send *send) {
     }
     if (send->acknowledged < send->next &&
         worker->now_us >= send->sent_us + RANGE_SNAPSHOT_RESEND_US) {
-        for (uint64_t i = send->acknowledged; i < send->next && worker->snapshots.tokens > 0; i++)
+        for (uint64_t i = send->acknowledged; i < send->next && worker->snapshots->tokens > 0; i++)
             transmit(send, i);
     }
     if (send->job.busy) return;
-    while (send->read_at < send->read_count && window_open(send) && worker->snapshots.tokens > 0)
+    while (send->read_at < send->read_count && window_open(send) && worker->snapshots->tokens > 0)
         send_next(send);
     if (send->read_at < send->read_count || send->reader.all || send->acknowledged == 0) return;
     send->read_at = send->read_count = 0;
@@ -375,16 +372,16 @@ static void pump_one(struct snapshot_send *send) {
 static void refill_tokens(struct range_worker *worker) {
     uint64_t rate = worker->store->config.snapshot_bytes_per_s / worker->store->worker_count;
     if (worker->store->config.snapshot_bytes_per_s == 0) { /* no limit */
-        worker->snapshots.tokens = INT64_MAX / 2;
+        worker->snapshots->tokens = INT64_MAX / 2;
         return;
     }
-    uint64_t elapsed_us = worker->now_us - worker->snapshots.refill_us;
+    uint64_t elapsed_us = worker->now_us - worker->snapshots->refill_us;
     if (elapsed_us > 1000000) elapsed_us = 1000000;
     int64_t burst =
         (int64_t)(rate / 10 > RANGE_SNAPSHOT_CHUNK_BYTES ? rate / 10 : RANGE_SNAPSHOT_CHUNK_BYTES);
-    worker->snapshots.tokens += (int64_t)(elapsed_us * rate / 1000000);
-    if (worker->snapshots.tokens > burst) worker->snapshots.tokens = burst;
-    worker->snapshots.refill_us = worker->now_us;
+    worker->snapshots->tokens += (int64_t)(elapsed_us * rate / 1000000);
+    if (worker->snapshots->tokens > burst) worker->snapshots->tokens = burst;
+    worker->snapshots->refill_us = worker->now_us;
 }
 
 /* Gone, behind the cut again, caught up, or silent: nothing is kept for it any more. */
@@ -403,22 +400,22 @@ static bool tail_is_over(struct snapshot_tail *tail) {
 }
 
 static void follow_tails(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->snapshots.tails)
+    LIST_FOR_EACH_SAFE (node, &worker->snapshots->tails)
         if (tail_is_over(tail_of(node))) tail_free(tail_of(node));
 }
 
 void range_snapshot_pump(struct range_worker *worker) {
     follow_tails(worker);
-    if (list_empty(&worker->snapshots.sends)) return;
+    if (list_empty(&worker->snapshots->sends)) return;
     refill_tokens(worker);
-    LIST_FOR_EACH_SAFE (node, &worker->snapshots.sends)
+    LIST_FOR_EACH_SAFE (node, &worker->snapshots->sends)
         pump_one(send_of(node));
 }
 
 /* ---- answers ---- */
 
 static struct snapshot_send *find_id(const struct range_replica *replica, uint64_t snapshot_id) {
-    LIST_FOR_EACH (node, &replica->worker->snapshots.sends) {
+    LIST_FOR_EACH (node, &replica->worker->snapshots->sends) {
         struct snapshot_send *send = send_of(node);
         if (send->replica == replica && send->snapshot_id == snapshot_id) return send;
     }
@@ -450,7 +447,7 @@ void range_snapshot_acknowledged(struct range_replica *replica, uint64_t snapsho
 }
 
 void range_snapshot_resend_to(struct range_worker *worker, uint64_t node_id) {
-    LIST_FOR_EACH (node, &worker->snapshots.sends) {
+    LIST_FOR_EACH (node, &worker->snapshots->sends) {
         struct snapshot_send *send = send_of(node);
         if (send->to_node == node_id) send->sent_us = 0; /* what is in the window may be lost */
     }

@@ -1,6 +1,9 @@
-#include "range/snapshot/snapshot_write.h"
+/* The chunks of a snapshot, checked and staged in the engine: the heavy part of receiving one.
+ * Knows no worker and no replica, so that any thread may stage, one at a time. */
+#include "range/snapshot/internal.h"
 
 #include "range/formats/snapshot.h"
+#include "storage/engine_impl.h"
 #include "storage/mvcc.h"
 
 _Static_assert(STORAGE_LOCK == STORAGE_DATA + 1 && STORAGE_META == STORAGE_DATA + 2,

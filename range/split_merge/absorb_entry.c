@@ -1,6 +1,9 @@
-#include "range/split_merge/absorb_entry.h"
+/* The entry by which a range absorbs its right neighbour (absorb.c).
+ *
+ *   body := merge id varint ‖ index of the freeze varint ‖ its term varint */
+#include "range/split_merge/internal.h"
 
-#include "range/worker/worker.h"
+#include "range/requests/requests.h"
 
 enum status range_absorb_propose(struct range_replica *left, struct raft_log_id freeze) {
     struct buf body = {0};

@@ -1,9 +1,20 @@
-#include "range/split_merge/freeze.h"
+/* The right one of two ranges that are merged (merge.c) stands still, and goes on when the merge is
+ * rolled back.
+ *
+ *   body := left range id varint ‖ merge id varint ‖ span_version varint ‖ conf_version varint
+ *
+ * The versions are those of the right range when the merge began. A FREEZE counts for them alone,
+ * and raises the span_version: so each merge freezes once, whatever is proposed again or late. A
+ * THAW that finds nothing frozen raises it as well: then a FREEZE that is still on its way is void.
+ */
+#include "range/split_merge/internal.h"
 
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "range/worker/worker.h"
+#include "range/locks/locks.h"
+#include "range/read/read.h"
+#include "range/requests/requests.h"
 
 struct freeze {
     uint64_t left_id, merge_id;
@@ -70,7 +81,7 @@ static bool is_of(const struct range_descriptor *descriptor, const struct freeze
 static void raise_span_version(struct range_replica *replica) {
     replica->descriptor.epoch.span_version++;
     replica->apply.record_changed = true;
-    range_pending_refuse_all(&replica->commands.waiting, RANGE_REPLY_STALE_EPOCH);
+    range_propose_refuse_waiting(replica, RANGE_REPLY_STALE_EPOCH);
     range_lock_wait_refuse_all(replica, RANGE_REPLY_STALE_EPOCH);
     /* Nobody is told any more that nothing else happens here: that is not for this range to say. */
     range_watch_refuse_all(replica, RANGE_REPLY_STALE_EPOCH);
@@ -86,7 +97,7 @@ void range_freeze_apply(struct range_replica *replica, const struct raft_entry *
     if (!counts) return;
     replica->range_state.freeze = (struct range_freeze){
         .left_id = freeze.left_id, .merge_id = freeze.merge_id, .at = entry->id};
-    replica->admin.broadcast_commit = replica->leads;
+    replica->apply.broadcast_commit = replica->leads;
     raise_span_version(replica);
 }
 
@@ -101,7 +112,7 @@ void range_thaw_apply(struct range_replica *replica, const struct raft_entry *en
              !thaws && !outdates);
     if (!thaws && !outdates) return;
     *own = (struct range_freeze){0};
-    replica->admin.broadcast_commit = replica->leads;
+    replica->apply.broadcast_commit = replica->leads;
     replica->apply.record_changed = true;
     if (outdates) raise_span_version(replica);
 }

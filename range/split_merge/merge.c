@@ -1,15 +1,33 @@
-#include "range/split_merge/merge.h"
+/* Merging a range with its right neighbour where both stand: no data moves.
+ *
+ * The log of the left range alone decides (tests/models/merges.pml has all orders):
+ *
+ *   left    MERGE_BEGIN   its log index is the id of the merge
+ *   right     FREEZE      no write, no read, no other entry counts from here on (freeze.c)
+ *           ... until all replicas of the right one have its log up to there
+ *   left    ABSORB        each replica takes the place of the right one beside it (absorb.c)
+ *   or left MERGE_END     rolled back: a neighbour is away, or has changed meanwhile
+ *   right     THAW        its leader sees that in the left replica beside it
+ *
+ * Both have their replicas on the same nodes, all of them voters, and stay as they are until the
+ * merge is over for both. Whoever leads one of the two does what is next; nobody remembers anything
+ * that is not in the logs, so leaders may change at any point.
+ *
+ *   MERGE_BEGIN := span_version varint ‖ conf_version varint ‖ right range id varint ‖ its
+ *                  span_version varint ‖ its conf_version varint
+ *   ABSORB      := merge id varint ‖ log index varint, term varint of the FREEZE
+ *   MERGE_END   := merge id varint
+ */
+#include "range/split_merge/internal.h"
 
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "range/metrics.h"
-#include "range/node/neighbour.h"
-#include "range/replica/absorb.h"
-#include "range/split_merge/absorb_entry.h"
-#include "range/split_merge/freeze.h"
-#include "range/worker/worker.h"
+#include "range/node/node.h"
+#include "range/peers/peers.h"
+#include "range/requests/requests.h"
 
 /* A merge is rolled back when it takes longer: so long a frozen range stands still at most. */
 #define PATIENCE_ELECTIONS 10u
@@ -108,7 +126,7 @@ enum status range_merge_propose(struct range_replica *replica, struct slice key,
         return STATUS_INVALID;
     }
     if (!range_replica_may_propose(replica) || range_merge_binds(replica)) return STATUS_BUSY;
-    uint64_t right_id = range_spans_begin_at(&worker->store->spans, key);
+    uint64_t right_id = range_spans_begin_at(worker->store->spans, key);
     if (right_id == 0) { /* not for good: its snapshot may be on the way */
         buf_printf(text, "range %" PRIu64 " and the next are not on the same nodes" HOW_TO_ALIGN,
                    range_replica_id(replica));
@@ -156,16 +174,6 @@ enum status range_merge_check_end(struct slice body, struct buf *why) {
     return status;
 }
 
-/* Who asked waits for the end, not for the beginning. */
-static void keep_requests(struct range_replica *replica, struct raft_log_id id) {
-    LIST_FOR_EACH_SAFE (node, &replica->admin.requests) {
-        struct range_pending *pending = range_pending_of(node);
-        if (pending->id.index != id.index || pending->id.term != id.term) continue;
-        list_remove(node);
-        list_push_back(&replica->merges.requests, node);
-    }
-}
-
 void range_merge_apply_begin(struct range_replica *replica, const struct raft_entry *entry,
                              struct slice body) {
     struct begin begin = {0};
@@ -181,8 +189,9 @@ void range_merge_apply_begin(struct range_replica *replica, const struct raft_en
     replica->range_state.merge = (struct range_merge){
         .id = entry->id.index, .right_id = begin.right_id, .right_epoch = begin.right_epoch};
     replica->apply.record_changed = true;
-    replica->admin.broadcast_commit = replica->leads;
-    keep_requests(replica, entry->id);
+    replica->apply.broadcast_commit = replica->leads;
+    /* A merge request is answered when the merge completes. */
+    range_admin_take_requests(replica, entry->id, &replica->merges->requests);
     range_merge_follow(replica);
 }
 
@@ -199,8 +208,8 @@ void range_merge_apply_end(struct range_replica *replica, const struct raft_entr
     metric_add(&metric_range_merges_rolled_back_total, 1);
     merge->over = true;
     replica->apply.record_changed = true;
-    replica->admin.broadcast_commit = replica->leads;
-    LIST_FOR_EACH_SAFE (node, &replica->merges.requests)
+    replica->apply.broadcast_commit = replica->leads;
+    LIST_FOR_EACH_SAFE (node, &replica->merges->requests)
         range_pending_refuse_text(
             range_pending_of(node), RANGE_REPLY_UNAVAILABLE,
             SLICE_LITERAL("the merge was rolled back: a replica was away, or the right range "
@@ -210,19 +219,19 @@ void range_merge_apply_end(struct range_replica *replica, const struct raft_entr
 /* ---- what is next ---- */
 
 bool range_merge_binds(const struct range_replica *replica) {
-    return range_state_binds(&replica->range_state) || !list_empty(&replica->merges.in_merging);
+    return range_state_binds(&replica->range_state) || !list_empty(&replica->merges->in_merging);
 }
 
 void range_merge_forget(struct range_replica *replica) {
     replica->range_state.merge = (struct range_merge){0};
-    list_remove(&replica->merges.in_merging);
+    list_remove(&replica->merges->in_merging);
 }
 
 void range_merge_follow(struct range_replica *replica) {
-    struct range_replica_merges *merges = &replica->merges;
+    struct range_replica_merges *merges = replica->merges;
     list_remove(&merges->in_merging);
     if (replica->range_state.merge.id == 0) return;
-    list_push_back(&replica->worker->merges.merging, &merges->in_merging);
+    list_push_back(&replica->worker->merges->merging, &merges->in_merging);
     merges->since_us = replica->worker->now_us;
     merges->retry_us = 0;
 }
@@ -265,8 +274,8 @@ static uint64_t election_us(const struct range_worker *worker) {
 /* Whoever leads the right range brings it to where the left one is led: it stands still anyway. */
 static void bring_together(struct range_replica *left, struct range_replica *right) {
     uint64_t now_us = left->worker->now_us, to_node = range_replica_leader_node(left);
-    if (left->leads || to_node == 0 || now_us < left->merges.retry_us) return;
-    left->merges.retry_us = now_us + election_us(left->worker);
+    if (left->leads || to_node == 0 || now_us < left->merges->retry_us) return;
+    left->merges->retry_us = now_us + election_us(left->worker);
     range_transfer_to_node(right->worker, range_replica_id(right), to_node);
 }
 
@@ -291,7 +300,7 @@ static void go_on(struct range_replica *left, struct range_replica *right, enum 
     bool ready = right_proposes && standing == STANDING_FROZEN &&
                  all_have(right, right->range_state.freeze.at.index);
     bool late = left->worker->now_us >=
-                left->merges.since_us + PATIENCE_ELECTIONS * election_us(left->worker);
+                left->merges->since_us + PATIENCE_ELECTIONS * election_us(left->worker);
     if (ready)
         (void)!range_absorb_propose(left, right->range_state.freeze.at); /* or the next tick */
     else if (late || standing == STANDING_ELSEWHERE)
@@ -302,7 +311,7 @@ static void go_on(struct range_replica *left, struct range_replica *right, enum 
 static void free_right(struct range_replica *left, struct range_replica *right,
                        enum standing standing) {
     if (standing == STANDING_ELSEWHERE) {
-        list_remove(&left->merges.in_merging);
+        list_remove(&left->merges->in_merging);
         return;
     }
     if (standing != STANDING_UNKNOWN && right->raft && range_replica_may_propose(right))
@@ -311,8 +320,8 @@ static void free_right(struct range_replica *left, struct range_replica *right,
 }
 
 void range_merge_tick(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->merges.merging) {
-        struct range_replica *left = CONTAINER_OF(node, struct range_replica, merges.in_merging);
+    LIST_FOR_EACH_SAFE (node, &worker->merges->merging) {
+        struct range_replica *left = RANGE_REPLICA_OF(node, range_replica_merges, in_merging);
         struct range_neighbour right;
         if (!range_neighbour_hold(worker, left->range_state.merge.right_id, &right)) continue;
         enum standing standing = stands(left, right.replica);
@@ -327,15 +336,15 @@ void range_merge_tick(struct range_worker *worker) {
 /* ---- with the life and the role of the replica ---- */
 
 void range_merge_attach(struct range_replica *replica) {
-    list_init(&replica->merges.in_merging);
-    list_init(&replica->merges.requests);
+    list_init(&replica->merges->in_merging);
+    list_init(&replica->merges->requests);
 }
 
 void range_merge_step_down(struct range_replica *replica) {
-    range_pending_refuse_all(&replica->merges.requests, RANGE_REPLY_UNKNOWN);
+    range_pending_refuse_all(&replica->merges->requests, RANGE_REPLY_UNKNOWN);
 }
 
 void range_merge_detach(struct range_replica *replica) {
     range_merge_step_down(replica);
-    list_remove(&replica->merges.in_merging);
+    list_remove(&replica->merges->in_merging);
 }

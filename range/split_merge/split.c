@@ -1,4 +1,11 @@
-/* Splits: one entry of the parent's log, applied by every replica of the parent in its own time.
+/* Splitting a range in two where it stands: no data moves.
+ *
+ *   body := span_version varint ‖ conf_version varint ‖ right range id varint ‖ leader replica id
+ *           varint ‖ key (to the end of the body)
+ *
+ * The two versions are those that it was made for: under others it is void.
+ *
+ * Splits: one entry of the parent's log, applied by every replica of the parent in its own time.
  *
  *   parent   keeps [start, key): descriptor and record change in the round of the entry
  *   right    [key, end) is a range of its own from then on. Its replica here is written in the same
@@ -13,20 +20,18 @@
  *
  * Who sleeps through the split and later gets a snapshot of the parent has no right half: its node
  * answers that one's leader, and gets a snapshot of it too. While the parent's replica here still
- * holds the whole span, the registry refuses such a snapshot: the split is on its way (spans.h). An
+ * holds the whole span, the registry refuses such a snapshot: the split is on its way (spans.c). An
  * earlier replica of the right half may have been here and removed: then the span's rows are
  * deleted instead. (tests/models/splits.pml has all orders.) */
-#include "range/split_merge/split.h"
+#include "range/split_merge/internal.h"
 
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "range/metrics.h"
-#include "range/node/ids.h"
-#include "range/repair/unsafe_recovery.h"
-#include "range/split_merge/split_point.h"
-#include "range/worker/worker.h"
+#include "range/node/node.h"
+#include "range/requests/requests.h"
 
 /* ---- asking ---- */
 
@@ -110,35 +115,35 @@ enum status range_split_check(struct slice body, struct buf *why) {
 
 void range_split_grown(struct range_replica *replica, size_t bytes) {
     uint64_t most = replica->worker->store->config.split_bytes;
-    replica->splits.written_bytes += bytes;
-    if (most > 0 && replica->leads && replica->splits.written_bytes >= most / GROWN_DIVISOR &&
-        list_empty(&replica->splits.in_grown))
-        list_push_back(&replica->worker->splits.grown, &replica->splits.in_grown);
+    replica->splits->written_bytes += bytes;
+    if (most > 0 && replica->leads && replica->splits->written_bytes >= most / GROWN_DIVISOR &&
+        list_empty(&replica->splits->in_grown))
+        list_push_back(&replica->worker->splits->grown, &replica->splits->in_grown);
 }
 
 static void tell_inseparable(struct range_replica *replica) {
-    replica->splits.retry_us = replica->worker->now_us + INSEPARABLE_RETRY_US;
-    if (replica->worker->now_us < replica->splits.warn_us) return;
-    replica->splits.warn_us = replica->worker->now_us + WARN_AGAIN_US;
+    replica->splits->retry_us = replica->worker->now_us + INSEPARABLE_RETRY_US;
+    if (replica->worker->now_us < replica->splits->warn_us) return;
+    replica->splits->warn_us = replica->worker->now_us + WARN_AGAIN_US;
     log_warn("range_inseparable",
              "%s bytes=%" PRIu64
              " hint=\"no cut was found that divides its bytes; keys that begin alike up to their "
              "second slash stay together; flotilla admin split --key cuts anywhere\"",
-             replica->log_prefix, replica->report.approximate_bytes);
+             replica->log_prefix, replica->figures.approximate_bytes);
 }
 
 void range_split_when_large(struct range_replica *replica) {
     const struct range_worker *worker = replica->worker;
     uint64_t most = worker->store->config.split_bytes;
-    if (most == 0 || !replica->leads || replica->report.approximate_bytes < most ||
-        worker->now_us < replica->splits.retry_us || !range_replica_may_propose(replica) ||
+    if (most == 0 || !replica->leads || replica->figures.approximate_bytes < most ||
+        worker->now_us < replica->splits->retry_us || !range_replica_may_propose(replica) ||
         range_store_version(worker->store) < RANGE_VERSION_LIVING)
         return;
     struct buf key = {0}, text = {0};
     struct raft_log_id id;
     enum status status =
         range_split_point_by_size(worker->store->engine, &replica->descriptor, most, &key);
-    replica->splits.retry_us = worker->now_us + RETRY_US;
+    replica->splits->retry_us = worker->now_us + RETRY_US;
     if (status == STATUS_NOT_FOUND)
         tell_inseparable(replica);
     else if (status != STATUS_OK)
@@ -152,9 +157,9 @@ void range_split_when_large(struct range_replica *replica) {
 /* ---- with the life and the role of the replica ---- */
 
 void range_split_attach(struct range_replica *replica) {
-    list_init(&replica->splits.in_grown);
+    list_init(&replica->splits->in_grown);
 }
 
 void range_split_detach(struct range_replica *replica) {
-    list_remove(&replica->splits.in_grown);
+    list_remove(&replica->splits->in_grown);
 }

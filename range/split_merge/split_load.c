@@ -1,151 +1,25 @@
-/* A cut is checked before it is used: it must be a key of the first five seconds, and divide the
- * load of the last five. The middle of a load that moves on, as ascending keys do, fails that
- * check. A split there would leave an idle range behind, every ten seconds. */
-#include "range/split_merge/split_load.h"
+/* Ranges that have too much to do. A leader looks once a second how much it did (rates.c); if that
+ * stays above what its operator says (split_operations_per_s), samples of the keys tell where the
+ * load is cut in two. A key that has most of it is cut off from the others. Then no split helps any
+ * more: it is named in the log, and placement gives its leader room. */
+#include "range/split_merge/internal.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "base/log.h"
-#include "base/memory.h"
 #include "range/metrics.h"
-#include "range/split_merge/split_point.h"
-#include "range/worker/worker.h"
+#include "range/read/read.h"
+#include "range/stats/stats.h"
 
-#define HOT_LOOKS 10u /* in a row, before anything is done */
-#define SAMPLES_MAX 256u
 #define SAMPLES_PER_LOOK 24u /* of the newest writes */
-/* The smaller part has so much of the load at least: else the cut is not worth a range. */
-#define PART_MIN_PERCENT 20u
 #define TELL_AGAIN_US 600000000u
 
-/* What a hot range was asked for: groups of keys. */
-struct samples {
-    uint32_t count;
-    struct buf groups[SAMPLES_MAX];
-};
-
-struct range_heat_log {
-    uint32_t looks;
-    uint64_t span_version;         /* of the range when the samples were taken */
-    struct samples earlier, later; /* of the first half of the looks, and of the others */
-};
-
-/* Both are sorted, and neither is empty. */
-struct evidence {
-    const struct samples *candidates, *load;
-};
-
-void range_split_load_forget(struct range_replica *replica) {
-    struct range_heat_log *hot = replica->heat.hot;
-    if (!hot) return;
-    for (uint32_t i = 0; i < SAMPLES_MAX; i++) {
-        buf_done(&hot->earlier.groups[i]);
-        buf_done(&hot->later.groups[i]);
-    }
-    memory_free(hot);
-    replica->heat.hot = NULL;
-}
-
-/* Each that came has the same chance to be among them, roughly. */
-static void add_sample(struct range_replica *replica, struct slice key) {
-    struct range_heat_log *hot = replica->heat.hot;
-    struct samples *samples = hot->looks < HOT_LOOKS / 2 ? &hot->earlier : &hot->later;
-    if (!range_descriptor_contains(&replica->descriptor, key)) return; /* it was, before a split */
-    uint32_t at = samples->count < SAMPLES_MAX
-                      ? samples->count++
-                      : (uint32_t)prng_below(&replica->worker->prng, SAMPLES_MAX);
-    buf_assign(&samples->groups[at], range_key_group(key));
-}
-
-void range_split_load_read(struct range_replica *replica, struct slice key) {
-    if (replica->heat.hot && prng_below(&replica->worker->prng, 64) == 0) add_sample(replica, key);
-}
-
-static int compare(const void *a, const void *b) {
-    return slice_compare(slice_from_buf(a), slice_from_buf(b));
-}
-
-/* Where only one half of the looks has samples, that half stands for both. */
-static struct evidence sort_samples(struct range_heat_log *hot) {
-    qsort(hot->earlier.groups, hot->earlier.count, sizeof(struct buf), compare);
-    qsort(hot->later.groups, hot->later.count, sizeof(struct buf), compare);
-    return (struct evidence){.candidates = hot->earlier.count > 0 ? &hot->earlier : &hot->later,
-                             .load = hot->later.count > 0 ? &hot->later : &hot->earlier};
-}
-
-static uint32_t count_before(const struct samples *samples, const struct buf *group) {
-    uint32_t low = 0, high = samples->count;
-    while (low < high) {
-        uint32_t middle = (low + high) / 2;
-        if (compare(&samples->groups[middle], group) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-static uint32_t count_equal(const struct samples *samples, const struct buf *group) {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < samples->count; i++)
-        count += compare(&samples->groups[i], group) == 0;
-    return count;
-}
-
-/* In samples, if the load is cut before `group`. */
-static uint32_t smaller_part(const struct samples *load, const struct buf *group) {
-    uint32_t left = count_before(load, group), right = load->count - left;
-    return left < right ? left : right;
-}
-
-/* The candidate nearest to the middle of the load. NULL: none is near enough. */
-static const struct buf *find_cut(struct evidence evidence) {
-    const struct buf *best = NULL;
-    uint32_t best_part = 0;
-    for (uint32_t i = 0; i < evidence.candidates->count; i++) {
-        uint32_t part = smaller_part(evidence.load, &evidence.candidates->groups[i]);
-        if (part <= best_part) continue;
-        best = &evidence.candidates->groups[i];
-        best_part = part;
-    }
-    return best_part >= evidence.load->count * PART_MIN_PERCENT / 100 ? best : NULL;
-}
-
-static const struct buf *median(const struct samples *samples) {
-    return &samples->groups[samples->count / 2];
-}
-
-/* One group has most of the load: the border between it and others that are in use, and wait in
- * the same log. NULL: there are no others, or the group was not in use from the beginning. */
-static const struct buf *find_border(struct evidence evidence) {
-    const struct samples *candidates = evidence.candidates;
-    const struct buf *group = median(evidence.load);
-    uint32_t equal = count_equal(candidates, group), next = count_before(candidates, group) + equal;
-    if (equal == 0) return NULL;
-    if (smaller_part(evidence.load, group) > 0) return group;
-    bool divides =
-        next < candidates->count && smaller_part(evidence.load, &candidates->groups[next]) > 0;
-    return divides ? &candidates->groups[next] : NULL;
-}
-
-static bool has_samples(const struct range_replica *replica) {
-    const struct range_heat_log *hot = replica->heat.hot;
-    return hot && hot->span_version == replica->descriptor.epoch.span_version &&
-           hot->earlier.count + hot->later.count > 1;
-}
-
-bool range_split_load_point(struct range_replica *replica, struct buf *ret_key) {
-    const struct buf *key = has_samples(replica) ? find_cut(sort_samples(replica->heat.hot)) : NULL;
-    if (key) buf_assign(ret_key, slice_from_buf(key));
-    return key != NULL;
-}
-
 static void tell_no_cut(struct range_replica *replica, const struct buf *group) {
-    uint64_t now_us = replica->worker->now_us, rate = replica->rates.operations_per_s;
-    if (replica->heat.logged_us && now_us < replica->heat.logged_us + TELL_AGAIN_US) return;
-    replica->heat.logged_us = now_us;
-    if (replica->heat.single)
+    uint64_t now_us = replica->worker->now_us, rate = range_rates_operations_per_s(replica);
+    if (replica->splits->load_warn_us && now_us < replica->splits->load_warn_us + TELL_AGAIN_US)
+        return;
+    replica->splits->load_warn_us = now_us;
+    if (replica->figures.hot_key)
         log_warn("range_single_hot_key",
                  "%s operations_per_s=%" PRIu64
                  " keys=%s hint=\"keys that begin alike up to their second slash stay together, so "
@@ -159,45 +33,40 @@ static void tell_no_cut(struct range_replica *replica, const struct buf *group) 
                  replica->log_prefix, rate, log_key(slice_from_buf(group)));
 }
 
-static void cut(struct range_replica *replica) {
+static void cut(struct range_replica *replica, const struct range_heat_verdict *verdict) {
     struct raft_log_id id;
     struct buf text = {0};
-    const struct evidence evidence = sort_samples(replica->heat.hot);
-    const struct buf *key = find_cut(evidence), *hottest = median(evidence.load);
-    if (!key) key = find_border(evidence);
-    replica->heat.single = !key && count_equal(evidence.load, hottest) > evidence.load->count / 2;
+    const struct buf *key = verdict->cut;
+    replica->figures.hot_key = verdict->single;
     if (!key) {
-        tell_no_cut(replica, hottest);
+        tell_no_cut(replica, verdict->hottest);
     } else if (range_split_propose(replica, slice_from_buf(key), &text, &id) == STATUS_OK) {
         log_info("range_split_for_load", "%s operations_per_s=%" PRIu64, replica->log_prefix,
-                 replica->rates.operations_per_s);
+                 range_rates_operations_per_s(replica));
         metric_add(&metric_range_splits_for_load_total, 1);
     } else {
         log_info("range_split_later", "%s", replica->log_prefix);
     }
     buf_done(&text);
-    range_split_load_forget(replica); /* and it is looked at for as long as before */
+    range_heat_forget(replica); /* and it is looked at for as long as before */
 }
 
 static void sample_writes(struct range_replica *replica) {
     struct range_effect effects[SAMPLES_PER_LOOK];
     uint32_t count = range_effects_newest(replica, effects, SAMPLES_PER_LOOK);
     for (uint32_t i = 0; i < count; i++)
-        add_sample(replica, effects[i].key);
+        range_heat_sample(replica, effects[i].key);
 }
 
 void range_split_load_look(struct range_replica *replica) {
     uint64_t most = replica->worker->store->config.split_operations_per_s;
-    if (most == 0 || !replica->leads || replica->rates.operations_per_s < most) {
-        range_split_load_forget(replica);
-        replica->heat.single = false;
+    if (most == 0 || !replica->leads || range_rates_operations_per_s(replica) < most) {
+        range_heat_forget(replica);
+        replica->figures.hot_key = false;
         return;
     }
-    uint64_t span_version = replica->descriptor.epoch.span_version;
-    if (replica->heat.hot && replica->heat.hot->span_version != span_version)
-        range_split_load_forget(replica);
-    if (!replica->heat.hot) replica->heat.hot = MEMORY_NEW(struct range_heat_log);
-    replica->heat.hot->span_version = span_version;
+    struct range_heat_verdict verdict;
+    range_heat_begin_look(replica);
     sample_writes(replica);
-    if (++replica->heat.hot->looks >= HOT_LOOKS && has_samples(replica)) cut(replica);
+    if (range_heat_end_look(replica, &verdict)) cut(replica, &verdict);
 }

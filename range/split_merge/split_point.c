@@ -2,28 +2,15 @@
  * engine how many bytes lie before a key in between, and moves one of the two to the nearest row
  * from there. What the remaining rows share at their beginning is skipped so, however long it is.
  */
-#include "range/split_merge/split_point.h"
+#include "range/split_merge/internal.h"
 
+#include "storage/engine_impl.h"
 #include "storage/mvcc.h"
 
-#define GROUP_SLASHES 2u
 /* Each costs a seek and an estimate. Evenly spread keys need about ten. */
 #define STEPS_MAX 256u
 /* The search ends when it is within this part of all bytes from the middle. */
 #define NEAR_DIVISOR 64u
-
-/* 0: the key has too few slashes, and is a group of its own. */
-static size_t group_len(struct slice key) {
-    uint32_t slashes = 0;
-    for (size_t i = 0; i < key.len; i++)
-        if (key.data[i] == '/' && ++slashes == GROUP_SLASHES) return i + 1;
-    return 0;
-}
-
-struct slice range_key_group(struct slice key) {
-    size_t len = group_len(key);
-    return len > 0 ? slice_make(key.data, len) : key;
-}
 
 struct search {
     struct storage_engine *engine;
@@ -111,7 +98,7 @@ static enum status approach_middle(const struct search *search, struct buf *low)
 static enum status next_group(const struct search *search, struct slice key,
                               struct buf *ret_group) {
     struct buf behind = buf_from_slice(range_key_group(key));
-    if (group_len(key) > 0)
+    if (range_key_group_len(key) > 0)
         behind.data[behind.len - 1]++; /* the slash */
     else
         buf_append_byte(&behind, 0);

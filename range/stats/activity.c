@@ -1,9 +1,9 @@
-#include "range/activity.h"
+/* What a node has done of late (range/activity.h). */
+#include "range/stats/internal.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "range/split_merge/split_point.h"
-#include "range/worker/worker.h"
+#include "range/activity.h"
 
 const char *const range_slow_stage_names[RANGE_SLOW_STAGES] = {
     "mailbox", "gather", "timestamp", "propose", "quorum", "apply", "reply"};
@@ -61,6 +61,11 @@ void range_activity_sample(struct range_worker_activity *activity, enum range_op
     unlock(activity);
 }
 
+void range_activity_read(struct range_worker *worker, struct slice key) {
+    if (range_activity_count(worker->activity, RANGE_READS))
+        range_activity_sample(worker->activity, RANGE_READS, key);
+}
+
 void range_activity_note_slow(struct range_worker_activity *activity,
                               const struct range_slow_write *write) {
     lock(activity);
@@ -98,7 +103,7 @@ static void take_from(struct range_worker_activity *from, struct range_activity 
 void range_store_take_activity(struct range_store *store, struct range_activity *ret_activity) {
     *ret_activity = (struct range_activity){0};
     for (uint32_t i = 0; i < store->worker_count; i++)
-        take_from(&store->workers[i]->activity, ret_activity);
+        take_from(store->workers[i]->activity, ret_activity);
     for (int kind = 0; kind < RANGE_OPERATIONS; kind++)
         key_counts_shrink(&ret_activity->keys[kind], RANGE_ACTIVITY_KEYS_MAX);
 }

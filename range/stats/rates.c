@@ -1,18 +1,19 @@
-#include "range/stats/rates.h"
-
-#include "range/worker/worker.h"
+/* How much a range has to do: looked at in one place, for who splits it (split_load.c) and for
+ * placement. Operations are counted where they are done
+ * (report.writes_total, reads_total); here they become rates. */
+#include "range/stats/internal.h"
 
 #define LOOK_US 1000000u
 
 bool range_rates_due(struct range_worker *worker) {
-    if (worker->now_us - worker->rates.looked_us < LOOK_US) return false;
-    worker->rates.looked_us = worker->now_us;
+    if (worker->now_us - worker->rates->looked_us < LOOK_US) return false;
+    worker->rates->looked_us = worker->now_us;
     return true;
 }
 
 /* What another leader did, or what belonged to another span, says nothing about this one. */
 static void begin_anew(struct range_replica *replica, uint64_t elapsed_us) {
-    struct range_replica_rates *rates = &replica->rates;
+    struct range_replica_rates *rates = replica->rates;
     uint64_t span_version = replica->descriptor.epoch.span_version;
     if (rates->term == replica->lead_term && rates->span_version == span_version) return;
     rates->term = replica->lead_term;
@@ -28,9 +29,9 @@ static uint64_t average(uint64_t before, uint64_t count, uint64_t elapsed_us, ui
 }
 
 void range_rates_look(struct range_replica *replica) {
-    struct range_replica_rates *rates = &replica->rates;
+    struct range_replica_rates *rates = replica->rates;
     uint64_t now_us = replica->worker->now_us, elapsed_us = now_us - rates->looked_us;
-    uint64_t writes = replica->report.writes_total, reads = replica->report.reads_total;
+    uint64_t writes = replica->figures.writes_total, reads = replica->figures.reads_total;
     if (elapsed_us < LOOK_US / 2) return;
     if (rates->looked_us > 0) {
         uint64_t wrote = writes - rates->writes, read = reads - rates->reads;
@@ -52,4 +53,8 @@ uint32_t range_rates_per_s(uint64_t milli, uint64_t looked_us, uint64_t now_us) 
     if (quiet_us >= RANGE_RATES_US) return 0;
     uint64_t per_s = (milli - milli * quiet_us / RANGE_RATES_US + 500) / 1000;
     return per_s > UINT32_MAX ? UINT32_MAX : (uint32_t)per_s;
+}
+
+uint64_t range_rates_operations_per_s(const struct range_replica *replica) {
+    return replica->rates->operations_per_s;
 }

@@ -1,4 +1,26 @@
-#include "range/stats/stages.h"
+/* Where the time of a write goes at its leader. Every answered write is divided into stages that
+ * follow each other without a gap, so that they add up to the time it was here:
+ *
+ *   mailbox    in the worker's mailbox, until a turn takes it out
+ *   gather     waits for others to share an entry with, while the one before is on its way, and
+ *              for the timestamps under way, which are not for it
+ *   timestamp  waits for a commit timestamp
+ *   propose    from the timestamp's turn until its entry is on the way: encoded, sent to followers,
+ *              handed to the disk
+ *   quorum     until this leader begins to apply it: its own disk and a majority of the others work
+ *              side by side here
+ *   apply      the round of effects it was in, engine write included
+ *   reply      until the frame with its answer is handed to the transport
+ *
+ * Beside them, as parts of the quorum: fsync, the leader's own disk; and for each follower's node
+ * the time from an append to its acknowledgement (network, its mailbox, its disk). The quorum does
+ * not wait for the slowest of these, so they are figures of their own: a follower that is slow
+ * shows there and nowhere else.
+ *
+ * Cost. The clock is read a few times per turn, never per command. Commands of one frame that share
+ * a log entry went the same way and are counted together, as a run. Appends are timed one at a
+ * time per range and follower. Nothing is allocated or locked for a request that is not slow. */
+#include "range/stats/internal.h"
 
 #include <inttypes.h>
 
@@ -7,7 +29,7 @@
 #include "base/memory.h"
 #include "base/telemetry/trace.h"
 #include "range/metrics.h"
-#include "range/worker/worker.h"
+#include "range/requests/requests.h"
 
 #define STAMPS (sizeof(((struct range_stages *)0)->stamps) / sizeof(struct range_turn_stamp))
 
@@ -18,10 +40,6 @@ struct stage_times {
     bool synced; /* fsync_us is known */
 };
 
-void range_stages_init(struct range_stages *stages) {
-    stages->turn = 1;
-}
-
 void range_stages_done(struct range_stages *stages) {
     for (uint32_t i = 0; i < stages->run_count; i++)
         memory_free(stages->runs[i].key);
@@ -31,17 +49,17 @@ void range_stages_done(struct range_stages *stages) {
 /* ---- turns ---- */
 
 void range_stages_sent(struct range_worker *worker) {
-    struct range_stages *stages = &worker->stages;
-    stages->stamps[stages->turn % STAMPS] = (struct range_turn_stamp){
-        .turn = stages->turn, .sent_us = clock_monotonic_us(worker->store->clock)};
+    struct range_stages *stages = worker->stages;
+    stages->stamps[worker->turn % STAMPS] = (struct range_turn_stamp){
+        .turn = worker->turn, .sent_us = clock_monotonic_us(worker->store->clock)};
 }
 
 void range_stages_synced(struct range_worker *worker) {
-    struct range_stages *stages = &worker->stages;
-    struct range_turn_stamp *stamp = &stages->stamps[stages->turn % STAMPS];
-    ASSERT_CMP(stamp->turn, ==, stages->turn);
+    struct range_stages *stages = worker->stages;
+    struct range_turn_stamp *stamp = &stages->stamps[worker->turn % STAMPS];
+    ASSERT_CMP(stamp->turn, ==, worker->turn);
     stamp->synced_us = worker->now_us;
-    stages->turn++;
+    worker->turn++;
 }
 
 /* ---- runs ---- */
@@ -59,8 +77,8 @@ static bool is_slow(const struct range_worker *worker, uint64_t total_us) {
 static char *key_if_slow(const struct range_pending *pending) {
     const struct range_worker *worker = pending->replica->worker;
     bool slow = is_slow(worker, between(pending->arrived_us, worker->now_us));
-    if (!slow || worker->stages.key.len == 0) return NULL;
-    const char *key = log_key(worker->stages.key);
+    if (!slow || worker->stages->key.len == 0) return NULL;
+    const char *key = log_key(worker->stages->key);
     return memcpy(memory_alloc(strlen(key) + 1), key, strlen(key) + 1);
 }
 
@@ -71,7 +89,7 @@ static bool continues(const struct range_stage_run *run, const struct range_pend
 }
 
 void range_stages_answered(const struct range_pending *pending) {
-    struct range_stages *stages = &pending->replica->worker->stages;
+    struct range_stages *stages = pending->replica->worker->stages;
     if (stages->run_count > stages->applied_count &&
         continues(&stages->runs[stages->run_count - 1], pending)) {
         stages->runs[stages->run_count - 1].count++;
@@ -90,13 +108,13 @@ void range_stages_answered(const struct range_pending *pending) {
                                  .asked_us = pending->asked_us,
                                  .proposed_us = pending->since_us,
                                  .turn = pending->turn,
-                                 .by_range = pending->replica->stages.write_latency,
+                                 .by_range = pending->replica->stages->write_latency,
                                  .key = key_if_slow(pending),
                                  .count = 1};
 }
 
 void range_stages_applied(struct range_worker *worker, uint64_t begin_us, uint64_t end_us) {
-    struct range_stages *stages = &worker->stages;
+    struct range_stages *stages = worker->stages;
     for (; stages->applied_count < stages->run_count; stages->applied_count++) {
         stages->runs[stages->applied_count].committed_us = begin_us;
         stages->runs[stages->applied_count].applied_us = end_us;
@@ -168,7 +186,7 @@ static void note_slow(struct range_worker *worker, struct range_slow_write write
     write.total_us = times->total_us;
     write.fsync_us = times->fsync_us;
     if (key) memcpy(write.key, key, strnlen(key, sizeof(write.key) - 1));
-    range_activity_note_slow(&worker->activity, &write);
+    range_activity_note_slow(worker->activity, &write);
 }
 
 static void emit_slow(uint64_t node_id, const struct range_stage_run *run,
@@ -193,7 +211,7 @@ static void emit_slow(uint64_t node_id, const struct range_stage_run *run,
 
 static void trace(struct range_worker *worker, const struct range_stage_run *run,
                   const struct stage_times *times, uint64_t now_us) {
-    if (!is_slow(worker, times->total_us) || !may_trace(&worker->stages, now_us)) return;
+    if (!is_slow(worker, times->total_us) || !may_trace(worker->stages, now_us)) return;
     log_warn("slow_write",
              "node=%" PRIu64 " range=%" PRIu64 " index=%" PRIu64 " call=%" PRIu64
              " commands=%" PRIu32 " total_us=%" PRIu64 " mailbox_us=%" PRIu64 " gather_us=%" PRIu64
@@ -236,7 +254,7 @@ void range_stages_expired(const struct range_pending *pending) {
     bool proposed = pending->state == RANGE_PENDING_PROPOSED;
     if (!proposed && pending->state != RANGE_PENDING_WAITING) return;
     uint64_t total_us = between(pending->arrived_us, worker->now_us);
-    if (!is_slow(worker, total_us) || !may_trace(&worker->stages, worker->now_us)) return;
+    if (!is_slow(worker, total_us) || !may_trace(worker->stages, worker->now_us)) return;
     uint64_t asked_us = proposed || pending->covered ? pending->asked_us : worker->now_us;
     uint64_t proposed_us = proposed ? pending->since_us : worker->now_us;
     const struct stage_times times = {
@@ -262,7 +280,7 @@ void range_stages_expired(const struct range_pending *pending) {
 }
 
 void range_stages_flush(struct range_worker *worker) {
-    struct range_stages *stages = &worker->stages;
+    struct range_stages *stages = worker->stages;
     if (stages->run_count == 0) return;
     ASSERT_CMP(stages->applied_count, ==, stages->run_count);
     uint64_t now_us = clock_monotonic_us(worker->store->clock);
@@ -278,30 +296,30 @@ void range_stages_flush(struct range_worker *worker) {
 /* ---- followers ---- */
 
 void range_stages_lead(struct range_replica *replica) {
-    ASSERT(!replica->stages.probes);
-    replica->stages.probes = memory_zalloc(RANGE_REPLICAS_MAX * sizeof(*replica->stages.probes));
-    replica->stages.write_latency =
+    ASSERT(!replica->stages->probes);
+    replica->stages->probes = memory_zalloc(RANGE_REPLICAS_MAX * sizeof(*replica->stages->probes));
+    replica->stages->write_latency =
         metric_family_member(&family_range_write_us, range_replica_id(replica));
 }
 
 void range_stages_follow(struct range_replica *replica) {
-    memory_free(replica->stages.probes);
-    replica->stages.probes = NULL;
+    memory_free(replica->stages->probes);
+    replica->stages->probes = NULL;
 }
 
 /* One append per follower goes untimed. */
 void range_stages_changed(struct range_replica *replica) {
-    if (replica->stages.probes)
-        memset(replica->stages.probes, 0, RANGE_REPLICAS_MAX * sizeof(*replica->stages.probes));
+    if (replica->stages->probes)
+        memset(replica->stages->probes, 0, RANGE_REPLICAS_MAX * sizeof(*replica->stages->probes));
 }
 
 /* Where the other replica stands in the descriptor; NULL: it is not in there, or is not timed. */
 static struct range_append_probe *probe_of(const struct range_replica *replica, uint64_t id,
                                            uint64_t *ret_node) {
     const struct range_replica_ref *ref = range_descriptor_replica(&replica->descriptor, id);
-    if (!ref || !replica->stages.probes) return NULL;
+    if (!ref || !replica->stages->probes) return NULL;
     *ret_node = ref->node_id;
-    return &replica->stages.probes[ref - replica->descriptor.replicas];
+    return &replica->stages->probes[ref - replica->descriptor.replicas];
 }
 
 void range_stages_append(struct range_replica *replica, const struct raft_message *message) {

@@ -1,14 +1,13 @@
 /* What other threads may know of the replicas: copies, one per replica, under the worker's
  * status_lock, which nobody holds for longer than a few copies take. */
-#include "range/stats/status.h"
+#include "range/stats/internal.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "range/worker/worker.h"
 #include "storage/mvcc.h"
 
 struct range_published {
-    struct list_node link; /* worker->report.published */
+    struct list_node link; /* worker->report->published */
     bool cursor;           /* no replica: how far somebody has read */
     struct range_status status;
     struct range_descriptor descriptor; /* what status.descriptor points at */
@@ -16,12 +15,12 @@ struct range_published {
 };
 
 static void lock(struct range_worker *worker) {
-    int error = pthread_mutex_lock(&worker->report.lock);
+    int error = pthread_mutex_lock(&worker->published_lock);
     ASSERT_CMP(error, ==, 0);
 }
 
 static void unlock(struct range_worker *worker) {
-    int error = pthread_mutex_unlock(&worker->report.lock);
+    int error = pthread_mutex_unlock(&worker->published_lock);
     ASSERT_CMP(error, ==, 0);
 }
 
@@ -32,7 +31,7 @@ static bool same_epoch(struct range_epoch a, struct range_epoch b) {
 /* Under the worker's status_lock. */
 static void publish(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
-    struct range_published *published = replica->report.published;
+    struct range_published *published = replica->report->published;
     struct range_status status = {
         .replica_id = replica->replica_id,
         .leader_replica = raft_leader(replica->raft),
@@ -45,30 +44,30 @@ static void publish(struct range_replica *replica) {
         .last_commit_ts = replica->applied.last_commit_ts,
         .leads = replica->leads,
         .quiet = raft_quiet(replica->raft),
-        .drain_given_up = replica->transfer.given_up,
-        .drain_offered = !replica->leads && replica->transfer.offered != 0 &&
+        .drain_given_up = replica->figures.drain_given_up,
+        .drain_offered = !replica->leads && replica->figures.drain_offered != 0 &&
                          raft_leader(replica->raft) == RAFT_NO_REPLICA,
-        .approximate_bytes = replica->report.approximate_bytes,
+        .approximate_bytes = replica->figures.approximate_bytes,
         .log_bytes = replica->log_bytes,
-        .writes_total = replica->report.writes_total,
-        .reads_total = replica->report.reads_total,
-        .hot_key = replica->leads && replica->heat.single,
+        .writes_total = replica->figures.writes_total,
+        .reads_total = replica->figures.reads_total,
+        .hot_key = replica->leads && replica->figures.hot_key,
         .compared = replica->range_state.compared,
         .followers_behind =
             replica->leads ? raft_commit_index(replica->raft) - raft_min_match(replica->raft) : 0,
     };
     bool fresh = published == NULL;
-    if (fresh) published = replica->report.published = MEMORY_NEW(struct range_published);
+    if (fresh) published = replica->report->published = MEMORY_NEW(struct range_published);
     status.descriptor = &published->descriptor;
-    published->rates = replica->rates;
+    published->rates = *replica->rates;
     published->status = status;
     /* A descriptor never changes without its epoch. */
     bool changed = !fresh && !same_epoch(published->descriptor.epoch, replica->descriptor.epoch);
     if (fresh || changed) range_descriptor_copy(&published->descriptor, &replica->descriptor);
-    /* Others collect tombstones by the epoch that is reported (tombstone.h), so a crash must not
+    /* Others collect tombstones by the epoch that is reported (tombstone.c), so a crash must not
      * bring the one before back, however long the node rests. */
     if (changed) worker->log_needs_sync = true;
-    if (fresh) list_push_back(&worker->report.published, &published->link);
+    if (fresh) list_push_back(&worker->report->published, &published->link);
 }
 
 void range_status_publish(struct range_replica *replica) {
@@ -78,17 +77,16 @@ void range_status_publish(struct range_replica *replica) {
 }
 
 void range_status_stale(struct range_replica *replica) {
-    if (list_empty(&replica->report.in_stale))
-        list_push_back(&replica->worker->report.stale, &replica->report.in_stale);
+    if (list_empty(&replica->report->in_stale))
+        list_push_back(&replica->worker->report->stale, &replica->report->in_stale);
 }
 
 void range_status_flush(struct range_worker *worker) {
     struct list_node *node;
-    if (!list_empty(&worker->report.stale)) {
+    if (!list_empty(&worker->report->stale)) {
         lock(worker);
-        while ((node = list_pop_front(&worker->report.stale)) != NULL) {
-            struct range_replica *replica =
-                CONTAINER_OF(node, struct range_replica, report.in_stale);
+        while ((node = list_pop_front(&worker->report->stale)) != NULL) {
+            struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_report, in_stale);
             if (replica->raft) publish(replica);
         }
         unlock(worker);
@@ -97,13 +95,13 @@ void range_status_flush(struct range_worker *worker) {
 }
 
 void range_status_unpublish(struct range_replica *replica) {
-    if (!replica->report.published) return;
+    if (!replica->report->published) return;
     lock(replica->worker);
-    list_remove(&replica->report.published->link);
+    list_remove(&replica->report->published->link);
     unlock(replica->worker);
-    range_descriptor_done(&replica->report.published->descriptor);
-    memory_free(replica->report.published);
-    replica->report.published = NULL;
+    range_descriptor_done(&replica->report->published->descriptor);
+    memory_free(replica->report->published);
+    replica->report->published = NULL;
 }
 
 /* Copied at a time: thousands of replicas cost neither memory nor a long wait for the lock. */
@@ -133,10 +131,10 @@ static void copy_more(struct range_worker *worker, struct range_published *curso
                       struct status_copies *copies) {
     uint64_t now_us = clock_monotonic_us(worker->store->clock);
     lock(worker);
-    if (list_empty(&cursor->link)) list_push_front(&worker->report.published, &cursor->link);
+    if (list_empty(&cursor->link)) list_push_front(&worker->report->published, &cursor->link);
     struct list_node *at = cursor->link.next;
     copies->count = 0;
-    for (; at != &worker->report.published && copies->count < COPIES_MAX; at = at->next) {
+    for (; at != &worker->report->published && copies->count < COPIES_MAX; at = at->next) {
         const struct range_published *published = CONTAINER_OF(at, struct range_published, link);
         if (published->cursor) continue;
         struct range_published *copy = next_copy(copies);
@@ -199,49 +197,13 @@ uint32_t range_store_leader_count(struct range_store *store) {
     return count;
 }
 
-static bool hears(const struct range_worker *worker, const struct range_peer *peer) {
-    for (uint32_t i = 0; i < peer->watch_count; i++)
-        if (peer->watches[i].incarnation == 0 ||
-            peer->watches[i].silent_ticks >= worker->store->config.election_ticks)
-            return false;
-    return peer->watch_count > 0;
-}
-
-void range_status_publish_hearing(struct range_worker *worker) {
-    lock(worker);
-    if (worker->report.heard_cap < worker->outbox.peers.count) {
-        worker->report.heard_cap = (uint32_t)worker->outbox.peers.count;
-        worker->report.heard = memory_realloc(
-            worker->report.heard, worker->report.heard_cap * sizeof(*worker->report.heard));
-    }
-    worker->report.heard_count = 0;
-    for (struct idmap_node *node = NULL; (node = idmap_next(&worker->outbox.peers, node)) != NULL;)
-        worker->report.heard[worker->report.heard_count++] = (struct range_heard_node){
-            node->id, hears(worker, CONTAINER_OF(node, struct range_peer, by_node))};
-    unlock(worker);
-}
-
-enum range_hearing range_store_hears(struct range_store *store, uint64_t node_id) {
-    enum range_hearing hearing = RANGE_HEARING_UNKNOWN;
-    for (uint32_t i = 0; i < store->worker_count; i++) {
-        struct range_worker *worker = store->workers[i];
-        lock(worker);
-        for (uint32_t j = 0; j < worker->report.heard_count && hearing != RANGE_HEARS_NOT; j++) {
-            if (worker->report.heard[j].node_id != node_id) continue;
-            hearing = worker->report.heard[j].heard ? RANGE_HEARS : RANGE_HEARS_NOT;
-        }
-        unlock(worker);
-    }
-    return hearing;
-}
-
 /* ---- with the life and the role of the replica ---- */
 
 void range_status_attach(struct range_replica *replica) {
-    list_init(&replica->report.in_stale);
+    list_init(&replica->report->in_stale);
 }
 
 void range_status_detach(struct range_replica *replica) {
     range_status_unpublish(replica);
-    list_remove(&replica->report.in_stale);
+    list_remove(&replica->report->in_stale);
 }

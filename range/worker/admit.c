@@ -1,17 +1,12 @@
 /* Requests of clients: every check that can be made before anything is proposed or read. A request
  * leaves this file answered, refused, or pending with a deadline. */
-#include "range/worker/admit.h"
+#include "range/worker/worker.h"
 
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "range/metrics.h"
-#include "range/read/read_at.h"
-#include "range/read/read_index.h"
-#include "range/repair/unsafe_recovery.h"
-#include "range/replica/absorb.h"
-#include "range/worker/worker.h"
 
 /* One call on its way through the checks. */
 struct admission {
@@ -99,13 +94,13 @@ static bool check_room(const struct admission *call, size_t bytes) {
     const struct range_worker *worker = call->worker;
     const struct range_replica *replica = call->replica;
     uint32_t pending_max = range_limit(worker->store->config.pending_max, RANGE_PENDING_MAX);
-    bool full = worker->clients.pending_count >= RANGE_WORKER_PENDING_MAX ||
-                worker->clients.pending_bytes + bytes > RANGE_WORKER_PENDING_BYTES_MAX ||
-                worker->clients.held_bytes >= RANGE_WORKER_HELD_BYTES_MAX ||
-                replica->commands.pending_count >= pending_max ||
+    bool full = worker->clients->pending_count >= RANGE_WORKER_PENDING_MAX ||
+                worker->clients->pending_bytes + bytes > RANGE_WORKER_PENDING_BYTES_MAX ||
+                worker->clients->held_bytes >= RANGE_WORKER_HELD_BYTES_MAX ||
+                replica->commands->pending_count >= pending_max ||
                 /* A command larger than the bound is let in when it is alone. */
-                (replica->commands.pending_bytes > 0 &&
-                 replica->commands.pending_bytes + bytes > RANGE_PENDING_BYTES_MAX);
+                (replica->commands->pending_bytes > 0 &&
+                 replica->commands->pending_bytes + bytes > RANGE_PENDING_BYTES_MAX);
     if (full) range_overload_refuse(call->replica, call->client, call->request.call_id);
     return !full;
 }
@@ -224,7 +219,7 @@ static void admit_write(struct admission *call) {
     pending->arrived_us = call->frame->arrived_us;
     pending->admitted_us = call->worker->now_us;
     pending->has_request_id = command.request_id.len > 0;
-    if (call->replica->update_locks.queues.count > 0)
+    if (call->replica->update_locks->queues.count > 0)
         range_update_locks_write(pending, &command);
     else
         range_propose_enqueue(pending);
@@ -310,7 +305,7 @@ static void admit_watch(const struct admission *call) {
         refuse_invalid(call, &text);
         return;
     }
-    if (call->worker->watches.count >= RANGE_WATCHES_MAX) {
+    if (call->worker->clients->watch_count >= RANGE_WATCHES_MAX) {
         refuse(call, RANGE_REPLY_BUSY);
         return;
     }
@@ -354,7 +349,7 @@ static void admit_change(struct admission *call) {
     }
     struct range_pending *pending = make_pending(call, RANGE_PENDING_CHANGE);
     pending->id = id;
-    list_push_back(&call->replica->changes.requests, &pending->link);
+    list_push_back(&call->replica->changes->requests, &pending->link);
     range_pending_release_frame(pending);
 }
 
@@ -402,7 +397,7 @@ static void admit_describe(const struct admission *call) {
     range_client_reply(call->worker, call->client, &reply);
 }
 
-/* Whether the range is at another worker of this node by now (migration.h). */
+/* Whether the range is at another worker of this node by now (migration.c). */
 static bool pass_on(const struct admission *call) {
     struct range_worker *owner = range_store_owner(call->worker->store, call->request.range_id);
     if (owner == call->worker) return false;
@@ -472,7 +467,7 @@ void range_admit_frame(struct range_worker *worker, struct range_item *item) {
         admit_call(&call);
         count++;
     }
-    range_item_hold(item, &worker->clients.held_bytes);
+    range_item_hold(item, &worker->clients->held_bytes);
     metric_add(&metric_range_requests_total, count);
     range_client_put(worker, client);
 }

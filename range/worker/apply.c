@@ -14,22 +14,15 @@
  * Clients are answered from the round. Their frames leave at the end of the turn, or before its
  * write when they grow large (client.c): either way the outcome is durable, because a quorum has
  * the entry on disk, and visible to reads, because this worker serves them after the write. */
-#include "range/worker/apply.h"
+#include "range/worker/worker.h"
 
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "range/apply/apply_queue.h"
 #include "range/formats/entry.h"
 #include "range/metrics.h"
-#include "range/replica/cede.h"
-#include "range/replica/role.h"
-#include "range/snapshot/compact.h"
-#include "range/worker/entry_check.h"
-#include "range/worker/entry_kinds.h"
-#include "range/worker/worker.h"
 #include "txn/evaluate.h"
 
 /* Of the next commands: a small one whole; the rest of a large one follows by itself. */
@@ -68,8 +61,8 @@ static void reply_outcome(struct range_pending *pending, const struct txn_outcom
  * at the same indexes.) Nothing of it changed anything: NOT_LEADER says that it is safe to send
  * again. */
 static void settle_lost(struct range_replica *replica, struct raft_log_id applied) {
-    while (!list_empty(&replica->commands.proposed)) {
-        struct range_pending *first = range_pending_of(replica->commands.proposed.next);
+    while (!list_empty(&replica->commands->proposed)) {
+        struct range_pending *first = range_pending_of(replica->commands->proposed.next);
         if (first->id.term >= applied.term) {
             ASSERT_CMP(first->id.index, >=, applied.index);
             return;
@@ -82,8 +75,8 @@ static void settle_lost(struct range_replica *replica, struct raft_log_id applie
  * node's. */
 static struct range_pending *waiting_for(struct range_replica *replica, struct raft_log_id id,
                                          uint32_t position) {
-    if (list_empty(&replica->commands.proposed)) return NULL;
-    struct range_pending *first = range_pending_of(replica->commands.proposed.next);
+    if (list_empty(&replica->commands->proposed)) return NULL;
+    struct range_pending *first = range_pending_of(replica->commands->proposed.next);
     if (first->id.index != id.index) return NULL;
     ASSERT_CMP(first->id.term, ==, id.term); /* settle_lost: another's took no place of it */
     /* None is passed over: settle_proposed answers those that a snapshot may have a part of. */
@@ -103,8 +96,8 @@ static struct txn_span span_of(const struct range_replica *replica) {
 }
 
 static void note_write(struct range_replica *replica, const struct txn_command *command) {
-    struct range_worker_activity *activity = &replica->worker->activity;
-    replica->worker->stages.key = command->op_count > 0 ? command->ops[0].key : SLICE_EMPTY;
+    struct range_worker_activity *activity = replica->worker->activity;
+    replica->worker->stages->key = command->op_count > 0 ? command->ops[0].key : SLICE_EMPTY;
     if (!replica->leads || command->op_count == 0) return;
     if (range_activity_count(activity, RANGE_WRITES))
         range_activity_sample(activity, RANGE_WRITES,
@@ -145,8 +138,8 @@ static void apply_command(struct range_replica *replica, const struct raft_entry
 static bool round_is_full(const struct range_worker *worker) {
     uint32_t commands_max = worker->store->config.apply_round_commands;
     if (commands_max == 0) commands_max = RANGE_APPLY_ROUND_COMMANDS;
-    return worker->apply.round_commands >= commands_max ||
-           worker->apply.round_bytes >= RANGE_APPLY_ROUND_BYTES ||
+    return worker->applying->round_commands >= commands_max ||
+           worker->applying->round_bytes >= RANGE_APPLY_ROUND_BYTES ||
            txn_apply_round_seeks(worker->apply.txn) >= RANGE_APPLY_ROUND_SEEKS ||
            txn_apply_round_steps(worker->apply.txn) >= RANGE_APPLY_ROUND_STEPS;
 }
@@ -165,7 +158,7 @@ static uint32_t count_applied(const struct range_replica *replica, struct range_
 
 /* Passes over the commands that were applied before this round; returns how many they are. */
 static uint32_t pass_applied(const struct range_replica *replica, struct range_entry *commands) {
-    uint32_t applied = replica->apply.entry_commands;
+    uint32_t applied = replica->applying->entry_commands;
     if (applied == RANGE_ENTRY_APPLIED_UNKNOWN) applied = count_applied(replica, *commands);
     for (uint32_t i = 0; i < applied; i++)
         (void)range_entry_next(commands); /* it has had its effect */
@@ -182,7 +175,7 @@ static bool apply_commands(struct range_replica *replica, const struct raft_entr
     bool span_changed = commands.span_version != replica->descriptor.epoch.span_version;
     struct txn_span span = span_of(replica);
     uint32_t first = pass_applied(replica, &commands), i = first;
-    size_t bytes_before = worker->apply.round_bytes;
+    size_t bytes_before = worker->applying->round_bytes;
     uint64_t deletions_before = txn_apply_deletions(worker->apply.txn);
     do {
         struct txn_outcome outcome = {0};
@@ -197,15 +190,15 @@ static bool apply_commands(struct range_replica *replica, const struct raft_entr
             range_lock_wait_command(pending, command, outcome.detail);
         else if (pending)
             reply_outcome(pending, &outcome);
-        worker->apply.round_commands++;
-        worker->apply.round_bytes += command.len;
+        worker->applying->round_commands++;
+        worker->applying->round_bytes += command.len;
         i++;
     } while (i < commands.count && !round_is_full(worker));
-    range_split_grown(replica, worker->apply.round_bytes - bytes_before);
-    range_forget_written(replica, worker->apply.round_bytes - bytes_before,
+    range_split_grown(replica, worker->applying->round_bytes - bytes_before);
+    range_forget_written(replica, worker->applying->round_bytes - bytes_before,
                          txn_apply_deletions(worker->apply.txn) - deletions_before);
-    replica->apply.entry_commands = i;
-    replica->report.writes_total += i - first;
+    replica->applying->entry_commands = i;
+    replica->figures.writes_total += i - first;
     metric_add(&metric_range_commands_applied_total, i - first);
     return i == commands.count;
 }
@@ -214,8 +207,8 @@ static bool apply_commands(struct range_replica *replica, const struct raft_entr
 static bool apply_admin(struct range_replica *replica, const struct range_entry_type *type,
                         const struct raft_entry *entry, struct slice body) {
     struct range_worker *worker = replica->worker;
-    bool alone = type->alone && type->alone(body), begun = worker->apply.round_commands > 0;
-    if (alone) worker->apply.round_commands = UINT32_MAX; /* full: nothing comes behind it */
+    bool alone = type->alone && type->alone(body), begun = worker->applying->round_commands > 0;
+    if (alone) worker->applying->round_commands = UINT32_MAX; /* full: nothing comes behind it */
     if (alone && begun) return false;
     require_sound(replica, entry);
     type->apply(replica, entry, body);
@@ -252,20 +245,20 @@ static bool apply_entry(struct range_replica *replica, const struct raft_entry *
         return false;
     }
     replica->apply.state.applied = entry->id;
-    replica->apply.entry_commands = 0;
-    if (!list_empty(&replica->changes.requests)) range_change_settle(replica, entry->id);
-    if (!list_empty(&replica->admin.requests)) range_admin_settle(replica, entry->id);
-    replica->apply.bytes += payload_slice(entry->payload).len;
+    replica->applying->entry_commands = 0;
+    if (!list_empty(&replica->changes->requests)) range_change_settle(replica, entry->id);
+    if (!list_empty(&replica->admin->requests)) range_admin_settle(replica, entry->id);
+    replica->applying->bytes += payload_slice(entry->payload).len;
     return true;
 }
 
 /* What is left of the job when the round is full stays in it. */
 static void apply_job(struct range_apply_job *job) {
     struct range_replica *replica = job->replica;
-    if (list_empty(&replica->apply.in_round)) {
-        list_push_back(&replica->worker->apply.round, &replica->apply.in_round);
+    if (list_empty(&replica->applying->in_round)) {
+        list_push_back(&replica->worker->applying->round, &replica->applying->in_round);
         replica->apply.state = replica->applied;
-        replica->apply.bytes = 0;
+        replica->applying->bytes = 0;
     }
     while (job->count > 0 && !replica->apply.removed && !round_is_full(replica->worker)) {
         if (!apply_entry(replica, job->entries)) break;
@@ -276,13 +269,13 @@ static void apply_job(struct range_apply_job *job) {
 }
 
 static void prefetch_jobs(const struct range_worker *worker, uint32_t at) {
-    const struct range_apply_job *jobs = worker->apply.jobs;
-    if (at + 4 < worker->apply.job_count) {
+    const struct range_apply_job *jobs = worker->applying->jobs;
+    if (at + 4 < worker->applying->job_count) {
         range_prefetch_replica(jobs[at + 4].replica);
         memory_prefetch(jobs[at + 4].entries, sizeof(struct raft_entry));
     }
-    if (at + 2 < worker->apply.job_count) {
-        const struct list_node *first = jobs[at + 2].replica->commands.proposed.next;
+    if (at + 2 < worker->applying->job_count) {
+        const struct list_node *first = jobs[at + 2].replica->commands->proposed.next;
         memory_prefetch(jobs[at + 2].entries[0].payload, PREFETCHED_PAYLOAD_BYTES);
         memory_prefetch(range_pending_of((struct list_node *)first), sizeof(struct range_pending));
     }
@@ -291,18 +284,18 @@ static void prefetch_jobs(const struct range_worker *worker, uint32_t at) {
 /* Applies jobs until the round is full; those that are not finished stay in front. */
 static void apply_jobs(struct range_worker *worker) {
     uint32_t done = 0;
-    worker->apply.round_commands = 0;
-    worker->apply.round_bytes = 0;
-    while (done < worker->apply.job_count && !round_is_full(worker)) {
+    worker->applying->round_commands = 0;
+    worker->applying->round_bytes = 0;
+    while (done < worker->applying->job_count && !round_is_full(worker)) {
         prefetch_jobs(worker, done);
-        struct range_apply_job *job = &worker->apply.jobs[done];
+        struct range_apply_job *job = &worker->applying->jobs[done];
         if (!job->replica->apply.held) apply_job(job);
         if (job->count > 0 && job->replica->apply.held) range_apply_hold(worker, job);
         if (job->count == 0) done++;
     }
-    worker->apply.job_count -= done;
-    memmove(worker->apply.jobs, worker->apply.jobs + done,
-            worker->apply.job_count * sizeof(*worker->apply.jobs));
+    worker->applying->job_count -= done;
+    memmove(worker->applying->jobs, worker->applying->jobs + done,
+            worker->applying->job_count * sizeof(*worker->applying->jobs));
 }
 
 /* The core has heard of a change in the middle of the round; its role may be another now. */
@@ -321,26 +314,26 @@ static void finish_change(struct range_replica *replica) {
 /* The batch is in the engine: what it holds is the replica's state now. */
 static void finish_round(struct range_worker *worker) {
     struct list_node *node;
-    while ((node = list_pop_front(&worker->apply.round)) != NULL) {
-        struct range_replica *replica = CONTAINER_OF(node, struct range_replica, apply.in_round);
+    while ((node = list_pop_front(&worker->applying->round)) != NULL) {
+        struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_applying, in_round);
         replica->applied = replica->apply.state;
         range_watch_changed(replica);
         range_lock_wait_look(replica);
         range_replica_touch(replica);
-        raft_apply_done(replica->raft, replica->applied.applied.index, replica->apply.bytes);
+        raft_apply_done(replica->raft, replica->applied.applied.index, replica->applying->bytes);
         if (replica->apply.record_changed) finish_change(replica);
     }
 }
 
 bool range_apply_round(struct range_worker *worker) {
-    if (worker->apply.job_count == 0) return true;
+    if (worker->applying->job_count == 0) return true;
     uint64_t begin_us = clock_monotonic_us(worker->store->clock);
     txn_apply_begin(worker->apply.txn, worker->apply.batch);
     apply_jobs(worker);
     txn_apply_flush(worker->apply.txn);
     bool full = round_is_full(worker);
-    LIST_FOR_EACH (node, &worker->apply.round) {
-        struct range_replica *replica = CONTAINER_OF(node, struct range_replica, apply.in_round);
+    LIST_FOR_EACH (node, &worker->applying->round) {
+        struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_applying, in_round);
         range_compact(replica, worker->apply.batch);
         if (replica->apply.record_changed) range_replica_put_record(replica, worker->apply.batch);
     }
@@ -355,5 +348,5 @@ bool range_apply_round(struct range_worker *worker) {
     uint64_t end_us = clock_monotonic_us(worker->store->clock);
     metric_observe(&metric_range_apply_latency_us, end_us - begin_us);
     range_stages_applied(worker, begin_us, end_us);
-    return worker->apply.job_count == 0 && !full;
+    return worker->applying->job_count == 0 && !full;
 }

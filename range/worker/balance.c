@@ -1,6 +1,9 @@
-#include "range/worker/balance.h"
-
-#include "range/worker/migration.h"
+/* Ranges are spread over the workers of a node by what they have to do (migration.c): a node that
+ * has grown from one range would else do everything with one thread.
+ *
+ * The worker that does most gives one replica to the one that does least, if that makes the two
+ * clearly more equal. What counts is what was written and read in about the last minute (rates.c).
+ * So a range that has nearly all the work stays where it is, and nothing goes to and fro. */
 #include "range/worker/worker.h"
 
 /* Less than so much more than another worker has is no reason to do anything. */
@@ -16,7 +19,7 @@ static uint64_t min_u64(uint64_t a, uint64_t b) {
 }
 
 static uint64_t load_of(const struct range_replica *replica) {
-    return replica->rates.writes_milli + replica->rates.reads_milli;
+    return replica->rates->writes_milli + replica->rates->reads_milli;
 }
 
 /* Those that are quiet do nothing. */
@@ -33,7 +36,7 @@ static uint32_t find_receiver(const struct range_worker *worker, uint64_t own, u
     uint32_t receiver = worker->index;
     uint64_t least = own;
     for (uint32_t i = 0; i < store->worker_count; i++) {
-        uint64_t load = atomic_load(&store->workers[i]->balance.load_milli);
+        uint64_t load = atomic_load(&store->workers[i]->balance->load_milli);
         if (load > own) return worker->index;
         if (load >= least) continue;
         least = load;
@@ -45,7 +48,7 @@ static uint32_t find_receiver(const struct range_worker *worker, uint64_t own, u
 
 static bool may_go(const struct range_replica *replica) {
     uint64_t now_us = replica->worker->now_us;
-    return now_us >= replica->rates.since_us + KNOWN_US && now_us >= replica->balance.settled_us;
+    return now_us >= replica->rates->since_us + KNOWN_US && now_us >= replica->settled_us;
 }
 
 /* What is left of the gap between the two workers is smallest without this one. */
@@ -67,10 +70,10 @@ static struct range_replica *choose(const struct range_worker *worker, uint64_t 
 void range_balance_look(struct range_worker *worker) {
     if (worker->store->worker_count == 1) return;
     uint64_t own = sum_loads(worker), least;
-    atomic_store(&worker->balance.load_milli, own);
+    atomic_store(&worker->balance->load_milli, own);
     uint32_t receiver = find_receiver(worker, own, &least);
     if (receiver == worker->index || own - least < GAP_MIN_MILLI) return;
     struct range_replica *replica = choose(worker, own - least);
     if (replica && range_migration_begin(worker, range_replica_id(replica), receiver))
-        replica->balance.settled_us = worker->now_us + SETTLED_US;
+        replica->settled_us = worker->now_us + SETTLED_US;
 }

@@ -1,11 +1,12 @@
-#include "range/worker/entry_check.h"
+/* Whether a log entry of a range can be applied, as far as its bytes tell: asked before an entry
+ * that comes from another node enters the log, and again when it is applied, by which time it may
+ * have come from a disk that another process wrote. */
+#include "range/worker/worker.h"
 
 #include <inttypes.h>
 
-#include "range/admin/membership.h"
 #include "range/formats/entry.h"
 #include "range/limits.h"
-#include "range/worker/entry_kinds.h"
 #include "txn/command.h"
 
 static enum status check_command(struct slice encoded, uint32_t at, uint64_t *last_ts,

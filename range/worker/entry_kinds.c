@@ -1,15 +1,9 @@
-#include "range/worker/entry_kinds.h"
+/* What there is in a range's log beside the commands of clients: admin commands. Each kind has a
+ * file of its own, which knows its bytes and what it does; this table is all that the others know.
+ */
+#include "range/worker/worker.h"
 
-#include "range/compare/checksum.h"
-#include "range/compare/compare.h"
 #include "range/formats/verdict.h"
-#include "range/gc/safe_point.h"
-#include "range/repair/unsafe_recovery.h"
-#include "range/replica/absorb.h"
-#include "range/split_merge/absorb_entry.h"
-#include "range/split_merge/freeze.h"
-#include "range/split_merge/merge.h"
-#include "range/split_merge/split.h"
 
 static const struct range_entry_type types[RANGE_ENTRY_KIND_COUNT] = {
     [RANGE_ENTRY_SPLIT] = {"split", range_split_check, NULL, range_split_apply},

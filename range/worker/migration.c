@@ -1,19 +1,27 @@
-#include "range/worker/migration.h"
+/* A replica goes to another worker of its node, as a step of its own. Its core, its requests and
+ * its place in the queues go along; nothing is answered, elected or read anew.
+ *
+ *   wanted    the replica goes on working until, at the end of a turn, nothing of it is under way:
+ *             no write, no round of effects, no snapshot, no merge
+ *   handed    the other worker stands still for a moment (neighbour.c) and gets it; the table of
+ *             owners says so
+ *   followed  messages still come to the old worker, which passes them on, until its mailbox is
+ *             empty at the end of a turn; from then on they go to the new one (owners.c)
+ *
+ * One after the other: a worker hands over the next one when the messages of the last have
+ * followed. After a restart a range is where its id says. */
+#include "range/worker/worker.h"
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "range/metrics.h"
-#include "range/node/neighbour.h"
-#include "range/read/read_at.h"
-#include "range/snapshot/snapshot_send.h"
-#include "range/worker/worker.h"
 #include "txn/evaluate.h"
 
 /* A replica that is not idle at the end of any turn of so long has other things to do. */
 #define PATIENCE_US 5000000u
 
 bool range_migration_begin(struct range_worker *worker, uint64_t range_id, uint32_t to) {
-    struct range_worker_migrations *migrations = &worker->migrations;
+    struct range_worker_migrations *migrations = worker->migrations;
     ASSERT(to < worker->store->worker_count && to != worker->index);
     if (migrations->wanted != 0 || migrations->followed != 0) return false;
     migrations->wanted = range_id;
@@ -25,11 +33,11 @@ bool range_migration_begin(struct range_worker *worker, uint64_t range_id, uint3
 /* ---- whether it can go ---- */
 
 static bool may_go(const struct range_replica *replica) {
-    return range_replica_is_idle(replica) && !replica->snapshots.receive &&
+    return range_replica_is_idle(replica) && !replica->snapshots->receive &&
            range_snapshot_lowest_index(replica) == UINT64_MAX &&
            !range_snapshot_reads(replica->worker, &replica->descriptor) &&
-           list_empty(&replica->merges.in_merging) && list_empty(&replica->merges.requests) &&
-           range_owners_settled(&replica->worker->store->owners, range_replica_id(replica));
+           list_empty(&replica->merges->in_merging) && list_empty(&replica->merges->requests) &&
+           range_owners_settled(replica->worker->store->owners, range_replica_id(replica));
 }
 
 static bool is_ordinary(const struct range_worker *worker) {
@@ -38,10 +46,10 @@ static bool is_ordinary(const struct range_worker *worker) {
 }
 
 /* A tombstone of an earlier replica makes way. A vote that is still on its way to the disk there
- * must not be told in the name of this one (ballot.h). */
+ * must not be told in the name of this one (ballot.c). */
 static bool may_come(struct range_worker *worker, uint64_t range_id) {
     struct range_replica *held = range_worker_find_any(worker, range_id);
-    if (!is_ordinary(worker) || !list_empty(&worker->ballots.cast)) return false;
+    if (!is_ordinary(worker) || !list_empty(&worker->ballots->cast)) return false;
     if (!held) return true;
     if (held->life != RANGE_TOMBSTONE) return false;
     range_replica_free(held);
@@ -57,35 +65,35 @@ static void move_pending(struct list_node *list, struct range_worker *to) {
 
 static void move_requests(struct range_replica *replica, struct range_worker *to) {
     struct range_worker *from = replica->worker;
-    struct list_node *lists[] = {&replica->commands.waiting,   &replica->commands.proposed,
-                                 &replica->reads.unindexed,    &replica->reads.indexed,
-                                 &replica->transfer.requests,  &replica->changes.requests,
-                                 &replica->admin.requests,     &replica->watches.waiting,
-                                 &replica->lock_waits.waiting, &replica->update_locks.waiting};
+    struct list_node *lists[] = {&replica->commands->waiting,   &replica->commands->proposed,
+                                 &replica->reads->unindexed,    &replica->reads->indexed,
+                                 &replica->transfer->requests,  &replica->changes->requests,
+                                 &replica->admin->requests,     &replica->watches->waiting,
+                                 &replica->lock_waits->waiting, &replica->update_locks->waiting};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
         move_pending(lists[i], to);
     for (uint32_t i = 0; i < RANGE_READ_ROUNDS_MAX; i++)
-        move_pending(&replica->reads.rounds[i].reads, to);
+        move_pending(&replica->reads->rounds[i].reads, to);
     range_read_at_move(replica, to);
-    if (to->reads.context < from->reads.context) to->reads.context = from->reads.context;
-    from->clients.pending_bytes -= replica->commands.pending_bytes;
-    to->clients.pending_bytes += replica->commands.pending_bytes;
+    if (to->reads->context < from->reads->context) to->reads->context = from->reads->context;
+    from->clients->pending_bytes -= replica->commands->pending_bytes;
+    to->clients->pending_bytes += replica->commands->pending_bytes;
 }
 
 /* It is in the same queues as before, at their ends. */
 static void move_places(struct range_replica *replica, struct range_worker *to) {
     struct {
         struct list_node *place, *list;
-    } places[] = {{&replica->in_touched, &to->ready.touched},
+    } places[] = {{&replica->in_touched, &to->touched},
                   {&replica->in_awake, &to->awake},
-                  {&replica->waking.in_waking, &to->liveness.waking},
-                  {&replica->commands.in_waiting, &to->commands.waiting},
-                  {&replica->reads.in_reading, &to->reads.reading},
-                  {&replica->watches.in_changed, &to->watches.changed},
-                  {&replica->lock_waits.in_waited, &to->lock_waits.waited},
-                  {&replica->update_locks.in_claimed, &to->lock_waits.claimed},
-                  {&replica->splits.in_grown, &to->splits.grown},
-                  {&replica->report.in_stale, &to->report.stale}};
+                  {&replica->waking->in_waking, &to->liveness->waking},
+                  {&replica->commands->in_waiting, &to->commands->waiting},
+                  {&replica->reads->in_reading, &to->reads->reading},
+                  {&replica->watches->in_changed, &to->watches->changed},
+                  {&replica->lock_waits->in_waited, &to->lock_waits->waited},
+                  {&replica->update_locks->in_claimed, &to->lock_waits->claimed},
+                  {&replica->splits->in_grown, &to->splits->grown},
+                  {&replica->report->in_stale, &to->report->stale}};
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
         if (list_empty(places[i].place)) continue;
         list_remove(places[i].place);
@@ -99,7 +107,7 @@ static void leave(struct range_replica *replica) {
     range_effects_forget(replica);
     range_status_unpublish(replica);
     idmap_remove(&from->ranges, range_replica_id(replica));
-    if (from->report.sampled == &replica->in_all) from->report.sampled = replica->in_all.prev;
+    if (from->report->sampled == &replica->in_all) from->report->sampled = replica->in_all.prev;
     list_remove(&replica->in_all);
     txn_apply_forget(from->apply.txn); /* others write these keys now */
 }
@@ -132,8 +140,8 @@ static void migrate(struct range_replica *replica, struct range_worker *to) {
     }
     leave(replica);
     arrive(replica, to);
-    range_owners_move(&from->store->owners, range_id, to->index);
-    from->migrations.followed = range_id;
+    range_owners_move(from->store->owners, range_id, to->index);
+    from->migrations->followed = range_id;
     metric_add(&metric_range_migrations_total, 1);
     log_info("range_migrated", "%s from_worker=%u to_worker=%u", replica->log_prefix, from->index,
              to->index);
@@ -154,7 +162,7 @@ static bool try_to_go(struct range_replica *replica, struct range_worker *to) {
 }
 
 void range_migration_follow(struct range_worker *worker) {
-    struct range_worker_migrations *migrations = &worker->migrations;
+    struct range_worker_migrations *migrations = worker->migrations;
     if (migrations->wanted != 0) {
         struct range_replica *replica = range_worker_find(worker, migrations->wanted);
         bool over = !replica || !is_ordinary(worker) || worker->now_us >= migrations->until_us;
@@ -162,6 +170,6 @@ void range_migration_follow(struct range_worker *worker) {
             migrations->wanted = 0;
     }
     if (migrations->followed != 0 &&
-        range_owners_move_messages(&worker->store->owners, migrations->followed, &worker->queued))
+        range_owners_move_messages(worker->store->owners, migrations->followed, &worker->queued))
         migrations->followed = 0;
 }

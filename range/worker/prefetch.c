@@ -1,12 +1,14 @@
+#include "range/worker/worker.h"
+
 #include "base/memory.h"
-#include "range/replica/replica.h"
 
 /* Of the descriptor, what a range of so many replicas fills: a message is addressed by it. */
 #define REPLICAS_FETCHED 3u
 
 void range_prefetch_replica(const struct range_replica *replica) {
-    memory_prefetch(replica, offsetof(struct range_replica, descriptor.replicas) +
-                                 REPLICAS_FETCHED * sizeof(struct range_replica_ref));
+    memory_prefetch(CONTAINER_OF(replica, struct range_whole_replica, shared),
+                    offsetof(struct range_whole_replica, shared.descriptor.replicas) +
+                        REPLICAS_FETCHED * sizeof(struct range_replica_ref));
 }
 
 void range_prefetch_core(const struct range_replica *replica) {

@@ -17,16 +17,12 @@
  * beside the turns, that holds the log's restart, the hard state and the entries of the same work,
  * and ends some turns later with the release of that work. Until then the core stands still: no
  * other work is taken from it, no message and no tick reaches it. */
-#include "range/worker/ready.h"
+#include "range/worker/worker.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "range/apply/apply_queue.h"
 #include "range/metrics.h"
-#include "range/read/read_index.h"
-#include "range/replica/role.h"
-#include "range/replica/work.h"
-#include "range/worker/worker.h"
+#include "storage/engine_impl.h"
 
 static void send_messages(struct range_replica *replica, const struct raft_message *messages,
                           uint32_t count) {
@@ -67,10 +63,10 @@ static void take_work(struct range_replica *replica) {
 }
 
 static void prefetch_touched(const struct range_worker *worker, const struct list_node *next) {
-    if (next == &worker->ready.touched) return;
+    if (next == &worker->touched) return;
     range_prefetch_lists(CONTAINER_OF(next, struct range_replica, in_touched));
     const struct list_node *second = next->next;
-    if (second == &worker->ready.touched) return;
+    if (second == &worker->touched) return;
     const struct range_replica *replica = CONTAINER_OF(second, struct range_replica, in_touched);
     range_prefetch_replica(replica);
     range_prefetch_core(replica);
@@ -78,7 +74,7 @@ static void prefetch_touched(const struct range_worker *worker, const struct lis
 
 /* Takes what is ready, until every touched range is quiet or has had its share of the turn. */
 void range_ready_take(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->ready.touched) {
+    LIST_FOR_EACH_SAFE (node, &worker->touched) {
         struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_touched);
         if (!replica->raft) {
             list_remove(node);
@@ -87,7 +83,7 @@ void range_ready_take(struct range_worker *worker) {
         prefetch_touched(worker, node_next);
         for (uint32_t i = 0; i < RANGE_READY_ROUNDS_MAX; i++) {
             if (replica->life == RANGE_INSTALLING || !raft_has_ready(replica->raft)) break;
-            if (replica->snapshots.receive && !range_snapshot_has_way(replica)) break;
+            if (replica->snapshots->receive && !range_snapshot_has_way(replica)) break;
             take_work(replica);
         }
         range_replica_follow_quiet(replica);
@@ -98,24 +94,24 @@ void range_ready_take(struct range_worker *worker) {
 }
 
 static void prefetch_works(const struct range_worker *worker, uint32_t at) {
-    const struct range_work *works = worker->ready.works;
-    if (at + 4 < worker->ready.work_count && works[at + 4].replica) {
+    const struct range_work *works = worker->ready->works;
+    if (at + 4 < worker->ready->work_count && works[at + 4].replica) {
         range_prefetch_replica(works[at + 4].replica);
         range_prefetch_core(works[at + 4].replica);
     }
-    if (at + 2 < worker->ready.work_count && works[at + 2].replica)
+    if (at + 2 < worker->ready->work_count && works[at + 2].replica)
         range_prefetch_lists(works[at + 2].replica);
 }
 
 void range_ready_synced(struct range_worker *worker) {
-    for (uint32_t i = 0; i < worker->ready.work_count; i++)
-        if (worker->ready.works[i].replica) worker->ready.works[i].replica->unsynced = false;
+    for (uint32_t i = 0; i < worker->ready->work_count; i++)
+        if (worker->ready->works[i].replica) worker->ready->works[i].replica->unsynced = false;
     /* Releasing takes no new ready work, so nothing is added to the array meanwhile. */
-    uint32_t count = worker->ready.work_count;
+    uint32_t count = worker->ready->work_count;
     for (uint32_t i = 0; i < count; i++) {
         prefetch_works(worker, i);
-        release(&worker->ready.works[i]);
+        release(&worker->ready->works[i]);
     }
-    ASSERT_CMP(worker->ready.work_count, ==, count);
-    worker->ready.work_count = 0;
+    ASSERT_CMP(worker->ready->work_count, ==, count);
+    worker->ready->work_count = 0;
 }

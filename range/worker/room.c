@@ -13,11 +13,9 @@
  *           it catches up
  *
  * What is in the log already is applied, and what a leader proposes by itself is small. */
-#include "range/worker/room.h"
+#include "range/worker/worker.h"
 
 #include "base/assert.h"
-#include "range/snapshot/incoming.h"
-#include "range/worker/worker.h"
 
 void range_room_set(struct range_worker *worker, enum range_room room, struct slice text) {
     ASSERT_CMP(room, <=, RANGE_ROOM_NONE);

@@ -1,7 +1,7 @@
 /* Receiving snapshots: stage, step, install.
  *
  *   header    checked against this replica; an ingest is opened, nothing visible changes
- *   chunks    in sequence; checked and staged beside the turns (background.h), each acknowledged
+ *   chunks    in sequence; checked and staged beside the turns (background.c), each acknowledged
  *             with the next one expected when that is done. The last one takes as long as the whole
  *             content takes to reach the disk
  *   complete  the MSG_SNAPSHOT of the header is stepped into the Raft core
@@ -9,16 +9,16 @@
  *             (range_snapshot_drop_unneeded)
  *   install   after the log batch is durable: the range's content, log, hard state, apply state and
  *             replica record change in one atomic engine operation, beside the turns again. Until
- *             it is done nobody else writes to any of them: the replica is INSTALLING (life.h)
+ *             it is done nobody else writes to any of them: the replica is INSTALLING (life.c)
  *
  * A replica that joins the range begins here (birth): nothing of it exists until the last chunk has
  * arrived, when the same atomic operation makes it. No core has to be asked, there is none. Its
- * node may have voted for it (ballot.h): once the replica is CREATING it does so no more, and the
+ * node may have voted for it (ballot.c): once the replica is CREATING it does so no more, and the
  * installation begins when the last vote, which it takes over, is durable.
  *
  * One that stays silent for RANGE_SNAPSHOT_ABANDON_US, or is of no use any more, is dropped with
  * what was staged. It stays in the list, without a replica, until the files are gone. */
-#include "range/worker/snapshot_receive.h"
+#include "range/worker/worker.h"
 
 #include <inttypes.h>
 
@@ -26,24 +26,16 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "raft/message_codec.h"
-#include "range/apply/apply_queue.h"
 #include "range/formats/snapshot.h"
 #include "range/metrics.h"
-#include "range/replica/absorb.h"
-#include "range/replica/role.h"
-#include "range/replica/work.h"
-#include "range/snapshot/incoming.h"
-#include "range/snapshot/snapshot_send.h"
-#include "range/snapshot/snapshot_write.h"
-#include "range/worker/step.h"
-#include "range/worker/worker.h"
+#include "storage/engine_impl.h"
 #include "txn/evaluate.h"
 
 /* ---- header ---- */
 
 /* One that has slept through a split gets less than it holds. The rest goes with its installation,
  * and is free for the snapshot of the right half. One that has slept through a merge gets more:
- * what is in the way are replicas of ranges that are no more, and goes, too (absorb.h). */
+ * what is in the way are replicas of ranges that are no more, and goes, too (absorb.c). */
 static enum range_snapshot_verdict judge_span(struct range_worker *worker,
                                               const struct range_descriptor *descriptor) {
     enum status status = range_absorb_judge(worker, descriptor);
@@ -87,9 +79,9 @@ static void open_receive(struct range_worker *worker, struct range_replica *repl
     range_snapshot_writer_init(&receive->writer, ingest, &header->descriptor);
     receive->staged = 1;
     receive->heard_us = worker->now_us;
-    list_push_back(&worker->snapshots.receives, &receive->link);
-    worker->snapshots.receive_count++;
-    if (replica) replica->snapshots.receive = receive;
+    list_push_back(&worker->snapshots->receives, &receive->link);
+    worker->snapshots->receive_count++;
+    if (replica) replica->snapshots->receive = receive;
 }
 
 /* An older one, if there is, was given up by its sender and dropped before. */
@@ -98,7 +90,7 @@ static enum range_snapshot_verdict begin_receive(struct range_worker *worker,
                                                  const struct range_snapshot_frame *frame,
                                                  const struct range_snapshot_header *header,
                                                  uint64_t term) {
-    if (worker->snapshots.receive_count >=
+    if (worker->snapshots->receive_count >=
             range_limit(worker->store->config.snapshots_max, RANGE_SNAPSHOT_RECEIVES_MAX) ||
         worker->room.room != RANGE_ROOM_ROOMY)
         return RANGE_SNAPSHOT_BUSY;
@@ -132,7 +124,7 @@ static enum range_snapshot_verdict judge_for_replica(struct range_replica *repli
         return RANGE_SNAPSHOT_REFUSED;
     /* One that was promised to the core whole is not to be taken from under it. */
     if (replica->life == RANGE_INSTALLING ||
-        (replica->snapshots.receive && replica->snapshots.receive->complete))
+        (replica->snapshots->receive && replica->snapshots->receive->complete))
         return RANGE_SNAPSHOT_BUSY;
     if (header->state.applied.index <= raft_commit_index(replica->raft))
         /* Not needed: the core answers it with where this replica really is. */
@@ -154,7 +146,7 @@ static enum range_snapshot_verdict judge_birth(struct range_worker *worker,
     if (held && message->to <= held->replica_id) return RANGE_SNAPSHOT_REFUSED;
     range_snapshot_drop_birth(worker, frame->range_id);
     uint64_t holder;
-    struct range_spans *spans = &worker->store->spans;
+    struct range_spans *spans = worker->store->spans;
     /* A parent that is yet to apply the split, a removed replica whose rows are being deleted, or
      * this very range, which a split gives to another worker just now. Or one that nobody has told
      * yet that its range is no more. */
@@ -190,7 +182,7 @@ static enum range_snapshot_verdict judge_header(struct range_worker *worker,
 static void take_header(struct range_worker *worker, struct range_replica *replica,
                         uint64_t from_node, const struct range_snapshot_frame *frame) {
     struct range_snapshot_receive *receive =
-        replica ? replica->snapshots.receive : range_incoming_find_birth(worker, frame->range_id);
+        replica ? replica->snapshots->receive : range_incoming_find_birth(worker, frame->range_id);
     if (receive && receive->snapshot_id == frame->snapshot_id) { /* sent again */
         /* One that is complete is answered when it is installed: were its last chunk acknowledged
          * before, and that answer lost, its sender would have nothing left to ask with. */
@@ -199,7 +191,7 @@ static void take_header(struct range_worker *worker, struct range_replica *repli
                                         RANGE_SNAPSHOT_CONTINUE);
         return;
     }
-    if (replica && replica->snapshots.finished == frame->snapshot_id) {
+    if (replica && replica->snapshots->finished == frame->snapshot_id) {
         range_incoming_answer_frame(worker, from_node, frame, 0, RANGE_SNAPSHOT_INSTALLED);
         return;
     }
@@ -299,7 +291,7 @@ static struct range_replica *make_replica(struct range_snapshot_receive *receive
     if (tombstone) range_replica_free(tombstone);
     struct range_replica *replica = range_replica_new(receive->worker, &record);
     replica->applied = receive->state;
-    replica->snapshots.finished = receive->snapshot_id;
+    replica->snapshots->finished = receive->snapshot_id;
     return replica;
 }
 
@@ -336,7 +328,7 @@ static void born(struct range_job *job) {
 }
 
 void range_snapshot_synced(struct range_worker *worker) {
-    LIST_FOR_EACH (node, &worker->snapshots.receives) {
+    LIST_FOR_EACH (node, &worker->snapshots->receives) {
         struct range_snapshot_receive *receive = range_incoming_of(node);
         if (!receive->waits_for_batch) continue;
         receive->waits_for_batch = false;
@@ -384,12 +376,12 @@ static void take_next_chunk(struct range_snapshot_receive *receive, uint64_t fro
 static void take_any_chunk(struct range_worker *worker, struct range_replica *replica,
                            uint64_t from_node, const struct range_snapshot_frame *frame) {
     struct range_snapshot_receive *receive =
-        replica ? replica->snapshots.receive : range_incoming_find_birth(worker, frame->range_id);
+        replica ? replica->snapshots->receive : range_incoming_find_birth(worker, frame->range_id);
     if (receive && receive->snapshot_id == frame->snapshot_id) {
         take_next_chunk(receive, from_node, frame);
         return;
     }
-    bool finished = replica && replica->snapshots.finished == frame->snapshot_id;
+    bool finished = replica && replica->snapshots->finished == frame->snapshot_id;
     range_incoming_answer_frame(worker, from_node, frame, 0,
                                 finished ? RANGE_SNAPSHOT_INSTALLED : RANGE_SNAPSHOT_UNKNOWN);
 }
@@ -413,7 +405,7 @@ void range_snapshot_frame(struct range_worker *worker, uint64_t from_node, struc
 /* ---- install ---- */
 
 bool range_snapshot_has_way(struct range_replica *replica) {
-    struct range_snapshot_receive *receive = replica->snapshots.receive;
+    struct range_snapshot_receive *receive = replica->snapshots->receive;
     if (!raft_snapshot_waits(replica->raft)) return true;
     ASSERT(receive && receive->complete);
     if (!receive->batch) receive->batch = storage_batch_new(replica->worker->store->engine);
@@ -422,7 +414,7 @@ bool range_snapshot_has_way(struct range_replica *replica) {
 
 struct storage_batch *range_snapshot_stage(struct range_replica *replica,
                                            const struct raft_snapshot *snapshot) {
-    struct range_snapshot_receive *receive = replica->snapshots.receive;
+    struct range_snapshot_receive *receive = replica->snapshots->receive;
     /* The core saw the snapshot only because the last chunk had arrived. */
     ASSERT(receive && receive->complete);
     ASSERT_CMP(snapshot->id.index, ==, receive->state.applied.index);
@@ -443,7 +435,7 @@ struct storage_batch *range_snapshot_stage(struct range_replica *replica,
  * entry. (It may be the one that was proposed here: another leader's took its place in this log,
  * and was replaced by it once more.) */
 static void settle_proposed(struct range_replica *replica, uint64_t index) {
-    LIST_FOR_EACH_SAFE (node, &replica->commands.proposed) {
+    LIST_FOR_EACH_SAFE (node, &replica->commands->proposed) {
         struct range_pending *pending = range_pending_of(node);
         if (pending->id.index <= index + 1) range_pending_refuse(pending, RANGE_REPLY_UNKNOWN);
     }
@@ -461,14 +453,14 @@ static void adopt(struct range_replica *replica, const struct range_snapshot_rec
     range_effects_forget(replica);
     range_forget_gained(replica);
     range_compare_overtaken(replica);
-    replica->apply.entry_commands = RANGE_ENTRY_APPLIED_UNKNOWN;
+    replica->applying->entry_commands = RANGE_ENTRY_APPLIED_UNKNOWN;
     range_descriptor_done(&before);
 }
 
 /* It holds what its descriptor says, and no more; whoever was in its way is no more. */
 static void keep_span(const struct range_replica *replica) {
     const struct range_descriptor *descriptor = &replica->descriptor;
-    struct range_spans *spans = &replica->worker->store->spans;
+    struct range_spans *spans = replica->worker->store->spans;
     uint64_t holder;
     while (!range_spans_change(spans, descriptor->range_id, slice_from_buf(&descriptor->start),
                                slice_from_buf(&descriptor->end), &holder))
@@ -488,7 +480,7 @@ static void find_reach(const struct range_replica *replica, const struct range_d
     struct buf start = buf_from_slice(slice_from_buf(&now->start)), end = {0};
     buf_assign(ret_end, slice_from_buf(&replica->descriptor.end));
     reach_to(ret_end, slice_from_buf(&now->end));
-    while (range_spans_other(&replica->worker->store->spans, now->range_id, slice_from_buf(&start),
+    while (range_spans_other(replica->worker->store->spans, now->range_id, slice_from_buf(&start),
                              slice_from_buf(&now->end), &end) != 0) {
         reach_to(ret_end, slice_from_buf(&end));
         if (end.len == 0) break;
@@ -522,7 +514,7 @@ static void installed(struct range_job *job) {
     range_watch_changed(replica);
     range_lock_wait_look(replica);
     range_forget_follow(replica);
-    replica->snapshots.finished = receive->snapshot_id;
+    replica->snapshots->finished = receive->snapshot_id;
     range_incoming_answer(receive, RANGE_SNAPSHOT_INSTALLED);
     range_incoming_end(receive);
     range_work_release(&work);
@@ -541,7 +533,7 @@ static void put_rest_deletion(const struct range_descriptor *held,
 
 void range_snapshot_install(const struct range_work *work) {
     struct range_replica *replica = work->replica;
-    struct range_snapshot_receive *receive = replica->snapshots.receive;
+    struct range_snapshot_receive *receive = replica->snapshots->receive;
     struct range_replica_record record = {.replica_id = replica->replica_id,
                                           .descriptor = receive->descriptor,
                                           .conf = receive->conf,

@@ -1,5 +1,5 @@
 /* Raft messages, into the Raft cores. */
-#include "range/worker/step.h"
+#include "range/worker/worker.h"
 
 #include <inttypes.h>
 
@@ -10,11 +10,6 @@
 #include "range/formats/raft_frame.h"
 #include "range/formats/verdict.h"
 #include "range/metrics.h"
-#include "range/replica/role.h"
-#include "range/replica/stray.h"
-#include "range/snapshot/snapshot_send.h"
-#include "range/worker/entry_check.h"
-#include "range/worker/worker.h"
 
 /* Not for this replica, or not from the replica that the sender's node holds: left over from an
  * earlier life of either side. */

@@ -1,9 +1,9 @@
-#include "range/store.h"
+#include "range/worker/worker.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "range/replica/recover.h"
-#include "range/worker/worker.h"
+#include "range/store.h"
+#include "storage/engine_impl.h"
 
 static enum status check_config(const struct range_store_config *config, struct buf *error) {
     const char *wrong = NULL;
@@ -24,13 +24,29 @@ static enum status check_config(const struct range_store_config *config, struct 
     return STATUS_INVALID;
 }
 
+static struct range_store *allocate(void) {
+    struct range_whole_store *whole = MEMORY_NEW(struct range_whole_store);
+    struct range_store *store = &whole->shared;
+    store->promise = &whole->promise;
+    store->owners = &whole->owners;
+    store->spans = &whole->spans;
+    store->ids = &whole->ids;
+    store->fence = &whole->fence;
+    store->background = &whole->background;
+    store->authorizer = &whole->authorizer;
+    store->checksums = &whole->checksums;
+    store->order_reports = &whole->order_reports;
+    store->tombstones = &whole->tombstones;
+    return store;
+}
+
 enum status range_store_open(const struct range_store_config *config, struct storage_engine *engine,
                              const struct range_transport *transport,
                              const struct range_oracle *oracle, const struct clock *clock,
                              struct buf *error, struct range_store **ret_store) {
     enum status status = check_config(config, error);
     if (status != STATUS_OK) return status;
-    struct range_store *store = MEMORY_NEW(struct range_store);
+    struct range_store *store = allocate();
     store->config = *config;
     store->engine = engine;
     store->locks = txn_locks_new();
@@ -39,19 +55,19 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     store->clock = clock;
     atomic_init(&store->version, RANGE_VERSION_FIRST);
     atomic_init(&store->history_held, UINT64_MAX);
-    range_authorizer_init(&store->authorizer);
-    range_ids_init(&store->ids);
-    range_checksums_init(&store->checksums);
-    range_orders_init(&store->order_reports);
-    range_background_init(&store->background);
+    range_authorizer_init(store->authorizer);
+    range_ids_init(store->ids);
+    range_checksums_init(store->checksums);
+    range_orders_init(store->order_reports);
+    range_background_init(store->background);
     ASSERT(pthread_mutex_init(&store->migrating, NULL) == 0);
     store->worker_count = config->workers;
-    range_owners_init(&store->owners, config->workers);
-    range_spans_init(&store->spans);
+    range_owners_init(store->owners, config->workers);
+    range_spans_init(store->spans);
     for (uint32_t i = 0; i < store->worker_count; i++)
         store->workers[i] = range_worker_new(store, i);
     status = range_promise_open(store, error);
-    if (status == STATUS_OK) status = range_fence_open(&store->fence, engine, error);
+    if (status == STATUS_OK) status = range_fence_open(store->fence, engine, error);
     if (status == STATUS_OK) status = range_recover(store, error);
     if (status != STATUS_OK) {
         range_store_free(store);
@@ -63,18 +79,18 @@ enum status range_store_open(const struct range_store_config *config, struct sto
 
 void range_store_free(struct range_store *store) {
     if (!store) return;
-    range_checksums_done(&store->checksums); /* its jobs refer to the workers */
+    range_checksums_done(store->checksums); /* its jobs refer to the workers */
     for (uint32_t i = 0; i < store->worker_count; i++)
         range_worker_free(store->workers[i]);
-    range_spans_done(&store->spans);
-    range_owners_done(&store->owners);
-    range_authorizer_done(&store->authorizer);
-    range_ids_done(&store->ids);
-    range_orders_done(&store->order_reports);
-    range_background_done(&store->background);
+    range_spans_done(store->spans);
+    range_owners_done(store->owners);
+    range_authorizer_done(store->authorizer);
+    range_ids_done(store->ids);
+    range_orders_done(store->order_reports);
+    range_background_done(store->background);
     txn_locks_free(store->locks);
     ASSERT(pthread_mutex_destroy(&store->migrating) == 0);
-    memory_free(store);
+    memory_free(store); /* the first member of the whole */
 }
 
 uint32_t range_store_worker_count(const struct range_store *store) {

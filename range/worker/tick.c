@@ -1,9 +1,7 @@
-#include "range/worker/tick.h"
+/* Time, into the Raft cores and into every part that waits for it. */
+#include "range/worker/worker.h"
 
 #include "range/metrics.h"
-#include "range/replica/role.h"
-#include "range/snapshot/incoming.h"
-#include "range/worker/worker.h"
 #include "storage/mvcc.h"
 
 /* Every so many ticks one range is looked after: its size, and whether it still is one. */
@@ -11,7 +9,7 @@
 
 static void expire_requests(struct range_worker *worker) {
     for (;;) {
-        struct heap_node *first = heap_min(&worker->clients.deadlines);
+        struct heap_node *first = heap_min(&worker->clients->deadlines);
         if (!first || first->key > worker->now_us) return;
         struct range_pending *pending = CONTAINER_OF(first, struct range_pending, deadline);
         if (pending->state == RANGE_PENDING_WATCH) { /* it waited for what need not happen */
@@ -28,22 +26,22 @@ static void expire_requests(struct range_worker *worker) {
 /* One range per call, in turn: the engine's answer costs more than a range's share of a tick. */
 static void sample_size(struct range_worker *worker) {
     if (list_empty(&worker->all)) return;
-    worker->report.sampled = worker->report.sampled->next;
-    if (worker->report.sampled == &worker->all) worker->report.sampled = worker->all.next;
+    worker->report->sampled = worker->report->sampled->next;
+    if (worker->report->sampled == &worker->all) worker->report->sampled = worker->all.next;
     struct range_replica *replica =
-        CONTAINER_OF(worker->report.sampled, struct range_replica, in_all);
-    struct list_node *grown = list_pop_front(&worker->splits.grown); /* comes out of its turn */
-    if (grown) replica = CONTAINER_OF(grown, struct range_replica, splits.in_grown);
+        CONTAINER_OF(worker->report->sampled, struct range_replica, in_all);
+    struct list_node *grown = list_pop_front(&worker->splits->grown); /* comes out of its turn */
+    if (grown) replica = RANGE_REPLICA_OF(grown, range_replica_splits, in_grown);
     if (!replica->raft) return;
     struct buf begin = {0}, end = {0};
     mvcc_span_bounds(STORAGE_DATA, slice_from_buf(&replica->descriptor.start),
                      slice_from_buf(&replica->descriptor.end), &begin, &end);
     struct storage_span span = {
         .family = STORAGE_DATA, .begin = slice_from_buf(&begin), .end = slice_from_buf(&end)};
-    replica->report.approximate_bytes = storage_approximate_bytes(worker->store->engine, &span);
+    replica->figures.approximate_bytes = storage_approximate_bytes(worker->store->engine, &span);
     buf_done(&begin);
     buf_done(&end);
-    replica->splits.written_bytes = 0;
+    replica->splits->written_bytes = 0;
     range_split_when_large(replica);
     range_status_publish(replica);
 }
@@ -69,7 +67,7 @@ static void look_after_one(struct range_worker *worker) {
     if (list_empty(&worker->all)) return;
     sample_size(worker);
     struct range_replica *replica =
-        CONTAINER_OF(worker->report.sampled, struct range_replica, in_all);
+        CONTAINER_OF(worker->report->sampled, struct range_replica, in_all);
     if (replica->life == RANGE_TOMBSTONE)
         range_tombstone_look(replica);
     else
@@ -106,7 +104,7 @@ void range_tick(struct range_worker *worker) {
     uint32_t missed;
     uint32_t due = take_ticks(worker, &missed);
     if (due == 0) return;
-    worker->liveness.beat_elapsed += missed;
+    worker->liveness->beat_elapsed += missed;
     for (uint32_t i = 0; i < due; i++) {
         worker->ticks++;
         range_liveness_tick(worker);

@@ -2,72 +2,97 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "range/apply/apply_queue.h"
 #include "range/metrics.h"
-#include "range/read/read_index.h"
-#include "range/replica/absorb.h"
-#include "range/replica/role.h"
-#include "range/snapshot/incoming.h"
-#include "range/snapshot/snapshot_send.h"
-#include "range/worker/admit.h"
-#include "range/worker/migration.h"
-#include "range/worker/step.h"
-#include "range/worker/tick.h"
+#include "storage/engine_impl.h"
 #include "txn/evaluate.h"
 
+static struct range_worker *allocate(void) {
+    struct range_whole_worker *whole = MEMORY_NEW(struct range_whole_worker);
+    struct range_worker *worker = &whole->shared;
+    worker->applying = &whole->applying;
+    worker->visits = &whole->visits;
+    worker->clients = &whole->clients;
+    worker->load = &whole->load;
+    worker->commands = &whole->commands;
+    worker->rates = &whole->rates;
+    worker->stages = &whole->stages;
+    worker->report = &whole->report;
+    worker->activity = &whole->activity;
+    worker->snapshots = &whole->snapshots;
+    worker->outbox = &whole->outbox;
+    worker->liveness = &whole->liveness;
+    worker->lock_waits = &whole->lock_waits;
+    worker->reads = &whole->reads;
+    worker->effects = &whole->effects;
+    worker->watches = &whole->watches;
+    worker->comparing = &whole->comparing;
+    worker->forgetting = &whole->forgetting;
+    worker->splits = &whole->splits;
+    worker->merges = &whole->merges;
+    worker->orders = &whole->orders;
+    worker->ready = &whole->ready;
+    worker->creations = &whole->creations;
+    worker->early = &whole->early;
+    worker->ballots = &whole->ballots;
+    worker->removals = &whole->removals;
+    worker->migrations = &whole->migrations;
+    worker->balance = &whole->balance;
+    return worker;
+}
+
 struct range_worker *range_worker_new(struct range_store *store, uint32_t index) {
-    struct range_worker *worker = MEMORY_NEW(struct range_worker);
+    struct range_worker *worker = allocate();
     worker->store = store;
     worker->index = index;
+    worker->turn = 1;
     worker->mailbox =
         mailbox_new(range_limit(store->config.mailbox_items_max, RANGE_MAILBOX_ITEMS_MAX),
                     RANGE_MAILBOX_BYTES_MAX);
     worker->now_us = clock_monotonic_us(store->clock);
     worker->next_tick_us = worker->now_us + store->config.tick_us;
-    worker->snapshots.refill_us = worker->now_us;
+    worker->snapshots->refill_us = worker->now_us;
     prng_init(&worker->prng, store->config.seed ^ (store->config.node_id << 32) ^ index);
     arena_init(&worker->arena, 0);
     struct list_node *heads[] = {&worker->all,
-                                 &worker->ready.touched,
+                                 &worker->touched,
                                  &worker->awake,
-                                 &worker->liveness.waking,
-                                 &worker->apply.round,
-                                 &worker->clients.dirty,
-                                 &worker->reads.reading,
-                                 &worker->commands.waiting,
-                                 &worker->outbox.dirty,
-                                 &worker->snapshots.sends,
-                                 &worker->report.published,
-                                 &worker->snapshots.receives,
-                                 &worker->removals.leaving,
-                                 &worker->report.stale,
-                                 &worker->snapshots.tails,
-                                 &worker->early.oldest,
-                                 &worker->ballots.cast,
-                                 &worker->splits.grown,
-                                 &worker->watches.changed,
-                                 &worker->merges.merging,
-                                 &worker->reads.timed,
-                                 &worker->lock_waits.waited,
-                                 &worker->lock_waits.claimed,
-                                 &worker->forgetting.due,
-                                 &worker->forgetting.busy,
-                                 &worker->forgetting.unsynced,
-                                 &worker->forgetting.synced,
-                                 &worker->comparing.under_way,
-                                 &worker->orders.standing};
+                                 &worker->liveness->waking,
+                                 &worker->applying->round,
+                                 &worker->clients->dirty,
+                                 &worker->reads->reading,
+                                 &worker->commands->waiting,
+                                 &worker->outbox->dirty,
+                                 &worker->snapshots->sends,
+                                 &worker->report->published,
+                                 &worker->snapshots->receives,
+                                 &worker->removals->leaving,
+                                 &worker->report->stale,
+                                 &worker->snapshots->tails,
+                                 &worker->early->oldest,
+                                 &worker->ballots->cast,
+                                 &worker->splits->grown,
+                                 &worker->watches->changed,
+                                 &worker->merges->merging,
+                                 &worker->reads->timed,
+                                 &worker->lock_waits->waited,
+                                 &worker->lock_waits->claimed,
+                                 &worker->forgetting->due,
+                                 &worker->forgetting->busy,
+                                 &worker->forgetting->unsynced,
+                                 &worker->forgetting->synced,
+                                 &worker->comparing->under_way,
+                                 &worker->orders->standing};
     for (size_t i = 0; i < sizeof(heads) / sizeof(heads[0]); i++)
         list_init(heads[i]);
-    worker->report.sampled = &worker->all;
-    range_positions_init(&worker->apply.positions);
-    range_stages_init(&worker->stages);
-    range_worker_activity_init(&worker->activity);
+    worker->report->sampled = &worker->all;
+    range_positions_init(&worker->applying->positions);
+    range_worker_activity_init(worker->activity);
     worker->log_batch = storage_batch_new(store->engine);
     worker->apply.batch = storage_batch_new(store->engine);
     worker->apply.txn = txn_apply_new(store->engine, store->locks);
     if (store->config.command_steps_max > 0)
         txn_apply_set_steps_max(worker->apply.txn, store->config.command_steps_max);
-    ASSERT(pthread_mutex_init(&worker->report.lock, NULL) == 0);
+    ASSERT(pthread_mutex_init(&worker->published_lock, NULL) == 0);
     ASSERT(pthread_mutex_init(&worker->turn_lock, NULL) == 0);
     return worker;
 }
@@ -96,26 +121,26 @@ void range_worker_free(struct range_worker *worker) {
     range_clients_free(worker);
     range_outbox_free(worker);
     idmap_done(&worker->ranges);
-    heap_done(&worker->comparing.due);
+    heap_done(&worker->comparing->due);
     storage_batch_free(worker->log_batch);
     storage_batch_free(worker->apply.batch);
     txn_apply_free(worker->apply.txn);
     range_effects_done(worker);
-    memory_free(worker->ready.works);
-    memory_free(worker->creations.items);
-    memory_free(worker->apply.jobs);
-    memory_free(worker->apply.held_jobs);
-    memory_free(worker->report.heard);
-    buf_done(&worker->lock_waits.published);
-    range_positions_done(&worker->apply.positions);
-    range_stages_done(&worker->stages);
-    range_worker_activity_done(&worker->activity);
+    memory_free(worker->ready->works);
+    memory_free(worker->creations->items);
+    memory_free(worker->applying->jobs);
+    memory_free(worker->applying->held_jobs);
+    memory_free(worker->liveness->heard);
+    buf_done(&worker->lock_waits->published);
+    range_positions_done(&worker->applying->positions);
+    range_stages_done(worker->stages);
+    range_worker_activity_done(worker->activity);
     buf_done(&worker->room.text);
     buf_done(&worker->scratch);
     arena_done(&worker->arena);
-    ASSERT(pthread_mutex_destroy(&worker->report.lock) == 0);
+    ASSERT(pthread_mutex_destroy(&worker->published_lock) == 0);
     ASSERT(pthread_mutex_destroy(&worker->turn_lock) == 0);
-    memory_free(worker);
+    memory_free(worker); /* the first member of the whole */
 }
 
 /* ---- the turn ---- */
@@ -126,7 +151,7 @@ static void stop(struct range_worker *worker) {
     worker->stopped = true;
     mailbox_close(worker->mailbox);
     struct heap_node *first;
-    while ((first = heap_min(&worker->clients.deadlines)) != NULL) {
+    while ((first = heap_min(&worker->clients->deadlines)) != NULL) {
         struct range_pending *pending = CONTAINER_OF(first, struct range_pending, deadline);
         range_pending_refuse_text(
             pending, range_pending_in_log(pending) ? RANGE_REPLY_UNKNOWN : RANGE_REPLY_UNAVAILABLE,
@@ -159,7 +184,8 @@ static void process_item(struct range_worker *worker, struct range_item *item) {
         range_snapshot_frame(worker, item->node_id, range_item_bytes(item));
         break;
     case RANGE_ITEM_TIMESTAMPS:
-        range_propose_timestamps(worker, item->first, item->count);
+        if (range_propose_timestamps(worker, item->first, item->count))
+            range_read_at_answered(worker); /* behind the commands that it has stamped */
         break;
     case RANGE_ITEM_CREATE:
         range_create_replica(worker, range_item_bytes(item), item->flag);
@@ -244,7 +270,7 @@ static void drain(struct range_worker *worker, uint64_t now_us) {
 
 /* Ranges that were left with work by the last turn get this turn's time, too. */
 static void renew_time(struct range_worker *worker) {
-    LIST_FOR_EACH (node, &worker->ready.touched) {
+    LIST_FOR_EACH (node, &worker->touched) {
         struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_touched);
         if (replica->raft) raft_set_now(replica->raft, worker->now_us);
     }
@@ -254,7 +280,8 @@ static void renew_time(struct range_worker *worker) {
 static void finish(struct range_worker *worker) {
     bool all = true;
     range_apply_resume(worker);
-    for (uint32_t i = 0; i < RANGE_APPLY_ROUNDS_MAX && all && worker->apply.job_count > 0; i++) {
+    for (uint32_t i = 0; i < RANGE_APPLY_ROUNDS_MAX && all && worker->applying->job_count > 0;
+         i++) {
         all = range_apply_round(worker);
         range_ready_take(worker);
     }
@@ -290,8 +317,8 @@ bool range_worker_turn(struct range_worker *worker, uint64_t now_us) {
     ASSERT(!worker->syncing);
     begin_work(worker);
     metric_add(&metric_range_turns_total, 1);
-    worker->reads.steps = 0;
-    worker->visits.waited = false;
+    worker->reads->steps = 0;
+    worker->visits->waited = false;
     drain(worker, now_us);
     renew_time(worker);
     range_tick(worker);
@@ -347,7 +374,7 @@ uint64_t range_worker_next_us(const struct range_worker *worker) {
 
 bool range_worker_pending(struct range_worker *worker) {
     return atomic_load(&worker->queued) > 0 || worker->log_needs_sync ||
-           worker->apply.job_count > 0 || worker->reads.left ||
-           !list_empty(&worker->watches.changed) || !list_empty(&worker->ready.touched) ||
-           !list_empty(&worker->removals.leaving);
+           worker->applying->job_count > 0 || worker->reads->left ||
+           !list_empty(&worker->watches->changed) || !list_empty(&worker->touched) ||
+           !list_empty(&worker->removals->leaving);
 }

@@ -1,6 +1,6 @@
-/* A worker: the ranges it owns, and the state of its turn. Transparent inside range/ only.
+/* The whole store and the whole worker, for the files that run a turn and for tests.
  *
- * A turn (range/store.h) runs through these phases; each is one file:
+ * A turn (range/store.h) runs through these phases:
  *
  *   inbox.c     drain, then read the clock: leases need a time not older than what was drained
  *   admit.c     requests: checks, then answered, queued or refused
@@ -17,148 +17,187 @@
 #ifndef FLOTILLA_RANGE_WORKER_H
 #define FLOTILLA_RANGE_WORKER_H
 
-#include <pthread.h>
-#include <stdatomic.h>
+#include "range/admin/internal.h"
+#include "range/apply/internal.h"
+#include "range/compare/internal.h"
+#include "range/gc/internal.h"
+#include "range/inbox/internal.h"
+#include "range/locks/internal.h"
+#include "range/node/internal.h"
+#include "range/peers/internal.h"
+#include "range/read/internal.h"
+#include "range/repair/internal.h"
+#include "range/replica/internal.h"
+#include "range/requests/internal.h"
+#include "range/snapshot/internal.h"
+#include "range/split_merge/internal.h"
+#include "range/stats/internal.h"
 
-#include "base/containers/arena.h"
-#include "range/activity.h"
-#include "range/admin/orders.h"
-#include "range/compare/checksum.h"
-#include "range/core/fatal.h"
-#include "range/gc/forget.h"
-#include "range/inbox/background.h"
-#include "range/inbox/inbox.h"
-#include "range/locks/lock_wait.h"
-#include "range/node/fence.h"
-#include "range/node/ids.h"
-#include "range/node/neighbour.h"
-#include "range/node/owners.h"
-#include "range/node/promise.h"
-#include "range/node/spans.h"
-#include "range/peers/liveness.h"
-#include "range/peers/outbox.h"
-#include "range/read/read.h"
-#include "range/replica/ballot.h"
-#include "range/replica/create.h"
-#include "range/replica/early.h"
-#include "range/replica/remove.h"
-#include "range/replica/replica.h"
-#include "range/replica/tombstone.h"
-#include "range/requests/authorize.h"
-#include "range/requests/client.h"
-#include "range/requests/overload.h"
-#include "range/requests/propose.h"
-#include "range/stats/rates.h"
-#include "range/stats/stages.h"
-#include "range/stats/status.h"
-#include "range/store.h"
-#include "range/worker/apply.h"
-#include "range/worker/balance.h"
-#include "range/worker/migration.h"
-#include "range/worker/ready.h"
-#include "range/worker/room.h"
-#include "range/worker/snapshot_receive.h"
+/* ---- admit.c ---- */
 
-struct range_worker {
-    struct range_store *store;
-    uint32_t index;
-    struct mailbox *mailbox;
-    _Atomic uint64_t queued;       /* items in the mailbox, at least; for range_worker_pending */
-    _Atomic uint64_t queued_bytes; /* the same, for worth_running_inline */
-    _Atomic uint32_t leader_count;
-    _Atomic uint64_t sync_count, sync_total_us; /* for range_store_syncs */
-    _Atomic bool decline_published; /* it declines, and the published statuses are not older */
+void range_admit_frame(struct range_worker *worker, struct range_item *item);
 
-    /* Held by whoever runs a turn (worker_run.c); everything below belongs to the holder. */
-    pthread_mutex_t turn_lock;
-    struct range_worker_visits visits;
-    uint64_t last_sync_us; /* how long the last disk write took */
+/* ---- apply.c ---- */
 
-    uint64_t now_us; /* of this turn */
-    /* The work of a turn, without its disk write: how long it takes of late (a moving average over
-     * about eight turns), how long this one has taken so far, and since when it works. */
-    uint64_t turn_us, turn_worked_us, works_since_us;
-    uint64_t next_tick_us;
-    uint64_t ticks; /* delivered so far */
-    struct prng prng;
-    struct arena arena; /* of one item or one apply round */
-    struct buf scratch;
-    bool syncing; /* between a turn that returned true and range_worker_synced */
-    bool stopped;
-    bool draining;
-    bool declines; /* leaderships, before it stops */
+/* One engine write for what waits. False: it was as much as a turn does (RANGE_APPLY_ROUND_*);
+ * what is left, and what comes of it, is for the next one. */
+bool range_apply_round(struct range_worker *worker);
 
-    struct idmap ranges; /* every replica, by range id */
-    struct list_node all;
-    struct list_node awake; /* replicas that are ticked: those that are not quiet */
+/* ---- balance.c ---- */
 
-    struct storage_batch *log_batch; /* entries, hard states, creations: synced */
-    bool log_needs_sync;
-
-    struct range_worker_ready ready;
-    struct range_worker_creations creations;
-    struct range_worker_merges merges;
-    struct range_worker_early early;
-    struct range_worker_ballots ballots;
-    struct range_worker_splits splits;
-    struct range_worker_effects effects;
-    struct range_worker_watches watches;
-    struct range_worker_removals removals;
-    struct range_worker_apply apply;
-    struct range_worker_clients clients;
-    struct range_load load; /* of all ranges together */
-    struct range_worker_reads reads;
-    struct range_worker_lock_waits lock_waits;
-    struct range_worker_commands commands;
-    struct range_worker_outbox outbox;
-    struct range_worker_liveness liveness;
-    struct range_worker_snapshots snapshots;
-    struct range_worker_forgetting forgetting;
-    struct range_worker_comparing comparing;
-    struct range_worker_room room;
-    struct range_worker_rates rates;
-    struct range_worker_orders orders;
-    struct range_worker_migrations migrations;
-    struct range_worker_balance balance;
-    struct range_stages stages;
-    struct range_worker_report report;
-    struct range_worker_activity activity;
+/* Of a worker. */
+struct range_worker_balance {
+    _Atomic uint64_t load_milli; /* thousandths of operations per s; other workers read it */
 };
 
-struct range_store {
-    struct range_store_config config;
-    struct storage_engine *engine;
-    struct txn_locks *locks; /* of all its ranges */
-    struct range_transport transport;
-    struct range_oracle oracle;
-    const struct clock *clock;
+/* About once a second, behind range_rates_look of its replicas. */
+void range_balance_look(struct range_worker *worker);
+
+/* ---- check.c ---- */
+
+/* Asserts the invariants of replica.c, those of the Raft core included. For tests; slow. */
+void range_check(const struct range_replica *replica);
+
+/* Asserts the invariants of the worker and of all its ranges. For tests; slow. */
+void range_worker_check(const struct range_worker *worker);
+
+/* ---- entry_check.c ---- */
+
+/* CORRUPTION, or UNSUPPORTED: of another format version. `why` gets a sentence that says what is
+ * wrong. (struct raft_peer_rules.check_entry) */
+enum status range_entry_check(const struct raft_entry *entry, struct buf *why) MUST_CHECK;
+
+/* ---- entry_kinds.c ---- */
+
+struct range_entry_type {
+    const char *name;
+    /* Whether the body can be applied, as far as its bytes tell: before the entry enters a log.
+     * CORRUPTION, UNSUPPORTED: `why` gets a sentence. */
+    enum status (*check)(struct slice body, struct buf *why);
+    /* Whether a round may hold nothing else, because it looks at the engine: what was applied
+     * before has to be there, and what comes behind has to find what it made. NULL: none is. */
+    bool (*alone)(struct slice body);
+    /* In the apply round of the entry, on every replica alike: a function of the replicated state
+     * and the body. One that does not fit the state is void, and changes nothing. What cannot be
+     * applied stops the process (range_apply_fail). */
+    void (*apply)(struct range_replica *replica, const struct raft_entry *entry, struct slice body);
+};
+
+/* NULL: commands, or a kind that this program does not know. */
+const struct range_entry_type *range_entry_type(enum range_entry_kind kind);
+
+/* ---- migration.c ---- */
+
+/* Of a worker. */
+struct range_worker_migrations {
+    uint64_t wanted; /* range whose replica is to go; 0: none */
+    uint32_t to;     /* worker */
+    uint64_t until_us;
+    uint64_t followed; /* range that has gone, and whose messages still come here; 0: none */
+};
+
+/* The worker's replica of the range is to go to another worker, if that is possible soon. False:
+ * another one is on its way. */
+bool range_migration_begin(struct range_worker *worker, uint64_t range_id, uint32_t to);
+/* What is next, at the end of every turn. */
+void range_migration_follow(struct range_worker *worker);
+
+/* ---- prefetch.c ---- */
+
+/* Hints, for loops over many replicas (raft.h, "Of thousands of groups"): first the replica, then
+ * its core, then what the core's next steps need. Each must have arrived before the next one. */
+void range_prefetch_replica(const struct range_replica *replica);
+void range_prefetch_core(const struct range_replica *replica);
+void range_prefetch_lists(const struct range_replica *replica);
+
+/* ---- ready.c ---- */
+
+void range_ready_take(struct range_worker *worker);
+void range_ready_synced(struct range_worker *worker);
+
+/* ---- room.c ---- */
+
+void range_room_set(struct range_worker *worker, enum range_room room, struct slice text);
+/* Whether the disk has room for what the message brings. */
+bool range_room_takes(const struct range_worker *worker, const struct raft_message *message);
+
+/* ---- snapshot_receive.c ---- */
+
+void range_snapshot_frame(struct range_worker *worker, uint64_t from_node, struct slice frame);
+/* The snapshot that the core wants next, if any, can be installed: those who were in its way have
+ * ended. False: one of them is busy; ask again. */
+bool range_snapshot_has_way(struct range_replica *replica);
+/* A ready work holds the snapshot that was received: adds the log's restart to its batch. */
+struct storage_batch *range_snapshot_stage(struct range_replica *replica,
+                                           const struct raft_snapshot *snapshot);
+/* The log batch of the work is durable: begins to install the snapshot, and releases the work when
+ * it is in. */
+void range_snapshot_install(const struct range_work *work);
+/* The turn's log batch is durable: births go on. */
+void range_snapshot_synced(struct range_worker *worker);
+
+/* ---- step.c ---- */
+
+void range_step_frame(struct range_worker *worker, uint64_t from_node, struct slice frame);
+void range_step_unreachable(struct range_worker *worker, uint64_t node_id);
+/* The range has a replica here now: it gets what was said to it before (early.c). */
+void range_step_early(struct range_worker *worker, uint64_t range_id);
+
+/* ---- tick.c ---- */
+
+/* Delivers the ticks that are due; once a turn. */
+void range_tick(struct range_worker *worker);
+
+/* ---- worker.c ---- */
+
+/* One allocation each. */
+struct range_whole_store {
+    struct range_store shared;
     struct range_promise promise;
     struct range_owners owners;
     struct range_spans spans;
     struct range_ids ids;
-    struct range_tombstones tombstones;
-    struct range_order_reports order_reports;
-    _Atomic size_t claim_bytes; /* of the locks for update of all its ranges */
-    _Atomic uint32_t version;   /* that every node of the cluster knows */
-    struct range_background background;
-    _Atomic bool visit_waits;      /* one worker waits for another (neighbour.h) */
-    _Atomic uint64_t history_held; /* no safe point passes it; UINT64_MAX: nobody holds it */
-    /* Held while a replica changes its worker, and while all are counted. */
-    pthread_mutex_t migrating;
-    uint32_t worker_count;
-    struct range_worker *workers[RANGE_WORKERS_MAX];
-    struct range_checksums checksums;
     struct range_fence fence;
+    struct range_background background;
     struct range_authorizer authorizer;
+    struct range_checksums checksums;
+    struct range_order_reports order_reports;
+    struct range_tombstones tombstones;
 };
 
-static inline struct range_worker *range_store_owner(struct range_store *store, uint64_t range_id) {
-    return store->workers[range_owners_get(&store->owners, range_id)];
-}
+struct range_whole_worker {
+    struct range_worker shared;
+    struct range_worker_applying applying;
+    struct range_worker_visits visits;
+    struct range_worker_clients clients;
+    struct range_load load;
+    struct range_worker_commands commands;
+    struct range_worker_rates rates;
+    struct range_stages stages;
+    struct range_worker_report report;
+    struct range_worker_activity activity;
+    struct range_worker_snapshots snapshots;
+    struct range_worker_outbox outbox;
+    struct range_worker_liveness liveness;
+    struct range_worker_lock_waits lock_waits;
+    struct range_worker_reads reads;
+    struct range_worker_effects effects;
+    struct range_worker_watches watches;
+    struct range_worker_comparing comparing;
+    struct range_worker_forgetting forgetting;
+    struct range_worker_splits splits;
+    struct range_worker_merges merges;
+    struct range_worker_orders orders;
+    struct range_worker_ready ready;
+    struct range_worker_creations creations;
+    struct range_worker_early early;
+    struct range_worker_ballots ballots;
+    struct range_worker_removals removals;
+    struct range_worker_migrations migrations;
+    struct range_worker_balance balance;
+};
 
 struct range_worker *range_worker_new(struct range_store *store, uint32_t index);
 void range_worker_free(struct range_worker *worker);
-/* Asserts the invariants of the worker and of all its ranges. For tests; slow. */
-void range_worker_check(const struct range_worker *worker);
 
 #endif

@@ -1,9 +1,10 @@
 /* The production driver of a worker: a thread that turns, syncs, and sleeps when nothing waits; and
  * the thread of the network, which takes turns for idle workers (store.h, "turns on the caller's
  * thread"). Who turns holds `turn_lock`. */
+#include "range/worker/worker.h"
+
 #include "base/assert.h"
 #include "range/metrics.h"
-#include "range/worker/worker.h"
 
 /* Such a turn serves few: more requests under way, or larger frames, are worth a thread that works
  * while the network goes on and gathers the next ones. */
@@ -65,7 +66,7 @@ void range_worker_run(struct range_worker *worker) {
 /* ---- turns on the caller's thread ---- */
 
 static bool worth_running_inline(const struct range_worker *worker) {
-    return !worker->stopped && worker->clients.pending_count <= INLINE_PENDING_MAX &&
+    return !worker->stopped && worker->clients->pending_count <= INLINE_PENDING_MAX &&
            atomic_load(&worker->queued_bytes) <= INLINE_BYTES_MAX &&
            worker->last_sync_us <= INLINE_SYNC_US_MAX;
 }

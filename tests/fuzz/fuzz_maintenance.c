@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "placement/state/backup.h"
 #include "range/formats/verdict.h"
-#include "range/node/fence.h"
+#include "range/node/internal.h"
 #include "range/unsafe_plan.h"
 #include "storage/memory/memory_engine.h"
 

@@ -3,7 +3,7 @@
  * configuration that the Raft core has then; one that does not is untouched. */
 #include "base/assert.h"
 #include "raft/membership/configuration.h"
-#include "range/admin/membership.h"
+#include "range/admin/internal.h"
 #include "range/formats/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "raft/message_codec.h"
 #include "range/formats/raft_frame.h"
-#include "range/worker/entry_check.h"
+#include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,7 +1,7 @@
 /* Descriptors, records, admin entries and snapshot frames: what is taken, and each thing that is
  * not. The bytes are spelled out, so a format that changes by accident shows as well. */
-#include "range/admin/membership.h"
-#include "range/worker/entry_kinds.h"
+#include "range/admin/internal.h"
+#include "range/worker/worker.h"
 #include "tests/range/harness/script.h"
 
 #define U64(number) number, 0, 0, 0, 0, 0, 0, 0

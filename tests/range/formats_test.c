@@ -1,8 +1,8 @@
 /* The bytes of requests, replies, frames and entries: what is read back, and what is refused. */
 #include "range/formats/entry.h"
-#include "range/gc/safe_point.h"
+#include "range/gc/internal.h"
 #include "range/maintenance.h"
-#include "range/worker/entry_check.h"
+#include "range/worker/worker.h"
 #include "tests/range/harness/solo.h"
 
 #define BYTES(text) \

@@ -1,6 +1,6 @@
 /* When a safe point is raised and to where, what its entry does, and when the engine hears of it.
  */
-#include "range/gc/safe_point.h"
+#include "range/gc/internal.h"
 #include "storage/engine_impl.h"
 #include "tests/range/harness/solo.h"
 
@@ -130,10 +130,10 @@ static void remove_with_fault(enum status fault) {
     solo_start();
     solo_write(solo_put_many('h', RANGE_SWEEP_APPLIED_MAX + 1, "1"));
     uint64_t last = put_and_delete("i");
-    solo_replica(SOLO_MIDDLE)->forgetting.sweep_safe_point = last;
+    solo_replica(SOLO_MIDDLE)->forgetting->sweep_safe_point = last;
     change(last, last, "h", "i");
     cr_assert(has_row("i") && state()->swept == 0 &&
-              solo_replica(SOLO_MIDDLE)->forgetting.sweep_safe_point == 0);
+              solo_replica(SOLO_MIDDLE)->forgetting->sweep_safe_point == 0);
     solo.peers_held = true;
     change(last, last, "i", "i");
     solo.peers_held = false;
@@ -197,7 +197,7 @@ Test(range_history, the_engine_hears_nothing_while_the_range_is_hashed) {
 Test(range_history, space_is_reclaimed_once_when_much_was_written_and_all_is_old) {
     solo_start();
     uint64_t last = solo_write(solo_put("h", "1"));
-    solo_replica(SOLO_MIDDLE)->forgetting.written_bytes = 8u << 20;
+    solo_replica(SOLO_MIDDLE)->forgetting->written_bytes = 8u << 20;
     solo_safe_point(SOLO_MIDDLE, last - 1);
     sync_and_tick();
     cr_assert_eq(told.reclaims, 0);
@@ -239,14 +239,14 @@ Test(range_history, a_range_rests_when_all_is_old_and_wakes_with_a_deletion) {
         cr_assert(has_row("h"));
         solo_run_us(SOLO_SECOND_US);
         cr_assert(!has_row("h") && state()->swept >= last);
-        cr_assert(list_empty(&solo_replica(SOLO_MIDDLE)->forgetting.in_due));
+        cr_assert(list_empty(&solo_replica(SOLO_MIDDLE)->forgetting->in_due));
     }
-    uint64_t asked = solo.worker->commands.asked;
+    uint64_t asked = solo.worker->oracle.asked;
     solo_depose(SOLO_MIDDLE);
     solo_elect(SOLO_MIDDLE);
-    cr_assert(list_empty(&solo_replica(SOLO_MIDDLE)->forgetting.in_due));
+    cr_assert(list_empty(&solo_replica(SOLO_MIDDLE)->forgetting->in_due));
     solo_run_us(SOLO_SECOND_US);
-    cr_assert_eq(solo.worker->commands.asked, asked);
+    cr_assert_eq(solo.worker->oracle.asked, asked);
 }
 
 Test(range_history, a_lock_a_reader_and_an_old_version_hold_the_safe_point) {
@@ -353,8 +353,8 @@ static void search_with_fault(enum status fault) {
     prepare_long_search();
     solo_run_us(STEP_US);
     range_forget_gained(solo_replica(SOLO_MIDDLE));
-    cr_assert(solo_replica(SOLO_MIDDLE)->forgetting.sweep_safe_point == 0 &&
-              solo_replica(SOLO_MIDDLE)->forgetting.last_deletion_ts == UINT64_MAX);
+    cr_assert(solo_replica(SOLO_MIDDLE)->forgetting->sweep_safe_point == 0 &&
+              solo_replica(SOLO_MIDDLE)->forgetting->last_deletion_ts == UINT64_MAX);
     range_forget_follow(solo_replica(SOLO_MIDDLE));
     memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, fault);
     solo.now_us += SOLO_TICK_US;
@@ -386,7 +386,7 @@ Test(range_history, a_follower_leaves_history_to_its_leader) {
                                   .kind = RAFT_MSG_HEARTBEAT, .term = 50, .commit = last_index()});
     solo_settle();
     SOLO_EXPECT(reply, RANGE_REPLY_OK);
-    cr_assert(list_empty(&solo_replica(SOLO_MIDDLE)->forgetting.in_due));
+    cr_assert(list_empty(&solo_replica(SOLO_MIDDLE)->forgetting->in_due));
 }
 
 Test(range_history, a_search_keeps_to_its_range) {
@@ -407,7 +407,7 @@ Test(range_history, a_range_that_searches_long_lets_the_others_in) {
 Test(range_history, a_range_that_waits_for_its_entry_lets_the_others_in) {
     start_with_retention();
     solo_write(solo_put("a", "1"));
-    solo_replica(SOLO_LEFT)->forgetting.proposed_index = UINT64_MAX;
+    solo_replica(SOLO_LEFT)->forgetting->proposed_index = UINT64_MAX;
     put_and_delete("h");
     solo_run_us(2 * SOLO_SECOND_US);
     cr_assert(!has_row("h"));
@@ -421,7 +421,7 @@ Test(range_history, the_engine_is_asked_for_a_sync_by_the_oldest_safe_point_that
         solo_replica(SOLO_LEFT)->applied.last_commit_ts = 50;
     range_forget_follow(solo_replica(SOLO_LEFT));
     solo_run_us(SOLO_SECOND_US / 2 + SOLO_TICK_US);
-    cr_assert_eq(solo_replica(SOLO_MIDDLE)->forgetting.engine_safe_point, 50);
+    cr_assert_eq(solo_replica(SOLO_MIDDLE)->forgetting->engine_safe_point, 50);
 }
 
 Test(range_history, a_safe_point_whose_entry_was_refused_is_proposed_again) {
@@ -448,9 +448,9 @@ Test(range_history, a_check_holds_the_safe_point_of_keys_that_were_split_off) {
         solo_safe_point(ids[i], 50);
     solo_run_us(2 * SOLO_SECOND_US);
     for (size_t i = 0; i < SOLO_COUNT(ids); i++)
-        cr_assert_eq(solo_replica(ids[i])->forgetting.engine_safe_point, i < 2 ? 0 : 50);
+        cr_assert_eq(solo_replica(ids[i])->forgetting->engine_safe_point, i < 2 ? 0 : 50);
     cr_assert(range_store_work(solo.store));
     solo_run_us(2 * SOLO_TICK_US);
     for (size_t i = 0; i < SOLO_COUNT(ids); i++)
-        cr_assert_eq(solo_replica(ids[i])->forgetting.engine_safe_point, 50);
+        cr_assert_eq(solo_replica(ids[i])->forgetting->engine_safe_point, 50);
 }

@@ -2,8 +2,8 @@
  * here: no more, or not yet. */
 #include "raft/internal.h"
 #include "raft/message_codec.h"
-#include "range/repair/unsafe_recovery.h"
-#include "range/replica/stray.h"
+#include "range/repair/internal.h"
+#include "range/replica/internal.h"
 #include "tests/range/harness/script.h"
 #include "txn/locks/locks.h"
 
@@ -118,23 +118,23 @@ Test(range_change_rules, a_joint_configuration_is_left_after_a_transfer_that_fai
 
 Test(range_change_rules, what_is_known_of_a_replica_moves_with_its_place) {
     struct range_replica *leader = leader_of("vvvv");
-    leader->transfer.offered = 1u << 3;
-    leader->transfer.returned = 1u << 1 | 1u << 2;
+    leader->figures.drain_offered = 1u << 3;
+    leader->transfer->returned = 1u << 1 | 1u << 2;
     change(leader, RANGE_REMOVE, 2);
     change(leader, RANGE_ADD_LEARNER, 5);
-    cr_assert(leader->transfer.offered == 1u << 2 && leader->transfer.returned == 1u << 1);
+    cr_assert(leader->figures.drain_offered == 1u << 2 && leader->transfer->returned == 1u << 1);
 }
 
 Test(range_change_rules, the_node_of_every_replica_gets_beats) {
     solo.config.quiesce_ticks = 15;
     script_restart();
     struct range_replica *follower = script_follower(2, "c", "m");
-    cr_assert_not_null(idmap_get(&follower->worker->outbox.peers, 3));
+    cr_assert_not_null(idmap_get(&follower->worker->outbox->peers, 3));
     script_change(follower, (struct range_replica_change){RANGE_ADD_LEARNER, 4}, CONF);
-    cr_assert_not_null(idmap_get(&follower->worker->outbox.peers, 4));
+    cr_assert_not_null(idmap_get(&follower->worker->outbox->peers, 4));
     cr_assert(range_migration_begin(follower->worker, 2, 1));
     script_run();
-    cr_assert_not_null(idmap_get(&solo.store->workers[1]->outbox.peers, 4));
+    cr_assert_not_null(idmap_get(&solo.store->workers[1]->outbox->peers, 4));
 }
 
 Test(range_change_rules, a_leader_that_is_not_listed_yet_is_answered) {
@@ -178,8 +178,8 @@ Test(range_change_rules, one_may_go_with_work_on_its_way_to_the_disk_and_the_eng
     cr_assert_eq(raft_start_election(follower->raft, RAFT_CAMPAIGN_TRANSFER), STATUS_OK);
     range_replica_touch(follower);
     range_ready_take(follower->worker);
-    cr_assert(follower->unsynced && follower->worker->apply.job_count == 1);
-    list_push_back(&follower->worker->liveness.waking, &follower->waking.in_waking);
+    cr_assert(follower->unsynced && follower->worker->applying->job_count == 1);
+    list_push_back(&follower->worker->liveness->waking, &follower->waking->in_waking);
     script_remove(follower);
 }
 
@@ -304,7 +304,7 @@ Test(range_change_rules, a_write_in_the_log_of_a_removed_leader_is_unknown_and_n
     solo.silent[2] = solo.silent[3] = true;
     const struct range_reply *reply = script_put(leader, "d");
     script_remove(leader);
-    cr_assert(reply->code == RANGE_REPLY_UNKNOWN && leader->worker->load.pace.queued == 0);
+    cr_assert(reply->code == RANGE_REPLY_UNKNOWN && leader->worker->load->pace.queued == 0);
 }
 
 /* ---- collecting tombstones ---- */
@@ -329,11 +329,11 @@ Test(range_change_rules, a_tombstone_goes_after_three_confirmations_of_its_own) 
         script_remove(script_follower(id, "c", "m"));
         cr_assert(outlasts(script_find(id), 2));
         struct range_worker *worker = script_find(id)->worker;
-        worker->report.sampled = &script_find(id)->in_all;
+        worker->report->sampled = &script_find(id)->in_all;
         cr_assert_not(outlasts(script_find(id), 1));
-        cr_assert_eq(worker->report.sampled, &worker->all);
+        cr_assert_eq(worker->report->sampled, &worker->all);
     }
-    cr_assert_eq(solo.store->owners.by_range.count, 0);
+    cr_assert_eq(solo.store->owners->by_range.count, 0);
     script_restart();
     cr_assert_null(script_find(2));
 }
@@ -343,15 +343,15 @@ Test(range_change_rules, a_tombstone_stays_while_a_later_replica_may_be_coming) 
     struct list_node ballot;
     uint64_t holder;
     script_remove(replica);
-    cr_assert(range_spans_take(&solo.store->spans, 2, BYTES('c'), BYTES('m'), &holder));
+    cr_assert(range_spans_take(solo.store->spans, 2, BYTES('c'), BYTES('m'), &holder));
     cr_assert(outlasts(replica, 3));
-    range_spans_release(&solo.store->spans, 2);
-    list_push_back(&replica->worker->ballots.cast, &ballot);
+    range_spans_release(solo.store->spans, 2);
+    list_push_back(&replica->worker->ballots->cast, &ballot);
     cr_assert(outlasts(replica, 0));
     list_remove(&ballot);
-    range_owners_move(&solo.store->owners, 2, 1);
+    range_owners_move(solo.store->owners, 2, 1);
     cr_assert(outlasts(replica, 0));
-    range_owners_set(&solo.store->owners, 2, 1);
+    range_owners_set(solo.store->owners, 2, 1);
     cr_assert_not(outlasts(replica, 0));
     script_restart();
     cr_assert_not_null(script_find(2), "the record was the other worker's");
@@ -381,9 +381,9 @@ Test(range_change_rules, an_early_message_reaches_the_newborn_or_nobody) {
     script_hear(3, 2, MESSAGE(HEARTBEAT));
     struct range_replica *replica = script_create(script_range(2, "c", "m", "vvv"));
     cr_assert_eq(raft_leader(replica->raft), REPLICA(3));
-    cr_assert(list_empty(&replica->worker->early.oldest));
+    cr_assert(list_empty(&replica->worker->early->oldest));
     script_hear(4, 4, MESSAGE(HEARTBEAT));
-    range_owners_set(&solo.store->owners, 4, 1); /* as a split does */
+    range_owners_set(solo.store->owners, 4, 1); /* as a split does */
     script_jump(ELECTION_US);
     cr_assert_null(script_sent(4, RAFT_MSG_HEARTBEAT_RESPONSE));
 }
@@ -428,7 +428,7 @@ Test(range_change_rules, a_removal_during_a_disk_write_is_not_taken_for_durable)
     struct range_worker *worker = replica->worker;
     range_remove_begin(replica);
     range_remove_durable(worker);
-    cr_assert(range_spans_holds(&solo.store->spans, 2) && !range_replica_is_idle(replica));
+    cr_assert(range_spans_holds(solo.store->spans, 2) && !range_replica_is_idle(replica));
     script_forget();
     script_hear(3, 2, MESSAGE(VOTE)); /* it comes before the deletion is staged */
     cr_assert(replica->life == RANGE_TOMBSTONE && solo.sent_count == 0);
@@ -437,7 +437,7 @@ Test(range_change_rules, a_removal_during_a_disk_write_is_not_taken_for_durable)
 /* ---- unsafe recovery ---- */
 
 static void fence(uint64_t node) {
-    cr_assert_eq(range_fence_add(&solo.store->fence, solo.engine, node), STATUS_OK);
+    cr_assert_eq(range_fence_add(solo.store->fence, solo.engine, node), STATUS_OK);
     solo.silent[node] = true;
 }
 
@@ -500,7 +500,7 @@ Test(range_change_rules, the_only_survivor_does_not_apply_its_removal) {
     for (size_t i = 0; i < COUNT(rows); i++) {
         struct range_descriptor before = script_range(2, "", "", rows[i].before),
                                 after = script_range(2, "", "", rows[i].after);
-        cr_assert_eq(range_fence_strands(&solo.store->fence, &before, &after), rows[i].strands);
+        cr_assert_eq(range_fence_strands(solo.store->fence, &before, &after), rows[i].strands);
     }
     struct range_replica *replica = leader_of("vv");
     solo.silent[2] = true;
@@ -517,7 +517,7 @@ Test(range_change_rules, a_fence_takes_the_majority_of_either_half) {
     for (size_t i = 0; i < COUNT(taken) + COUNT(kept); i++) {
         struct range_descriptor descriptor =
             script_range(2, "", "", i < COUNT(taken) ? taken[i] : kept[i - COUNT(taken)]);
-        cr_assert_eq(range_fence_takes_majority(&solo.store->fence, &descriptor), i < COUNT(taken));
+        cr_assert_eq(range_fence_takes_majority(solo.store->fence, &descriptor), i < COUNT(taken));
     }
 }
 
@@ -575,7 +575,7 @@ Test(range_change_rules, outgoing_survivors_stay_only_when_nobody_else_would) {
     for (size_t i = 0; i < COUNT(rows); i++) {
         struct range_descriptor made = script_range(2, "", "", rows[i][0]),
                                 expected = script_range(2, "", "", rows[i][1]);
-        cr_assert_eq(range_fence_keep_survivors(&solo.store->fence, &made), i == 0);
+        cr_assert_eq(range_fence_keep_survivors(solo.store->fence, &made), i == 0);
         cr_assert(range_descriptor_equal(&made, &expected));
     }
 }

@@ -5,7 +5,6 @@
 
 #include "base/log.h"
 #include "raft/message_codec.h"
-#include "range/admin/membership.h"
 #include "range/formats/raft_frame.h"
 #include "range/formats/record.h"
 #include "range/formats/snapshot.h"
@@ -93,7 +92,7 @@ static uint64_t replica_on(struct cluster *cluster, uint64_t node) {
     return id;
 }
 
-/* Rows that the ranges of a worker share name gone replicas for a while: positions.h, P3. */
+/* Rows that the ranges of a worker share name gone replicas for a while: positions.c, P3. */
 static bool is_shared_row(enum storage_family family, struct slice key) {
     return family == STORAGE_RAFT && key.len == 3 && key.data[0] == 'p';
 }
@@ -359,7 +358,7 @@ Test(range_members, tombstone_knows_what_the_notice_said) {
     cluster_run_us(cluster, SECOND / 10);
     const struct range_replica *tombstone = range_worker_find_any(worker, 1);
     cr_assert(tombstone && tombstone->life == RANGE_TOMBSTONE);
-    cr_assert_eq(tombstone->removal.committed.index, notice.committed.index);
+    cr_assert_eq(tombstone->removed_at.index, notice.committed.index);
     range_descriptor_done(&notice.descriptor);
     buf_done(&frame);
     cluster_free(cluster);

@@ -96,19 +96,19 @@ Test(range_order_rules, stands_while_it_is_repeated_to_the_same_leadership) {
     for (int i = 0; i < 2; i++) {
         order(ORDER(LEAD, 1));
         script_jump(SILENCE_US - 2 * TICK_US);
-        cr_assert_not_null(leader->orders.standing);
+        cr_assert_not_null(leader->orders->standing);
     }
     script_jump(2 * TICK_US);
-    cr_assert_null(leader->orders.standing);
+    cr_assert_null(leader->orders->standing);
     for (int again = 1; again >= 0; again--) {
         order(ORDER(LEAD, 1));
         script_follow(leader, 2);
         if (again) script_elect(leader);
         script_pass(TICK_US);
-        cr_assert_null(leader->orders.standing);
+        cr_assert_null(leader->orders->standing);
     }
     range_orders_take(leader->worker, ORDER(LEAD, 1));
-    cr_assert_null(leader->orders.standing);
+    cr_assert_null(leader->orders->standing);
 }
 
 Test(range_order_rules, a_split_keeps_its_key_and_happens_once) {
@@ -159,7 +159,7 @@ Test(range_order_rules, leadership_is_not_offered_to_who_lags) {
         for (uint32_t i = 0; i < RANGE_PROMOTE_LAG_MAX + more; i++)
             script_put(leader, "d");
         order(ORDER(LEAD, 2));
-        cr_assert_eq(leader->transfer.to_node, more ? 0 : 2);
+        cr_assert_eq(leader->offered_to_node, more ? 0 : 2);
     }
 }
 
@@ -225,7 +225,7 @@ Test(range_order_rules, a_transfer_is_answered_when_it_is_known_who_leads) {
         cr_assert(reply->code == UNANSWERED && range_replica_leader_node(leader) == 2);
         script_follow(leader, winner);
         cr_assert_eq(reply->code, winner == 2 ? RANGE_REPLY_OK : RANGE_REPLY_NOT_LEADER);
-        cr_assert_eq(script_elect(leader)->transfer.to_node, 0);
+        cr_assert_eq(script_elect(leader)->offered_to_node, 0);
     }
 }
 
@@ -237,7 +237,7 @@ Test(range_order_rules, only_a_leader_transfers_and_only_to_another_voter) {
     script_forget();
     range_transfer_to_node(leader->worker, 2, 3);
     script_run();
-    cr_assert(leader->transfer.to_node == 0 && solo.sent_count == 0);
+    cr_assert(leader->offered_to_node == 0 && solo.sent_count == 0);
 }
 
 Test(range_order_rules, nobody_who_is_on_the_way_out_is_asked_to_lead) {
@@ -250,9 +250,9 @@ Test(range_order_rules, nobody_who_is_on_the_way_out_is_asked_to_lead) {
     for (uint64_t node = 2; node <= 4; node++)
         script_progress(leader, node)->recently_active = true;
     range_transfer_to_node(leader->worker, 2, 2);
-    cr_assert(leader->descriptor.joint && leader->transfer.to_node == 0);
+    cr_assert(leader->descriptor.joint && leader->offered_to_node == 0);
     range_transfer_drain(leader->worker);
-    cr_assert_eq(leader->transfer.to_node, 4);
+    cr_assert_eq(leader->offered_to_node, 4);
 }
 
 /* ---- draining ---- */
@@ -290,19 +290,19 @@ Test(range_order_rules, draining_tries_the_others_in_turn) {
     script_pass(RETRY_US + 7 * TICK_US);
     script_forget();
     cr_assert_eq(drain_once(), 2, "node 3 has handed it back");
-    cr_assert_not(leader->transfer.given_up);
+    cr_assert_not(leader->figures.drain_given_up);
 }
 
 Test(range_order_rules, draining_gives_up_when_all_have_handed_it_back) {
     struct range_drain drain;
     hand_back(drain_once());
     hand_back(drain_once());
-    cr_assert(drain_once() == 0 && leader->transfer.given_up);
+    cr_assert(drain_once() == 0 && leader->figures.drain_given_up);
     range_drain_begin(&drain, solo.store, UINT64_MAX);
     range_drain_step(&drain, solo.now_us);
     cr_assert(drain.kept == 1 && drain.left == 0);
     range_transfer_forget_returns(leader->worker);
-    cr_assert(!leader->transfer.given_up && drain_once() == 2);
+    cr_assert(!leader->figures.drain_given_up && drain_once() == 2);
 }
 
 Test(range_order_rules, draining_gives_a_silent_voter_its_time) {
@@ -313,11 +313,11 @@ Test(range_order_rules, draining_gives_a_silent_voter_its_time) {
         solo.silent[2] = true;
         script_progress(leader, 2)->recently_active = script_progress(leader, 3)->recently_active =
             false;
-        cr_assert(drain_once() == 0 && !leader->transfer.given_up);
+        cr_assert(drain_once() == 0 && !leader->figures.drain_given_up);
         script_jump(ELECTION_US);
-        cr_assert(drain_once() == 0 && leader->transfer.given_up == returned);
+        cr_assert(drain_once() == 0 && leader->figures.drain_given_up == returned);
         script_follow(leader, 2);
-        cr_assert_not(leader->transfer.given_up);
+        cr_assert_not(leader->figures.drain_given_up);
     }
 }
 

@@ -3,7 +3,6 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
-#include "range/stats/rates.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"
 

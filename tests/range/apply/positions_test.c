@@ -1,11 +1,10 @@
-/* Apply states that share a row (range/apply/positions.h): none is lost, and none is taken for
+/* Apply states that share a row (range/apply/positions.c): none is lost, and none is taken for
  * another's.
  */
 #include <criterion/criterion.h>
 
 #include "base/codec.h"
 #include "base/log.h"
-#include "range/apply/positions.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"
 

@@ -47,7 +47,7 @@ static enum status propose(uint64_t check_id) {
 
 static struct range_checksum result_of(uint64_t node, uint64_t check_id) {
     struct range_checksum result = {0};
-    range_checksums_get(&cluster_store(cluster, node)->checksums, check_id, &result);
+    range_checksums_get(cluster_store(cluster, node)->checksums, check_id, &result);
     range_descriptor_done(&result.descriptor);
     return result;
 }

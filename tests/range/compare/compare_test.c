@@ -139,7 +139,7 @@ Test(range_compare, a_replica_that_cannot_read_is_named) {
 }
 
 static bool hashes(void *node) {
-    return range_checksums_paced(&cluster_store(cluster, *(uint64_t *)node)->checksums) > 0;
+    return range_checksums_paced(cluster_store(cluster, *(uint64_t *)node)->checksums) > 0;
 }
 
 /* The replica misses the verdict, and its own finding is about data that it has no more. */

@@ -3,8 +3,6 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "range/gc/safe_point.h"
-#include "range/snapshot/snapshot_send.h"
 #include "range/worker/worker.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
@@ -152,7 +150,7 @@ Test(range_forget, engines_hear_of_durable_safe_points_only) {
         if (i % 40 == 0) write_key(cluster, "a", TXN_OP_PUT, "");
         cluster_run_us(cluster, 500);
         for (uint64_t node = 1; node <= 3; node++) {
-            told = replica_on(cluster, node)->forgetting.engine_safe_point;
+            told = replica_on(cluster, node)->forgetting->engine_safe_point;
             cr_assert_leq(told, durable_safe_point(cluster, node));
         }
     }
@@ -172,7 +170,8 @@ Test(range_forget, migration_neither_hastens_nor_loses_a_safe_point) {
         cluster_run_us(cluster, 1000);
         for (uint64_t node = 1; node <= 3; node++) {
             const struct range_replica *replica = replica_on(cluster, node);
-            cr_assert_leq(replica->forgetting.engine_safe_point, durable_safe_point(cluster, node));
+            cr_assert_leq(replica->forgetting->engine_safe_point,
+                          durable_safe_point(cluster, node));
             if (i < 1500 && i % 30 == 0)
                 migrations += range_migration_begin(replica->worker, 1, 1 - replica->worker->index);
         }
@@ -222,14 +221,14 @@ Test(range_forget, a_snapshot_under_way_holds_the_engine_back) {
     cluster_run_us(cluster, SECOND / 5);
     cr_assert(range_snapshot_reads(replica_on(cluster, leader)->worker,
                                    &replica_on(cluster, leader)->descriptor));
-    uint64_t told = replica_on(cluster, leader)->forgetting.engine_safe_point;
+    uint64_t told = replica_on(cluster, leader)->forgetting->engine_safe_point;
     for (int i = 0; i < 20; i++) {
         write_key(cluster, "a", TXN_OP_PUT, "");
         cluster_run_us(cluster, SECOND / 10);
     }
     const struct range_replica *replica = replica_on(cluster, leader);
     cr_assert_gt(replica->range_state.safe_point, told);
-    cr_assert_eq(replica->forgetting.engine_safe_point, told);
+    cr_assert_eq(replica->forgetting->engine_safe_point, told);
     cluster_drop_snapshots(cluster, false);
     cr_assert(cluster_converge(cluster, 20 * SECOND));
     cluster_free(cluster);
@@ -258,7 +257,7 @@ Test(range_forget, a_search_that_was_disturbed_leaves_nothing) {
         write_many(cluster, TXN_OP_PUT, i, 100);
         write_many(cluster, TXN_OP_DELETE, i, 100);
     }
-    while (replica_on(cluster, leader)->forgetting.sweep_safe_point == 0)
+    while (replica_on(cluster, leader)->forgetting->sweep_safe_point == 0)
         cluster_run_us(cluster, 1000);
     cluster_isolate(cluster, other, true);
     range_store_transfer(cluster_store(cluster, leader), 1, other);
@@ -317,7 +316,7 @@ Test(range_forget, deletions_that_came_with_a_snapshot_are_swept) {
     }
     cluster_isolate(cluster, follower, false);
     cr_assert(cluster_converge(cluster, SECOND));
-    cr_assert_neq(replica_on(cluster, follower)->snapshots.finished, 0);
+    cr_assert_neq(replica_on(cluster, follower)->snapshots->finished, 0);
     for (int i = 0; i < 10 && cluster_wait_leader(cluster, 1) != follower; i++) {
         range_store_transfer(cluster_store(cluster, cluster_leader(cluster, 1)), 1, follower);
         cluster_run_us(cluster, SECOND / 20);
@@ -338,7 +337,7 @@ Test(range_forget, goes_on_beside_a_range_that_is_stuck) {
     struct cluster *cluster = cluster_new(&config);
     struct buf command = cluster_put(cluster_key(2, "a"), SLICE_LITERAL("value"));
     cr_assert_eq(cluster_write(cluster, 2, slice_from_buf(&command)).result, TXN_DONE);
-    range_worker_find(replica_on(cluster, 1)->worker, 2)->admin.exclusive_index = UINT64_MAX;
+    range_worker_find(replica_on(cluster, 1)->worker, 2)->exclusive_index = UINT64_MAX;
     write_key(cluster, "a", TXN_OP_PUT, "");
     cluster_run_us(cluster, 4 * SECOND);
     cr_assert_gt(replica_on(cluster, 1)->range_state.safe_point, 0);

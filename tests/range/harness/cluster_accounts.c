@@ -4,12 +4,12 @@
 #include "range/worker/worker.h"
 
 static struct range_pending *pending_at(const struct range_worker *worker, size_t i) {
-    return CONTAINER_OF(worker->clients.deadlines.entries[i].node, struct range_pending, deadline);
+    return CONTAINER_OF(worker->clients->deadlines.entries[i].node, struct range_pending, deadline);
 }
 
 /* Takes the references of all pending requests away, finds none left, and gives them back. */
 static void check_references(struct range_worker *worker) {
-    struct range_worker_clients *clients = &worker->clients;
+    struct range_worker_clients *clients = worker->clients;
     size_t held_bytes = 0;
     for (size_t i = 0; i < clients->deadlines.count; i++) {
         const struct range_pending *pending = pending_at(worker, i);
@@ -32,69 +32,69 @@ static void check_references(struct range_worker *worker) {
 static void check_pendings(const struct range_worker *worker) {
     uint32_t watches = 0, lock_waits = 0;
     size_t wait_bytes = 0;
-    for (size_t i = 0; i < worker->clients.deadlines.count; i++) {
+    for (size_t i = 0; i < worker->clients->deadlines.count; i++) {
         const struct range_pending *pending = pending_at(worker, i);
         const struct range_replica *replica = pending->replica;
         ASSERT(replica->worker == worker && replica->raft && !list_empty(&pending->link));
         ASSERT(!range_pending_in_log(pending) || !pending->frame);
         ASSERT((pending->lock != NULL) == (pending->state >= RANGE_PENDING_LOCKED_COMMAND));
         ASSERT(pending->frame || !pending->bytes.data); /* what it borrows is kept */
-        ASSERT(list_empty(&replica->lock_waits.waiting) ||
-               !list_empty(&replica->lock_waits.in_waited));
-        ASSERT(list_empty(&replica->update_locks.waiting) ||
-               !list_empty(&replica->update_locks.in_claimed));
+        ASSERT(list_empty(&replica->lock_waits->waiting) ||
+               !list_empty(&replica->lock_waits->in_waited));
+        ASSERT(list_empty(&replica->update_locks->waiting) ||
+               !list_empty(&replica->update_locks->in_claimed));
         watches += pending->state == RANGE_PENDING_WATCH;
         lock_waits += pending->lock != NULL;
         if (pending->state == RANGE_PENDING_LOCKED_COMMAND) wait_bytes += pending->bytes.len;
     }
-    ASSERT_CMP(worker->watches.count, ==, watches);
-    ASSERT_CMP(worker->lock_waits.count, ==, lock_waits);
-    ASSERT_CMP(worker->lock_waits.bytes, ==, wait_bytes);
-    ASSERT((worker->clients.free_count == 0) == (worker->clients.free_pendings == NULL));
+    ASSERT_CMP(worker->clients->watch_count, ==, watches);
+    ASSERT_CMP(worker->clients->lock_wait_count, ==, lock_waits);
+    ASSERT_CMP(worker->clients->lock_wait_bytes, ==, wait_bytes);
+    ASSERT((worker->clients->free_count == 0) == (worker->clients->free_pendings == NULL));
 }
 
 /* Nothing that was said stays behind, nor does a session that nothing is under way of. */
 static void check_flushed(const struct range_worker *worker) {
-    for (struct idmap_node *node = NULL; (node = idmap_next(&worker->clients.by_session, node));) {
+    for (struct idmap_node *node = NULL; (node = idmap_next(&worker->clients->by_session, node));) {
         const struct range_client *client = CONTAINER_OF(node, struct range_client, by_session);
         ASSERT(client->frame.len == 0 && (client->refs > 0 || !list_empty(&client->in_dirty)));
     }
-    ASSERT(list_empty(&worker->outbox.dirty) && list_empty(&worker->report.stale));
+    ASSERT(list_empty(&worker->outbox->dirty) && list_empty(&worker->report->stale));
     ASSERT_CMP(storage_batch_count(worker->apply.batch), ==, 0);
-    ASSERT(worker->ready.work_count == 0 || worker->log_needs_sync);
+    ASSERT(worker->ready->work_count == 0 || worker->log_needs_sync);
 }
 
 static void check_oracle(const struct range_worker *worker) {
-    const struct range_worker_commands *commands = &worker->commands;
-    ASSERT_CMP(commands->asked - commands->answered, ==, commands->oracle_asked ? 1 : 0);
-    ASSERT(commands->oracle_asked || !commands->time_wanted);
-    LIST_FOR_EACH (node, &worker->reads.timed) {
+    const struct range_worker_commands *commands = worker->commands;
+    ASSERT_CMP(worker->oracle.asked - worker->oracle.answered, ==, commands->oracle_asked ? 1 : 0);
+    ASSERT(commands->oracle_asked || !worker->oracle.time_wanted);
+    LIST_FOR_EACH (node, &worker->reads->timed) {
         const struct range_pending *pending = range_pending_of(node);
         ASSERT(pending->replica->worker == worker && pending->replica->leads);
-        ASSERT_CMP(pending->answer, <=, commands->asked + commands->time_wanted);
+        ASSERT_CMP(pending->answer, <=, worker->oracle.asked + worker->oracle.time_wanted);
     }
 }
 
 /* No wake-up is lost. */
 static void check_woken(const struct range_replica *replica) {
     ASSERT(!raft_has_ready(replica->raft) || !list_empty(&replica->in_touched));
-    ASSERT(!replica->unsynced || replica->worker->ready.work_count > 0);
-    LIST_FOR_EACH (node, &replica->reads.indexed)
-        ASSERT(replica->worker->reads.left ||
+    ASSERT(!replica->unsynced || replica->worker->ready->work_count > 0);
+    LIST_FOR_EACH (node, &replica->reads->indexed)
+        ASSERT(replica->worker->reads->left ||
                range_pending_of(node)->index > replica->applied.applied.index);
-    LIST_FOR_EACH (node, &replica->watches.waiting) {
+    LIST_FOR_EACH (node, &replica->watches->waiting) {
         const struct range_pending *watch = range_pending_of(node);
         ASSERT(replica->leads);
-        ASSERT(!list_empty(&replica->watches.in_changed) ||
+        ASSERT(!list_empty(&replica->watches->in_changed) ||
                (watch->looked && watch->seen >= range_closed_ts(replica)));
     }
-    LIST_FOR_EACH (node, &replica->admin.requests)
+    LIST_FOR_EACH (node, &replica->admin->requests)
         ASSERT_CMP(range_pending_of(node)->id.index, >, replica->applied.applied.index);
 }
 
 /* History is looked after by the leader, and the engine gets to hear of the safe point. */
 static void check_forgetting(const struct range_replica *replica) {
-    const struct range_replica_forgetting *forgetting = &replica->forgetting;
+    const struct range_replica_forgetting *forgetting = replica->forgetting;
     uint64_t safe_point = replica->range_state.safe_point;
     if (!replica->leads || replica->worker->store->config.retention_ms == 0)
         ASSERT(list_empty(&forgetting->in_due));
@@ -111,29 +111,30 @@ static void check_forgetting(const struct range_replica *replica) {
 static void check_members(const struct range_worker *worker, const struct list_node *list,
                           size_t offset) {
     LIST_FOR_EACH (node, list) {
-        const struct range_replica *replica = (const void *)((const char *)node - offset);
+        const struct range_whole_replica *whole = (const void *)((const char *)node - offset);
+        const struct range_replica *replica = &whole->shared;
         ASSERT(node->next->prev == node && replica->worker == worker && replica->raft);
     }
 }
 
 #define CHECK_MEMBERS(worker, list, link) \
-    check_members(worker, &(worker)->list, offsetof(struct range_replica, link))
+    check_members(worker, &(worker)->list, offsetof(struct range_whole_replica, link))
 
 void cluster_check_accounts(struct range_worker *worker) {
     check_references(worker);
     check_pendings(worker);
     check_flushed(worker);
     check_oracle(worker);
-    CHECK_MEMBERS(worker, awake, in_awake);
-    CHECK_MEMBERS(worker, commands.waiting, commands.in_waiting);
-    CHECK_MEMBERS(worker, reads.reading, reads.in_reading);
-    CHECK_MEMBERS(worker, watches.changed, watches.in_changed);
-    CHECK_MEMBERS(worker, lock_waits.waited, lock_waits.in_waited);
-    CHECK_MEMBERS(worker, liveness.waking, waking.in_waking);
-    CHECK_MEMBERS(worker, forgetting.due, forgetting.in_due);
-    CHECK_MEMBERS(worker, forgetting.busy, forgetting.in_due);
-    CHECK_MEMBERS(worker, forgetting.unsynced, forgetting.in_publishing);
-    CHECK_MEMBERS(worker, forgetting.synced, forgetting.in_publishing);
+    CHECK_MEMBERS(worker, awake, shared.in_awake);
+    CHECK_MEMBERS(worker, commands->waiting, commands.in_waiting);
+    CHECK_MEMBERS(worker, reads->reading, reads.in_reading);
+    CHECK_MEMBERS(worker, watches->changed, watches.in_changed);
+    CHECK_MEMBERS(worker, lock_waits->waited, lock_waits.in_waited);
+    CHECK_MEMBERS(worker, liveness->waking, waking.in_waking);
+    CHECK_MEMBERS(worker, forgetting->due, forgetting.in_due);
+    CHECK_MEMBERS(worker, forgetting->busy, forgetting.in_due);
+    CHECK_MEMBERS(worker, forgetting->unsynced, forgetting.in_publishing);
+    CHECK_MEMBERS(worker, forgetting->synced, forgetting.in_publishing);
     LIST_FOR_EACH (node, &worker->all) {
         const struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_all);
         if (replica->life != RANGE_ACTIVE) continue;

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "raft/internal.h"
 #include "raft/message_codec.h"
-#include "range/admin/membership.h"
+#include "range/admin/internal.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/range/harness/cluster.h"

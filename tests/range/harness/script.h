@@ -7,10 +7,10 @@
 #ifndef FLOTILLA_TESTS_RANGE_SCRIPT_H
 #define FLOTILLA_TESTS_RANGE_SCRIPT_H
 
-#include "range/core/replica_state.h"
 #include "range/formats/entry.h"
 #include "range/formats/raft_frame.h"
 #include "range/formats/snapshot.h"
+#include "range/maintenance.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/solo.h"
 

@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "raft/message_codec.h"
-#include "range/gc/safe_point.h"
+#include "range/gc/internal.h"
 #include "tests/range/harness/cluster_accounts.h"
 
 #define CALLS_MAX 16384u

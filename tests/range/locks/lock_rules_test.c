@@ -84,7 +84,7 @@ Test(range_lock_rules, one_prewrite_of_a_key_goes_on_and_age_decides_anew) {
     SOLO_EXPECT(older, SOLO_WAITS);
     solo_run_us(SOLO_TICK_US);
     cr_assert_eq(lock_met(older).id.bytes[1], 30);
-    cr_assert(list_empty(&solo.worker->lock_waits.waited));
+    cr_assert(list_empty(&solo.worker->lock_waits->waited));
 }
 
 Test(range_lock_rules, many_that_wait_for_an_interval_all_go_on) {
@@ -98,7 +98,7 @@ Test(range_lock_rules, many_that_wait_for_an_interval_all_go_on) {
     release(90);
     for (int i = 0; i < 40; i++)
         SOLO_EXPECT(replies[i], RANGE_REPLY_OK);
-    cr_assert(list_empty(&solo.worker->lock_waits.waited));
+    cr_assert(list_empty(&solo.worker->lock_waits->waited));
 }
 
 Test(range_lock_rules, writes_of_one_range_go_on_together_and_keep_what_was_known_of_them) {
@@ -106,14 +106,14 @@ Test(range_lock_rules, writes_of_one_range_go_on_together_and_keep_what_was_know
     struct range_replica *replica = solo_replica(SOLO_LEFT);
     prewrite(10, "a");
     solo_ask(solo_command((struct txn_command){.request_id = op.key, .op_count = 1, .ops = &op}));
-    const struct range_pending *waiter = range_pending_of(replica->lock_waits.waiting.next);
+    const struct range_pending *waiter = range_pending_of(replica->lock_waits->waiting.next);
     cr_assert(waiter->has_request_id && waiter->admitted_us == solo.now_us &&
               waiter->arrived_us == solo.now_us);
     put("a");
     put("a");
     uint32_t syncs = solo.syncs;
     release(10);
-    cr_assert(solo.worker->lock_waits.count == 0 && solo.syncs == syncs + 2);
+    cr_assert(solo.worker->clients->lock_wait_count == 0 && solo.syncs == syncs + 2);
 }
 
 Test(range_lock_rules, only_the_first_sixteen_writes_that_wait_keep_prewrites_out) {
@@ -140,9 +140,9 @@ Test(range_lock_rules, tick_wakes_who_waited_behind_a_prewrite_that_never_came) 
     solo.peers_held = false;
     solo.oracle_held = true;
     solo_settle();
-    cr_assert_eq(solo.worker->lock_waits.count, 1);
+    cr_assert_eq(solo.worker->clients->lock_wait_count, 1);
     solo_run_us(2 * SOLO_TICK_US);
-    cr_assert_eq(solo.worker->lock_waits.count, 0);
+    cr_assert_eq(solo.worker->clients->lock_wait_count, 0);
     solo_resume();
     SOLO_EXPECT(second, RANGE_REPLY_OK);
 }
@@ -338,8 +338,8 @@ static const char *answers(const struct range_reply *reply) {
 
 static void expect_no_claims(void) {
     cr_assert_eq(atomic_load(&solo.store->claim_bytes), 0);
-    cr_assert_eq(solo_replica(SOLO_LEFT)->update_locks.queues.count, 0);
-    cr_assert(list_empty(&solo.worker->lock_waits.claimed));
+    cr_assert_eq(solo_replica(SOLO_LEFT)->update_locks->queues.count, 0);
+    cr_assert(list_empty(&solo.worker->lock_waits->claimed));
 }
 
 Test(range_lock_rules, claim_stops_at_the_first_key_that_is_held) {
@@ -391,7 +391,7 @@ Test(range_lock_rules, all_waits_and_claims_end_with_the_leadership) {
     for (size_t i = 0; i < SOLO_COUNT(waiters); i++)
         SOLO_EXPECT(waiters[i], RANGE_REPLY_NOT_LEADER);
     expect_no_claims();
-    cr_assert(list_empty(&solo.worker->lock_waits.waited));
+    cr_assert(list_empty(&solo.worker->lock_waits->waited));
 }
 
 Test(range_lock_rules, who_holds_nothing_is_in_no_deadlock_and_renewal_unblocks_nobody) {
@@ -525,13 +525,13 @@ Test(range_lock_rules, bytes_that_wait_are_bounded_and_keep_nobody_else_out) {
     prewrite(10, "b");
     for (size_t i = 0; i < RANGE_LOCK_WAIT_BYTES_MAX / value_bytes; i++)
         SOLO_EXPECT(solo_ask(solo_put(i % 2 ? "a" : "b", value)), SOLO_WAITS);
-    cr_assert_eq(solo.worker->clients.held_bytes, 0);
+    cr_assert_eq(solo.worker->clients->held_bytes, 0);
     SOLO_EXPECT(solo_ask(solo_put("a", value)), RANGE_REPLY_BUSY);
     SOLO_EXPECT(solo_ask(solo_put("b", value)), RANGE_REPLY_LOCKED);
     SOLO_EXPECT(solo_ask(solo_put("c", value)), RANGE_REPLY_OK);
     release(10);
     solo_run_us(RANGE_CLAIM_PATIENCE_US);
-    cr_assert_eq(solo.worker->lock_waits.bytes, 0);
+    cr_assert_eq(solo.worker->clients->lock_wait_bytes, 0);
 }
 
 Test(range_lock_rules, write_that_waits_is_refused_before_its_deadline) {
@@ -540,7 +540,7 @@ Test(range_lock_rules, write_that_waits_is_refused_before_its_deadline) {
     prewrite(10, "b");
     claimed.timeout_us = locked.timeout_us = 3 * SOLO_TICK_US;
     const struct range_reply *first = solo_ask(claimed), *second = solo_ask(locked);
-    cr_assert_eq(solo.worker->lock_waits.count, 2);
+    cr_assert_eq(solo.worker->clients->lock_wait_count, 2);
     solo_run_us(2 * SOLO_TICK_US);
     SOLO_EXPECT(first, RANGE_REPLY_LOCKED);
     SOLO_EXPECT(second, RANGE_REPLY_LOCKED);

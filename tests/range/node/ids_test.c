@@ -1,7 +1,7 @@
 /* Ids of new ranges and the cluster's version, as a node has them from placement. */
 #include <criterion/criterion.h>
 
-#include "range/node/ids.h"
+#include "range/node/internal.h"
 #include "tests/range/harness/cluster.h"
 
 /* Takes every id that is there; returns how many, and checks that they grow. */

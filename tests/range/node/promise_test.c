@@ -1,11 +1,10 @@
-/* What a node has promised to leaders outlives it: range/node/promise.h. */
-#include "range/node/promise.h"
+/* What a node has promised to leaders outlives it: range/node/promise.c. */
+#include "range/worker/worker.h"
 
 #include <criterion/criterion.h>
 
 #include "base/codec.h"
 #include "base/log.h"
-#include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"
 
 #define TICK_US 10000u
@@ -102,7 +101,7 @@ Test(range_promise, is_counted_for_as_long_as_it_was_made) {
 }
 
 static uint64_t grace_us(struct cluster *cluster, uint64_t node) {
-    return cluster_store(cluster, node)->promise.grace_us;
+    return cluster_store(cluster, node)->promise->grace_us;
 }
 
 static void restart(struct cluster *cluster, uint64_t node, uint32_t election_ticks) {

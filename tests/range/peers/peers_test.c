@@ -28,7 +28,7 @@ static void follow_quietly(uint64_t range_id, uint64_t leader) {
 static void expect_liveness(uint64_t node, bool heard, bool away) {
     cr_assert_eq(range_liveness_heard(solo.worker, node), heard);
     cr_assert_eq(range_liveness_away(solo.worker, node), away);
-    range_status_publish_hearing(solo.worker);
+    range_liveness_publish(solo.worker);
     cr_assert_eq(range_store_hears(solo.store, node) == RANGE_HEARS, heard);
 }
 
@@ -175,7 +175,7 @@ Test(range_peers, a_message_for_another_replica_or_from_another_node_is_dropped)
     solo_start();
     deliver(3, frame_of(usurpation));
     deliver(2, frame_of(for_another));
-    cr_assert_eq(range_fence_add(&solo.store->fence, solo.engine, 2), STATUS_OK);
+    cr_assert_eq(range_fence_add(solo.store->fence, solo.engine, 2), STATUS_OK);
     deliver(2, frame_of(usurpation));
     cr_assert_eq(range_store_snapshot_frame(solo.store, 2, SLICE_LITERAL("unread")), STATUS_OK);
     cr_assert(solo_replica(SOLO_LEFT)->leads && solo.refusals == 0);
@@ -428,5 +428,5 @@ Test(range_peers, a_message_for_a_later_replica_makes_this_one_ask_whether_it_is
     deliver(2, frame_of(for_successor));
     cr_assert(solo.peers[2].frames == 1 && solo_status(SOLO_LEFT).term < usurpation.term);
     range_outbox_add(solo_replica(SOLO_LEFT), &for_successor); /* nobody knows where that is */
-    cr_assert(list_empty(&solo.worker->outbox.dirty));
+    cr_assert(list_empty(&solo.worker->outbox->dirty));
 }

@@ -119,7 +119,7 @@ struct steps {
 
 static bool count_steps(void *ctx) {
     struct steps *steps = ctx;
-    if (steps->worker->watches.steps > steps->most) steps->most = steps->worker->watches.steps;
+    if (steps->worker->watches->steps > steps->most) steps->most = steps->worker->watches->steps;
     return steps->call->done;
 }
 

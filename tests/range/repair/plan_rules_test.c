@@ -1,7 +1,7 @@
 /* The pure planners, by tables: changes of replicas, the steps of a move, unsafe recovery. */
 #include "base/assert.h"
 #include "base/memory.h"
-#include "range/admin/membership.h"
+#include "range/admin/internal.h"
 #include "range/replica_goal.h"
 #include "range/unsafe_plan.h"
 #include "tests/range/harness/script.h"

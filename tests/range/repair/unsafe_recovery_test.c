@@ -402,7 +402,7 @@ static uint64_t split_off_to_node_4(struct slice key) {
     struct range_replica_change changes[] = {
         {RANGE_ADD_LEARNER, 4}, {RANGE_PROMOTE, 4}, {RANGE_REMOVE, 3}};
     begin((struct range_request){.kind = RANGE_SPLIT, .split_key = key}, SECOND / 10);
-    uint64_t right_id = replica_on(1, 1)->splits.sibling.range_id;
+    uint64_t right_id = replica_on(1, 1)->sibling.range_id;
     for (uint32_t i = 0; i < 3; i++)
         begin_in(right_id,
                  (struct range_request){

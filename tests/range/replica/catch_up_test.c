@@ -73,7 +73,7 @@ static void catch_up_and_lead(struct story *story) {
     cluster_heal(cluster);
     cr_assert(cluster_converge(cluster, 5 * SECOND));
     struct range_worker *worker = range_store_owner(cluster_store(cluster, story->node), 2);
-    cr_assert_eq(range_worker_find(worker, 2)->snapshots.finished != 0, story->way == BY_SNAPSHOT);
+    cr_assert_eq(range_worker_find(worker, 2)->snapshots->finished != 0, story->way == BY_SNAPSHOT);
     if (story->way == BY_RESTART) {
         cluster_kill(cluster, story->node);
         cluster_start(cluster, story->node);

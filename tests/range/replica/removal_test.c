@@ -96,7 +96,7 @@ Test(range_removal, of_a_leader_answers_who_waits_there) {
 }
 
 static uint32_t staged(struct cluster *cluster, uint64_t node) {
-    return range_store_owner(cluster_store(cluster, node), 1)->snapshots.receive_count;
+    return range_store_owner(cluster_store(cluster, node), 1)->snapshots->receive_count;
 }
 
 /* It leaves nothing behind that a later replica would meet. */

@@ -9,7 +9,7 @@ static void init(void) {
     script_init();
     script_lock(script_leader(2, "c", "m"), "d");
     script_follower(5, "m", "");
-    cr_assert_eq(range_fence_add(&solo.store->fence, solo.engine, 6), STATUS_OK);
+    cr_assert_eq(range_fence_add(solo.store->fence, solo.engine, 6), STATUS_OK);
     script_stop();
 }
 
@@ -81,7 +81,7 @@ Test(range_restart_rules, a_removal_that_was_applied_is_finished) {
                  STATUS_OK);
     script_run();
     cr_assert(script_find(2)->life == RANGE_TOMBSTONE && !script_has_rows("c", "m"));
-    cr_assert_eq(script_find(2)->removal.committed.index, RANGE_INITIAL_INDEX + 2);
+    cr_assert_eq(script_find(2)->removed_at.index, RANGE_INITIAL_INDEX + 2);
 }
 
 static void start_with_fault(enum status fault) {
@@ -97,7 +97,7 @@ static void start_with_fault(enum status fault) {
             cr_assert_eq(solo_open(), STATUS_OK);
             cr_assert_eq(script_find(2)->applied.applied.index, RANGE_INITIAL_INDEX + 2);
             cr_assert(txn_locks_count(solo.store->locks) == 1 &&
-                      range_fence_has(&solo.store->fence, 6));
+                      range_fence_has(solo.store->fence, 6));
         }
     }
 }
@@ -113,7 +113,7 @@ Test(range_restart_rules, corruption_anywhere_fails_the_start) {
 Test(range_restart_rules, a_fence_counts_when_it_is_durable_and_fences_are_bounded) {
     memory_engine_crash(solo.engine, 0);
     script_restart();
-    struct range_fence *fence = &solo.store->fence;
+    struct range_fence *fence = solo.store->fence;
     memory_engine_fail(solo.engine, MEMORY_ENGINE_WRITE, 0, STATUS_IO);
     cr_assert(range_fence_add(fence, solo.engine, 7) == STATUS_IO && !range_fence_has(fence, 7));
     fence->count = RANGE_FENCED_MAX;
@@ -128,6 +128,6 @@ Test(range_restart_rules, a_fence_counts_when_it_is_durable_and_fences_are_bound
 
 Test(range_restart_rules, the_next_entry_may_have_been_applied_in_part) {
     cr_assert_eq(solo_open(), STATUS_OK);
-    cr_assert_eq(script_find(2)->apply.entry_commands, RANGE_ENTRY_APPLIED_UNKNOWN);
-    cr_assert_not_null(script_find(2)->report.published, "the first report lists it");
+    cr_assert_eq(script_find(2)->applying->entry_commands, RANGE_ENTRY_APPLIED_UNKNOWN);
+    cr_assert_not_null(script_find(2)->report->published, "the first report lists it");
 }

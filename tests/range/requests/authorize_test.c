@@ -1,6 +1,6 @@
 /* A node checks a user's request itself. Ada may read and write a*, read b*, and write c*. */
 #include "base/access/access_change.h"
-#include "range/locks/lock_wait.h"
+#include "range/locks/internal.h"
 #include "tests/range/harness/solo.h"
 #include "txn/status_probe.h"
 

@@ -33,7 +33,7 @@ Test(range_proposal, timestamps_serve_only_those_who_waited_when_they_were_asked
     give_timestamps(100, 5);
     cr_assert(first->outcome.commit_ts == 100 && second->outcome.commit_ts == 101);
     SOLO_EXPECT(late, SOLO_WAITS);
-    cr_assert_eq(solo.worker->commands.newest_ts, 104);
+    cr_assert_eq(solo.worker->oracle.newest_ts, 104);
     cr_assert_eq(solo.timestamps_wanted[0], 1);
 }
 
@@ -53,7 +53,7 @@ Test(range_proposal, no_more_timestamps_are_used_than_were_given) {
 Test(range_proposal, an_answer_that_nobody_asked_for_is_ignored) {
     solo_start();
     give_timestamps(100, 1);
-    cr_assert_eq(solo.worker->commands.newest_ts, 0);
+    cr_assert_eq(solo.worker->oracle.newest_ts, 0);
 }
 
 Test(range_proposal, an_oracle_that_has_given_up_fails_those_whom_it_was_asked_for) {
@@ -144,7 +144,7 @@ Test(range_proposal, an_entry_is_bounded_in_commands_and_in_bytes) {
             solo_send(solo_put("a", solo_text('x', cases[i].value_bytes)));
         solo_settle();
         cr_assert_eq(last_index() - before, cases[i].entries);
-        cr_assert_eq(solo.worker->load.pace.queued, 0);
+        cr_assert_eq(solo.worker->load->pace.queued, 0);
     }
 }
 
@@ -249,9 +249,9 @@ Test(range_proposal, the_log_is_given_its_share_and_an_idle_range_one_command) {
         solo_send(solo_put(i < 5 ? "h" : "q", "1"));
     solo_run_us(2 * RANGE_GATHER_US_MAX);
     for (uint64_t range = SOLO_LEFT; range <= SOLO_RIGHT; range++)
-        cr_assert_eq(solo_replica(range)->commands.waiting_count, range == SOLO_RIGHT ? 4 : 2);
+        cr_assert_eq(solo_replica(range)->commands->waiting_count, range == SOLO_RIGHT ? 4 : 2);
     solo_resume();
-    cr_assert_eq(solo.worker->clients.pending_count, 0);
+    cr_assert_eq(solo.worker->clients->pending_count, 0);
 }
 
 Test(range_proposal, the_log_is_given_the_work_of_half_an_election_time_out) {
@@ -265,15 +265,15 @@ Test(range_proposal, the_log_is_given_the_work_of_half_an_election_time_out) {
     solo.config.log_work_min = 1000;
     solo_start();
     for (size_t i = 0; i < SOLO_COUNT(cases); i++) {
-        solo_replica(SOLO_LEFT)->load.pace.rate_per_s = cases[i].own_per_s;
-        solo.worker->load.pace.rate_per_s = cases[i].common_per_s;
+        solo_replica(SOLO_LEFT)->load->pace.rate_per_s = cases[i].own_per_s;
+        solo.worker->load->pace.rate_per_s = cases[i].common_per_s;
         cr_assert_eq(range_overload_log_room(solo_replica(SOLO_LEFT)), cases[i].room);
     }
 }
 
 Test(range_proposal, a_queue_of_the_range_or_the_worker_may_take_half_of_a_commands_time) {
     solo_start();
-    struct pace *paces[] = {&solo_replica(SOLO_LEFT)->load.pace, &solo.worker->load.pace};
+    struct pace *paces[] = {&solo_replica(SOLO_LEFT)->load->pace, &solo.worker->load->pace};
     for (size_t i = 0; i < SOLO_COUNT(paces); i++) {
         solo.oracle_held = true;
         solo_ask(solo_put("a", "1"));
@@ -291,7 +291,7 @@ Test(range_proposal, a_command_that_would_be_late_in_the_log_stays_out_of_it) {
     solo_ask(solo_put("a", "1"));
     solo_run_us(8 * SOLO_TICK_US);
     solo_resume();
-    uint64_t log_us = solo_replica(SOLO_LEFT)->load.log_us;
+    uint64_t log_us = solo_replica(SOLO_LEFT)->load->log_us;
     cr_assert(log_us > SOLO_TICK_US / 2 && log_us < SOLO_TICK_US);
     solo.peers_held = true;
     SOLO_EXPECT(solo_ask(put_within(log_us / 2)), SOLO_WAITS); /* an empty log may be fast again */
@@ -321,9 +321,9 @@ Test(range_proposal, all_who_wait_go_along_to_another_worker) {
     solo_migrate(SOLO_LEFT);
     for (size_t i = 0; i < SOLO_COUNT(replies); i++)
         SOLO_EXPECT(replies[i], SOLO_WAITS);
-    cr_assert(!range_pending_of(solo_replica(SOLO_LEFT)->commands.waiting.next)->covered);
-    cr_assert_eq(range_pending_of(solo_replica(SOLO_LEFT)->worker->reads.timed.next)->answer,
-                 solo_replica(SOLO_LEFT)->worker->commands.asked + 1);
+    cr_assert(!range_pending_of(solo_replica(SOLO_LEFT)->commands->waiting.next)->covered);
+    cr_assert_eq(range_pending_of(solo_replica(SOLO_LEFT)->worker->reads->timed.next)->answer,
+                 solo_replica(SOLO_LEFT)->worker->oracle.asked + 1);
     solo_resume();
     solo_write(solo_release("c", locked));
     for (size_t i = 0; i < SOLO_COUNT(replies); i++)

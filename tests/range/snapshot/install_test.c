@@ -181,10 +181,10 @@ Test(range_install, forgets_what_was_being_read_by_a_leader_that_lost) {
     cr_assert(range_store_has_work(cluster_store(cluster, leader)), "a chunk waits to be read");
     cluster_isolate(cluster, leader, true);
     cluster_run_us(cluster, 2 * SECOND);
-    cr_expect_eq(worker->snapshots.send_count, 1);
+    cr_expect_eq(worker->snapshots->send_count, 1);
     cluster_hold_background(cluster, leader, false);
     cluster_run_us(cluster, SECOND);
-    cr_expect_eq(worker->snapshots.send_count, 0);
+    cr_expect_eq(worker->snapshots->send_count, 0);
     cluster_heal(cluster);
     cr_assert(cluster_converge(cluster, 10 * SECOND));
     cr_expect_eq(cluster_read_number(cluster, 1, cluster_key(1, "sum")), ENTRIES);

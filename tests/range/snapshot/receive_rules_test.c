@@ -1,8 +1,8 @@
 /* Each rule of receiving a snapshot by itself. The test is the sender, on node 2. */
 #include "raft/internal.h"
 #include "raft/message_codec.h"
-#include "range/replica/absorb.h"
-#include "range/snapshot/incoming.h"
+#include "range/replica/internal.h"
+#include "range/snapshot/internal.h"
 #include "storage/limits.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
@@ -110,7 +110,7 @@ static void begin(uint64_t range_id, const char *start, const char *end) {
 }
 
 static uint32_t receives(void) {
-    return solo.store->workers[0]->snapshots.receive_count;
+    return solo.store->workers[0]->snapshots->receive_count;
 }
 
 /* All is staged; the installation waits for `background_held`. */
@@ -199,7 +199,7 @@ Test(range_receive_rules, too_many_or_too_little_room_is_busy_and_holds_no_keys)
     struct stream second = stream;
     prepare(6, "e", "f");
     cr_assert_eq(header(), RANGE_SNAPSHOT_BUSY);
-    cr_assert_eq(solo.store->spans.count, 2);
+    cr_assert_eq(solo.store->spans->count, 2);
     stream = second;
     solo.background_held = true;
     range_store_set_room(solo.store, RANGE_ROOM_NONE, BYTES('x'));
@@ -361,15 +361,15 @@ Test(range_receive_rules, the_replica_becomes_all_that_the_header_says) {
         stream.header.range_state =
             (struct range_state){.safe_point = 70, .merge = {.id = 40, .right_id = 9}};
         cr_assert(header() == RANGE_SNAPSHOT_CONTINUE && finish() == RANGE_SNAPSHOT_INSTALLED);
-        cr_assert_not_null(idmap_get(&script_find(2)->worker->outbox.peers, 4), "it gets beats");
+        cr_assert_not_null(idmap_get(&script_find(2)->worker->outbox->peers, 4), "it gets beats");
         for (int restarts = 0; restarts < 2; restarts++) {
             const struct range_replica *replica = script_find(2);
             cr_assert(range_descriptor_equal(&replica->descriptor, &stream.header.descriptor));
             cr_assert(replica->range_state.safe_point == 70 && range_merge_binds(replica));
             cr_assert(replica->applied.last_commit_ts == 5000 &&
                       raft_term(replica->raft) == TERM + 1);
-            cr_assert(replica->forgetting.engine_safe_point == 70 ||
-                      !list_empty(&replica->forgetting.in_publishing));
+            cr_assert(replica->forgetting->engine_safe_point == 70 ||
+                      !list_empty(&replica->forgetting->in_publishing));
             script_restart();
         }
     }
@@ -393,12 +393,12 @@ Test(range_receive_rules, what_was_known_of_the_old_content_is_forgotten) {
     script_lock(replica, "e");
     for (int i = 0; i < 4; i++)
         script_count(replica, "d"); /* so that its value is cached */
-    replica->forgetting.last_deletion_ts = 0;
+    replica->forgetting->last_deletion_ts = 0;
     begin(2, "c", "m");
     cr_assert_eq(finish(), RANGE_SNAPSHOT_INSTALLED);
-    cr_assert(replica->effects.newest == 0 && replica->log_bytes == 0);
-    cr_assert_eq(replica->forgetting.last_deletion_ts, UINT64_MAX);
-    cr_assert_eq(replica->apply.entry_commands, RANGE_ENTRY_APPLIED_UNKNOWN);
+    cr_assert(replica->effects->newest == 0 && replica->log_bytes == 0);
+    cr_assert_eq(replica->forgetting->last_deletion_ts, UINT64_MAX);
+    cr_assert_eq(replica->applying->entry_commands, RANGE_ENTRY_APPLIED_UNKNOWN);
     cr_assert_eq(txn_locks_count(solo.store->locks), 0);
     solo.next_ts = 9000;
     cr_assert_eq(script_count(script_elect(replica), "d"), 1);
@@ -587,7 +587,7 @@ Test(range_receive_rules, goes_on_ending_those_in_its_way_where_it_had_to_stop) 
     struct range_replica *replica = script_find(2);
     struct range_descriptor first = script_range(2, "c", "m", "vvv");
     first.epoch = stream.header.descriptor.epoch;
-    cr_assert(range_absorb_overlapped(replica->worker, &first, replica->snapshots.receive->batch));
+    cr_assert(range_absorb_overlapped(replica->worker, &first, replica->snapshots->receive->batch));
     script_stall(1, false);
     cr_assert_eq(answer(), RANGE_SNAPSHOT_INSTALLED);
     script_restart();

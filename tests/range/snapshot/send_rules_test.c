@@ -1,7 +1,7 @@
 /* Each rule of sending a snapshot by itself. The test is the receiver, a learner on node 4. */
 #include "raft/internal.h"
-#include "range/gc/safe_point.h"
-#include "range/snapshot/snapshot_send.h"
+#include "range/gc/internal.h"
+#include "range/snapshot/internal.h"
 #include "storage/memory/memory_engine.h"
 #include "tests/range/harness/script.h"
 
@@ -59,7 +59,7 @@ static uint32_t wait_us(uint64_t us) {
 }
 
 static uint32_t sends(void) {
-    return leader->worker->snapshots.send_count;
+    return leader->worker->snapshots->send_count;
 }
 
 static uint64_t kept_from(void) {
@@ -212,7 +212,7 @@ Test(range_send_rules, only_one_that_is_turned_away_for_long_yields_to_another_n
 }
 
 Test(range_send_rules, workers_share_the_rate_and_save_up_little) {
-    int64_t *tokens = &leader->worker->snapshots.tokens;
+    int64_t *tokens = &leader->worker->snapshots->tokens;
     solo.store->config.snapshot_bytes_per_s = 200;
     wait_us(0);
     cr_assert_eq(*tokens, RANGE_SNAPSHOT_CHUNK_BYTES);
@@ -308,11 +308,11 @@ Test(range_send_rules, holds_the_safe_point_of_keys_that_were_split_off) {
         cr_assert_eq(range_safe_point_propose(replicas[i], &point, &id), STATUS_OK);
     script_pass(2 * SECOND_US);
     for (size_t i = 0; i < COUNT(replicas); i++)
-        cr_assert_eq(replicas[i]->forgetting.engine_safe_point, replicas[i] == other ? 50 : 0);
+        cr_assert_eq(replicas[i]->forgetting->engine_safe_point, replicas[i] == other ? 50 : 0);
     acknowledge(0, RANGE_SNAPSHOT_INSTALLED);
     script_pass(2 * SECOND_US);
     for (size_t i = 0; i < COUNT(replicas); i++)
-        cr_assert_eq(replicas[i]->forgetting.engine_safe_point, 50);
+        cr_assert_eq(replicas[i]->forgetting->engine_safe_point, 50);
 }
 
 Test(range_send_rules, compaction_stops_at_the_snapshot_up_to_a_limit_of_its_own) {

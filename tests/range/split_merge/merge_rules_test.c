@@ -1,7 +1,7 @@
 /* Each rule of a merge by itself: when it begins, freezes, absorbs, and is rolled back. */
 #include "raft/internal.h"
-#include "range/gc/safe_point.h"
-#include "range/replica/absorb.h"
+#include "range/gc/internal.h"
+#include "range/replica/internal.h"
 #include "tests/range/harness/script.h"
 
 TestSuite(range_merge_rules, .init = script_init, .fini = script_done, .timeout = 60);
@@ -105,7 +105,7 @@ Test(range_merge_rules, needs_a_neighbour_here_and_a_cluster_that_knows_merges) 
 Test(range_merge_rules, does_not_begin_with_a_neighbour_that_is_being_born_or_frozen) {
     uint64_t holder;
     left = script_leader(LEFT, "c", "m");
-    cr_assert(range_spans_take(&solo.store->spans, RIGHT, BYTES('m'), BYTES('t'), &holder));
+    cr_assert(range_spans_take(solo.store->spans, RIGHT, BYTES('m'), BYTES('t'), &holder));
     cr_assert_eq(range_merge_propose(left, BYTES('m'), &(struct buf){0}, NULL), STATUS_BUSY);
     led_by(1, 1);
     freeze(1);
@@ -462,12 +462,12 @@ Test(range_merge_rules, the_whole_keeps_the_stricter_of_both_histories) {
             script_put(mirrored ? left : right, mirrored ? "d" : "n")->outcome.commit_ts;
         set_history(mirrored ? left : right, 90, 10);
         set_history(mirrored ? right : left, 50, 40);
-        left->forgetting.last_deletion_ts = 0;
+        left->forgetting->last_deletion_ts = 0;
         merge_by_entries();
         cr_assert(left->range_state.safe_point == 90 && left->range_state.swept == 10);
         cr_assert_eq(left->applied.last_commit_ts, last_ts);
-        cr_assert_eq(left->forgetting.last_deletion_ts, UINT64_MAX, "the right one's are unknown");
-        cr_assert_eq(left->effects.newest, 0, "a watch would miss the right one's writes");
+        cr_assert_eq(left->forgetting->last_deletion_ts, UINT64_MAX, "the right one's are unknown");
+        cr_assert_eq(left->effects->newest, 0, "a watch would miss the right one's writes");
     }
 }
 
@@ -528,8 +528,8 @@ Test(range_merge_rules, a_check_holds_the_safe_point_of_keys_that_were_absorbed)
     cr_assert_eq(range_safe_point_propose(left, &(struct range_safe_point){.safe_point = 50}, &id),
                  STATUS_OK);
     script_pass(2 * SECOND_US);
-    cr_assert_eq(left->forgetting.engine_safe_point, 0);
+    cr_assert_eq(left->forgetting->engine_safe_point, 0);
     solo.background_held = false;
     script_pass(2 * TICK_US);
-    cr_assert_eq(left->forgetting.engine_safe_point, 50);
+    cr_assert_eq(left->forgetting->engine_safe_point, 50);
 }

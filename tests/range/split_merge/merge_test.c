@@ -3,9 +3,6 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
-#include "range/gc/safe_point.h"
-#include "range/replica/absorb.h"
-#include "range/split_merge/freeze.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"
 #include "tests/seeds.h"

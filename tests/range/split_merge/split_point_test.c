@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/prng.h"
-#include "range/split_merge/split_point.h"
+#include "range/split_merge/internal.h"
 #include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "txn/limits.h"

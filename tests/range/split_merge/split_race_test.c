@@ -277,7 +277,7 @@ static void cut_off_leader_after(uint64_t us) {
     struct cluster *cluster = cluster_of(config);
     add(cluster, 1, "x");
     uint64_t leader = cluster_leader(cluster, 1);
-    uint64_t right = cluster_store(cluster, leader)->ids.batches[0].next;
+    uint64_t right = cluster_store(cluster, leader)->ids->batches[0].next;
     struct range_epoch whole = cluster_descriptor(cluster, 1)->epoch;
     cluster_call_free(cluster, ask_to_split(cluster));
     cluster_run_us(cluster, us);

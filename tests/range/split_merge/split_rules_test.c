@@ -63,7 +63,7 @@ Test(range_split_rules, who_asked_for_a_void_one_does_not_hear_of_another) {
     split(parent, 4, 1);
     const struct range_reply *reply = script_ask(parent, SPLIT_AT('e'));
     cr_assert_eq(reply->code, UNANSWERED);
-    cr_assert_eq(parent->worker->clients.held_bytes, 0, "it needs its frame no more");
+    cr_assert_eq(parent->worker->clients->held_bytes, 0, "it needs its frame no more");
     solo.silent[2] = false;
     script_pass(ELECTION_US);
     cr_assert_eq(reply->code, RANGE_REPLY_BUSY);
@@ -92,7 +92,7 @@ Test(range_split_rules, the_leader_answers_all_who_wait_and_leads_the_right_half
     cr_assert_eq(waiters.write->sibling->range_id, 5);
     cr_assert_eq(script_commit_sent(parent), script_last_index(parent));
     cr_assert(right->leads && right->worker == parent->worker);
-    cr_assert_eq(right->worker->creations.count, 0);
+    cr_assert_eq(right->worker->creations->count, 0);
 }
 
 Test(range_split_rules, the_right_half_inherits_the_history) {
@@ -234,7 +234,7 @@ Test(range_split_rules, creation_leaves_alone_what_is_or_was_here) {
 /* ---- by size ---- */
 
 static bool splits_at_size(struct range_replica *replica, uint64_t bytes) {
-    replica->report.approximate_bytes = bytes;
+    replica->figures.approximate_bytes = bytes;
     range_split_when_large(replica);
     script_run();
     return !is_whole(replica);
@@ -255,13 +255,13 @@ Test(range_split_rules, splits_from_its_size_on_and_searches_seldom) {
     cr_assert_not(splits_at_size(replica, 100000));
     solo.store->version = RANGE_VERSION_LIVING;
     cr_assert(splits_at_size(replica, 100000));
-    cr_assert_gt(replica->splits.retry_us, solo.now_us);
+    cr_assert_gt(replica->splits->retry_us, solo.now_us);
 }
 
 Test(range_split_rules, a_leader_that_grows_fast_is_measured_out_of_turn) {
     struct range_replica *leader = script_leader(2, "c", "m"),
                          *follower = script_follower(4, "m", "");
-    const struct list_node *grown = &leader->worker->splits.grown;
+    const struct list_node *grown = &leader->worker->splits->grown;
     range_split_grown(leader, 50);
     solo.store->config.split_bytes = 1600;
     range_split_grown(leader, 49);
@@ -277,7 +277,7 @@ Test(range_split_rules, a_leader_that_grows_fast_is_measured_out_of_turn) {
 /* ---- by load ---- */
 
 static void look(struct range_replica *replica, uint64_t operations_per_s, int times) {
-    replica->rates.operations_per_s = operations_per_s;
+    replica->rates->operations_per_s = operations_per_s;
     for (int i = 0; i < times; i++)
         range_split_load_look(replica);
     script_run();
@@ -305,10 +305,10 @@ Test(range_split_rules, load_is_cut_nearest_to_its_middle_unless_one_key_has_it)
         cr_assert(
             slice_equal(slice_from_buf(&replica->descriptor.end), slice_from_text(rows[i][1])),
             "row %zu", i);
-        cr_assert_eq(replica->heat.single, is_whole(replica));
-        cr_assert_null(replica->heat.hot, "the next cut needs as many looks again");
+        cr_assert_eq(replica->figures.hot_key, is_whole(replica));
+        cr_assert_null(replica->heat->hot, "the next cut needs as many looks again");
         look(replica, 99, 1);
-        cr_assert_not(replica->heat.single);
+        cr_assert_not(replica->figures.hot_key);
     }
 }
 
@@ -326,8 +326,8 @@ static struct range_replica *appended_to(const char *letters) {
 
 Test(range_split_rules, a_load_that_moves_on_is_not_cut_behind_its_back) {
     struct range_replica *replica = appended_to("a");
-    cr_assert(is_whole(replica) && !replica->heat.single);
-    cr_assert_null(replica->heat.hot, "it has looked for a cut");
+    cr_assert(is_whole(replica) && !replica->figures.hot_key);
+    cr_assert_null(replica->heat->hot, "it has looked for a cut");
     replica = appended_to("aab");
     cr_assert(slice_equal(slice_from_buf(&replica->descriptor.end), SLICE_LITERAL("b002")));
 }
@@ -352,9 +352,9 @@ Test(range_split_rules, reads_of_its_own_keys_count_as_load) {
     struct range_replica *replica = loaded("");
     split(replica, 4, 1);
     look(replica, 100, HOT_LOOKS);
-    cr_assert_not(replica->heat.single, "no key is known");
+    cr_assert_not(replica->figures.hot_key, "no key is known");
     for (int i = 0; i < 100000; i++)
-        range_split_load_read(replica, BYTES("abxyz"[i % 5]));
+        range_heat_read(replica, BYTES("abxyz"[i % 5]));
     look(replica, 100, 1);
     cr_assert_eq(replica->descriptor.end.data[0], 'b');
 }
@@ -367,10 +367,10 @@ Test(range_split_rules, nobody_proposes_a_key_that_is_too_long) {
     look(replica, 100, HOT_LOOKS);
     for (int i = 0; i < 10000; i++) {
         bound[0] = (uint8_t) "ab"[i % 2];
-        range_split_load_read(replica, slice_make(bound, sizeof(bound)));
+        range_heat_read(replica, slice_make(bound, sizeof(bound)));
     }
     look(replica, 100, 1);
-    cr_assert_null(replica->heat.hot, "it has tried to cut");
+    cr_assert_null(replica->heat->hot, "it has tried to cut");
     struct range_request request = {.kind = RANGE_SPLIT, .split_key = {bound, sizeof(bound)}};
     cr_assert_eq(script_ask(replica, request)->code, RANGE_REPLY_INVALID);
     cr_assert_eq(script_last_index(replica), last);
@@ -435,7 +435,7 @@ Test(range_split_rules, a_lopsided_load_names_no_point) {
         struct range_replica *replica = loaded(rows[i]);
         struct buf key = {0};
         look(replica, 100, 1);
-        cr_assert_eq(range_split_load_point(replica, &key), i == 2);
+        cr_assert_eq(range_heat_middle(replica, &key), i == 2);
         buf_done(&key);
     }
 }

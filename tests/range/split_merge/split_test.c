@@ -7,8 +7,6 @@
 #include "raft/message_codec.h"
 #include "range/formats/raft_frame.h"
 #include "range/metrics.h"
-#include "range/split_merge/split_point.h"
-#include "range/worker/step.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"
 
@@ -280,7 +278,7 @@ Test(range_split, candidate_learns_the_term_from_an_unborn_voter) {
     cluster_start(cluster, away);
     struct range_worker *worker = range_store_owner(cluster_store(cluster, away), right);
     ask_for_vote(worker, right, lost, away, RANGE_INITIAL_TERM + 2);
-    cr_assert_not(list_empty(&worker->ballots.cast));
+    cr_assert_not(list_empty(&worker->ballots->cast));
     cr_assert_eq(cluster_wait_leader(cluster, right), third);
     add(cluster, right, "x", "");
     cr_assert_eq(number(cluster, right, "x"), 2);
@@ -301,7 +299,7 @@ Test(range_split, former_owner_of_an_id_does_not_vote) {
     struct range_worker *former = store->workers[0];
     cr_assert(range_store_owner(store, right) != former);
     ask_for_vote(former, right, 2, 1, 99);
-    cr_assert(list_empty(&former->ballots.cast));
+    cr_assert(list_empty(&former->ballots->cast));
     cr_assert(cluster_converge(cluster, 5 * SECOND));
     cluster_free(cluster);
 }
@@ -318,12 +316,12 @@ static bool holds_range(void *ctx) {
 
 static bool has_synced_ballots(void *ctx) {
     const struct range_worker *worker = ctx;
-    return list_empty(&worker->ballots.cast);
+    return list_empty(&worker->ballots->cast);
 }
 
 static bool has_proposed_split(void *ctx) {
     const struct range_replica *replica = ctx;
-    return replica->admin.exclusive_index > replica->applied.applied.index;
+    return replica->exclusive_index > replica->applied.applied.index;
 }
 
 /* The parent's leader may have voted in the right half's group before it applies the split itself.
@@ -388,7 +386,7 @@ Test(range_split, removed_half_stays_with_its_tombstone) {
     if (right % 2 == 0) right = split(cluster, 1, cluster_key(1, "g")); /* the next is even */
     uint64_t leader = cluster_leader(cluster, 1);
     struct range_store *store = cluster_store(cluster, leader % 3 + 1);
-    range_owners_note_gone(&store->owners, right + 1, 3);
+    range_owners_note_gone(store->owners, right + 1, 3);
     cr_assert_eq(split(cluster, 1, cluster_key(1, "c")), right + 1);
     cluster_run_us(cluster, SECOND / 10);
     cr_assert(range_store_owner(store, right + 1) == store->workers[0]);

@@ -38,7 +38,7 @@ Test(range_activity, samples_are_bounded_and_fair) {
     struct cluster_config config = cluster_config_default(2);
     struct cluster *cluster = cluster_new(&config);
     struct range_store *store = cluster_store(cluster, 1);
-    struct range_worker_activity *noted = &store->workers[0]->activity;
+    struct range_worker_activity *noted = store->workers[0]->activity;
     for (int i = 0; i < 400000; i++) {
         if (range_activity_count(noted, RANGE_READS))
             range_activity_sample(noted, RANGE_READS, slice_from_text(i < 100000 ? "a" : "b"));

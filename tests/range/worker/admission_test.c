@@ -50,7 +50,7 @@ Test(range_admission, a_deadline_counts_from_the_arrival_and_has_a_default_and_a
         solo_send(request);
         solo.now_us += 100;
         solo_settle();
-        cr_assert_eq(heap_min(&solo.worker->clients.deadlines)->key, arrived_us + cases[i][1]);
+        cr_assert_eq(heap_min(&solo.worker->clients->deadlines)->key, arrived_us + cases[i][1]);
     }
 }
 
@@ -157,9 +157,9 @@ Test(range_admission, every_account_of_bytes_has_its_bound) {
     const struct {
         size_t *account, most;
     } cases[] = {
-        {&solo.worker->clients.pending_bytes, RANGE_WORKER_PENDING_BYTES_MAX - put.command.len},
-        {&solo.worker->clients.held_bytes, RANGE_WORKER_HELD_BYTES_MAX - 1},
-        {&solo_replica(SOLO_LEFT)->commands.pending_bytes,
+        {&solo.worker->clients->pending_bytes, RANGE_WORKER_PENDING_BYTES_MAX - put.command.len},
+        {&solo.worker->clients->held_bytes, RANGE_WORKER_HELD_BYTES_MAX - 1},
+        {&solo_replica(SOLO_LEFT)->commands->pending_bytes,
          RANGE_PENDING_BYTES_MAX - put.command.len}};
     for (size_t i = 0; i < SOLO_COUNT(cases); i++) {
         *cases[i].account = cases[i].most + 1;
@@ -173,10 +173,10 @@ Test(range_admission, every_account_of_bytes_has_its_bound) {
 
 Test(range_admission, a_worker_bounds_its_requests_and_its_watches) {
     solo_start();
-    solo.worker->watches.count = RANGE_WATCHES_MAX - 1;
+    solo.worker->clients->watch_count = RANGE_WATCHES_MAX - 1;
     SOLO_EXPECT(admit(solo_watch("a", "b", 0)), SOLO_WAITS);
     SOLO_EXPECT(admit(solo_watch("h", "i", 0)), RANGE_REPLY_BUSY);
-    solo.worker->clients.pending_count = RANGE_WORKER_PENDING_MAX - 1;
+    solo.worker->clients->pending_count = RANGE_WORKER_PENDING_MAX - 1;
     SOLO_EXPECT(admit(solo_put("a", "1")), SOLO_WAITS);
     SOLO_EXPECT(admit(solo_put("h", "1")), RANGE_REPLY_BUSY);
 }
@@ -280,7 +280,7 @@ Test(range_admission, a_watch_lies_within_its_range) {
                        "out of range 2");
     for (size_t i = 0; i < SOLO_COUNT(within); i++)
         SOLO_EXPECT(solo_ask(solo_watch(within[i][0], within[i][1], 0)), SOLO_WAITS);
-    cr_assert_eq(solo.worker->clients.held_bytes, 0, "a watch keeps no frame");
+    cr_assert_eq(solo.worker->clients->held_bytes, 0, "a watch keeps no frame");
 }
 
 Test(range_admission, leadership_goes_to_voters_only) {
@@ -347,7 +347,7 @@ Test(range_admission, a_store_that_stops_answers_everybody_truly) {
         SOLO_EXPECT(queued[i], RANGE_REPLY_UNAVAILABLE);
     SOLO_EXPECT(solo_send(solo_put("q", "3")), RANGE_REPLY_BUSY);
     range_store_drain(solo.store);
-    cr_assert(!range_worker_pending(solo.worker) && solo.store->background.stopped);
+    cr_assert(!range_worker_pending(solo.worker) && solo.store->background->stopped);
 }
 
 Test(range_admission, a_call_follows_its_range_to_another_worker_or_is_refused) {

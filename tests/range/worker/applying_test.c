@@ -1,8 +1,8 @@
 /* Rounds of applying: their bounds, what they refuse, what stops the process, what the log keeps.
  */
-#include "range/apply/apply_queue.h"
+#include "range/apply/internal.h"
 #include "range/formats/entry.h"
-#include "range/snapshot/compact.h"
+#include "range/snapshot/internal.h"
 #include "tests/range/harness/solo.h"
 
 SOLO_SUITE(range_applying);
@@ -99,9 +99,9 @@ Test(range_applying, a_turn_applies_so_many_commands_and_the_next_goes_on_there)
         solo_turn();
     }
     cr_assert_eq(solo_status(SOLO_LEFT).writes_total, 3);
-    cr_assert_eq(solo_replica(SOLO_LEFT)->forgetting.written_bytes,
+    cr_assert_eq(solo_replica(SOLO_LEFT)->forgetting->written_bytes,
                  3 * solo_put("a", "1").command.len);
-    cr_assert_eq(solo_replica(SOLO_MIDDLE)->splits.written_bytes, solo_put("h", "1").command.len);
+    cr_assert_eq(solo_replica(SOLO_MIDDLE)->splits->written_bytes, solo_put("h", "1").command.len);
 }
 
 Test(range_applying, a_turn_applies_so_many_bytes) {
@@ -149,7 +149,7 @@ Test(range_applying, a_restart_in_the_middle_of_an_entry_applies_each_command_on
 Test(range_applying, held_jobs_come_before_newer_ones_and_go_with_their_replica) {
     static const struct raft_entry entries[66];
     solo_start();
-    struct range_worker_apply *apply = &solo.worker->apply;
+    struct range_worker_applying *apply = solo.worker->applying;
     for (uint64_t range = SOLO_LEFT; range <= SOLO_MIDDLE; range++) {
         solo_replica(range)->apply.held = true;
         range_apply_hold(solo.worker, &(struct range_apply_job){solo_replica(range), entries, 1});

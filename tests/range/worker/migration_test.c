@@ -248,7 +248,7 @@ static uint32_t used_workers(struct range_store *store) {
 /* As if so many reads had been served in a second: ranges that have something to do are awake. */
 static void pretend_reads(struct cluster *cluster, uint64_t node, uint64_t range_id,
                           uint64_t reads) {
-    replica_of(cluster, node, range_id)->report.reads_total += reads;
+    replica_of(cluster, node, range_id)->figures.reads_total += reads;
 }
 
 /* All ranges of a node that grew from one are at one worker at first. */

@@ -68,7 +68,7 @@ Test(range_serving, a_scan_keeps_to_its_range_and_its_limits) {
     struct range_request keys = solo_scan("p", "q");
     keys.keys_only = true;
     expect_rows(solo_ask(keys), "p= ");
-    cr_assert_eq(solo_replica(SOLO_RIGHT)->report.reads_total, 1);
+    cr_assert_eq(solo_replica(SOLO_RIGHT)->figures.reads_total, 1);
 }
 
 Test(range_serving, a_reply_is_bounded_in_bytes_and_leaves_at_once_when_it_is_large) {
@@ -259,7 +259,7 @@ Test(range_serving, an_answer_of_the_quorum_serves_only_reads_from_before_its_qu
     solo_run_us(5 * SOLO_TICK_US);
     for (size_t i = 0; i < SOLO_COUNT(replies); i++)
         SOLO_EXPECT(replies[i], RANGE_REPLY_OK);
-    cr_assert(list_empty(&solo.worker->reads.reading));
+    cr_assert(list_empty(&solo.worker->reads->reading));
     solo_ignore(RAFT_MSG_HEARTBEAT);
     for (size_t i = 0; i < SOLO_COUNT(replies); i++)
         replies[i] = solo_ask(solo_get("a", RANGE_READ_INDEX));
@@ -418,11 +418,11 @@ Test(range_serving, a_read_that_meets_an_escrow_after_the_leadership_asks_for_no
         solo_send(solo_get("b", RANGE_READ_LINEARIZABLE));
     const struct range_reply *reply = solo_send(solo_get("a", RANGE_READ_LINEARIZABLE));
     solo_turn();
-    uint64_t asked = solo.worker->commands.asked;
+    uint64_t asked = solo.worker->oracle.asked;
     solo_depose(SOLO_LEFT);
     solo_run_us(RANGE_LOCK_PATIENCE_US);
     SOLO_EXPECT(reply, RANGE_REPLY_LOCKED);
-    cr_assert_eq(solo.worker->commands.asked, asked);
+    cr_assert_eq(solo.worker->oracle.asked, asked);
 }
 
 Test(range_serving, small_reads_share_a_turn) {

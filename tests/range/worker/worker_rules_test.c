@@ -1,6 +1,6 @@
 /* Each rule by itself of which worker has a replica, and of the tables that workers share. */
 #include "raft/internal.h"
-#include "range/snapshot/incoming.h"
+#include "range/snapshot/internal.h"
 #include "tests/range/harness/script.h"
 
 TestSuite(range_worker_rules, .init = script_init, .fini = script_done, .timeout = 60);
@@ -47,16 +47,16 @@ Test(range_worker_rules, a_replica_moves_when_nothing_of_it_is_under_way) {
         replica->unsynced = row == 0;
         replica->apply.held = row == 1;
         script_stall(1, row == 2);
-        if (row == 3) replica->snapshots.receive = &receive;
-        if (row == 4) list_push_back(&worker(1)->ballots.cast, &ballot);
-        if (row == 5) list_push_back(&worker(0)->apply.round, &replica->apply.in_round);
+        if (row == 3) replica->snapshots->receive = &receive;
+        if (row == 4) list_push_back(&worker(1)->ballots->cast, &ballot);
+        if (row == 5) list_push_back(&worker(0)->applying->round, &replica->applying->in_round);
         if (row == 6) cr_assert_eq(pthread_mutex_lock(&solo.store->migrating), 0);
         cr_assert_not(migrates(replica), "row %d", row);
         if (row == 6) cr_assert_eq(pthread_mutex_unlock(&solo.store->migrating), 0);
         replica->unsynced = replica->apply.held = false;
-        replica->snapshots.receive = NULL;
+        replica->snapshots->receive = NULL;
         list_remove(&ballot);
-        list_remove(&replica->apply.in_round);
+        list_remove(&replica->applying->in_round);
         script_stall(1, false);
         script_run();
         cr_assert_eq(replica->worker, worker(1));
@@ -78,10 +78,10 @@ Test(range_worker_rules, messages_follow_when_none_is_left_in_the_old_mailbox) {
     struct range_replica *replica = script_leader(2, "c", "m");
     range_store_transfer(solo.store, 2, 3);
     cr_assert(migrates(replica));
-    cr_assert_eq(range_owners_route(&solo.store->owners, 2), 0);
+    cr_assert_eq(range_owners_route(solo.store->owners, 2), 0);
     cr_assert_not(range_migration_begin(worker(0), 4, 1));
     script_run();
-    cr_assert(range_owners_route(&solo.store->owners, 2) == 1 &&
+    cr_assert(range_owners_route(solo.store->owners, 2) == 1 &&
               script_sent(3, RAFT_MSG_TIMEOUT_NOW));
 }
 
@@ -91,24 +91,25 @@ Test(range_worker_rules, all_that_belongs_to_a_replica_moves_with_it) {
     struct range_replica *replica = script_leader(2, "c", "m");
     struct script_waiters waiters = script_wait(replica, "d");
     range_orders_take(worker(0), (struct range_order){1, 2, RANGE_ORDER_LEAD, 1});
-    worker(0)->report.sampled = &replica->in_all;
-    worker(0)->reads.context = 40;
+    worker(0)->report->sampled = &replica->in_all;
+    worker(0)->reads->context = 40;
     cr_assert(migrates(replica));
-    cr_assert(worker(0)->report.sampled == &worker(0)->all && worker(1)->reads.context == 40);
-    cr_assert(list_empty(&worker(0)->report.published) &&
-              !list_empty(&worker(1)->report.published));
-    cr_assert(list_empty(&worker(0)->orders.standing) && !list_empty(&worker(1)->orders.standing));
-    cr_assert(is_in(&replica->forgetting.in_due, &worker(1)->forgetting.busy));
-    cr_assert(is_in(&replica->lock_waits.in_waited, &worker(1)->lock_waits.waited));
-    cr_assert(is_in(&replica->splits.in_grown, &worker(1)->splits.grown));
-    cr_assert(worker(0)->clients.pending_count == 0 && script_all_heard(waiters, UNANSWERED));
+    cr_assert(worker(0)->report->sampled == &worker(0)->all && worker(1)->reads->context == 40);
+    cr_assert(list_empty(&worker(0)->report->published) &&
+              !list_empty(&worker(1)->report->published));
+    cr_assert(list_empty(&worker(0)->orders->standing) &&
+              !list_empty(&worker(1)->orders->standing));
+    cr_assert(is_in(&replica->forgetting->in_due, &worker(1)->forgetting->busy));
+    cr_assert(is_in(&replica->lock_waits->in_waited, &worker(1)->lock_waits->waited));
+    cr_assert(is_in(&replica->splits->in_grown, &worker(1)->splits->grown));
+    cr_assert(worker(0)->clients->pending_count == 0 && script_all_heard(waiters, UNANSWERED));
     solo.oracle_held = false;
     script_run();
-    cr_assert(waiters.write->code == RANGE_REPLY_OK && replica->effects.newest != 0);
-    worker(0)->reads.context = 90;
+    cr_assert(waiters.write->code == RANGE_REPLY_OK && replica->effects->newest != 0);
+    worker(0)->reads->context = 90;
     cr_assert(migrates(replica));
-    cr_assert_eq(worker(0)->reads.context, 90);
-    cr_assert_eq(replica->effects.newest, 0, "that was a place in the other worker's ring");
+    cr_assert_eq(worker(0)->reads->context, 90);
+    cr_assert_eq(replica->effects->newest, 0, "that was a place in the other worker's ring");
 }
 
 Test(range_worker_rules, requests_in_the_log_and_reads_move_too) {
@@ -126,7 +127,7 @@ Test(range_worker_rules, requests_in_the_log_and_reads_move_too) {
         solo.silent[2] = solo.silent[3] = true;
         script_put(replica, "d");
         script_ask(replica, requests[i]);
-        cr_assert(migrates(replica) && worker(1)->clients.pending_count == 2, "row %zu", i);
+        cr_assert(migrates(replica) && worker(1)->clients->pending_count == 2, "row %zu", i);
     }
 }
 
@@ -151,7 +152,7 @@ Test(range_worker_rules, a_quiet_leader_that_has_moved_looks_at_its_followers_an
     script_quieten(replica);
     script_jump(SECOND_US);
     worker(0)->now_us++;
-    cr_assert(migrates(replica) && replica->waking.look_again);
+    cr_assert(migrates(replica) && replica->waking->look_again);
     cr_assert_eq(replica->raft->now_us, solo.now_us + 1, "its lease is judged by this time");
 }
 
@@ -160,9 +161,9 @@ Test(range_worker_rules, a_neighbour_is_held_only_between_its_turns) {
     struct range_neighbour held;
     cr_assert_eq(pthread_mutex_lock(&worker(1)->turn_lock), 0);
     cr_assert_not(range_neighbour_try(worker(0), 3, &held));
-    worker(0)->visits.waited = true;
+    worker(0)->visits->waited = true;
     cr_assert_not(range_neighbour_hold(worker(0), 3, &held), "it waits once a turn");
-    worker(0)->visits.waited = false;
+    worker(0)->visits->waited = false;
     solo.store->visit_waits = true;
     cr_assert_not(range_neighbour_hold(worker(0), 3, &held), "two could wait for each other");
     cr_assert_eq(pthread_mutex_unlock(&worker(1)->turn_lock), 0);
@@ -187,12 +188,12 @@ Test(range_worker_rules, a_visitor_that_has_waited_finds_that_the_range_has_move
     bool held = true;
     cr_assert_eq(pthread_mutex_lock(&worker(1)->turn_lock), 0);
     cr_assert_eq(pthread_create(&visitor, NULL, visit, &held), 0);
-    while (!worker(1)->visits.wanted)
+    while (!worker(1)->visits->wanted)
         sched_yield();
-    range_owners_set(&solo.store->owners, 3, 0);
+    range_owners_set(solo.store->owners, 3, 0);
     cr_assert_eq(pthread_mutex_unlock(&worker(1)->turn_lock), 0);
     cr_assert_eq(pthread_join(visitor, NULL), 0);
-    cr_assert(!held && worker(0)->visits.waited && !solo.store->visit_waits);
+    cr_assert(!held && worker(0)->visits->waited && !solo.store->visit_waits);
     script_run();
 }
 
@@ -206,17 +207,17 @@ static void load(const uint64_t ranges[3], const uint64_t others[2]) {
     script_restart();
     for (uint64_t i = 0; i < 3; i++) {
         struct range_replica *replica = script_follower(3 * (i + 1), keys[i], keys[i + 1]);
-        replica->rates = (struct range_replica_rates){.writes_milli = 600 * ranges[i],
-                                                      .reads_milli = 400 * ranges[i]};
+        *replica->rates = (struct range_replica_rates){.writes_milli = 600 * ranges[i],
+                                                       .reads_milli = 400 * ranges[i]};
     }
     for (uint32_t i = 0; i < 2; i++)
-        worker(i + 1)->balance.load_milli = 1000 * others[i];
+        worker(i + 1)->balance->load_milli = 1000 * others[i];
 }
 
 static uint64_t chosen(void) {
-    worker(0)->migrations.wanted = 0;
+    worker(0)->migrations->wanted = 0;
     range_balance_look(worker(0));
-    return worker(0)->migrations.wanted;
+    return worker(0)->migrations->wanted;
 }
 
 Test(range_worker_rules, the_busiest_gives_to_the_idlest_what_makes_them_most_equal) {
@@ -231,14 +232,15 @@ Test(range_worker_rules, the_busiest_gives_to_the_idlest_what_makes_them_most_eq
                 {{400, 300, 300}, {800, 800}}};
     for (size_t i = 0; i < COUNT(rows); i++) {
         load(rows[i].ranges, rows[i].others);
-        cr_assert(chosen() == rows[i].goes && worker(0)->migrations.to == rows[i].to, "row %zu", i);
+        cr_assert(chosen() == rows[i].goes && worker(0)->migrations->to == rows[i].to, "row %zu",
+                  i);
     }
-    cr_assert_eq(worker(0)->balance.load_milli, 1000000);
+    cr_assert_eq(worker(0)->balance->load_milli, 1000000);
 }
 
 Test(range_worker_rules, what_is_new_or_has_just_moved_stays) {
     load((uint64_t[]){200, 450, 350}, (uint64_t[]){0, 0});
-    script_find(9)->rates.since_us = solo.now_us - 9 * SECOND_US;
+    script_find(9)->rates->since_us = solo.now_us - 9 * SECOND_US;
     cr_assert_eq(chosen(), 6);
     range_balance_look(worker(0)); /* range 6 is on its way: no other one counts as moved */
     cr_assert_eq(chosen(), 3);
@@ -251,7 +253,7 @@ Test(range_worker_rules, what_is_new_or_has_just_moved_stays) {
 /* ---- tables ---- */
 
 Test(range_worker_rules, the_highest_removed_replica_is_remembered) {
-    struct range_owners *owners = &solo.store->owners;
+    struct range_owners *owners = solo.store->owners;
     range_owners_note_gone(owners, 3, 7);
     range_owners_note_gone(owners, 3, 5);
     cr_assert(range_owners_gone(owners, 3) == 7 && range_owners_get(owners, 3) == 1);
@@ -262,7 +264,7 @@ Test(range_worker_rules, the_highest_removed_replica_is_remembered) {
 }
 
 Test(range_worker_rules, spans_touch_and_never_overlap) {
-    struct range_spans *spans = &solo.store->spans;
+    struct range_spans *spans = solo.store->spans;
     uint64_t holder = 0;
     cr_assert(range_spans_take(spans, 1, BYTES('c'), BYTES('f'), &holder));
     cr_assert(range_spans_take(spans, 2, BYTES('m'), SLICE_EMPTY, &holder));

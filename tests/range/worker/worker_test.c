@@ -78,7 +78,7 @@ static uint64_t grace_after_power_cut(uint32_t election_ticks) {
     solo.config.election_ticks = election_ticks;
     memory_engine_crash(solo.engine, 0);
     cr_assert_eq(solo_open(), STATUS_OK);
-    return solo.store->promise.grace_us / SOLO_TICK_US;
+    return solo.store->promise->grace_us / SOLO_TICK_US;
 }
 
 Test(range_worker, the_record_of_promises_rises_at_once_and_falls_when_they_are_over) {
@@ -293,11 +293,11 @@ Test(range_worker, sizes_are_measured_in_turn) {
         cr_assert_eq(solo_status(i + 1).approximate_bytes, 0);
         solo_run_us(SOLO_TICK_US);
         cr_assert_gt(solo_status(i + 1).approximate_bytes, 0);
-        cr_assert_eq(solo_replica(i + 1)->splits.written_bytes, 0);
+        cr_assert_eq(solo_replica(i + 1)->splits->written_bytes, 0);
     }
     uint64_t before = solo_status(SOLO_MIDDLE).approximate_bytes;
     solo_write(solo_put_many('i', 1000, "1"));
-    list_push_back(&solo.worker->splits.grown, &solo_replica(SOLO_MIDDLE)->splits.in_grown);
+    list_push_back(&solo.worker->splits->grown, &solo_replica(SOLO_MIDDLE)->splits->in_grown);
     solo_run_us(10 * SOLO_TICK_US);
     cr_assert_gt(solo_status(SOLO_MIDDLE).approximate_bytes, 2 * before,
                  "one that has grown much comes first");
@@ -320,7 +320,7 @@ Test(range_worker, a_store_declines_when_all_its_workers_do) {
 Test(range_worker, the_status_is_that_of_the_last_turn) {
     solo_start();
     solo.peers[3].ignores = ~0u;
-    solo_replica(SOLO_LEFT)->heat.single = true;
+    solo_replica(SOLO_LEFT)->figures.hot_key = true;
     solo_write(solo_put("a", "1"));
     uint64_t last_ts = solo_write(solo_put("a", "2"));
     cr_assert_str_eq(solo_value("a"), "2");
@@ -356,18 +356,18 @@ Test(range_worker, an_epoch_that_is_reported_is_made_durable) {
 
 static void expect_rates_after(uint64_t seconds, uint64_t writes_per_s, uint32_t average) {
     struct range_replica *replica = solo_replica(SOLO_LEFT);
-    replica->report.writes_total += writes_per_s * seconds;
-    replica->report.reads_total += 2 * writes_per_s * seconds;
+    replica->figures.writes_total += writes_per_s * seconds;
+    replica->figures.reads_total += 2 * writes_per_s * seconds;
     solo.now_us += seconds * SOLO_SECOND_US;
     solo_settle();
-    cr_assert_eq(replica->rates.operations_per_s, 3 * writes_per_s);
+    cr_assert_eq(replica->rates->operations_per_s, 3 * writes_per_s);
     cr_assert(solo_status(SOLO_LEFT).writes_per_s == average &&
               solo_status(SOLO_LEFT).reads_per_s == 2 * average);
 }
 
 Test(range_worker, rates_are_averages_of_a_minute_of_one_leadership_and_span) {
     solo_start();
-    solo_replica(SOLO_LEFT)->report.writes_total = 5000;
+    solo_replica(SOLO_LEFT)->figures.writes_total = 5000;
     expect_rates_after(1, 0, 0);
     expect_rates_after(1, 100, 100);
     expect_rates_after(3, 20, 40);
@@ -543,8 +543,9 @@ Test(range_worker, a_replica_that_leaves_is_in_no_list_and_its_promises_stay_uns
     solo_propose(SOLO_MIDDLE, SLICE_EMPTY);
     range_ready_take(solo.worker);
     range_remove_begin(replica);
-    cr_assert(list_empty(&solo.worker->reads.reading) && list_empty(&solo.worker->watches.changed));
-    cr_assert(list_empty(&replica->report.in_stale));
+    cr_assert(list_empty(&solo.worker->reads->reading) &&
+              list_empty(&solo.worker->watches->changed));
+    cr_assert(list_empty(&replica->report->in_stale));
     solo_resume();
     SOLO_EXPECT(read, RANGE_REPLY_NOT_LEADER);
     SOLO_EXPECT(watch, RANGE_REPLY_NOT_LEADER);
@@ -580,7 +581,7 @@ Test(range_worker, a_fence_outlives_a_restart) {
     maintain((struct range_maintenance){RANGE_MAINTAIN_FENCE, .node_id = 2}, STATUS_OK);
     memory_engine_crash(solo.engine, 0);
     cr_assert_eq(solo_open(), STATUS_OK);
-    cr_assert(range_fence_has(&solo.store->fence, 2) && !range_fence_has(&solo.store->fence, 3));
+    cr_assert(range_fence_has(solo.store->fence, 2) && !range_fence_has(solo.store->fence, 3));
 }
 
 Test(range_worker, requests_leave_no_memory_behind) {
@@ -592,7 +593,7 @@ Test(range_worker, requests_leave_no_memory_behind) {
     for (uint32_t i = 0; i < 5000; i++)
         solo_send(solo_get("a", RANGE_READ_INDEX));
     solo_settle();
-    cr_assert_lt(solo.worker->clients.free_count, 5000);
+    cr_assert_lt(solo.worker->clients->free_count, 5000);
     cr_assert_lt(solo.reply_frames, 10, "frames of one session are answered together");
 }
 
@@ -609,7 +610,7 @@ Test(range_worker, the_background_runs_jobs_until_the_store_stops) {
     range_background_submit(solo.worker, &stopping, stop_store, NULL);
     range_background_submit(solo.worker, &late, NULL, NULL);
     range_store_run_background(solo.store);
-    cr_assert(solo.store->background.stopped && range_store_has_work(solo.store));
+    cr_assert(solo.store->background->stopped && range_store_has_work(solo.store));
     range_background_forget(&late);
 }
 
@@ -640,10 +641,10 @@ Test(range_worker, the_length_of_turns_is_their_work_without_the_disk) {
                  STATUS_OK);
     range_worker_synced(solo.worker, solo.now_us);
     cr_assert_eq(solo.worker->turn_us, 2 * 400 / 8);
-    solo.worker->visits.waited = true;
+    solo.worker->visits->waited = true;
     solo_turn();
     cr_assert_eq(solo.worker->turn_us, 100 - 100 / 8);
-    cr_assert(!solo.worker->visits.waited, "it may wait for a neighbour once in every turn");
+    cr_assert(!solo.worker->visits->waited, "it may wait for a neighbour once in every turn");
 }
 
 static uint64_t read_running_clock(void *ctx) {

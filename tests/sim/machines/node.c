@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "range/worker/migration.h"
 #include "range/worker/worker.h"
 #include "tests/sim/rules/rules.h"
 #include "tests/sim/trace.h"
@@ -281,7 +280,7 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
     struct sim_driver *driver = &node->drivers[index];
     struct range_worker *worker = range_store_worker(node->store, index);
     uint64_t host_us = clock_monotonic_us(&node->host.clock);
-    uint64_t leaving = worker->migrations.wanted;
+    uint64_t leaving = worker->migrations->wanted;
     bool may_leave = leaving != 0 && range_worker_find(worker, leaving);
     if (driver->syncing) {
         enum status status = sim_disk_sync(&node->host, range_worker_batch(worker));

@@ -39,7 +39,7 @@ void sim_auditor_applied(struct sim *sim, struct sim_node *node,
     uint64_t index = replica->applied.applied.index, closed_ts = range_closed_ts(replica);
     uint64_t *seen_ts = &auditor->seen_ts[slot];
     /* A round may end in the middle of the next entry, and reads see that part. */
-    bool further = replica->apply.entry_commands > 0;
+    bool further = replica->applying->entry_commands > 0;
     if (index + further <= auditor->seen_index[slot] || replica->life == RANGE_INSTALLING) return;
     /* A merge brings keys whose transactions may commit below what was closed here. */
     if (auditor->seen_span[slot] != replica->descriptor.epoch.span_version) *seen_ts = 0;

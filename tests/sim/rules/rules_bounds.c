@@ -11,10 +11,10 @@
 #define MESSAGES_AT_REST_MAX 2000u
 
 static bool replica_rests(const struct range_replica *replica) {
-    return replica->commands.pending_count == 0 && replica->commands.pending_bytes == 0 &&
-           list_empty(&replica->commands.proposed) && list_empty(&replica->reads.unindexed) &&
-           list_empty(&replica->reads.indexed) && list_empty(&replica->transfer.requests) &&
-           !replica->snapshots.receive && replica->life != RANGE_INSTALLING;
+    return replica->commands->pending_count == 0 && replica->commands->pending_bytes == 0 &&
+           list_empty(&replica->commands->proposed) && list_empty(&replica->reads->unindexed) &&
+           list_empty(&replica->reads->indexed) && list_empty(&replica->transfer->requests) &&
+           !replica->snapshots->receive && replica->life != RANGE_INSTALLING;
 }
 
 static bool worker_rests(const struct range_worker *worker) {
@@ -23,13 +23,13 @@ static bool worker_rests(const struct range_worker *worker) {
         if (replica->raft && !replica_rests(replica)) return false;
     }
     /* Whoever watched is gone; the range finds out when the time is over. */
-    return worker->clients.pending_count == worker->watches.count &&
-           worker->clients.pending_bytes == 0 && worker->clients.held_bytes == 0 &&
-           worker->lock_waits.count == 0 && worker->lock_waits.bytes == 0 &&
-           worker->apply.job_count == 0 && list_empty(&worker->removals.leaving) &&
-           worker->creations.count == 0 && worker->snapshots.send_count == 0 &&
-           worker->snapshots.receive_count == 0 && list_empty(&worker->clients.dirty) &&
-           list_empty(&worker->outbox.dirty) && heap_min(&worker->clients.deadlines) == NULL;
+    return worker->clients->pending_count == worker->clients->watch_count &&
+           worker->clients->pending_bytes == 0 && worker->clients->held_bytes == 0 &&
+           worker->clients->lock_wait_count == 0 && worker->clients->lock_wait_bytes == 0 &&
+           worker->applying->job_count == 0 && list_empty(&worker->removals->leaving) &&
+           worker->creations->count == 0 && worker->snapshots->send_count == 0 &&
+           worker->snapshots->receive_count == 0 && list_empty(&worker->clients->dirty) &&
+           list_empty(&worker->outbox->dirty) && heap_min(&worker->clients->deadlines) == NULL;
 }
 
 bool sim_rules_at_rest(struct sim *sim) {

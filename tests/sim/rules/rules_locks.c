@@ -86,7 +86,7 @@ static bool has_reason_to_wait(const struct range_pending *pending, const struct
     if (reads) return false;
     return txn_locks_covering(locks, slice_from_buf(&replica->descriptor.start), awaited->key,
                               false, arena, &holder) ||
-           !list_empty(&replica->commands.waiting) || !list_empty(&replica->commands.proposed);
+           !list_empty(&replica->commands->waiting) || !list_empty(&replica->commands->proposed);
 }
 
 static bool waits_for_an_older_one(const struct range_pending *pending,
@@ -98,7 +98,7 @@ static bool waits_for_an_older_one(const struct range_pending *pending,
 }
 
 void sim_rules_lock_waits(struct sim *sim, const struct range_replica *replica) {
-    LIST_FOR_EACH (link, &replica->lock_waits.waiting) {
+    LIST_FOR_EACH (link, &replica->lock_waits->waiting) {
         const struct range_pending *pending = range_pending_of(link);
         const char *rule = NULL;
         struct txn_lock awaited;

@@ -1,0 +1,66 @@
+/* The state of apply/, and what its files ask of each other. */
+#ifndef FLOTILLA_RANGE_APPLY_INTERNAL_H
+#define FLOTILLA_RANGE_APPLY_INTERNAL_H
+
+#include "range/apply/apply.h"
+
+/* ---- positions.c ---- */
+
+struct range_positions {
+    /* Replicas by slot: those whose newest state is there and nowhere else (P2). */
+    struct list_node slots[RANGE_POSITION_SLOTS];
+    uint32_t next; /* slot of the next round */
+    struct buf row;
+};
+
+struct range_position {
+    uint64_t range_id, replica_id;
+    struct range_apply_state state;
+};
+
+/* What the slots hold, of all workers that ever were. */
+struct range_position_table {
+    struct range_position *items; /* by range, replica, and state */
+    size_t count, cap;
+};
+
+/* One row, for tests and fuzzing: appends to the table. */
+enum status range_positions_decode(struct slice row, struct range_position_table *table) MUST_CHECK;
+
+/* ---- apply_queue.c ---- */
+
+/* range_replica_applying.entry_commands after a start and after a snapshot. */
+#define RANGE_ENTRY_APPLIED_UNKNOWN UINT32_MAX
+
+/* Committed entries that wait for the next round; valid until raft_apply_done. */
+struct range_apply_job {
+    struct range_replica *replica;
+    const struct raft_entry *entries;
+    uint32_t count;
+};
+
+/* Of a replica. */
+struct range_replica_applying {
+    struct range_replica *replica;
+    size_t bytes;              /* payload bytes of the round, for raft_apply_done */
+    uint32_t entry_commands;   /* applied ones of the entry behind state.applied */
+    struct list_node in_round; /* worker->applying->round */
+    struct list_node in_slot;  /* positions.c: its newest state is only there */
+};
+
+/* Of a worker. */
+struct range_worker_applying {
+    struct range_apply_job *jobs;
+    uint32_t job_count, job_cap;
+    struct range_apply_job *held_jobs; /* of replicas that are held: for the next turn */
+    uint32_t held_count, held_cap;
+    struct list_node round; /* replicas of the round */
+    uint32_t round_commands;
+    size_t round_bytes;
+    struct range_positions positions;
+};
+
+/* Whether something of it is waiting. */
+bool range_apply_waits(const struct range_replica *replica);
+
+#endif

@@ -1,0 +1,296 @@
+/* What every component of a node's store shares: the store, its workers and their replicas.
+ *
+ * A component's own state hangs from these structs by pointers to types that only its internal.h
+ * defines. Each pointer is set when its owner is made, and never changes. A replica belongs to one
+ * worker and is never locked. */
+#ifndef FLOTILLA_RANGE_CORE_H
+#define FLOTILLA_RANGE_CORE_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "base/containers/hashmap.h"
+#include "base/containers/list.h"
+#include "base/prng.h"
+#include "raft/host/host.h"
+#include "range/formats/record.h"
+#include "range/limits.h"
+#include "range/store.h"
+
+struct range_replica;
+
+enum range_life {
+    RANGE_CREATING,   /* its records are being written, not yet durable; takes part in nothing */
+    RANGE_ACTIVE,     /* has a Raft core */
+    RANGE_INSTALLING, /* likewise, but that stands still until the snapshot is in: no messages, no
+                       * ticks, no reads; only the installation writes anything of the replica */
+    RANGE_LEAVING,    /* removed: no core any more; its data is yet to be deleted */
+    RANGE_DELETING,   /* likewise; in the log batch, together with the tombstone */
+    RANGE_TOMBSTONE,  /* remembered, so that it does not come back under the same id */
+};
+
+/* Asserts that the table allows it. */
+void range_life_enter(struct range_replica *replica, enum range_life next);
+
+static inline bool range_life_has_core(enum range_life life) {
+    return life == RANGE_ACTIVE || life == RANGE_INSTALLING;
+}
+
+/* It holds, or will hold, a part of the range; otherwise it is on its way out, or gone. */
+static inline bool range_life_takes_part(enum range_life life) {
+    return life == RANGE_CREATING || range_life_has_core(life);
+}
+
+struct range_store {
+    struct range_store_config config;
+    struct storage_engine *engine;
+    struct txn_locks *locks; /* of all its ranges */
+    struct range_transport transport;
+    struct range_oracle oracle;
+    const struct clock *clock;
+    _Atomic size_t claim_bytes;    /* of the locks for update of all its ranges */
+    _Atomic uint32_t version;      /* that every node of the cluster knows */
+    _Atomic bool visit_waits;      /* one worker waits for another (neighbour.c) */
+    _Atomic uint64_t history_held; /* no safe point passes it; UINT64_MAX: nobody holds it */
+    /* Held while a replica changes its worker, and while all are counted. */
+    pthread_mutex_t migrating;
+    uint32_t worker_count;
+    struct range_worker *workers[RANGE_WORKERS_MAX];
+
+    struct range_promise *promise; /* node/ */
+    struct range_owners *owners;
+    struct range_spans *spans;
+    struct range_ids *ids;
+    struct range_fence *fence;
+    struct range_background *background;       /* inbox/ */
+    struct range_authorizer *authorizer;       /* requests/ */
+    struct range_checksums *checksums;         /* compare/ */
+    struct range_order_reports *order_reports; /* admin/ */
+    struct range_tombstones *tombstones;       /* replica/ */
+};
+
+struct range_worker {
+    struct range_store *store;
+    uint32_t index;
+    struct mailbox *mailbox;
+    _Atomic uint64_t queued;       /* items in the mailbox, at least; for range_worker_pending */
+    _Atomic uint64_t queued_bytes; /* the same, for worth_running_inline */
+    _Atomic uint32_t leader_count;
+    _Atomic uint64_t sync_count, sync_total_us; /* for range_store_syncs */
+    _Atomic bool decline_published; /* it declines, and the published statuses are not older */
+    pthread_mutex_t published_lock; /* of the copies that components keep for other threads */
+
+    /* Held by whoever runs a turn (worker_run.c); everything below belongs to the holder. */
+    pthread_mutex_t turn_lock;
+    uint64_t last_sync_us; /* how long the last disk write took */
+
+    uint64_t turn;   /* number of the next turn that will be synced; from 1 */
+    uint64_t now_us; /* of this turn */
+    /* The work of a turn, without its disk write: how long it takes of late (a moving average over
+     * about eight turns), how long this one has taken so far, and since when it works. */
+    uint64_t turn_us, turn_worked_us, works_since_us;
+    uint64_t next_tick_us;
+    uint64_t ticks; /* delivered so far */
+    struct prng prng;
+    struct arena arena; /* of one item or one apply round */
+    struct buf scratch;
+    bool syncing; /* between a turn that returned true and range_worker_synced */
+    bool stopped;
+    bool draining;
+    bool declines; /* leaderships, before it stops */
+
+    struct idmap ranges; /* every replica, by range id */
+    struct list_node all;
+    struct list_node awake;   /* replicas that are ticked: those that are not quiet */
+    struct list_node touched; /* replicas that may have ready work */
+
+    struct storage_batch *log_batch; /* entries, hard states, creations: synced */
+    bool log_needs_sync;
+
+    struct {
+        enum range_room room; /* of the disk */
+        struct buf text;      /* what writers are told when it is not ROOMY */
+    } room;
+
+    /* What the timestamp oracle has told this worker. propose.c asks it. */
+    struct {
+        uint64_t asked, answered;      /* requests so far, and answers */
+        bool time_wanted;              /* set by any component that has to know the oracle's time */
+        uint64_t newest_ts, newest_us; /* the last timestamp, and when it came; 0: none */
+    } oracle;
+
+    /* The apply round under way, for the functions that apply entries. */
+    struct {
+        struct range_descriptor *ceded; /* keys that a range gives up in it; owned; or NULL */
+        struct storage_batch *batch;    /* effects, apply states, compaction: buffered */
+        struct txn_apply *txn;
+    } apply;
+
+    struct range_worker_applying *applying; /* apply/ */
+    struct range_worker_visits *visits;     /* node/ */
+    struct range_worker_clients *clients;   /* requests/ */
+    struct range_load *load;
+    struct range_worker_commands *commands;
+    struct range_worker_rates *rates; /* stats/ */
+    struct range_stages *stages;
+    struct range_worker_report *report;
+    struct range_worker_activity *activity;
+    struct range_worker_snapshots *snapshots; /* snapshot/ */
+    struct range_worker_outbox *outbox;       /* peers/ */
+    struct range_worker_liveness *liveness;
+    struct range_worker_lock_waits *lock_waits; /* locks/ */
+    struct range_worker_reads *reads;           /* read/ */
+    struct range_worker_effects *effects;
+    struct range_worker_watches *watches;
+    struct range_worker_comparing *comparing;   /* compare/ */
+    struct range_worker_forgetting *forgetting; /* gc/ */
+    struct range_worker_splits *splits;         /* split_merge/ */
+    struct range_worker_merges *merges;
+    struct range_worker_orders *orders; /* admin/ */
+    struct range_worker_ready *ready;   /* replica/ */
+    struct range_worker_creations *creations;
+    struct range_worker_early *early;
+    struct range_worker_ballots *ballots;
+    struct range_worker_removals *removals;
+    struct range_worker_migrations *migrations; /* worker/ */
+    struct range_worker_balance *balance;
+};
+
+struct range_replica {
+    /* What most turns need comes first, down to the first replicas of the descriptor:
+     * range_prefetch_replica fetches it before its turn comes. */
+    struct range_worker *worker; /* the owner */
+    struct idmap_node by_id;     /* in worker->ranges, by range id */
+    struct list_node in_touched; /* worker->touched: may have ready work */
+    struct list_node in_awake;   /* worker->awake: is ticked */
+    uint64_t replica_id;
+    enum range_life life; /* changed by range_life_enter alone */
+    struct raft *raft;    /* NULL unless range_life_has_core */
+
+    struct raft_host host; /* log and hard state */
+    uint64_t log_bytes;    /* of the entries in the log, roughly: those before a restart count 0 */
+    bool unsynced;         /* part of it is in worker->log_batch: later promises wait */
+
+    struct range_apply_state applied; /* what the engine holds */
+    /* While it is in an apply round; written by the functions that apply entries. */
+    struct {
+        struct range_apply_state state; /* what the engine will hold */
+        bool record_changed;            /* the replica record goes with the round */
+        bool removed;                   /* it has applied its own removal */
+        bool held;                      /* its next entry waits for a neighbour (absorb.c) */
+        bool broadcast_commit;          /* the followers are to hear of the round at once */
+    } apply;
+
+    /* Leadership, followed by range_replica_follow_role. */
+    bool leads;
+    uint64_t lead_term;
+    uint64_t seen_leader; /* replica id last seen leading; 0: none */
+    /* Of the last admin entry of this leadership that changes what may be proposed behind it; 0:
+     * none. Nothing is proposed until it is applied (range_replica_may_propose). */
+    uint64_t exclusive_index;
+
+    /* What components report to other threads (status.c). */
+    struct {
+        uint64_t approximate_bytes, writes_total, reads_total;
+        bool hot_key;           /* one group of keys has nearly all of a high load */
+        bool drain_given_up;    /* draining, and nobody is left that might keep the leadership */
+        uint32_t drain_offered; /* draining: the bit of the replica last asked to lead, by its place
+                                 * in the descriptor; 0: none yet */
+    } figures;
+
+    struct range_replica_applying *applying; /* apply/ */
+    struct range_replica_commands *commands; /* requests/ */
+    struct range_load *load;
+    struct range_replica_admin *admin;
+    struct range_replica_stages *stages; /* stats/ */
+    struct range_replica_report *report;
+    struct range_replica_rates *rates;
+    struct range_replica_heat *heat;
+    struct range_replica_snapshots *snapshots; /* snapshot/ */
+    struct range_replica_transfer *transfer;   /* peers/ */
+    struct range_replica_waking *waking;
+    struct range_replica_lock_waits *lock_waits; /* locks/ */
+    struct range_update_locks *update_locks;
+    struct range_replica_reads *reads; /* read/ */
+    struct range_replica_effects *effects;
+    struct range_replica_watches *watches;
+    struct range_replica_comparing *comparing;   /* compare/ */
+    struct range_replica_forgetting *forgetting; /* gc/ */
+    struct range_replica_splits *splits;         /* split_merge/ */
+    struct range_replica_merges *merges;
+    struct range_replica_changes *changes; /* admin/ */
+    struct range_replica_orders *orders;
+    struct range_replica_removal *removal; /* replica/ */
+
+    /* What it is. */
+    struct range_descriptor descriptor; /* as of applied.applied */
+    struct raft_conf_state conf;        /* as of applied.applied */
+    struct range_state range_state;     /* as of applied.applied */
+    struct list_node in_all;            /* worker->all, in order of creation */
+    bool campaign;                      /* stand for election as soon as active */
+    struct prng prng;                   /* election time-outs */
+    char log_prefix[48];
+    /* Replicas that joined behind what is applied here, the leader among them perhaps, and where
+     * they were heard from: the descriptor does not know them yet, and they want answers. A ring.
+     */
+    struct range_replica_ref peer_cache[RANGE_PEER_CACHE_MAX];
+    uint32_t peer_cache_at;
+    /* The right half that this leader last split off, for requests that still look for it here;
+     * range_id 0: none. */
+    struct range_descriptor sibling;
+    uint64_t offered_to_node;      /* that leadership was last offered to; 0: none */
+    struct raft_log_id removed_at; /* from LEAVING on: known to be committed when it ended */
+    uint64_t settled_us;           /* it stays with its worker until then (balance.c) */
+};
+
+/* The replica whose state, a `struct type` with a pointer `replica`, has `node` as `member`. */
+#define RANGE_REPLICA_OF(node, type, member) (CONTAINER_OF(node, struct type, member)->replica)
+
+static inline uint64_t range_replica_id(const struct range_replica *replica) {
+    return replica->descriptor.range_id;
+}
+
+/* Ready work whose promises wait until the log batch is durable. */
+struct range_work {
+    struct range_replica *replica; /* NULL: removed since */
+    struct raft_append append;
+    const struct raft_message *messages; /* after append; valid until after raft_append_done */
+    uint32_t message_count;
+    bool install; /* a snapshot, staged in replica->snapshots->receive */
+};
+
+/* ---- fatal.c ---- */
+
+/* Names the failed operation, and ends the process: what was written is unknown from here on. */
+_Noreturn void range_worker_fatal(const struct range_worker *worker, const char *operation,
+                                  uint64_t range_id, enum status status);
+/* Stops the process: says which entry, and what is wrong with it. */
+_Noreturn void range_apply_fail(const struct range_replica *replica, const struct raft_entry *entry,
+                                const char *format, ...) __attribute__((format(printf, 3, 4)));
+
+/* ---- replica_state.c ---- */
+
+/* Active replicas only; NULL otherwise. */
+struct range_replica *range_worker_find(const struct range_worker *worker, uint64_t range_id);
+/* In whatever state, tombstones included. */
+struct range_replica *range_worker_find_any(const struct range_worker *worker, uint64_t range_id);
+
+/* Marks that the replica may have work in this turn; hands the turn's time to its Raft core. */
+void range_replica_touch(struct range_replica *replica);
+/* Leads, and has applied an entry of its own term: then everything that earlier leaders put into
+ * the log is applied, and last_commit_ts is above the timestamps of all of it. And no change of
+ * replicas is on its way: what is appended behind one is counted by the configuration before it,
+ * together with a replica that deletes it as soon as it hears of its own removal. */
+bool range_replica_may_propose(const struct range_replica *replica);
+/* Where a replica of the range is, as far as this one knows; 0: unknown. */
+uint64_t range_replica_node_of(const struct range_replica *replica, uint64_t replica_id);
+/* A message came from there. */
+void range_replica_note_peer(struct range_replica *replica, uint64_t replica_id, uint64_t node_id);
+/* The leader's node as this replica believes; 0: unknown. */
+uint64_t range_replica_leader_node(const struct range_replica *replica);
+/* Puts the replica record into a batch. */
+void range_replica_put_record(const struct range_replica *replica, struct storage_batch *batch);
+void range_replica_put_apply_state(const struct range_replica *replica, struct storage_batch *batch,
+                                   const struct range_apply_state *state);
+
+#endif

@@ -1,0 +1,32 @@
+/* Giving up old history. */
+#ifndef FLOTILLA_RANGE_GC_H
+#define FLOTILLA_RANGE_GC_H
+
+#include "range/core/core.h"
+
+/* ---- forget.c ---- */
+
+/* Commands of so many bytes were applied, with so many deletions. */
+void range_forget_written(struct range_replica *replica, size_t bytes, uint64_t deletions);
+/* Its role or its state may have changed. */
+void range_forget_follow(struct range_replica *replica);
+/* It has keys that it had no commands for, of another range or from a snapshot: what was known of
+ * its own is not all. */
+void range_forget_gained(struct range_replica *replica);
+void range_forget_attach(struct range_replica *replica);
+/* It goes to another worker. */
+void range_forget_move(struct range_replica *replica, struct range_worker *to);
+void range_forget_detach(struct range_replica *replica);
+/* Everything that was written before the last sync is durable. */
+void range_forget_synced(struct range_worker *worker);
+void range_forget_tick(struct range_worker *worker);
+
+/* ---- safe_point.c ---- */
+
+/* struct range_entry_type */
+enum status range_safe_point_check(struct slice body, struct buf *why) MUST_CHECK;
+bool range_safe_point_alone(struct slice body);
+void range_safe_point_apply(struct range_replica *replica, const struct raft_entry *entry,
+                            struct slice body);
+
+#endif

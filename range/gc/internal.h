@@ -1,0 +1,45 @@
+/* The state of gc/, and what its files ask of each other. */
+#ifndef FLOTILLA_RANGE_GC_INTERNAL_H
+#define FLOTILLA_RANGE_GC_INTERNAL_H
+
+#include "range/gc/gc.h"
+
+/* ---- forget.c ---- */
+
+/* Of a replica. */
+struct range_replica_forgetting {
+    struct range_replica *replica;
+    struct list_node in_due;   /* worker->forgetting->due or .busy: leads, has history to forget */
+    uint64_t due_us;           /* when it is looked after again */
+    uint64_t since_ts;         /* it has none from before */
+    uint64_t proposed_index;   /* of the last entry about it; it is waited for */
+    uint64_t last_deletion_ts; /* of the last deletion applied; UINT64_MAX: not known */
+    struct buf sweep_next;     /* a search for deleted keys is under way, and goes on here */
+    uint64_t sweep_safe_point; /* of that search; 0: none is */
+    struct list_node in_publishing; /* worker->forgetting->unsynced or .synced */
+    uint64_t engine_safe_point;     /* what the engine knows */
+    uint64_t written_bytes;         /* since it was asked to reclaim */
+};
+
+/* Of a worker. */
+struct range_worker_forgetting {
+    struct list_node due;      /* the one that is due first is the first */
+    struct list_node busy;     /* in turn */
+    struct list_node unsynced; /* their safe points may be lost in a crash yet */
+    struct list_node synced;   /* these are durable; the engine is to hear of them */
+    uint64_t unsynced_since_us;
+};
+
+/* ---- safe_point.c ---- */
+
+struct range_safe_point {
+    uint64_t safe_point, swept; /* 0: as they are */
+    struct slice first, last;
+};
+
+/* BUSY: not now. */
+enum status range_safe_point_propose(struct range_replica *replica,
+                                     const struct range_safe_point *change,
+                                     struct raft_log_id *ret_id) MUST_CHECK;
+
+#endif

@@ -1,0 +1,52 @@
+/* Requests that wait for a key: behind the locks of transactions, and for locks for update. */
+#ifndef FLOTILLA_RANGE_LOCKS_H
+#define FLOTILLA_RANGE_LOCKS_H
+
+#include "range/core/core.h"
+
+struct range_pending;
+struct txn_lock;
+
+/* ---- lock_wait.c ---- */
+
+/* A command whose entry was applied without effect: `detail` is that of TXN_LOCKED. The pending
+ * request is freed; another one waits in its place. */
+void range_lock_wait_command(struct range_pending *pending, struct slice command,
+                             struct slice detail);
+/* Answers LOCKED with `detail` (txn_lock_encode), and frees the request. When that lock is old, one
+ * of each old transaction of the range follows it: a dead router leaves many. */
+void range_lock_refuse(struct range_pending *pending, struct slice detail);
+/* A read, out of whatever list it is in. The caller has set its `resume`. */
+void range_lock_wait_read(struct range_pending *pending, const struct txn_lock *lock);
+/* Whether a prewrite would overtake a command that waits for one of its keys. It is refused then,
+ * with `ret_detail` (borrowed): else shared locks could follow each other for ever. */
+bool range_lock_wait_bars(struct range_replica *replica, const struct txn_command *command,
+                          struct slice *ret_detail);
+/* Something was applied or installed: whoever finds no lock any more goes on. */
+void range_lock_wait_look(struct range_replica *replica);
+void range_lock_wait_tick(struct range_worker *worker);
+/* The leader or the span changes: locks for update go, too. */
+void range_lock_wait_refuse_all(struct range_replica *replica, enum range_reply_code code);
+
+/* The rows of the span were replaced otherwise than by commands. */
+void range_lock_reload(struct range_worker *worker, const struct range_descriptor *descriptor);
+
+/* Every version of the range at or below this is there, and none will come: the timestamp of the
+ * last command, or below the lowest lock. */
+uint64_t range_closed_ts(const struct range_replica *replica);
+
+/* With the life and the role of the replica (replica.h). */
+void range_lock_wait_attach(struct range_replica *replica);
+
+/* ---- update_locks.c ---- */
+
+/* Takes a pending GET with a claim, which is in no list; answers it now or later. */
+void range_update_locks_claim(struct range_pending *pending, const struct range_request *request);
+/* Takes a pending command, which is in no list: it is proposed, now or later, or refused as LOCKED.
+ */
+void range_update_locks_write(struct range_pending *pending, const struct txn_command *command);
+void range_update_locks_tick(struct range_worker *worker);
+
+void range_update_locks_attach(struct range_replica *replica);
+
+#endif

@@ -1,0 +1,75 @@
+/* The state of peers/, and what its files ask of each other. */
+#ifndef FLOTILLA_RANGE_PEERS_INTERNAL_H
+#define FLOTILLA_RANGE_PEERS_INTERNAL_H
+
+#include "range/peers/peers.h"
+
+/* ---- liveness.c ---- */
+
+/* What is heard of one worker of another node. */
+struct range_watch {
+    uint64_t incarnation;  /* of the node; 0: never heard */
+    uint32_t silent_ticks; /* since it was heard */
+};
+
+/* Of a replica that may have to wake. */
+struct range_replica_waking {
+    struct range_replica *replica;
+    struct list_node in_waking; /* liveness.waking: something happened to a node it relies on */
+    uint64_t suspected;         /* replica that led it when that one's node was lost; 0: none */
+    bool wake_leader;           /* a replica's node has restarted */
+    bool look_again;            /* a node that was silent is heard */
+};
+
+/* Whether another node is heard, for other threads. */
+struct range_heard_node {
+    uint64_t node_id;
+    bool heard;
+};
+
+/* Of a worker. */
+struct range_worker_liveness {
+    struct list_node waking; /* quiet ranges that have to look after their leaders, in turn */
+    uint32_t beat_elapsed;   /* ticks since the last beats */
+    struct range_heard_node *heard; /* of each peer; under published_lock */
+    uint32_t heard_count, heard_cap;
+};
+
+/* Lets other threads know which nodes are heard (range_store_hears). */
+void range_liveness_publish(struct range_worker *worker);
+
+/* ---- outbox.c ---- */
+
+/* Another node: Raft messages of this turn to it, and whether it is alive. */
+struct range_peer {
+    struct idmap_node by_node;
+    struct list_node in_dirty; /* outbox.dirty */
+    struct buf frame;
+    struct range_watch *watches; /* per worker of that node */
+    uint32_t watch_count;        /* 0: it was never heard */
+    uint32_t unheard_ticks;      /* while it was never heard */
+};
+
+/* Of a worker. */
+struct range_worker_outbox {
+    struct idmap peers; /* struct range_peer, by node id */
+    struct list_node dirty;
+};
+
+void range_outbox_add_beat(struct range_worker *worker, struct range_peer *peer,
+                           const struct range_beat *beat);
+/* Known from now on: it gets beats. */
+struct range_peer *range_outbox_peer(struct range_worker *worker, uint64_t node_id);
+
+/* ---- transfer.c ---- */
+
+/* Of a replica. */
+struct range_replica_transfer {
+    struct list_node requests; /* struct range_pending, of clients */
+    uint64_t retry_us;         /* draining: not before */
+    uint64_t leads_since_us;
+    uint32_t returned; /* draining: bits, as in figures.drain_offered, of those that led and did not
+                          keep it */
+};
+
+#endif

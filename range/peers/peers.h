@@ -1,0 +1,64 @@
+/* Other nodes: messages to them, whether they are alive, and leadership handed to them. */
+#ifndef FLOTILLA_RANGE_PEERS_H
+#define FLOTILLA_RANGE_PEERS_H
+
+#include "range/core/core.h"
+
+struct range_answer;
+struct range_beat;
+struct range_pending;
+struct range_removed_notice;
+
+/* ---- liveness.c ---- */
+
+/* Nodes of the replica's descriptor get beats from now on. */
+void range_liveness_watch(const struct range_replica *replica);
+/* The replica has come from another worker, which may have known another node as silent that this
+ * one hears. */
+void range_liveness_look_again(struct range_replica *replica);
+void range_liveness_beat(struct range_worker *worker, uint64_t from_node,
+                         const struct range_beat *beat);
+void range_liveness_tick(struct range_worker *worker);
+/* Whether a worker of that node has been silent for an election time-out. */
+bool range_liveness_away(const struct range_worker *worker, uint64_t node_id);
+/* Whether all were heard within that time: not quite the opposite, as they may not have had the
+ * time. */
+bool range_liveness_heard(const struct range_worker *worker, uint64_t node_id);
+
+/* With the life and the role of the replica (replica.h). */
+void range_liveness_attach(struct range_replica *replica);
+void range_liveness_detach(struct range_replica *replica);
+
+/* ---- outbox.c ---- */
+
+void range_outbox_add(struct range_replica *replica, const struct raft_message *message);
+void range_outbox_flush(struct range_worker *worker);
+/* From a replica that is not active here. */
+void range_outbox_add_stray(struct range_worker *worker, uint64_t node_id, uint64_t range_id,
+                            const struct raft_message *message);
+void range_outbox_add_removed(struct range_worker *worker, uint64_t node_id, uint64_t range_id,
+                              const struct range_removed_notice *notice);
+void range_outbox_add_answer(struct range_worker *worker, uint64_t node_id, uint64_t range_id,
+                             const struct range_answer *answer);
+void range_outbox_free(struct range_worker *worker);
+
+/* ---- transfer.c ---- */
+
+void range_transfer_request(struct range_pending *pending);
+void range_transfer_to_node(struct range_worker *worker, uint64_t range_id, uint64_t to_node);
+void range_transfer_drain(struct range_worker *worker);
+/* All may be asked again to lead, also those who handed it back. */
+void range_transfer_forget_returns(struct range_worker *worker);
+void range_transfer_follow(struct range_replica *replica);
+/* The replicas may have other places in the descriptor than `before`. */
+void range_transfer_changed(struct range_replica *replica, const struct range_descriptor *before);
+/* At each tick: a leader whose transfer has failed stands for a new term. */
+void range_transfer_regain_lease(struct range_replica *replica);
+
+/* With the life and the role of the replica (replica.h). */
+void range_transfer_attach(struct range_replica *replica);
+void range_transfer_lead(struct range_replica *replica);
+void range_transfer_step_down(struct range_replica *replica);
+void range_transfer_detach(struct range_replica *replica);
+
+#endif

@@ -1,0 +1,101 @@
+/* The state of read/, and what its files ask of each other. */
+#ifndef FLOTILLA_RANGE_READ_INTERNAL_H
+#define FLOTILLA_RANGE_READ_INTERNAL_H
+
+#include "range/read/read.h"
+
+struct txn_lock;
+
+/* ---- closed_ts.c ---- */
+
+/* Every version of the keys of a GET, SCAN or WATCH at or below this is there, and none will come:
+ * the timestamp of the range's last command, or below the lowest lock on those keys. Like the next
+ * function, it uses the worker's arena. */
+uint64_t range_closed_ts_of(const struct range_replica *replica,
+                            const struct range_request *request);
+/* The lock that holds back the closed timestamp of a SCAN or WATCH. False: there is none. */
+bool range_closed_ts_obstacle(const struct range_replica *replica,
+                              const struct range_request *request, struct txn_lock *ret_lock);
+
+/* ---- effects.c ---- */
+
+/* Of a worker. */
+struct range_worker_effects {
+    uint8_t *ring; /* NULL until there is an effect */
+    size_t bytes;  /* of the ring */
+    uint64_t end;  /* position behind the newest; positions only grow, and 0 is none */
+};
+
+/* Of a replica. */
+struct range_replica_effects {
+    uint64_t newest; /* position; 0: none is known */
+};
+
+/* All keys of [start, end) that commands named above `after`, in order of time, then of keys, each
+ * once for each time, in the arena. (Not every one has a new version: an absent key was deleted.)
+ * False: some are forgotten by now, or there are more than `most`. */
+bool range_effects_since(const struct range_replica *replica, uint64_t after, struct slice start,
+                         struct slice end, uint32_t most, struct arena *arena,
+                         struct range_effect **ret_effects, uint32_t *ret_count);
+
+/* ---- read.c ---- */
+
+/* Reads that share one ReadIndex context. */
+struct range_read_round {
+    uint64_t context;       /* 0: unused */
+    struct list_node reads; /* struct range_pending */
+};
+
+/* Of a replica. */
+struct range_replica_reads {
+    struct range_replica *replica;
+    struct list_node unindexed; /* wait for a ReadIndex round */
+    struct range_read_round rounds[RANGE_READ_ROUNDS_MAX];
+    uint32_t round_first, round_count; /* a ring */
+    struct list_node indexed;          /* know their index, wait for it to be applied */
+    struct list_node in_reading;       /* worker->reads->reading: one of them is filled */
+};
+
+/* Of a worker. */
+struct range_worker_reads {
+    struct list_node reading;
+    uint64_t steps;          /* that reads have taken in this turn */
+    bool left;               /* some could be served, were it not for the steps */
+    uint64_t context;        /* last one given out */
+    struct list_node timed;  /* struct range_pending: wait for the oracle (read_at.c) */
+    uint64_t share_until_us; /* snapshot scans keep to RANGE_SCAN_SHARE_STEPS */
+};
+
+/* ---- read_at.c ---- */
+
+/* The replica does not lead any more: its reads do not wait any longer. */
+void range_read_at_refuse(struct range_replica *replica);
+
+/* ---- read_index.c ---- */
+
+/* The index that a read may be served at under the lease; false without a lease. */
+bool range_read_lease_index(struct range_replica *replica, uint64_t *ret_index);
+/* The replica is among those of its worker that read, as long as a read waits there. */
+void range_read_follow(struct range_replica *replica);
+
+/* It had an index before it waited for a lock. */
+void range_read_again(struct range_pending *pending);
+
+/* ---- watch.c ---- */
+
+/* Of a replica. */
+struct range_replica_watches {
+    struct range_replica *replica;
+    struct list_node waiting;    /* struct range_pending */
+    struct list_node in_changed; /* worker->watches->changed */
+};
+
+/* Of a worker. */
+struct range_worker_watches {
+    struct list_node changed; /* replicas whose watches are to be looked at */
+    uint64_t steps;           /* made for them in this turn */
+};
+
+void range_watch_closed(struct range_pending *pending); /* its index is applied */
+
+#endif

@@ -1,0 +1,91 @@
+/* The state of requests/, and what its files ask of each other. */
+#ifndef FLOTILLA_RANGE_REQUESTS_INTERNAL_H
+#define FLOTILLA_RANGE_REQUESTS_INTERNAL_H
+
+#include "base/pace.h"
+#include "range/requests/requests.h"
+
+/* ---- client.c ---- */
+
+/* Of a worker. */
+struct range_worker_clients {
+    struct idmap by_session;
+    struct list_node dirty;
+    struct heap deadlines;
+    struct range_pending *free_pendings; /* chained over link.next */
+    uint32_t free_count;
+    uint32_t pending_count;                /* all pending requests */
+    size_t pending_bytes;                  /* of commands */
+    uint32_t watch_count, lock_wait_count; /* of them: watches, and those behind a lock */
+    size_t lock_wait_bytes;                /* of the commands among the latter */
+    size_t held_bytes;                     /* of frames that pending requests borrow from */
+};
+
+/* It may come true whatever is answered. */
+static inline bool range_pending_in_log(const struct range_pending *pending) {
+    return pending->state == RANGE_PENDING_PROPOSED || pending->state == RANGE_PENDING_CHANGE ||
+           pending->state == RANGE_PENDING_ADMIN;
+}
+
+/* BUSY, with the time after which to come back. */
+void range_refuse_busy(struct range_worker *worker, struct range_client *client, uint64_t call_id,
+                       uint32_t retry_after_us);
+
+/* ---- admin.c ---- */
+
+/* Of a replica. */
+struct range_replica_admin {
+    struct list_node requests; /* struct range_pending: in the log, asked for by clients */
+};
+
+/* ---- authorize.c ---- */
+
+struct range_authorizer {
+    pthread_mutex_t lock;
+    struct access_policy *policy; /* counted, under the lock; NULL: none is known yet */
+};
+
+/* ---- overload.c ---- */
+
+/* Of a replica, and of all replicas of a worker together. */
+struct range_load {
+    struct pace pace;      /* waiting commands, and those in this leadership's log */
+    uint64_t waiting_work; /* of it: of the waiting commands */
+    uint64_t log_us;       /* of a replica: from proposal to answer, of late (a moving average) */
+};
+
+/* A command's way: it waits; and is taken back, or goes into the log; and is applied there, whether
+ * somebody still waits for its answer or not. */
+void range_overload_enter(const struct range_pending *pending);
+void range_overload_withdraw(const struct range_pending *pending);
+void range_overload_propose(const struct range_pending *pending);
+
+/* Work that the log is to be given now, by a command at least; 0: none, commands wait outside,
+ * where they can be refused. */
+uint64_t range_overload_log_room(const struct range_replica *replica);
+uint64_t range_overload_work(const struct range_pending *pending);
+/* A waiting command would be answered UNKNOWN. */
+bool range_overload_late(const struct range_pending *pending);
+void range_overload_refuse_pending(struct range_pending *pending); /* and frees it */
+
+/* ---- propose.c ---- */
+
+/* Of a replica. */
+struct range_replica_commands {
+    struct range_replica *replica;
+    struct list_node waiting;    /* for a timestamp; in order of arrival */
+    struct list_node in_waiting; /* worker->commands->waiting */
+    struct list_node proposed;   /* for their entries to be applied */
+    uint32_t waiting_count, pending_count;
+    size_t pending_bytes;
+    uint64_t last_proposed_ts; /* of the present leadership; 0: none */
+};
+
+/* Of a worker: what it asks the oracle for. */
+struct range_worker_commands {
+    struct list_node waiting; /* replicas with commands that wait */
+    bool oracle_asked;
+    uint64_t oracle_asked_us;
+};
+
+#endif

@@ -1,0 +1,196 @@
+/* Requests that wait for an answer, and the way of commands into the log. */
+#ifndef FLOTILLA_RANGE_REQUESTS_H
+#define FLOTILLA_RANGE_REQUESTS_H
+
+#include "base/containers/heap.h"
+#include "range/core/core.h"
+#include "range/formats/entry.h"
+#include "txn/locks/locks.h"
+
+struct range_item;
+
+/* ---- client.c ---- */
+
+struct range_client {
+    struct idmap_node by_session; /* in worker->clients->by_session, by the session's address */
+    struct range_session *session;
+    uint32_t refs;             /* pending requests, and the frame being admitted */
+    struct list_node in_dirty; /* worker->clients->dirty: the frame holds replies, or refs is 0 */
+    struct buf frame;          /* replies of this turn; empty: none */
+};
+
+enum range_pending_state {
+    RANGE_PENDING_WAITING,  /* a command without timestamp, in replica->commands->waiting */
+    RANGE_PENDING_PROPOSED, /* a command in the log, in replica->commands->proposed */
+    RANGE_PENDING_READ, /* in worker->reads->timed, reads.unindexed, a round, or reads.indexed */
+    RANGE_PENDING_TRANSFER, /* in replica->transfer->requests */
+    RANGE_PENDING_CHANGE,   /* a change of replicas in the log, in replica->changes->requests */
+    RANGE_PENDING_ADMIN,    /* an admin command in the log, in replica->admin->requests */
+    RANGE_PENDING_WATCH,    /* in replica->watches->waiting */
+    /* In replica->lock_waits->waiting; a command also in replica->update_locks->waiting. */
+    RANGE_PENDING_LOCKED_COMMAND,
+    RANGE_PENDING_LOCKED_READ,
+    /* In replica->update_locks->waiting, for key `position` of `index`; `bytes` is its attempt's
+     * id.
+     */
+    RANGE_PENDING_CLAIM,
+};
+
+/* One request that could not be answered at once. From the worker's free list. */
+struct range_pending {
+    struct list_node link;
+    struct heap_node deadline; /* in worker->clients->deadlines */
+    struct range_replica *replica;
+    struct range_client *client;
+    struct range_item *frame; /* keeps `bytes` alive; NULL once the log entry holds them */
+    struct range_item *lock;  /* LOCKED: txn_lock_encode of the one that it waits for */
+    void (*resume)(struct range_pending *pending); /* LOCKED_READ: called once the lock is gone */
+    struct slice bytes; /* a command: encoded; a read, a watch: the whole call */
+    uint64_t call_id;
+    enum range_pending_state state;
+    bool covered;        /* WAITING: the timestamp request under way counts it */
+    bool has_request_id; /* a command: asking again settles an unknown outcome */
+    bool quorum;         /* READ: a ReadIndex whatever the lease says */
+    bool looked;         /* WATCH: it was looked at, when `seen` was applied or later */
+    uint32_t position;   /* PROPOSED: which command of its entry */
+    bool changed;        /* CHANGE: its entry is applied; the joint configuration may not be left */
+    struct raft_log_id id; /* PROPOSED, CHANGE, ADMIN */
+    uint64_t arrived_us;   /* a command: when its frame came in */
+    uint64_t admitted_us;  /* a command: the time of the turn that took it out of the mailbox */
+    uint64_t asked_us;     /* covered, PROPOSED: when its timestamp was asked for */
+    uint64_t since_us;     /* PROPOSED, LOCKED: when */
+    uint64_t turn;         /* PROPOSED: number of the turn (stages.c) */
+    uint64_t index;        /* READ, in reads.indexed: what must be applied */
+    uint64_t index_least;  /* READ: whatever the index that it gets says */
+    uint64_t seen;         /* WATCH: nothing happened to its keys up to this commit timestamp */
+    uint64_t to_node;      /* TRANSFER */
+    uint64_t at;           /* READ: its timestamp; 0: the newest state */
+    uint64_t answer; /* READ, in worker->reads->timed: the oracle's answer that it waits for */
+};
+
+static inline struct range_pending *range_pending_of(struct list_node *link) {
+    return CONTAINER_OF(link, struct range_pending, link);
+}
+
+/* Adds a reference. */
+struct range_client *range_client_get(struct range_worker *worker, struct range_session *session);
+void range_client_put(struct range_worker *worker, struct range_client *client);
+void range_client_reply(struct range_worker *worker, struct range_client *client,
+                        const struct range_reply *reply);
+/* Sends every gathered frame and forgets sessions that nothing is under way of. */
+void range_clients_flush(struct range_worker *worker);
+void range_clients_free(struct range_worker *worker);
+
+/* Replies that need no pending request. */
+void range_refuse(struct range_worker *worker, struct range_client *client, uint64_t call_id,
+                  enum range_reply_code code);
+void range_refuse_text(struct range_worker *worker, struct range_client *client, uint64_t call_id,
+                       enum range_reply_code code, struct slice text);
+void range_refuse_stale_epoch(const struct range_replica *replica, struct range_client *client,
+                              uint64_t call_id);
+void range_refuse_not_leader(const struct range_replica *replica, struct range_client *client,
+                             uint64_t call_id);
+
+/* Takes references on client and frame; the caller links it into a list and sets the rest. */
+struct range_pending *range_pending_new(struct range_replica *replica, struct range_client *client,
+                                        struct range_item *frame, enum range_pending_state state,
+                                        uint64_t call_id, uint64_t deadline_us);
+void range_pending_free(struct range_pending *pending); /* unlinks it everywhere */
+void range_pending_release_frame(struct range_pending *pending);
+/* Its replica goes to another worker, which is held (neighbour.c): the request waits there now. */
+void range_pending_move(struct range_pending *pending, struct range_worker *to);
+/* Charges one whose state says that it waits for a lock, and copies `lock` (txn_lock_encode).
+ * False: the worker has no room for it. */
+bool range_pending_begin_wait(struct range_pending *pending, struct slice lock) MUST_CHECK;
+uint32_t range_pending_lock_wait_count(const struct range_worker *worker);
+void range_pending_begin_watch(struct range_pending *pending); /* counts it as a watch */
+void range_pending_end_watch(struct range_pending *pending);   /* it goes on as a read */
+void range_pending_set_deadline(struct range_pending *pending, uint64_t deadline_us);
+/* Whether the next tick may be too late to tell its router that nothing was changed. */
+bool range_pending_near_deadline(const struct range_pending *pending);
+/* Of one that waits for a lock: which, borrowed from it. */
+struct txn_lock range_pending_awaited(const struct range_pending *pending);
+void range_pending_end_wait(struct range_pending *pending); /* it is in no list then */
+/* These answer and free. */
+void range_pending_refuse(struct range_pending *pending, enum range_reply_code code);
+void range_pending_refuse_text(struct range_pending *pending, enum range_reply_code code,
+                               struct slice text);
+/* Every pending request of a list. */
+void range_pending_refuse_all(struct list_node *list, enum range_reply_code code);
+
+/* ---- admin.c ---- */
+
+/* BUSY: the leadership is being handed over, or too much is uncommitted. `exclusive`: what is
+ * proposed next has to know what this one has made. */
+enum status range_admin_propose(struct range_replica *replica, enum range_entry_kind kind,
+                                struct slice body, bool exclusive,
+                                struct raft_log_id *ret_id) MUST_CHECK;
+/* The round is written: the followers must not wait for the next append to hear of it. */
+void range_admin_follow(struct range_replica *replica);
+/* The request waits for its entry. */
+void range_admin_wait(struct range_pending *pending);
+/* Answers who waits for the entry, which is being applied; call ids are filled in. */
+void range_admin_answer(struct range_replica *replica, struct raft_log_id id,
+                        const struct range_reply *reply);
+/* To be called when an entry was applied: whoever waited for it and was not answered hears BUSY,
+ * since it was void, or was lost with an earlier leader. */
+void range_admin_settle(struct range_replica *replica, struct raft_log_id applied);
+
+/* The requests that wait for this entry move to a list of the caller, who answers them later. */
+void range_admin_take_requests(struct range_replica *replica, struct raft_log_id id,
+                               struct list_node *into);
+
+/* With the life and the role of the replica (replica.h). */
+void range_admin_attach(struct range_replica *replica);
+void range_admin_lead(struct range_replica *replica);
+void range_admin_step_down(struct range_replica *replica);
+
+/* ---- authorize.c ---- */
+
+void range_authorizer_init(struct range_authorizer *authorizer);
+void range_authorizer_done(struct range_authorizer *authorizer);
+
+/* By the newest policy. A read or write passes if neither it nor its session names a user. False:
+ * it is answered. */
+bool range_authorize(struct range_worker *worker, struct range_client *client,
+                     const struct range_request *request);
+/* A lock names keys of its whole transaction. So only those see it who may recover transactions. */
+bool range_may_see_locks(struct range_worker *worker, const struct range_client *client);
+
+/* ---- overload.c ---- */
+
+/* Whether there is time enough for a command, as far as can be known. */
+bool range_overload_admits(const struct range_replica *replica, uint64_t deadline_us);
+/* Whether any command of the worker waits, or is in a log and not applied. */
+bool range_overload_has_commands(const struct range_worker *worker);
+void range_overload_apply(struct range_replica *replica, const struct raft_entry *entry,
+                          size_t command_bytes);
+void range_overload_answer(const struct range_pending *pending);
+/* The leadership is over; nothing waits any more. */
+void range_overload_forget(struct range_replica *replica);
+/* It goes to another worker, with all that waits. */
+void range_overload_move(struct range_replica *replica, struct range_worker *to);
+
+/* BUSY, with a time to come back that follows from how many are refused. */
+void range_overload_refuse(struct range_replica *replica, struct range_client *client,
+                           uint64_t call_id);
+
+/* ---- propose.c ---- */
+
+void range_propose_enqueue(struct range_pending *pending);
+void range_propose_ask(struct range_worker *worker);
+/* The oracle's answer. False: it has brought no timestamp. */
+bool range_propose_timestamps(struct range_worker *worker, uint64_t first, uint32_t count);
+
+/* Refuses the commands that are not in the log yet. */
+void range_propose_refuse_waiting(struct range_replica *replica, enum range_reply_code code);
+/* This leadership proposes no command with a timestamp at or below `ts`. */
+void range_propose_only_above(struct range_replica *replica, uint64_t ts);
+
+/* With the life and the role of the replica (replica.h). */
+void range_propose_attach(struct range_replica *replica);
+void range_propose_lead(struct range_replica *replica);
+void range_propose_step_down(struct range_replica *replica);
+void range_propose_detach(struct range_replica *replica);
+
+#endif

@@ -1,0 +1,114 @@
+/* The state of snapshot/, and what its files ask of each other. */
+#ifndef FLOTILLA_RANGE_SNAPSHOT_INTERNAL_H
+#define FLOTILLA_RANGE_SNAPSHOT_INTERNAL_H
+
+#include "range/inbox/inbox.h"
+#include "range/snapshot/snapshot.h"
+
+/* ---- snapshot_write.c ---- */
+
+#define RANGE_SNAPSHOT_SPANS 3u /* of data, lock, meta */
+
+struct range_snapshot_writer {
+    struct storage_ingest *ingest;
+    struct buf begin[RANGE_SNAPSHOT_SPANS], end[RANGE_SNAPSHOT_SPANS];
+    uint64_t checksum, record_count;
+    enum storage_family last_family;
+    struct buf last_key;
+    bool whole; /* the last chunk was there, the totals fit, and all can be installed */
+};
+
+void range_snapshot_writer_done(struct range_snapshot_writer *writer);
+
+/* ---- compact.c ---- */
+
+/* Applied entries that a leader keeps although all have them. */
+uint64_t range_compact_tail(const struct range_replica *replica);
+
+/* ---- incoming.c ---- */
+
+/* Of a replica. */
+struct range_replica_snapshots {
+    struct range_snapshot_receive *receive; /* NULL: none under way */
+    uint64_t finished;                      /* id of the last one received whole */
+};
+
+/* Of a worker, those that are sent included. */
+struct range_worker_snapshots {
+    struct list_node sends;
+    uint32_t send_count;
+    struct list_node tails; /* who has one, and now gets the log behind it */
+    struct list_node receives;
+    uint32_t receive_count;
+    int64_t tokens;     /* bytes that may be sent now; negative: one chunk too many went */
+    uint64_t refill_us; /* when tokens were last added */
+};
+
+struct range_snapshot_receive {
+    struct list_node link; /* worker->snapshots->receives */
+    struct range_worker *worker;
+    struct range_replica *replica; /* NULL: a birth, or dropped */
+    bool dropped;
+    bool born;            /* a birth that has a replica, whose are the keys that it held */
+    bool waits_for_batch; /* the birth begins when the turn's log batch is durable */
+    uint64_t range_id, snapshot_id, from_node;
+    uint64_t term; /* of its leader */
+    struct range_apply_state state;
+    struct range_descriptor descriptor;
+    struct range_state range_state;
+    struct raft_conf_state conf; /* once complete */
+    struct buf raft_message;
+    struct range_job job;
+    struct range_snapshot_writer writer;       /* the job's while that is busy, like the next two */
+    struct buf staging[RANGE_SNAPSHOT_WINDOW]; /* bodies of the chunks from `staged` on */
+    uint32_t staging_count;
+    bool damaged;                              /* found while staging */
+    struct buf arrived[RANGE_SNAPSHOT_WINDOW]; /* bodies of those that follow */
+    uint32_t arrived_count;
+    uint64_t staged;             /* sequence: all below are staged, and acknowledged */
+    bool complete;               /* all of it is; MSG_SNAPSHOT was stepped, if there is a core */
+    struct storage_batch *batch; /* what is installed with the content; NULL: not made */
+    struct range_work work;      /* the rest of the ready work that holds the snapshot */
+    struct raft_hard_state hard_state; /* that a birth begins with */
+    uint64_t heard_us;
+};
+
+static inline struct range_snapshot_receive *range_incoming_of(struct list_node *link) {
+    return CONTAINER_OF(link, struct range_snapshot_receive, link);
+}
+
+static inline struct range_snapshot_receive *range_incoming_of_job(struct range_job *job) {
+    return CONTAINER_OF(job, struct range_snapshot_receive, job);
+}
+
+/* ---- snapshot_read.c ---- */
+
+struct range_snapshot_reader {
+    struct storage_engine *engine;
+    struct storage_snapshot *cut;
+    struct buf start, end; /* of the range */
+    uint64_t range_id, snapshot_id;
+    uint32_t chunk_bytes;              /* a chunk ends with the record that reaches it */
+    struct storage_iterator *iterator; /* over family_at; NULL: not begun */
+    uint32_t family_at;
+    struct buf records; /* of the chunk being made */
+    uint64_t checksum, record_count;
+    uint64_t next; /* sequence of the next chunk */
+    bool all;      /* the last chunk was made */
+};
+
+/* Takes the engine snapshot. */
+void range_snapshot_reader_init(struct range_snapshot_reader *reader, struct storage_engine *engine,
+                                const struct range_descriptor *descriptor, uint64_t snapshot_id,
+                                uint32_t chunk_bytes);
+void range_snapshot_reader_done(struct range_snapshot_reader *reader);
+/* Replaces `frame` by the next chunk; not after the last one. What the engine says of reading. */
+enum status range_snapshot_reader_next(struct range_snapshot_reader *reader,
+                                       struct buf *frame) MUST_CHECK;
+
+/* ---- snapshot_send.c ---- */
+
+/* The log is cut at that index all the same: says for whom, once. */
+void range_snapshot_outrun(const struct range_replica *replica, uint64_t index);
+
+#endif

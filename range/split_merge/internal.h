@@ -1,0 +1,76 @@
+/* The state of split_merge/, and what its files ask of each other. */
+#ifndef FLOTILLA_RANGE_SPLIT_MERGE_INTERNAL_H
+#define FLOTILLA_RANGE_SPLIT_MERGE_INTERNAL_H
+
+#include "range/split_merge/split_merge.h"
+
+/* ---- absorb_entry.c ---- */
+
+struct range_absorb {
+    uint64_t merge_id;
+    struct raft_log_id freeze;
+};
+
+/* The left range's leader, when all replicas of the right one have its log up to the freeze. */
+enum status range_absorb_propose(struct range_replica *left, struct raft_log_id freeze) MUST_CHECK;
+
+/* ---- freeze.c ---- */
+
+/* The right range's leader: for a merge that the left one has begun, or rolled back. */
+enum status range_freeze_propose(struct range_replica *right, uint64_t left_id,
+                                 const struct range_merge *merge) MUST_CHECK;
+
+/* ---- merge.c ---- */
+
+/* Of a replica. */
+struct range_replica_merges {
+    struct range_replica *replica;
+    struct list_node in_merging; /* worker->merges->merging: its last merge is not over for both */
+    struct list_node requests;   /* struct range_pending: who waits for the end of the merge */
+    uint64_t since_us;           /* when it was first seen here, by this life of the replica */
+    uint64_t retry_us;           /* the right one's leadership was asked to come here */
+};
+
+/* Of a worker. */
+struct range_worker_merges {
+    struct list_node merging;
+};
+
+/* ---- split.c ---- */
+
+/* What the entry says. */
+struct range_split {
+    struct range_epoch epoch; /* that it was made for */
+    uint64_t right_id;
+    uint64_t leader; /* replica id, in both halves */
+    struct slice key;
+};
+
+/* Of a replica. */
+struct range_replica_splits {
+    struct range_replica *replica;
+    uint64_t load_warn_us;     /* when it last said that no split helps its load; 0: never */
+    uint64_t retry_us;         /* when it may split by itself again */
+    uint64_t warn_us;          /* when it may say again that it cannot be split */
+    uint64_t written_bytes;    /* of commands, since its size was last measured */
+    struct list_node in_grown; /* worker->splits->grown */
+};
+
+/* Of a worker. */
+struct range_worker_splits {
+    struct list_node
+        grown; /* leaders that may have grown too large since they were last measured */
+};
+
+/* ---- split_point.c ---- */
+
+#define RANGE_SPLIT_PART_DIVISOR 16u
+
+/* The same for a range that has outgrown `bytes_max`. Also NOT_FOUND if the smaller part would get
+ * less than 1/RANGE_SPLIT_PART_DIVISOR of that. Each split makes progress so, and the splits end.
+ */
+enum status range_split_point_by_size(struct storage_engine *engine,
+                                      const struct range_descriptor *descriptor, uint64_t bytes_max,
+                                      struct buf *ret_key) MUST_CHECK;
+
+#endif

@@ -1,0 +1,162 @@
+/* Samples of the keys that a busy range is asked for, and where they cut its load in two.
+ *
+ * A cut is checked before it is used: it must be a key of the first five seconds, and divide the
+ * load of the last five. The middle of a load that moves on, as ascending keys do, fails that
+ * check. A split there would leave an idle range behind, every ten seconds. */
+#include "range/stats/internal.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "base/memory.h"
+#include "range/metrics.h"
+
+#define HOT_LOOKS 10u /* in a row, before anything is done */
+#define SAMPLES_MAX 256u
+/* The smaller part has so much of the load at least: else the cut is not worth a range. */
+#define PART_MIN_PERCENT 20u
+
+/* What a hot range was asked for: groups of keys. */
+struct samples {
+    uint32_t count;
+    struct buf groups[SAMPLES_MAX];
+};
+
+struct range_heat_log {
+    uint32_t looks;
+    uint64_t span_version;         /* of the range when the samples were taken */
+    struct samples earlier, later; /* of the first half of the looks, and of the others */
+};
+
+/* Both are sorted, and neither is empty. */
+struct evidence {
+    const struct samples *candidates, *load;
+};
+
+void range_heat_forget(struct range_replica *replica) {
+    struct range_heat_log *hot = replica->heat->hot;
+    if (!hot) return;
+    for (uint32_t i = 0; i < SAMPLES_MAX; i++) {
+        buf_done(&hot->earlier.groups[i]);
+        buf_done(&hot->later.groups[i]);
+    }
+    memory_free(hot);
+    replica->heat->hot = NULL;
+}
+
+/* Each that came has the same chance to be among them, roughly. */
+void range_heat_sample(struct range_replica *replica, struct slice key) {
+    struct range_heat_log *hot = replica->heat->hot;
+    struct samples *samples = hot->looks < HOT_LOOKS / 2 ? &hot->earlier : &hot->later;
+    if (!range_descriptor_contains(&replica->descriptor, key)) return; /* it was, before a split */
+    uint32_t at = samples->count < SAMPLES_MAX
+                      ? samples->count++
+                      : (uint32_t)prng_below(&replica->worker->prng, SAMPLES_MAX);
+    buf_assign(&samples->groups[at], range_key_group(key));
+}
+
+void range_heat_read(struct range_replica *replica, struct slice key) {
+    if (replica->heat->hot && prng_below(&replica->worker->prng, 64) == 0)
+        range_heat_sample(replica, key);
+}
+
+static int compare(const void *a, const void *b) {
+    return slice_compare(slice_from_buf(a), slice_from_buf(b));
+}
+
+/* Where only one half of the looks has samples, that half stands for both. */
+static struct evidence sort_samples(struct range_heat_log *hot) {
+    qsort(hot->earlier.groups, hot->earlier.count, sizeof(struct buf), compare);
+    qsort(hot->later.groups, hot->later.count, sizeof(struct buf), compare);
+    return (struct evidence){.candidates = hot->earlier.count > 0 ? &hot->earlier : &hot->later,
+                             .load = hot->later.count > 0 ? &hot->later : &hot->earlier};
+}
+
+static uint32_t count_before(const struct samples *samples, const struct buf *group) {
+    uint32_t low = 0, high = samples->count;
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+        if (compare(&samples->groups[middle], group) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static uint32_t count_equal(const struct samples *samples, const struct buf *group) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < samples->count; i++)
+        count += compare(&samples->groups[i], group) == 0;
+    return count;
+}
+
+/* In samples, if the load is cut before `group`. */
+static uint32_t smaller_part(const struct samples *load, const struct buf *group) {
+    uint32_t left = count_before(load, group), right = load->count - left;
+    return left < right ? left : right;
+}
+
+/* The candidate nearest to the middle of the load. NULL: none is near enough. */
+static const struct buf *find_cut(struct evidence evidence) {
+    const struct buf *best = NULL;
+    uint32_t best_part = 0;
+    for (uint32_t i = 0; i < evidence.candidates->count; i++) {
+        uint32_t part = smaller_part(evidence.load, &evidence.candidates->groups[i]);
+        if (part <= best_part) continue;
+        best = &evidence.candidates->groups[i];
+        best_part = part;
+    }
+    return best_part >= evidence.load->count * PART_MIN_PERCENT / 100 ? best : NULL;
+}
+
+static const struct buf *median(const struct samples *samples) {
+    return &samples->groups[samples->count / 2];
+}
+
+/* One group has most of the load: the border between it and others that are in use, and wait in
+ * the same log. NULL: there are no others, or the group was not in use from the beginning. */
+static const struct buf *find_border(struct evidence evidence) {
+    const struct samples *candidates = evidence.candidates;
+    const struct buf *group = median(evidence.load);
+    uint32_t equal = count_equal(candidates, group), next = count_before(candidates, group) + equal;
+    if (equal == 0) return NULL;
+    if (smaller_part(evidence.load, group) > 0) return group;
+    bool divides =
+        next < candidates->count && smaller_part(evidence.load, &candidates->groups[next]) > 0;
+    return divides ? &candidates->groups[next] : NULL;
+}
+
+static bool has_samples(const struct range_replica *replica) {
+    const struct range_heat_log *hot = replica->heat->hot;
+    return hot && hot->span_version == replica->descriptor.epoch.span_version &&
+           hot->earlier.count + hot->later.count > 1;
+}
+
+bool range_heat_middle(struct range_replica *replica, struct buf *ret_key) {
+    const struct buf *key =
+        has_samples(replica) ? find_cut(sort_samples(replica->heat->hot)) : NULL;
+    if (key) buf_assign(ret_key, slice_from_buf(key));
+    return key != NULL;
+}
+
+void range_heat_begin_look(struct range_replica *replica) {
+    uint64_t span_version = replica->descriptor.epoch.span_version;
+    if (replica->heat->hot && replica->heat->hot->span_version != span_version)
+        range_heat_forget(replica);
+    if (!replica->heat->hot) replica->heat->hot = MEMORY_NEW(struct range_heat_log);
+    replica->heat->hot->span_version = span_version;
+}
+
+bool range_heat_end_look(struct range_replica *replica, struct range_heat_verdict *ret_verdict) {
+    if (++replica->heat->hot->looks < HOT_LOOKS || !has_samples(replica)) return false;
+    const struct evidence evidence = sort_samples(replica->heat->hot);
+    const struct buf *cut = find_cut(evidence), *hottest = median(evidence.load);
+    if (!cut) cut = find_border(evidence);
+    *ret_verdict = (struct range_heat_verdict){
+        .cut = cut,
+        .hottest = hottest,
+        .single = !cut && count_equal(evidence.load, hottest) > evidence.load->count / 2};
+    return true;
+}

@@ -1,0 +1,82 @@
+/* What ranges do and how long it takes: for operators, for placement and for splits. */
+#ifndef FLOTILLA_RANGE_STATS_H
+#define FLOTILLA_RANGE_STATS_H
+
+#include "range/activity.h"
+#include "range/core/core.h"
+
+struct range_pending;
+
+/* ---- activity.c ---- */
+
+void range_worker_activity_init(struct range_worker_activity *activity);
+void range_worker_activity_done(struct range_worker_activity *activity);
+void range_activity_sample(struct range_worker_activity *activity, enum range_operation kind,
+                           struct slice key);
+
+void range_activity_read(struct range_worker *worker, struct slice key);
+
+/* ---- heat.c ---- */
+
+/* The keys are borrowed until range_heat_forget. */
+struct range_heat_verdict {
+    const struct buf *cut;     /* before this key the load is divided; NULL: no cut helps */
+    const struct buf *hottest; /* the group of keys in the middle of the load */
+    bool single;               /* no cut helps, because that group has most of the load */
+};
+
+/* A busy range is looked at once a second; reads are sampled from its first look on. */
+void range_heat_begin_look(struct range_replica *replica);
+void range_heat_sample(struct range_replica *replica, struct slice key); /* during a look */
+/* False: it has not been looked at for long enough. */
+bool range_heat_end_look(struct range_replica *replica, struct range_heat_verdict *ret_verdict);
+void range_heat_read(struct range_replica *replica, struct slice key);
+/* Where its load is cut in two. False: it has little to do, or nobody knows. */
+bool range_heat_middle(struct range_replica *replica, struct buf *ret_key);
+void range_heat_forget(struct range_replica *replica);
+
+/* ---- rates.c ---- */
+
+/* True about once a second: then every awake range is to be looked at. */
+bool range_rates_due(struct range_worker *worker);
+/* Does nothing when the last look is not half a second old. */
+void range_rates_look(struct range_replica *replica);
+/* Between the last two looks. */
+uint64_t range_rates_operations_per_s(const struct range_replica *replica);
+
+/* ---- stages.c ---- */
+
+void range_stages_done(struct range_stages *stages);
+
+/* The turn's messages have left and its batch goes to the disk next. */
+void range_stages_sent(struct range_worker *worker);
+/* The batch is durable as of worker->now_us. */
+void range_stages_synced(struct range_worker *worker);
+/* The command is about to be answered from the present apply round. */
+void range_stages_answered(const struct range_pending *pending);
+void range_stages_applied(struct range_worker *worker, uint64_t begin_us, uint64_t end_us);
+/* The turn's answers have left: records their stages. */
+void range_stages_flush(struct range_worker *worker);
+/* Its deadline has passed: the trace says what it was waiting for. */
+void range_stages_expired(const struct range_pending *pending);
+
+/* Of a leader. */
+void range_stages_lead(struct range_replica *replica);
+void range_stages_follow(struct range_replica *replica);  /* no longer, or going away */
+void range_stages_changed(struct range_replica *replica); /* the descriptor's places have changed */
+void range_stages_append(struct range_replica *replica, const struct raft_message *message);
+void range_stages_acknowledged(struct range_replica *replica, const struct raft_message *message);
+
+/* ---- status.c ---- */
+
+void range_status_publish(struct range_replica *replica);
+/* Others are told at the end of the turn, once, however often it changes until then. */
+void range_status_stale(struct range_replica *replica);
+void range_status_flush(struct range_worker *worker);
+void range_status_unpublish(struct range_replica *replica);
+
+/* With the life and the role of the replica (replica.h). */
+void range_status_attach(struct range_replica *replica);
+void range_status_detach(struct range_replica *replica);
+
+#endif
