@@ -12,12 +12,19 @@
 #include "base/access/audit.h"
 #include "base/assert.h"
 #include "base/telemetry/trace_file.h"
-#include "cmd/common.h"
+#include "cmd/server/plaintext.h"
+#include "cmd/signals.h"
+#include "rpc/grpc/resolver.h"
 #include "rpc/http/metrics.h"
+#include "rpc/metrics.h"
 #include "rpc/replaced_functions/check.h"
 #include "rpc/security/tls/loopback.h"
+#include "rpc/standard/metrics_service.h"
+#include "rpc/standard/reflection.h"
 
 static struct trace_file *trace_file;
+
+/* ---- files ---- */
 
 static enum status make_directory_of(const char *file, struct buf *error) {
     struct buf path = {0};
@@ -38,7 +45,8 @@ static enum status open_audit_log(const struct daemon_options *options, struct b
     return status;
 }
 
-enum status daemon_start(const struct daemon_options *options, struct buf *error) {
+/* Comes before files are made and threads start: files get mode 0600, and directories 0700. */
+static enum status start(const struct daemon_options *options, struct buf *error) {
     enum status status = rpc_replaced_check(error);
     if (status != STATUS_OK) return status;
     umask(S_IRWXG | S_IRWXO);
@@ -47,7 +55,7 @@ enum status daemon_start(const struct daemon_options *options, struct buf *error
     return options->audit_log[0] ? open_audit_log(options, error) : STATUS_OK;
 }
 
-enum status daemon_export_traces(const struct daemon_options *options, const char *service,
+static enum status export_traces(const struct daemon_options *options, const char *service,
                                  struct buf *error) {
     static struct utsname machine;
     trace_file_metrics_register();
@@ -66,10 +74,48 @@ enum status daemon_export_traces(const struct daemon_options *options, const cha
     return status;
 }
 
-enum status daemon_serve_http(const struct daemon_options *options,
-                              const struct security_options *security, struct http_server *http,
-                              struct http_monitoring *monitoring, struct buf *error) {
-    const char *listen = options->http_listen;
+enum status daemon_open_engine(struct daemon *daemon, struct storage_rocksdb_config config,
+                               struct buf *error) {
+    enum status status = common_make_data_directory(config.directory, error);
+    if (status != STATUS_OK) return status;
+    buf_printf(&daemon->engine_path, "%s/engine", config.directory);
+    buf_append_byte(&daemon->engine_path, 0);
+    config.directory = (const char *)daemon->engine_path.data;
+    return storage_rocksdb_open(&config, error, &daemon->engine);
+}
+
+enum status daemon_admit(struct daemon *daemon, const char *placement,
+                         const struct storage_rocksdb_config *config, daemon_past_fn *load_past,
+                         struct buf *error, enum security_past *ret_past) {
+    const struct plaintext_server server = {.options = &daemon->common->security,
+                                            .listen = daemon->options->listen,
+                                            .placement = placement};
+    *ret_past = SECURITY_PAST_PLAINTEXT;
+    bool exists = config && common_is_data_directory(config->directory);
+    enum status status = exists ? daemon_open_engine(daemon, *config, error) : STATUS_OK;
+    if (!status && exists) {
+        status = load_past(daemon->engine, error, ret_past);
+        if (status) buf_printf(error, " (--data-dir %s)", config->directory);
+    }
+    if (!status) status = plaintext_admit(&server, ret_past, error);
+    if (!status && config && !exists) status = daemon_open_engine(daemon, *config, error);
+    return status;
+}
+
+/* ---- ports ---- */
+
+enum status daemon_listen(struct daemon *daemon, struct buf *error) {
+    enum status status = rpc_server_start(daemon->server, error);
+    if (status != STATUS_OK) return status;
+    rpc_server_address(daemon->server, &daemon->address);
+    buf_append_byte(&daemon->address, 0);
+    daemon->http = http_server_new(daemon->loop, daemon->server);
+    return STATUS_OK;
+}
+
+static enum status serve_http(struct daemon *daemon, struct buf *error) {
+    const struct security_options *security = &daemon->common->security;
+    const char *listen = daemon->options->http_listen;
     bool plaintext = !security->certs_dir[0];
     if (!listen[0]) return STATUS_OK;
     bool anywhere = security->insecure && security->insecure_listen_anywhere;
@@ -80,12 +126,16 @@ enum status daemon_serve_http(const struct daemon_options *options,
                    listen);
         return STATUS_INVALID;
     }
-    monitoring->version = common_version();
-    http_monitoring_add(http, monitoring);
-    enum status status = http_server_start(http, listen, error);
+    daemon->monitoring = (struct http_monitoring){.role = daemon->role->table->command,
+                                                  .version = common_version(),
+                                                  .explain_unready = daemon->role->explain_unready,
+                                                  .render_state = daemon->role->render_state,
+                                                  .ctx = daemon};
+    http_monitoring_add(daemon->http, &daemon->monitoring);
+    enum status status = http_server_start(daemon->http, listen, error);
     if (status == STATUS_OK)
         log_info("http_listening", "url=%s://%.*s:%u", plaintext ? "http" : "https",
-                 (int)(strrchr(listen, ':') - listen), listen, http_server_port(http));
+                 (int)(strrchr(listen, ':') - listen), listen, http_server_port(daemon->http));
     else
         buf_printf(error, " (--http-listen)");
     return status;
@@ -107,14 +157,116 @@ static void notify_systemd(struct slice state) {
     if (fd >= 0) (void)close(fd); /* a datagram has left or not */
 }
 
-enum status daemon_ready(const char *ready_file, const char *address, struct buf *error) {
-    enum status status = ready_file[0] ? common_write_file(ready_file, address, error) : STATUS_OK;
+enum status daemon_ready(struct daemon *daemon, const char *fields, struct buf *error) {
+    const char *file = daemon->options->ready_file, *address = (const char *)daemon->address.data;
+    daemon->state = DAEMON_SERVING;
+    log_info("ready", "%s%saddress=%s", fields, fields[0] ? " " : "", address);
+    enum status status = file[0] ? common_write_file(file, address, error) : STATUS_OK;
     if (status == STATUS_OK) notify_systemd(SLICE_LITERAL("READY=1"));
     return status;
 }
 
-void daemon_stop(void) {
+/* ---- stopping ---- */
+
+void daemon_stop(void *ctx) {
+    struct daemon *daemon = ctx;
+    daemon->state = DAEMON_STOPPED;
+    rpc_loop_stop(daemon->loop);
+}
+
+void daemon_fail(struct daemon *daemon) {
+    daemon->exit_code = CMD_FAILED;
+    daemon_stop(daemon);
+}
+
+static void drained(void *ctx) {
+    struct daemon *daemon = ctx;
+    if (daemon->state != DAEMON_DRAINING) return; /* a second signal came first */
+    daemon->state = DAEMON_LEAVING;
+    (daemon->role->leave ? daemon->role->leave : daemon_stop)(daemon);
+}
+
+void daemon_drain(void *ctx) {
+    rpc_server_drain(((struct daemon *)ctx)->server, RPC_SERVER_DRAIN_US, drained, ctx);
+}
+
+static void signal_caught(void *ctx, uint32_t number) {
+    struct daemon *daemon = ctx;
+    log_info("stopping", "%s%ssignals=%u", daemon->log_name, daemon->log_name[0] ? " " : "",
+             number);
+    if (daemon->state >= DAEMON_LEAVING) return;
+    rpc_health_end(daemon->health);
+    if (daemon->state != DAEMON_SERVING || number > 1) {
+        daemon_stop(daemon);
+        return;
+    }
+    daemon->state = DAEMON_DRAINING;
+    (daemon->role->hand_over ? daemon->role->hand_over : daemon_drain)(daemon);
+}
+
+/* ---- the order of it all ---- */
+
+static enum status open_all(struct daemon *daemon, struct buf *error) {
+    const struct daemon_role *role = daemon->role;
+    rpc_resolver_use_system();
+    enum status status = role->prepare(daemon, error);
+    rpc_metrics_register();
+    if (!status) status = start(daemon->options, error);
+    if (!status && role->trace_service)
+        status = export_traces(daemon->options, role->trace_service, error);
+    if (!status && role->errand) status = role->errand(daemon, error);
+    if (!status) status = security_apply_server(&daemon->common->security, role->principal, error);
+    if (!status) status = role->open_directory(daemon, error);
+    if (status) return status;
+    const struct rpc_server_config config = {.listen = daemon->options->listen,
+                                             .identity = daemon->identity};
+    daemon->loop = security_loop_new();
+    daemon->signals = signals_watch(daemon->loop, signal_caught, daemon);
+    daemon->server = rpc_server_new(daemon->loop, &config);
+    daemon->health = rpc_health_new(daemon->server);
+    daemon->reflection = rpc_reflection_new(daemon->server);
+    rpc_metrics_serve(daemon->server);
+    status = role->open(daemon, error);
+    if (!status) status = serve_http(daemon, error);
+    return status ? status : role->begin(daemon, error);
+}
+
+static void close_all(struct daemon *daemon) {
+    if (daemon->role->end) daemon->role->end(daemon);
+    signals_free(daemon->signals);
+    http_server_free(daemon->http);
+    daemon->role->close(daemon);
+    /* This ends the calls, and runs turns of the loop in which the role's services still work. */
+    rpc_server_free(daemon->server);
+    daemon->role->release(daemon);
+    rpc_health_free(daemon->health);
+    rpc_reflection_free(daemon->reflection);
+    if (daemon->loop) rpc_loop_free(daemon->loop);
+    storage_close(daemon->engine);
+    buf_done(&daemon->engine_path);
+    buf_done(&daemon->address);
     trace_file_close(trace_file);
     trace_file = NULL;
     audit_close();
+}
+
+int daemon_main(struct daemon *daemon, const struct command_args *args) {
+    const struct config_table *table = daemon->role->table;
+    struct buf error = {0};
+    int loaded = common_load(table, args, daemon->common, daemon->common);
+    if (loaded != COMMON_GO_ON) return loaded;
+    enum status status = open_all(daemon, &error);
+    if (status == STATUS_OK) {
+        rpc_loop_run(daemon->loop);
+    } else if (status != STATUS_SHUTDOWN) {
+        common_complain(table->command, &error);
+        daemon->exit_code = common_exit_code(status);
+    }
+    close_all(daemon);
+    config_free_values(table, daemon->common);
+    buf_done(&error);
+    if (daemon->exit_code != CMD_OK) return daemon->exit_code;
+    log_info("stopped", "%s%s", daemon->log_name[0] ? "" : "role=",
+             daemon->log_name[0] ? daemon->log_name : table->command);
+    return CMD_OK;
 }

@@ -1,16 +1,25 @@
-/* What the three servers do alike: private files, the audit log, traces, the HTTP port, and saying
- * that they are ready.
+/* The life of a server process. A node, a placement member and a router each supply a
+ * `struct daemon_role`; daemon_main calls its functions in the order in which they are listed.
  *
- * Threads: the main thread. */
+ *   STARTING  until daemon_ready; a signal ends the process without a drain
+ *   SERVING   the first signal makes the health service say NOT_SERVING, and begins the drain
+ *   DRAINING  the role hands its work over, then calls in flight finish; a signal cuts this short
+ *   LEAVING   the role says goodbye, which takes a moment at most
+ *   STOPPED   the loop has ended, and everything is taken down in reverse
+ *
+ * Threads: the main thread, which is the loop's. */
 #ifndef FLOTILLA_CMD_DAEMON_H
 #define FLOTILLA_CMD_DAEMON_H
 
-#include "base/config/config.h"
-#include "cmd/security_options.h"
+#include "cmd/common.h"
+#include "cmd/server/security_past.h"
 #include "rpc/http/monitoring.h"
+#include "rpc/standard/health.h"
+#include "storage/rocksdb/rocksdb_engine.h"
 
 /* The member `daemon` of a server's configuration struct. */
 struct daemon_options {
+    char *listen, *ready_file; /* each server has entries of its own for these two */
     char *http_listen;
     char *audit_log;
     bool audit_keys;
@@ -19,10 +28,15 @@ struct daemon_options {
     uint64_t trace_file_bytes;
 };
 
+/* Entries of a server's option table: a number, and anything without a unit and bounds. */
+#define DAEMON_U64(type, name, field, ...) \
+    { name, CONFIG_U64, offsetof(type, field), __VA_ARGS__ }
+#define DAEMON_KIND(type, name, kind, field, fallback, help) \
+    { name, kind, offsetof(type, field), fallback, "", 0, 0, help }
 #define DAEMON_OPTION(type, name, kind, field, ...) \
     { name, kind, offsetof(type, daemon.field), __VA_ARGS__ }
 
-/* Entries for a server's option table. */
+/* The entries that every server has. */
 #define DAEMON_OPTIONS(type)                                                                       \
     DAEMON_OPTION(                                                                                 \
         type, "http-listen", CONFIG_LISTEN, http_listen, "", "", 0, 0,                             \
@@ -45,21 +59,82 @@ struct daemon_options {
                       4096, UINT64_C(1) << 40,                                                     \
                       "size at which it is rotated; three older files are kept")
 
-/* Before files are made and threads start. From now on files get mode 0600 and directories 0700.
- * IO, INVALID, NO_SPACE, UNSUPPORTED with a sentence. */
-enum status daemon_start(const struct daemon_options *options, struct buf *error) MUST_CHECK;
-/* Opens --trace-file, if that is given. After daemon_start, before anything is traced. `service` is
- * static: "flotilla-node". Errors as of daemon_start. */
-enum status daemon_export_traces(const struct daemon_options *options, const char *service,
-                                 struct buf *error) MUST_CHECK;
-/* Adds /metrics, /healthz and /readyz to the routes that `http` has, and serves at --http-listen,
- * if that is given. The address is logged (`http_listening`). `monitoring` is borrowed for the
- * server's life; its version is set here. INVALID, LOCKED, IO with a sentence. */
-enum status daemon_serve_http(const struct daemon_options *options,
-                              const struct security_options *security, struct http_server *http,
-                              struct http_monitoring *monitoring, struct buf *error) MUST_CHECK;
-/* Writes the ready file ("": none) and tells systemd, if it waits. IO, NO_SPACE with a sentence. */
-enum status daemon_ready(const char *ready_file, const char *address, struct buf *error) MUST_CHECK;
-void daemon_stop(void); /* also without a start, or after one that failed */
+enum daemon_state {
+    DAEMON_STARTING,
+    DAEMON_SERVING,
+    DAEMON_DRAINING,
+    DAEMON_LEAVING,
+    DAEMON_STOPPED
+};
+
+/* The first member of a server's own struct, which its role's functions get as `ctx`. */
+struct daemon {
+    const struct daemon_role *role;
+    struct common_options *common; /* the first member of the struct that the table fills */
+    const struct daemon_options *options;
+    enum daemon_state state;
+    int exit_code;
+    char log_name[32];            /* how the log names the process, as "node=3"; set by the role */
+    struct rpc_identity identity; /* of the server; set by `open_directory`, or zero */
+    struct buf engine_path, address; /* both end with a zero byte */
+    struct storage_engine *engine;
+    struct rpc_loop *loop;
+    struct signals *signals;
+    struct rpc_server *server;
+    struct rpc_health *health;
+    struct rpc_reflection *reflection;
+    struct http_server *http;
+    struct http_monitoring monitoring;
+};
+
+/* A step fails with a sentence. SHUTDOWN is no failure: the process ends with exit code 0. */
+typedef enum status daemon_step_fn(void *ctx, struct buf *error);
+
+struct daemon_role {
+    const struct config_table *table;
+    enum principal_kind principal;
+    const char *trace_service; /* "flotilla-node"; NULL: the table has no DAEMON_TRACE_OPTIONS */
+
+    daemon_step_fn *prepare;        /* registers metrics and checks options */
+    daemon_step_fn *errand;         /* optional: a job in place of serving, then SHUTDOWN */
+    daemon_step_fn *open_directory; /* TLS is set up; calls daemon_admit */
+    daemon_step_fn *open;           /* the loop exists; adds services and calls daemon_listen */
+    daemon_step_fn *begin;          /* both ports are open; leads to daemon_ready, now or later */
+
+    void (*hand_over)(void *ctx); /* optional; leads to daemon_drain */
+    void (*leave)(void *ctx);     /* optional; leads to daemon_stop */
+
+    /* These three also follow a start that failed at any step. */
+    void (*end)(void *ctx);     /* optional; both ports are still open */
+    void (*close)(void *ctx);   /* the HTTP port is closed */
+    void (*release)(void *ctx); /* the server is gone; the loop and the engine go next */
+
+    void (*explain_unready)(void *ctx, struct buf *reason); /* as in struct http_monitoring */
+    void (*render_state)(void *ctx, struct buf *out);       /* likewise; optional */
+};
+
+/* Runs the server and returns its exit code. Set `role`, `common` and `options`; zero the rest. */
+int daemon_main(struct daemon *daemon, const struct command_args *args);
+
+/* `config.directory` is the data directory, which is created when it is missing. */
+enum status daemon_open_engine(struct daemon *daemon, struct storage_rocksdb_config config,
+                               struct buf *error) MUST_CHECK;
+/* Opens the engine, if `config` is not NULL, and decides whether the server may start with
+ * plaintext (plaintext.h). A first start that is refused leaves no directory behind. `placement`:
+ * the members that know the cluster's age. */
+typedef enum status daemon_past_fn(struct storage_engine *engine, struct buf *error,
+                                   enum security_past *ret_past);
+enum status daemon_admit(struct daemon *daemon, const char *placement,
+                         const struct storage_rocksdb_config *config, daemon_past_fn *load_past,
+                         struct buf *error, enum security_past *ret_past) MUST_CHECK;
+/* Binds --listen, and sets `address` and `http`. */
+enum status daemon_listen(struct daemon *daemon, struct buf *error) MUST_CHECK;
+/* Logs `ready` with `fields` before the address, writes the ready file, and tells systemd. */
+enum status daemon_ready(struct daemon *daemon, const char *fields, struct buf *error) MUST_CHECK;
+
+/* These take the daemon as `ctx`, so that they can be callbacks. */
+void daemon_drain(void *ctx); /* lets the calls in flight finish */
+void daemon_stop(void *ctx);
+void daemon_fail(struct daemon *daemon); /* stops with exit code 1; the caller has logged why */
 
 #endif

@@ -1,14 +1,9 @@
-/* `flotilla node`: the life of a node.
+/* `flotilla node`: a node's part in the life of a server (daemon.h).
  *
- *   OPENING      certificate obtained, engine open, port bound, identity read or made
- *   REGISTERING  placement is asked who this is (for as long as it takes)
- *   SERVING      ranges recovered, workers and heartbeats run
- *   DRAINING     told to stop: leaders are handed over, within --drain-ms
- *   LEAVING      placement is told
- *   STOPPED      the loop has ended; everything is taken down in reverse
- *
- * A signal before SERVING stops at once. A refusal by placement, or another process in this node's
- * place, stops with exit code 1 and the reason on the last log line.
+ * It is STARTING until placement has said who it is, for as long as that takes. It drains by
+ * handing its leaders over within --drain-ms, and leaves by telling placement. A refusal by
+ * placement, or another process in this node's place, stops it with exit code 1 and the reason on
+ * the last log line.
  *
  * Data directory: engine/ (RocksDB, whose LOCK file keeps a second process out), and
  * placement-members (roster_file.h). */
@@ -20,14 +15,11 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/prng.h"
-#include "cmd/commands.h"
-#include "cmd/common.h"
 #include "cmd/server/advertise.h"
 #include "cmd/server/cold_upgrade.h"
 #include "cmd/server/daemon.h"
 #include "cmd/server/disk_watch.h"
 #include "cmd/server/node_identity.h"
-#include "cmd/server/plaintext.h"
 #include "cmd/server/roster_file.h"
 #include "cmd/signals.h"
 #include "range/drain.h"
@@ -35,9 +27,7 @@
 #include "range/metrics.h"
 #include "range/router/interactive/interactive.h"
 #include "range/router/metrics.h"
-#include "rpc/grpc/resolver.h"
 #include "rpc/kv/kv_service.h"
-#include "rpc/metrics.h"
 #include "rpc/node/node_activity.h"
 #include "rpc/node/node_maintenance.h"
 #include "rpc/node/node_service.h"
@@ -45,12 +35,8 @@
 #include "rpc/router/router_runtime.h"
 #include "rpc/security/login/join_client.h"
 #include "rpc/security/policy_feed.h"
-#include "rpc/standard/health.h"
-#include "rpc/standard/metrics_service.h"
-#include "rpc/standard/reflection.h"
 #include "storage/disk_space.h"
 #include "storage/metrics.h"
-#include "storage/rocksdb/rocksdb_engine.h"
 
 #define LEAVE_TIMEOUT_MS 300u
 /* Without an answer to its heartbeats for so long a node is not ready: longer than an election. */
@@ -59,7 +45,7 @@
 struct node_options {
     struct common_options common;
     struct daemon_options daemon;
-    char *data_dir, *listen, *advertise, *placement, *ready_file, *name, *labels, *join_token;
+    char *data_dir, *advertise, *placement, *name, *labels, *join_token;
     uint64_t workers, slow_ms, tick_ms, heartbeat_ms, election_timeout_ms, quiesce_ms, drain_ms;
     bool lease_reads, serve_clients, testing_short_retention;
     uint64_t lease_drift_ppm, log_entries_kept, log_bytes_kept, snapshot_bytes_per_s, split_bytes,
@@ -68,35 +54,30 @@ struct node_options {
     uint64_t block_cache_bytes, write_buffer_bytes, min_free_bytes, reserve_free_bytes;
 };
 
-#define NODE_U64(name, field, fallback, unit, minimum, maximum, help)                             \
-    {                                                                                             \
-        name, CONFIG_U64, offsetof(struct node_options, field), fallback, unit, minimum, maximum, \
-            help                                                                                  \
-    }
-#define NODE_KIND(name, kind, field, fallback, help) \
-    { name, kind, offsetof(struct node_options, field), fallback, "", 0, 0, help }
-#define NODE_TEXT(name, field, fallback, help) NODE_KIND(name, CONFIG_TEXT, field, fallback, help)
+#define NODE_U64(...) DAEMON_U64(struct node_options, __VA_ARGS__)
+#define NODE_KIND(...) DAEMON_KIND(struct node_options, __VA_ARGS__)
 
 static const struct config_option node_option_table[] = {
     NODE_KIND("data-dir", CONFIG_PATH, data_dir, NULL,
               "directory of this node's data; created when missing"),
-    NODE_KIND("listen", CONFIG_LISTEN, listen, "127.0.0.1:7101",
+    NODE_KIND("listen", CONFIG_LISTEN, daemon.listen, "127.0.0.1:7101",
               "address to serve on; port 0 takes a free one; 0.0.0.0 includes IPv6"),
     NODE_KIND("advertise", CONFIG_ADDRESS, advertise, "",
               "address at which others reach this node; default: the bound one, unless that "
               "is a wildcard such as 0.0.0.0"),
     NODE_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
               "addresses of the placement driver's members, comma-separated"),
-    NODE_TEXT("name", name, "",
+    NODE_KIND("name", CONFIG_TEXT, name, "",
               "what people call this node; default: its address, or as it was renamed"),
     NODE_KIND("labels", CONFIG_LABELS, labels, "",
               "where it is, as region=eu,zone=a,rack=7: replicas are spread over these places"),
     NODE_KIND("join-token", CONFIG_WORDS, join_token, "",
               "from `flotilla admin join-token`: a new node fills its --certs-dir with it"),
-    NODE_KIND("ready-file", CONFIG_PATH, ready_file, "",
+    NODE_KIND("ready-file", CONFIG_PATH, daemon.ready_file, "",
               "file to write the bound address to, once this node serves"),
-    {"serve-clients", CONFIG_BOOL, offsetof(struct node_options, serve_clients), "true", "", 0, 0,
-     "be a router as well: serve clients at the same address, for every range of the cluster"},
+    NODE_KIND(
+        "serve-clients", CONFIG_BOOL, serve_clients, "true",
+        "be a router as well: serve clients at the same address, for every range of the cluster"),
     NODE_U64("workers", workers, "1", "threads", 1, RANGE_WORKERS_MAX,
              "threads that own ranges; one per two processors is a good start"),
     NODE_U64("tick-ms", tick_ms, "10", "ms", 1, 1000, "grain of Raft's clock"),
@@ -107,8 +88,8 @@ static const struct config_option node_option_table[] = {
              "a range that was idle so long goes quiet and costs nothing; 0: none does"),
     NODE_U64("drain-ms", drain_ms, "3000", "ms", 0, 600000,
              "how long a stopping node may take to hand its leaders over"),
-    {"lease-reads", CONFIG_BOOL, offsetof(struct node_options, lease_reads), "true", "", 0, 0,
-     "answer reads under the leader's lease; false: a quorum round each"},
+    NODE_KIND("lease-reads", CONFIG_BOOL, lease_reads, "true",
+              "answer reads under the leader's lease; false: a quorum round each"),
     NODE_U64("lease-drift-ppm", lease_drift_ppm, "10000", "ppm", 0, 500000,
              "by how much the rates of two nodes' clocks may differ"),
     NODE_U64("slow-ms", slow_ms, "1000", "ms", 0, 600000,
@@ -127,9 +108,9 @@ static const struct config_option node_option_table[] = {
     NODE_U64("retention-s", retention_s, "600", "s", 0, 100 * 365 * 86400ull,
              "versions are kept for so long after they were replaced or deleted; 0: for ever. "
              "Else at least 600, twice the longest transaction"),
-    {"testing-short-retention", CONFIG_BOOL, offsetof(struct node_options, testing_short_retention),
-     "false", "", 0, 0,
-     "for tests of garbage collection: allow any --retention-s; longer transactions then fail"},
+    NODE_KIND(
+        "testing-short-retention", CONFIG_BOOL, testing_short_retention, "false",
+        "for tests of garbage collection: allow any --retention-s; longer transactions then fail"),
     NODE_U64("split-bytes", split_bytes, "134217728", "bytes", 0, UINT64_C(1) << 40,
              "a range that this node leads is split when it holds more; 0: never"),
     NODE_U64("split-operations-per-s", split_operations_per_s, "20000", "/s", 0, 1000000000,
@@ -166,28 +147,16 @@ static const struct config_table node_table = {
     .option_count = OPTION_COUNT(node_option_table),
 };
 
-enum node_state { OPENING, REGISTERING, SERVING, DRAINING, LEAVING, STOPPED };
-
 struct node_process {
+    struct daemon daemon;
     struct node_options options;
-    enum node_state state;
-    int exit_code;
-    struct buf engine_path, address;
-    struct storage_engine *engine;
     struct placement_identity identity;
-    struct rpc_loop *loop;
-    struct rpc_server *server;
-    struct rpc_health *health;
-    struct rpc_reflection *reflection;
-    struct http_server *http;
-    struct http_monitoring monitoring;
     struct rpc_node *node;
     struct placement_client *placement;
     struct router_runtime *router; /* for clients, and for orphan locks */
     struct kv_service *service;    /* NULL: clients are not served */
     struct policy_feed *policy;
     struct roster_file roster;
-    struct signals *signals;
     struct range_oracle oracle;
     struct range_store *store;
     pthread_t *workers;
@@ -198,35 +167,19 @@ struct node_process {
     struct range_drain drain;
 };
 
-static void stop_loop(struct node_process *process) {
-    process->state = STOPPED;
-    rpc_loop_stop(process->loop);
-}
-
-static void stop_failed(struct node_process *process) {
-    process->exit_code = CMD_FAILED;
-    stop_loop(process);
+static void name_in_log(struct node_process *process) {
+    (void)snprintf(process->daemon.log_name, sizeof(process->daemon.log_name), "node=%" PRIu64,
+                   process->identity.node_id); /* it fits */
 }
 
 /* ---- stopping ---- */
 
-static void left(void *ctx) {
-    stop_loop(ctx);
-}
-
-static void leave(void *ctx) {
-    struct node_process *process = ctx;
-    if (process->state != DRAINING) return; /* a second signal came first */
-    process->state = LEAVING;
-    placement_client_leave(process->placement, LEAVE_TIMEOUT_MS, left, process);
-}
-
 static void drain_step(struct rpc_timer *timer) {
     struct node_process *process = CONTAINER_OF(timer, struct node_process, drain_timer);
     struct range_drain *drain = &process->drain;
-    uint64_t now_us = rpc_loop_now_us(process->loop);
+    uint64_t now_us = rpc_loop_now_us(process->daemon.loop);
     if (!range_drain_step(drain, now_us)) {
-        rpc_timer_start(process->loop, timer, now_us + RANGE_DRAIN_POLL_US);
+        rpc_timer_start(process->daemon.loop, timer, now_us + RANGE_DRAIN_POLL_US);
         return;
     }
     if (drain->left > 0)
@@ -235,30 +188,20 @@ static void drain_step(struct rpc_timer *timer) {
     else
         log_info("drained", "node=%" PRIu64 " leaders_kept=%u", process->identity.node_id,
                  drain->kept);
-    rpc_server_drain(process->server, RPC_SERVER_DRAIN_US, leave, process);
+    daemon_drain(&process->daemon);
 }
 
-static void signal_caught(void *ctx, uint32_t number) {
+static void hand_over(void *ctx) {
     struct node_process *process = ctx;
-    log_info("stopping", "node=%" PRIu64 " signals=%u", process->identity.node_id, number);
-    switch (process->state) {
-    case SERVING:
-        process->state = DRAINING;
-        rpc_health_end(process->health);
-        range_drain_begin(&process->drain, process->store,
-                          rpc_loop_now_us(process->loop) + process->options.drain_ms * 1000);
-        process->drain_timer.fire = drain_step;
-        drain_step(&process->drain_timer);
-        return;
-    case DRAINING: /* a second signal: the operator does not want to wait */
-    case OPENING:
-    case REGISTERING:
-        stop_loop(process);
-        return;
-    case LEAVING:
-    case STOPPED:
-        return;
-    }
+    range_drain_begin(&process->drain, process->store,
+                      rpc_loop_now_us(process->daemon.loop) + process->options.drain_ms * 1000);
+    process->drain_timer.fire = drain_step;
+    drain_step(&process->drain_timer);
+}
+
+static void leave(void *ctx) {
+    placement_client_leave(((struct node_process *)ctx)->placement, LEAVE_TIMEOUT_MS, daemon_stop,
+                           ctx);
 }
 
 /* ---- serving ---- */
@@ -290,7 +233,7 @@ static void fenced(void *ctx, struct slice text) {
     struct node_process *process = ctx;
     log_error("fenced", "node=%" PRIu64 " reason=\"%.*s\"", process->identity.node_id,
               (int)text.len, (const char *)text.data);
-    stop_failed(process);
+    daemon_fail(&process->daemon);
 }
 
 static enum status open_store(struct node_process *process, struct buf *error) {
@@ -316,7 +259,7 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .compare_bytes_per_s = options->compare_bytes_per_s,
         .seed = prng_seed_from_system(),
     };
-    return range_store_open(&config, process->engine, rpc_node_transport(process->node),
+    return range_store_open(&config, process->daemon.engine, rpc_node_transport(process->node),
                             &process->oracle, clock_system(), error, &process->store);
 }
 
@@ -334,13 +277,13 @@ static void start_workers(struct node_process *process) {
 
 static void tell_ready(struct node_process *process) {
     struct buf error = {0};
-    const char *address = (const char *)process->address.data;
-    rpc_health_set(process->health, "", true);
-    log_info("ready", "node=%" PRIu64 " cluster=%016" PRIx64 " address=%s",
-             process->identity.node_id, process->identity.cluster_id, address);
-    if (daemon_ready(process->options.ready_file, address, &error) != STATUS_OK) {
+    char fields[64];
+    (void)snprintf(fields, sizeof(fields), "%s cluster=%016" PRIx64, process->daemon.log_name,
+                   process->identity.cluster_id); /* it fits */
+    rpc_health_set(process->daemon.health, "", true);
+    if (daemon_ready(&process->daemon, fields, &error) != STATUS_OK) {
         log_error("ready_file", "error=\"%.*s\"", (int)error.len, (const char *)error.data);
-        stop_failed(process);
+        daemon_fail(&process->daemon);
     }
     buf_done(&error);
 }
@@ -349,25 +292,26 @@ static void registered(void *ctx, enum status status, struct slice text,
                        const struct placement_identity *identity) {
     struct node_process *process = ctx;
     struct buf error = {0};
-    if (process->state != REGISTERING) return; /* a signal came first */
+    if (process->daemon.state != DAEMON_STARTING) return; /* a signal came first */
     if (status != STATUS_OK) {
         log_error("refused", "by=placement data_dir=%s reason=\"%.*s\"", process->options.data_dir,
                   (int)text.len, (const char *)text.data);
-        stop_failed(process);
+        daemon_fail(&process->daemon);
         return;
     }
     process->identity = *identity;
-    status = node_identity_accepted(process->engine, &process->identity);
+    name_in_log(process);
+    status = node_identity_accepted(process->daemon.engine, &process->identity);
     if (status != STATUS_OK)
         fatal("cannot store the node's identity in %s: %s", process->options.data_dir,
               status_text(status));
     if (open_store(process, &error) != STATUS_OK) {
         log_error("open_failed", "data_dir=%s reason=\"%.*s\"", process->options.data_dir,
                   (int)error.len, (const char *)error.data);
-        stop_failed(process);
+        daemon_fail(&process->daemon);
         goto out;
     }
-    process->state = SERVING;
+    process->daemon.state = DAEMON_SERVING;
     start_workers(process);
     struct rpc_identity rpc_identity = {
         .cluster_id = identity->cluster_id,
@@ -383,9 +327,10 @@ static void registered(void *ctx, enum status status, struct slice text,
                                                         .end_book = end_book,
                                                         .fenced = fenced,
                                                     });
-    disk_watch_start(&process->disk, process->loop, process->options.data_dir,
+    disk_watch_start(&process->disk, process->daemon.loop, process->options.data_dir,
                      process->options.reserve_free_bytes, process->store);
-    router_runtime_set_store(process->router, identity->node_id, process->store, process->engine);
+    router_runtime_set_store(process->router, identity->node_id, process->store,
+                             process->daemon.engine);
     if (process->service) kv_service_set_ready(process->service, true);
     tell_ready(process);
 out:
@@ -399,7 +344,7 @@ static enum status obtain_certificate(const struct node_options *options, struct
     const struct join_config config = {
         .token = options->join_token,
         .placement = options->placement,
-        .address = options->advertise[0] ? options->advertise : options->listen,
+        .address = options->advertise[0] ? options->advertise : options->daemon.listen,
         .certs_dir = options->common.security.certs_dir,
         .interrupted = signals_pending,
     };
@@ -417,52 +362,32 @@ static enum status obtain_certificate(const struct node_options *options, struct
     return status ? status : join_obtain_certificate(&config, error);
 }
 
-static enum status open_engine(struct node_process *process, struct buf *error) {
+static enum status open_directory(void *ctx, struct buf *error) {
+    struct node_process *process = ctx;
     const struct node_options *options = &process->options;
-    enum status status = common_make_data_directory(options->data_dir, error);
-    if (status != STATUS_OK) return status;
-    buf_printf(&process->engine_path, "%s/engine", options->data_dir);
-    buf_append_byte(&process->engine_path, 0);
-    struct storage_rocksdb_config config = {
-        .directory = (const char *)process->engine_path.data,
+    const struct storage_rocksdb_config config = {
+        .directory = options->data_dir,
         .block_cache_bytes = options->block_cache_bytes,
         .write_buffer_bytes = options->write_buffer_bytes,
         .min_free_bytes = options->min_free_bytes,
         .before_conversion = cold_upgrade_check_placement,
         .conversion_ctx = options->placement,
     };
-    return storage_rocksdb_open(&config, error, &process->engine);
-}
-
-/* A first start that may not speak plaintext leaves no directory behind. */
-static enum status open_directory(struct node_process *process, struct buf *error) {
-    const struct node_options *options = &process->options;
-    const struct plaintext_server server = {.options = &options->common.security,
-                                            .listen = options->listen,
-                                            .placement = options->placement};
-    enum security_past past = SECURITY_PAST_PLAINTEXT;
-    bool exists = common_is_data_directory(options->data_dir);
-    enum status status = exists ? open_engine(process, error) : STATUS_OK;
-    if (status == STATUS_OK && exists) status = node_identity_past(process->engine, error, &past);
-    if (status == STATUS_OK) status = plaintext_admit(&server, &past, error);
-    if (status == STATUS_OK && !exists) status = open_engine(process, error);
-    if (status != STATUS_OK) return status;
-    return node_identity_start(process->engine, past, error, &process->identity);
-}
-
-/* The address that others are told: as given, else the listening host with the bound port. */
-static void choose_address(struct node_process *process) {
-    const struct node_options *options = &process->options;
-    if (options->advertise[0])
-        buf_append(&process->address, slice_from_text(options->advertise));
-    else
-        rpc_server_address(process->server, &process->address);
-    buf_append_byte(&process->address, 0);
+    enum security_past past;
+    enum status status = daemon_admit(&process->daemon, options->placement, &config,
+                                      node_identity_past, error, &past);
+    if (!status)
+        status = node_identity_start(process->daemon.engine, past, error, &process->identity);
+    process->daemon.identity.cluster_id = process->identity.cluster_id;
+    process->daemon.identity.node_id = process->identity.node_id;
+    name_in_log(process);
+    return status;
 }
 
 static void range_map_came(void *ctx, bool born) {
     struct node_process *process = ctx;
-    if (process->state == SERVING) rpc_health_set(process->health, "flotilla.v1.KeyValue", born);
+    if (process->daemon.state == DAEMON_SERVING)
+        rpc_health_set(process->daemon.health, "flotilla.v1.KeyValue", born);
 }
 
 /* The node as a router: a client that talks to it saves a hop, and two for what it leads itself. */
@@ -475,10 +400,10 @@ static enum status open_router(struct node_process *process, struct buf *error) 
         .mapped = process->options.serve_clients ? range_map_came : NULL,
         .ctx = process,
     };
-    enum status status = router_runtime_new(process->loop, &config, error, &process->router);
+    enum status status = router_runtime_new(process->daemon.loop, &config, error, &process->router);
     if (status != STATUS_OK || !process->options.serve_clients) return status;
-    process->service =
-        kv_service_new(process->loop, process->server, router_runtime_router(process->router));
+    process->service = kv_service_new(process->daemon.loop, process->daemon.server,
+                                      router_runtime_router(process->router));
     /* The port is open while placement is asked who this is; the router is not asked before that
      * is known, nor before the store is there. */
     kv_service_set_ready(process->service, false);
@@ -492,8 +417,8 @@ static void tell_facts(void *ctx, struct rpc_node_facts *ret_facts) {
     if (disk_space_read(process->options.data_dir, &space) != STATUS_OK)
         space = (struct disk_space){0};
     enum rpc_node_state state = RPC_NODE_STOPPING;
-    if (process->state <= SERVING)
-        state = process->state == SERVING ? RPC_NODE_SERVING : RPC_NODE_STARTING;
+    if (process->daemon.state <= DAEMON_SERVING)
+        state = process->daemon.state == DAEMON_SERVING ? RPC_NODE_SERVING : RPC_NODE_STARTING;
     *ret_facts = (struct rpc_node_facts){.state = state,
                                          .serves_clients = process->options.serve_clients,
                                          .placement_answered_us =
@@ -502,33 +427,27 @@ static void tell_facts(void *ctx, struct rpc_node_facts *ret_facts) {
                                          .disk_free_bytes = space.free_bytes};
 }
 
-static enum status open_network(struct node_process *process, struct buf *error) {
-    process->loop = security_loop_new();
-    process->server = rpc_server_new(
-        process->loop,
-        &(struct rpc_server_config){.listen = process->options.listen,
-                                    .identity = {.cluster_id = process->identity.cluster_id,
-                                                 .node_id = process->identity.node_id}});
-    process->node = rpc_node_new(process->loop, process->server);
+static enum status open_node(void *ctx, struct buf *error) {
+    struct node_process *process = ctx;
+    const char *advertise = process->options.advertise;
+    process->node = rpc_node_new(process->daemon.loop, process->daemon.server);
     rpc_node_serve_maintenance(process->node);
     rpc_node_serve_activity(process->node);
     rpc_node_set_facts(process->node, tell_facts, process);
-    process->health = rpc_health_new(process->server);
-    process->reflection = rpc_reflection_new(process->server);
-    rpc_metrics_serve(process->server);
     enum status status = placement_client_new(
-        &(struct placement_client_config){.loop = process->loop,
+        &(struct placement_client_config){.loop = process->daemon.loop,
                                           .addresses = process->options.placement},
         error, &process->placement);
     if (status == STATUS_OK) status = open_router(process, error);
     if (status == STATUS_OK)
-        status = policy_feed_new(process->loop, process->server, process->options.placement, error,
-                                 &process->policy);
-    if (status == STATUS_OK) status = rpc_server_start(process->server, error);
+        status = policy_feed_new(process->daemon.loop, process->daemon.server,
+                                 process->options.placement, error, &process->policy);
+    if (status == STATUS_OK) status = daemon_listen(&process->daemon, error);
     if (status != STATUS_OK) return status;
     roster_file_start(&process->roster, process->options.data_dir, process->placement,
                       process->policy);
-    choose_address(process);
+    if (advertise[0])
+        buf_assign(&process->daemon.address, slice_make(advertise, strlen(advertise) + 1));
     process->oracle = placement_client_oracle(process->placement);
     return STATUS_OK;
 }
@@ -537,10 +456,10 @@ static void explain_unready(void *ctx, struct buf *reason) {
     const struct node_process *process = ctx;
     const char *placement = process->options.placement;
     uint64_t answered_us = placement_client_answered_us(process->placement);
-    uint64_t silent_us = rpc_loop_now_us(process->loop) - answered_us;
-    if (process->state > SERVING)
+    uint64_t silent_us = rpc_loop_now_us(process->daemon.loop) - answered_us;
+    if (process->daemon.state > DAEMON_SERVING)
         buf_printf(reason, "draining: this node hands its leaders over and stops");
-    else if (process->state < SERVING || answered_us == 0)
+    else if (process->daemon.state < DAEMON_SERVING || answered_us == 0)
         buf_printf(reason, "starting: waits for placement at %s; the log says why", placement);
     else if (silent_us > PLACEMENT_SILENCE_US)
         buf_printf(reason,
@@ -549,14 +468,6 @@ static void explain_unready(void *ctx, struct buf *reason) {
                    placement, silent_us / 1000000);
     else if (process->options.serve_clients)
         router_runtime_explain_unmapped(process->router, reason);
-}
-
-static enum status open_http(struct node_process *process, struct buf *error) {
-    process->http = http_server_new(process->loop, process->server);
-    process->monitoring = (struct http_monitoring){
-        .role = "node", .explain_unready = explain_unready, .ctx = process};
-    return daemon_serve_http(&process->options.daemon, &process->options.common.security,
-                             process->http, &process->monitoring, error);
 }
 
 static enum status check_options(const struct node_options *options, struct buf *error) {
@@ -582,14 +493,43 @@ static enum status check_options(const struct node_options *options, struct buf 
                    options->retention_s, retention_s_min);
         return STATUS_INVALID;
     }
-    return advertise_check(options->listen, options->advertise, "this node", error);
+    return advertise_check(options->daemon.listen, options->advertise, "this node", error);
 }
 
-static void close_all(struct node_process *process) {
-    if (process->loop) rpc_timer_stop(process->loop, &process->drain_timer);
+static enum status prepare(void *ctx, struct buf *error) {
+    struct node_process *process = ctx;
+    storage_metrics_register();
+    range_metrics_register();
+    range_families_register();
+    router_metrics_register();
+    name_in_log(process);
+    enum status status = check_options(&process->options, error);
+    return status ? status : obtain_certificate(&process->options, error);
+}
+
+static enum status begin(void *ctx, struct buf *error) {
+    struct node_process *process = ctx;
+    const struct placement_registration registration = {
+        .identity = process->identity,
+        .advertise = (const char *)process->daemon.address.data,
+        .version = common_version(),
+        .name = process->options.name,
+        .labels = process->options.labels,
+    };
+    placement_client_register(process->placement, &registration, registered, process);
+    return STATUS_OK;
+}
+
+/* ---- closing ---- */
+
+static void end(void *ctx) {
+    struct node_process *process = ctx;
+    if (process->daemon.loop) rpc_timer_stop(process->daemon.loop, &process->drain_timer);
     disk_watch_stop(&process->disk);
-    signals_free(process->signals);
-    http_server_free(process->http);
+}
+
+static void close_node(void *ctx) {
+    struct node_process *process = ctx;
     if (process->store) {
         rpc_node_stop(process->node);
         router_runtime_unset_store(process->router);
@@ -599,68 +539,40 @@ static void close_all(struct node_process *process) {
         if (process->worker_count > 0) ASSERT(pthread_join(process->background, NULL) == 0);
     }
     policy_feed_free(process->policy);
-    /* The server's end runs turns of the loop, and in these the router may ask placement for a map.
-     */
-    if (process->server) rpc_server_free(process->server);
+}
+
+static void release(void *ctx) {
+    struct node_process *process = ctx;
     router_runtime_free(process->router);
     if (process->service) kv_service_free(process->service);
     if (process->placement) placement_client_free(process->placement);
     roster_file_done(&process->roster);
     if (process->store) range_store_free(process->store);
     if (process->node) rpc_node_free(process->node);
-    if (process->health) rpc_health_free(process->health);
-    if (process->reflection) rpc_reflection_free(process->reflection);
-    if (process->loop) rpc_loop_free(process->loop);
-    storage_close(process->engine);
     memory_free(process->workers);
-    buf_done(&process->engine_path);
-    buf_done(&process->address);
-    daemon_stop();
-    config_free_values(&node_table, &process->options);
 }
 
+static const struct daemon_role role = {
+    .table = &node_table,
+    .principal = PRINCIPAL_NODE,
+    .trace_service = "flotilla-node",
+    .prepare = prepare,
+    .open_directory = open_directory,
+    .open = open_node,
+    .begin = begin,
+    .hand_over = hand_over,
+    .leave = leave,
+    .end = end,
+    .close = close_node,
+    .release = release,
+    .explain_unready = explain_unready,
+};
+
 static int cmd_node(const struct command_args *args) {
-    struct node_process process = {0};
-    struct buf error = {0};
-    int loaded = common_load(&node_table, args, &process.options, &process.options.common);
-    if (loaded != COMMON_GO_ON) return loaded;
-    storage_metrics_register();
-    range_metrics_register();
-    range_families_register();
-    router_metrics_register();
-    rpc_metrics_register();
-    rpc_resolver_use_system();
-    enum status status = check_options(&process.options, &error);
-    if (status == STATUS_OK) status = obtain_certificate(&process.options, &error);
-    if (status == STATUS_OK) status = daemon_start(&process.options.daemon, &error);
-    if (status == STATUS_OK)
-        status = daemon_export_traces(&process.options.daemon, "flotilla-node", &error);
-    if (status == STATUS_OK)
-        status = security_apply_server(&process.options.common.security, PRINCIPAL_NODE, &error);
-    if (status == STATUS_OK) status = open_directory(&process, &error);
-    if (status == STATUS_OK) status = open_network(&process, &error);
-    if (status == STATUS_OK) status = open_http(&process, &error);
-    if (status != STATUS_OK && status != STATUS_SHUTDOWN) {
-        common_complain("node", &error);
-        process.exit_code = common_exit_code(status);
-    } else if (status == STATUS_OK) {
-        process.state = REGISTERING;
-        process.signals = signals_watch(process.loop, signal_caught, &process);
-        const struct placement_registration registration = {
-            .identity = process.identity,
-            .advertise = (const char *)process.address.data,
-            .version = common_version(),
-            .name = process.options.name,
-            .labels = process.options.labels,
-        };
-        placement_client_register(process.placement, &registration, registered, &process);
-        rpc_loop_run(process.loop);
-    }
-    uint64_t node_id = process.identity.node_id;
-    close_all(&process);
-    buf_done(&error);
-    if (process.exit_code == CMD_OK) log_info("stopped", "node=%" PRIu64, node_id);
-    return process.exit_code;
+    struct node_process process = {.daemon = {.role = &role,
+                                              .common = &process.options.common,
+                                              .options = &process.options.daemon}};
+    return daemon_main(&process.daemon, args);
 }
 
 const struct command command_node = {

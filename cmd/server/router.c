@@ -1,50 +1,34 @@
 /* `flotilla router`: a router on a loop with the public gRPC face. Stateless: any number may run,
  * and one that is killed is replaced by starting another. */
-#include <inttypes.h>
-#include <string.h>
 
 #include "base/prng.h"
-#include "cmd/commands.h"
-#include "cmd/common.h"
 #include "cmd/server/daemon.h"
-#include "cmd/server/plaintext.h"
 #include "cmd/server/roster_file.h"
-#include "cmd/signals.h"
 #include "range/router/metrics.h"
-#include "rpc/grpc/resolver.h"
 #include "rpc/kv/kv_service.h"
-#include "rpc/metrics.h"
 #include "rpc/router/router_runtime.h"
 #include "rpc/security/policy_feed.h"
-#include "rpc/standard/health.h"
-#include "rpc/standard/metrics_service.h"
-#include "rpc/standard/reflection.h"
 
 struct router_options {
     struct common_options common;
     struct daemon_options daemon;
-    char *listen, *placement, *state_dir, *ready_file;
+    char *placement, *state_dir;
     uint64_t default_timeout_ms, attempt_timeout_ms, backoff_min_ms, backoff_max_ms;
     uint64_t slow_ms, outstanding_max, outstanding_bytes_max;
 };
 
-#define ROUTER_U64(name, field, fallback, unit, minimum, maximum, help)                    \
-    {                                                                                      \
-        name, CONFIG_U64, offsetof(struct router_options, field), fallback, unit, minimum, \
-            maximum, help                                                                  \
-    }
-#define ROUTER_KIND(name, kind, field, fallback, help) \
-    { name, kind, offsetof(struct router_options, field), fallback, "", 0, 0, help }
+#define ROUTER_U64(...) DAEMON_U64(struct router_options, __VA_ARGS__)
+#define ROUTER_KIND(...) DAEMON_KIND(struct router_options, __VA_ARGS__)
 
 static const struct config_option router_option_table[] = {
-    ROUTER_KIND("listen", CONFIG_LISTEN, listen, "127.0.0.1:7000",
+    ROUTER_KIND("listen", CONFIG_LISTEN, daemon.listen, "127.0.0.1:7000",
                 "address to serve clients on; port 0 takes a free one; 0.0.0.0 includes IPv6"),
     ROUTER_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
                 "addresses of the placement driver's members, comma-separated"),
     ROUTER_KIND("state-dir", CONFIG_PATH, state_dir, "",
                 "directory in which to remember placement's members over a restart; created when "
                 "missing; default: none"),
-    ROUTER_KIND("ready-file", CONFIG_PATH, ready_file, "",
+    ROUTER_KIND("ready-file", CONFIG_PATH, daemon.ready_file, "",
                 "file to write the bound address to, once this router listens"),
     ROUTER_U64("default-timeout-ms", default_timeout_ms, "5000", "ms", 1, 600000,
                "deadline of requests that bring none"),
@@ -78,41 +62,18 @@ static const struct config_table router_table = {
 };
 
 struct router_process {
+    struct daemon daemon;
     struct router_options options;
-    struct rpc_loop *loop;
-    struct rpc_server *server;
-    struct rpc_health *health;
-    struct rpc_reflection *reflection;
-    struct http_server *http;
-    struct http_monitoring monitoring;
     struct router_runtime *runtime;
     struct kv_service *service;
     struct policy_feed *policy;
     struct roster_file roster;
-    struct signals *signals;
-    bool stopping;
 };
-
-static void drained(void *ctx) {
-    rpc_loop_stop(((struct router_process *)ctx)->loop);
-}
-
-/* The second signal does not wait for calls in flight. */
-static void signal_caught(void *ctx, uint32_t number) {
-    struct router_process *process = ctx;
-    log_info("stopping", "signals=%" PRIu32, number);
-    process->stopping = true;
-    rpc_health_end(process->health);
-    if (number == 1)
-        rpc_server_drain(process->server, RPC_SERVER_DRAIN_US, drained, process);
-    else
-        rpc_loop_stop(process->loop);
-}
 
 static void mapped(void *ctx, bool born) {
     struct router_process *process = ctx;
-    rpc_health_set(process->health, "", born);
-    rpc_health_set(process->health, "flotilla.v1.KeyValue", born);
+    rpc_health_set(process->daemon.health, "", born);
+    rpc_health_set(process->daemon.health, "flotilla.v1.KeyValue", born);
 }
 
 static void unmapped(void *ctx, struct slice why) {
@@ -129,23 +90,20 @@ static enum status keep_members(struct router_process *process, struct buf *erro
     return STATUS_OK;
 }
 
-static enum status secure(const struct router_options *options, struct buf *error) {
-    const struct plaintext_server server = {.options = &options->common.security,
-                                            .listen = options->listen,
-                                            .placement = options->placement};
-    enum security_past past = SECURITY_PAST_PLAINTEXT;
-    enum status status = security_apply_server(server.options, PRINCIPAL_ROUTER, error);
-    return status == STATUS_OK ? plaintext_admit(&server, &past, error) : status;
+static enum status prepare(void *ctx, struct buf *error) {
+    router_metrics_register();
+    return STATUS_OK;
 }
 
-static enum status open_router(struct router_process *process, struct buf *error) {
+static enum status admit(void *ctx, struct buf *error) {
+    struct router_process *process = ctx;
+    enum security_past past;
+    return daemon_admit(&process->daemon, process->options.placement, NULL, NULL, error, &past);
+}
+
+static enum status open_router(void *ctx, struct buf *error) {
+    struct router_process *process = ctx;
     const struct router_options *options = &process->options;
-    process->loop = security_loop_new();
-    process->server =
-        rpc_server_new(process->loop, &(struct rpc_server_config){.listen = options->listen});
-    process->health = rpc_health_new(process->server);
-    process->reflection = rpc_reflection_new(process->server);
-    rpc_metrics_serve(process->server);
     struct router_runtime_config config = {
         .placement = options->placement,
         .router = {.default_timeout_us = options->default_timeout_ms * 1000,
@@ -160,87 +118,59 @@ static enum status open_router(struct router_process *process, struct buf *error
         .unmapped = unmapped,
         .ctx = process,
     };
-    enum status status = router_runtime_new(process->loop, &config, error, &process->runtime);
+    enum status status =
+        router_runtime_new(process->daemon.loop, &config, error, &process->runtime);
     if (status == STATUS_OK)
-        status = policy_feed_new(process->loop, process->server, options->placement, error,
-                                 &process->policy);
+        status = policy_feed_new(process->daemon.loop, process->daemon.server, options->placement,
+                                 error, &process->policy);
     if (status == STATUS_OK && options->state_dir[0]) status = keep_members(process, error);
     if (status != STATUS_OK) return status;
-    process->service =
-        kv_service_new(process->loop, process->server, router_runtime_router(process->runtime));
-    return rpc_server_start(process->server, error);
+    process->service = kv_service_new(process->daemon.loop, process->daemon.server,
+                                      router_runtime_router(process->runtime));
+    return daemon_listen(&process->daemon, error);
 }
 
 static void explain_unready(void *ctx, struct buf *reason) {
     const struct router_process *process = ctx;
-    if (process->stopping)
+    if (process->daemon.state > DAEMON_SERVING)
         buf_printf(reason, "draining: this router finishes its calls and stops");
     else
         router_runtime_explain_unmapped(process->runtime, reason);
 }
 
-static enum status open_http(struct router_process *process, struct buf *error) {
-    process->http = http_server_new(process->loop, process->server);
-    process->monitoring = (struct http_monitoring){
-        .role = "router", .explain_unready = explain_unready, .ctx = process};
-    return daemon_serve_http(&process->options.daemon, &process->options.common.security,
-                             process->http, &process->monitoring, error);
+static enum status begin(void *ctx, struct buf *error) {
+    return daemon_ready(ctx, "", error);
 }
 
-static enum status tell_ready(struct router_process *process, struct buf *error) {
-    struct buf address = {0};
-    rpc_server_address(process->server, &address);
-    log_info("ready", "address=%.*s", (int)address.len, (const char *)address.data);
-    buf_append_byte(&address, 0);
-    enum status status =
-        daemon_ready(process->options.ready_file, (const char *)address.data, error);
-    buf_done(&address);
-    return status;
+static void close_router(void *ctx) {
+    policy_feed_free(((struct router_process *)ctx)->policy);
 }
 
-static void close_all(struct router_process *process) {
-    signals_free(process->signals);
-    http_server_free(process->http);
-    policy_feed_free(process->policy);
-    /* Calls are ended first, so that what the router still holds is answered to nobody. */
-    if (process->server) rpc_server_free(process->server);
+static void release(void *ctx) {
+    struct router_process *process = ctx;
     router_runtime_free(process->runtime);
     roster_file_done(&process->roster);
     if (process->service) kv_service_free(process->service);
-    if (process->health) rpc_health_free(process->health);
-    if (process->reflection) rpc_reflection_free(process->reflection);
-    if (process->loop) rpc_loop_free(process->loop);
-    daemon_stop();
-    config_free_values(&router_table, &process->options);
 }
 
+static const struct daemon_role role = {
+    .table = &router_table,
+    .principal = PRINCIPAL_ROUTER,
+    .trace_service = "flotilla-router",
+    .prepare = prepare,
+    .open_directory = admit,
+    .open = open_router,
+    .begin = begin,
+    .close = close_router,
+    .release = release,
+    .explain_unready = explain_unready,
+};
+
 static int cmd_router(const struct command_args *args) {
-    struct router_process process = {0};
-    struct buf error = {0};
-    int loaded = common_load(&router_table, args, &process.options, &process.options.common);
-    if (loaded != COMMON_GO_ON) return loaded;
-    int exit_code = CMD_OK;
-    router_metrics_register();
-    rpc_metrics_register();
-    rpc_resolver_use_system();
-    enum status status = daemon_start(&process.options.daemon, &error);
-    if (status == STATUS_OK)
-        status = daemon_export_traces(&process.options.daemon, "flotilla-router", &error);
-    if (status == STATUS_OK) status = secure(&process.options, &error);
-    if (status == STATUS_OK) status = open_router(&process, &error);
-    if (status == STATUS_OK) status = open_http(&process, &error);
-    if (status == STATUS_OK) status = tell_ready(&process, &error);
-    if (status != STATUS_OK && status != STATUS_SHUTDOWN) {
-        common_complain("router", &error);
-        exit_code = common_exit_code(status);
-    } else if (status == STATUS_OK) {
-        process.signals = signals_watch(process.loop, signal_caught, &process);
-        rpc_loop_run(process.loop);
-    }
-    close_all(&process);
-    buf_done(&error);
-    if (exit_code == CMD_OK) log_info("stopped", "role=router");
-    return exit_code;
+    struct router_process process = {.daemon = {.role = &role,
+                                                .common = &process.options.common,
+                                                .options = &process.options.daemon}};
+    return daemon_main(&process.daemon, args);
 }
 
 const struct command command_router = {
