@@ -13,6 +13,7 @@ base_sources = files(
   'prng.c',
   'slice.c',
   'status.c',
+  'table.c',
   'access/access.c',
   'access/access_change.c',
   'access/audit.c',

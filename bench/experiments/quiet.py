@@ -41,7 +41,7 @@ def born(ranges):
 def leaderless(c):
     """How many ranges have no leader; None: placement did not say."""
     code, out, _ = cluster.run(["admin", "status", "--placement", c.placement_address, "--timeout-ms", 5000])
-    found = re.search(r"without leader (\d+), replicas not made yet (\d+)", out)
+    found = re.search(r"(?s)(\d+) without a leader.* (\d+) not created yet", out)
     return int(found[1]) + int(found[2]) if code == 0 and found else None
 
 

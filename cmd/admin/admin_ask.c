@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/table.h"
 #include "cmd/common.h"
 
 #define WATCH_US 1000000u
@@ -75,6 +76,13 @@ bool admin_find_node(struct admin_asker *asker, const char *name, uint64_t *ret_
     else
         common_complain(asker->command, &asker->text);
     return false;
+}
+
+void admin_print_wrapped(const struct buf *lines) {
+    struct buf out = {0};
+    table_wrap(slice_from_buf(lines), &out);
+    if (out.len > 0) printf("%.*s", (int)out.len, (const char *)out.data);
+    buf_done(&out);
 }
 
 void admin_pause(struct rpc_loop *loop, uint64_t pause_us) {

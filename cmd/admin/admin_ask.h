@@ -30,6 +30,9 @@ bool admin_ask(struct admin_asker *asker, const struct placement_admin_request *
 /* The id of the node of this name, address or id; 0 for "". False: the reason was said. */
 bool admin_find_node(struct admin_asker *asker, const char *name, uint64_t *ret_id) MUST_CHECK;
 
+/* Writes lines to standard output, none of them wider than a table (base/table.h). */
+void admin_print_wrapped(const struct buf *lines);
+
 void admin_pause(struct rpc_loop *loop, uint64_t pause_us);
 /* For --watch: waits until the next look is due. False: no watch, or nobody reads any more. */
 bool admin_watch_again(struct rpc_loop *loop, bool watch, bool json);

@@ -261,6 +261,8 @@ static int print(struct session *session) {
     if (session->options.json) {
         common_print_json_take(asker->json);
         asker->json = NULL;
+    } else if (admin_item(asker->json, "nodes")) {
+        admin_print_wrapped(&asker->text);
     } else {
         printf("%.*s", (int)asker->text.len, (const char *)asker->text.data);
     }
@@ -398,8 +400,8 @@ static int run(const struct ask *asked, const struct command_args *args) {
 
 static const struct ask ask_nodes = {
     .table = {TABLE("admin nodes", watch_options,
-                    "Prints the nodes: name, state, whether they are heard, what they hold, where "
-                    "they are, and what stands in the way of a drain or a repair.",
+                    "Lists the nodes with their address, state, version and labels, and whatever "
+                    "blocks a drain or a repair. `flotilla admin status` shows their load.",
                     "  flotilla admin nodes\n"
                     "  flotilla admin nodes db3 --json\n"),
               OPERANDS("[NODE]", 0, 1)},

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
@@ -14,7 +15,7 @@
 
 struct ranges_options {
     struct common_options common;
-    char *placement, *node, *leader, *sort;
+    char *placement, *node, *leader, *sort, *key;
     uint64_t timeout_ms, limit;
     bool json, watch, problems;
 };
@@ -35,6 +36,7 @@ struct ranges_options {
         ADMIN_PLACEMENT(struct ranges_options), COMMON_OPTIONS(struct ranges_options)
 
 static const struct config_option list_options[] = {
+    OPTION("key", CONFIG_TEXT, key, "", "", 0, 0, "only the range that holds this key"),
     OPTION("problems", CONFIG_BOOL, problems, "false", "", 0, 0, "only those with a problem"),
     SHARED("key", "0"),
 };
@@ -45,6 +47,7 @@ static const struct config_table list_table = {
     .command = "admin ranges",
     .synopsis = "Prints the ranges: keys, leader, the nodes of the replicas, size, load, problem.",
     .examples = "  flotilla admin ranges --sort size --limit 10\n"
+                "  flotilla admin ranges --key issuer/MUNI-77/\n"
                 "  flotilla admin ranges --node db3 --problems --json\n",
     .options = list_options,
     .option_count = OPTION_COUNT(list_options),
@@ -99,9 +102,34 @@ static int compare_rows(const void *left, const void *right) {
     return (a->position > b->position) - (a->position < b->position);
 }
 
+static uint8_t hex_byte(const char *digits) {
+    return (uint8_t)strtoul((char[]){digits[0], digits[1], 0}, NULL, 16);
+}
+
+/* Undoes json_add_escaped. The bytes are valid until `scratch` changes. */
+static struct slice bound_of(const cJSON *range, const char *name, struct buf *scratch) {
+    buf_clear(scratch);
+    for (const char *at = admin_text(range, name); *at;) {
+        bool escaped = at[0] == '\\' && strnlen(at, 4) == 4;
+        buf_append_byte(scratch, escaped ? hex_byte(at + 2) : (uint8_t)*at);
+        at += escaped ? 4 : 1;
+    }
+    return slice_from_buf(scratch);
+}
+
+static bool holds(const cJSON *range, struct slice key) {
+    struct buf scratch = {0};
+    bool inside = slice_compare(bound_of(range, "start", &scratch), key) <= 0 &&
+                  (slice_compare(key, bound_of(range, "end", &scratch)) < 0 || scratch.len == 0);
+    buf_done(&scratch);
+    return inside;
+}
+
 static bool is_wanted(const struct listing *listing, const cJSON *range) {
     const cJSON *node;
     bool only_problems = listing->options.problems || listing->table == &check_table;
+    const char *key = listing->options.key;
+    if (key && key[0] && !holds(range, slice_from_text(key))) return false;
     if (only_problems && !weight_of(range, BY_PROBLEM)) return false;
     if (listing->table == &hot_table && !weight_of(range, BY_LOAD)) return false;
     if (listing->leader && admin_number(range, "leader_node") != listing->leader) return false;
@@ -130,7 +158,7 @@ static bool read_pages(struct listing *listing) {
         take_page(listing, admin_item(listing->asker.json, "ranges"));
         buf_clear(&next);
         for (const char *hex = admin_text(listing->asker.json, "next"); hex[0] && hex[1]; hex += 2)
-            buf_append_byte(&next, (uint8_t)strtoul((char[]){hex[0], hex[1], 0}, NULL, 16));
+            buf_append_byte(&next, hex_byte(hex));
         if (next.len == 0) break;
         request.start = slice_from_buf(&next);
     }
@@ -138,29 +166,50 @@ static bool read_pages(struct listing *listing) {
     return listing->asker.status == STATUS_OK;
 }
 
-static void print_range(const cJSON *range) {
+static void add_row(struct table *table, const cJSON *range, struct buf *notes) {
     const cJSON *node = admin_first(range, "nodes"), *role = admin_first(range, "roles");
-    uint64_t leader = admin_number(range, "leader_node");
-    printf("range %" PRIu64 " [%s, %s): ", admin_number(range, "id"), admin_text(range, "start"),
-           admin_text(range, "end"));
-    if (leader)
-        printf("led by node %" PRIu64 ", on nodes", leader);
-    else
-        printf("NOT LED, on nodes");
+    uint64_t id = admin_number(range, "id"), leader = admin_number(range, "leader_node");
+    uint64_t bytes = admin_number(range, "bytes"); /* 0 until the first flush */
+    struct buf cell = {0};
+    table_add_number(table, id);
+    table_add(table, bound_of(range, "start", &cell));
+    table_add(table, bound_of(range, "end", &cell));
+    table_add_number(table, leader ? leader : UINT64_MAX);
+    buf_clear(&cell);
     for (; node && cJSON_IsString(role); node = node->next, role = role->next) {
-        printf(" %.0f", node->valuedouble);
-        if (strcmp(role->valuestring, "voter") != 0) printf(" (%s)", role->valuestring);
-        if (node->next) printf(",");
+        buf_printf(&cell, "%s%.0f", cell.len ? "," : "", node->valuedouble);
+        if (strcmp(role->valuestring, "voter") != 0) buf_printf(&cell, "(%s)", role->valuestring);
     }
-    if (leader)
-        printf("; %.1f MB, %" PRIu64 " writes/s, %" PRIu64 " reads/s",
-               (double)admin_number(range, "bytes") / 1e6, admin_number(range, "writes_per_s"),
-               admin_number(range, "reads_per_s"));
-    if (cJSON_IsTrue(admin_item(range, "hot_key"))) printf(", nearly all on one key");
-    if (admin_item(range, "compared_ms_ago"))
-        printf("; compared %" PRIu64 " s ago", admin_number(range, "compared_ms_ago") / 1000);
-    if (admin_item(range, "problem")) printf("; PROBLEM: %s", admin_text(range, "problem"));
-    printf("\n");
+    table_add(table, slice_from_buf(&cell));
+    table_add_size(table, bytes ? bytes : UINT64_MAX);
+    table_add_number(table, leader ? admin_number(range, "writes_per_s") : UINT64_MAX);
+    table_add_number(table, leader ? admin_number(range, "reads_per_s") : UINT64_MAX);
+    buf_done(&cell);
+    if (cJSON_IsTrue(admin_item(range, "hot_key")))
+        buf_printf(notes, "range %" PRIu64 ": nearly all of its load is on one key\n", id);
+    if (admin_item(range, "problem"))
+        buf_printf(notes, "PROBLEM: range %" PRIu64 ": %s\n", id, admin_text(range, "problem"));
+}
+
+static void print_table(const struct listing *listing, size_t shown) {
+    static const struct table_column columns[] = {
+        {"ID", TABLE_NUMBER},       {"START", TABLE_KEY},      {"END", TABLE_KEY},
+        {"LEADER", TABLE_NUMBER},   {"NODES", TABLE_TEXT},     {"SIZE", TABLE_NUMBER},
+        {"WRITES/S", TABLE_NUMBER}, {"READS/S", TABLE_NUMBER}, {0},
+    };
+    struct table table = {.columns = columns};
+    struct buf out = {0}, notes = {0};
+    for (size_t i = 0; i < shown; i++)
+        add_row(&table, listing->rows[i].range, &notes);
+    table_print_take(&table, &out);
+    buf_append(&out, slice_from_buf(&notes));
+    if (listing->table == &check_table && shown == 0)
+        buf_printf(&out, "no range violates its rule\n");
+    else if (shown < listing->total || shown == 0)
+        buf_printf(&out, "%zu of %zu ranges\n", shown, listing->total);
+    admin_print_wrapped(&out);
+    buf_done(&out);
+    buf_done(&notes);
 }
 
 static void print_rows(const struct listing *listing) {
@@ -168,12 +217,7 @@ static void print_rows(const struct listing *listing) {
     size_t shown =
         options->limit && options->limit < listing->count ? options->limit : listing->count;
     if (!options->json) {
-        for (size_t i = 0; i < shown; i++)
-            print_range(listing->rows[i].range);
-        if (listing->table == &check_table && shown == 0)
-            printf("no range violates its rule\n");
-        else if (shown < listing->total)
-            printf("%zu of %zu ranges\n", shown, listing->total);
+        print_table(listing, shown);
         return;
     }
     cJSON *json = json_object(), *list = json_add_array(json, "ranges");

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/json.h"
+#include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/refused.h"
@@ -322,6 +323,11 @@ static void print_range(const struct session *session, struct buf *out) {
                descriptor->range_id, descriptor->epoch.conf_version, descriptor->epoch.span_version,
                session->now.term, session->now.commit_index,
                descriptor->joint ? ", joint: a change is under way" : "");
+    buf_printf(out, "keys [");
+    table_quote(slice_from_buf(&descriptor->start), out);
+    buf_printf(out, ", ");
+    table_quote(slice_from_buf(&descriptor->end), out);
+    buf_printf(out, ")\n");
     for (uint32_t i = 0; i < descriptor->replica_count; i++)
         print_replica(session, &descriptor->replicas[i], out);
 }

@@ -274,7 +274,7 @@ static bool is_true(const cJSON *object, const char *name) {
 static void print_with_answers(struct status_command *command) {
     struct buf out = {0};
     buf_append(&out, slice_from_buf(&command->text));
-    if (out.len > 0 && out.data[out.len - 1] != '\n') buf_append_byte(&out, '\n');
+    buf_append_byte(&out, '\n');
     uint32_t answering = 0;
     for (uint32_t i = 0; i < command->count; i++) {
         const struct asked *asked = &command->nodes[i];
@@ -286,9 +286,8 @@ static void print_with_answers(struct status_command *command) {
                        cJSON_IsNumber(id) ? id->valuedouble : 0, asked->address,
                        (int)asked->problem.len, (const char *)asked->problem.data);
     }
-    buf_printf(&out, "answer at their address and serve: %u of %u nodes\n", answering,
-               command->count);
-    printf("%.*s", (int)out.len, (const char *)out.data);
+    buf_printf(&out, "%u of %u nodes are serving\n", answering, command->count);
+    admin_print_wrapped(&out);
     buf_done(&out);
 }
 
@@ -333,7 +332,7 @@ static void run_cluster(struct status_command *command, struct admin_last_look *
         print_json(command);
     } else {
         print_with_answers(command);
-        printf("%.*s", (int)verdict.len, (const char *)verdict.data);
+        admin_print_wrapped(&verdict);
     }
     buf_done(&verdict);
 }
@@ -358,16 +357,16 @@ static void run_nodes(struct status_command *command) {
         if (!asked->ok) command->exit_code = CMD_FAILED;
         if (command->options.json) continue;
         if (asked->ok)
-            printf("%.*s", (int)asked->text.len, (const char *)asked->text.data);
+            buf_append(&command->text, slice_from_buf(&asked->text));
         else
-            printf("node at %s does NOT ANSWER: %.*s\n", asked->address, (int)asked->problem.len,
-                   (const char *)asked->problem.data);
+            buf_printf(&command->text, "node at %s does NOT ANSWER: %.*s\n", asked->address,
+                       (int)asked->problem.len, (const char *)asked->problem.data);
     }
     admin_security_report(command->loop, ASK_TIMEOUT_US_MAX, command->json, &command->text);
     if (command->options.json)
         print_json(command);
-    else if (command->text.len > 0)
-        printf("%.*s", (int)command->text.len, (const char *)command->text.data);
+    else
+        admin_print_wrapped(&command->text);
 }
 
 /* ---- the command ---- */

@@ -78,11 +78,16 @@ void placement_answer_nodes(struct placement_driver *driver, struct slice only,
     uint64_t skipped = placement_state_find_skipped(&driver->state, only);
     if (skipped) answer_skipped(skipped, nodes, answer->lines);
     placement_driver_status(driver, driver->now_us, &status);
-    for (uint32_t i = 0; i < status.node_count; i++) {
-        if (only.len && (!node || status.nodes[i].node_id != node->node_id)) continue;
-        placement_status_print_node(&status, &status.nodes[i], answer->lines);
-        placement_status_add_node(&status, &status.nodes[i], nodes);
+    if (only.len) {
+        while (status.node_count && (!node || status.nodes->node_id != node->node_id)) {
+            status.nodes++;
+            status.node_count--;
+        }
+        status.node_count = status.node_count > 0;
     }
+    placement_status_print_nodes(&status, answer->lines);
+    for (uint32_t i = 0; i < status.node_count; i++)
+        placement_status_add_node(&status, &status.nodes[i], nodes);
 }
 
 /* ---- operators ---- */

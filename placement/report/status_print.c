@@ -23,6 +23,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/table.h"
 #include "placement/placement.h"
 #include "placement/state/cluster_version.h"
 
@@ -39,92 +40,108 @@ const char *placement_node_state_name(enum placement_node_state state) {
     return names[state];
 }
 
-static const char *node_state(const struct placement_node_status *node) {
-    if (node->seen_ms_ago == UINT64_MAX) return "unheard";
-    if (node->down) return "DOWN";
-    return node->alive ? "alive" : "LATE";
-}
-
 static bool sizes_known(const struct placement_node_status *node) {
     return node->alive && node->figures.capacity_bytes > 0;
 }
 
-/* "1.5 GB"; whole bytes matter to programs only. */
-static void print_bytes(uint64_t bytes, struct buf *out) {
-    static const char *const units[] = {"kB", "MB", "GB", "TB", "PB", "EB"};
-    uint64_t unit = 1000;
-    size_t i = 0;
-    while (i + 1 < sizeof(units) / sizeof(units[0]) && bytes / unit >= 1000) {
-        unit *= 1000;
-        i++;
-    }
-    buf_printf(out, "%" PRIu64 ".%01" PRIu64 " %s", bytes / unit, bytes % unit / (unit / 10),
-               units[i]);
+static void add_state(struct table *table, const struct placement_node_status *node) {
+    struct buf state = {0};
+    if (node->set_back)
+        buf_printf(&state, "REFUSED");
+    else if (!node->alive)
+        buf_printf(&state, node->seen_ms_ago == UINT64_MAX ? "UNSEEN"
+                           : node->down                    ? "DOWN"
+                                                           : "LATE");
+    if (state.len == 0 || node->state != PLACEMENT_NODE_UP)
+        buf_printf(&state, "%s%s", state.len ? "," : "", placement_node_state_name(node->state));
+    table_add(table, slice_from_buf(&state));
+    buf_done(&state);
 }
 
-/* Sizes come from table files. Before the first flush of a memtable, "0 B" would read as no data.
- */
-static void print_data(uint64_t bytes, struct buf *out) {
-    if (bytes == 0) {
-        buf_printf(out, ", no data flushed yet, ");
-        return;
-    }
-    buf_printf(out, ", about ");
-    print_bytes(bytes, out);
-    buf_printf(out, " of data, ");
-}
-
-static void print_sizes(const struct placement_node_status *node, struct buf *out) {
-    if (!sizes_known(node)) {
-        buf_printf(out, ", sizes not known");
-        return;
-    }
-    print_data(node->figures.data_bytes, out);
-    print_bytes(node->figures.available_bytes, out);
-    buf_printf(out, " of ");
-    print_bytes(node->figures.capacity_bytes, out);
-    buf_printf(out, " free, leads %" PRIu64 " writes/s and %" PRIu64 " reads/s", node->writes_per_s,
-               node->reads_per_s);
-}
-
-/* What stands in the way of the node's ranges: a drain, or a repair. */
+/* What stands in the way of a drain or a repair. `node_id` 0: of no node in particular. */
 static void print_problems(const struct placement_status *status, uint64_t node_id,
                            struct buf *out) {
     for (uint32_t i = 0; i < status->problem_count; i++) {
         const struct plan_problem *problem = &status->problems[i];
         if (problem->node_id != node_id) continue;
-        buf_printf(out, "%s", node_id ? "  " : "PROBLEM: ");
+        buf_printf(out, "PROBLEM: ");
+        if (node_id) buf_printf(out, "node %" PRIu64 ": ", node_id);
         if (problem->range_id) buf_printf(out, "range %" PRIu64 ": ", problem->range_id);
         buf_printf(out, "%s\n", problem->text);
     }
 }
 
-void placement_status_print_node(const struct placement_status *status,
-                                 const struct placement_node_status *node, struct buf *out) {
-    buf_printf(out, "node %" PRIu64, node->node_id);
-    if (!slice_equal(node->name, node->address))
-        buf_printf(out, " %.*s", (int)node->name.len, (const char *)node->name.data);
-    buf_printf(out, " at %.*s (%.*s): ", (int)node->address.len, (const char *)node->address.data,
-               (int)node->version.len, (const char *)node->version.data);
-    if (node->state != PLACEMENT_NODE_UP)
-        buf_printf(out, "%s, ", placement_node_state_name(node->state));
-    if (node->set_back)
-        buf_printf(out, "REFUSED, its data directory was set back in time: replace it; ");
-    if (node->seen_ms_ago == UINT64_MAX)
-        buf_printf(out, "not heard from yet");
-    else
-        buf_printf(out, "%s, heard from %" PRIu64 ".%01" PRIu64 " s ago", node_state(node),
-                   node->seen_ms_ago / 1000, node->seen_ms_ago % 1000 / 100);
-    buf_printf(out, ", %u replicas, leads %u", node->replicas, node->leaders);
-    if (node->behind_entries == UINT64_MAX)
-        buf_printf(out, ", not known how far behind");
-    else
-        buf_printf(out, ", at most %" PRIu64 " entries behind", node->behind_entries);
-    print_sizes(node, out);
-    if (node->labels.len)
-        buf_printf(out, ", %.*s", (int)node->labels.len, (const char *)node->labels.data);
-    buf_printf(out, "\n");
-    print_problems(status, node->node_id, out);
+static void print_notes(const struct placement_status *status, struct buf *out) {
+    for (uint32_t i = 0; i < status->node_count; i++) {
+        const struct placement_node_status *node = &status->nodes[i];
+        if (node->set_back)
+            buf_printf(out,
+                       "node %" PRIu64
+                       " has a data directory that was set back in time: replace it\n",
+                       node->node_id);
+        else if (!node->alive && node->seen_ms_ago != UINT64_MAX)
+            buf_printf(out, "node %" PRIu64 " was last heard from %.1f s ago\n", node->node_id,
+                       (double)node->seen_ms_ago / 1000);
+        print_problems(status, node->node_id, out);
+    }
+}
+
+void placement_status_print_nodes(const struct placement_status *status, struct buf *out) {
+    static const struct table_column columns[] = {
+        {"ID", TABLE_NUMBER},
+        {"NAME", TABLE_TEXT},
+        {"ADDRESS", TABLE_TEXT},
+        {"STATE", TABLE_TEXT},
+        {"VERSION", TABLE_TEXT},
+        {"LABELS", TABLE_TEXT},
+        {0},
+    };
+    struct table table = {.columns = columns};
+    for (uint32_t i = 0; i < status->node_count; i++) {
+        const struct placement_node_status *node = &status->nodes[i];
+        table_add_number(&table, node->node_id);
+        table_add(&table, slice_equal(node->name, node->address) ? SLICE_LITERAL("-") : node->name);
+        table_add(&table, node->address);
+        add_state(&table, node);
+        table_add(&table, node->version);
+        table_add(&table, node->labels.len ? node->labels : SLICE_LITERAL("-"));
+    }
+    table_print_take(&table, out);
+    print_notes(status, out);
+}
+
+static void print_load(const struct placement_status *status, struct buf *out) {
+    static const struct table_column columns[] = {
+        {"ID", TABLE_NUMBER},
+        {"NODE", TABLE_TEXT},
+        {"STATE", TABLE_TEXT},
+        {"REPLICAS", TABLE_NUMBER},
+        {"LEADERS", TABLE_NUMBER},
+        {"LAG", TABLE_NUMBER},
+        {"DATA", TABLE_NUMBER},
+        {"FREE", TABLE_NUMBER},
+        {"WRITES/S", TABLE_NUMBER},
+        {"READS/S", TABLE_NUMBER},
+        {0},
+    };
+    struct table table = {.columns = columns};
+    for (uint32_t i = 0; i < status->node_count; i++) {
+        const struct placement_node_status *node = &status->nodes[i];
+        /* Sizes come from table files. Before the first flush, 0 would read as no data. */
+        bool flushed = sizes_known(node) && node->figures.data_bytes > 0;
+        table_add_number(&table, node->node_id);
+        table_add(&table, node->name);
+        add_state(&table, node);
+        table_add_number(&table, node->replicas);
+        table_add_number(&table, node->leaders);
+        table_add_number(&table, node->behind_entries);
+        table_add_size(&table, flushed ? node->figures.data_bytes : UINT64_MAX);
+        table_add_size(&table, sizes_known(node) ? node->figures.available_bytes : UINT64_MAX);
+        table_add_number(&table, node->alive ? node->writes_per_s : UINT64_MAX);
+        table_add_number(&table, node->alive ? node->reads_per_s : UINT64_MAX);
+    }
+    table_print_take(&table, out);
+    print_notes(status, out);
 }
 
 /* Why the cluster doesn't use what the newest of its programs can do. */
@@ -169,42 +186,47 @@ void placement_status_print(const struct placement_status *status, struct buf *o
                    status->member_id, status->leader_member);
         return;
     }
-    buf_printf(out, "cluster %016" PRIx64 ", replication factor %u\n", status->cluster_id,
+    buf_printf(out, "Cluster:     %016" PRIx64 ", replication factor %u\n", status->cluster_id,
                status->replication_factor);
-    buf_printf(out, "placement member %" PRIu64 ", leader %" PRIu64 ", applied index %" PRIu64 "\n",
+    buf_printf(out,
+               "Placement:   member %" PRIu64 ", leader %" PRIu64 ", applied index %" PRIu64 "\n",
                status->member_id, status->leader_member, status->applied_index);
-    if (status->leader_member == status->member_id && !status->serves)
-        buf_printf(out, "NO LEASE: this member leads, but serves nothing and hears no node; what "
-                        "follows may be out of date\n");
+    buf_printf(out, "Timestamps:  next %" PRIu64 ", bound %" PRIu64 "\n", status->timestamp_next,
+               status->timestamp_bound);
     if (status->born)
         buf_printf(out,
-                   "ranges %u, without leader %u, replicas not made yet %u\n"
-                   "under-replicated %u, with learners %u, in a joint step %u\n",
-                   status->range_count, status->ranges_without_leader, status->replicas_unconfirmed,
-                   status->ranges_under_replicated, status->ranges_with_learners,
-                   status->ranges_joint);
+                   "Ranges:      %u in all, %u without a leader, %u under-replicated\n"
+                   "Replicas:    %u not created yet; %u ranges with learners, %u in a joint "
+                   "configuration\n",
+                   status->range_count, status->ranges_without_leader,
+                   status->ranges_under_replicated, status->replicas_unconfirmed,
+                   status->ranges_with_learners, status->ranges_joint);
     else
-        buf_printf(out, "not born yet: %u of %u nodes are alive, %u have registered\n",
+        buf_printf(out,
+                   "Ranges:      none yet; %u of the first %u nodes are up, %u have registered\n",
                    status->nodes_waiting, status->birth_nodes, status->registered_nodes);
     if (status->born && status->problems) {
+        buf_printf(out, "Consistency: ");
         print_comparisons(status, out);
-        buf_printf(out, "operators under way %u, problems %u\n", status->operator_count,
+        buf_printf(out, "Operators:   %u running, %u problems\n", status->operator_count,
                    status->problem_total);
         print_problems(status, 0, out);
     }
+    if (status->leader_member == status->member_id && !status->serves)
+        buf_printf(
+            out,
+            "NO LEASE: this member leads but cannot serve, so this report may be out of date\n");
     if (status->born && status->unreported_node)
-        buf_printf(out, "node %" PRIu64 " has yet to report all that it has\n",
+        buf_printf(out, "node %" PRIu64 " has not reported all of its replicas yet\n",
                    status->unreported_node);
     print_held_back(status, out);
-    buf_printf(out, "timestamps: next %" PRIu64 ", bound %" PRIu64 "\n", status->timestamp_next,
-               status->timestamp_bound);
     if (status->clock_ahead_ms)
         buf_printf(out,
-                   "CLOCK REFUSED: placement's clock is %" PRIu64 " s ahead of the time that has "
-                   "passed as far as is known; timestamps go on without it\n",
+                   "CLOCK REFUSED: placement's clock has jumped %" PRIu64 " s ahead; timestamps "
+                   "ignore it\n",
                    status->clock_ahead_ms / 1000);
-    for (uint32_t i = 0; i < status->node_count; i++)
-        placement_status_print_node(status, &status->nodes[i], out);
+    buf_printf(out, "\n");
+    print_load(status, out);
 }
 
 /* ---- JSON ---- */

@@ -5,9 +5,8 @@
 #include "base/json.h"
 #include "placement/messages.h"
 
-/* One node of a status, with what stands in its way. */
-void placement_status_print_node(const struct placement_status *status,
-                                 const struct placement_node_status *node, struct buf *out);
+/* The nodes of a status as a table, and what stands in their way. */
+void placement_status_print_nodes(const struct placement_status *status, struct buf *out);
 void placement_status_add_node(const struct placement_status *status,
                                const struct placement_node_status *node, cJSON *nodes);
 

@@ -56,7 +56,7 @@ class Admin(unittest.TestCase):
         self.assertEqual((node["alive"], node["down"]), (False, True))
         self.assertEqual([node[name] for name in ("behind_entries", "data_bytes", "disk_free_bytes")], [None] * 3)
         self.assertRegex(admin("status")[1],
-                         r"(?m)^node 3 .* DOWN, .* not known how far behind, sizes not known")
+                         r"(?m)^ 3 .* DOWN +\d+ +\d+( +-){5}$")
         c.nodes[index].start()
         wait_until("node 3 has caught up", lambda: behind(3) == 0, 20)
 
@@ -71,11 +71,11 @@ class Admin(unittest.TestCase):
             self.assertLess(time.monotonic() - began, 4)
             out = admin("status")[1]
             self.assertRegex(out, r"(?m)^node 2 at .* DOES NOT SERVE: ")
-            self.assertIn("serve: 2 of 3 nodes", out)
+            self.assertIn("2 of 3 nodes are serving", out)
         finally:
             frozen.resume()
         wait_until("all are healthy", lambda: all(n["healthy"] for n in c.status()["nodes"]), 20)
-        self.assertIn("serve: 3 of 3 nodes", admin("status")[1])
+        self.assertIn("3 of 3 nodes are serving", admin("status")[1])
 
     def test_status_of_nodes_while_placement_is_away(self):
         def ask(*nodes):

@@ -43,7 +43,7 @@ def test_a_difference_is_an_alert_and_a_copy_is_no_witness():
         status = wait_damaged(c)
         assert not status["healthy"] and status["damaged"][0]["unreadable_node"] == 0, status
         assert "NOT HEALTHY: the replicas of range 1 differ" in admin(c, "status")[1]
-        assert "PROBLEM: its replicas differ" in admin(c, "ranges", "--problems")[1]
+        assert "PROBLEM: range 1: its replicas differ" in admin(c, "ranges", "--problems")[1]
         assert any("range_replicas_differ" in node.log() for node in c.nodes)
         assert "placement_range_damaged" in c.placement.log()
         c.placement.kill()

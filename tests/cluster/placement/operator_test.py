@@ -55,7 +55,7 @@ def ranges_are_sorted_by_size_and_load():
     eventually("it is the larger", lambda: ids("ranges", "--sort", "size", "--limit", 1) == [2])
     c.wait_status("a node shows load", lambda s: any(n["writes_per_s"] for n in s["nodes"]))
     c.end_load(load)
-    interrupt_when(lambda log: log.count("range 1 ") >= 2, "ranges", "--watch")
+    interrupt_when(lambda log: log.count("WRITES/S") >= 2, "ranges", "--watch")
 
 
 def operators_are_carried_out_or_say_why_not():

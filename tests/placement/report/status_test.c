@@ -65,7 +65,7 @@ static void expect_printed(const char *in_text, const char *in_json) {
 }
 
 static void expect_no_figures(void) {
-    expect_printed("not known how far behind, sizes not known\n",
+    expect_printed("  -     -     -         -        -\n",
                    "\"behind_entries\":null,\"data_bytes\":null,\"disk_free_bytes\":null,"
                    "\"disk_bytes\":null,\"writes_per_s\":null,\"reads_per_s\":null");
 }
@@ -93,28 +93,28 @@ Test(placement_status, the_status_of_a_silent_node_is_not_what_it_said_last) {
     cr_assert_eq(group_report(&group, 1, &led, 1, true).status, STATUS_OK);
     struct placement_node_status node = group_status(&group).nodes[1];
     cr_assert(node.alive && !node.down && node.behind_entries == 10);
-    expect_printed("about 3.1 MB of data, 1.5 TB of 2.0 TB free, leads ",
+    expect_printed(" 10  3.1MB  1.5TB ",
                    "\"data_bytes\":3140000,\"disk_free_bytes\":1500000000000");
 
     group.now_us += 2001 * 1000;
     cr_assert_eq(group_report(&group, 1, &led, 1, false).status, STATUS_OK);
     node = group_status(&group).nodes[1];
     cr_assert(!node.alive && !node.down && node.behind_entries == UINT64_MAX);
-    expect_printed("LATE, heard from 2.0 s ago, 2 replicas, leads 0",
-                   "\"alive\":false,\"down\":false");
+    expect_printed("LATE          2        0 ", "\"alive\":false,\"down\":false");
     expect_no_figures();
 
     group.now_us += 1000 * 1000;
     node = group_status(&group).nodes[1];
     cr_assert(!node.alive && node.down && node.behind_entries == UINT64_MAX);
-    expect_printed("DOWN, heard from 3.0 s ago", "\"alive\":false,\"down\":true");
+    expect_printed("node 2 was last heard from 3.0 s ago", "\"seen_ms_ago\":3001");
+    expect_printed(" DOWN ", "\"alive\":false,\"down\":true");
     expect_no_figures();
 
     placement_driver_heartbeat(group_wait_leader(&group)->driver, &sized, group.now_us, &reply);
-    expect_printed("about 3.1 MB of data", "\"data_bytes\":3140000");
+    expect_printed(" 3.1MB ", "\"data_bytes\":3140000");
     sized.figures.data_bytes = 0;
     placement_driver_heartbeat(group_wait_leader(&group)->driver, &sized, group.now_us, &reply);
-    expect_printed("no data flushed yet, 1.5 TB", "\"data_bytes\":0");
+    expect_printed(" -  1.5TB", "\"data_bytes\":0");
     sized.leaving = true; /* heard from just now, and down all the same */
     placement_driver_heartbeat(group_wait_leader(&group)->driver, &sized, group.now_us, &reply);
     expect_no_figures();

@@ -1,0 +1,180 @@
+#include "base/table.h"
+
+#include <inttypes.h>
+
+#include "base/assert.h"
+
+#define GAP 2u
+#define INDENT 4u
+
+/* ---- characters ---- */
+
+/* Returns 0 for a character that a terminal may hide, combine, reorder or size as it likes. */
+static size_t columns_of(uint32_t code_point) {
+    static const uint32_t scripts[][3] = {
+        {0x20, 0x7e, 1},     {0xa1, 0xac, 1},     {0xae, 0x2af, 1},    /* Latin */
+        {0x386, 0x482, 1},   {0x48a, 0x52f, 1},   {0x1e00, 0x1eff, 1}, /* Greek, Cyrillic, Latin */
+        {0x3041, 0x3096, 2}, {0x30a1, 0x30ff, 2},                      /* kana */
+        {0x4e00, 0x9fff, 2}, {0xac00, 0xd7a3, 2},                      /* Han, Hangul */
+    };
+    for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++)
+        if (code_point >= scripts[i][0] && code_point <= scripts[i][1]) return scripts[i][2];
+    return 0;
+}
+
+/* Moves one character from `rest` to `out`, which may be NULL, and returns its width. */
+static size_t take_character(struct slice *rest, bool quoted, struct buf *out) {
+    uint32_t code_point = 0;
+    size_t len = slice_decode_utf8(*rest, &code_point), width = len ? columns_of(code_point) : 0;
+    if (width == 0 || (quoted && (code_point == '"' || code_point == '\\'))) {
+        len = 1;
+        width = strlen("\\xHH");
+        if (out) buf_printf(out, "\\x%02x", rest->data[0]);
+    } else if (out) {
+        buf_append(out, slice_make(rest->data, len));
+    }
+    *rest = slice_make(rest->data + len, rest->len - len);
+    return width;
+}
+
+static size_t width_of(struct slice text, bool quoted) {
+    size_t width = quoted ? 2 : 0;
+    while (text.len > 0)
+        width += take_character(&text, quoted, NULL);
+    return width;
+}
+
+/* Returns the width that it has used. The dots stand outside of a key's quotes, so that they cannot
+ * be taken for a part of the key. */
+static size_t print_within(struct slice text, bool quoted, size_t room, struct buf *out) {
+    const char *quote = quoted ? "\"" : "", *dots = quoted ? "\"...\"" : "...";
+    size_t whole = width_of(text, quoted), used = 2 * strlen(quote);
+    buf_printf(out, "%s", quote);
+    if (whole > room) {
+        size_t skipped = 0, head = (room + used - strlen(dots)) / 2;
+        for (struct slice next = text; used + take_character(&next, quoted, NULL) <= head;)
+            used += take_character(&text, quoted, out);
+        buf_printf(out, "%s", dots);
+        used += strlen(dots);
+        while (text.len > 0 && whole + strlen(dots) - skipped > room)
+            skipped += take_character(&text, quoted, NULL);
+    }
+    while (text.len > 0)
+        used += take_character(&text, quoted, out);
+    buf_printf(out, "%s", quote);
+    return used;
+}
+
+void table_quote(struct slice key, struct buf *out) {
+    (void)print_within(key, true, SIZE_MAX, out); /* nothing is aligned with it */
+}
+
+void table_wrap(struct slice text, struct buf *out) {
+    size_t used = 0;
+    while (text.len > 0) {
+        size_t len = 1; /* of the next word, with the blank before it */
+        while (len < text.len && text.data[len] != ' ' && text.data[len] != '\n')
+            len++;
+        bool breaks = text.data[0] == ' ' && used > INDENT &&
+                      used + width_of(slice_make(text.data, len), false) > TABLE_WIDTH;
+        struct slice next = text;
+        size_t width = take_character(&next, false, NULL);
+        if (text.data[0] == '\n') {
+            buf_append_byte(out, '\n');
+            used = 0;
+            text = next;
+        } else if (breaks || used + width > TABLE_WIDTH) {
+            buf_printf(out, "\n%*s", (int)INDENT, "");
+            used = INDENT;
+            if (breaks) text = next;
+        } else {
+            used += take_character(&text, false, out);
+        }
+    }
+}
+
+/* ---- tables ---- */
+
+static void end_cell(struct table *table) {
+    buf_append(&table->ends, slice_make(&table->bytes.len, sizeof(size_t)));
+}
+
+void table_add(struct table *table, struct slice cell) {
+    buf_append(&table->bytes, cell);
+    end_cell(table);
+}
+
+void table_add_number(struct table *table, uint64_t number) {
+    if (number == UINT64_MAX)
+        buf_append_byte(&table->bytes, '-');
+    else
+        buf_printf(&table->bytes, "%" PRIu64, number);
+    end_cell(table);
+}
+
+void table_add_size(struct table *table, uint64_t bytes) {
+    if (bytes == UINT64_MAX) {
+        table_add_number(table, bytes);
+        return;
+    }
+    const char *unit = "kMGTPE";
+    double amount = (double)bytes / 1000;
+    for (; amount >= 999.95; unit++)
+        amount /= 1000;
+    buf_printf(&table->bytes, "%.1f%cB", amount, *unit);
+    end_cell(table);
+}
+
+static struct slice cell_at(const struct table *table, size_t idx) {
+    const size_t *ends = (const void *)table->ends.data;
+    size_t start = idx ? ends[idx - 1] : 0;
+    return start < ends[idx] ? slice_make(table->bytes.data + start, ends[idx] - start)
+                             : SLICE_EMPTY;
+}
+
+/* Returns whether a column had to become narrower than its cells. */
+static bool fit(const struct table *table, size_t count, size_t widths[]) {
+    size_t total = 0;
+    for (size_t i = 0; i < count; i++) {
+        widths[i] = strlen(table->columns[i].header);
+        for (size_t idx = i; idx < table->ends.len / sizeof(size_t); idx += count) {
+            size_t width = width_of(cell_at(table, idx), table->columns[i].kind == TABLE_KEY);
+            if (width > widths[i]) widths[i] = width;
+        }
+        total += widths[i] + (i ? GAP : 0);
+    }
+    bool shortened = total > TABLE_WIDTH;
+    for (; total > TABLE_WIDTH; total--) {
+        size_t *widest = NULL;
+        for (size_t i = 0; i < count; i++)
+            if (table->columns[i].kind != TABLE_NUMBER && (!widest || widths[i] > *widest))
+                widest = &widths[i];
+        if (!widest || *widest <= strlen("\"a\"...\"z\"")) break;
+        --*widest;
+    }
+    return shortened;
+}
+
+void table_print_take(struct table *table, struct buf *out) {
+    size_t count = 1, cells = table->ends.len / sizeof(size_t), widths[TABLE_COLUMNS_MAX] = {0};
+    while (table->columns[count].header)
+        count++;
+    ASSERT(count <= TABLE_COLUMNS_MAX && cells % count == 0);
+    bool shortened = fit(table, count, widths);
+    for (size_t idx = 0; cells > 0 && idx < count + cells; idx++) {
+        const struct table_column *column = &table->columns[idx % count];
+        struct slice cell =
+            idx < count ? slice_from_text(column->header) : cell_at(table, idx - count);
+        size_t room = widths[idx % count];
+        size_t lead = column->kind == TABLE_NUMBER ? room - width_of(cell, false) : 0;
+        buf_printf(out, "%*s", (int)lead, "");
+        size_t used = print_within(cell, idx >= count && column->kind == TABLE_KEY, room, out);
+        if (idx % count == count - 1)
+            buf_append_byte(out, '\n');
+        else
+            buf_printf(out, "%*s", (int)(room - lead - used + GAP), "");
+    }
+    if (shortened) buf_printf(out, "(... marks a shortened value; --json prints it in full)\n");
+    buf_done(&table->bytes);
+    buf_done(&table->ends);
+}
