@@ -13,7 +13,8 @@ from cluster import run
 
 COMMANDS = ["dev-cluster", "get", "put", "delete", "scan", "write", "placement", "node", "router", "demo",
             "admin metrics", "admin status",
-            "admin transfer", "admin replicas", "admin add-replica", "admin remove-replica", "admin move-replica",
+            "admin range transfer-leader", "admin range show", "admin range add-replica",
+            "admin range remove-replica", "admin range move-replica",
             "admin contention", "bench hot-pair", "bench counterparties", "bench bank",
             "admin nodes", "admin ranges", *("admin node " + part for part in (
                 "drain", "undrain", "remove", "forget", "decommission", "label", "rename")),
@@ -35,7 +36,7 @@ class CommandLine(unittest.TestCase):
         for command in COMMANDS:
             code, out, _ = run(command.split() + ["--help"])
             self.assertEqual(code, 0, command)
-            self.assertRegex(out, "flotilla " + command.replace("admin ", "admin (range )?"))
+            self.assertIn("flotilla " + command, out)
             self.assertGreater(len(out.splitlines()), 8, command)
 
     def test_help_lists_the_commands(self):
