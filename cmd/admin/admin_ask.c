@@ -38,7 +38,10 @@ static void answered(void *ctx, enum status status, struct slice text, struct sl
     asker->json = status ? NULL : cJSON_ParseWithLength((const char *)json.data, json.len);
     if (status || asker->json) return;
     asker->status = STATUS_CORRUPTION;
-    buf_assign(&asker->text, SLICE_LITERAL("placement's answer is no JSON; compare the versions"));
+    buf_assign(
+        &asker->text,
+        SLICE_LITERAL(
+            "placement's answer is not JSON; check that its version matches this program's"));
 }
 
 static void ask_members(struct admin_asker *asker, const struct placement_admin_request *request) {
@@ -58,7 +61,7 @@ bool admin_ask(struct admin_asker *asker, const struct placement_admin_request *
         ask_members(asker, request);
     }
     if (asker->status == STATUS_NOT_LEADER)
-        buf_printf(&asker->text, "; does a majority of the members run?");
+        buf_printf(&asker->text, "; is a majority of the members running?");
     return asker->status == STATUS_OK;
 }
 

@@ -27,32 +27,36 @@ struct ask_options {
 
 #define OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
     ADMIN_OPTION(struct ask_options, name, kind, field, fallback, unit, minimum, maximum, help)
-#define SHARED                                                                                \
-    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "one line of JSON instead of text"), \
-        OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,                 \
-               "give placement so long to answer"),                                           \
+#define SHARED                                                                \
+    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0,                      \
+           "print one line of JSON instead of text"),                         \
+        OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000, \
+               "how long to wait for each answer from placement"),            \
         ADMIN_PLACEMENT(struct ask_options), COMMON_OPTIONS(struct ask_options)
-#define TIMEOUT \
-    OPTION("timeout-s", CONFIG_U64, timeout_s, "3600", "s", 1, 604800, "stay for so long")
-#define WAIT                                                                                  \
-    OPTION("wait", CONFIG_BOOL, wait, "true", "", 0, 0,                                       \
-           "stay until it is done, and tell how far it is; --no-wait: it goes on by itself"), \
+#define TIMEOUT                                                        \
+    OPTION("timeout-s", CONFIG_U64, timeout_s, "3600", "s", 1, 604800, \
+           "how long to wait for the change to finish")
+#define WAIT                                                                               \
+    OPTION("wait", CONFIG_BOOL, wait, "true", "", 0, 0,                                    \
+           "wait until it is done, and show progress; with --no-wait it continues in the " \
+           "background"),                                                                  \
         TIMEOUT
 #define RANGE OPTION("range", CONFIG_U64, range, NULL, "", 1, UINT64_MAX, "the range's id")
 #define FORCE                                              \
     OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0, \
-           "also when a range then stands still as soon as one more node fails")
+           "proceed even if one more node failure would then make a range unavailable")
 
-#define FORCE_CROWDING                                     \
-    OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0, \
-           "also when replicas then share a place: it is the last node of its zone, say")
+#define FORCE_CROWDING                                                                            \
+    OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,                                        \
+           "proceed even if replicas then share a failure domain, as when this is the last node " \
+           "of its zone")
 
 static const struct config_option plain_options[] = {SHARED};
 static const struct config_option watch_options[] = {ADMIN_WATCH(struct ask_options), SHARED};
 static const struct config_option remove_options[] = {FORCE_CROWDING, WAIT, SHARED};
 static const struct config_option drain_options[] = {
     OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
-           "succeed although ranges lose their quorum when it is stopped"),
+           "succeed even if stopping the node would cost ranges their quorum"),
     WAIT, SHARED};
 static const struct config_option forget_options[] = {CONFIRM_OPTION(struct ask_options), SHARED};
 static const struct config_option decommission_options[] = {CONFIRM_OPTION(struct ask_options),
@@ -63,25 +67,27 @@ static const struct config_option operator_options[] = {
     RANGE,
     OPTION("to", CONFIG_TEXT, to, "", "", 0, 0, "the node that gets a replica, or the leadership"),
     OPTION("from", CONFIG_TEXT, from, "", "", 0, 0, "the node that loses its replica"),
-    OPTION("key", CONFIG_TEXT, key, "", "", 0, 0, "where to split; none: in the middle"),
+    OPTION("key", CONFIG_TEXT, key, "", "", 0, 0,
+           "the key to split at; if empty, the middle of the range"),
     FORCE,
     WAIT,
     SHARED,
 };
 
 static const struct config_option rule_options[] = {
-    OPTION("start", CONFIG_TEXT, start, "", "", 0, 0, "the first key"),
-    OPTION("end", CONFIG_TEXT, end, "", "", 0, 0, "the key after the last; none: to the end"),
+    OPTION("start", CONFIG_TEXT, start, "", "", 0, 0, "the first key that the rule covers"),
+    OPTION("end", CONFIG_TEXT, end, "", "", 0, 0,
+           "the first key after the rule's span; if empty, the span has no end"),
     OPTION("replicas", CONFIG_U64, replicas, "3", "replicas", 0, 15,
-           "voters of each range, odd; 0: the rule that begins at --start ends"),
+           "voters per range, an odd number; 0 deletes the rule that begins at --start"),
     OPTION("spread-over", CONFIG_WORDS, spread_over, "", "", 0, 0,
-           "level down to which replicas are in different places, such as zone; none: all levels"),
+           "the lowest level at which replicas must be apart, such as zone; if empty, all levels"),
     OPTION("replicas-in", CONFIG_WORDS, replicas_in, "", "", 0, 0,
-           "where all of them are, such as region=eu"),
+           "label that the nodes of all replicas must have, such as region=eu"),
     OPTION("followers-in", CONFIG_WORDS, followers_in, "", "", 0, 0,
-           "instead: where all but the leader's are; needs --leader-in"),
+           "like --replicas-in, but for all replicas except the leader; needs --leader-in"),
     OPTION("leader-in", CONFIG_WORDS, leader_in, "", "", 0, 0,
-           "where the range is led, such as zone=a"),
+           "label that the leader's node must have, such as zone=a"),
     FORCE,
     SHARED,
 };
@@ -164,7 +170,7 @@ static enum progress judge_node(const cJSON *node, enum goal goal, struct buf *o
         buf_printf(out, "%s", admin_text(problem, "text"));
     }
     if (strcmp(state, "up") == 0) {
-        buf_printf(out, "; somebody has undrained it: run the command again to go on");
+        buf_printf(out, "; the node was undrained meanwhile: run the command again to continue");
         return FAILED;
     }
     if (goal == FORGOTTEN) return strcmp(state, "forgotten") == 0 ? REACHED : UNDER_WAY;
@@ -175,10 +181,12 @@ static enum progress judge_node(const cJSON *node, enum goal goal, struct buf *o
 static enum progress judge_quorum(const cJSON *json, struct buf *out) {
     uint64_t ranges = admin_number(json, "quorum_needs");
     if (ranges == 0) return REACHED;
-    buf_printf(out,
-               "\n            %" PRIu64
-               " ranges stand still without it: start the nodes that are away, or give --force",
-               ranges);
+    buf_printf(
+        out,
+        "\n"
+        "            %" PRIu64
+        " ranges would be unavailable without it: start the nodes that are down, or give --force",
+        ranges);
     return UNDER_WAY;
 }
 
@@ -199,15 +207,15 @@ static enum progress judge(struct session *session) {
     struct buf line = {0};
     enum progress progress = UNDER_WAY;
     if (session->asker.status == STATUS_NOT_FOUND) {
-        buf_printf(&line, "placement's leader has changed and does not know of it: look at "
-                          "`flotilla admin ranges`, and ask again");
+        buf_printf(&line, "placement has a new leader, which does not know this operator: check "
+                          "`flotilla admin ranges`, and try again");
         progress = FAILED;
     } else if (!json) { /* placement is away for a moment */
         buf_assign(&line, slice_from_buf(&session->asker.text));
     } else if (goal == OPERATOR_ENDED) {
         progress = judge_operator(admin_first(json, "operators"), &line);
     } else if (cJSON_IsFalse(admin_item(json, "complete"))) {
-        buf_printf(&line, "placement does not know yet who has what");
+        buf_printf(&line, "placement does not know yet which nodes have which replicas");
     } else {
         progress = judge_node(admin_first(json, "nodes"), goal, &line);
         if (progress == REACHED && goal == LEADS_NOTHING && !session->options.force)
@@ -248,7 +256,7 @@ static int wait_for_goal(struct session *session) {
     if (progress == FAILED) common_complain(asker->command, &session->told);
     if (progress == UNDER_WAY)
         common_complain_text(
-            asker->command, "not done within %" PRIu64 " s: %.*s; it goes on by itself%s",
+            asker->command, "not done within %" PRIu64 " s: %.*s; it continues in the background%s",
             session->options.timeout_s, (int)session->told.len, (const char *)session->told.data,
             goal == FORGOTTEN ? ": run the command again to finish" : "");
     return progress == REACHED ? CMD_OK : CMD_FAILED;
@@ -276,8 +284,8 @@ static bool check_operands(const struct session *session) {
         const char *text = operands->items[i].text;
         if (session->ask->slots[i] != TO_OPERATOR || (text[0] && !text[strspn(text, "0123456789")]))
             continue;
-        common_complain_text(session->ask->table.command, "'%s' is no operator's id, a number",
-                             text);
+        common_complain_text(session->ask->table.command,
+                             "'%s' is not an operator id, which is a number", text);
         return false;
     }
     return true;
@@ -304,8 +312,8 @@ static bool may_remove(const struct session *session) {
         return true;
     common_complain_text(session->asker.command,
                          "no other node can stand in for node %s (%s): %" PRIu64
-                         " ranges would have replicas that share a place and fail together; add a "
-                         "node there first, or give --force",
+                         " ranges would have replicas that share a failure domain; add a node "
+                         "there first, or give --force",
                          session->node_id, admin_text(node, "labels"), ranges);
     return false;
 }
@@ -344,8 +352,8 @@ static int carry_out(struct session *session) {
         const cJSON *node = admin_first(asker->json, "nodes");
         if (strcmp(admin_text(node, "state"), "forgotten") == 0) return print(session);
         if (!confirm(asker->command, options->yes,
-                     "node %s (%s) and its data directory will never return", session->node_id,
-                     admin_text(node, "name")))
+                     "node %s (%s) and its data directory can never rejoin the cluster",
+                     session->node_id, admin_text(node, "name")))
             return CMD_FAILED;
     }
     if (request.rule.followers_only && options->replicas_in[0]) {
@@ -355,7 +363,7 @@ static int carry_out(struct session *session) {
     if (request.rule.replicas == 1 && !options->force) {
         common_complain_text(
             asker->command,
-            "a range of one replica is lost with its node; --force sets the rule all the same");
+            "a range with one replica is lost with its node; --force sets the rule anyway");
         return CMD_FAILED;
     }
     if (!admin_ask(asker, &request)) {
@@ -415,7 +423,7 @@ static int run_nodes(const struct command_args *args) {
 
 const struct command command_admin_nodes = {
     .name = "nodes",
-    .help = "the nodes, and what stands in their way",
+    .help = "list the nodes and their state",
     .run = run_nodes,
     .table = &ask_nodes.table,
 };
@@ -427,39 +435,39 @@ const struct command command_admin_nodes = {
         .goal = goal_                                                                          \
     }
 
-static const struct ask ask_drain = NODE_STATE(
-    "admin node drain", drain_options, "draining", LEADS_NOTHING,
-    "Moves the leaderships of a node away, and gives it none: before it is restarted or looked at. "
-    "Its replicas stay. NODE is its name, address or id.",
-    "  flotilla admin node drain db3\n"
-    "  flotilla admin node drain 3 --no-wait\n");
+static const struct ask ask_drain =
+    NODE_STATE("admin node drain", drain_options, "draining", LEADS_NOTHING,
+               "Moves all leaderships away from a node and assigns it no new ones, for a restart "
+               "or maintenance. Its replicas stay. NODE is its name, address or id.",
+               "  flotilla admin node drain db3\n"
+               "  flotilla admin node drain 3 --no-wait\n");
 static const struct ask ask_undrain =
     NODE_STATE("admin node undrain", plain_options, "up", NOTHING,
-               "The node leads ranges again, and has its share of replicas; ends a drain and a "
-               "removal that is under way.",
+               "Returns a node to service: it leads ranges again and gets its share of replicas. "
+               "This cancels a drain, or a removal that is in progress.",
                "  flotilla admin node undrain db3\n");
 static const struct ask ask_remove = NODE_STATE(
     "admin node remove", remove_options, "removing", HAS_NOTHING,
-    "Moves everything away from a node that is to go. It may be stopped, and forgotten, when that "
-    "is done. One that is away is replaced at once, without waiting for --replace-after.",
+    "Moves all replicas away from a node. When that is done, the node can be stopped and "
+    "forgotten. A node that is down is replaced at once, without waiting for --replace-after.",
     "  flotilla admin node remove db3\n"
     "  flotilla admin node remove 3 --timeout-s 60\n");
 static const struct ask ask_forget =
     NODE_STATE("admin node forget", forget_options, "forgotten", NOTHING,
-               "Takes a node off the list that has no replicas and does not run. Its id and its "
-               "data directory never return: one that shall come back begins with an empty "
-               "--data-dir, as a new node.",
+               "Deletes a stopped node that has no replicas from the cluster. Its id and data "
+               "directory can never be used again: to bring the machine back, start it as a new "
+               "node with an empty --data-dir.",
                "  flotilla admin node forget db3\n");
 static const struct ask ask_decommission = NODE_STATE(
     "admin node decommission", decommission_options, "removing", FORGOTTEN,
-    "Moves everything away from a node, and forgets it; its process ends then. Tells what is left, "
-    "what is stuck and why. After an interruption the same command goes on.",
+    "Moves all replicas away from a node and then forgets it, which ends its process. Shows what "
+    "is left, and what is stuck and why. If it is interrupted, run it again to continue.",
     "  flotilla admin node decommission db3 --yes\n");
 
 static const struct ask ask_label = {
     .table = {TABLE("admin node label", plain_options,
-                    "Says where a node is: labels, comma-separated, in place of those it has. "
-                    "Replicas are spread over the places that the setting `levels` names.",
+                    "Replaces the labels of a node (comma-separated), which say where it is. "
+                    "Replicas are spread over the labels that the setting `levels` names.",
                     "  flotilla admin node label db3 region=eu,zone=b,rack=7\n"),
               OPERANDS("NODE LABELS", 2, 2)},
     .what = PLACEMENT_ADMIN_NODE_SET,
@@ -468,8 +476,7 @@ static const struct ask ask_label = {
 };
 static const struct ask ask_rename = {
     .table = {TABLE("admin node rename", plain_options,
-                    "Gives a node another name. It stays over restarts, until the node's --name "
-                    "changes.",
+                    "Renames a node. The name survives restarts, until the node's --name changes.",
                     "  flotilla admin node rename 127.0.0.1:7103 db3\n"),
               OPERANDS("NODE NAME", 2, 2)},
     .what = PLACEMENT_ADMIN_NODE_SET,
@@ -477,28 +484,27 @@ static const struct ask ask_rename = {
     .key = "name",
 };
 
-COMMAND(drain, "drain", "let it lead nothing: it is about to be restarted");
-COMMAND(undrain, "undrain", "end a drain or a removal");
-COMMAND(remove, "remove", "move everything away from it");
-COMMAND(forget, "forget", "take it off the list, for good");
-COMMAND(decommission, "decommission", "remove and forget, in one");
-COMMAND(label, "label", "say where it is");
-COMMAND(rename, "rename", "give it another name");
+COMMAND(drain, "drain", "move all leaderships off a node, before a restart");
+COMMAND(undrain, "undrain", "return a node to service after a drain or during a removal");
+COMMAND(remove, "remove", "move all replicas off a node");
+COMMAND(forget, "forget", "permanently delete a stopped, empty node from the cluster");
+COMMAND(decommission, "decommission", "move all replicas off a node, then forget it");
+COMMAND(label, "label", "set a node's labels, such as its zone");
+COMMAND(rename, "rename", "rename a node");
 
 static const struct command *const node_parts[] = {
     &command_drain,        &command_undrain, &command_remove, &command_forget,
     &command_decommission, &command_label,   &command_rename, NULL};
 const struct command command_admin_node = {
-    .name = "node", .help = "what a node shall do", .parts = node_parts};
+    .name = "node", .help = "drain, decommission, label or rename a node", .parts = node_parts};
 
 /* ---- operators ---- */
 
 static const struct ask ask_operators = {
-    .table = {TABLE(
-        "admin operators list", watch_options,
-        "Prints what placement does: moves, transfers, splits and merges under way, each "
-        "with its reason, and the last that ended.",
-        "  flotilla admin operators list\n")},
+    .table = {TABLE("admin operators list", watch_options,
+                    "Lists the moves, leader transfers, splits and merges in progress, each with "
+                    "its reason, and those that ended last.",
+                    "  flotilla admin operators list\n")},
     .what = PLACEMENT_ADMIN_OPERATORS,
 };
 static const struct ask ask_operator = {
@@ -509,10 +515,11 @@ static const struct ask ask_operator = {
     .slots = {TO_OPERATOR},
 };
 static const struct ask ask_cancel = {
-    .table = {TABLE("admin operators cancel", plain_options,
-                    "Ends an operator. What is done of it stays; its scheduler may begin another: "
-                    "`flotilla admin schedulers pause` keeps it from that.",
-                    "  flotilla admin operators cancel 10000017\n"),
+    .table = {TABLE(
+                  "admin operators cancel", plain_options,
+                  "Cancels an operator. Its finished steps are not undone. Its scheduler may start "
+                  "another one, unless you stop that with `flotilla admin schedulers pause`.",
+                  "  flotilla admin operators cancel 10000017\n"),
               OPERANDS("ID", 1, 1)},
     .what = PLACEMENT_ADMIN_OPERATOR_CANCEL,
     .slots = {TO_OPERATOR},
@@ -521,8 +528,8 @@ static const struct ask ask_add = {
     .table =
         {TABLE(
              "admin operators add", operator_options,
-             "Has placement change a range. KIND is move (--from, --to or both), lead (--to), "
-             "split, merge (with the range behind it) or scatter. Nodes go by name, address or id.",
+             "Asks placement to change a range. KIND is move (--from, --to or both), lead (--to), "
+             "split, merge (with the next range) or scatter. Give nodes by name, address or id.",
              "  flotilla admin operators add move --range 3 --from db1 --to db4 --no-wait\n"
              "  flotilla admin operators add split --range 3\n"),
          OPERANDS("KIND", 1, 1)},
@@ -532,8 +539,8 @@ static const struct ask ask_add = {
 };
 static const struct ask ask_scatter = {
     .table = {TABLE("admin range scatter", scatter_options,
-                    "Puts the replicas and the leader of a range on random nodes, within its rule: "
-                    "for ranges that were split ahead of a load.",
+                    "Moves the replicas and the leader of a range to random nodes that its rule "
+                    "allows. Use it on ranges that were split ahead of a load.",
                     "  flotilla admin range scatter --range 3\n")},
     .what = PLACEMENT_ADMIN_OPERATOR_ADD,
     .key = "scatter",
@@ -546,26 +553,29 @@ static int run_scatter(const struct command_args *args) {
 
 const struct command command_range_scatter = {
     .name = "scatter",
-    .help = "put it on random nodes",
+    .help = "move a range to random nodes",
     .run = run_scatter,
     .table = &ask_scatter.table,
 };
 
-COMMAND(add, "add", "begin one");
-COMMAND(operators, "list", "what is under way, and why");
-COMMAND(operator, "show", "one of them");
-COMMAND(cancel, "cancel", "end one");
+COMMAND(add, "add", "start an operator by hand");
+COMMAND(operators, "list", "list the operators in progress, and their reasons");
+COMMAND(operator, "show", "show one operator");
+COMMAND(cancel, "cancel", "cancel an operator");
 
 static const struct command *const operator_parts[] = {&command_operators, &command_operator,
                                                        &command_cancel, &command_add, NULL};
 const struct command command_admin_operators = {
-    .name = "operators", .help = "what placement does", .parts = operator_parts};
+    .name = "operators",
+    .help = "list, start or cancel moves, splits and merges",
+    .parts = operator_parts};
 
 /* ---- schedulers ---- */
 
 static const struct ask ask_schedulers = {
     .table = {TABLE("admin schedulers list", plain_options,
-                    "Prints the parts of placement that begin operators, and which are paused.",
+                    "Lists the schedulers, which are the parts of placement that start operators, "
+                    "and shows which are paused.",
                     "  flotilla admin schedulers list\n")},
     .what = PLACEMENT_ADMIN_SCHEDULERS,
 };
@@ -576,27 +586,29 @@ static const struct ask ask_schedulers = {
     }
 static const struct ask ask_pause =
     SCHEDULER("admin schedulers pause", "paused",
-              "Keeps a scheduler, or all, from beginning operators; those under way go on.",
+              "Stops one scheduler, or all, from starting operators. Those in progress continue.",
               "  flotilla admin schedulers pause balance-replicas\n"
               "  flotilla admin schedulers pause all\n");
 static const struct ask ask_resume =
-    SCHEDULER("admin schedulers resume", "running", "Lets a scheduler, or all, go on.",
+    SCHEDULER("admin schedulers resume", "running", "Resumes one paused scheduler, or all.",
               "  flotilla admin schedulers resume all\n");
 
-COMMAND(schedulers, "list", "who begins operators, and who is paused");
-COMMAND(pause, "pause", "let one, or all, begin nothing");
-COMMAND(resume, "resume", "let one, or all, go on");
+COMMAND(schedulers, "list", "list the schedulers, and which are paused");
+COMMAND(pause, "pause", "stop one scheduler, or all, from starting operators");
+COMMAND(resume, "resume", "resume one scheduler, or all");
 
 static const struct command *const scheduler_parts[] = {&command_schedulers, &command_pause,
                                                         &command_resume, NULL};
 const struct command command_admin_schedulers = {
-    .name = "schedulers", .help = "who begins what placement does", .parts = scheduler_parts};
+    .name = "schedulers",
+    .help = "pause or resume automatic repair and balancing",
+    .parts = scheduler_parts};
 
 /* ---- settings ---- */
 
 static const struct ask ask_settings = {
     .table = {TABLE("admin settings get", plain_options,
-                    "Prints what the cluster is set to, and what each setting means.",
+                    "Prints the cluster's settings, and what each one means.",
                     "  flotilla admin settings get\n"
                     "  flotilla admin settings get replace-after --json\n"),
               OPERANDS("[KEY]", 0, 1)},
@@ -605,8 +617,8 @@ static const struct ask ask_settings = {
 };
 static const struct ask ask_set = {
     .table = {TABLE("admin settings set", plain_options,
-                    "Changes a setting, at once and for all members of placement. An empty VALUE: "
-                    "the default counts again.",
+                    "Changes a setting immediately, on all members of placement. An empty VALUE "
+                    "restores the default.",
                     "  flotilla admin settings set replace-after 30m\n"
                     "  flotilla admin settings set node-moves ''\n"),
               OPERANDS("KEY VALUE", 2, 2)},
@@ -614,37 +626,37 @@ static const struct ask ask_set = {
     .slots = {TO_KEY, TO_VALUE},
 };
 
-COMMAND(settings, "get", "what the cluster is set to");
-COMMAND(set, "set", "change a setting, at once");
+COMMAND(settings, "get", "print the cluster's settings");
+COMMAND(set, "set", "change a setting");
 
 static const struct command *const setting_parts[] = {&command_settings, &command_set, NULL};
 const struct command command_admin_settings = {
-    .name = "settings", .help = "what can be changed while it runs", .parts = setting_parts};
+    .name = "settings", .help = "show or change the cluster's settings", .parts = setting_parts};
 
 /* ---- rules ---- */
 
 static const struct ask ask_rules = {
-    .table = {TABLE("admin rules get", plain_options,
-                    "Prints where which ranges are to have how many replicas.",
-                    "  flotilla admin rules get\n")},
+    .table = {TABLE(
+        "admin rules get", plain_options,
+        "Prints the placement rules: how many replicas each span of keys should have, and where.",
+        "  flotilla admin rules get\n")},
     .what = PLACEMENT_ADMIN_RULES,
 };
 static const struct ask ask_rule = {
-    .table = {TABLE(
-        "admin rules set", rule_options,
-        "Says how many replicas the ranges that begin between two keys have, and where. "
-        "It takes the place of the rule that begins at the same key.",
-        "  flotilla admin rules set --start issuer/ --end issuer0 --replicas 5\n"
-        "  flotilla admin rules set --start eu/ --end eu0 --replicas-in region=eu\n"
-        "  flotilla admin rules set --leader-in zone=a --followers-in zone=b\n"
-        "  flotilla admin rules set --start eu/ --replicas 0\n")},
+    .table = {TABLE("admin rules set", rule_options,
+                    "Sets the number and location of replicas for the ranges that begin between "
+                    "two keys. It replaces any rule that begins at the same key.",
+                    "  flotilla admin rules set --start issuer/ --end issuer0 --replicas 5\n"
+                    "  flotilla admin rules set --start eu/ --end eu0 --replicas-in region=eu\n"
+                    "  flotilla admin rules set --leader-in zone=a --followers-in zone=b\n"
+                    "  flotilla admin rules set --start eu/ --replicas 0\n")},
     .what = PLACEMENT_ADMIN_RULE_SET,
 };
 
-COMMAND(rules, "get", "the rules that are set");
-COMMAND(rule, "set", "set one, or end one");
+COMMAND(rules, "get", "print the placement rules");
+COMMAND(rule, "set", "set or delete a rule");
 
 static const struct command *const rule_parts[] = {&command_rules, &command_rule,
                                                    &command_admin_rules_check, NULL};
 const struct command command_admin_rules = {
-    .name = "rules", .help = "how many replicas, and where, by key", .parts = rule_parts};
+    .name = "rules", .help = "set the number and location of replicas by key", .parts = rule_parts};

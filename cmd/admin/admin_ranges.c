@@ -22,22 +22,22 @@ struct ranges_options {
 
 #define OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
     ADMIN_OPTION(struct ranges_options, name, kind, field, fallback, unit, minimum, maximum, help)
-#define SHARED(sort_default, limit_default)                                                     \
-    OPTION("node", CONFIG_TEXT, node, "", "", 0, 0,                                             \
-           "only those with a replica on this node: its name, address or id"),                  \
-        OPTION("leader", CONFIG_TEXT, leader, "", "", 0, 0, "only those that this node leads"), \
-        OPTION("sort", CONFIG_CHOICE, sort, sort_default, "key|size|load|problem", 0, 0,        \
-               "by key; or by size, load or problem, the greatest first"),                      \
-        OPTION("limit", CONFIG_U64, limit, limit_default, "ranges", 0, UINT32_MAX,              \
-               "print so many at most; 0: all"),                                                \
-        OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,                   \
-               "give up after so long"),                                                        \
-        ADMIN_JSON(struct ranges_options), ADMIN_WATCH(struct ranges_options),                  \
+#define SHARED(sort_default, limit_default)                                                      \
+    OPTION("node", CONFIG_TEXT, node, "", "", 0, 0,                                              \
+           "only ranges with a replica on this node (name, address or id)"),                     \
+        OPTION("leader", CONFIG_TEXT, leader, "", "", 0, 0, "only ranges that this node leads"), \
+        OPTION("sort", CONFIG_CHOICE, sort, sort_default, "key|size|load|problem", 0, 0,         \
+               "sort by key, or by size, load or problem in descending order"),                  \
+        OPTION("limit", CONFIG_U64, limit, limit_default, "ranges", 0, UINT32_MAX,               \
+               "print at most this many ranges; 0: no limit"),                                   \
+        OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,                    \
+               "give up after this long"),                                                       \
+        ADMIN_JSON(struct ranges_options), ADMIN_WATCH(struct ranges_options),                   \
         ADMIN_PLACEMENT(struct ranges_options), COMMON_OPTIONS(struct ranges_options)
 
 static const struct config_option list_options[] = {
     OPTION("key", CONFIG_TEXT, key, "", "", 0, 0, "only the range that holds this key"),
-    OPTION("problems", CONFIG_BOOL, problems, "false", "", 0, 0, "only those with a problem"),
+    OPTION("problems", CONFIG_BOOL, problems, "false", "", 0, 0, "only ranges with a problem"),
     SHARED("key", "0"),
 };
 static const struct config_option hot_options[] = {SHARED("load", "10")};
@@ -45,7 +45,7 @@ static const struct config_option check_options[] = {SHARED("problem", "0")};
 
 static const struct config_table list_table = {
     .command = "admin ranges",
-    .synopsis = "Prints the ranges: keys, leader, the nodes of the replicas, size, load, problem.",
+    .synopsis = "Lists the ranges with their keys, leader, replicas, size, load and problems.",
     .examples = "  flotilla admin ranges --sort size --limit 10\n"
                 "  flotilla admin ranges --key issuer/MUNI-77/\n"
                 "  flotilla admin ranges --node db3 --problems --json\n",
@@ -55,8 +55,8 @@ static const struct config_table list_table = {
 
 static const struct config_table hot_table = {
     .command = "admin hot",
-    .synopsis = "Prints the ranges with the most reads and writes, and whether one key has nearly "
-                "all of them: then no split helps.",
+    .synopsis = "Lists the ranges with the most reads and writes, and shows when one key gets "
+                "nearly all of them, in which case a split does not help.",
     .examples = "  flotilla admin hot --watch\n",
     .options = hot_options,
     .option_count = OPTION_COUNT(hot_options),
@@ -64,8 +64,8 @@ static const struct config_table hot_table = {
 
 static const struct config_table check_table = {
     .command = "admin rules check",
-    .synopsis = "Prints the ranges that are not as their rule wants them: the number of live "
-                "voters, their places, the leader's place. Exit code 0 only if there is none.",
+    .synopsis = "Lists the ranges that violate their rule in the number of live voters, their "
+                "locations or the leader's location. Exits with 0 only if there are none.",
     .examples = "  flotilla admin rules check\n",
     .options = check_options,
     .option_count = OPTION_COUNT(check_options),
@@ -239,7 +239,7 @@ static int list_once(struct listing *listing) {
     if (violated)
         common_complain_text(
             check_table.command,
-            "%zu ranges violate their rule; `flotilla admin status` says what holds placement up",
+            "%zu ranges violate their rule; `flotilla admin status` says what blocks placement",
             listing->count);
     for (size_t i = 0; i < listing->count; i++)
         cJSON_Delete(listing->rows[i].range);
@@ -283,7 +283,7 @@ static int run_list(const struct command_args *args) {
 
 const struct command command_admin_ranges = {
     .name = "ranges",
-    .help = "every range, who leads it, and where it is",
+    .help = "list the ranges, their leaders and replicas",
     .run = run_list,
     .table = &list_table,
 };
@@ -294,7 +294,7 @@ static int run_hot(const struct command_args *args) {
 
 const struct command command_admin_hot = {
     .name = "hot",
-    .help = "the ranges with the most load",
+    .help = "list the ranges with the most load",
     .run = run_hot,
     .table = &hot_table,
 };
@@ -305,7 +305,7 @@ static int run_check(const struct command_args *args) {
 
 const struct command command_admin_rules_check = {
     .name = "check",
-    .help = "the ranges that violate their rule",
+    .help = "list the ranges that violate their rule",
     .run = run_check,
     .table = &check_table,
 };

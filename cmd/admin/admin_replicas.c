@@ -44,7 +44,7 @@ struct replicas_options {
     REPLICAS_OPTION("range", CONFIG_U64, range, NULL, "", 1, UINT64_MAX, "the range's id")
 #define REPLICAS_SHARED(timeout_s_default)                                                \
     REPLICAS_OPTION("timeout-s", CONFIG_U64, timeout_s, timeout_s_default, "s", 1, 86400, \
-                    "give up after so long; what was begun goes on"),                     \
+                    "stop waiting after this long; a change that has begun continues"),   \
         ADMIN_JSON(struct replicas_options), ADMIN_PLACEMENT(struct replicas_options),    \
         COMMON_OPTIONS(struct replicas_options)
 
@@ -57,34 +57,34 @@ static const struct config_option list_options[] = {
 static const struct config_option add_options[] = {
     REPLICAS_RANGE,
     REPLICAS_OPTION("node", CONFIG_TEXT, to, NULL, "", 0, 0,
-                    "name or id of the node that shall have a replica"),
+                    "name or id of the node that gets the replica"),
     REPLICAS_SHARED("60"),
 };
 
 static const struct config_option remove_options[] = {
     REPLICAS_RANGE,
     REPLICAS_OPTION("node", CONFIG_TEXT, from, NULL, "", 0, 0,
-                    "name or id of the node that shall have none; it may be down"),
+                    "name or id of the node that loses its replica; it may be down"),
     REPLICAS_OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
-                    "also when the range then stands still as soon as one more node fails"),
+                    "proceed even if one more node failure would then make the range unavailable"),
     REPLICAS_SHARED("60"),
 };
 
 static const struct config_option move_options[] = {
     REPLICAS_RANGE,
     REPLICAS_OPTION("from", CONFIG_TEXT, from, NULL, "", 0, 0,
-                    "name or id of the node that shall lose its replica; it may be down"),
+                    "name or id of the node that loses its replica; it may be down"),
     REPLICAS_OPTION("to", CONFIG_TEXT, to, NULL, "", 0, 0,
-                    "name or id of the node that shall have it"),
+                    "name or id of the node that gets the replica"),
     REPLICAS_SHARED("60"),
 };
 
 static const struct config_option transfer_options[] = {
     REPLICAS_RANGE,
     REPLICAS_OPTION("to-node", CONFIG_TEXT, to, NULL, "", 0, 0,
-                    "name or id of the node that shall lead it"),
+                    "name or id of the new leader's node"),
     REPLICAS_OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
-                    "give up after so long"),
+                    "give up after this long"),
     ADMIN_JSON(struct replicas_options),
     ADMIN_PLACEMENT(struct replicas_options),
     COMMON_OPTIONS(struct replicas_options),
@@ -92,8 +92,8 @@ static const struct config_option transfer_options[] = {
 
 static const struct config_table list_table = {
     .command = "admin range show",
-    .synopsis = "Prints a range's replicas as its leader knows them: on which nodes, who votes, "
-                "how far each is.",
+    .synopsis = "Prints a range's replicas as its leader sees them: their nodes, their roles, and "
+                "how far each is behind.",
     .examples = "  flotilla admin range show --range 3\n"
                 "  flotilla admin range show --range 3 --json\n",
     .options = list_options,
@@ -102,8 +102,8 @@ static const struct config_table list_table = {
 
 static const struct config_table add_table = {
     .command = "admin range add-replica",
-    .synopsis = "Gives a range one more replica: a learner is added, gets the data, and votes once "
-                "it has caught up. May be run again at any time.",
+    .synopsis = "Adds a replica to a range. It joins as a learner, receives the data, and becomes "
+                "a voter once it has caught up. Safe to run again.",
     .examples = "  flotilla admin range add-replica --range 3 --node 4\n",
     .options = add_options,
     .option_count = OPTION_COUNT(add_options),
@@ -111,8 +111,8 @@ static const struct config_table add_table = {
 
 static const struct config_table remove_table = {
     .command = "admin range remove-replica",
-    .synopsis = "Takes a range's replica away from a node, which deletes its data. A leader hands "
-                "over first. May be run again at any time.",
+    .synopsis = "Removes a range's replica from a node, which deletes its copy of the data. A "
+                "leader hands over first. Safe to run again.",
     .examples = "  flotilla admin range remove-replica --range 3 --node 2\n",
     .options = remove_options,
     .option_count = OPTION_COUNT(remove_options),
@@ -120,9 +120,9 @@ static const struct config_table remove_table = {
 
 static const struct config_table move_table = {
     .command = "admin range move-replica",
-    .synopsis = "Moves a range's replica from one node to another: the new one gets the data and "
-                "catches up, then it votes and the old one goes in one step, so that there is no "
-                "moment with fewer voters. May be run again at any time.",
+    .synopsis = "Moves a range's replica from one node to another. The new replica receives the "
+                "data and catches up, then replaces the old one in a single step, so the number of "
+                "voters never drops. Safe to run again.",
     .examples = "  flotilla admin range move-replica --range 3 --from 2 --to 4\n",
     .options = move_options,
     .option_count = OPTION_COUNT(move_options),
@@ -130,9 +130,8 @@ static const struct config_table move_table = {
 
 static const struct config_table transfer_table = {
     .command = "admin range transfer-leader",
-    .synopsis =
-        "Moves the leadership of a range to another of its replicas' nodes, and waits until "
-        "that node leads. May be run again at any time.",
+    .synopsis = "Transfers the leadership of a range to another node that has a replica of it, and "
+                "waits until that node leads. Safe to run again.",
     .examples = "  flotilla admin range transfer-leader --range 3 --to-node db2\n",
     .options = transfer_options,
     .option_count = OPTION_COUNT(transfer_options),
@@ -305,11 +304,11 @@ static void print_replica(const struct session *session, const struct range_repl
     else if (!progress)
         buf_printf(out, "\n");
     else if (progress->log_lost)
-        buf_printf(out, ", HAS LOST ITS LOG: counts for nothing, replace it\n");
+        buf_printf(out, ", HAS LOST ITS LOG: does not count for a quorum, replace it\n");
     else if (!progress->active)
         buf_printf(out, ", does not answer\n");
     else if (progress->gets_snapshot)
-        buf_printf(out, ", gets a snapshot\n");
+        buf_printf(out, ", receiving a snapshot\n");
     else
         buf_printf(out, ", %" PRIu64 " entries behind\n",
                    range_replica_lag(&session->now, progress));
@@ -365,9 +364,10 @@ static int fail(const struct session *session, const char *why, bool again) {
     buf_printf(&text, "%s; ", why);
     print_state(session, &text);
     if (again && session->operator_id)
-        buf_printf(&text, "; operator %" PRIu64 " goes on by itself", session->operator_id);
+        buf_printf(&text, "; operator %" PRIu64 " continues in the background",
+                   session->operator_id);
     else if (again)
-        buf_printf(&text, "; running the command again goes on from there");
+        buf_printf(&text, "; run the command again to continue");
     print_result(session, false);
     (void)fflush(stdout); /* the complaint comes last */
     common_complain(session->table->command, &text);
@@ -385,7 +385,7 @@ static int fail_late(struct session *session, const char *step) {
 }
 
 static int finish(struct session *session) {
-    tell(session, session->steps > 0 ? "done" : "nothing to do: it is as asked for");
+    tell(session, session->steps > 0 ? "done" : "nothing to do: the range is already as requested");
     print_result(session, true);
     return CMD_OK;
 }
@@ -433,7 +433,8 @@ static int run_change(struct session *session) {
         return CMD_USAGE;
     }
     if (!look(session)) {
-        common_complain_text(session->table->command, "%s; nothing was begun", last_text(session));
+        common_complain_text(session->table->command, "%s; nothing was started",
+                             last_text(session));
         return CMD_FAILED;
     }
     uint64_t first_version = session->descriptor.epoch.conf_version;
@@ -486,7 +487,7 @@ static int fail_transfer(const struct session *session, const char *told) {
     char why[512];
     if (!to || to->role != RANGE_VOTER)
         (void)snprintf(why, sizeof(why),
-                       "node %" PRIu64 " has no replica that votes, so it cannot lead", to_node);
+                       "node %" PRIu64 " has no voting replica, so it cannot lead", to_node);
     else
         (void)snprintf(why, sizeof(why), "node %" PRIu64 " still leads: node %" PRIu64 " %s%s%s%s",
                        session->now.leader_node, to_node,
@@ -538,7 +539,8 @@ static int run_session(struct session *session, int (*command)(struct session *s
     struct admin_asker *asker = &session->asker;
     int exit_code;
     if ((options->to && !options->to[0]) || (options->from && !options->from[0])) {
-        common_complain_text(asker->command, "a node is empty: give its name, address or id");
+        common_complain_text(asker->command,
+                             "a node's name is empty: give its name, address or id");
         return CMD_USAGE;
     }
     if (refused_by_placement(options->placement, &session->text)) {
@@ -602,49 +604,49 @@ static int admin_move_replica(const struct command_args *args) {
 
 const struct command command_admin_replicas = {
     .name = "replicas",
-    .help = "a range's replicas as its leader sees them",
+    .help = "show a range's replicas as its leader sees them",
     .run = admin_replicas,
     .table = &list_table,
 };
 
 const struct command command_admin_add_replica = {
     .name = "add-replica",
-    .help = "give a node a replica of a range",
+    .help = "add a replica on a node",
     .run = admin_add_replica,
     .table = &add_table,
 };
 
 const struct command command_admin_remove_replica = {
     .name = "remove-replica",
-    .help = "take a replica away from a node",
+    .help = "remove a replica from a node",
     .run = admin_remove_replica,
     .table = &remove_table,
 };
 
 const struct command command_admin_move_replica = {
     .name = "move-replica",
-    .help = "both, without a moment of fewer voters",
+    .help = "move a replica from one node to another",
     .run = admin_move_replica,
     .table = &move_table,
 };
 
 const struct command command_admin_transfer = {
     .name = "transfer",
-    .help = "move a range's leadership",
+    .help = "transfer a range's leadership to another node",
     .run = admin_transfer,
     .table = &transfer_table,
 };
 
 const struct command command_range_show = {
     .name = "show",
-    .help = "a range's replicas as its leader sees them",
+    .help = "show a range's replicas as its leader sees them",
     .run = admin_replicas,
     .table = &list_table,
 };
 
 const struct command command_range_transfer_leader = {
     .name = "transfer-leader",
-    .help = "move a range's leadership",
+    .help = "transfer a range's leadership to another node",
     .run = admin_transfer,
     .table = &transfer_table,
 };

@@ -121,7 +121,7 @@ static enum status serve_http(struct daemon *daemon, struct buf *error) {
     bool anywhere = security->insecure && security->insecure_listen_anywhere;
     if (plaintext && !anywhere && !rpc_all_loopback(listen)) {
         buf_printf(error,
-                   "plaintext at --http-listen %s shows the cluster to the whole network; use "
+                   "plaintext at --http-listen %s exposes the cluster to the whole network; use "
                    "TLS (--certs-dir), or give both --insecure and --insecure-listen-anywhere",
                    listen);
         return STATUS_INVALID;

@@ -38,26 +38,25 @@ struct daemon_options {
 
 /* The entries that every server has. */
 #define DAEMON_OPTIONS(type)                                                                       \
-    DAEMON_OPTION(                                                                                 \
-        type, "http-listen", CONFIG_LISTEN, http_listen, "", "", 0, 0,                             \
-        "address for /metrics, /healthz, /readyz and placement's console; default: none"),         \
+    DAEMON_OPTION(type, "http-listen", CONFIG_LISTEN, http_listen, "", "", 0, 0,                   \
+                  "address for /metrics, /healthz, /readyz and placement's console; if empty, no " \
+                  "HTTP is served"),                                                               \
         DAEMON_OPTION(type, "audit-log", CONFIG_PATH, audit_log, "", "", 0, 0,                     \
-                      "file for this process's records of logins, admin commands and refusals"),   \
+                      "file in which this process records logins, admin commands and refusals"),   \
         DAEMON_OPTION(type, "audit-keys", CONFIG_BOOL, audit_keys, "false", "", 0, 0,              \
                       "show users' keys in the audit log (they are redacted otherwise)"),          \
         DAEMON_OPTION(type, "audit-file-bytes", CONFIG_U64, audit_file_bytes, "16777216", "bytes", \
-                      4096, UINT64_C(1) << 40,                                                     \
-                      "size at which a file of the audit log is rotated"),                         \
+                      4096, UINT64_C(1) << 40, "size at which the audit log is rotated"),          \
         DAEMON_OPTION(type, "audit-files-kept", CONFIG_U64, audit_files_kept, "7", "files", 1,     \
-                      1000, "rotated files that are kept of each")
+                      1000, "number of rotated audit log files to keep")
 
 /* And for a server that traces slow requests. */
 #define DAEMON_TRACE_OPTIONS(type)                                                                 \
     DAEMON_OPTION(type, "trace-file", CONFIG_PATH, trace_file, "", "", 0, 0,                       \
-                  "file for the traces of requests beyond --slow-ms, as OTLP JSON lines"),         \
+                  "file for traces of requests slower than --slow-ms, as OTLP JSON lines"),        \
         DAEMON_OPTION(type, "trace-file-bytes", CONFIG_U64, trace_file_bytes, "16777216", "bytes", \
                       4096, UINT64_C(1) << 40,                                                     \
-                      "size at which it is rotated; three older files are kept")
+                      "size at which the trace file is rotated; three older files are kept")
 
 enum daemon_state {
     DAEMON_STARTING,

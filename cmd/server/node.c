@@ -61,69 +61,75 @@ static const struct config_option node_option_table[] = {
     NODE_KIND("data-dir", CONFIG_PATH, data_dir, NULL,
               "directory of this node's data; created when missing"),
     NODE_KIND("listen", CONFIG_LISTEN, daemon.listen, "127.0.0.1:7101",
-              "address to serve on; port 0 takes a free one; 0.0.0.0 includes IPv6"),
+              "address to serve on; port 0 picks a free port; 0.0.0.0 includes IPv6"),
     NODE_KIND("advertise", CONFIG_ADDRESS, advertise, "",
-              "address at which others reach this node; default: the bound one, unless that "
+              "address at which others reach this node; if empty, the bound address, unless that "
               "is a wildcard such as 0.0.0.0"),
     NODE_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
               "addresses of the placement driver's members, comma-separated"),
-    NODE_KIND("name", CONFIG_TEXT, name, "",
-              "what people call this node; default: its address, or as it was renamed"),
+    NODE_KIND(
+        "name", CONFIG_TEXT, name, "",
+        "name of this node; if empty, its address, or the name that `admin node rename` gave it"),
     NODE_KIND("labels", CONFIG_LABELS, labels, "",
-              "where it is, as region=eu,zone=a,rack=7: replicas are spread over these places"),
-    NODE_KIND("join-token", CONFIG_WORDS, join_token, "",
-              "from `flotilla admin join-token`: a new node fills its --certs-dir with it"),
+              "location of this node, such as region=eu,zone=a,rack=7; replicas are spread over "
+              "these labels"),
+    NODE_KIND(
+        "join-token", CONFIG_WORDS, join_token, "",
+        "token from `flotilla admin join-token`, with which a new node fills its --certs-dir"),
     NODE_KIND("ready-file", CONFIG_PATH, daemon.ready_file, "",
               "file to write the bound address to, once this node serves"),
     NODE_KIND(
         "serve-clients", CONFIG_BOOL, serve_clients, "true",
-        "be a router as well: serve clients at the same address, for every range of the cluster"),
+        "also act as a router: serve clients at the same address, for every range of the cluster"),
     NODE_U64("workers", workers, "1", "threads", 1, RANGE_WORKERS_MAX,
-             "threads that own ranges; one per two processors is a good start"),
-    NODE_U64("tick-ms", tick_ms, "10", "ms", 1, 1000, "grain of Raft's clock"),
+             "number of threads that run ranges; one per two processors is a good start"),
+    NODE_U64("tick-ms", tick_ms, "10", "ms", 1, 1000, "interval of Raft's clock ticks"),
     NODE_U64("heartbeat-ms", heartbeat_ms, "50", "ms", 1, 10000, "a leader's heartbeat"),
-    NODE_U64("election-timeout-ms", election_timeout_ms, "150", "ms", 10, 60000,
-             "silence after which followers elect; drawn from once to twice this"),
+    NODE_U64(
+        "election-timeout-ms", election_timeout_ms, "150", "ms", 10, 60000,
+        "followers start an election after a random silence of between one and two times this"),
     NODE_U64("quiesce-ms", quiesce_ms, "150", "ms", 0, 3600000,
-             "a range that was idle so long goes quiet and costs nothing; 0: none does"),
+             "a range that is idle for this long quiesces, and stops its heartbeats; 0: never"),
     NODE_U64("drain-ms", drain_ms, "3000", "ms", 0, 600000,
-             "how long a stopping node may take to hand its leaders over"),
-    NODE_KIND("lease-reads", CONFIG_BOOL, lease_reads, "true",
-              "answer reads under the leader's lease; false: a quorum round each"),
+             "how long a stopping node may take to hand over its leaderships"),
+    NODE_KIND(
+        "lease-reads", CONFIG_BOOL, lease_reads, "true",
+        "serve reads under the leader's lease; if false, each read needs a round trip to a quorum"),
     NODE_U64("lease-drift-ppm", lease_drift_ppm, "10000", "ppm", 0, 500000,
-             "by how much the rates of two nodes' clocks may differ"),
+             "the largest difference between the rates of two nodes' clocks that leases tolerate"),
     NODE_U64("slow-ms", slow_ms, "1000", "ms", 0, 600000,
-             "log writes that take so long here, with the time of each stage; 0: none"),
+             "log writes slower than this, with the time of each stage; 0: none"),
     NODE_U64("log-entries-kept", log_entries_kept, "20000", "entries", 1, 1000000000,
-             "applied log entries kept for followers that are behind"),
+             "number of applied log entries to keep for followers that are behind"),
     NODE_U64("log-bytes-kept", log_bytes_kept, "33554432", "bytes", 1024, UINT64_C(1) << 40,
-             "the same in bytes; whichever is reached first"),
+             "bytes of applied log to keep for followers that are behind; the limit reached first "
+             "applies"),
     NODE_U64("snapshot-bytes-per-s", snapshot_bytes_per_s, "33554432", "bytes/s", 1024,
-             UINT64_C(1) << 40, "rate of the snapshots that this node sends"),
-    NODE_U64("compare-period-s", compare_period_s, "86400", "s", 0, 365 * 86400ull,
-             "the replicas of each range that this node leads are compared within so long; 0: "
-             "never"),
+             UINT64_C(1) << 40, "rate limit for the snapshots that this node sends"),
+    NODE_U64(
+        "compare-period-s", compare_period_s, "86400", "s", 0, 365 * 86400ull,
+        "compare the replicas of every range that this node leads within this period; 0: never"),
     NODE_U64("compare-bytes-per-s", compare_bytes_per_s, "8388608", "bytes/s", 1024,
-             UINT64_C(1) << 40, "rate at which this node reads its replicas to compare them"),
+             UINT64_C(1) << 40, "rate limit for reading replicas to compare them"),
     NODE_U64("retention-s", retention_s, "600", "s", 0, 100 * 365 * 86400ull,
-             "versions are kept for so long after they were replaced or deleted; 0: for ever. "
-             "Else at least 600, twice the longest transaction"),
+             "how long to keep versions after they are replaced or deleted; 0: forever, otherwise "
+             "at least 600, twice the longest transaction"),
     NODE_KIND(
         "testing-short-retention", CONFIG_BOOL, testing_short_retention, "false",
         "for tests of garbage collection: allow any --retention-s; longer transactions then fail"),
     NODE_U64("split-bytes", split_bytes, "134217728", "bytes", 0, UINT64_C(1) << 40,
-             "a range that this node leads is split when it holds more; 0: never"),
+             "split a range that this node leads when it grows beyond this size; 0: never"),
     NODE_U64("split-operations-per-s", split_operations_per_s, "20000", "/s", 0, 1000000000,
-             "a range that does more for ten seconds is split where its load is; 0: never"),
+             "split a range by load when it exceeds this rate for ten seconds; 0: never"),
     NODE_U64("block-cache-bytes", block_cache_bytes, "67108864", "bytes", 1048576,
-             UINT64_C(1) << 40, "cache of the storage engine"),
+             UINT64_C(1) << 40, "size of the storage engine's block cache"),
     NODE_U64("write-buffer-bytes", write_buffer_bytes, "33554432", "bytes", 1048576,
              UINT64_C(1) << 40, "memory for writes not yet in table files"),
     NODE_U64("min-free-bytes", min_free_bytes, "67108864", "bytes", 0, UINT64_C(1) << 50,
-             "refuse to start with less free space on the disk"),
+             "refuse to start with less free disk space than this"),
     NODE_U64("reserve-free-bytes", reserve_free_bytes, "1073741824", "bytes", 0, UINT64_C(1) << 50,
-             "refuse writes and hand leaders over with less free space on the disk; at most a "
-             "quarter of the disk counts; 0: never"),
+             "refuse writes and hand over leaderships below this much free disk space, capped at a "
+             "quarter of the disk; 0: never"),
     DAEMON_OPTIONS(struct node_options),
     DAEMON_TRACE_OPTIONS(struct node_options),
     SECURITY_SERVER_OPTIONS(struct node_options),
@@ -132,11 +138,11 @@ static const struct config_option node_option_table[] = {
 
 static const struct config_table node_table = {
     .command = "node",
-    .synopsis = "Runs a node: it keeps replicas of ranges in its data directory, takes part in "
-                "their Raft groups, and serves routers and clients. At its first start it "
-                "registers with the "
-                "placement driver, which gives it an id; the data directory belongs to that "
-                "cluster and id from then on. SIGTERM hands leaders over, then stops.",
+    .synopsis =
+        "Runs a node: it keeps replicas of ranges in its data directory, takes part in their Raft "
+        "groups, and serves routers and clients. At its first start it registers with the "
+        "placement driver, which gives it an id; the data directory belongs to that cluster and id "
+        "from then on. On SIGTERM it hands over its leaderships and stops.",
     .examples =
         "  flotilla node --insecure --data-dir n1 --listen 127.0.0.1:7101\n"
         "  flotilla node --insecure --data-dir n2 --listen 127.0.0.1:7102 --name left --labels "
@@ -350,7 +356,8 @@ static enum status obtain_certificate(const struct node_options *options, struct
     };
     if (!config.token[0]) return STATUS_OK;
     if (!config.certs_dir[0]) {
-        buf_printf(error, "--join-token needs --certs-dir, to keep the key and the certificate in");
+        buf_printf(error,
+                   "--join-token needs --certs-dir, where the key and the certificate are stored");
         return STATUS_INVALID;
     }
     if (options->name[0]) {
@@ -458,9 +465,9 @@ static void explain_unready(void *ctx, struct buf *reason) {
     uint64_t answered_us = placement_client_answered_us(process->placement);
     uint64_t silent_us = rpc_loop_now_us(process->daemon.loop) - answered_us;
     if (process->daemon.state > DAEMON_SERVING)
-        buf_printf(reason, "draining: this node hands its leaders over and stops");
+        buf_printf(reason, "draining: this node is handing over its leaderships and will stop");
     else if (process->daemon.state < DAEMON_SERVING || answered_us == 0)
-        buf_printf(reason, "starting: waits for placement at %s; the log says why", placement);
+        buf_printf(reason, "starting: waiting for placement at %s; the log says why", placement);
     else if (silent_us > PLACEMENT_SILENCE_US)
         buf_printf(reason,
                    "no placement leader: %s has not answered for %" PRIu64
@@ -577,7 +584,7 @@ static int cmd_node(const struct command_args *args) {
 
 const struct command command_node = {
     .name = "node",
-    .help = "range store: one engine, one transport, many range replicas",
+    .help = "run a node, which stores replicas of ranges",
     .run = cmd_node,
     .table = &node_table,
 };

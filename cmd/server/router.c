@@ -22,27 +22,29 @@ struct router_options {
 
 static const struct config_option router_option_table[] = {
     ROUTER_KIND("listen", CONFIG_LISTEN, daemon.listen, "127.0.0.1:7000",
-                "address to serve clients on; port 0 takes a free one; 0.0.0.0 includes IPv6"),
+                "address to serve clients on; port 0 picks a free port; 0.0.0.0 includes IPv6"),
     ROUTER_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
                 "addresses of the placement driver's members, comma-separated"),
     ROUTER_KIND("state-dir", CONFIG_PATH, state_dir, "",
-                "directory in which to remember placement's members over a restart; created when "
-                "missing; default: none"),
+                "directory in which to remember placement's members across restarts; created when "
+                "missing; if empty, nothing is kept"),
     ROUTER_KIND("ready-file", CONFIG_PATH, daemon.ready_file, "",
                 "file to write the bound address to, once this router listens"),
     ROUTER_U64("default-timeout-ms", default_timeout_ms, "5000", "ms", 1, 600000,
-               "deadline of requests that bring none"),
+               "deadline for requests that do not set one"),
     ROUTER_U64("attempt-timeout-ms", attempt_timeout_ms, "500", "ms", 1, 600000,
-               "a node silent for so long is passed over"),
-    ROUTER_U64("backoff-min-ms", backoff_min_ms, "2", "ms", 1, 10000, "first pause before a retry"),
+               "try another replica when a node has not answered for this long"),
+    ROUTER_U64("backoff-min-ms", backoff_min_ms, "2", "ms", 1, 10000,
+               "pause before the first retry"),
     ROUTER_U64("backoff-max-ms", backoff_max_ms, "200", "ms", 1, 60000,
-               "pauses double with jitter up to this"),
+               "longest pause between retries; pauses double, with jitter, up to this"),
     ROUTER_U64("slow-ms", slow_ms, "1000", "ms", 0, 600000,
-               "log requests that take so long, with the time of each stage; 0: none"),
+               "log requests slower than this, with the time of each stage; 0: none"),
     ROUTER_U64("outstanding-max", outstanding_max, "65536", "requests", 1, 10000000,
-               "requests being seen through; beyond, clients are told to come back"),
+               "most requests in progress; further ones are refused as busy"),
     ROUTER_U64("outstanding-bytes-max", outstanding_bytes_max, "268435456", "bytes", 16777216,
-               UINT64_C(1) << 40, "the same in bytes"),
+               UINT64_C(1) << 40,
+               "most bytes of requests in progress; further ones are refused as busy"),
     DAEMON_OPTIONS(struct router_options),
     DAEMON_TRACE_OPTIONS(struct router_options),
     SECURITY_SERVER_OPTIONS(struct router_options),
@@ -51,9 +53,9 @@ static const struct config_option router_option_table[] = {
 
 static const struct config_table router_table = {
     .command = "router",
-    .synopsis = "Runs a router: the gRPC service flotilla.v1.KeyValue that clients talk to. It "
-                "finds the range of each key and its leader, retries inside the client's deadline, "
-                "and coalesces requests. It keeps no data: start as many as you like.",
+    .synopsis = "Runs a router, which serves the gRPC service flotilla.v1.KeyValue to clients. It "
+                "finds the range and the leader of each key, retries within the client's deadline, "
+                "and coalesces requests. It keeps no data, so you can start as many as you like.",
     .examples =
         "  flotilla router --insecure\n"
         "  flotilla router --certs-dir certs --listen 0.0.0.0:7000 --placement p1.example:7001\n",
@@ -133,7 +135,7 @@ static enum status open_router(void *ctx, struct buf *error) {
 static void explain_unready(void *ctx, struct buf *reason) {
     const struct router_process *process = ctx;
     if (process->daemon.state > DAEMON_SERVING)
-        buf_printf(reason, "draining: this router finishes its calls and stops");
+        buf_printf(reason, "draining: this router is finishing its calls and will stop");
     else
         router_runtime_explain_unmapped(process->runtime, reason);
 }
@@ -175,7 +177,7 @@ static int cmd_router(const struct command_args *args) {
 
 const struct command command_router = {
     .name = "router",
-    .help = "stateless: finds ranges and leaders for clients, sees requests through",
+    .help = "run a stateless router, which serves clients",
     .run = cmd_router,
     .table = &router_table,
 };

@@ -30,7 +30,8 @@ static void answer_forgotten(const struct placement_node *node, cJSON *nodes, st
     json_add_u64(object, "id", node->node_id);
     json_add_escaped(object, "name", placement_node_name(node));
     json_add_text(object, "state", placement_node_state_name(node->state));
-    buf_printf(lines, "node %" PRIu64 " is forgotten: neither it nor its data directory returns\n",
+    buf_printf(lines,
+               "node %" PRIu64 " is forgotten: neither it nor its data directory can rejoin\n",
                node->node_id);
 }
 

@@ -66,7 +66,7 @@ static void add_change(struct plan *plan, enum raft_conf_change_kind kind, uint6
 }
 
 static bool plan_learner(struct plan *plan, uint64_t node_id) {
-    if (node_id == 0) return refuse(plan, node_id, "is no node");
+    if (node_id == 0) return refuse(plan, node_id, "is not a valid node id");
     if (range_descriptor_on_node(plan->descriptor, node_id))
         return refuse(plan, node_id, "has a replica already");
     uint32_t at = plan->membership.joining_count++;

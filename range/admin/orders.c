@@ -213,7 +213,7 @@ static enum outcome lead(struct range_standing_order *standing, struct buf *text
     struct range_replicas known;
     if (to && to->replica_id == replica->replica_id) return REACHED;
     if (!to || !range_replica_stays_voter(to)) {
-        buf_printf(text, "node %" PRIu64 " has no replica that votes, so it cannot lead", node_id);
+        buf_printf(text, "node %" PRIu64 " has no voting replica, so it cannot lead", node_id);
         return REFUSED;
     }
     range_change_look(replica, progress, &known);
@@ -222,11 +222,11 @@ static enum outcome lead(struct range_standing_order *standing, struct buf *text
      */
     if (!its || !its->active || range_liveness_away(replica->worker, node_id) ||
         range_replica_lag(&known, its) > RANGE_PROMOTE_LAG_MAX) {
-        buf_printf(text, "node %" PRIu64 " does not answer, or is behind with the log", node_id);
+        buf_printf(text, "node %" PRIu64 " does not answer, or its log is behind", node_id);
         listen(replica);
         return HINDERED;
     }
-    buf_printf(text, "node %" PRIu64 " did not take the leadership over", node_id);
+    buf_printf(text, "node %" PRIu64 " did not take over the leadership", node_id);
     range_transfer_to_node(replica->worker, range_replica_id(replica), node_id);
     standing->look_us = replica->worker->now_us + 2 * SLOW_LOOK_US;
     return HINDERED;
@@ -249,8 +249,8 @@ static enum outcome split(struct range_standing_order *standing, struct buf *tex
     if (status == STATUS_OK) {
         status = range_split_propose(replica, slice_from_buf(&key), text, &id);
     } else if (status == STATUS_NOT_FOUND) {
-        buf_printf(text, "all its keys begin alike up to their second slash, and stay together; "
-                         "name a key to cut there");
+        buf_printf(text, "all its keys share a prefix up to the second slash, so they stay "
+                         "together; name a key to split at");
         status = STATUS_INVALID;
     } else {
         range_worker_fatal(replica->worker, "search for the middle", range_replica_id(replica),
@@ -264,14 +264,14 @@ static enum outcome merge(struct range_standing_order *standing, struct buf *tex
     struct range_replica *replica = standing->replica;
     struct raft_log_id id;
     if (replica->descriptor.end.len == 0) {
-        buf_printf(text, "it is the last range: there is none behind it");
+        buf_printf(text, "it is the last range: there is none after it");
         return REFUSED;
     }
     if (!range_replica_may_propose(replica) || range_merge_binds(replica)) return GOES_ON;
     if (standing->merges == MERGES_MAX) {
         buf_printf(text,
-                   "the merge was rolled back %u times: a replica was away, or the right "
-                   "range changed meanwhile",
+                   "the merge was rolled back %u times: a replica was down, or the right range "
+                   "changed meanwhile",
                    MERGES_MAX);
         return REFUSED;
     }
@@ -297,7 +297,7 @@ static enum outcome carry_out(struct range_standing_order *standing, struct buf 
     case RANGE_ORDER_MERGE:
         return merge(standing, text);
     }
-    buf_printf(text, "this version of flotilla does not know what is asked for");
+    buf_printf(text, "this version of flotilla does not support the request");
     return REFUSED;
 }
 

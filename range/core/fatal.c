@@ -29,9 +29,9 @@ void range_apply_fail(const struct range_replica *replica, const struct raft_ent
     va_start(arguments, format);
     (void)vsnprintf(why, sizeof(why), format, arguments); /* A long text is cut. */
     va_end(arguments);
-    fatal("%s: log entry %" PRIu64 " of term %" PRIu64 ", kind %s, %zu bytes, cannot be applied: "
-          "%s; to skip it would fork history. Replace this replica (flotilla admin move-replica) "
-          "when the others are well",
+    fatal("%s: log entry %" PRIu64 " of term %" PRIu64
+          ", kind %s, %zu bytes, cannot be applied: %s; to skip it would fork history. Replace "
+          "this replica (flotilla admin range move-replica) when the others are healthy",
           replica->log_prefix, entry->id.index, entry->id.term, raft_entry_kind_name(entry->kind),
           payload_slice(entry->payload).len, why);
 }

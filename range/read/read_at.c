@@ -44,8 +44,8 @@ void range_read_at_enqueue(struct range_pending *pending, uint64_t at) {
 static void refuse_unknown(struct range_pending *pending, uint64_t newest_ts) {
     struct buf text = {0};
     buf_printf(&text,
-               "the timestamp %" PRIu64 " was not given out yet; the newest one is %" PRIu64
-               ": take one that a write or a read has returned",
+               "the timestamp %" PRIu64 " has not been issued yet; the newest one is %" PRIu64
+               ": use one that a write or a read has returned",
                pending->at, newest_ts);
     range_pending_refuse_text(pending, RANGE_REPLY_INVALID, slice_from_buf(&text));
     buf_done(&text);

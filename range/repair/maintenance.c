@@ -91,7 +91,7 @@ static void create_empty(struct range_store *store, const struct range_maintenan
 enum status range_store_maintain(struct range_store *store, struct slice bytes, struct buf *reply) {
     struct range_maintenance request;
     if (range_maintenance_decode(bytes, &request) != STATUS_OK) {
-        buf_printf(reply, "it cannot read the request: use the program of its version");
+        buf_printf(reply, "it cannot read the request: use a binary of the same version");
         return STATUS_CORRUPTION;
     }
     if (request.kind != RANGE_MAINTAIN_REPLICAS &&

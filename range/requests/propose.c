@@ -211,9 +211,8 @@ static uint32_t propose_covered(struct range_replica *replica, uint64_t first, u
     /* The answer may be older than this leadership, and then it is for none of its commands. */
     if (entry_share(replica, count) == 0) return 0;
     if (oracle_went_back(replica, first)) {
-        refuse_covered(replica,
-                       SLICE_LITERAL("the timestamp oracle went back behind this range's data; "
-                                     "was placement restored from an old copy?"));
+        refuse_covered(replica, SLICE_LITERAL("the timestamp oracle has fallen behind this range's "
+                                              "data; was placement restored from an old copy?"));
         return 0;
     }
     range_replica_touch(replica);
@@ -228,8 +227,8 @@ static uint32_t propose_covered(struct range_replica *replica, uint64_t first, u
 static void refuse_all_waiting(struct range_worker *worker) {
     LIST_FOR_EACH_SAFE (node, &worker->commands->waiting) {
         struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_commands, in_waiting);
-        refuse_covered(replica, SLICE_LITERAL("no timestamp to be had: placement is shut off "
-                                              "from this node or the node is shutting down"));
+        refuse_covered(replica, SLICE_LITERAL("no timestamp is available: placement is unreachable "
+                                              "from this node, or the node is shutting down"));
     }
 }
 

@@ -116,13 +116,13 @@ enum status range_merge_propose(struct range_replica *replica, struct slice key,
     struct range_worker *worker = replica->worker;
     struct range_neighbour right;
     if (key.len == 0 || !slice_equal(key, slice_from_buf(&replica->descriptor.end))) {
-        buf_printf(text, "range %" PRIu64 " does not end at %s: there is nothing to be merged",
+        buf_printf(text, "range %" PRIu64 " does not end at %s: there is nothing to merge",
                    range_replica_id(replica), log_key(key));
         return STATUS_INVALID;
     }
     if (range_store_version(worker->store) < RANGE_VERSION_LIVING) {
-        buf_printf(text, "a node of the cluster runs a version that knows no merges, or placement "
-                         "has not been heard since this node started");
+        buf_printf(text, "a node of the cluster runs a version that does not support merges, or "
+                         "placement has not been heard since this node started");
         return STATUS_INVALID;
     }
     if (!range_replica_may_propose(replica) || range_merge_binds(replica)) return STATUS_BUSY;
@@ -210,10 +210,9 @@ void range_merge_apply_end(struct range_replica *replica, const struct raft_entr
     replica->apply.record_changed = true;
     replica->apply.broadcast_commit = replica->leads;
     LIST_FOR_EACH_SAFE (node, &replica->merges->requests)
-        range_pending_refuse_text(
-            range_pending_of(node), RANGE_REPLY_UNAVAILABLE,
-            SLICE_LITERAL("the merge was rolled back: a replica was away, or the right range "
-                          "changed meanwhile"));
+        range_pending_refuse_text(range_pending_of(node), RANGE_REPLY_UNAVAILABLE,
+                                  SLICE_LITERAL("the merge was rolled back: a replica was down, or "
+                                                "the right range changed meanwhile"));
 }
 
 /* ---- what is next ---- */

@@ -51,17 +51,18 @@ enum status range_split_propose(struct range_replica *replica, struct slice key,
         return STATUS_INVALID;
     }
     if (!range_split_lies_inside(descriptor, key)) {
-        buf_printf(
-            text, "range %" PRIu64 " cannot be split at %s: the key has to lie behind its start %s",
-            descriptor->range_id, log_key(key), log_key(slice_from_buf(&descriptor->start)));
+        buf_printf(text,
+                   "range %" PRIu64 " cannot be split at %s: the key must come after its start %s",
+                   descriptor->range_id, log_key(key), log_key(slice_from_buf(&descriptor->start)));
         if (descriptor->end.len > 0)
             buf_printf(text, " and before its end %s", log_key(slice_from_buf(&descriptor->end)));
         return STATUS_INVALID;
     }
     if (range_store_version(replica->worker->store) < RANGE_VERSION_LIVING) {
         buf_printf(text,
-                   "range %" PRIu64 " cannot be split: a node of the cluster runs a version "
-                   "that knows no splits, or placement has not been heard since this node started",
+                   "range %" PRIu64
+                   " cannot be split: a node of the cluster runs a version that does not support "
+                   "splits, or placement has not been heard since this node started",
                    descriptor->range_id);
         return STATUS_UNAVAILABLE;
     }
@@ -125,11 +126,12 @@ static void tell_inseparable(struct range_replica *replica) {
     replica->splits->retry_us = replica->worker->now_us + INSEPARABLE_RETRY_US;
     if (replica->worker->now_us < replica->splits->warn_us) return;
     replica->splits->warn_us = replica->worker->now_us + WARN_AGAIN_US;
-    log_warn("range_inseparable",
-             "%s bytes=%" PRIu64
-             " hint=\"no cut was found that divides its bytes; keys that begin alike up to their "
-             "second slash stay together; flotilla admin split --key cuts anywhere\"",
-             replica->log_prefix, replica->figures.approximate_bytes);
+    log_warn(
+        "range_inseparable",
+        "%s bytes=%" PRIu64
+        " hint=\"no split key was found that divides its bytes; keys that share a prefix up to the "
+        "second slash stay together; flotilla admin range split --key splits anywhere\"",
+        replica->log_prefix, replica->figures.approximate_bytes);
 }
 
 void range_split_when_large(struct range_replica *replica) {

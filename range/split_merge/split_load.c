@@ -22,14 +22,14 @@ static void tell_no_cut(struct range_replica *replica, const struct buf *group) 
     if (replica->figures.hot_key)
         log_warn("range_single_hot_key",
                  "%s operations_per_s=%" PRIu64
-                 " keys=%s hint=\"keys that begin alike up to their second slash stay together, so "
-                 "a split would not help; spread the load over more of them\"",
+                 " keys=%s hint=\"keys that share a prefix up to the second slash stay together, "
+                 "so a split would not help; spread the load over more of them\"",
                  replica->log_prefix, rate, log_key(slice_from_buf(group)));
     else
         log_warn("range_load_moves",
                  "%s operations_per_s=%" PRIu64
-                 " keys=%s hint=\"the load moves on through the keys, so a split would not divide "
-                 "it; put a hash or a shard number in front of ascending keys\"",
+                 " keys=%s hint=\"the load moves along the keys, so a split would not divide it; "
+                 "put a hash or a shard number in front of ascending keys\"",
                  replica->log_prefix, rate, log_key(slice_from_buf(group)));
 }
 

@@ -49,12 +49,12 @@ static enum fate refuse(struct range_worker *worker, uint64_t from_node, uint64_
 
 /* Whoever of the two has lost entries must not promise anything more. */
 static _Noreturn void stop_without_log(const struct range_replica *replica, uint64_t from_node) {
-    fatal("%s: this replica's log contradicts what its leader on node %" PRIu64 " knows to be "
-          "durable here or committed (the line before this one has the numbers). One of the two "
-          "nodes has lost what it had promised to keep: its directory is an older copy, or its "
-          "disk lies about what it has synced. Find out which one, and do not start that one "
-          "again: start a node with an empty --data-dir and move its replicas there (flotilla "
-          "admin move-replica)",
+    fatal("%s: this replica's log contradicts what its leader on node %" PRIu64
+          " knows to be durable here or committed (the line before this one has the numbers). One "
+          "of the two nodes has lost what it had promised to keep: its directory is an older copy, "
+          "or its disk lies about what it has synced. Find out which one, and do not start that "
+          "one again: start a node with an empty --data-dir and move its replicas there (flotilla "
+          "admin range move-replica)",
           replica->log_prefix, from_node);
 }
 

@@ -14,7 +14,7 @@ static enum status check_config(const struct range_store_config *config, struct 
     else if (config->tick_us == 0 || config->heartbeat_ticks == 0)
         wrong = "tick and heartbeat must be positive";
     else if (config->election_ticks <= config->heartbeat_ticks)
-        wrong = "the election time-out must be longer than the heartbeat";
+        wrong = "the election timeout must be longer than the heartbeat";
     else if (config->lease_reads && config->lease_drift_ppm >= 1000000)
         wrong = "the clock drift must be below 1,000,000 ppm";
     else if (config->append_bytes_max > RANGE_APPEND_BYTES_MAX)

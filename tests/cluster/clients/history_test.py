@@ -50,7 +50,7 @@ class History(unittest.TestCase):
             self.assertEqual(flotilla("get", "a", "--at", at)[0], 2, at)
         code, _, err = flotilla("get", "a", "--at", str(1 << 63))
         self.assertEqual(code, 2)
-        self.assertIn("was not given out yet", err)
+        self.assertIn("has not been issued yet", err)
 
 
 def main():

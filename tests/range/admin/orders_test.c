@@ -127,7 +127,7 @@ Test(range_orders, refusal_is_told_as_often_as_the_order) {
     for (uint32_t i = 0; i < 3; i++) {
         insist(cluster, &order, 1);
         cr_assert_eq(take_refusals(cluster, refusals), 1);
-        cr_assert(strstr(refusals[0].text, "no replica that votes"), "%s", refusals[0].text);
+        cr_assert(strstr(refusals[0].text, "no voting replica"), "%s", refusals[0].text);
         cr_assert_eq(take_refusals(cluster, refusals), 0);
     }
     cluster_free(cluster);

@@ -95,7 +95,7 @@ Test(range_read_at, neither_too_old_nor_from_the_future) {
     cluster_run_us(cluster, 4 * SECOND);
     expect_refused(cluster, first, "keeps its history from");
     uint64_t now = expect_at(cluster, RANGE_AT_NOW, "two");
-    expect_refused(cluster, now + ((uint64_t)SECOND << 18), "was not given out yet");
+    expect_refused(cluster, now + ((uint64_t)SECOND << 18), "has not been issued yet");
     cluster_free(cluster);
 }
 
