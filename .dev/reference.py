@@ -75,7 +75,7 @@ def output(*arguments: str) -> str:
 # ---- flags ----
 
 def read_option(entry: str) -> Option:
-    match = re.fullmatch(r"(--\S+(?: [A-Z][A-Z:,.]*)?) (.*) \((?:([^();]*); )?"
+    match = re.fullmatch(r"(--\[no-\]\S+|--\S+ \S+) (.*) \((?:([^();]*); )?"
                          r"(?:default ([^()]*)|(required|any number of times))\)", entry)
     if not match:
         sys.exit(f"cannot read this option's help: {entry}")

@@ -12,7 +12,7 @@
 /* id, metric, text for people; in the order of a write's way. */
 #define BENCH_STAGES(X)                                                    \
     X(ROUTER_QUEUE, "router_stage_queue_us", "router: until first sent")   \
-    X(ROUTER_RETRY, "router_stage_retry_us", "router: tried in vain")      \
+    X(ROUTER_RETRY, "router_stage_retry_us", "router: failed attempts")    \
     X(ROUTER_NODE, "router_stage_node_us", "router: sent until decided")   \
     X(ROUTER_TOTAL, "router_stage_total_us", "at the router")              \
     X(MAILBOX, "range_stage_mailbox_us", "leader: mailbox")                \
@@ -20,7 +20,7 @@
     X(TIMESTAMP, "range_stage_timestamp_us", "leader: wait for timestamp") \
     X(PROPOSE, "range_stage_propose_us", "leader: propose")                \
     X(QUORUM, "range_stage_quorum_us", "leader: quorum")                   \
-    X(FSYNC, "range_stage_fsync_us", "  at its side: own fsync")           \
+    X(FSYNC, "range_stage_fsync_us", "  in parallel: own fsync")           \
     X(APPLY, "range_stage_apply_us", "leader: apply")                      \
     X(REPLY, "range_stage_reply_us", "leader: reply")                      \
     X(LEADER_TOTAL, "range_stage_total_us", "at the leader")

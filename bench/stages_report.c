@@ -91,7 +91,7 @@ static void append_followers(struct buf *out, const struct bench_stage_labels *f
     for (uint32_t i = 0; i < followers->count; i++) {
         char text[48];
         if (followers->all[i].times.count == 0) continue;
-        (void)snprintf(text, sizeof(text), "  at its side: follower, node %" PRIu64,
+        (void)snprintf(text, sizeof(text), "  in parallel: follower, node %" PRIu64,
                        followers->all[i].value); /* cut is fine */
         append_row(out, text, &followers->all[i].times, NULL);
     }
@@ -125,8 +125,8 @@ static void append_ranges(struct buf *out, const struct bench_stage_labels *rang
 void bench_stages_append_table(struct buf *out, const struct bench_stages *stages,
                                const struct bench_stages_client *client) {
     struct means means = means_of(stages, client);
-    buf_printf(out, "%-34s %10s %10s %10s %10s %8s\n", "where a write's time went", "count",
-               "mean us", "p50 us", "p99 us", "share");
+    buf_printf(out, "%-34s %10s %10s %10s %10s %8s\n", "write latency by stage", "count", "mean us",
+               "p50 us", "p99 us", "share");
     if (means.client_us > 0)
         buf_printf(out, "%-34s %10" PRIu64 " %10.0f %10.0f %10.0f %7.1f%%\n", "at the client",
                    client->count, client->mean_us, client->p50_us, client->p99_us, 100.0);

@@ -55,7 +55,7 @@ static void find(struct verdict *verdict, const cJSON *node, const char *what,
         buf_printf(verdict->lines, ", for %s%.1f s", at_least ? "at least " : "",
                    (double)ms / 1000);
     else
-        buf_printf(verdict->lines, ", not known since when (--watch counts from now)");
+        buf_printf(verdict->lines, ", for an unknown time (--watch counts from now)");
     buf_printf(verdict->lines, "\n  what to do: %s\n", advice);
 }
 
@@ -96,10 +96,10 @@ static void judge_counts(struct verdict *verdict, const cJSON *status) {
          "start the nodes of their replicas: `flotilla admin ranges --problems`"},
         {"ranges_under_replicated", "ranges are under-replicated",
          "start or add nodes, or wait for repair: `flotilla admin ranges --problems`"},
-        {"problems_total", "problems block placement",
+        {"problems_total", "problems hold placement up",
          "read their reasons, at the nodes and under `problems`"},
         {"clock_ahead_ms", "ms is how far placement's clock is ahead",
-         "set the clock of the leading member's machine"},
+         "correct the clock of the leading member's machine"},
     };
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
         char what[96];
@@ -151,7 +151,7 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
              "start a majority of its members: `flotilla admin members list`");
     } else if (cJSON_IsFalse(admin_item(status, "serves"))) {
         find(&verdict, NULL, "placement's leader holds no lease", NULL,
-             "if it lasts, the members answer each other too slowly: check their disks and the "
+             "if it persists, the members answer each other too slowly: check their disks and the "
              "network, or raise their --election-timeout-ms");
     } else if (!cJSON_IsTrue(admin_item(status, "born"))) {
         find(&verdict, NULL, "the cluster is not born yet", leader_ms, "start the missing nodes");

@@ -140,8 +140,8 @@ static void print_member(struct buf *out, const struct placement_member_status *
     buf_printf(out, "member %" PRIu64 "%s%.*s: %s", member->member_id,
                member->address.len > 0 ? " at " : "", (int)member->address.len,
                (const char *)member->address.data,
-               member->voter     ? "votes"
-               : member->learner ? "listens"
+               member->voter     ? "voter"
+               : member->learner ? "learner"
                                  : "not participating");
     if (member->leads) buf_printf(out, ", leads");
     if (member->fate != PLACEMENT_MEMBER_STAYS) buf_printf(out, ", leaving");

@@ -41,10 +41,11 @@ struct status_options {
     ADMIN_OPTION(struct status_options, name, kind, field, fallback, unit, minimum, maximum, help)
 
 static const struct config_option option_list[] = {
-    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "one line of JSON instead of text"),
+    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "print one line of JSON instead of text"),
     OPTION("node", CONFIG_ADDRESSES, node, "", "", 0, 0,
-           "ask these nodes what they know, and not placement: also while it is away"),
-    OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000, "give up after so long"),
+           "ask these nodes directly instead of placement; works while placement is down"),
+    OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
+           "give up after this long"),
     ADMIN_WATCH(struct status_options),
     ADMIN_PLACEMENT(struct status_options),
     COMMON_OPTIONS(struct status_options),
@@ -52,9 +53,8 @@ static const struct config_option option_list[] = {
 
 static const struct config_table status_table = {
     .command = "admin status",
-    .synopsis =
-        "Prints the cluster as placement sees it (members, nodes, ranges, leaders, clock), and "
-        "whether each node answers; or what single nodes know.",
+    .synopsis = "Prints the cluster as placement sees it (members, nodes, ranges, leaders, clock), "
+                "and whether each node answers. With --node it prints what single nodes know.",
     .examples = "  flotilla admin status\n"
                 "  flotilla admin status --placement 127.0.0.1:7001 --json\n"
                 "  flotilla admin status --node 127.0.0.1:7101,127.0.0.1:7102\n",
@@ -173,7 +173,7 @@ static void status_came(void *ctx, enum status status, struct slice text, struct
         buf_append(&command->text, text);
         command->json = cJSON_ParseWithLength((const char *)json.data, json.len);
         if (command->json) return;
-        text = SLICE_LITERAL("its JSON cannot be read; is it of another version?");
+        text = SLICE_LITERAL("its JSON cannot be read; is it from another version?");
     }
     if (status == STATUS_MISMATCH)
         common_complain_text(status_table.command, "placement at %s refuses: %.*s",
@@ -408,7 +408,7 @@ static int run_status(const struct command_args *args) {
 
 const struct command command_admin_status = {
     .name = "status",
-    .help = "the cluster as placement sees it, and whether its nodes answer",
+    .help = "show the cluster's health, nodes and ranges",
     .run = run_status,
     .table = &status_table,
 };

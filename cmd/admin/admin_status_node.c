@@ -29,7 +29,8 @@ static void print_replica(const struct rpc_node_replica *replica, struct buf *ou
                replica->applied_index, replica->commit_index);
     if (replica->leads)
         buf_printf(out,
-                   "leads in term %" PRIu64 ", its slowest follower %" PRIu64 " entries behind\n",
+                   "leads in term %" PRIu64 ", and its slowest follower is %" PRIu64
+                   " entries behind\n",
                    replica->term, replica->followers_behind);
     else if (replica->leader_node)
         buf_printf(out, "node %" PRIu64 " leads\n", replica->leader_node);

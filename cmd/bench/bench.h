@@ -32,7 +32,7 @@ struct load_options {
                    "etcd: start each reservation from the revision that the client wrote last, "   \
                    "without reading it"),                                                          \
         LOAD_ENTRY(type, "clients", CONFIG_U64, clients, "8", "", 1, BENCH_CLIENTS_MAX,            \
-                   "clients"),                                                                     \
+                   "number of clients"),                                                           \
         LOAD_ENTRY(type, "connections", CONFIG_U64, connections, "0", "", 0, BENCH_CLIENTS_MAX,    \
                    "number of connections that the clients share; 0: one per client"),             \
         LOAD_ENTRY(type, "in-flight", CONFIG_U64, in_flight, "32", "", 1, BENCH_IN_FLIGHT_MAX,     \

@@ -82,7 +82,7 @@ static const struct config_option demo_option_table[] = {
              "number of issuers to reserve against"),
     {"zipf", CONFIG_DOUBLE, offsetof(struct demo_options, zipf), "0.99", "", 0, 0,
      "skew of the issuers' popularity"},
-    DEMO_U64("clients", clients, "4", "", 1, BENCH_CLIENTS_MAX, "clients"),
+    DEMO_U64("clients", clients, "4", "", 1, BENCH_CLIENTS_MAX, "number of clients"),
     DEMO_U64("in-flight", in_flight, "32", "", 1, 4096, "requests in flight per client"),
     DEMO_U64("rate", rate, "0", "/s", 0, 10000000,
              "requests per second; 0: as fast as they are answered"),

@@ -157,7 +157,7 @@ static void print_held_back(const struct placement_status *status, struct buf *o
             status->range_version);
         return;
     }
-    buf_printf(out, "ranges are of version %u until these nodes run a newer program:",
+    buf_printf(out, "ranges are of version %u until these nodes run a newer binary:",
                status->range_version);
     for (uint32_t i = 0; i < status->node_count; i++)
         if (status->nodes[i].range_version == status->range_version)

@@ -84,7 +84,7 @@ def every_finding_has_an_age():
 
 def members_are_added():
     with Cluster(nodes=1, split_keys="", placement_options=QUICK) as c:
-        for number, role in ((2, "listens"), (3, "votes")):
+        for number, role in ((2, "learner"), (3, "voter")):
             member = c.make_member(number)
             address = f"127.0.0.1:{member.port}"
             command = Process(f"add{number}", c.directory, [
