@@ -20,8 +20,9 @@ struct watch_options {
 static const struct config_option watch_option_table[] = {
     WATCH_OPTION("prefix", CONFIG_LIST, prefixes, "", "", 0, 0,
                  "watch all keys with this prefix; may be repeated"),
-    WATCH_OPTION("after", CONFIG_U64, after, "0", "version", 0, UINT64_MAX,
-                 "first replay the changes after this version; 0: none, 1: all that are retained"),
+    WATCH_OPTION(
+        "after", CONFIG_U64, after, "0", "version", 0, UINT64_MAX,
+        "first replay the changes after this version, which must still be retained; 0: none"),
     WATCH_OPTION("limit", CONFIG_U64, limit, "0", "events", 0, UINT64_MAX,
                  "exit after this many events; 0: no limit"),
     WATCH_OPTION("previous", CONFIG_BOOL, previous, "false", "", 0, 0,
@@ -40,7 +41,7 @@ static const struct config_table watch_table = {
         "be reached at the start, 5 permission denied.",
     .examples = "  flotilla watch issuer/MUNI-77/exposure\n"
                 "  flotilla watch --prefix issuer/ --previous --json\n"
-                "  flotilla watch --after 1 --limit 10\n",
+                "  flotilla watch --after 467139245670400000 --limit 10\n",
     .options = watch_option_table,
     .option_count = OPTION_COUNT(watch_option_table),
     .operands = "[KEY...]",
