@@ -196,7 +196,7 @@ static struct storage_rocksdb_config engine_config(const struct placement_option
         .way_out_when_damaged =
             "do not repair it and start no empty placement at this address: check the disk, set "
             "the directory aside, and replace this member, or --restore the last backup "
-            "(docs/operations.md, Placement's directory is lost)",
+            "(docs/troubleshooting.md, Placement's data is lost)",
     };
 }
 
