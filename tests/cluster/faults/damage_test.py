@@ -9,9 +9,9 @@ import sys
 
 import cluster
 from cluster import Cluster, expect_clean, run, wait_until
-from recovery_test import QUICK
 from stopped_engine import plant_row, settle_tables
 
+QUICK = ["--node-heartbeat-ms", 200, "--node-silence-ms", 1500]
 OFTEN = ["--compare-period-s", 1]
 
 
