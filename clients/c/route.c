@@ -2,7 +2,6 @@
 
 #include "base/memory.h"
 #include "base/prng.h"
-#include "range/router/coordinator/linger.h"
 #include "rpc/kv/kv_client.h"
 #include "rpc/router/router_runtime.h"
 

@@ -14,7 +14,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "range/router/internal.h"
+#include "range/router/core/core.h"
 #include "storage/mvcc.h"
 #include "txn/participant/open_records.h"
 

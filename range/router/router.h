@@ -148,6 +148,9 @@ void router_flush(struct router *router, uint64_t now_us);
 void router_tick(struct router *router, uint64_t now_us);
 uint64_t router_next_us(
     const struct router *router); /* when router_tick is due; UINT64_MAX: nothing waits */
+/* For an owner that is about to stop. Begins the clean-up that waits for a later request to travel
+ * with; router_flush sends it. True: nothing is under way, so no lock waits for this router. */
+bool router_drain(struct router *router, uint64_t now_us);
 
 /* ---- inputs ---- */
 /* CORRUPTION: close that node's stream. */

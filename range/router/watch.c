@@ -1,78 +1,7 @@
 #include "range/router/watch.h"
 
-#include "range/router/internal.h"
-
-/* ---- one question: WATCH, to the range that holds the first key ---- */
-
-bool router_watch_begin(struct router_call *call, const struct router_request *request) {
-    call->start = arena_copy(&call->arena, request->start);
-    call->end = arena_copy(&call->arena, request->end);
-    call->watch = arena_alloc(&call->arena, sizeof(*call->watch));
-    *call->watch = *request->watch;
-    call->watch->position.key = arena_copy(&call->arena, request->watch->position.key);
-    (void)router_part_new(call); /* the call's list has it */
-    return true;
-}
-
-/* What is asked of one range ends where the range ends. */
-void router_watch_fit(struct router_part *part, const struct route *route) {
-    struct router_call *call = part->call;
-    struct slice end = slice_from_buf(&route->descriptor.end);
-    bool ends_here = end.len == 0 || (call->end.len > 0 && slice_compare(call->end, end) <= 0);
-    call->piece_end = ends_here ? call->end : arena_copy(&call->arena, end);
-}
-
-/* The position in [start, end) of a larger interval whose position is given. */
-static struct range_watch_position position_within(const struct range_watch_position *position,
-                                                   struct slice start, struct slice end) {
-    struct range_watch_position within = *position;
-    if (position->until == 0) return within;
-    if (end.len > 0 && slice_compare(position->key, end) >= 0)
-        return (struct range_watch_position){.after = position->until};
-    if (slice_compare(position->key, start) < 0) {
-        within.key = start;
-        within.key_after = position->after;
-    }
-    return within;
-}
-
-uint64_t router_watch_wait_us(const struct router_call *call) {
-    uint64_t now_us = call->router->now_us, deadline_us = call->deadline.node.key;
-    return deadline_us > now_us + ROUTER_WATCH_MARGIN_US
-               ? deadline_us - now_us - ROUTER_WATCH_MARGIN_US
-               : 1;
-}
-
-void router_watch_fill(const struct router_call *call, struct range_request *request) {
-    request->start = call->start;
-    request->end = call->piece_end;
-    struct range_watch_question *watch = arena_alloc(&call->router->scratch, sizeof(*watch));
-    watch->position = position_within(&call->watch->position, call->start, call->piece_end);
-    watch->previous_values = call->watch->previous_values;
-    request->watch = watch;
-}
-
-static bool events_are_sound(const struct router_call *call, const struct range_reply *reply) {
-    for (uint32_t i = 0; i < reply->watch->event_count; i++) {
-        const struct range_event *event = &reply->watch->events[i];
-        if (event->version <= event->previous_version ||
-            slice_compare(event->key, call->start) < 0 ||
-            (call->piece_end.len > 0 && slice_compare(event->key, call->piece_end) >= 0))
-            return false;
-    }
-    return true;
-}
-
-enum status router_watch_reply(struct router_part *part, const struct range_reply *reply) {
-    struct router_call *call = part->call;
-    struct router_reply done = {
-        .code = ROUTER_OK, .resume = call->piece_end, .watch = reply->watch};
-    if (!events_are_sound(call, reply)) return STATUS_CORRUPTION;
-    router_call_finish(call, &done);
-    return STATUS_OK;
-}
-
-/* ---- the watch ---- */
+#include "range/router/core/core.h"
+#include "range/router/entry.h"
 
 const char *router_interval_problem(const struct router_interval *interval) {
     if (interval->start.len > TXN_BOUND_BYTES_MAX || interval->end.len > TXN_BOUND_BYTES_MAX)
@@ -188,7 +117,7 @@ static void go_to(struct piece *piece, const struct range_watch_position *positi
 static void cut(struct piece *piece, struct slice at) {
     struct range_watch_position position = piece->position;
     position.key = slice_from_buf(&piece->key);
-    position = position_within(&position, at, slice_from_buf(&piece->end));
+    position = router_position_within(&position, at, slice_from_buf(&piece->end));
     (void)piece_new(piece->watch, at, slice_from_buf(&piece->end), &position); /* in the list */
     buf_assign(&piece->end, at);
 }
@@ -283,7 +212,7 @@ static void tell_progress(struct router_watch *watch, uint64_t now_us) {
 
 void router_watch_turn(struct router_watch *watch, uint64_t now_us) {
     if (watch->over) return;
-    router_enter(watch->router, now_us);
+    bool outermost = router_enter(watch->router, now_us);
     watch->due_us = UINT64_MAX;
     if (watch->moved) tell_progress(watch, now_us);
     /* Pieces that come into being meanwhile are at the end. */
@@ -295,7 +224,7 @@ void router_watch_turn(struct router_watch *watch, uint64_t now_us) {
         else
             wake_at(watch, piece->retry_us);
     }
-    router_settle(watch->router);
+    router_leave(watch->router, outermost);
 }
 
 void router_watch_hold(struct router_watch *watch, bool held) {

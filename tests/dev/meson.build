@@ -9,7 +9,7 @@ libraries = [base_lib, storage_lib, storage_rocksdb_lib, raft_host_lib, txn_lib,
 # Raft's core is one state machine, whose files may call each other.
 foreach library : libraries
   test('calls_in_@0@_go_down'.format(library.name()), find_program('../../.dev/circles.py'),
-    args: [library] + (library.name() == 'range' ? ['router_'] : []), suite: 'program')
+    args: library, suite: 'program')
 endforeach
 
 test('no_symbol_in_the_namespace_of_rocksdb', find_program('../../.dev/foreign_symbols.py'),

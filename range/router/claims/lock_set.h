@@ -1,11 +1,20 @@
-/* The locks for update of one transaction or write (range/claim.h). Private to range/router/. A
- * zeroed set is empty; its owner fills in `claim`. Requests borrow from the set until it changes.
- */
+/* The locks for update of one transaction or write (range/claim.h). A zeroed set is empty; its
+ * owner fills in `claim`. Requests borrow from the set until it changes. */
 #ifndef FLOTILLA_RANGE_ROUTER_LOCK_SET_H
 #define FLOTILLA_RANGE_ROUTER_LOCK_SET_H
 
+#include "base/containers/arena.h"
 #include "base/containers/hashmap.h"
-#include "range/router/interactive/interactive.h"
+#include "range/router/router.h"
+
+/* A router, or a client of one. */
+struct router_port {
+    void *ctx;
+    /* As router_submit. */
+    void (*submit)(void *ctx, const struct router_request *request, router_done_fn *done,
+                   void *done_ctx);
+    uint64_t (*now_us)(void *ctx); /* the clock of the requests' deadlines */
+};
 
 struct router_lock_set {
     struct range_claim claim;
@@ -26,6 +35,8 @@ struct router_request router_lock_set_request(struct router_lock_set *set,
 /* Takes the answer to ACQUIRE. False: it must give way, at keys[held]. */
 bool router_lock_set_take(struct router_lock_set *set, const struct router_port *port,
                           const struct router_reply *reply);
+/* Submits a claim whose answer does not matter. */
+void router_txn_notify(const struct router_port *port, struct router_request request);
 /* Sends RELEASE, and leaves the set empty. */
 void router_lock_set_release(struct router_lock_set *set, const struct router_port *port);
 

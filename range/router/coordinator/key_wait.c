@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "range/router/claims/lock_set.h"
 
 #define ARENA_BLOCK_BYTES 1024u
 

@@ -13,7 +13,7 @@
 #define FLOTILLA_RANGE_ROUTER_KEY_WAIT_H
 
 #include "base/prng.h"
-#include "range/router/interactive/interactive.h"
+#include "range/router/claims/lock_set.h"
 #include "txn/locks/wait_queue.h"
 
 /* Of a write; zeroed at first. It must have left its queue and dropped its claims when it ends. */

@@ -7,51 +7,35 @@
  * This saves work and decides nothing. But locks stay longer, so steps that remove locks do not
  * linger while there are signs that somebody may wait for them: reads, and conflicts. Every request
  * empties the list, so it is no longer than the number of requests that were under way. */
-#include "range/router/coordinator/linger.h"
-
 #include "range/router/coordinator/transaction.h"
 
-void router_linger_flush(struct router *router) {
+void router_coordinator_drain(struct router_coordinator *coordinator) {
     struct list_node *link;
-    router_timer_clear(router, &router->linger.timer);
-    while ((link = list_pop_front(&router->linger.transactions))) {
-        struct router_transaction *transaction =
-            CONTAINER_OF(link, struct router_transaction, in_linger);
-        transaction->next_step(transaction);
-    }
+    router_timer_clear(coordinator->router, &coordinator->linger_alarm.timer);
+    while ((link = list_pop_front(&coordinator->lingering)))
+        coordinator_resume(CONTAINER_OF(link, struct router_transaction, in_lingering));
 }
 
-bool router_drain(struct router *router, uint64_t now_us) {
-    router_enter(router, now_us);
-    router_linger_flush(router);
-    router_settle(router);
-    LIST_FOR_EACH (link, &router->calls) /* the question of a watch that has ended holds nothing */
-        if (CONTAINER_OF(link, struct router_call, in_router)->op != ROUTER_WATCH) return false;
-    return router->transactions.count == 0;
+void coordinator_linger_alarm(struct router_alarm *alarm) {
+    router_coordinator_drain(CONTAINER_OF(alarm, struct router_coordinator, linger_alarm));
 }
 
-void router_linger_suspend(struct router *router) {
-    router->linger.suspended_until_us = router->now_us + ROUTER_LINGER_SUSPEND_US;
-    router_linger_flush(router);
+void coordinator_linger_suspend(struct router_coordinator *coordinator) {
+    coordinator->linger_suspended_until_us = coordinator->router->now_us + ROUTER_LINGER_SUSPEND_US;
+    router_coordinator_drain(coordinator);
 }
 
-void router_linger_on_request(struct router *router, const struct router_request *request) {
-    if (request->op != ROUTER_WRITE)
-        router_linger_suspend(router);
-    else if (!request->command->part)
-        router_linger_flush(router);
-}
-
-void coordinator_linger(struct router_transaction *transaction, coordinator_step_fn *step) {
-    struct router *router = transaction->router;
-    bool holds_locks = transaction->phase != RELEASE;
-    if (transaction->recovers || transaction->call ||
-        (holds_locks && router->now_us < router->linger.suspended_until_us)) {
-        step(transaction);
+void coordinator_linger(struct router_transaction *transaction) {
+    struct router_coordinator *coordinator = transaction->coordinator;
+    struct router *router = coordinator->router;
+    bool holds_locks = transaction->state != COORDINATOR_RELEASED;
+    if (transaction->role == COORDINATOR_RECOVERER || transaction->client ||
+        (holds_locks && router->now_us < coordinator->linger_suspended_until_us)) {
+        coordinator_resume(transaction);
         return;
     }
-    if (list_empty(&router->linger.transactions))
-        router_timer_set(router, &router->linger.timer, router->now_us + ROUTER_LINGER_US);
-    transaction->next_step = step;
-    list_push_back(&router->linger.transactions, &transaction->in_linger);
+    if (list_empty(&coordinator->lingering))
+        router_timer_set(router, &coordinator->linger_alarm.timer,
+                         router->now_us + ROUTER_LINGER_US);
+    list_push_back(&coordinator->lingering, &transaction->in_lingering);
 }

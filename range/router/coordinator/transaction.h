@@ -1,12 +1,38 @@
-/* The coordinator's state of one attempt of a transaction. Private to the files named below; the
- * rest of the router calls what internal.h declares. */
-#ifndef FLOTILLA_RANGE_ROUTER_TRANSACTION_H
-#define FLOTILLA_RANGE_ROUTER_TRANSACTION_H
+/* The coordinator's state. Private to range/router/coordinator/.
+ *
+ * A *client* is a write, over all its attempts. A *transaction* is one attempt, and may outlive its
+ * client. A *participant* is the transaction's share of one range. A *question* is a command to a
+ * participant, with a `header` (struct txn_part) that names the phase. */
+#ifndef FLOTILLA_RANGE_ROUTER_COORDINATOR_TRANSACTION_H
+#define FLOTILLA_RANGE_ROUTER_COORDINATOR_TRANSACTION_H
 
-#include "range/router/internal.h"
+#include "range/router/coordinator/coordinator.h"
+#include "range/router/coordinator/key_wait.h"
+#include "range/router/coordinator/state.h"
 #include "txn/locks/locks.h"
 
-enum phase { PREWRITE, CHECK, FINISH, RELEASE, FORGET };
+struct router_coordinator {
+    struct router *router;
+    struct bytesmap transactions; /* by id */
+    struct router_key_waits key_waits;
+    uint64_t stall_us;                /* after which an unanswered participant is stalled */
+    struct list_node lingering;       /* transactions */
+    struct router_alarm linger_alarm; /* when the first has waited long enough */
+    uint64_t linger_suspended_until_us;
+};
+
+/* Lives in the arena of its call, from the first time that the write spans ranges or claims keys.
+ */
+struct coordinator_client {
+    struct router_coordinator *coordinator;
+    struct router_call *call;
+    router_done_fn *done; /* the client's own; the coordinator's stands in its place in the call */
+    void *ctx;
+    struct router_transaction *transaction; /* NULL: between two attempts */
+    struct router_key_wait key_wait;
+    bool was_uncertain; /* before that transaction began */
+    uint32_t stalls;    /* attempts that were given up, up to a maximum */
+};
 
 enum hold {
     HOLD_UNKNOWN,
@@ -14,99 +40,133 @@ enum hold {
     HOLD_NEVER, /* it locks nothing, and never will (unless all is over, which the anchor knows) */
 };
 
-/* What lies in one range. */
-struct hold_part {
+struct participant {
     struct router_transaction *transaction;
-    struct slice key;         /* its record's */
-    struct slice first, last; /* keys that it locks; empty: none that would have to be released */
-    struct slice next;        /* RELEASE: the first key of the next range */
+    struct slice key;           /* its record's */
+    struct slice first, last;   /* keys that it locks; first is empty: none is left to release */
+    struct txn_command command; /* its guards and operations, and which those are of the whole */
+    uint32_t *guard_of, *op_of;
+    struct router_call *question; /* that is not answered; NULL: none */
+    enum txn_phase phase;         /* of its last question */
+    uint64_t unanswered_us;       /* since when its range owes an answer; 0: it owes none */
+    uint32_t resends;
+    /* ---- what its range has answered ---- */
     enum hold hold;
     bool untouched; /* its range has not even heard of it */
     bool refused;   /* it was evaluated, and a guard or an operation failed */
     bool stalled;   /* its range was silent: the next attempt waits until that has released it */
-    struct router_call *question; /* that is not answered; NULL: none */
-    uint64_t unanswered_us;       /* since when its range owes an answer; 0: it owes none */
-    uint32_t resends;
+    bool recorded;  /* the anchor alone: it has answered with the outcome, which is final */
     uint64_t lock_ts;
     uint32_t number_count, next_number; /* results of its adds */
     int64_t *numbers;
-    struct txn_command command; /* its guards and operations, and which those are of the whole */
-    uint32_t *guard_of, *op_of;
 };
-
-typedef void coordinator_step_fn(struct router_transaction *transaction);
 
 struct router_transaction {
-    struct bytesmap_node by_id; /* in router->transactions */
-    struct router *router;
-    struct router_call *call; /* that waits for it; NULL: it was answered, or is another router's */
-    struct router_heartbeat *heartbeat; /* as long as `call`, or NULL */
-    struct router_timer stall_timer;    /* of its owner alone, until it is decided */
+    struct bytesmap_node by_id; /* coordinator.transactions */
+    struct list_node in_lingering;
+    struct router_coordinator *coordinator;
     struct arena arena;
-    enum phase phase;
-    uint32_t open;       /* questions that are not answered */
-    uint32_t failures;   /* of questions that had to be answered */
-    bool recovers;       /* another router began it */
-    struct txn_lock met; /* recovers: the lock that was in the way */
-    struct slice swept;  /* recovers: its locks that a sweep has named, encoded */
-    bool waited;         /* recovers: for the time to live that was left at met.ts */
+    enum coordinator_role role;
+    enum coordinator_state state; /* only coordinator_enter writes it */
+    uint32_t open;                /* questions of this round that are not answered */
+    uint32_t failures;            /* rounds that had to be repeated */
+    /* ---- what it is ---- */
     struct txn_id id;
-    uint64_t age;
+    uint64_t age, fingerprint;
     struct slice anchor, request_id;
-    struct slice user; /* of its prewrites; the other steps must not depend on a permission */
     bool inserts;
-    uint64_t fingerprint;
-    uint32_t part_count; /* [0] is the anchor's */
-    struct hold_part *parts;
-    uint32_t guard_count; /* of the whole */
+    uint32_t participant_count;
+    struct participant *participants; /* the first is the anchor's */
+    uint32_t guard_count;             /* of the whole */
     uint32_t number_count;
-    uint32_t *number_parts; /* whose each result is */
+    uint32_t *number_sources; /* the participant of each result */
     /* ---- what became of it ---- */
-    uint64_t commit_ts;         /* 0: not committed, as far as is known */
-    bool kept;                  /* the anchor has said so */
-    bool told;                  /* `outcome` is what its client hears */
-    struct txn_outcome outcome; /* of a commit, or a refusal for good */
-    enum router_code failed;    /* a part could not be asked; OK: none was */
+    uint64_t commit_ts;          /* 0: not committed, as far as is known */
+    struct txn_outcome *outcome; /* a commit, or a refusal for good; NULL: none to tell */
+    enum router_code failed;     /* a participant could not be asked; OK: all could */
     struct buf why;
-    bool all_released;
-    bool given_up; /* by its owner, for a stalled range: it is rolled back, unless it is kept */
-    /* ---- while it lingers ---- */
-    struct list_node in_linger;
-    coordinator_step_fn *next_step;
+    /* ---- of an owner ---- */
+    struct coordinator_client *client;  /* NULL: it was answered */
+    struct router_heartbeat *heartbeat; /* NULL: it was stopped, with the client at the latest */
+    struct router_alarm stall_alarm;
+    struct slice user; /* of its prewrites; the other steps must not depend on a permission */
+    /* ---- of a recoverer ---- */
+    struct txn_lock met; /* the lock that was in the way */
+    struct slice swept;  /* its locks that a sweep has named, encoded */
 };
 
-/* ---- transaction.c ---- */
-/* It is in router->transactions until it is freed, which it is when its last phase is over. */
-struct router_transaction *coordinator_new(struct router *router, const struct txn_id *id);
-void coordinator_free(struct router_transaction *transaction); /* no question is open */
-/* Goes on from what the parts have answered. It may be freed on return. */
-void coordinator_decide(struct router_transaction *transaction);
-/* Ends the open questions as if their time were over, and goes on. It may be freed on return. */
-void coordinator_withdraw(struct router_transaction *transaction);
-/* The holder of a lock; NULL: this router has nothing to do with it. */
-struct router_transaction *coordinator_find(const struct router *router,
-                                            const struct txn_lock *lock);
-void coordinator_keep_numbers(struct hold_part *part, const struct txn_outcome *outcome);
-void coordinator_set_committed(struct router_transaction *transaction, uint64_t commit_ts);
+static inline void coordinator_enter(struct router_transaction *transaction,
+                                     enum coordinator_state next) {
+    coordinator_state_enter(&transaction->state, transaction->role, next);
+}
 
-/* ---- transaction_cut.c ---- */
-/* Copies the encoded command and makes the parts. False: no range is known for `ret_missing`, which
- * lies in the transaction's arena. */
+/* Everything but a prewrite keeps or frees locks, for which others may be waiting. */
+static inline enum call_service coordinator_service(enum txn_phase phase) {
+    return phase == TXN_PREWRITE ? CALL_STEP : CALL_URGENT_STEP;
+}
+
+static inline struct route *coordinator_route(const struct participant *participant) {
+    return route_cache_find(&participant->transaction->coordinator->router->cache,
+                            participant->key);
+}
+
+/* ---- heartbeat.c ---- */
+/* Keeps the transaction's locks alive until it is stopped, which may be done more than once. */
+void coordinator_heartbeat_start(struct router_transaction *transaction);
+void coordinator_heartbeat_stop(struct router_transaction *transaction);
+
+/* ---- intervals.c, transaction_cut.c ---- */
+/* Whether the command stays within TXN_COMMAND_PARTS_MAX when it is cut. */
+bool router_intervals_fit(const struct route_cache *cache, const struct txn_command *command);
+/* Replaces the guards of one that fits by their pieces. Returns the guard that each came from. */
+const uint32_t *router_intervals_cut(const struct route_cache *cache, struct arena *arena,
+                                     struct txn_command *command);
+/* Copies the encoded command and makes the participants. False: no range is known for
+ * `ret_missing`, which lies in the transaction's arena. */
 bool coordinator_cut(struct router_transaction *transaction, struct slice command,
                      struct slice *ret_missing);
 
-/* ---- linger.c ---- */
-/* Takes the next step of a committed transaction, now or soon. It may be freed on return. */
-void coordinator_linger(struct router_transaction *transaction, coordinator_step_fn *step);
+/* ---- client.c ---- */
+/* Made on first use. */
+struct coordinator_client *coordinator_client(struct router_coordinator *coordinator,
+                                              struct router_call *call);
+void coordinator_client_wake(struct router_key_wait *wait);
+void coordinator_client_claim_keys(struct coordinator_client *client);
+void coordinator_client_stop_waiting(struct coordinator_client *client);
+/* These three do nothing when the client is gone. */
+void coordinator_client_detach(struct router_transaction *transaction);
+/* Tells the outcome. Without one, of a commit, the client stays if its retry can find that. */
+void coordinator_client_answer(struct router_transaction *transaction);
+/* The client hears what stood in the way, or its write is tried again. */
+void coordinator_client_give_back(struct router_transaction *transaction);
 
-/* ---- stall.c ---- */
-/* Before the prewrites. If a range is known to be stalled, the attempt is given up from the start,
- * and all parts but the anchor's are HOLD_NEVER. */
-void coordinator_watch_for_stalls(struct router_transaction *transaction);
-/* After the release of one that was given up: sets `failed`, unless the stalled ranges are back. */
-void coordinator_after_stall(struct router_transaction *transaction);
+/* ---- transaction.c; a function that moves a transaction on may free it ---- */
+struct router_transaction *coordinator_new(struct router_coordinator *coordinator,
+                                           const struct txn_id *id, enum coordinator_role role);
+void coordinator_end(struct router_transaction *transaction); /* frees it; no question is open */
+/* The holder of a lock; NULL: this router has nothing to do with it. */
+struct router_transaction *coordinator_find(const struct router_coordinator *coordinator,
+                                            const struct txn_lock *lock);
+void coordinator_prewrite(struct router_transaction *transaction, enum coordinator_state state);
+void coordinator_give_up(struct router_transaction *transaction); /* withdraws its questions */
+void coordinator_decide(struct router_transaction *transaction);  /* by the answers so far */
+void coordinator_resume(struct router_transaction *transaction);  /* from a state that lingers */
+void coordinator_keep_numbers(struct participant *participant, const struct txn_outcome *outcome);
+void coordinator_set_committed(struct router_transaction *transaction, uint64_t commit_ts);
 
 /* ---- recovery.c ---- */
-void coordinator_on_checked(struct hold_part *part, const struct router_reply *reply);
+/* A lock has stood in the way for long: its transaction is finished, unless that is alive. */
+void coordinator_recover(struct router_coordinator *coordinator, const struct txn_lock *lock);
+void coordinator_on_checked(struct participant *participant, const struct router_reply *reply);
+
+/* ---- linger.c ---- */
+void coordinator_linger(struct router_transaction *transaction); /* resumes it now or soon */
+void coordinator_linger_alarm(struct router_alarm *alarm);
+void coordinator_linger_suspend(struct router_coordinator *coordinator); /* a lock is waited for */
+
+/* ---- stall.c ---- */
+/* Before the prewrites. True: a range is known to be stalled, so the attempt is given up from the
+ * start, and all participants but the anchor's are HOLD_NEVER. */
+bool coordinator_watch_for_stalls(struct router_transaction *transaction);
 
 #endif

@@ -1,89 +1,5 @@
-/* A part on its way through its states (internal.h has the table). */
-#include "range/router/internal.h"
-
-void router_part_detach(struct router_part *part) {
-    struct router *router = part->call->router;
-    if (part->state == PART_FRAMED || part->state == PART_SENT)
-        ASSERT(idmap_remove(&router->attempts, part->attempt.id) == &part->attempt);
-    router_overload_leave(part);
-    router_timer_clear(router, &part->timer);
-    list_remove(&part->link);
-    part->state = PART_READY;
-}
-
-void router_part_ready(struct router_part *part) {
-    router_part_detach(part);
-    list_push_back(&part->call->router->ready, &part->link);
-}
-
-void router_part_pause(struct router_part *part, uint64_t pause_us) {
-    struct router *router = part->call->router;
-    router_part_detach(part);
-    part->state = PART_PAUSED;
-    list_push_back(&router->paused, &part->link);
-    router_timer_set(router, &part->timer, router->now_us + pause_us);
-}
-
-struct slice router_part_key(const struct router_part *part) {
-    const struct router_call *call = part->call;
-    if (call->op == ROUTER_GET) return call->keys[call->order[part->first]];
-    if (call->missing.len > 0) return call->missing;
-    return call->op == ROUTER_SCAN || call->op == ROUTER_WATCH ? call->start : call->anchor;
-}
-
-static struct route *find_route(const struct router_part *part) {
-    const struct router_call *call = part->call;
-    const struct route_cache *cache = &call->router->cache;
-    if (router_call_by_range(call)) return route_cache_by_id(cache, call->range_id);
-    if (call->op == ROUTER_SCAN && call->reverse) return route_cache_find_before(cache, call->end);
-    if (call->op == ROUTER_MERGE) return route_cache_find_before(cache, call->anchor);
-    return route_cache_find(cache, router_part_key(part));
-}
-
-bool router_part_too_late(const struct router_part *part) {
-    const struct router_call *call = part->call;
-    return router_call_changes(call) && !part->uncertain &&
-           call->deadline.node.key < call->router->now_us + ROUTER_SEND_TIME_LEFT_US_MIN;
-}
-
-void router_part_dispatch(struct router_part *part) {
-    struct router *router = part->call->router;
-    ASSERT(part->state == PART_READY);
-    router_part_detach(part);
-    part->call->missing = SLICE_EMPTY;
-    if (part->call->op == ROUTER_GET && !router_get_trim(part)) return;
-    struct route *route = find_route(part);
-    if (!route) {
-        part->state = PART_UNROUTED;
-        list_push_back(&router->unrouted, &part->link);
-        router_want_refresh(router);
-        return;
-    }
-    arena_reset(&router->scratch);
-    if (part->call->op == ROUTER_GET) router_get_fit(part, route);
-    if (part->call->op == ROUTER_SCAN) router_scan_fit(part, route);
-    if (part->call->op == ROUTER_WRITE && !router_write_fit(part, route)) return;
-    if (part->call->op == ROUTER_SPLIT && !router_split_fit(part, route)) return;
-    if (part->call->op == ROUTER_MERGE && !router_merge_fit(part, route)) return;
-    if (part->call->op == ROUTER_WATCH) router_watch_fit(part, route);
-    if (router_part_stale(part)) {
-        router_stale_dispatch(part, route);
-        return;
-    }
-    part->range_id = route->descriptor.range_id;
-    part->sent = route->descriptor.epoch;
-    if (!route->searching && route->leader_node != 0 &&
-        router_node_usable(router, route->leader_node)) {
-        if (router_overload_refuses(part, route)) return;
-        if (router_part_too_late(part)) {
-            router_call_expire(part->call, part);
-            return;
-        }
-        router_part_send(part, route, route->leader_node);
-    } else {
-        route_wait(router, route, part);
-    }
-}
+/* An attempt of a part: how it is encoded for a node, and how long its answer is waited for. */
+#include "range/router/core/operations.h"
 
 static struct slice *keys_in_order(const struct router_part *part) {
     const struct router_call *call = part->call;
@@ -111,7 +27,7 @@ static uint64_t node_timeout_us(const struct router_call *call) {
     return left_us - margin_us;
 }
 
-static void encode_attempt(struct router_part *part, const struct route *route, struct buf *frame) {
+enum range_request_kind router_request_kind(enum router_op op) {
     static const enum range_request_kind kinds[] = {[ROUTER_GET] = RANGE_GET,
                                                     [ROUTER_SCAN] = RANGE_SCAN,
                                                     [ROUTER_WRITE] = RANGE_WRITE,
@@ -122,9 +38,13 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
                                                     [ROUTER_SPLIT] = RANGE_SPLIT,
                                                     [ROUTER_MERGE] = RANGE_MERGE,
                                                     [ROUTER_WATCH] = RANGE_WATCH};
+    return kinds[op];
+}
+
+static void encode_attempt(struct router_part *part, const struct route *route, struct buf *frame) {
     const struct router_call *call = part->call;
     struct range_request request = {.call_id = part->attempt.id,
-                                    .kind = kinds[call->op],
+                                    .kind = router_request_kind(call->op),
                                     .user = call->user,
                                     .range_id = route->descriptor.range_id,
                                     .epoch = route->descriptor.epoch,
@@ -182,23 +102,9 @@ void router_part_send(struct router_part *part, struct route *route, uint64_t no
     if (node->frame.len >= ROUTER_FRAME_BYTES) router_node_send(router, node);
 }
 
-void router_part_give_up(struct router_part *part, const char *why) {
-    struct router *router = part->call->router;
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
-    uint64_t attempt_id = part->attempt.id;
-    part->uncertain = true;
-    if (router_part_repeatable(part)) {
-        router->retries_total++;
-        router_part_ready(part);
-    } else {
-        router_call_abandon(part->call, slice_from_text(why));
-    }
-    if (route) route_probe_failed(router, route, attempt_id);
-}
-
 static void unanswered(struct router_part *part) {
     struct router *router = part->call->router;
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
+    struct route *route = router_part_last_route(part);
     /* It answers others: this part stands in its queue, where another attempt would stand too. */
     if (router_overload_heard(part, route, patience_us(part))) {
         router_timer_set(router, &part->timer, route->heard_us + patience_us(part));
@@ -216,7 +122,10 @@ void router_part_timer(struct router_part *part) {
     struct router *router = part->call->router;
     if (part->state == PART_SENT && router_part_stale(part)) {
         part->silences++;
-        router_stale_unanswered(part);
+        router_node(router, part->node_id)->silent = true;
+        router->retries_total++;
+        part->asked++; /* the next replica (stale.c) */
+        router_part_ready(part);
     } else if (part->state == PART_SENT) {
         unanswered(part);
     } else if (part->state == PART_PAUSED) {

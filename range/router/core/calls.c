@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "range/router/internal.h"
+#include "range/router/core/operations.h"
 
 #define CALL_ARENA_BLOCK_BYTES 1024u
 
@@ -74,7 +74,7 @@ struct router_part *router_part_new(struct router_call *call) {
 
 void router_part_free(struct router_part *part) {
     struct router *router = part->call->router;
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
+    struct route *route = router_part_last_route(part);
     router_part_detach(part);
     list_remove(&part->in_call);
     /* A search that waits for this part's answer goes on with another one. */
@@ -89,8 +89,6 @@ void router_part_free(struct router_part *part) {
 
 void router_call_finish(struct router_call *call, const struct router_reply *reply) {
     struct router *router = call->router;
-    router_transaction_leave(call);
-    if (call->key_wait.waiter.queue) router_key_wait_leave(&router->key_waits, &call->key_wait);
     router_stages_done(call, reply->code);
     LIST_FOR_EACH_SAFE (link, &call->parts) {
         router_part_free(CONTAINER_OF(link, struct router_part, in_call));
@@ -99,18 +97,21 @@ void router_call_finish(struct router_call *call, const struct router_reply *rep
     list_remove(&call->in_router);
     router->outstanding--;
     router->outstanding_bytes -= call->charged_bytes;
-    if (call->key_wait.claims) router_key_wait_drop_claims(&call->key_wait);
     struct router_reply told = *reply;
     if (call->op == ROUTER_WRITE) told.anchor = call->anchor;
     call->done(call->ctx, &told); /* may submit */
     call_recycle(call);
 }
 
+void router_call_answer(struct router_call *call, const struct txn_outcome *outcome) {
+    router_call_finish(call, &(struct router_reply){.code = ROUTER_OK, .outcome = outcome});
+}
+
 /* What a failure says of the state. An attempt that has not reached the record of its request id
- * speaks for itself alone. The parts of a transaction leave it to the whole write. */
+ * speaks for itself alone. A step leaves the verdict to its sender. */
 static const char *verdict_of(const struct router_call *call, enum router_code code) {
     bool unchanged = code == ROUTER_BUSY || code == ROUTER_TIMEOUT || code == ROUTER_UNAVAILABLE;
-    if (!unchanged || call->op != ROUTER_WRITE || call->phase != 0) return NULL;
+    if (!unchanged || call->op != ROUTER_WRITE || call->service != CALL_CLIENT) return NULL;
     return call->has_request_id ? "this attempt changed nothing; retry with the same request id"
                                 : "nothing was changed";
 }
@@ -140,21 +141,8 @@ void router_part_refuse(struct router_part *part, enum router_code code, struct 
     router_call_fail(call, has_effect && part->uncertain ? ROUTER_UNKNOWN : code, why);
 }
 
-bool router_part_repeatable(const struct router_part *part) {
-    return part->call->op != ROUTER_WRITE || part->call->has_request_id;
-}
-
-bool router_call_by_range(const struct router_call *call) {
-    return call->op == ROUTER_TRANSFER || call->op == ROUTER_CHANGE_REPLICAS ||
-           call->op == ROUTER_DESCRIBE;
-}
-
-bool router_call_changes(const struct router_call *call) {
-    return call->op == ROUTER_WRITE || call->op == ROUTER_CHANGE_REPLICAS ||
-           call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE;
-}
-
-bool router_call_uncertain(const struct router_call *call) {
+/* Whether something may have been proposed whose outcome nobody has told. */
+static bool is_uncertain(const struct router_call *call) {
     if (!router_call_changes(call)) return false;
     LIST_FOR_EACH (link, &call->parts) {
         const struct router_part *part = CONTAINER_OF(link, struct router_part, in_call);
@@ -208,7 +196,7 @@ static void describe_no_leader(struct buf *out, const struct router_call *call,
 static enum router_code describe_obstacle(const struct router_part *part, struct buf *out) {
     const struct router_call *call = part->call;
     const struct router *router = call->router;
-    const struct route *route = route_cache_by_id(&router->cache, part->range_id);
+    const struct route *route = router_part_last_route(part);
     if (part->state == PART_UNROUTED) {
         buf_printf(out, router->map_seen
                             ? "no range is known for the key; placement has no complete range map"
@@ -264,11 +252,11 @@ void router_call_expire(struct router_call *call, const struct router_part *part
     struct buf text = {0};
     ASSERT(!list_empty(&call->parts)); /* a call without parts has been answered */
     if (call->op == ROUTER_SCAN && router_scan_answer_early(call)) return;
-    if (!part) part = CONTAINER_OF(call->parts.next, struct router_part, in_call);
+    if (!part) part = router_call_part(call);
     enum router_code code = describe_obstacle(part, &text);
     if (part->locks_met > 0)
         buf_printf(&text, "; a key was locked (`flotilla admin contention` says by whom)");
-    if (router_call_uncertain(call)) {
+    if (is_uncertain(call)) {
         code = ROUTER_UNKNOWN;
         advise(&text, call);
     } else if (router_call_changes(call) && call->op != ROUTER_WRITE) {
@@ -281,8 +269,22 @@ void router_call_expire(struct router_call *call, const struct router_part *part
 void router_call_abandon(struct router_call *call, struct slice why) {
     struct buf text = {0};
     buf_append(&text, why);
-    bool uncertain = router_call_uncertain(call);
+    bool uncertain = is_uncertain(call);
     if (uncertain) advise(&text, call);
     router_call_fail(call, uncertain ? ROUTER_UNKNOWN : ROUTER_UNAVAILABLE, slice_from_buf(&text));
     buf_done(&text);
+}
+
+void router_part_give_up(struct router_part *part, const char *why) {
+    struct router *router = part->call->router;
+    struct route *route = router_part_last_route(part);
+    uint64_t attempt_id = part->attempt.id;
+    part->uncertain = true;
+    if (router_part_repeatable(part)) {
+        router->retries_total++;
+        router_part_ready(part);
+    } else {
+        router_call_abandon(part->call, slice_from_text(why));
+    }
+    if (route) route_probe_failed(router, route, attempt_id);
 }

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "range/router/internal.h"
+#include "range/router/core/operations.h"
 
 static int compare_keys(const void *a, const void *b, void *keys_ctx) {
     const struct slice *keys = keys_ctx;
@@ -70,7 +70,7 @@ bool router_get_begin(struct router_call *call, const struct router_request *req
         call->rows[i] = (struct range_row){0};
     }
     if (count > 1) qsort_r(call->order, count, sizeof(uint32_t), compare_keys, call->keys);
-    router_part_new(call)->last = count;
+    router_call_part(call)->last = count;
     return true;
 }
 

@@ -1,5 +1,5 @@
 /* Nodes: which can be reached, and the frame that gathers requests for each until the flush. */
-#include "range/router/internal.h"
+#include "range/router/core/routes.h"
 
 struct router_node *router_node(struct router *router, uint64_t node_id) {
     ASSERT_CMP(node_id, >, 0);
@@ -44,13 +44,12 @@ static void frame_drop(struct router_node *node) {
 /* An attempt that certainly did not leave. */
 static void unsend(struct router_part *part, bool node_busy) {
     struct router *router = part->call->router;
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
+    struct route *route = router_part_last_route(part);
     uint64_t attempt_id = part->attempt.id;
     router_part_detach(part);
     if (node_busy) {
         part->obstacle = OBSTACLE_BUSY;
-        router_part_pause(part, router_backoff_us(router, router->config.backoff_min_us,
-                                                  router->config.backoff_max_us, part->pauses++));
+        router_part_back_off(part);
     } else {
         router_part_ready(part);
     }
@@ -80,8 +79,7 @@ void router_node_send(struct router *router, struct router_node *node) {
         unsend(CONTAINER_OF(node->framed.next, struct router_part, link), status == STATUS_BUSY);
 }
 
-void router_node_down(struct router *router, uint64_t node_id, uint64_t now_us) {
-    router_enter(router, now_us);
+void router_on_node_down(struct router *router, uint64_t node_id) {
     struct router_node *node = router_node(router, node_id);
     mark_down(router, node);
     frame_drop(node);
@@ -90,12 +88,10 @@ void router_node_down(struct router *router, uint64_t node_id, uint64_t now_us) 
     while (!list_empty(&node->sent))
         router_part_give_up(CONTAINER_OF(node->sent.next, struct router_part, link),
                             "the connection to the node that leads the range was lost");
-    router_settle(router);
 }
 
 /* Searches that are between two rounds need not wait for the next. */
-void router_node_up(struct router *router, uint64_t node_id, uint64_t now_us) {
-    router_enter(router, now_us);
+void router_on_node_up(struct router *router, uint64_t node_id) {
     router_node(router, node_id)->down = false;
     LIST_FOR_EACH (link, &router->searching) {
         struct route *route = CONTAINER_OF(link, struct route, in_searching);
@@ -104,5 +100,4 @@ void router_node_up(struct router *router, uint64_t node_id, uint64_t now_us) {
         route->preferred_node = node_id;
         router_timer_set(router, &route->timer, router->now_us);
     }
-    router_settle(router);
 }

@@ -8,7 +8,7 @@
  *     tenth of an attempt more. So attempts exceed requests by a tenth at most, whatever happens.
  *   - A node that answers others of the range is not silent: who waits in its queue is not sent
  *     once more (router_part_timer). */
-#include "range/router/internal.h"
+#include "range/router/core/routes.h"
 
 static uint64_t left_us(const struct router_call *call) {
     uint64_t now_us = call->router->now_us, deadline_us = call->deadline.node.key;
@@ -51,9 +51,9 @@ static uint32_t retry_after_us(struct router *router, struct route *route) {
 }
 
 /* What may have been done already goes on until it is known: its client is told nothing sooner. So
- * does what frees locks. */
-static bool persists(const struct router_part *part) {
-    return part->uncertain || part->call->phase > TXN_PREWRITE;
+ * does an urgent step. */
+bool router_overload_persists(const struct router_part *part) {
+    return part->uncertain || part->call->service == CALL_URGENT_STEP;
 }
 
 bool router_overload_refuses(struct router_part *part, struct route *route) {
@@ -61,19 +61,14 @@ bool router_overload_refuses(struct router_part *part, struct route *route) {
     struct router *router = call->router;
     if (call->op != ROUTER_WRITE) return false;
     if (pace_wait_us(&route->pace, router->now_us) <= left_us(call) / 2) return false;
-    part->range_id = route->descriptor.range_id;
     part->obstacle = OBSTACLE_BUSY;
     call->retry_after_us = retry_after_us(router, route);
-    if (persists(part))
-        router_part_pause(part, call->retry_after_us);
-    else
-        router_call_expire(call, part);
     return true;
 }
 
 /* Whether a part that was told BUSY is worth another attempt after the pause. */
 bool router_overload_may_retry(struct router_part *part, struct route *route, uint64_t pause_us) {
-    if (persists(part)) return true;
+    if (router_overload_persists(part)) return true;
     if (part->busy > ROUTER_BUSY_MAX ||
         pause_us + ROUTER_ANSWER_MARGIN_US_MAX >= left_us(part->call))
         return false;

@@ -2,7 +2,7 @@
  * change names the epoch that it was thought out for, which is what makes it safe to send twice:
  * once applied, it is refused as stale. So a change is decided (OK), certainly not made (BUSY: look
  * again), or UNKNOWN, and in each case the present descriptor tells how to go on. */
-#include "range/router/internal.h"
+#include "range/router/core/operations.h"
 
 bool router_change_begin(struct router_call *call, const struct router_request *request) {
     if (request->change_count == 0 || request->change_count > RANGE_REPLICAS_MAX) {
@@ -17,7 +17,6 @@ bool router_change_begin(struct router_call *call, const struct router_request *
     call->changes =
         ARENA_NEW_ARRAY(&call->arena, struct range_replica_change, request->change_count);
     memcpy(call->changes, request->changes, bytes);
-    (void)router_part_new(call); /* the call's list has it */
     return true;
 }
 

@@ -1,60 +1,50 @@
 /* What nodes answer, and what it teaches. */
-#include "range/router/internal.h"
-#include "txn/locks/locks.h"
+#include "range/router/core/operations.h"
 
 #define COMPLAINT_BYTES_MAX 256u
 
 /* An answer of whoever leads: a search is over. An answer that was still on its way when another
  * leader became known changes nothing. */
-static void hear_leader(struct router *router, struct route *route, uint64_t node_id) {
+static void hear_leader(const struct router_part *part) {
+    struct route *route = router_part_last_route(part);
+    if (!route || router_part_stale(part)) return;
     if (route->searching || route->leader_node == 0) {
-        route_found(router, route, node_id);
-    } else if (route->leader_node == node_id) {
+        route_found(part->call->router, route, part->node_id);
+    } else if (route->leader_node == part->node_id) {
         route->hints_followed = 0;
     }
 }
 
 static enum status on_ok(struct router_part *part, const struct range_reply *reply) {
     struct router_call *call = part->call;
-    struct router *router = call->router;
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
     if (reply->dated != router_part_dated(part)) return STATUS_CORRUPTION;
     if (reply->dated) router_stale_answered(part, reply->as_of);
-    if (route && !router_part_stale(part)) hear_leader(router, route, part->node_id);
+    hear_leader(part);
     if (call->at == RANGE_AT_NOW) {
         call->at = reply->as_of;
         if (call->op == ROUTER_GET) router_get_release(call);
     }
     router_overload_served(part);
-    struct router_reply done = {.code = ROUTER_OK};
+    if (reply->kind != router_request_kind(call->op)) return STATUS_CORRUPTION;
     switch (call->op) {
     case ROUTER_GET:
-        if (reply->kind != RANGE_GET) return STATUS_CORRUPTION;
         return router_get_reply(part, reply);
     case ROUTER_SCAN:
-        if (reply->kind != RANGE_SCAN) return STATUS_CORRUPTION;
         return router_scan_reply(part, reply);
     case ROUTER_WRITE:
-        if (reply->kind != RANGE_WRITE) return STATUS_CORRUPTION;
         return router_write_reply(part, reply);
     case ROUTER_TRANSFER:
-        if (reply->kind != RANGE_TRANSFER) return STATUS_CORRUPTION;
-        router_call_finish(call, &done);
+        router_call_finish(call, &(struct router_reply){.code = ROUTER_OK});
         return STATUS_OK;
     case ROUTER_CHANGE_REPLICAS:
-        if (reply->kind != RANGE_CHANGE_REPLICAS) return STATUS_CORRUPTION;
         return router_change_reply(part, reply);
     case ROUTER_DESCRIBE:
-        if (reply->kind != RANGE_DESCRIBE) return STATUS_CORRUPTION;
         return router_describe_reply(part, reply);
     case ROUTER_SPLIT:
-        if (reply->kind != RANGE_SPLIT) return STATUS_CORRUPTION;
         return router_split_reply(part, reply);
     case ROUTER_MERGE:
-        if (reply->kind != RANGE_MERGE) return STATUS_CORRUPTION;
         return router_merge_reply(part, reply);
     case ROUTER_WATCH:
-        if (reply->kind != RANGE_WATCH) return STATUS_CORRUPTION;
         return router_watch_reply(part, reply);
     }
     return STATUS_CORRUPTION;
@@ -65,7 +55,7 @@ static void on_not_leader(struct router_part *part, const struct range_reply *re
     struct router *router = part->call->router;
     uint64_t attempt_id = part->attempt.id, node_id = part->node_id, hint = reply->leader_node;
     if (reply->descriptor) (void)router_learn(router, reply->descriptor); /* if it is newer */
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
+    struct route *route = router_part_last_route(part);
     part->obstacle = OBSTACLE_NO_LEADER;
     router_part_ready(part);
     if (!route) return;
@@ -86,20 +76,13 @@ static void on_not_leader(struct router_part *part, const struct range_reply *re
     }
 }
 
-void router_learn_halves(struct router *router, uint64_t node_id, const struct range_reply *reply) {
-    if (reply->descriptor) (void)router_learn(router, reply->descriptor); /* if it is newer */
-    if (!reply->sibling || !router_learn(router, reply->sibling)) return;
-    struct route *right = route_cache_by_id(&router->cache, reply->sibling->range_id);
-    if (right->leader_node == 0 && !right->searching) right->leader_node = node_id;
-}
-
 /* Forty requests may be refused with the same descriptor: for those after the first the cache has
  * changed since they were sent, and they try again at once as well. */
 static void on_stale_epoch(struct router_part *part, const struct range_reply *reply) {
     struct router *router = part->call->router;
     uint64_t attempt_id = part->attempt.id;
     router_learn_halves(router, part->node_id, reply);
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
+    struct route *route = router_part_last_route(part);
     if (part->call->op == ROUTER_CHANGE_REPLICAS) {
         router_change_refused(part, SLICE_LITERAL("the range's replicas have changed meanwhile"));
         return;
@@ -112,19 +95,18 @@ static void on_stale_epoch(struct router_part *part, const struct range_reply *r
     } else {
         /* The node is behind the router, or said nothing that helps. */
         router_want_refresh(router);
-        router_part_pause(part, router_backoff_us(router, router->config.backoff_min_us,
-                                                  router->config.backoff_max_us, part->pauses++));
+        router_part_back_off(part);
     }
     if (route) route_probe_failed(router, route, attempt_id);
     /* Nobody serves what is cached, and nobody says what is there instead: placement is asked. */
     if (changed || part->pauses < ROUTER_STALE_PAUSES_MAX) return;
-    route = route_cache_by_id(&router->cache, part->range_id); /* it may be gone already */
+    route = router_part_last_route(part); /* it may be gone already */
     if (route) router_evict(router, route);
 }
 
 static void on_no_range(struct router_part *part) {
     struct router *router = part->call->router;
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
+    struct route *route = router_part_last_route(part);
     uint64_t attempt_id = part->attempt.id, node_id = part->node_id;
     router_part_ready(part);
     router_want_refresh(router);
@@ -140,7 +122,7 @@ static void on_no_range(struct router_part *part) {
 static void on_busy(struct router_part *part, const struct range_reply *reply) {
     struct router_call *call = part->call;
     struct router *router = call->router;
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
+    struct route *route = router_part_last_route(part);
     uint64_t attempt_id = part->attempt.id;
     if (call->op == ROUTER_CHANGE_REPLICAS) {
         router_change_refused(part, SLICE_LITERAL("another change of the range's replicas is under "
@@ -165,7 +147,7 @@ static void on_busy(struct router_part *part, const struct range_reply *reply) {
  * lost. */
 static void on_unavailable(struct router_part *part, const struct range_reply *reply) {
     struct router *router = part->call->router;
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
+    struct route *route = router_part_last_route(part);
     uint64_t attempt_id = part->attempt.id, node_id = part->node_id;
     uint64_t deadline_us = part->call->deadline.node.key;
     uint64_t pause_us = router_backoff_us(router, router->config.backoff_min_us,
@@ -182,62 +164,30 @@ static void on_unavailable(struct router_part *part, const struct range_reply *r
     route_probe_failed(router, route, attempt_id);
 }
 
-/* Behind the lock that was met a range may name all that are old (range_lock_refuse). They are
- * settled side by side, as far as that leaves room for clients. */
-static void recover_orphans(struct router *router, struct slice detail) {
-    struct decoder in = decoder_make(detail);
-    struct txn_lock lock;
-    if (txn_lock_decode_next(&in, &lock) != STATUS_OK) return;
-    router_resolve_locks(router, decode_fixed(&in, decoder_left(&in)), router->now_us);
-}
-
 /* A write that is under way at its deadline ends as UNKNOWN. So one that has changed nothing is not
  * sent again in the last quarter of its time, or in the margin for an answer if that is less. */
-static uint64_t pause_after_lock_us(const struct router_part *part) {
+void router_part_pause_for_lock(struct router_part *part) {
     const struct router_call *call = part->call;
     struct router *router = call->router;
     uint64_t pause_us =
         router_backoff_us(router, router->config.backoff_min_us, router->config.backoff_max_us, 1);
     uint64_t deadline_us = call->deadline.node.key;
-    if (call->op != ROUTER_WRITE || part->uncertain || deadline_us <= router->now_us)
-        return pause_us;
-    uint64_t left_us = deadline_us - router->now_us, margin_us = (deadline_us - call->begun_us) / 4;
-    if (margin_us > ROUTER_ANSWER_MARGIN_US_MAX) margin_us = ROUTER_ANSWER_MARGIN_US_MAX;
-    return pause_us + margin_us > left_us ? left_us + 1 : pause_us;
-}
-
-/* The node has waited for a while. */
-static void on_locked(struct router_part *part, struct slice detail) {
-    struct router_call *call = part->call;
-    struct router *router = call->router;
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
-    struct txn_lock lock;
-    if (route && !router_part_stale(part)) hear_leader(router, route, part->node_id);
-    router_linger_suspend(router);
-    /* A lock for update expires by itself: there is nothing to recover, and no age to compare. */
-    if (txn_lock_decode(detail, &lock) == STATUS_OK && lock.ts == 0) detail = SLICE_EMPTY;
-    if (call->phase != 0) { /* the transaction knows better what to do */
-        struct txn_outcome outcome = {.result = TXN_LOCKED, .detail = detail};
-        struct router_reply reply = {.code = ROUTER_OK, .outcome = &outcome};
-        router_call_finish(call, &reply);
-        recover_orphans(router, detail);
-        return;
+    if (call->op == ROUTER_WRITE && !part->uncertain && deadline_us > router->now_us) {
+        uint64_t left_us = deadline_us - router->now_us;
+        uint64_t margin_us = (deadline_us - call->begun_us) / 4;
+        if (margin_us > ROUTER_ANSWER_MARGIN_US_MAX) margin_us = ROUTER_ANSWER_MARGIN_US_MAX;
+        if (pause_us + margin_us > left_us) pause_us = left_us + 1;
     }
-    if (detail.len == 0 && call->op == ROUTER_WRITE) router_write_claim_keys(call);
-    if (++part->locks_met >= ROUTER_LOCKS_MET_MAX && txn_lock_decode(detail, &lock) == STATUS_OK)
-        router_transaction_recover(router, &lock);
-    router_part_pause(part, pause_after_lock_us(part));
-    recover_orphans(router, detail);
+    router_part_pause(part, pause_us);
 }
 
 static void on_unknown(struct router_part *part) {
     struct router *router = part->call->router;
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
+    struct route *route = router_part_last_route(part);
     uint64_t attempt_id = part->attempt.id;
     part->uncertain = true;
     if (router_part_repeatable(part)) {
-        router_part_pause(part, router_backoff_us(router, router->config.backoff_min_us,
-                                                  router->config.backoff_max_us, part->pauses++));
+        router_part_back_off(part);
     } else {
         router_call_abandon(part->call,
                             SLICE_LITERAL("the range lost its leader after the proposal"));
@@ -253,14 +203,14 @@ static bool refuses_to_serve(enum range_reply_code code) {
 /* Its leader is there, whoever else still waits. */
 static void hear_range(const struct router_part *part, enum range_reply_code code) {
     struct router *router = part->call->router;
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
+    struct route *route = router_part_last_route(part);
     if (!route || router_part_stale(part) || route->leader_node != part->node_id) return;
-    router_silence_heard(route);
+    route->unheard_us = 0;
     if (code == RANGE_REPLY_OK || code == RANGE_REPLY_BUSY) route->heard_us = router->now_us;
 }
 
-static enum status handle_reply(struct router *router, uint64_t node_id,
-                                const struct range_reply *reply) {
+enum status router_on_reply(struct router *router, uint64_t node_id,
+                            const struct range_reply *reply, struct router_part **ret_locked) {
     struct idmap_node *attempt = idmap_get(&router->attempts, reply->call_id);
     if (!attempt) { /* given up meanwhile */
         router_silence_heard_late(router, node_id, reply->call_id);
@@ -305,26 +255,9 @@ static enum status handle_reply(struct router *router, uint64_t node_id,
         on_unavailable(part, reply);
         return STATUS_OK;
     case RANGE_REPLY_LOCKED:
-        on_locked(part, reply->text);
+        hear_leader(part);
+        *ret_locked = part;
         return STATUS_OK;
     }
     return STATUS_CORRUPTION;
-}
-
-enum status router_replies(struct router *router, uint64_t node_id, struct slice frame,
-                           uint64_t now_us) {
-    router_enter(router, now_us);
-    router_node(router, node_id)->silent = false;
-    struct decoder calls;
-    struct slice call;
-    enum status status = range_frame_open(frame, &calls);
-    while (status == STATUS_OK && range_frame_next(&calls, &call)) {
-        struct range_reply reply;
-        arena_reset(&router->reply_arena);
-        status = range_reply_decode(call, &router->reply_arena, &router->reply_descriptor, &reply);
-        if (status == STATUS_OK) status = handle_reply(router, node_id, &reply);
-    }
-    if (status == STATUS_OK && calls.failed) status = STATUS_CORRUPTION;
-    router_settle(router);
-    return status == STATUS_OK ? STATUS_OK : STATUS_CORRUPTION;
 }

@@ -9,7 +9,7 @@
  * Else the scan goes on, and answers at the deadline with what it has, and where to go on: so a
  * client gets on through any number of deleted rows, whatever its deadlines. */
 #include "base/log.h"
-#include "range/router/internal.h"
+#include "range/router/core/operations.h"
 
 static bool check_bounds(struct router_call *call, const struct router_request *request) {
     struct buf error = {0};
@@ -45,7 +45,6 @@ bool router_scan_begin(struct router_call *call, const struct router_request *re
     call->byte_limit = limit_or_max(request->byte_limit, RANGE_REPLY_BYTES_MAX);
     /* Not only when a second page shows: to read the first twice may outlast every deadline. */
     (void)router_call_make_snapshot(call); /* its mode tells */
-    (void)router_part_new(call);           /* the call's list has it */
     return true;
 }
 

@@ -8,70 +8,7 @@
  *
  * A replica that keeps silent holds the search up for ROUTER_SEARCH_PATIENCE_US; then the next one
  * is asked, with another waiting part or, if it may run twice, with the same one. */
-#include "range/router/internal.h"
-
-static void begin_round(struct route *route) {
-    route->asked = 0;
-    route->absent = 0;
-    route->hints_followed = 0;
-}
-
-void route_search(struct router *router, struct route *route, uint64_t not_node) {
-    route->leader_node = 0;
-    router_silence_heard(route);
-    if (route->searching) return;
-    route->searching = true;
-    list_push_back(&router->searching, &route->in_searching);
-    route->rounds = 0;
-    route->preferred_node = 0;
-    /* The one that was believed to lead is asked last; without such, the search goes on where the
-     * last one ended. */
-    for (uint32_t i = 0; i < route->descriptor.replica_count; i++)
-        if (route->descriptor.replicas[i].node_id == not_node) route->candidate = i + 1;
-    begin_round(route);
-    router_timer_set(router, &route->timer, router->now_us);
-}
-
-/* Waiting parts go back to be dispatched. */
-void route_search_stop(struct router *router, struct route *route) {
-    while (!list_empty(&route->waiting))
-        router_part_ready(CONTAINER_OF(route->waiting.next, struct router_part, link));
-    if (!route->searching) return;
-    route->searching = false;
-    list_remove(&route->in_searching);
-    router_timer_clear(router, &route->timer);
-    route->probe_id = 0;
-}
-
-static void leave_probe(struct route *route) {
-    if (route->probe_id != 0)
-        route->probes[route->probes_total++ % ROUTER_PROBES_KEPT] = route->probe_id;
-    route->probe_id = 0;
-}
-
-/* Who asked a silent replica for everybody shall not be the last to be served. */
-static void recall_probes(struct router *router, struct route *route) {
-    leave_probe(route);
-    for (uint32_t i = 0; i < route->probes_total && i < ROUTER_PROBES_KEPT; i++) {
-        struct idmap_node *attempt = idmap_get(&router->attempts, route->probes[i]);
-        if (!attempt) continue;
-        struct router_part *probe = CONTAINER_OF(attempt, struct router_part, attempt);
-        if (probe->node_id != route->leader_node && router_part_repeatable(probe))
-            router_timer_set(router, &probe->timer, router->now_us);
-    }
-    route->probes_total = 0;
-}
-
-void route_found(struct router *router, struct route *route, uint64_t leader_node) {
-    route->leader_node = leader_node;
-    router_silence_heard(route);
-    route->hints_followed = 0;
-    route->silent_node = 0;
-    route->hinted_node = 0;
-    buf_clear(&route->complaint);
-    recall_probes(router, route);
-    route_search_stop(router, route);
-}
+#include "range/router/core/routes.h"
 
 /* The node to ask next; 0: this round is over. */
 static uint64_t next_candidate(struct router *router, struct route *route) {
@@ -107,7 +44,7 @@ static void end_round(struct router *router, struct route *route) {
                           : ROUTER_SEARCH_PAUSE_US_MAX;
     uint64_t pause_us =
         router_backoff_us(router, router->config.backoff_min_us, max_us, route->rounds++);
-    begin_round(route);
+    route_begin_round(route);
     router_timer_set(router, &route->timer, router->now_us + pause_us);
 }
 
@@ -148,26 +85,10 @@ static void search_step(struct router *router, struct route *route) {
     router_part_send(probe, route, node_id);
 }
 
-void route_wait(struct router *router, struct route *route, struct router_part *part) {
-    part->state = PART_WAITING;
-    part->obstacle = OBSTACLE_NO_LEADER;
-    list_push_back(&route->waiting, &part->link);
-    if (!route->searching) route_search(router, route, route->leader_node);
-}
-
-/* The next candidate is asked when the timer, due now, is looked at: by then the part that was the
- * probe has found its new place. */
-void route_probe_failed(struct router *router, struct route *route, uint64_t attempt_id) {
-    if (attempt_id == 0) return; /* a part that was never sent */
-    if (!route->searching || route->probe_id != attempt_id) return;
-    route->probe_id = 0;
-    router_timer_set(router, &route->timer, router->now_us);
-}
-
 /* Silence of the probe, which stays where it is if others can ask or it must not run twice. */
 static void lose_patience(struct router *router, struct route *route) {
     struct idmap_node *attempt = idmap_get(&router->attempts, route->probe_id);
-    leave_probe(route);
+    route_leave_probe(route);
     if (!attempt) return;
     struct router_part *probe = CONTAINER_OF(attempt, struct router_part, attempt);
     if (probe->state == PART_SENT) route->silent_node = probe->node_id;

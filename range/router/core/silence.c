@@ -8,14 +8,10 @@
  *
  * An answer that comes behind its deadline is an answer: the last attempts that were given up are
  * remembered, for their ranges. */
-#include "range/router/internal.h"
+#include "range/router/core/routes.h"
 
 void router_silence_sent(struct router *router, struct route *route, uint64_t node_id) {
     if (node_id == route->leader_node && route->unheard_us == 0) route->unheard_us = router->now_us;
-}
-
-void router_silence_heard(struct route *route) {
-    route->unheard_us = 0;
 }
 
 void router_silence_late(const struct router_part *part) {
@@ -23,7 +19,7 @@ void router_silence_late(const struct router_part *part) {
     if (part->state != PART_SENT || router_part_stale(part)) return;
     router->late[router->late_at++ % ROUTER_LATE_MAX] = (struct router_late){
         .attempt_id = part->attempt.id, .node_id = part->node_id, .range_id = part->range_id};
-    struct route *route = route_cache_by_id(&router->cache, part->range_id);
+    struct route *route = router_part_last_route(part);
     if (!route || route->searching || route->leader_node != part->node_id) return;
     /* A watch is answered in time even if nothing happened. */
     bool silent = part->call->op == ROUTER_WATCH ||
@@ -39,7 +35,7 @@ void router_silence_heard_late(struct router *router, uint64_t node_id, uint64_t
         struct router_late *late = &router->late[i];
         if (late->attempt_id != attempt_id || late->node_id != node_id) continue;
         struct route *route = route_cache_by_id(&router->cache, late->range_id);
-        if (route && route->leader_node == node_id) router_silence_heard(route);
+        if (route && route->leader_node == node_id) route->unheard_us = 0;
         *late = (struct router_late){0};
         return;
     }

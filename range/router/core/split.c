@@ -2,7 +2,7 @@
  * key alone, so it may be sent again: once it has come true, there is nothing left to do.
  * The cache decides whether it has. A caller that has to be sure reads the key first. */
 #include "base/log.h"
-#include "range/router/internal.h"
+#include "range/router/core/operations.h"
 
 bool router_split_begin(struct router_call *call, const struct router_request *request) {
     if (request->split_key.len == 0 || request->split_key.len > TXN_KEY_BYTES_MAX) {
@@ -14,7 +14,6 @@ bool router_split_begin(struct router_call *call, const struct router_request *r
         return false;
     }
     call->anchor = arena_copy(&call->arena, request->split_key);
-    (void)router_part_new(call); /* the call's list has it */
     return true;
 }
 

@@ -11,7 +11,7 @@
 
 #include "base/log.h"
 #include "base/telemetry/trace.h"
-#include "range/router/internal.h"
+#include "range/router/core/calls.h"
 #include "range/router/metrics.h"
 
 METRICS_DEFINE(router, ROUTER_METRICS)

@@ -4,20 +4,7 @@
  *
  * With a greatest age, one refusal is enough: the others have heard of writes when that one has, or
  * there were none. From then on it is a read like any other, for the leader. */
-#include "range/router/internal.h"
-
-static bool is_stale(const struct router_call *call) {
-    return (call->op == ROUTER_GET || call->op == ROUTER_SCAN) &&
-           call->read_mode == RANGE_READ_STALE;
-}
-
-bool router_part_stale(const struct router_part *part) {
-    return is_stale(part->call) && !part->too_old;
-}
-
-bool router_part_dated(const struct router_part *part) {
-    return is_stale(part->call) || part->call->read_mode == RANGE_READ_AT;
-}
+#include "range/router/core/operations.h"
 
 void router_set_near_node(struct router *router, uint64_t node_id) {
     router->near_node = node_id;
@@ -57,8 +44,7 @@ void router_stale_dispatch(struct router_part *part, struct route *route) {
     part->asked = 0;
     part->obstacle = OBSTACLE_NO_REPLICA;
     router_want_refresh(router);
-    router_part_pause(part, router_backoff_us(router, router->config.backoff_min_us,
-                                              router->config.backoff_max_us, part->pauses++));
+    router_part_back_off(part);
 }
 
 void router_stale_refused(struct router_part *part, const struct range_reply *reply) {
@@ -67,14 +53,6 @@ void router_stale_refused(struct router_part *part, const struct range_reply *re
     if (reply->code == RANGE_REPLY_NO_RANGE) router_want_refresh(router);
     if (reply->code == RANGE_REPLY_NOT_LEADER) part->too_old = part->call->max_age_ms > 0;
     router->redirects_total++;
-    part->asked++;
-    router_part_ready(part);
-}
-
-void router_stale_unanswered(struct router_part *part) {
-    struct router *router = part->call->router;
-    router_node(router, part->node_id)->silent = true;
-    router->retries_total++;
     part->asked++;
     router_part_ready(part);
 }

@@ -15,7 +15,6 @@
 #include "base/containers/list.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "range/router/claims/lock_set.h"
 #include "range/router/interactive/write_buffer.h"
 
 #define ARENA_BLOCK_BYTES 4096u

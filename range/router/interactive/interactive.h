@@ -11,7 +11,7 @@
 #ifndef FLOTILLA_RANGE_ROUTER_INTERACTIVE_H
 #define FLOTILLA_RANGE_ROUTER_INTERACTIVE_H
 
-#include "range/router/router.h"
+#include "range/router/claims/lock_set.h"
 
 #define ROUTER_TXN_TIMEOUT_US_MAX 300000000u
 #define ROUTER_TXN_CALL_TIMEOUT_US_DEFAULT 5000000u
@@ -19,14 +19,6 @@
 #define ROUTER_TXN_OWN_VERSION UINT64_MAX
 
 struct router_txn;
-
-struct router_port {
-    void *ctx;
-    /* As router_submit. */
-    void (*submit)(void *ctx, const struct router_request *request, router_done_fn *done,
-                   void *done_ctx);
-    uint64_t (*now_us)(void *ctx); /* the clock of the requests' deadlines */
-};
 
 struct router_txn_options {
     /* Copied; needed unless it is read-only. Of the attempts under one id, one commits at most. As
@@ -104,8 +96,6 @@ void router_txn_lock(struct router_txn *txn, const struct router_request *reques
  * RANGE_CLAIM_RENEW_US. No keys: it holds none. The keys stay as they are until it is freed, the
  * claim until the next call. */
 struct router_request router_txn_renewal(struct router_txn *txn);
-/* Submits a claim whose answer does not matter. */
-void router_txn_notify(const struct router_port *port, struct router_request request);
 /* Buffers a copy. Inserts and bounds are judged at the commit. A write that cannot be taken ends
  * the transaction, so that no commit is without it. */
 void router_txn_write(struct router_txn *txn, const struct txn_op *op);

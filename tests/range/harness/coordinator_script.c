@@ -281,8 +281,8 @@ void leader_say_prewritten(char key, const struct txn_command *prewrite, uint64_
 void leader_fail(char key, enum router_code code) {
     struct idmap_node *attempt = idmap_get(&leader_router->attempts, take_call_id(key));
     ASSERT(attempt);
-    router_enter(leader_router, now_us);
+    bool outermost = router_enter(leader_router, now_us);
     router_call_fail(CONTAINER_OF(attempt, struct router_part, attempt)->call, code,
                      slice_make(&key, 1));
-    router_settle(leader_router);
+    router_leave(leader_router, outermost);
 }

@@ -12,7 +12,8 @@
 
 #include <criterion/criterion.h>
 
-#include "range/router/internal.h"
+#include "range/router/coordinator/transaction.h"
+#include "range/router/entry.h"
 #include "txn/locks/locks.h"
 
 #define COORDINATOR_SUITE(name) TestSuite(name, .init = leader_init, .fini = leader_done)
@@ -52,10 +53,10 @@ const char *leader_questions(void);
         leader_pass(ROUTER_LINGER_US); \
         ASKED(wanted);                 \
     } while (0)
-#define ALL_OVER()                                          \
-    do {                                                    \
-        ASKED_SOON("");                                     \
-        cr_assert_eq(leader_router->transactions.count, 0); \
+#define ALL_OVER()                                                       \
+    do {                                                                 \
+        ASKED_SOON("");                                                  \
+        cr_assert_eq(leader_router->coordinator->transactions.count, 0); \
     } while (0)
 
 /* The same of locks for update: "acquire a; release h". */

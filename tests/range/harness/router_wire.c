@@ -59,7 +59,7 @@ static void check(struct router *router) {
         ASSERT(call->deadline.node.slot != 0 && !list_empty(&call->parts));
         bytes += call->charged_bytes;
         LIST_FOR_EACH (each, &call->parts)
-            parts += CONTAINER_OF(each, struct router_part, in_call)->state != PART_TRANSACTION;
+            parts += CONTAINER_OF(each, struct router_part, in_call)->state != PART_HELD;
     }
     for (uint64_t id = 1; id <= WIRE_NODES; id++) {
         const struct router_node *node = router_node(router, id);
@@ -75,7 +75,7 @@ static void check(struct router *router) {
     ASSERT_CMP(router->spare_part_count, ==, length(&router->spare_parts));
     ASSERT_CMP(router->refreshes_total, ==, wire.refreshes);
     ASSERT(list_empty(&router->unrouted) || router->refresh_timer.node.slot != 0);
-    ASSERT(router->depth == 0 && router_next_us(router) > router->now_us);
+    ASSERT(!router->entered && router_next_us(router) > router->now_us);
 }
 
 /* ---- network and time ---- */

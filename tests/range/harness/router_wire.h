@@ -6,7 +6,9 @@
 
 #include <criterion/criterion.h>
 
-#include "range/router/internal.h"
+#include "range/router/coordinator/transaction.h"
+#include "range/router/core/routes.h"
+#include "range/router/entry.h"
 
 #define WIRE_NODES 4
 #define WIRE_SENT_MAX 8192

@@ -7,7 +7,7 @@
  * only orders the messages of different streams, and picks the range and the cut.
  *
  * In the end each seed plays one transaction of which a range stalls. */
-#include "range/router/internal.h"
+#include "range/router/core/core.h"
 #include "range/router/record_gc.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"
@@ -333,13 +333,17 @@ static bool is_lost(const struct sim *sim, const struct stall *stall,
     enum status status = asks ? range_request_decode(call, &arena, &request)
                               : range_reply_decode(call, &arena, &descriptor, &reply);
     ASSERT(status == STATUS_OK);
+    struct txn_command command = {0};
+    if (asks && request.kind == RANGE_WRITE)
+        ASSERT(txn_command_decode(request.command, &arena, &command) == STATUS_OK);
+    bool heartbeat = command.part && command.part->phase == TXN_HEARTBEAT;
     range_descriptor_done(&descriptor);
     arena_done(&arena);
     const struct idmap_node *attempt = idmap_get(&sim->routers[COORDINATOR].router->attempts,
                                                  asks ? request.call_id : reply.call_id);
     if (!attempt) return true;
     const struct router_part *part = CONTAINER_OF(attempt, struct router_part, attempt);
-    if (asks && part->call->phase == TXN_HEARTBEAT) return stall->loses_heartbeats;
+    if (heartbeat) return stall->loses_heartbeats;
     return message->kind == stall->lost && part->range_id == stall->range_id;
 }
 
@@ -389,7 +393,8 @@ static void play_stall(struct sim *sim) {
                                            "anonymous escrow:a=1 add:e=1 put:i",
                                            "serializable get:a put:a put:e put:i"};
     const struct slice healthy = sim_program_key(0);
-    const uint64_t patience_us = sim->routers[COORDINATOR].router->stall_us;
+    const uint64_t patience_us =
+        ROUTER_STALL_ATTEMPT_TIMEOUTS * sim->routers[COORDINATOR].router->config.attempt_timeout_us;
     run_alone(sim, setup, COORDINATOR);
     struct sim_program *program =
         sim_program_start(sim, programs[prng_below(&sim->prng, 3)], COORDINATOR);

@@ -1,6 +1,6 @@
 /* What transactions hold in routers and nodes, and must give back. */
 #include "base/log.h"
-#include "range/router/internal.h"
+#include "range/router/coordinator/coordinator.h"
 #include "storage/mvcc.h"
 #include "tests/sim/rules/rules.h"
 #include "txn/locks/locks.h"
@@ -8,8 +8,7 @@
 bool sim_rules_routers_rest(struct sim *sim) {
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
         const struct router *router = sim->routers[i].router;
-        if (router && (router->transactions.count > 0 || router->key_waits.table.queues.count > 0))
-            return false;
+        if (router && !router_coordinator_idle(router->coordinator)) return false;
     }
     return true;
 }

@@ -177,7 +177,7 @@ Test(router_conflicts, turns_go_by_priority_and_age_and_pass_at_once) {
     fail_both('d', 'h');
     ASKED("prewrite b =b; prewrite h =h");
     fail_both('b', 'h');
-    cr_assert_eq(leader_router->key_waits.table.queues.count, 0);
+    cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, 0);
 }
 
 Test(router_conflicts, turn_passes_to_a_higher_priority_after_a_failed_attempt) {
@@ -280,7 +280,7 @@ Test(router_conflicts, write_of_one_range_lines_up_if_it_has_several_keys) {
 Test(router_conflicts, write_with_claims_leaves_its_queue) {
     take_the_turn();
     line_up();
-    cr_assert_eq(leader_router->key_waits.table.queues.count, 0);
+    cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, 0);
 }
 
 Test(router_conflicts, write_with_claims_passes_a_queue) {
@@ -289,7 +289,7 @@ Test(router_conflicts, write_with_claims_passes_a_queue) {
     leader_write("", "=b =h");
     ASKED("prewrite b =b; prewrite h =h");
     leader_say_locked('h', lock_of("h", OLDER));
-    cr_assert_eq(leader_router->key_waits.table.queues.count, 1);
+    cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, 1);
     ASKED_SOON(PREWRITES);
 }
 
@@ -309,7 +309,7 @@ Test(router_conflicts, queue_is_begun_by_who_wants_the_key_alone_and_has_read_no
         leader_write("id", writes[i]);
         cr_assert(leader_questions()[0]);
         leader_say_locked('h', lock_of("h", OLDER));
-        cr_assert_eq(leader_router->key_waits.table.queues.count, i == 3);
+        cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, i == 3);
     }
 }
 
@@ -318,11 +318,11 @@ Test(router_conflicts, turn_does_not_disturb_an_attempt_that_is_under_way) {
     ASKED("prewrite b =b; prewrite h =h");
     take_the_turn();
     leader_say_locked('b', lock_of("b", OLDER));
-    cr_assert_eq(leader_router->key_waits.table.queues.count, 1,
+    cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, 1,
                  "it has joined the queue of its other key");
     fail_both('a', 'h');
     ASKED_SOON("");
-    cr_assert_eq(leader_router->key_waits.table.queues.count, 1);
+    cr_assert_eq(leader_router->coordinator->key_waits.table.queues.count, 1);
 }
 
 /* ---- recovery ---- */
@@ -464,8 +464,8 @@ Test(router_conflicts, recoveries_are_bounded_and_orphans_leave_room_for_clients
     struct txn_lock lock = lock_of("i", 5);
     leader_router->config.outstanding_max = 6;
     name_orphans(9);
-    cr_assert_eq(leader_router->transactions.count, 3);
+    cr_assert_eq(leader_router->coordinator->transactions.count, 3);
     for (; lock.id.bytes[1] < 9; lock.id.bytes[1]++)
-        router_transaction_recover(leader_router, &lock);
-    cr_assert_eq(leader_router->transactions.count, 6);
+        coordinator_recover(leader_router->coordinator, &lock);
+    cr_assert_eq(leader_router->coordinator->transactions.count, 6);
 }

@@ -11,7 +11,7 @@ COORDINATOR_SUITE(router_stall);
 static const struct client *client;
 
 static void begin(const char *request_id) {
-    leader_router->stall_us = STALL_US;
+    leader_router->coordinator->stall_us = STALL_US;
     client = leader_write(request_id, "=a =h =q");
 }
 
@@ -207,9 +207,9 @@ Test(router_stall, recovery_never_gives_up) {
     leader_fail('a', ROUTER_BUSY);
     leader_fail('h', ROUTER_BUSY);
     leader_fail('q', ROUTER_BUSY);
-    router_enter(leader_router, leader_router->now_us);
-    router_transaction_recover(leader_router, &lock);
-    router_settle(leader_router);
+    bool outermost = router_enter(leader_router, leader_router->now_us);
+    coordinator_recover(leader_router->coordinator, &lock);
+    router_leave(leader_router, outermost);
     ASKED("push a");
     leader_say_prewritten('a', prewrite, 10, 0);
     ASKED("check h; check q");

@@ -540,9 +540,9 @@ Test(router_calls, nothing_is_sent_at_the_deadline) {
 
 Test(router_calls, a_pause_before_the_call_does_not_count_against_its_time) {
     uint32_t answers = 0;
-    router_enter(wire.router, wire.now_us);
-    router_submit_after(wire.router, &describe, 700 * MS, count_answer, &answers);
-    router_settle(wire.router);
+    bool outermost = router_enter(wire.router, wire.now_us);
+    router_call_start(wire.router, &describe, CALL_CLIENT, 700 * MS, count_answer, &answers);
+    router_leave(wire.router, outermost);
     SENT_AFTER(700 * MS, 700 * MS);
     struct sent *sent = TAKE(1);
     cr_assert_eq(sent->request.timeout_us, 4950 * MS);
@@ -561,5 +561,6 @@ Test(router_calls, without_a_request_id_only_parts_of_transactions_are_repeated)
 Test(router_calls, a_lock_in_the_way_stops_clean_up_from_lingering) {
     wire_put("a", "");
     REPLY(TAKE(1), LOCKED, .text = locks(1, 5));
-    cr_assert_eq(wire.router->linger.suspended_until_us, wire.now_us + ROUTER_LINGER_SUSPEND_US);
+    cr_assert_eq(wire.router->coordinator->linger_suspended_until_us,
+                 wire.now_us + ROUTER_LINGER_SUSPEND_US);
 }

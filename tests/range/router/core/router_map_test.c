@@ -319,7 +319,7 @@ Test(router_map, an_uncertain_write_that_a_split_divides_goes_on_as_a_transactio
     REPLY(TAKE(1), STALE_EPOCH, .descriptor = wire_range(1, "", "d", 6),
           .sibling = wire_range(4, "d", "g", 6));
     cr_assert(!put->done);
-    cr_assert_eq(wire.router->transactions.count, 1);
+    cr_assert_eq(wire.router->coordinator->transactions.count, 1);
     wire_pass(5000 * MS);
     ENDED(put, UNKNOWN, "");
 }

@@ -1,0 +1,138 @@
+/* Where work enters the coordinator: requests, writes that span ranges, and locks in the way. */
+#include "range/router/coordinator/coordinator.h"
+
+#include "range/router/coordinator/transaction.h"
+#include "range/router/metrics.h"
+
+/* A queued write is woken when its turn has come; it looks by itself only so often. */
+#define LOOK_AGAIN_US 1000000u
+
+static void port_submit(void *ctx, const struct router_request *request, router_done_fn *done,
+                        void *done_ctx) {
+    router_coordinator_submit(ctx, request, done, done_ctx);
+}
+
+static uint64_t port_now_us(void *ctx) {
+    return ((const struct router_coordinator *)ctx)->router->now_us;
+}
+
+struct router_coordinator *router_coordinator_new(struct router *router) {
+    struct router_coordinator *coordinator = MEMORY_NEW(struct router_coordinator);
+    coordinator->router = router;
+    coordinator->key_waits =
+        (struct router_key_waits){.port = {coordinator, port_submit, port_now_us},
+                                  .prng = &router->prng,
+                                  .wake = coordinator_client_wake};
+    coordinator->stall_us = ROUTER_STALL_ATTEMPT_TIMEOUTS * router->config.attempt_timeout_us;
+    coordinator->linger_alarm.fire = coordinator_linger_alarm;
+    list_init(&coordinator->lingering);
+    return coordinator;
+}
+
+void router_coordinator_free(struct router_coordinator *coordinator) {
+    ASSERT(router_coordinator_idle(coordinator));
+    bytesmap_done(&coordinator->transactions);
+    txn_wait_table_done(&coordinator->key_waits.table);
+    memory_free(coordinator);
+}
+
+bool router_coordinator_idle(const struct router_coordinator *coordinator) {
+    return coordinator->transactions.count == 0 && coordinator->key_waits.table.queues.count == 0;
+}
+
+void router_coordinator_submit(struct router_coordinator *coordinator,
+                               const struct router_request *request, router_done_fn *done,
+                               void *ctx) {
+    const struct txn_part *header = request->op == ROUTER_WRITE ? request->command->part : NULL;
+    if (coordinator->transactions.count > 0 && request->op != ROUTER_WRITE)
+        coordinator_linger_suspend(coordinator);
+    else if (coordinator->transactions.count > 0 && !header)
+        router_coordinator_drain(coordinator);
+    router_call_start(coordinator->router, request,
+                      header ? coordinator_service(header->phase) : CALL_CLIENT, 0, done, ctx);
+}
+
+static void refuse_too_many_pieces(struct router_call *call) {
+    struct buf text = {0};
+    buf_printf(&text,
+               "the write has more than %u guards and operations, as an interval counts once "
+               "for each range that it lies in; guard fewer or shorter intervals",
+               TXN_COMMAND_PARTS_MAX);
+    if (router_call_part(call)->uncertain)
+        router_call_abandon(call, slice_from_buf(&text));
+    else
+        router_call_fail(call, ROUTER_INVALID, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+static struct txn_id draw_id(struct prng *prng) {
+    struct txn_id id;
+    const uint64_t words[2] = {prng_next(prng), prng_next(prng)};
+    _Static_assert(sizeof(words) == sizeof(id.bytes), "an id is two random words");
+    memcpy(id.bytes, words, sizeof(words));
+    return id;
+}
+
+static void begin_transaction(struct coordinator_client *client) {
+    struct router_call *call = client->call;
+    struct router_part *part = router_call_part(call);
+    const struct txn_id id = draw_id(&call->router->prng);
+    struct router_transaction *transaction =
+        coordinator_new(client->coordinator, &id, COORDINATOR_OWNER);
+    if (!coordinator_cut(transaction, call->command, &call->missing)) {
+        call->missing = arena_copy(&call->arena, call->missing);
+        coordinator_end(transaction);
+        router_part_await_map(part);
+        return;
+    }
+    metric_add(&metric_router_transactions_total, 1);
+    transaction->age = call->age;
+    if (call->user.len > 0) transaction->user = arena_copy(&transaction->arena, call->user);
+    transaction->client = client;
+    client->transaction = transaction;
+    client->was_uncertain = part->uncertain;
+    part->state = PART_HELD;
+    part->uncertain = true; /* should its deadline pass meanwhile */
+    coordinator_heartbeat_start(transaction);
+    bool stalled = coordinator_watch_for_stalls(transaction);
+    coordinator_prewrite(transaction, stalled ? COORDINATOR_GIVING_UP : COORDINATOR_PREWRITING);
+}
+
+void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call,
+                              const struct txn_command *command) {
+    struct coordinator_client *client = coordinator_client(coordinator, call);
+    struct router_part *part = router_call_part(call);
+    if (!router_intervals_fit(&coordinator->router->cache, command))
+        refuse_too_many_pieces(call);
+    else if (part->uncertain && !call->has_request_id)
+        router_call_abandon(call, SLICE_LITERAL("the range was split while it was written to"));
+    else if (router_key_wait_take_turn(&coordinator->key_waits, &client->key_wait, call->age,
+                                       command))
+        begin_transaction(client);
+    else
+        router_part_pause(part, LOOK_AGAIN_US);
+}
+
+/* The leader has waited for a while. Behind the lock that was met it may name all that are old
+ * (range_lock_refuse), which are resolved side by side. */
+void router_coordinator_on_locked(struct router_coordinator *coordinator, struct router_part *part,
+                                  struct slice detail) {
+    struct router_call *call = part->call;
+    struct txn_lock lock;
+    coordinator_linger_suspend(coordinator);
+    /* A lock for update expires by itself: there is nothing to recover, and no age to compare. */
+    if (txn_lock_decode(detail, &lock) == STATUS_OK && lock.ts == 0) detail = SLICE_EMPTY;
+    if (call->service != CALL_CLIENT) {
+        router_call_answer(call, &(struct txn_outcome){.result = TXN_LOCKED, .detail = detail});
+    } else {
+        if (detail.len == 0 && call->op == ROUTER_WRITE)
+            coordinator_client_claim_keys(coordinator_client(coordinator, call));
+        if (++part->locks_met >= ROUTER_LOCKS_MET_MAX &&
+            txn_lock_decode(detail, &lock) == STATUS_OK)
+            coordinator_recover(coordinator, &lock);
+        router_part_pause_for_lock(part);
+    }
+    struct decoder in = decoder_make(detail);
+    if (txn_lock_decode_next(&in, &lock) == STATUS_OK)
+        router_coordinator_resolve(coordinator, decode_fixed(&in, decoder_left(&in)));
+}

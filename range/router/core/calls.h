@@ -1,0 +1,58 @@
+/* Calls, their parts, and the attempts of these. Private to range/router/core/. */
+#ifndef FLOTILLA_RANGE_ROUTER_CORE_CALLS_H
+#define FLOTILLA_RANGE_ROUTER_CORE_CALLS_H
+
+#include "range/router/core/core.h"
+
+/* ---- parts.c ---- */
+/* Takes the part out of whatever state it is in; the caller puts it into the next one. */
+void router_part_detach(struct router_part *part);
+void router_part_ready(struct router_part *part);
+/* The range of its last dispatch; NULL: that is not cached. */
+struct route *router_part_last_route(const struct router_part *part);
+/* The first key that it is about; not of calls by range, nor of reverse scans. */
+struct slice router_part_key(const struct router_part *part);
+bool router_part_repeatable(const struct router_part *part);
+bool router_part_stale(const struct router_part *part); /* any replica may answer it */
+bool router_part_dated(const struct router_part *part); /* its answer says as of when it is */
+/* It changes something and has no time for an answer: refused while that is certain. */
+bool router_part_too_late(const struct router_part *part);
+bool router_call_by_range(const struct router_call *call); /* it names the range, not keys */
+bool router_call_changes(const struct router_call *call);
+
+/* ---- calls.c ---- */
+struct router_call *router_call_new(struct router *router);
+void router_call_charge(struct router_call *call);
+/* A read of which nothing is answered yet spans ranges: it becomes a snapshot, by default.
+ * False: it stays what it is. */
+bool router_call_make_snapshot(struct router_call *call);
+struct router_part *router_part_new(struct router_call *call);
+void router_part_free(struct router_part *part);
+/* The call ends with that code, or as UNKNOWN. */
+void router_part_refuse(struct router_part *part, enum router_code code, struct slice why);
+/* No answer will come to a SENT part, or UNKNOWN did: READY again, or the call ends UNKNOWN. */
+void router_part_give_up(struct router_part *part, const char *why);
+
+/* ---- attempts.c ---- */
+enum range_request_kind router_request_kind(enum router_op op);
+/* Encodes an attempt into the frame for the node. */
+void router_part_send(struct router_part *part, struct route *route, uint64_t node_id);
+void router_part_timer(struct router_part *part);
+
+/* ---- overload.c ---- */
+/* A write is given to a node; the answer is no more waited for; it was decided. */
+void router_overload_send(struct router_part *part, struct route *route);
+void router_overload_leave(struct router_part *part);
+void router_overload_served(struct router_part *part);
+/* True: the range cannot do it in time, and call.retry_after_us is set. */
+bool router_overload_refuses(struct router_part *part, struct route *route);
+bool router_overload_persists(const struct router_part *part); /* it waits rather than fails */
+bool router_overload_may_retry(struct router_part *part, struct route *route, uint64_t pause_us);
+bool router_overload_heard(const struct router_part *part, const struct route *route,
+                           uint64_t patience_us);
+
+/* ---- stages.c ---- */
+void router_stages_sent(const struct router_part *part); /* its frame has left */
+void router_stages_done(const struct router_call *call, enum router_code code);
+
+#endif

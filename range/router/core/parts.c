@@ -1,0 +1,91 @@
+/* The states of a part (state.h has the table), their timers, and what a part may do. */
+#include "range/router/core/routes.h"
+
+void router_timer_set(struct router *router, struct router_timer *timer, uint64_t at_us) {
+    heap_remove(&router->timers, &timer->node);
+    heap_push(&router->timers, &timer->node, at_us);
+}
+
+void router_timer_clear(struct router *router, struct router_timer *timer) {
+    heap_remove(&router->timers, &timer->node);
+}
+
+uint64_t router_backoff_us(struct router *router, uint64_t min_us, uint64_t max_us,
+                           uint32_t attempts) {
+    uint64_t pause_us = attempts < 20 ? min_us << attempts : max_us;
+    if (pause_us > max_us) pause_us = max_us;
+    return prng_between(&router->prng, pause_us / 2 + 1, pause_us + 1);
+}
+
+void router_part_detach(struct router_part *part) {
+    struct router *router = part->call->router;
+    if (part->state == PART_FRAMED || part->state == PART_SENT)
+        ASSERT(idmap_remove(&router->attempts, part->attempt.id) == &part->attempt);
+    router_overload_leave(part);
+    router_timer_clear(router, &part->timer);
+    list_remove(&part->link);
+    part->state = PART_READY;
+}
+
+void router_part_ready(struct router_part *part) {
+    router_part_detach(part);
+    list_push_back(&part->call->router->ready, &part->link);
+}
+
+void router_part_pause(struct router_part *part, uint64_t pause_us) {
+    struct router *router = part->call->router;
+    router_part_detach(part);
+    part->state = PART_PAUSED;
+    list_push_back(&router->paused, &part->link);
+    router_timer_set(router, &part->timer, router->now_us + pause_us);
+}
+
+void router_part_back_off(struct router_part *part) {
+    struct router *router = part->call->router;
+    router_part_pause(part, router_backoff_us(router, router->config.backoff_min_us,
+                                              router->config.backoff_max_us, part->pauses++));
+}
+
+struct route *router_part_last_route(const struct router_part *part) {
+    return route_cache_by_id(&part->call->router->cache, part->range_id);
+}
+
+struct slice router_part_key(const struct router_part *part) {
+    const struct router_call *call = part->call;
+    if (call->op == ROUTER_GET) return call->keys[call->order[part->first]];
+    if (call->missing.len > 0) return call->missing;
+    return call->op == ROUTER_SCAN || call->op == ROUTER_WATCH ? call->start : call->anchor;
+}
+
+bool router_part_too_late(const struct router_part *part) {
+    const struct router_call *call = part->call;
+    return router_call_changes(call) && !part->uncertain &&
+           call->deadline.node.key < call->router->now_us + ROUTER_SEND_TIME_LEFT_US_MIN;
+}
+
+bool router_part_repeatable(const struct router_part *part) {
+    return part->call->op != ROUTER_WRITE || part->call->has_request_id;
+}
+
+bool router_call_by_range(const struct router_call *call) {
+    return call->op == ROUTER_TRANSFER || call->op == ROUTER_CHANGE_REPLICAS ||
+           call->op == ROUTER_DESCRIBE;
+}
+
+bool router_call_changes(const struct router_call *call) {
+    return call->op == ROUTER_WRITE || call->op == ROUTER_CHANGE_REPLICAS ||
+           call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE;
+}
+
+static bool is_stale(const struct router_call *call) {
+    return (call->op == ROUTER_GET || call->op == ROUTER_SCAN) &&
+           call->read_mode == RANGE_READ_STALE;
+}
+
+bool router_part_stale(const struct router_part *part) {
+    return is_stale(part->call) && !part->too_old;
+}
+
+bool router_part_dated(const struct router_part *part) {
+    return is_stale(part->call) || part->call->read_mode == RANGE_READ_AT;
+}
