@@ -23,7 +23,7 @@ void range_change_tick(struct range_replica *replica);
 /* The descriptor was replaced, by a change or a snapshot. */
 void range_change_follow(struct range_replica *replica, const struct range_descriptor *before);
 
-/* With the life and the role of the replica (replica.h). */
+/* With the life and the role of the replica (replica.c). */
 void range_change_attach(struct range_replica *replica);
 void range_change_lead(struct range_replica *replica);
 void range_change_step_down(struct range_replica *replica);

@@ -52,7 +52,7 @@ void range_apply_hold(struct range_worker *worker, struct range_apply_job *job);
  * worker between two turns may do with it what it likes. */
 bool range_replica_is_idle(const struct range_replica *replica);
 
-/* With the life and the role of the replica (replica.h). */
+/* With the life and the role of the replica (replica.c). */
 void range_apply_attach(struct range_replica *replica);
 
 #endif

@@ -25,7 +25,7 @@ bool range_liveness_away(const struct range_worker *worker, uint64_t node_id);
  * time. */
 bool range_liveness_heard(const struct range_worker *worker, uint64_t node_id);
 
-/* With the life and the role of the replica (replica.h). */
+/* With the life and the role of the replica (replica.c). */
 void range_liveness_attach(struct range_replica *replica);
 void range_liveness_detach(struct range_replica *replica);
 
@@ -55,7 +55,7 @@ void range_transfer_changed(struct range_replica *replica, const struct range_de
 /* At each tick: a leader whose transfer has failed stands for a new term. */
 void range_transfer_regain_lease(struct range_replica *replica);
 
-/* With the life and the role of the replica (replica.h). */
+/* With the life and the role of the replica (replica.c). */
 void range_transfer_attach(struct range_replica *replica);
 void range_transfer_lead(struct range_replica *replica);
 void range_transfer_step_down(struct range_replica *replica);

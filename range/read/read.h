@@ -59,7 +59,7 @@ void range_read_indexed(struct range_replica *replica, const struct raft_read_st
 /* Leadership is over: what has no index yet gets NOT_LEADER. */
 void range_read_step_down(struct range_replica *replica);
 
-/* With the life and the role of the replica (replica.h). */
+/* With the life and the role of the replica (replica.c). */
 void range_read_attach(struct range_replica *replica);
 void range_read_detach(struct range_replica *replica);
 
@@ -75,7 +75,7 @@ void range_watch_serve(struct range_worker *worker);
 void range_watch_expire(struct range_pending *pending);
 void range_watch_refuse_all(struct range_replica *replica, enum range_reply_code code);
 
-/* With the life and the role of the replica (replica.h). */
+/* With the life and the role of the replica (replica.c). */
 void range_watch_attach(struct range_replica *replica);
 void range_watch_detach(struct range_replica *replica);
 

@@ -140,7 +140,7 @@ void range_admin_settle(struct range_replica *replica, struct raft_log_id applie
 void range_admin_take_requests(struct range_replica *replica, struct raft_log_id id,
                                struct list_node *into);
 
-/* With the life and the role of the replica (replica.h). */
+/* With the life and the role of the replica (replica.c). */
 void range_admin_attach(struct range_replica *replica);
 void range_admin_lead(struct range_replica *replica);
 void range_admin_step_down(struct range_replica *replica);
@@ -187,7 +187,7 @@ void range_propose_refuse_waiting(struct range_replica *replica, enum range_repl
 /* This leadership proposes no command with a timestamp at or below `ts`. */
 void range_propose_only_above(struct range_replica *replica, uint64_t ts);
 
-/* With the life and the role of the replica (replica.h). */
+/* With the life and the role of the replica (replica.c). */
 void range_propose_attach(struct range_replica *replica);
 void range_propose_lead(struct range_replica *replica);
 void range_propose_step_down(struct range_replica *replica);

@@ -48,7 +48,7 @@ void range_merge_follow(struct range_replica *replica);
 /* What is next, for the merges that this worker's replicas take part in. */
 void range_merge_tick(struct range_worker *worker);
 
-/* With the life and the role of the replica (replica.h). */
+/* With the life and the role of the replica (replica.c). */
 void range_merge_attach(struct range_replica *replica);
 void range_merge_step_down(struct range_replica *replica);
 void range_merge_detach(struct range_replica *replica);
@@ -73,7 +73,7 @@ void range_split_when_large(struct range_replica *replica);
 /* Commands of so many bytes were applied. */
 void range_split_grown(struct range_replica *replica, size_t bytes);
 
-/* With the life and the role of the replica (replica.h). */
+/* With the life and the role of the replica (replica.c). */
 void range_split_attach(struct range_replica *replica);
 void range_split_detach(struct range_replica *replica);
 

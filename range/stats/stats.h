@@ -75,7 +75,7 @@ void range_status_stale(struct range_replica *replica);
 void range_status_flush(struct range_worker *worker);
 void range_status_unpublish(struct range_replica *replica);
 
-/* With the life and the role of the replica (replica.h). */
+/* With the life and the role of the replica (replica.c). */
 void range_status_attach(struct range_replica *replica);
 void range_status_detach(struct range_replica *replica);
 

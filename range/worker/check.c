@@ -1,4 +1,4 @@
-/* The invariants of replica.h, and those of the worker's queues, as code. */
+/* The invariants of replica.c, and those of the worker's queues, as code. */
 #include "range/worker/worker.h"
 
 #include "base/assert.h"
