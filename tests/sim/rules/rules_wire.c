@@ -46,7 +46,7 @@ static struct raft_hard_state state_on_disk(const struct speech *speech,
     return state;
 }
 
-/* Who is no replica yet has its vote in a row of its own (range/replica/ballot.h). */
+/* Who is no replica yet has its vote in a row of its own (range/replica/ballot.c). */
 static struct raft_hard_state durable_state(const struct speech *speech) {
     struct raft_hard_state state = state_on_disk(speech, RAFT_LOG_HARD_STATE);
     if (!speech->stray) return state;
