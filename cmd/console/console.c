@@ -102,9 +102,6 @@ static void leader_answered(void *ctx, const struct rpc_status *status, struct s
     if (status->code == RPC_OK || status->code == RPC_INVALID_ARGUMENT ||
         status->code == RPC_RESOURCE_EXHAUSTED)
         question->done(question->ctx, status, json);
-    else if (status->code == RPC_UNIMPLEMENTED)
-        refuse(question, RPC_UNAVAILABLE,
-               SLICE_LITERAL("the member that leads placement has no console yet; upgrade it"));
     else
         answer_here(question, clock_monotonic_us(clock_system()));
     arena_done(&question->texts);

@@ -49,12 +49,13 @@ static enum status load(struct storage_engine *engine, struct buf *error,
     identity.node_id = decode_u64(&in);
     struct slice uuid = decode_fixed(&in, sizeof(identity.uuid.bytes));
     identity.starts = version == 1 ? clock_wall_ms(clock_system()) : decode_u64(&in);
-    identity.opened_sequence = version < 3 ? 0 : decode_u64(&in);
+    identity.opened_sequence = version == 1 ? 0 : decode_u64(&in);
     uint64_t checksum = decode_u64(&in);
-    if (!decoder_finished(&in) || version < 1 || version > IDENTITY_VERSION ||
+    if (!decoder_finished(&in) || (version != 1 && version != IDENTITY_VERSION) ||
         checksum != checksum64(slice_make(value.data, value.len - sizeof(checksum)))) {
-        buf_printf(error, "the node's identity record is damaged, or of a newer version; start the "
-                          "newer binary, or: " STORAGE_ROCKSDB_NODE_WAY_OUT);
+        buf_printf(error,
+                   "the node's identity record is damaged, or has a format that this binary does "
+                   "not read; start the binary that wrote it, or: " STORAGE_ROCKSDB_NODE_WAY_OUT);
         status = STATUS_CORRUPTION;
         goto out;
     }

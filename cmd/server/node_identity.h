@@ -6,9 +6,9 @@
  *   value  version u8 (3) ‖ cluster id u64 ‖ node id u64 ‖ uuid 16 bytes ‖ starts u64 ‖
  *          opened sequence u64 ‖ checksum64 of all before
  *
- * Ids are 0 until placement has answered. Version 1 had no starts: placement was told the time of
- * the start in their place (milliseconds), so the count goes on from there. Version 2 had no
- * opened sequence.
+ * Ids are 0 until placement has answered. Version 1 (release d9f6cc8c) has neither starts nor the
+ * opened sequence. Placement was told the time of the start instead (milliseconds), so the count
+ * goes on from there. No release wrote version 2, and it is refused.
  *
  * Placement refuses a directory that ends before what its node had synced. Counting a start writes
  * to the engine, so a supervisor that starts a refused node again and again would raise the end of

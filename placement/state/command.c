@@ -7,7 +7,7 @@
  *   REGISTER  cluster id u64 ‖ node id varint ‖ uuid 16 bytes ‖ incarnation u64 ‖
  *             address varint length ‖ bytes ‖ version likewise ‖
  *             synced sequence varint (0 in version 1, which has none) ‖
- *             range version varint (1 in versions 1 and 2, which have none) ‖
+ *             range version varint (1 in version 1, which has none) ‖
  *             4: name, labels: varint length ‖ bytes, each
  *   BIRTH     count varint ‖ node id varint*; empty in version 1: all who are registered
  *   CONFIRM   node id varint ‖ count varint ‖ range id varint*
@@ -21,7 +21,9 @@
  *   4: SETTING_SET  key, value: varint length ‖ bytes, each
  *   4: RULE_SET     rule (options.h); 5 with followers_only
  *   5: ACCESS       change (base/access/access_change.h)
- *   6 and later: FINALIZE   cluster version varint, the one that has this version of commands */
+ *   6 and later: FINALIZE   cluster version varint, the one that has this version of commands
+ *
+ * Release d9f6cc8c wrote version 1. No release wrote version 2, and it is refused. */
 #include "placement/state/command.h"
 
 #include "base/assert.h"
@@ -156,7 +158,7 @@ static void decode_registration(struct decoder *in, uint8_t version,
     request->address = decode_bytes(in);
     request->version = decode_bytes(in);
     if (version > 1) request->synced_sequence = decode_varint(in);
-    uint64_t range_version = version > 2 ? decode_varint(in) : 1;
+    uint64_t range_version = version > 1 ? decode_varint(in) : 1;
     if (range_version < 1 || range_version > UINT32_MAX) in->failed = true;
     request->range_version = (uint32_t)range_version;
     if (version > 3) request->name = decode_bytes(in);
@@ -246,7 +248,7 @@ enum status placement_command_decode(struct slice bytes, struct placement_comman
     struct decoder in = decoder_make(bytes);
     struct placement_command command = {0};
     uint8_t version = decode_u8(&in);
-    if (!in.failed && version > PLACEMENT_COMMAND_VERSION) return STATUS_UNSUPPORTED;
+    if (version == 2 || version > PLACEMENT_COMMAND_VERSION) return STATUS_UNSUPPORTED;
     command.kind = (enum placement_command_kind)decode_u8(&in);
     if (in.failed || version == 0) return STATUS_CORRUPTION;
     switch (command.kind) {

@@ -8,7 +8,7 @@
  *   split keys   (varint length ‖ bytes)*
  *   node         node id varint ‖ uuid 16 bytes ‖ incarnation u64 ‖ address, version: varint length
  *                ‖ bytes ‖ synced sequence varint (version 1 has none: 0) ‖
- *                range version varint (versions 1 and 2 have none: 1) ‖
+ *                range version varint (version 1 has none: 1) ‖
  *                4: state u8 ‖ name, labels, and what its start said of both: varint length ‖
  *                bytes, each
  *   range        confirmed varint ‖ descriptor (messages.c)
@@ -299,7 +299,7 @@ static void load_node(struct placement_state *state, uint8_t record_version, str
     node.incarnation = decode_u64(in);
     struct slice address = decode_bytes(in), version = decode_bytes(in);
     if (record_version > 1) node.synced_sequence = decode_varint(in);
-    node.range_version = load_range_version(in, record_version > 2);
+    node.range_version = load_range_version(in, record_version > 1);
     if (record_version > 3) load_said(&node, in);
     uint64_t last = state->node_count ? state->nodes[state->node_count - 1].node_id : 0;
     if (!decoder_finished(in) || node.node_id <= last ||
@@ -355,6 +355,7 @@ static enum status load_record(struct placement_state *state, struct slice key,
         buf_assign(&state->split_keys, slice_make(in.at, decoder_left(&in)));
         break;
     case RECORD_NODE:
+        if (version == 2) return STATUS_UNSUPPORTED; /* no release wrote it */
         load_node(state, version, &in);
         break;
     case RECORD_RANGE:

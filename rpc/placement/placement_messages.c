@@ -80,7 +80,7 @@ static Flotilla__V1__PlacementReplica *add_replica(struct arena *arena, uint64_t
     flotilla__v1__placement_replica__init(replica);
     replica->replica_id = replica_id;
     replica->node_id = node_id;
-    replica->learner = role == PLACEMENT_LEARNER; /* all that earlier versions know */
+    replica->learner = role == PLACEMENT_LEARNER; /* for programs that read this field */
     replica->role = (Flotilla__V1__PlacementReplica__Role)role;
     return replica;
 }
@@ -128,13 +128,6 @@ static struct buf borrow(ProtobufCBinaryData bytes) {
     return (struct buf){.data = bytes.data, .len = bytes.len};
 }
 
-/* Whether it may be is placement_descriptor_valid's to say. */
-static enum placement_role read_role(const Flotilla__V1__PlacementReplica *replica) {
-    if (replica->role != FLOTILLA__V1__PLACEMENT_REPLICA__ROLE__UNSPECIFIED)
-        return (enum placement_role)replica->role;
-    return replica->learner ? PLACEMENT_LEARNER : PLACEMENT_VOTER;
-}
-
 enum status placement_descriptor_from_proto(const Flotilla__V1__PlacementDescriptor *from,
                                             struct placement_descriptor *ret) {
     if (!from || from->n_replicas > PLACEMENT_REPLICAS_MAX) return STATUS_INVALID;
@@ -151,7 +144,7 @@ enum status placement_descriptor_from_proto(const Flotilla__V1__PlacementDescrip
         to.replicas[i] = (struct placement_replica){
             .replica_id = from->replicas[i]->replica_id,
             .node_id = from->replicas[i]->node_id,
-            .role = read_role(from->replicas[i]),
+            .role = (enum placement_role)from->replicas[i]->role,
         };
     if (!placement_descriptor_valid(&to)) return STATUS_INVALID;
     *ret = to;

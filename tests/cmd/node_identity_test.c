@@ -106,6 +106,27 @@ Test(node_identity, of_version_1_counts_on_from_the_time) {
     buf_done(&error);
 }
 
+Test(node_identity, of_a_version_that_no_release_wrote_is_refused) {
+    struct storage_engine *engine = memory_engine_new();
+    struct storage_batch *batch = storage_batch_new(engine);
+    struct placement_identity loaded;
+    struct buf record = {0}, error = {0};
+    encode_u8(&record, 2);
+    encode_u64(&record, sample.cluster_id);
+    encode_u64(&record, sample.node_id);
+    buf_append(&record, slice_make(sample.uuid.bytes, sizeof(sample.uuid.bytes)));
+    encode_u64(&record, sample.starts);
+    encode_u64(&record, checksum64(slice_from_buf(&record)));
+    storage_batch_put(batch, STORAGE_META, slice_make("\0i", 2), slice_from_buf(&record));
+    cr_assert_eq(storage_write(engine, batch, STORAGE_SYNCED), STATUS_OK);
+    cr_expect_eq(node_identity_load(engine, &error, &loaded), STATUS_CORRUPTION);
+    cr_expect_gt(error.len, 0);
+    storage_batch_free(batch);
+    storage_close(engine);
+    buf_done(&record);
+    buf_done(&error);
+}
+
 /* Counting a start writes: an older copy that is refused and started again must not become younger
  * by that, or a supervisor brings it in. */
 Test(node_identity, of_a_refused_start_says_where_the_first_one_began) {

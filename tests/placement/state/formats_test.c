@@ -131,8 +131,8 @@ Test(placement_formats, registrations_of_older_programs_are_read) {
 #define BODY "\2" U64 "\5" UUID U64 "\1a\1v"
     struct placement_command command;
     cr_assert_eq(placement_command_decode(TEXT("\1" BODY), &command), STATUS_OK);
-    cr_assert_eq(placement_command_decode(TEXT("\2" BODY "\7"), &command), STATUS_OK);
-    cr_assert(command.registration.synced_sequence == 7 && command.registration.range_version == 1);
+    cr_assert(command.registration.synced_sequence == 0 && command.registration.range_version == 1);
+    cr_assert_eq(placement_command_decode(TEXT("\2" BODY "\7"), &command), STATUS_UNSUPPORTED);
     cr_assert_eq(placement_command_decode(TEXT("\0" BODY), &command), STATUS_CORRUPTION);
     cr_assert_eq(placement_command_decode(TEXT("\3" BODY "\7" OVER_U32), &command),
                  STATUS_CORRUPTION);
@@ -215,17 +215,22 @@ Test(placement_formats, records_of_all_versions_are_read) {
         {BORN, RANGE("\1", "\1", "\0\1m", "\1"), RANGE("\0", "\2", "\1m\0", "\1")},
         {RECORD("m", "\1\3\2" MEMBER("\1", "\0") MEMBER("\2", "\1n"))},
         {RECORD("o", "\1\4\1\1k\1v\2" RULE("\0\1m", "\1") RULE("\1m\0", "\3"))},
-        {UNBORN, NODE_1, NODE("\2", "\2", UUID_2, "\7")},
+        {UNBORN, NODE_1, NODE("\1", "\2", UUID_2, "")},
     };
     for (size_t i = 0; i < COUNT(good); i++) {
         cr_assert_eq(restore(good[i]), STATUS_OK, "state %zu", i);
         placement_state_check(&state);
     }
-    cr_assert(state.nodes[1].synced_sequence == 7 && state.nodes[1].range_version == 1);
+    cr_assert(state.nodes[1].synced_sequence == 0 && state.nodes[1].range_version == 1);
     placement_state_done(&state);
     placement_state_init(&state);
     cr_assert_eq(placement_state_restore(&state, slice_make(bytes.data, bytes.len - 1)),
                  STATUS_CORRUPTION);
+}
+
+Test(placement_formats, a_node_record_that_no_release_wrote_is_refused) {
+    cr_assert_eq(restore((struct record[4]){UNBORN, NODE("\2", "\1", UUID, "\7")}),
+                 STATUS_UNSUPPORTED);
 }
 
 Test(placement_formats, a_record_with_one_fault_is_refused) {
