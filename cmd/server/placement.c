@@ -53,65 +53,67 @@ struct placement_options {
 static const struct config_option placement_option_table[] = {
     PLACEMENT_KIND(
         "data-dir", CONFIG_PATH, data_dir, "",
-        "directory of this member's data; created when missing; required but for --backup"),
+        "directory of this member's data; created when missing; required except with --backup"),
     PLACEMENT_KIND("listen", CONFIG_LISTEN, daemon.listen, "127.0.0.1:7001",
-                   "address to serve on; port 0 takes a free one; 0.0.0.0 includes IPv6"),
+                   "address to serve on; port 0 picks a free port; 0.0.0.0 includes IPv6"),
     PLACEMENT_KIND("advertise", CONFIG_ADDRESS, advertise, "",
-                   "address at which others reach this member; default: the bound one, unless that "
-                   "is a wildcard such as 0.0.0.0"),
+                   "address at which others reach this member; if empty, the bound address, unless "
+                   "that is a wildcard such as 0.0.0.0"),
     PLACEMENT_KIND("join", CONFIG_ADDRESSES, join, "",
-                   "addresses of members that are there, comma-separated: take part in their "
-                   "cluster instead of founding one (first start only)"),
-    PLACEMENT_KIND(
-        "ca-dir", CONFIG_PATH, ca_dir, "",
-        "directory of the certificate authority, to sign for nodes that have a join token"),
+                   "addresses of existing members, comma-separated: join their cluster instead of "
+                   "creating one (first start only)"),
+    PLACEMENT_KIND("ca-dir", CONFIG_PATH, ca_dir, "",
+                   "directory of the certificate authority, to sign certificates for nodes that "
+                   "have a join token"),
     PLACEMENT_KIND("ready-file", CONFIG_PATH, daemon.ready_file, "",
                    "file to write the bound address to, once this member serves"),
     PLACEMENT_U64("replication-factor", replication_factor, "3", "replicas", 1,
-                  PLACEMENT_REPLICAS_MAX - 1, "replicas of each range; odd (first start only)"),
+                  PLACEMENT_REPLICAS_MAX - 1,
+                  "replicas of each range, an odd number (first start only)"),
     PLACEMENT_U64("birth-nodes", birth_nodes, "0", "nodes", 0, PLACEMENT_NODES_MAX,
-                  "nodes that must be alive before the ranges are made; 0: replication-factor "
-                  "(first start only)"),
+                  "nodes that must be up before the first ranges are created; 0: the replication "
+                  "factor (first start only)"),
     PLACEMENT_U64("initial-ranges", initial_ranges, "0", "ranges", 0, PLACEMENT_INITIAL_RANGES_MAX,
-                  "ranges at birth, cut evenly by the keys' first two bytes; 0: one, or as "
-                  "--split-keys says (first start only)"),
+                  "number of initial ranges, split evenly by the keys' first two bytes; 0: one, or "
+                  "as --split-keys says (first start only)"),
     PLACEMENT_KIND("split-keys", CONFIG_TEXT, split_keys, "",
-                   "keys to cut at instead, ascending, comma-separated; \\xHH for a byte, \\, for "
-                   "a comma (first start only)"),
+                   "keys at which to split the initial ranges instead, ascending, comma-separated; "
+                   "\\xHH for a byte, \\, for a comma (first start only)"),
     PLACEMENT_U64("timestamp-window-ms", timestamp_window_ms, "3000", "ms", 10, 3600000,
-                  "how far ahead the bound of the timestamps is persisted"),
-    PLACEMENT_U64("election-timeout-ms", election_timeout_ms, "150", "ms", 100, 60000,
-                  "silence after which members elect; drawn from once to twice this. It is also "
-                  "the leader's lease, so it must exceed a round trip and a sync"),
+                  "how far ahead the upper bound of the timestamps is persisted"),
+    PLACEMENT_U64(
+        "election-timeout-ms", election_timeout_ms, "150", "ms", 100, 60000,
+        "members start an election after a random silence of between one and two times this; it is "
+        "also the leader's lease, so it must exceed a round trip plus a sync"),
     PLACEMENT_U64("node-silence-ms", silence_ms, "3000", "ms", 100, 3600000,
-                  "a node not heard from for so long counts as down"),
+                  "a node that is silent for this long counts as down"),
+    PLACEMENT_KIND("replace-after", CONFIG_DURATION, replace_after, "10m",
+                   "replace the replicas of a node that has been silent for this long (500ms, 10s, "
+                   "10m, 2h); the setting `replace-after` overrides it"),
     PLACEMENT_KIND(
-        "replace-after", CONFIG_DURATION, replace_after, "10m",
-        "the replicas of a node that was silent for so long are replaced (500ms, 10s, 10m, "
-        "2h); the setting `replace-after` counts more"),
-    PLACEMENT_KIND("paused", CONFIG_WORDS, paused, "none",
-                   "schedulers that begin nothing until they are resumed: all, or names "
-                   "(`flotilla admin schedulers list` has them)"),
+        "paused", CONFIG_WORDS, paused, "none",
+        "schedulers that start paused: all, or names from `flotilla admin schedulers list`"),
     PLACEMENT_U64("node-heartbeat-ms", node_heartbeat_ms, "1000", "ms", 10, 60000,
-                  "how often nodes report themselves"),
+                  "how often nodes send heartbeats"),
     PLACEMENT_U64("token-lifetime-s", token_lifetime_s, "3600", "s", 2, 86400,
-                  "how long the token of a login by password lasts"),
-    PLACEMENT_KIND(
-        "trust-clock", CONFIG_BOOL, trust_clock, "false",
-        "this machine's clock is right although placement refused it as ahead; for one start only"),
+                  "lifetime of the token from a password login"),
+    PLACEMENT_KIND("trust-clock", CONFIG_BOOL, trust_clock, "false",
+                   "accept this machine's clock although placement refused it as too far ahead; "
+                   "use for one start only"),
     PLACEMENT_U64("min-free-bytes", min_free_bytes, "67108864", "bytes", 0, UINT64_C(1) << 50,
-                  "refuse to start with less free space on the disk"),
+                  "refuse to start with less free disk space than this"),
     PLACEMENT_KIND("backup", CONFIG_PATH, backup, "",
                    "write the state of the running placement to this file, and exit"),
     PLACEMENT_KIND("placement", CONFIG_ADDRESSES, placement, "",
-                   "members that --backup asks, comma-separated; default: --listen"),
+                   "with --backup: the members to ask, comma-separated; if empty, --listen"),
     PLACEMENT_KIND("restore", CONFIG_PATH, restore, "",
-                   "make an empty --data-dir the only member from this backup, and exit; all "
+                   "restore this backup into an empty --data-dir as the only member, and exit; all "
                    "former members must be gone"),
-    PLACEMENT_U64("restore-margin-ms", restore_margin_ms, "60000", "ms", 0, 86400000,
-                  "--restore: how far the lost members' clocks may have been ahead of this one"),
+    PLACEMENT_U64(
+        "restore-margin-ms", restore_margin_ms, "60000", "ms", 0, 86400000,
+        "with --restore: how far the lost members' clocks may have been ahead of this one"),
     PLACEMENT_KIND("json", CONFIG_BOOL, json, "false",
-                   "--backup, --restore: one line of JSON, no text"),
+                   "with --backup or --restore: print one line of JSON instead of text"),
     DAEMON_OPTIONS(struct placement_options),
     SECURITY_SERVER_OPTIONS(struct placement_options),
     COMMON_OPTIONS(struct placement_options),
@@ -119,12 +121,12 @@ static const struct config_option placement_option_table[] = {
 
 static const struct config_table placement_table = {
     .command = "placement",
-    .synopsis = "Runs the placement driver: it forms the cluster once enough nodes have "
-                "registered, gives out node ids and timestamps, and knows which node leads which "
-                "range. What a cluster is born with (replication factor, ranges) is fixed at the "
-                "first start; later starts read it from the data directory. Run 1, 3 or 5 members, "
-                "each with a directory and an address of its own: the first founds the cluster, "
-                "the others join it.",
+    .synopsis =
+        "Runs a member of the placement driver, which forms the cluster once enough nodes have "
+        "registered, hands out node ids and timestamps, and tracks which node leads which range. "
+        "The replication factor and the initial ranges are fixed at the first start; later starts "
+        "read them from the data directory. Run 1, 3 or 5 members, each with its own directory and "
+        "address: the first creates the cluster, and the others join it.",
     .examples =
         "  flotilla placement --insecure --data-dir p1\n"
         "  flotilla placement --insecure --data-dir p1 --initial-ranges 16\n"
@@ -157,11 +159,11 @@ static enum status prepare(void *ctx, struct buf *error) {
     storage_metrics_register();
     placement_metrics_register();
     if (options->restore[0] && (options->backup[0] || options->join[0])) {
-        buf_printf(error, "--restore founds a new group: leave out --backup and --join");
+        buf_printf(error, "--restore creates a new group: leave out --backup and --join");
         return STATUS_INVALID;
     }
     if (!options->data_dir[0] && !options->backup[0]) {
-        buf_printf(error, "--data-dir: required, but given nowhere; only --backup does without");
+        buf_printf(error, "--data-dir: required, but not given; only --backup works without it");
         return STATUS_INVALID;
     }
     if (options->join[0] || options->advertise[0]) {
@@ -177,7 +179,7 @@ static enum status prepare(void *ctx, struct buf *error) {
             !placement_settings_check(slice_from_text(settings[i].key),
                                       slice_from_text(settings[i].value), error))
             continue;
-        buf_printf(error, "%s--%s '%s' is none", error->len ? ": " : "", settings[i].key,
+        buf_printf(error, "%s--%s '%s' is not valid", error->len ? ": " : "", settings[i].key,
                    settings[i].value);
         return STATUS_INVALID;
     }
@@ -311,10 +313,10 @@ static void explain_unready(void *ctx, struct buf *reason) {
     struct placement_member_list list;
     placement_driver_members(process->driver, rpc_loop_now_us(process->daemon.loop), &list);
     if (process->daemon.state > DAEMON_SERVING)
-        buf_printf(reason, "draining: this member hands the lead over and stops");
+        buf_printf(reason, "draining: this member is handing over the leadership and will stop");
     else if (list.leader == 0 || (list.leader == list.self && !list.serves))
-        buf_printf(reason, "no placement leader: this member reaches no majority; start the others "
-                           "(`flotilla admin members list`), or check the network");
+        buf_printf(reason, "no placement leader: this member cannot reach a majority; start the "
+                           "others (`flotilla admin members list`), or check the network");
 }
 
 static void render_state(void *ctx, struct buf *out) {
@@ -427,7 +429,7 @@ static int cmd_placement(const struct command_args *args) {
 
 const struct command command_placement = {
     .name = "placement",
-    .help = "placement driver: cluster birth, node ids, timestamps, range map",
+    .help = "run a member of placement: range map, timestamps, balancing",
     .run = cmd_placement,
     .table = &placement_table,
 };

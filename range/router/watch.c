@@ -5,9 +5,9 @@
 
 const char *router_interval_problem(const struct router_interval *interval) {
     if (interval->start.len > TXN_BOUND_BYTES_MAX || interval->end.len > TXN_BOUND_BYTES_MAX)
-        return "a bound of an interval has 4097 bytes at most";
+        return "a bound of an interval may have at most 4097 bytes";
     if (interval->end.len > 0 && slice_compare(interval->start, interval->end) >= 0)
-        return "an interval's end is not behind its start";
+        return "an interval's end must come after its start";
     return NULL;
 }
 
@@ -134,7 +134,7 @@ static void on_answer(struct piece *piece, const struct router_reply *reply) {
     if (answer->event_count > 0) piece->wait_us = ROUTER_WATCH_WAIT_US_MIN;
     if (answer->compacted) {
         end(watch, answer->position.after,
-            SLICE_LITERAL("what happened since then is forgotten by now"));
+            SLICE_LITERAL("the changes since that version are no longer retained"));
         return;
     }
     if (!slice_equal(reply->resume, slice_from_buf(&piece->end))) {

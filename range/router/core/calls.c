@@ -186,7 +186,7 @@ static void describe_no_leader(struct buf *out, const struct router_call *call,
                    route->silent_node);
     else
         buf_printf(out, route->searching && route->rounds == 0
-                            ? ": its leader was still being looked for"
+                            ? ": its leader had not been found yet"
                             : ": no leader elected");
     buf_printf(out, "; replicas");
     describe_nodes(out, range);
@@ -234,9 +234,9 @@ static enum router_code describe_obstacle(const struct router_part *part, struct
 
 static const char *uncertain_advice(const struct router_call *call) {
     if (call->op == ROUTER_CHANGE_REPLICAS)
-        return "; the outcome is unknown: the range's replicas tell";
+        return "; the outcome is unknown: check the range's replicas";
     if (call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE)
-        return "; the outcome is unknown: ask again, or look at the ranges";
+        return "; the outcome is unknown: try again, or check the ranges";
     return call->has_request_id ? "; the outcome is unknown: retry with the same request id"
                                 : "; the outcome is unknown: it may or may not have been written "
                                   "(a request id would make a retry safe)";

@@ -22,7 +22,7 @@ static bool acquires(const struct range_claim *claim) {
 static bool check_keys(struct router_call *call, const struct router_request *request) {
     struct buf error = {0};
     if (request->key_count == 0 || request->key_count > RANGE_GET_KEYS_MAX) {
-        buf_printf(&error, "%u keys are asked for; a request has 1 to %u", request->key_count,
+        buf_printf(&error, "%u keys were requested; a request takes 1 to %u", request->key_count,
                    RANGE_GET_KEYS_MAX);
     }
     for (uint32_t i = 0; error.len == 0 && i < request->key_count; i++) {

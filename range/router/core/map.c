@@ -88,7 +88,8 @@ void router_learn_halves(struct router *router, uint64_t node_id, const struct r
  * and that placement does not know is not worth waiting for. */
 void router_on_no_range(struct router *router, uint64_t range_id) {
     struct buf text = {0};
-    buf_printf(&text, "range %" PRIu64 " does not exist; flotilla admin status has those that do",
+    buf_printf(&text,
+               "range %" PRIu64 " does not exist; `flotilla admin ranges` lists those that do",
                range_id);
     LIST_FOR_EACH_SAFE (link, &router->unrouted) {
         struct router_part *part = CONTAINER_OF(link, struct router_part, link);

@@ -7,7 +7,7 @@
 bool router_change_begin(struct router_call *call, const struct router_request *request) {
     if (request->change_count == 0 || request->change_count > RANGE_REPLICAS_MAX) {
         router_call_fail(call, ROUTER_INVALID,
-                         SLICE_LITERAL("one step changes 1 to 16 of a range's replicas"));
+                         SLICE_LITERAL("one step can change 1 to 16 of a range's replicas"));
         return false;
     }
     size_t bytes = request->change_count * sizeof(*call->changes);

@@ -7,8 +7,8 @@
 bool router_split_begin(struct router_call *call, const struct router_request *request) {
     if (request->split_key.len == 0 || request->split_key.len > TXN_KEY_BYTES_MAX) {
         struct buf text = {0};
-        buf_printf(&text, "a range begins at a key of 1 to %u bytes, not of %zu", TXN_KEY_BYTES_MAX,
-                   request->split_key.len);
+        buf_printf(&text, "a range must begin at a key of 1 to %u bytes, not %zu",
+                   TXN_KEY_BYTES_MAX, request->split_key.len);
         router_call_fail(call, ROUTER_INVALID, slice_from_buf(&text));
         buf_done(&text);
         return false;

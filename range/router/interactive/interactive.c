@@ -78,18 +78,18 @@ static bool goes_on(struct router_txn *txn) {
     ASSERT_CMP(txn->call, ==, CALL_NONE);
     if (is_open(txn) && txn->port.now_us(txn->port.ctx) >= txn->deadline_us)
         end(txn, ROUTER_TXN_DEADLINE,
-            SLICE_LITERAL("the transaction's deadline passed; it may be given up to 5 minutes"));
+            SLICE_LITERAL("the transaction's deadline passed; it can be set to at most 5 minutes"));
     return is_open(txn);
 }
 
 static const char *check_options(const struct router_txn_options *options) {
     if ((unsigned)options->priority > TXN_PRIORITY_HIGH)
-        return "the priority is low, normal or high";
+        return "the priority must be low, normal or high";
     if (options->timeout_us > ROUTER_TXN_TIMEOUT_US_MAX)
-        return "a transaction may be given up to 5 minutes";
+        return "a transaction's deadline can be at most 5 minutes";
     if (options->request_id.len > TXN_REQUEST_ID_BYTES_MAX ||
         (options->request_id.len == 0 && !options->read_only))
-        return "a transaction's request id has 1 to 64 bytes";
+        return "a transaction's request id must have 1 to 64 bytes";
     return NULL;
 }
 
@@ -169,8 +169,8 @@ static void end_too_large(struct router_txn *txn) {
     if (is_open(txn))
         end(txn, ROUTER_TXN_TOO_LARGE,
             SLICE_LITERAL(
-                "a transaction has up to 10000 keys, of 10 MiB with their values; "
-                "each further write of a key counts again. Divide it, or begin it read-only"));
+                "a transaction is limited to 10000 keys, and to 10 MiB with their values; each "
+                "further write of a key counts again. Split it up, or begin it read-only"));
 }
 
 static bool charge(struct router_txn *txn, size_t bytes, bool paired) {
@@ -194,8 +194,8 @@ static bool check_command(struct router_txn *txn, const struct txn_command *comm
 static bool may_write(struct router_txn *txn) {
     if (goes_on(txn) && txn->options.read_only)
         end(txn, ROUTER_TXN_INVALID,
-            SLICE_LITERAL("a transaction that was begun read-only, or at a timestamp, neither "
-                          "writes nor reads for update"));
+            SLICE_LITERAL("a transaction that was begun read-only, or at a timestamp, cannot write "
+                          "or read for update"));
     return is_open(txn);
 }
 
@@ -373,8 +373,9 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
     else if (reply->code != ROUTER_OK)
         end_waiting(txn, router_txn_state_of_failure(reply->code), reply->text);
     else if (!router_lock_set_take(&txn->locks, &txn->port, reply))
-        end_waiting(txn, ROUTER_TXN_CONFLICT,
-                    SLICE_LITERAL("its holder waits too, which may be a deadlock; " RUN_AGAIN));
+        end_waiting(
+            txn, ROUTER_TXN_CONFLICT,
+            SLICE_LITERAL("its holder is waiting too, which may be a deadlock; " RUN_AGAIN));
     acquire(txn);
 }
 
@@ -425,7 +426,7 @@ void router_txn_write(struct router_txn *txn, const struct txn_op *op) {
 void router_txn_roll_back_to(struct router_txn *txn, uint64_t savepoint) {
     if (!goes_on(txn)) return;
     if (savepoint > txn->writes.serial)
-        end(txn, ROUTER_TXN_INVALID, SLICE_LITERAL("that is no savepoint of this transaction"));
+        end(txn, ROUTER_TXN_INVALID, SLICE_LITERAL("that is not a savepoint of this transaction"));
     else
         router_buffer_drop_after(&txn->writes, savepoint);
 }
@@ -446,16 +447,18 @@ static void end_refused(struct router_txn *txn, const struct txn_outcome *outcom
         state = ROUTER_TXN_CONFLICT;
         if (outcome->index < command->guard_count)
             txn->outcome.key = command->guards[outcome->index].key;
-        buf_printf(&text, "conflict at key %s: %s; " RUN_AGAIN, log_bytes(txn->outcome.key),
-                   outcome->result == TXN_REFUSED_GUARD
-                       ? "it, or an interval from it on, was written after the snapshot"
-                       : "the snapshot is older than the nodes' --retention-s");
+        buf_printf(
+            &text, "conflict at key %s: %s; " RUN_AGAIN, log_bytes(txn->outcome.key),
+            outcome->result == TXN_REFUSED_GUARD
+                ? "it, or a key in an interval that starts at it, was written after the snapshot"
+                : "the snapshot is older than the nodes' --retention-s");
     } else if (outcome->result == TXN_REFUSED_WORK) {
         state = ROUTER_TXN_TOO_LARGE;
         buf_printf(&text, "%s", txn_result_text(outcome->result));
     } else if (outcome->result == TXN_REFUSED_REQUEST_ID_REUSED) {
-        buf_printf(&text, "the request id is used up, by another write or by the question for its "
-                          "status; take a new one");
+        buf_printf(
+            &text,
+            "the request id is used up, by another write or by a status query; use a new one");
     } else {
         if (outcome->index < command->op_count) txn->outcome.key = command->ops[outcome->index].key;
         buf_printf(&text, "key %s: %s", log_bytes(txn->outcome.key),

@@ -49,13 +49,13 @@ static void on_probed(void *ctx, const struct router_reply *reply) {
     struct router_txn_outcome outcome = {.state = ROUTER_TXN_UNKNOWN};
     struct buf text = {0};
     if (reply->code != ROUTER_OK) {
-        buf_printf(&text, "the question for the status failed: ");
+        buf_printf(&text, "the status query failed: ");
         buf_append(&text, reply->text);
     } else if (reply->outcome->result == TXN_DONE) {
         outcome.state = ROUTER_TXN_COMMITTED;
         outcome.commit_ts = reply->outcome->commit_ts;
     } else if (reply->outcome->result == TXN_REFUSED_REQUEST_ID_REUSED) {
-        buf_printf(&text, "the anchor's leader cannot tell the status; upgrade it");
+        buf_printf(&text, "the anchor's leader cannot report the status; upgrade it");
     } else if (!inquiry->inserts) {
         inquiry->inserts = true;
         send_probe(inquiry);
@@ -81,8 +81,8 @@ void router_txn_status(const struct router_port *port, struct slice request_id, 
         anchor.len > TXN_KEY_BYTES_MAX) {
         const struct router_txn_outcome outcome = {
             .state = ROUTER_TXN_INVALID,
-            .text = SLICE_LITERAL("the status is asked for by a request id of 1 to 64 bytes and an "
-                                  "anchor of 1 to 4096")};
+            .text = SLICE_LITERAL(
+                "a status query needs a request id of 1 to 64 bytes and an anchor of 1 to 4096")};
         done(ctx, &outcome);
         return;
     }

@@ -174,7 +174,7 @@ void router_buffer_overlay(const struct router_write_buffer *buffer,
     reply->row_count = page.row_count;
     if (page.no_number.len == 0) return;
     struct buf text = {0};
-    buf_printf(&text, "the transaction's adds to key %s give no number of 64 bits",
+    buf_printf(&text, "the transaction's adds to key %s do not give a 64-bit number",
                log_bytes(page.no_number));
     *reply = (struct router_reply){.code = ROUTER_INVALID,
                                    .text = arena_copy(arena, slice_from_buf(&text))};

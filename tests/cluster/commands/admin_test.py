@@ -177,7 +177,7 @@ class Admin(unittest.TestCase):
         code, _, err = admin("transfer", "--range", 99, "--to-node", 1, "--timeout-ms", 10000)
         self.assertEqual(code, 1)
         self.assertIn("range 99 does not exist", err)
-        self.assertIn("flotilla admin status has those that do", err)
+        self.assertIn("`flotilla admin ranges` lists those that do", err)
 
     def test_status_without_placement(self):
         address = f"127.0.0.1:{cluster.free_port()}"

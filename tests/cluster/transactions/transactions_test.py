@@ -200,7 +200,7 @@ class Programs(unittest.TestCase):
     def test_ten_thousand_keys_and_no_more(self):
         puts = "".join(f"put wide/{i} 1\n" for i in range(10000))
         self.assertEqual(finish(shell("--timeout-ms", "60000"), puts + "commit\n")[0], 0)
-        self.assertIn("up to 10000", finish(shell(), puts + "put wider 1\ncommit\n")[1])
+        self.assertIn("limited to 10000", finish(shell(), puts + "put wider 1\ncommit\n")[1])
 
     def test_shell_names_a_conflict(self):
         process = shell()

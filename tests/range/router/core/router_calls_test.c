@@ -41,7 +41,7 @@ Test(router_calls, an_unanswered_change_is_unknown_and_anything_else_timed_out) 
                        "): node 1 has not answered", __LINE__);
             cr_assert(!strstr(result->text, "changed"));
             if (op == ROUTER_SPLIT || op == ROUTER_MERGE)
-                ENDED(result, UNKNOWN, "look at the ranges");
+                ENDED(result, UNKNOWN, "check the ranges");
         }
     }
 }

@@ -256,6 +256,6 @@ Test(router_ranges, says_that_a_range_does_not_exist) {
     fake_run(&fake, began_us + FAKE_SECOND);
     cr_assert(answer.times == 1 && answer.code == ROUTER_INVALID, "%s", answer.text);
     cr_assert_str_eq(answer.text,
-                     "range 99 does not exist; flotilla admin status has those that do");
+                     "range 99 does not exist; `flotilla admin ranges` lists those that do");
     fake_done(&fake);
 }

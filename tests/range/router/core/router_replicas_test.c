@@ -123,7 +123,7 @@ Test(router_replicas, a_change_that_nobody_answered_is_unknown) {
     submit_change(&fake, 1, &answer);
     fake_run(&fake, fake.now_us + 10 * FAKE_SECOND);
     cr_assert(answer.times == 1 && answer.code == ROUTER_UNKNOWN, "%s", answer.text);
-    cr_assert(strstr(answer.text, "unknown: the range's replicas tell"), "%s", answer.text);
+    cr_assert(strstr(answer.text, "unknown: check the range's replicas"), "%s", answer.text);
     fake_done(&fake);
 }
 
