@@ -55,7 +55,7 @@ Test(bench_roof, peer_that_ends_is_told) {
     struct roof_peer peer = {0};
     struct buf error = {0};
     cr_assert_eq(roof_peer_start(&peer, serve_nothing, &error), STATUS_IO);
-    cr_assert(has_text(&error, "ended before it served"));
+    cr_assert(has_text(&error, "exited before it served"));
     cr_assert_eq(peer.pid, 0);
     buf_done(&error);
 }

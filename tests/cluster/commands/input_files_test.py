@@ -54,7 +54,7 @@ class InputFiles(unittest.TestCase):
     def test_a_wrong_statement_is_named_with_its_line(self):
         for text, said in (
                 (b"add wrong/b x\n", r"line 2: add wrong/b x: not a whole number"),
-                (b"pu wrong/b 1\n", r"line 2: 'pu' is no statement"),
+                (b"pu wrong/b 1\n", r"line 2: 'pu' is not a statement"),
                 (b"put wrong/b " + b"x" * (4 << 20) + b"\n", r"line 2: it is longer than")):
             code, _, err = self.dev.run("txn", stdin=b"put wrong/a 1\n" + text + b"commit\n")
             self.assertEqual(code, USAGE, err)

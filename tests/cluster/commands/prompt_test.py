@@ -54,7 +54,7 @@ class Shell(unittest.TestCase):
         self.assertIn("done", prompt.enter("put 'a key' \"grüß \\\"dich\\\"\"  # a comment"))
         self.assertEqual(self.dev.run("get", "a key")[1].decode(), 'grüß "dich"\n')
         self.assertIn("no key", prompt.enter("get nothing"))
-        self.assertIn("a ' is open", prompt.enter("get 'a key"))
+        self.assertIn("a ' is not closed", prompt.enter("get 'a key"))
         self.assertIn("127.0.0.1:1", prompt.enter("get nothing --router 127.0.0.1:1"))
         self.assertIn("node", prompt.enter("flotilla admin nodes").lower())
         prompt.type("\x04")

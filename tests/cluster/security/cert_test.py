@@ -82,7 +82,7 @@ class Cert(unittest.TestCase):
         before = files()
         for line, code, text in [
                 ("create-ca --ca-dir ca", 1, "already"),
-                ("create-client bob --ca-dir ca --certs-dir ada", 1, "is of user:ada"),
+                ("create-client bob --ca-dir ca --certs-dir ada", 1, "belongs to user:ada"),
                 ("create-client ada --ca-dir other --certs-dir ada", 2, "another authority"),
                 ("create-node user:root --ca-dir ca --certs-dir x", 2, "must be placement"),
                 ("create-node router --ca-dir ca --certs-dir x --hosts a,URI:placement:", 2, "DNS name"),

@@ -438,7 +438,7 @@ Test(range_members, refuses_what_makes_no_sense) {
     } wishes[] = {
         {0, {{0}}, "names 1 to 16"},
         {1, {{RANGE_ADD_LEARNER, 2}}, "node 2 has a replica already"},
-        {1, {{RANGE_ADD_LEARNER, 0}}, "node 0 is no node"},
+        {1, {{RANGE_ADD_LEARNER, 0}}, "node 0 is not a valid node id"},
         {1, {{RANGE_PROMOTE, 4}}, "node 4 has no replica"},
         {1, {{RANGE_PROMOTE, 1}}, "node 1 has a voter already"},
         {1, {{RANGE_REMOVE, 9}}, "node 9 has no replica"},
