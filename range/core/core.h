@@ -210,8 +210,7 @@ struct range_replica {
     struct range_replica_transfer *transfer;   /* peers/ */
     struct range_replica_waking *waking;
     struct range_replica_lock_waits *lock_waits; /* locks/ */
-    struct range_update_locks *update_locks;
-    struct range_replica_reads *reads; /* read/ */
+    struct range_replica_reads *reads;           /* read/ */
     struct range_replica_effects *effects;
     struct range_replica_watches *watches;
     struct range_replica_comparing *comparing;   /* compare/ */

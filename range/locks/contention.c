@@ -24,10 +24,12 @@ static void encode_wait(struct buf *out, const struct range_pending *pending) {
     buf_append(out, range_item_bytes(pending->lock));
 }
 
-static void encode_waits(struct buf *out, const struct list_node *waiting, uint32_t *count) {
-    LIST_FOR_EACH (link, waiting) {
-        if ((*count)++ >= RANGE_CONTENTION_WAITS_MAX) break;
-        encode_wait(out, range_pending_of(link));
+static void encode_waits(struct buf *out, const struct list_node *all, uint32_t *count) {
+    LIST_FOR_EACH (node, all) {
+        LIST_FOR_EACH (link, &CONTAINER_OF(node, struct range_waiters, in_worker)->requests) {
+            if ((*count)++ >= RANGE_CONTENTION_WAITS_MAX) return;
+            encode_wait(out, range_pending_of(link));
+        }
     }
 }
 
@@ -36,15 +38,8 @@ void range_contention_publish(struct range_worker *worker) {
     uint32_t count = 0;
     if (range_pending_lock_wait_count(worker) == 0 && worker->lock_waits->published.len == 0)
         return;
-    LIST_FOR_EACH (node, &worker->lock_waits->waited) {
-        struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_lock_waits, in_waited);
-        encode_waits(&waits, &replica->lock_waits->waiting, &count);
-    }
-    LIST_FOR_EACH (node, &worker->lock_waits->claimed) {
-        struct range_update_locks *locks =
-            CONTAINER_OF(node, struct range_update_locks, in_claimed);
-        encode_waits(&waits, &locks->waiting, &count);
-    }
+    encode_waits(&waits, &worker->lock_waits->behind_locks, &count);
+    encode_waits(&waits, &worker->lock_waits->behind_claims, &count);
     ASSERT(pthread_mutex_lock(&worker->published_lock) == 0);
     buf_done(&worker->lock_waits->published);
     worker->lock_waits->published = waits;

@@ -1,30 +1,37 @@
-/* The state of locks/, and what its files ask of each other. */
+/* The state of locks/, and what its files ask of each other.
+ *
+ * A request waits behind one of two kinds of holder. Claims (update_locks.c) take turns in the
+ * queue of their key. Locks of transactions (lock_wait.c) have no queue: the log grants them, and
+ * they may be shared or span an interval, so their waiters only learn when to try again. */
 #ifndef FLOTILLA_RANGE_LOCKS_INTERNAL_H
 #define FLOTILLA_RANGE_LOCKS_INTERNAL_H
 
 #include "range/locks/locks.h"
+#include "txn/locks/wait_queue.h"
+
+/* The pending requests of a replica that wait behind one kind of holder, in the order of waking. */
+struct range_waiters {
+    struct range_replica *replica;
+    struct list_node requests;
+    struct list_node in_worker; /* in the worker's list of the same name, while ticks concern it */
+};
+
+struct range_replica_lock_waits {
+    struct range_waiters behind_locks, behind_claims;
+    struct txn_wait_table claims;
+    struct list_node expiring; /* the same claims, in the order in which they expire */
+    uint64_t orphans_due_us;   /* from when on orphans may be named again */
+};
+
+struct range_worker_lock_waits {
+    struct list_node behind_locks, behind_claims; /* struct range_waiters */
+    struct buf published; /* for operators (contention.c); under worker->published_lock */
+};
 
 /* ---- contention.c ---- */
 
 /* At each tick. */
 void range_contention_publish(struct range_worker *worker);
-
-/* ---- lock_wait.c ---- */
-
-/* Of a replica. */
-struct range_replica_lock_waits {
-    struct range_replica *replica;
-    struct list_node waiting;   /* pending requests, as they came */
-    struct list_node in_waited; /* worker->lock_waits->waited */
-    uint64_t orphans_due_us;    /* from when on they may be named again */
-};
-
-/* Of a worker. */
-struct range_worker_lock_waits {
-    struct list_node waited;  /* replicas */
-    struct list_node claimed; /* replicas that have locks for update */
-    struct buf published;     /* for operators (contention.c); under worker->published_lock */
-};
 
 /* ---- orphans.c ---- */
 
@@ -35,15 +42,7 @@ void range_orphans_append(struct range_store *store, const struct range_descript
 
 /* ---- update_locks.c ---- */
 
-/* Of a replica. */
-struct range_update_locks {
-    struct range_replica *replica;
-    struct bytesmap queues;      /* by key; none is empty */
-    struct list_node claims;     /* in the order in which they expire */
-    struct list_node waiting;    /* pending requests: writes, then claims */
-    struct list_node in_claimed; /* worker->lock_waits->claimed */
-};
-
+void range_update_locks_tick(struct range_worker *worker);
 /* Forgets all claims, and refuses who waits. */
 void range_update_locks_drop(struct range_replica *replica, enum range_reply_code code);
 

@@ -68,20 +68,18 @@ void range_lock_refuse(struct range_pending *pending, struct slice detail) {
 }
 
 /* `detail` outlives the request. */
-static void wait(struct range_pending *pending, struct slice detail,
-                 enum range_pending_state state) {
-    struct range_replica *replica = pending->replica;
-    struct range_worker *worker = replica->worker;
-    pending->state = state;
+static void wait(struct range_pending *pending, struct slice detail) {
+    struct range_worker *worker = pending->replica->worker;
+    struct range_waiters *waiters = &pending->replica->lock_waits->behind_locks;
     if (!range_pending_begin_wait(pending, detail)) {
         range_lock_refuse(pending, detail);
         return;
     }
     pending->since_us = worker->now_us;
-    list_push_back(&replica->lock_waits->waiting, &pending->link);
+    list_push_back(&waiters->requests, &pending->link);
     metric_add(&metric_range_lock_waits_total, 1);
-    if (list_empty(&replica->lock_waits->in_waited))
-        list_push_back(&worker->lock_waits->waited, &replica->lock_waits->in_waited);
+    if (list_empty(&waiters->in_worker))
+        list_push_back(&worker->lock_waits->behind_locks, &waiters->in_worker);
 }
 
 static bool is_older(uint64_t age, const struct txn_id *id, const struct txn_lock *lock) {
@@ -114,7 +112,7 @@ void range_lock_wait_command(struct range_pending *pending, struct slice command
         again->arrived_us = pending->arrived_us;
         again->admitted_us = pending->admitted_us;
         again->has_request_id = pending->has_request_id;
-        wait(again, detail, RANGE_PENDING_LOCKED_COMMAND);
+        wait(again, detail);
     }
     range_stages_answered(pending);
     range_overload_answer(pending);
@@ -128,7 +126,8 @@ void range_lock_wait_read(struct range_pending *pending, const struct txn_lock *
     struct buf detail = {0};
     txn_lock_encode(&detail, lock);
     list_remove(&pending->link);
-    wait(pending, slice_from_buf(&detail), RANGE_PENDING_LOCKED_READ);
+    pending->state = RANGE_PENDING_LOCKED_READ;
+    wait(pending, slice_from_buf(&detail));
     buf_done(&detail);
 }
 
@@ -149,7 +148,7 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
     const struct txn_part *part = command->part;
     uint32_t barriers = 0;
     if (part->phase != TXN_PREWRITE) return false;
-    LIST_FOR_EACH (link, &replica->lock_waits->waiting) {
+    LIST_FOR_EACH (link, &replica->lock_waits->behind_locks.requests) {
         const struct range_pending *pending = range_pending_of(link);
         if (pending->state != RANGE_PENDING_LOCKED_COMMAND) continue;
         if (barriers++ == BARRIERS_MAX) break;
@@ -225,10 +224,11 @@ static void follow_holder(struct range_pending *pending, const struct txn_lock *
 
 void range_lock_wait_look(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
-    if (list_empty(&replica->lock_waits->waiting)) return;
+    struct range_waiters *waiters = &replica->lock_waits->behind_locks;
+    if (list_empty(&waiters->requests)) return;
     struct taken taken = {.count = 0};
     arena_reset(&worker->arena);
-    LIST_FOR_EACH_SAFE (link, &replica->lock_waits->waiting) {
+    LIST_FOR_EACH_SAFE (link, &waiters->requests) {
         struct range_pending *pending = range_pending_of(link);
         struct txn_lock lock = range_pending_awaited(pending), holder;
         if (find_holder(pending, &lock, &holder)) {
@@ -243,7 +243,7 @@ void range_lock_wait_look(struct range_replica *replica) {
         }
         go_on(pending);
     }
-    if (list_empty(&replica->lock_waits->waiting)) list_remove(&replica->lock_waits->in_waited);
+    if (list_empty(&waiters->requests)) list_remove(&waiters->in_worker);
 }
 
 /* A step of a transaction stays: its coordinator would send it again at once. */
@@ -254,17 +254,18 @@ static bool is_out_of_time(const struct range_pending *pending) {
 
 /* Who has waited for long says whose lock it is: its owner may be gone. */
 void range_lock_wait_tick(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->lock_waits->waited) {
-        struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_lock_waits, in_waited);
-        range_lock_wait_look(replica);
-        LIST_FOR_EACH_SAFE (link, &replica->lock_waits->waiting) {
+    range_update_locks_tick(worker);
+    LIST_FOR_EACH_SAFE (node, &worker->lock_waits->behind_locks) {
+        struct range_waiters *waiters = CONTAINER_OF(node, struct range_waiters, in_worker);
+        range_lock_wait_look(waiters->replica);
+        LIST_FOR_EACH_SAFE (link, &waiters->requests) {
             struct range_pending *pending = range_pending_of(link);
             if (worker->now_us < pending->since_us + RANGE_LOCK_PATIENCE_US &&
                 !is_out_of_time(pending))
                 continue;
             range_lock_refuse(pending, range_item_bytes(pending->lock));
         }
-        if (list_empty(&replica->lock_waits->waiting)) list_remove(&replica->lock_waits->in_waited);
+        if (list_empty(&waiters->requests)) list_remove(&waiters->in_worker);
     }
     metric_set(&metric_range_locks, (int64_t)txn_locks_count(worker->store->locks));
     range_contention_publish(worker);
@@ -272,13 +273,20 @@ void range_lock_wait_tick(struct range_worker *worker) {
 
 void range_lock_wait_refuse_all(struct range_replica *replica, enum range_reply_code code) {
     range_update_locks_drop(replica, code);
-    range_pending_refuse_all(&replica->lock_waits->waiting, code);
-    list_remove(&replica->lock_waits->in_waited);
+    range_pending_refuse_all(&replica->lock_waits->behind_locks.requests, code);
+    list_remove(&replica->lock_waits->behind_locks.in_worker);
 }
 
 /* ---- with the life and the role of the replica ---- */
 
+static void init_waiters(struct range_waiters *waiters, struct range_replica *replica) {
+    waiters->replica = replica;
+    list_init(&waiters->requests);
+    list_init(&waiters->in_worker);
+}
+
 void range_lock_wait_attach(struct range_replica *replica) {
-    list_init(&replica->lock_waits->waiting);
-    list_init(&replica->lock_waits->in_waited);
+    init_waiters(&replica->lock_waits->behind_locks, replica);
+    init_waiters(&replica->lock_waits->behind_claims, replica);
+    list_init(&replica->lock_waits->expiring);
 }

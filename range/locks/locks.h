@@ -45,8 +45,5 @@ void range_update_locks_claim(struct range_pending *pending, const struct range_
 /* Takes a pending command, which is in no list: it is proposed, now or later, or refused as LOCKED.
  */
 void range_update_locks_write(struct range_pending *pending, const struct txn_command *command);
-void range_update_locks_tick(struct range_worker *worker);
-
-void range_update_locks_attach(struct range_replica *replica);
 
 #endif

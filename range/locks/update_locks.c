@@ -1,5 +1,5 @@
-/* Locks for update: a queue of claims per key, in the leader's memory alone. The first claim holds
- * the lock. Other claims and other writes wait; reads do not.
+/* Locks for update: a queue of claims per key (txn/locks/wait_queue.h), in the leader's memory
+ * alone. The first claim holds the lock. Other claims and other writes wait; reads do not.
  *
  * They spare transactions their conflicts, and safety does not rest on them: the guards of the
  * commit see to that. So they are dropped whenever the leader or the span changes.
@@ -9,7 +9,7 @@
  * Deadlocks. A transaction that holds locks gives way when the holder that it would wait for is
  * blocked itself and outranks it (cautious waiting, Hsu and Zhang 1992, with ranks). In a cycle all
  * are blocked, so its lowest member gives way. A prewrite has locks elsewhere, and never waits:
- * its router claims the keys for it (range/router/coordinator/write_claims.c).
+ * its router claims the keys for it (range/router/coordinator/key_wait.h).
  *
  * A request waits for RANGE_CLAIM_PATIENCE_US at most, and is then sent again. */
 #include "range/locks/internal.h"
@@ -21,18 +21,10 @@
 #include "range/requests/requests.h"
 #include "txn/status_probe.h"
 
-struct queue {
-    struct bytesmap_node by_key;
-    struct list_node claims; /* the holder, then by priority, then as they came */
-    uint32_t length, writes; /* all its claims; those for a write */
-    uint8_t key[];
-};
-
 struct claim {
-    struct list_node in_queue, in_replica;
-    struct queue *queue;
+    struct txn_waiter waiter; /* the higher its priority, the lower its rank */
+    struct list_node in_expiring;
     struct txn_id id; /* of its attempt */
-    int32_t priority;
     uint64_t age, since_us, expires_us;
     bool granted; /* it is the first, and its transaction was told */
     bool blocked, for_write;
@@ -50,11 +42,11 @@ static struct txn_id id_of(const struct range_claim *asked) {
 }
 
 static struct claim *claim_at(const struct list_node *link) {
-    return CONTAINER_OF(link, struct claim, in_queue);
+    return CONTAINER_OF(link, struct claim, waiter.link);
 }
 
-static struct claim *holder_of(const struct queue *queue) {
-    return claim_at(queue->claims.next);
+static struct claim *holder_of(const struct txn_wait_queue *queue) {
+    return CONTAINER_OF(txn_wait_holder(queue), struct claim, waiter);
 }
 
 /* If the claims of writes kept writes out, those would claim too, and the queue would never end. */
@@ -62,102 +54,80 @@ static bool excludes_writes(const struct claim *holder) {
     return holder->granted && !holder->for_write;
 }
 
-static struct queue *find_queue(const struct range_replica *replica, struct slice key) {
-    struct bytesmap_node *node = bytesmap_get(&replica->update_locks->queues, key);
-    return node ? CONTAINER_OF(node, struct queue, by_key) : NULL;
-}
-
-static struct claim *find_claim(const struct queue *queue, const struct txn_id *id) {
+static struct claim *find_claim(const struct txn_wait_queue *queue, const struct txn_id *id) {
     if (!queue) return NULL;
-    LIST_FOR_EACH (link, &queue->claims)
+    LIST_FOR_EACH (link, &queue->waiters)
         if (txn_id_equal(&claim_at(link)->id, id)) return claim_at(link);
     return NULL;
 }
 
 static size_t claim_bytes(struct slice key) {
-    return sizeof(struct claim) + sizeof(struct queue) + key.len;
-}
-
-static struct queue *add_queue(struct range_replica *replica, struct slice key) {
-    struct range_update_locks *locks = replica->update_locks;
-    struct queue *queue = memory_zalloc(sizeof(*queue) + key.len);
-    memcpy(queue->key, key.data, key.len);
-    list_init(&queue->claims);
-    bytesmap_put(&locks->queues, &queue->by_key, slice_make(queue->key, key.len));
-    if (list_empty(&locks->in_claimed))
-        list_push_back(&replica->worker->lock_waits->claimed, &locks->in_claimed);
-    return queue;
+    return sizeof(struct claim) + sizeof(struct txn_wait_queue) + key.len;
 }
 
 /* Writes get half of it. One without a claim tries again, but a transaction would fail. */
-static bool has_room_for(const struct range_store *store, const struct queue *queue,
+static bool has_room_for(const struct range_store *store, const struct txn_wait_queue *queue,
                          const struct range_claim *asked) {
     size_t bytes_max = asked->for_write ? RANGE_CLAIM_BYTES_MAX / 2 : RANGE_CLAIM_BYTES_MAX;
     if (atomic_load(&store->claim_bytes) >= bytes_max) return false;
-    if (!queue) return true;
-    if (asked->for_write && queue->writes == RANGE_CLAIMS_PER_KEY_MAX / 2) return false;
-    return queue->length < RANGE_CLAIMS_PER_KEY_MAX;
+    if (!queue || queue->length < RANGE_CLAIMS_PER_KEY_MAX / 2) return true;
+    uint32_t writes = asked->for_write;
+    LIST_FOR_EACH (link, &queue->waiters)
+        writes += claim_at(link)->for_write;
+    return queue->length < RANGE_CLAIMS_PER_KEY_MAX && writes <= RANGE_CLAIMS_PER_KEY_MAX / 2;
 }
 
-/* NULL: there is no room. */
 static struct claim *add_claim(struct range_replica *replica, struct slice key,
                                const struct range_claim *asked) {
-    struct range_store *store = replica->worker->store;
-    struct queue *queue = find_queue(replica, key);
-    if (!has_room_for(store, queue, asked)) return NULL;
-    if (!queue) queue = add_queue(replica, key);
+    struct range_replica_lock_waits *waits = replica->lock_waits;
+    struct range_worker *worker = replica->worker;
     struct claim *claim = MEMORY_NEW(struct claim);
-    *claim = (struct claim){.queue = queue,
-                            .id = id_of(asked),
-                            .priority = asked->priority,
+    *claim = (struct claim){.id = id_of(asked),
                             .age = asked->age,
                             .for_write = asked->for_write,
-                            .since_us = replica->worker->now_us,
+                            .since_us = worker->now_us,
                             .request_id = {claim->bytes, asked->request_id.len}};
     memcpy(claim->bytes, asked->request_id.data, asked->request_id.len);
-    list_init(&claim->in_replica);
-    struct list_node *next = &queue->claims;
-    while (next->prev != queue->claims.next && claim_at(next->prev)->priority < claim->priority)
-        next = next->prev;
-    list_insert_before(next, &claim->in_queue);
-    queue->length++;
-    queue->writes += claim->for_write;
-    atomic_fetch_add(&store->claim_bytes, claim_bytes(key));
+    list_init(&claim->in_expiring);
+    txn_wait_join(&waits->claims, &claim->waiter, key,
+                  (uint64_t)((int64_t)INT32_MAX - asked->priority));
+    if (list_empty(&waits->behind_claims.in_worker))
+        list_push_back(&worker->lock_waits->behind_claims, &waits->behind_claims.in_worker);
+    atomic_fetch_add(&worker->store->claim_bytes, claim_bytes(key));
     metric_add(&metric_range_update_claims, 1);
     return claim;
 }
 
 static void remove_claim(struct range_replica *replica, struct claim *claim) {
-    struct queue *queue = claim->queue;
-    atomic_fetch_sub(&replica->worker->store->claim_bytes, claim_bytes(queue->by_key.key));
+    struct slice key = claim->waiter.queue->by_key.key;
+    atomic_fetch_sub(&replica->worker->store->claim_bytes, claim_bytes(key));
     metric_add(&metric_range_update_claims, -1);
-    list_remove(&claim->in_queue);
-    list_remove(&claim->in_replica);
-    queue->writes -= claim->for_write;
+    /* wake() finds the next holder, after the writes that pass before it. */
+    (void)txn_wait_leave(&replica->lock_waits->claims, &claim->waiter);
+    list_remove(&claim->in_expiring);
     memory_free(claim);
-    if (--queue->length > 0) return;
-    ASSERT(bytesmap_remove(&replica->update_locks->queues, queue->by_key.key));
-    memory_free(queue);
 }
 
-/* Finds or makes the claim, and renews it. NULL: there is none. */
+/* Finds or makes the claim, and renews it. NULL: there is none, or no room for it. */
 static struct claim *touch(struct range_replica *replica, struct slice key,
                            const struct range_claim *asked) {
     const struct txn_id id = id_of(asked);
-    struct claim *claim = find_claim(find_queue(replica, key), &id);
-    if (!claim && (asked->action == RANGE_CLAIM_ACQUIRE || asked->action == RANGE_CLAIM_RENEW))
+    const struct txn_wait_queue *queue = txn_wait_find(&replica->lock_waits->claims, key);
+    struct claim *claim = find_claim(queue, &id);
+    bool adds = asked->action == RANGE_CLAIM_ACQUIRE || asked->action == RANGE_CLAIM_RENEW;
+    if (!claim && adds && has_room_for(replica->worker->store, queue, asked))
         claim = add_claim(replica, key, asked);
     if (!claim) return NULL;
-    claim->granted = claim == holder_of(claim->queue);
+    claim->granted = txn_waiter_holds(&claim->waiter);
     claim->expires_us = replica->worker->now_us + RANGE_CLAIM_TTL_US;
-    list_remove(&claim->in_replica);
-    list_push_back(&replica->update_locks->claims, &claim->in_replica);
+    list_remove(&claim->in_expiring);
+    list_push_back(&replica->lock_waits->expiring, &claim->in_expiring);
     return claim;
 }
 
 static void expire(struct range_replica *replica, uint64_t now_us) {
-    LIST_FOR_EACH_SAFE (link, &replica->update_locks->claims) {
-        struct claim *claim = CONTAINER_OF(link, struct claim, in_replica);
+    LIST_FOR_EACH_SAFE (link, &replica->lock_waits->expiring) {
+        struct claim *claim = CONTAINER_OF(link, struct claim, in_expiring);
         if (claim->expires_us > now_us) return;
         remove_claim(replica, claim);
     }
@@ -191,8 +161,8 @@ static void send_back(struct range_pending *pending) {
 
 /* Writes stand before claims, so they pass between one holder and the next. */
 static void wait(struct range_pending *pending, const struct claim *holder, bool may_wait) {
-    struct list_node *waiting = &pending->replica->update_locks->waiting;
-    const struct txn_lock lock = {.key = holder->queue->by_key.key,
+    struct list_node *waiting = &pending->replica->lock_waits->behind_claims.requests;
+    const struct txn_lock lock = {.key = holder->waiter.queue->by_key.key,
                                   .kind = TXN_LOCK_READ,
                                   .id = holder->id,
                                   .anchor = holder->request_id,
@@ -226,9 +196,10 @@ static void write_again(struct range_pending *pending) {
 }
 
 static void wake(struct range_replica *replica) {
-    LIST_FOR_EACH_SAFE (link, &replica->update_locks->waiting) {
+    LIST_FOR_EACH_SAFE (link, &replica->lock_waits->behind_claims.requests) {
         struct range_pending *pending = range_pending_of(link);
-        const struct queue *queue = find_queue(replica, range_pending_awaited(pending).key);
+        const struct txn_wait_queue *queue =
+            txn_wait_find(&replica->lock_waits->claims, range_pending_awaited(pending).key);
         struct claim *holder = queue ? holder_of(queue) : NULL;
         bool claims = pending->state == RANGE_PENDING_CLAIM;
         if (!claims && !(holder && excludes_writes(holder))) {
@@ -247,14 +218,14 @@ static void wake(struct range_replica *replica) {
 /* ---- claims ---- */
 
 static bool outranks(const struct claim *claim, const struct claim *other) {
-    if (claim->priority != other->priority) return claim->priority > other->priority;
+    if (claim->waiter.rank != other->waiter.rank) return claim->waiter.rank < other->waiter.rank;
     if (claim->age != other->age) return claim->age < other->age;
     return memcmp(&claim->id, &other->id, sizeof(claim->id)) < 0;
 }
 
 static void wait_or_give_way(struct range_pending *pending, const struct claim *claim,
                              bool holds_others) {
-    const struct claim *holder = holder_of(claim->queue);
+    const struct claim *holder = holder_of(claim->waiter.queue);
     if (holds_others && holder->blocked && outranks(holder, claim)) {
         metric_add(&metric_range_update_deadlocks_total, 1);
         answer(pending, RANGE_CLAIM_DEADLOCK);
@@ -304,9 +275,9 @@ void range_update_locks_claim(struct range_pending *pending, const struct range_
 /* ---- writes ---- */
 
 /* Anywhere in the queue: who has lost its lock with a leader must get to hear of its conflict. */
-static bool has_claim(const struct queue *queue, const struct txn_command *command) {
+static bool has_claim(const struct txn_wait_queue *queue, const struct txn_command *command) {
     struct slice request_id = command->part ? command->part->anchor : command->request_id;
-    LIST_FOR_EACH (link, &queue->claims)
+    LIST_FOR_EACH (link, &queue->waiters)
         if (slice_equal(claim_at(link)->request_id, request_id)) return true;
     return false;
 }
@@ -315,7 +286,8 @@ static const struct claim *find_obstacle(const struct range_replica *replica,
                                          const struct txn_command *command) {
     if (txn_is_status_probe(command)) return NULL;
     for (uint32_t i = 0; i < command->op_count; i++) {
-        const struct queue *queue = find_queue(replica, command->ops[i].key);
+        const struct txn_wait_queue *queue =
+            txn_wait_find(&replica->lock_waits->claims, command->ops[i].key);
         if (queue && excludes_writes(holder_of(queue)) && !has_claim(queue, command))
             return holder_of(queue);
     }
@@ -335,25 +307,19 @@ void range_update_locks_write(struct range_pending *pending, const struct txn_co
 /* ---- with time, and with the life of the replica ---- */
 
 void range_update_locks_tick(struct range_worker *worker) {
-    LIST_FOR_EACH_SAFE (node, &worker->lock_waits->claimed) {
-        struct range_replica *replica = RANGE_REPLICA_OF(node, range_update_locks, in_claimed);
-        struct range_update_locks *locks = replica->update_locks;
+    LIST_FOR_EACH_SAFE (node, &worker->lock_waits->behind_claims) {
+        struct range_waiters *waiters = CONTAINER_OF(node, struct range_waiters, in_worker);
+        struct range_replica *replica = waiters->replica;
         expire(replica, worker->now_us);
         wake(replica);
-        if (list_empty(&locks->claims) && list_empty(&locks->waiting)) list_remove(node);
+        if (list_empty(&replica->lock_waits->expiring) && list_empty(&waiters->requests))
+            list_remove(node);
     }
 }
 
-void range_update_locks_attach(struct range_replica *replica) {
-    list_init(&replica->update_locks->claims);
-    list_init(&replica->update_locks->waiting);
-    list_init(&replica->update_locks->in_claimed);
-}
-
 void range_update_locks_drop(struct range_replica *replica, enum range_reply_code code) {
-    struct range_update_locks *locks = replica->update_locks;
-    range_pending_refuse_all(&locks->waiting, code);
+    range_pending_refuse_all(&replica->lock_waits->behind_claims.requests, code);
     expire(replica, UINT64_MAX);
-    bytesmap_done(&locks->queues);
-    list_remove(&locks->in_claimed);
+    txn_wait_table_done(&replica->lock_waits->claims);
+    list_remove(&replica->lock_waits->behind_claims.in_worker);
 }

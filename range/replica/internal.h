@@ -115,7 +115,6 @@ struct range_whole_replica {
     struct range_replica_transfer transfer;
     struct range_replica_waking waking;
     struct range_replica_lock_waits lock_waits;
-    struct range_update_locks update_locks;
     struct range_replica_reads reads;
     struct range_replica_effects effects;
     struct range_replica_watches watches;

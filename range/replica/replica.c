@@ -52,7 +52,6 @@ static struct range_replica *allocate(void) {
     replica->transfer = &whole->transfer;
     replica->waking = &whole->waking;
     replica->lock_waits = &whole->lock_waits;
-    replica->update_locks = &whole->update_locks;
     replica->reads = &whole->reads;
     replica->effects = &whole->effects;
     replica->watches = &whole->watches;
@@ -67,8 +66,6 @@ static struct range_replica *allocate(void) {
     whole->commands.replica = replica;
     whole->report.replica = replica;
     whole->waking.replica = replica;
-    whole->lock_waits.replica = replica;
-    whole->update_locks.replica = replica;
     whole->reads.replica = replica;
     whole->watches.replica = replica;
     whole->comparing.replica = replica;
@@ -88,7 +85,6 @@ static void attach_parts(struct range_replica *replica) {
     range_propose_attach(replica);
     range_read_attach(replica);
     range_lock_wait_attach(replica);
-    range_update_locks_attach(replica);
     range_transfer_attach(replica);
     range_change_attach(replica);
     range_admin_attach(replica);

@@ -27,13 +27,10 @@ enum range_pending_state {
     RANGE_PENDING_CHANGE,   /* a change of replicas in the log, in replica->changes->requests */
     RANGE_PENDING_ADMIN,    /* an admin command in the log, in replica->admin->requests */
     RANGE_PENDING_WATCH,    /* in replica->watches->waiting */
-    /* In replica->lock_waits->waiting; a command also in replica->update_locks->waiting. */
-    RANGE_PENDING_LOCKED_COMMAND,
+    /* The rest are in replica->lock_waits. */
+    RANGE_PENDING_LOCKED_COMMAND, /* behind a lock or a claim */
     RANGE_PENDING_LOCKED_READ,
-    /* In replica->update_locks->waiting, for key `position` of `index`; `bytes` is its attempt's
-     * id.
-     */
-    RANGE_PENDING_CLAIM,
+    RANGE_PENDING_CLAIM, /* for key `position` of `index`; `bytes` is its attempt's id */
 };
 
 /* One request that could not be answered at once. From the worker's free list. */

@@ -219,7 +219,7 @@ static void admit_write(struct admission *call) {
     pending->arrived_us = call->frame->arrived_us;
     pending->admitted_us = call->worker->now_us;
     pending->has_request_id = command.request_id.len > 0;
-    if (call->replica->update_locks->queues.count > 0)
+    if (call->replica->lock_waits->claims.queues.count > 0)
         range_update_locks_write(pending, &command);
     else
         range_propose_enqueue(pending);

@@ -65,11 +65,16 @@ static void move_pending(struct list_node *list, struct range_worker *to) {
 
 static void move_requests(struct range_replica *replica, struct range_worker *to) {
     struct range_worker *from = replica->worker;
-    struct list_node *lists[] = {&replica->commands->waiting,   &replica->commands->proposed,
-                                 &replica->reads->unindexed,    &replica->reads->indexed,
-                                 &replica->transfer->requests,  &replica->changes->requests,
-                                 &replica->admin->requests,     &replica->watches->waiting,
-                                 &replica->lock_waits->waiting, &replica->update_locks->waiting};
+    struct list_node *lists[] = {&replica->commands->waiting,
+                                 &replica->commands->proposed,
+                                 &replica->reads->unindexed,
+                                 &replica->reads->indexed,
+                                 &replica->transfer->requests,
+                                 &replica->changes->requests,
+                                 &replica->admin->requests,
+                                 &replica->watches->waiting,
+                                 &replica->lock_waits->behind_locks.requests,
+                                 &replica->lock_waits->behind_claims.requests};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
         move_pending(lists[i], to);
     for (uint32_t i = 0; i < RANGE_READ_ROUNDS_MAX; i++)
@@ -90,8 +95,8 @@ static void move_places(struct range_replica *replica, struct range_worker *to) 
                   {&replica->commands->in_waiting, &to->commands->waiting},
                   {&replica->reads->in_reading, &to->reads->reading},
                   {&replica->watches->in_changed, &to->watches->changed},
-                  {&replica->lock_waits->in_waited, &to->lock_waits->waited},
-                  {&replica->update_locks->in_claimed, &to->lock_waits->claimed},
+                  {&replica->lock_waits->behind_locks.in_worker, &to->lock_waits->behind_locks},
+                  {&replica->lock_waits->behind_claims.in_worker, &to->lock_waits->behind_claims},
                   {&replica->splits->in_grown, &to->splits->grown},
                   {&replica->report->in_stale, &to->report->stale}};
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {

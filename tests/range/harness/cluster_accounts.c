@@ -39,10 +39,10 @@ static void check_pendings(const struct range_worker *worker) {
         ASSERT(!range_pending_in_log(pending) || !pending->frame);
         ASSERT((pending->lock != NULL) == (pending->state >= RANGE_PENDING_LOCKED_COMMAND));
         ASSERT(pending->frame || !pending->bytes.data); /* what it borrows is kept */
-        ASSERT(list_empty(&replica->lock_waits->waiting) ||
-               !list_empty(&replica->lock_waits->in_waited));
-        ASSERT(list_empty(&replica->update_locks->waiting) ||
-               !list_empty(&replica->update_locks->in_claimed));
+        ASSERT(list_empty(&replica->lock_waits->behind_locks.requests) ||
+               !list_empty(&replica->lock_waits->behind_locks.in_worker));
+        ASSERT(list_empty(&replica->lock_waits->behind_claims.requests) ||
+               !list_empty(&replica->lock_waits->behind_claims.in_worker));
         watches += pending->state == RANGE_PENDING_WATCH;
         lock_waits += pending->lock != NULL;
         if (pending->state == RANGE_PENDING_LOCKED_COMMAND) wait_bytes += pending->bytes.len;
@@ -129,7 +129,7 @@ void cluster_check_accounts(struct range_worker *worker) {
     CHECK_MEMBERS(worker, commands->waiting, commands.in_waiting);
     CHECK_MEMBERS(worker, reads->reading, reads.in_reading);
     CHECK_MEMBERS(worker, watches->changed, watches.in_changed);
-    CHECK_MEMBERS(worker, lock_waits->waited, lock_waits.in_waited);
+    CHECK_MEMBERS(worker, lock_waits->behind_locks, lock_waits.behind_locks.in_worker);
     CHECK_MEMBERS(worker, liveness->waking, waking.in_waking);
     CHECK_MEMBERS(worker, forgetting->due, forgetting.in_due);
     CHECK_MEMBERS(worker, forgetting->busy, forgetting.in_due);

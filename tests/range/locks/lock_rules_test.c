@@ -84,7 +84,7 @@ Test(range_lock_rules, one_prewrite_of_a_key_goes_on_and_age_decides_anew) {
     SOLO_EXPECT(older, SOLO_WAITS);
     solo_run_us(SOLO_TICK_US);
     cr_assert_eq(lock_met(older).id.bytes[1], 30);
-    cr_assert(list_empty(&solo.worker->lock_waits->waited));
+    cr_assert(list_empty(&solo.worker->lock_waits->behind_locks));
 }
 
 Test(range_lock_rules, many_that_wait_for_an_interval_all_go_on) {
@@ -98,7 +98,7 @@ Test(range_lock_rules, many_that_wait_for_an_interval_all_go_on) {
     release(90);
     for (int i = 0; i < 40; i++)
         SOLO_EXPECT(replies[i], RANGE_REPLY_OK);
-    cr_assert(list_empty(&solo.worker->lock_waits->waited));
+    cr_assert(list_empty(&solo.worker->lock_waits->behind_locks));
 }
 
 Test(range_lock_rules, writes_of_one_range_go_on_together_and_keep_what_was_known_of_them) {
@@ -106,7 +106,8 @@ Test(range_lock_rules, writes_of_one_range_go_on_together_and_keep_what_was_know
     struct range_replica *replica = solo_replica(SOLO_LEFT);
     prewrite(10, "a");
     solo_ask(solo_command((struct txn_command){.request_id = op.key, .op_count = 1, .ops = &op}));
-    const struct range_pending *waiter = range_pending_of(replica->lock_waits->waiting.next);
+    const struct range_pending *waiter =
+        range_pending_of(replica->lock_waits->behind_locks.requests.next);
     cr_assert(waiter->has_request_id && waiter->admitted_us == solo.now_us &&
               waiter->arrived_us == solo.now_us);
     put("a");
@@ -338,8 +339,8 @@ static const char *answers(const struct range_reply *reply) {
 
 static void expect_no_claims(void) {
     cr_assert_eq(atomic_load(&solo.store->claim_bytes), 0);
-    cr_assert_eq(solo_replica(SOLO_LEFT)->update_locks->queues.count, 0);
-    cr_assert(list_empty(&solo.worker->lock_waits->claimed));
+    cr_assert_eq(solo_replica(SOLO_LEFT)->lock_waits->claims.queues.count, 0);
+    cr_assert(list_empty(&solo.worker->lock_waits->behind_claims));
 }
 
 Test(range_lock_rules, claim_stops_at_the_first_key_that_is_held) {
@@ -391,7 +392,7 @@ Test(range_lock_rules, all_waits_and_claims_end_with_the_leadership) {
     for (size_t i = 0; i < SOLO_COUNT(waiters); i++)
         SOLO_EXPECT(waiters[i], RANGE_REPLY_NOT_LEADER);
     expect_no_claims();
-    cr_assert(list_empty(&solo.worker->lock_waits->waited));
+    cr_assert(list_empty(&solo.worker->lock_waits->behind_locks));
 }
 
 Test(range_lock_rules, who_holds_nothing_is_in_no_deadlock_and_renewal_unblocks_nobody) {

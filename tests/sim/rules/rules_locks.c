@@ -97,7 +97,7 @@ static bool waits_for_an_older_one(const struct range_pending *pending,
 }
 
 void sim_rules_lock_waits(struct sim *sim, const struct range_replica *replica) {
-    LIST_FOR_EACH (link, &replica->lock_waits->waiting) {
+    LIST_FOR_EACH (link, &replica->lock_waits->behind_locks.requests) {
         const struct range_pending *pending = range_pending_of(link);
         const char *rule = NULL;
         struct txn_lock awaited;
