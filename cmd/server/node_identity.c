@@ -16,8 +16,8 @@ static enum status check_empty(struct storage_engine *engine, struct buf *error)
             storage_iterator_new(engine, NULL, family, SLICE_EMPTY, SLICE_EMPTY);
         storage_iterator_seek_first(iterator);
         if (storage_iterator_valid(iterator)) {
-            buf_printf(error, "the data directory holds data but no node's identity: it is not a "
-                              "node's; choose another --data-dir");
+            buf_printf(error, "the data directory holds data but no node's identity, so it is not "
+                              "a node's; choose another --data-dir");
             status = STATUS_MISMATCH;
         } else {
             status = storage_iterator_status(iterator);

@@ -196,7 +196,7 @@ static struct storage_rocksdb_config engine_config(const struct placement_option
         .min_free_bytes = options->min_free_bytes,
         .before_conversion = cold_upgrade_check_nodes,
         .way_out_when_damaged =
-            "do not repair it and start no empty placement at this address: check the disk, set "
+            "do not repair it or start an empty placement at this address: check the disk, set "
             "the directory aside, and replace this member, or --restore the last backup "
             "(docs/troubleshooting.md, Placement's data is lost)",
     };

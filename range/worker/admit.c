@@ -199,11 +199,10 @@ static void admit_write(struct admission *call) {
         return;
     }
     if (range_store_version(call->worker->store) < version_needed(&command)) {
-        range_refuse_text(call->worker, call->client, call->request.call_id,
-                          RANGE_REPLY_UNAVAILABLE,
-                          SLICE_LITERAL("an escrow or a transaction needs nodes that all know "
-                                        "transactions; upgrade the others, or wait until placement "
-                                        "is heard"));
+        range_refuse_text(
+            call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
+            SLICE_LITERAL("an escrow or a transaction needs all nodes to support transactions; "
+                          "upgrade the others, or wait until placement is heard"));
         return;
     }
     if (command.part && !check_part(call, command.part)) return;
@@ -227,7 +226,7 @@ static void admit_write(struct admission *call) {
 
 static bool check_key(const struct admission *call, struct slice key, struct buf *text) {
     if (key.len == 0 || key.len > TXN_KEY_BYTES_MAX) {
-        buf_printf(text, "a key is %zu bytes, allowed are 1 to %u", key.len, TXN_KEY_BYTES_MAX);
+        buf_printf(text, "a key is %zu bytes; it must be 1 to %u", key.len, TXN_KEY_BYTES_MAX);
         return false;
     }
     if (range_descriptor_contains(&call->replica->descriptor, key)) return true;
@@ -241,7 +240,7 @@ static bool check_read(const struct admission *call) {
     struct buf text = {0};
     bool good = true;
     if (request->kind == RANGE_GET) {
-        if (request->key_count == 0) buf_printf(&text, "a get names at least one key");
+        if (request->key_count == 0) buf_printf(&text, "a get must name at least one key");
         good = request->key_count > 0;
         for (uint32_t i = 0; good && i < request->key_count; i++)
             good = check_key(call, request->keys[i], &text);
@@ -300,7 +299,7 @@ static void admit_watch(const struct admission *call) {
         (last.len == 0 || (request->end.len > 0 && slice_compare(request->end, last) <= 0));
     struct buf text = {0};
     if (!within) {
-        buf_printf(&text, "the watch reaches out of ");
+        buf_printf(&text, "the watch extends outside of ");
         describe_span(&text, descriptor);
         refuse_invalid(call, &text);
         return;

@@ -56,7 +56,7 @@ class Shell(unittest.TestCase):
         self.assertIn("no key", prompt.enter("get nothing"))
         self.assertIn("a ' is not closed", prompt.enter("get 'a key"))
         self.assertIn("127.0.0.1:1", prompt.enter("get nothing --router 127.0.0.1:1"))
-        self.assertIn("node", prompt.enter("flotilla admin nodes").lower())
+        self.assertIn("ADDRESS", prompt.enter("flotilla admin nodes"))
         prompt.type("\x04")
         self.assertEqual(prompt.finish()[0], OK)
 
