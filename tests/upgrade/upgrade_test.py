@@ -33,7 +33,7 @@ def ended_with(process, *words):
 
 def said_by(*arguments):
     code, out, err = run(arguments)
-    return code, out + err
+    return code, out.replace("\n    ", " ") + err  # admin wraps long lines
 
 
 def caught_up(status):
