@@ -32,6 +32,9 @@ allowed_for() {
 range_order="formats core apply node inbox requests stats snapshot peers locks read compare gc
     split_merge admin replica repair worker"
 range_orchestrators="replica worker"
+# Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
+declare -A orders=([range/router]="claims core coordinator . interactive"
+    [placement]="plan state oracle view service . report driver")
 SOURCES_PER_FOLDER_MAX=32
 
 # Libraries that belong to one folder: a pattern of the header and who may include it.
@@ -52,6 +55,7 @@ RULES
 pure_folders="raft raft/host txn placement/plan"
 impure_headers='^(pthread|threads|time|unistd|fcntl|poll|signal|sys/.*|netinet/.*|arpa/.*)(\.h)?$|^base/mailbox\.h$'
 
+libraries=$(library_rules)
 violations=0
 complain() {
     echo "$1: $2"
@@ -108,6 +112,17 @@ check_range() { # file included
     fi
 }
 
+check_orders() { # file included
+    local parent own theirs
+    for parent in "${!orders[@]}"; do
+        [[ $1 == "$parent"/* && $2 =~ ^$parent/([a-z_]+)/ ]] || continue
+        theirs=${BASH_REMATCH[1]} own=.
+        [[ ! $1 =~ ^$parent/([a-z_]+)/ ]] || own=${BASH_REMATCH[1]}
+        [[ $own == "$theirs" ]] || is_below "$theirs" "$own" "${orders[$parent]}" ||
+            complain "$1" "\"$2\" is not below it (orders in tests/layering.sh)"
+    done
+}
+
 check_sizes() { # folder
     local count folder
     while read -r count folder; do
@@ -122,7 +137,7 @@ check_library() { # file folder included
         if [[ $3 =~ $pattern ]] && ! contains "$who" "$2"; then
             complain "$1" "only $who may include <$3>"
         fi
-    done < <(library_rules)
+    done <<<"$libraries"
 }
 
 check_purity() { # file folder included
@@ -143,6 +158,7 @@ for top in $folders tests; do
         if [[ ${included:0:1} == '"' ]]; then
             check_own "$file" "$folder" "$name"
             check_range "$file" "$name"
+            check_orders "$file" "$name"
         fi
         # A library in quotes is still that library.
         check_library "$file" "$folder" "$name"
