@@ -23,6 +23,11 @@ struct common_options {
         "log-level", CONFIG_CHOICE, offset, fallback, "debug|info|warn|error|none", 0, 0, \
             help ": debug, info, warn, error or none"                                     \
     }
+#define CLIENT_ROUTER_OPTION(offset)                                                         \
+    {                                                                                        \
+        "router", CONFIG_ADDRESSES, offset, "127.0.0.1:7000", "", 0, 0,                      \
+            "addresses of routers or nodes, comma-separated; the first that answers is used" \
+    }
 #define COMMON_OPTIONS(type)                                                                       \
     SECURITY_OPTIONS(offsetof(type, common.security)),                                             \
         LOG_LEVEL_OPTION(offsetof(type, common.log_level), "info", "the lowest level to log"),     \
@@ -41,6 +46,7 @@ struct common_options {
     }
 
 #define OPTION_COUNT(options) (sizeof(options) / sizeof((options)[0]))
+#define TABLE_OPTIONS(array) .options = (array), .option_count = OPTION_COUNT(array)
 
 #define COMMON_GO_ON (-1)
 

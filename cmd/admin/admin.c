@@ -34,8 +34,7 @@ static const struct config_table metrics_table = {
         "Prints the metrics of a placement member, node or router in the Prometheus text format.",
     .examples = "  flotilla admin metrics --address 127.0.0.1:7101\n"
                 "  flotilla admin metrics --address 127.0.0.1:7000 | grep rpc_server_calls\n",
-    .options = metrics_options,
-    .option_count = OPTION_COUNT(metrics_options),
+    TABLE_OPTIONS(metrics_options),
 };
 
 struct admin {

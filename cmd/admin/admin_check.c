@@ -47,8 +47,7 @@ static const struct config_table check_table = {
         "hashes. Clients are served meanwhile. Exits with 0 only if all replicas answer and agree.",
     .examples = "  flotilla admin check\n"
                 "  flotilla admin check --range 3 --json\n",
-    .options = check_options,
-    .option_count = OPTION_COUNT(check_options),
+    TABLE_OPTIONS(check_options),
 };
 
 enum verdict { CONSISTENT, DIFFERENT, INCOMPLETE, VERDICT_COUNT };

@@ -39,8 +39,7 @@ static const struct config_table contention_table = {
                 "only if every node answers.",
     .examples = "  flotilla admin contention\n"
                 "  flotilla admin contention --json\n",
-    .options = option_list,
-    .option_count = OPTION_COUNT(option_list),
+    TABLE_OPTIONS(option_list),
 };
 
 struct asked {

@@ -33,8 +33,7 @@ static const struct config_table token_table = {
                 "--join-token). Keep it secret: a node can read all data. Placement must run with "
                 "--ca-dir. --json also prints the name and the serial number of that certificate.",
     .examples = "  flotilla admin join-token --certs-dir certs/root\n",
-    .options = token_option_table,
-    .option_count = OPTION_COUNT(token_option_table),
+    TABLE_OPTIONS(token_option_table),
 };
 
 /* An election is waited for, as by admin_ask. */

@@ -41,8 +41,7 @@ static const struct config_table list_table = {
     .synopsis = "Lists the members of placement: their addresses, which vote and which leads, "
                 "whether they are reachable, and how far their logs are behind.",
     .examples = "  flotilla admin members list\n",
-    .options = list_options,
-    .option_count = OPTION_COUNT(list_options),
+    TABLE_OPTIONS(list_options),
 };
 
 static const struct config_option add_options[] = {
@@ -56,8 +55,7 @@ static const struct config_table add_table = {
                 "joined, caught up and become a voter. A member that would make the number of "
                 "voters even becomes a standby.",
     .examples = "  flotilla admin members add --address db4.example:7001\n",
-    .options = add_options,
-    .option_count = OPTION_COUNT(add_options),
+    TABLE_OPTIONS(add_options),
 };
 
 static const struct config_option remove_options[] = {
@@ -74,8 +72,7 @@ static const struct config_table remove_table = {
                 "place, and a leader hands over first. The member's process exits, and its data "
                 "directory cannot be used again.",
     .examples = "  flotilla admin members remove --member 3\n",
-    .options = remove_options,
-    .option_count = OPTION_COUNT(remove_options),
+    TABLE_OPTIONS(remove_options),
 };
 
 static const struct config_option transfer_options[] = {
@@ -87,8 +84,7 @@ static const struct config_table transfer_table = {
     .command = "admin members transfer-leader",
     .synopsis = "Transfers the leadership of placement to a member, and waits until it leads.",
     .examples = "  flotilla admin members transfer-leader --member 2\n",
-    .options = transfer_options,
-    .option_count = OPTION_COUNT(transfer_options),
+    TABLE_OPTIONS(transfer_options),
 };
 
 struct members_command {

@@ -98,16 +98,15 @@ enum slot { NOWHERE, TO_NODE, TO_KEY, TO_VALUE, TO_OPERATOR };
 enum goal { NOTHING, LEADS_NOTHING, HAS_NOTHING, FORGOTTEN, OPERATOR_ENDED };
 
 struct ask {
-    struct config_table table;
+    struct config_table table; /* first: the command finds its ask by it */
     enum placement_admin_what what;
     enum slot slots[2];
     const char *key, *value; /* static; NULL: an operand's, or none */
     enum goal goal;
 };
 
-#define TABLE(command_, options_, synopsis_, examples_)                                     \
-    .command = command_, .synopsis = synopsis_, .examples = examples_, .options = options_, \
-    .option_count = OPTION_COUNT(options_)
+#define TABLE(command_, options_, synopsis_, examples_) \
+    .command = command_, .synopsis = synopsis_, .examples = examples_, TABLE_OPTIONS(options_)
 #define OPERANDS(names, minimum, maximum)                                         \
     .operands = names, .operands_offset = offsetof(struct ask_options, operands), \
     .operands_min = minimum, .operands_max = maximum
@@ -376,7 +375,8 @@ static int carry_out(struct session *session) {
     return print(session);
 }
 
-static int run(const struct ask *asked, const struct command_args *args) {
+static int run(const struct command_args *args) {
+    const struct ask *asked = (const struct ask *)args->table;
     struct session session = {.ask = asked};
     struct ask_options *options = &session.options;
     int exit_code = CMD_USAGE;
@@ -397,12 +397,9 @@ static int run(const struct ask *asked, const struct command_args *args) {
 }
 
 /* A command of the name, which asks `ask_<symbol>`. */
-#define COMMAND(symbol, name_, help_)                          \
-    static int run_##symbol(const struct command_args *args) { \
-        return run(&ask_##symbol, args);                       \
-    }                                                          \
-    static const struct command command_##symbol = {           \
-        .name = name_, .help = help_, .run = run_##symbol, .table = &ask_##symbol.table}
+#define COMMAND(symbol, name_, help_)                \
+    static const struct command command_##symbol = { \
+        .name = name_, .help = help_, .run = run, .table = &ask_##symbol.table}
 
 /* ---- nodes ---- */
 
@@ -417,14 +414,10 @@ static const struct ask ask_nodes = {
     .slots = {TO_NODE},
 };
 
-static int run_nodes(const struct command_args *args) {
-    return run(&ask_nodes, args);
-}
-
 const struct command command_admin_nodes = {
     .name = "nodes",
     .help = "list the nodes and their state",
-    .run = run_nodes,
+    .run = run,
     .table = &ask_nodes.table,
 };
 
@@ -547,14 +540,10 @@ static const struct ask ask_scatter = {
     .goal = OPERATOR_ENDED,
 };
 
-static int run_scatter(const struct command_args *args) {
-    return run(&ask_scatter, args);
-}
-
 const struct command command_range_scatter = {
     .name = "scatter",
     .help = "move a range to random nodes",
-    .run = run_scatter,
+    .run = run,
     .table = &ask_scatter.table,
 };
 

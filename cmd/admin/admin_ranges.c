@@ -49,8 +49,7 @@ static const struct config_table list_table = {
     .examples = "  flotilla admin ranges --sort size --limit 10\n"
                 "  flotilla admin ranges --key issuer/MUNI-77/\n"
                 "  flotilla admin ranges --node db3 --problems --json\n",
-    .options = list_options,
-    .option_count = OPTION_COUNT(list_options),
+    TABLE_OPTIONS(list_options),
 };
 
 static const struct config_table hot_table = {
@@ -58,8 +57,7 @@ static const struct config_table hot_table = {
     .synopsis = "Lists the ranges with the most reads and writes, and shows when one key gets "
                 "nearly all of them, in which case a split does not help.",
     .examples = "  flotilla admin hot --watch\n",
-    .options = hot_options,
-    .option_count = OPTION_COUNT(hot_options),
+    TABLE_OPTIONS(hot_options),
 };
 
 static const struct config_table check_table = {
@@ -67,8 +65,7 @@ static const struct config_table check_table = {
     .synopsis = "Lists the ranges that violate their rule in the number of live voters, their "
                 "locations or the leader's location. Exits with 0 only if there are none.",
     .examples = "  flotilla admin rules check\n",
-    .options = check_options,
-    .option_count = OPTION_COUNT(check_options),
+    TABLE_OPTIONS(check_options),
 };
 
 enum order { BY_KEY, BY_SIZE, BY_LOAD, BY_PROBLEM, ORDERS };
@@ -263,7 +260,8 @@ static int list_all(struct listing *listing) {
     return exit_code;
 }
 
-static int run(const struct config_table *table, const struct command_args *args) {
+static int run(const struct command_args *args) {
+    const struct config_table *table = args->table;
     struct listing listing = {.table = table};
     struct ranges_options *options = &listing.options;
     int exit_code = CMD_USAGE;
@@ -277,35 +275,19 @@ static int run(const struct config_table *table, const struct command_args *args
     return exit_code;
 }
 
-static int run_list(const struct command_args *args) {
-    return run(&list_table, args);
-}
-
 const struct command command_admin_ranges = {
     .name = "ranges",
     .help = "list the ranges, their leaders and replicas",
-    .run = run_list,
+    .run = run,
     .table = &list_table,
 };
 
-static int run_hot(const struct command_args *args) {
-    return run(&hot_table, args);
-}
-
 const struct command command_admin_hot = {
-    .name = "hot",
-    .help = "list the ranges with the most load",
-    .run = run_hot,
-    .table = &hot_table,
-};
-
-static int run_check(const struct command_args *args) {
-    return run(&check_table, args);
-}
+    .name = "hot", .help = "list the ranges with the most load", .run = run, .table = &hot_table};
 
 const struct command command_admin_rules_check = {
     .name = "check",
     .help = "list the ranges that violate their rule",
-    .run = run_check,
+    .run = run,
     .table = &check_table,
 };

@@ -96,8 +96,7 @@ static const struct config_table list_table = {
                 "how far each is behind.",
     .examples = "  flotilla admin range show --range 3\n"
                 "  flotilla admin range show --range 3 --json\n",
-    .options = list_options,
-    .option_count = OPTION_COUNT(list_options),
+    TABLE_OPTIONS(list_options),
 };
 
 static const struct config_table add_table = {
@@ -105,8 +104,7 @@ static const struct config_table add_table = {
     .synopsis = "Adds a replica to a range. It joins as a learner, receives the data, and becomes "
                 "a voter once it has caught up. Safe to run again.",
     .examples = "  flotilla admin range add-replica --range 3 --node 4\n",
-    .options = add_options,
-    .option_count = OPTION_COUNT(add_options),
+    TABLE_OPTIONS(add_options),
 };
 
 static const struct config_table remove_table = {
@@ -114,8 +112,7 @@ static const struct config_table remove_table = {
     .synopsis = "Removes a range's replica from a node, which deletes its copy of the data. A "
                 "leader hands over first. Safe to run again.",
     .examples = "  flotilla admin range remove-replica --range 3 --node 2\n",
-    .options = remove_options,
-    .option_count = OPTION_COUNT(remove_options),
+    TABLE_OPTIONS(remove_options),
 };
 
 static const struct config_table move_table = {
@@ -124,8 +121,7 @@ static const struct config_table move_table = {
                 "data and catches up, then replaces the old one in a single step, so the number of "
                 "voters never drops. Safe to run again.",
     .examples = "  flotilla admin range move-replica --range 3 --from 2 --to 4\n",
-    .options = move_options,
-    .option_count = OPTION_COUNT(move_options),
+    TABLE_OPTIONS(move_options),
 };
 
 static const struct config_table transfer_table = {
@@ -133,8 +129,7 @@ static const struct config_table transfer_table = {
     .synopsis = "Transfers the leadership of a range to another node that has a replica of it, and "
                 "waits until that node leads. Safe to run again.",
     .examples = "  flotilla admin range transfer-leader --range 3 --to-node db2\n",
-    .options = transfer_options,
-    .option_count = OPTION_COUNT(transfer_options),
+    TABLE_OPTIONS(transfer_options),
 };
 
 /* ---- a command under way ---- */
@@ -534,7 +529,12 @@ static int run_transfer(struct session *session) {
 
 /* ---- life ---- */
 
-static int run_session(struct session *session, int (*command)(struct session *session)) {
+static int run_command(struct session *session) {
+    if (session->table == &list_table) return run_list(session);
+    return session->table == &transfer_table ? run_transfer(session) : run_change(session);
+}
+
+static int run_session(struct session *session) {
     const struct replicas_options *options = &session->options;
     struct admin_asker *asker = &session->asker;
     int exit_code;
@@ -560,20 +560,20 @@ static int run_session(struct session *session, int (*command)(struct session *s
         session->began_us = rpc_loop_now_us(asker->loop);
         session->deadline_us =
             session->began_us + options->timeout_s * 1000000 + options->timeout_ms * 1000;
-        exit_code = command(session);
+        exit_code = run_command(session);
     } while (admin_watch_again(asker->loop, options->watch, options->json));
     return exit_code;
 }
 
-static int run(const struct config_table *table, int (*command)(struct session *session),
-               const struct command_args *args) {
+static int run(const struct command_args *args) {
+    const struct config_table *table = args->table;
     struct session session = {.table = table, .pause_us = PAUSE_US_MIN};
     struct replicas_options *options = &session.options;
     int exit_code = CMD_USAGE;
     int load = common_load(table, args, options, &options->common);
     if (load != COMMON_GO_ON) return load;
     if (admin_asker_init(&session.asker, table->command, options->placement, 0))
-        exit_code = run_session(&session, command);
+        exit_code = run_session(&session);
     router_runtime_free(session.runtime);
     admin_asker_done(&session.asker);
     range_descriptor_done(&session.descriptor);
@@ -582,71 +582,47 @@ static int run(const struct config_table *table, int (*command)(struct session *
     return exit_code;
 }
 
-static int admin_replicas(const struct command_args *args) {
-    return run(&list_table, run_list, args);
-}
-
-static int admin_transfer(const struct command_args *args) {
-    return run(&transfer_table, run_transfer, args);
-}
-
-static int admin_add_replica(const struct command_args *args) {
-    return run(&add_table, run_change, args);
-}
-
-static int admin_remove_replica(const struct command_args *args) {
-    return run(&remove_table, run_change, args);
-}
-
-static int admin_move_replica(const struct command_args *args) {
-    return run(&move_table, run_change, args);
-}
-
 const struct command command_admin_replicas = {
     .name = "replicas",
     .help = "show a range's replicas as its leader sees them",
-    .run = admin_replicas,
+    .run = run,
     .table = &list_table,
 };
 
 const struct command command_admin_add_replica = {
-    .name = "add-replica",
-    .help = "add a replica on a node",
-    .run = admin_add_replica,
-    .table = &add_table,
-};
+    .name = "add-replica", .help = "add a replica on a node", .run = run, .table = &add_table};
 
 const struct command command_admin_remove_replica = {
     .name = "remove-replica",
     .help = "remove a replica from a node",
-    .run = admin_remove_replica,
+    .run = run,
     .table = &remove_table,
 };
 
 const struct command command_admin_move_replica = {
     .name = "move-replica",
     .help = "move a replica from one node to another",
-    .run = admin_move_replica,
+    .run = run,
     .table = &move_table,
 };
 
 const struct command command_admin_transfer = {
     .name = "transfer",
     .help = "transfer a range's leadership to another node",
-    .run = admin_transfer,
+    .run = run,
     .table = &transfer_table,
 };
 
 const struct command command_range_show = {
     .name = "show",
     .help = "show a range's replicas as its leader sees them",
-    .run = admin_replicas,
+    .run = run,
     .table = &list_table,
 };
 
 const struct command command_range_transfer_leader = {
     .name = "transfer-leader",
     .help = "transfer a range's leadership to another node",
-    .run = admin_transfer,
+    .run = run,
     .table = &transfer_table,
 };

@@ -36,8 +36,7 @@ static const struct config_table split_table = {
         "Splits the range that holds a key, so that a new range begins at that key. No data moves "
         "and clients are not interrupted: both halves keep the same leader. Safe to run again.",
     .examples = "  flotilla admin range split --key issuer/MUNI-77/\n",
-    .options = split_options,
-    .option_count = OPTION_COUNT(split_options),
+    TABLE_OPTIONS(split_options),
 };
 
 static const struct config_option merge_options[] = {
@@ -57,8 +56,7 @@ static const struct config_table merge_table = {
         "must have their replicas on the same nodes, and all of those must be up. Writes to the "
         "absorbed range wait for some tens of milliseconds. Safe to run again.",
     .examples = "  flotilla admin range merge --key issuer/MUNI-77/\n",
-    .options = merge_options,
-    .option_count = OPTION_COUNT(merge_options),
+    TABLE_OPTIONS(merge_options),
 };
 
 struct split {

@@ -58,8 +58,7 @@ static const struct config_table status_table = {
     .examples = "  flotilla admin status\n"
                 "  flotilla admin status --placement 127.0.0.1:7001 --json\n"
                 "  flotilla admin status --node 127.0.0.1:7101,127.0.0.1:7102\n",
-    .options = option_list,
-    .option_count = OPTION_COUNT(option_list),
+    TABLE_OPTIONS(option_list),
 };
 
 struct status_command;

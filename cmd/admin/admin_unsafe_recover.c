@@ -56,8 +56,7 @@ static const struct config_table recover_table = {
                 "confirmation. Placement and all other nodes must be running.",
     .examples = "  flotilla admin unsafe-recover db2 db3 --dry-run\n"
                 "  flotilla admin unsafe-recover 2 3 --yes --json\n",
-    .options = recover_options,
-    .option_count = OPTION_COUNT(recover_options),
+    TABLE_OPTIONS(recover_options),
     .operands = "NODE...",
     .operands_offset = offsetof(struct recover_options, nodes),
     .operands_min = 1,

@@ -34,8 +34,7 @@ static const struct config_table status_table = {
                 "member supports, and whether the upgrade can be finalized.",
     .examples = "  flotilla admin upgrade status\n"
                 "  flotilla admin upgrade status --json\n",
-    .options = option_list,
-    .option_count = OPTION_COUNT(option_list),
+    TABLE_OPTIONS(option_list),
 };
 
 static const struct config_table finalize_table = {
@@ -44,8 +43,7 @@ static const struct config_table finalize_table = {
                 "afterwards no node or placement member can start with the old binary. It is "
                 "refused while one of them is old or unreachable.",
     .examples = "  flotilla admin upgrade finalize\n",
-    .options = option_list,
-    .option_count = OPTION_COUNT(option_list),
+    TABLE_OPTIONS(option_list),
 };
 
 /* ---- while an old member leads ---- */

@@ -156,8 +156,7 @@ static int run(const struct config_table *table, const struct placement_admin_re
         .command = "admin " #noun " " #verb,                                                  \
         .synopsis = synopsis_,                                                                \
         .examples = "  flotilla admin " #noun " " #verb " " example "\n",                     \
-        .options = options_,                                                                  \
-        .option_count = OPTION_COUNT(options_),                                               \
+        TABLE_OPTIONS(options_),                                                              \
         .operands_offset = offsetof(struct user_options, operands),                           \
         operands_};                                                                           \
     static int run_##noun##_##verb(const struct command_args *args) {                         \

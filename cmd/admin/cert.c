@@ -251,8 +251,7 @@ static const struct config_table ca_table = {
     .synopsis = "Creates a certificate authority for one cluster: ca.key and ca.crt. An existing "
                 "authority is never replaced.",
     .examples = "  flotilla cert create-ca --ca-dir ca\n",
-    .options = ca_options,
-    .option_count = OPTION_COUNT(ca_options),
+    TABLE_OPTIONS(ca_options),
 };
 
 static const struct config_option node_options[] = {
@@ -267,8 +266,7 @@ static const struct config_table node_table = {
     .examples = "  flotilla cert create-node placement --ca-dir ca --certs-dir certs/placement\n"
                 "  flotilla cert create-node node:db1 --ca-dir ca --certs-dir certs/db1 \\\n"
                 "      --hosts db1.example,192.0.2.1\n",
-    .options = node_options,
-    .option_count = OPTION_COUNT(node_options),
+    TABLE_OPTIONS(node_options),
     ONE_OPERAND("node:NAME|node:ID|placement|router", 1),
 };
 
@@ -278,8 +276,7 @@ static const struct config_table client_table = {
     .synopsis = "Issues a user's key and certificate. The user root has full access; other users "
                 "have what their roles allow.",
     .examples = "  flotilla cert create-client root --ca-dir ca --certs-dir certs/root\n",
-    .options = client_options,
-    .option_count = OPTION_COUNT(client_options),
+    TABLE_OPTIONS(client_options),
     ONE_OPERAND("NAME", 1),
 };
 
@@ -293,8 +290,7 @@ static const struct config_table show_table = {
                 "ca.crl beside it revokes it. PATH is a file or a certificate directory. The "
                 "certificate's signature is not verified.",
     .examples = "  flotilla cert show certs/db1\n  flotilla cert show ca/ca.crt --json\n",
-    .options = show_options,
-    .option_count = OPTION_COUNT(show_options),
+    TABLE_OPTIONS(show_options),
     ONE_OPERAND("[PATH]", 0),
 };
 
@@ -305,8 +301,7 @@ static const struct config_table revoke_table = {
                 "the certificate once that file is copied into its certificate directory.",
     .examples = "  flotilla cert revoke certs/ada --ca-dir ca\n"
                 "  flotilla cert revoke 5F3C0D9A7B1E42C88A6D03F1B2E49C70 --ca-dir ca\n",
-    .options = revoke_options,
-    .option_count = OPTION_COUNT(revoke_options),
+    TABLE_OPTIONS(revoke_options),
     ONE_OPERAND("PATH|SERIAL", 1),
 };
 

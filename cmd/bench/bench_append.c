@@ -26,8 +26,7 @@ struct append_options {
     { name, kind, offsetof(struct append_options, field), fallback, unit, minimum, maximum, help }
 
 static const struct config_option append_option_table[] = {
-    APPEND_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
-                  "addresses of routers or nodes, comma-separated; the first that answers is used"),
+    CLIENT_ROUTER_OPTION(offsetof(struct append_options, router)),
     APPEND_OPTION("clients", CONFIG_U64, clients, "8", "", 1, 1024,
                   "number of concurrent transactions"),
     APPEND_OPTION("duration-s", CONFIG_U64, duration_s, "10", "s", 1, 86400,
@@ -52,8 +51,7 @@ static const struct config_table append_table = {
         "split the ranges at those keys first. The history is then checked for isolation "
         "anomalies. Exit codes: 0 none was found, 1 one was found or the check was inconclusive.",
     .examples = "  flotilla bench append --duration-s 30 --history history.jsonl\n",
-    .options = append_option_table,
-    .option_count = OPTION_COUNT(append_option_table),
+    TABLE_OPTIONS(append_option_table),
 };
 
 struct runner {

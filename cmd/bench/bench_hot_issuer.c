@@ -65,8 +65,7 @@ static const struct config_table hot_issuer_table = {
                 "--in-flight 128\n"
                 "  flotilla bench hot-issuer --clients 1 --in-flight 1\n"
                 "  flotilla bench hot-issuer --rate 5000\n",
-    .options = hot_issuer_options,
-    .option_count = OPTION_COUNT(hot_issuer_options),
+    TABLE_OPTIONS(hot_issuer_options),
 };
 
 static const struct config_table hot_pair_table = {
@@ -76,8 +75,7 @@ static const struct config_table hot_pair_table = {
                 "The data is verified at the end, as by `bench hot-issuer`.",
     .examples = "  flotilla bench hot-pair --duration-s 10\n"
                 "  flotilla bench hot-pair --no-escrow\n",
-    .options = hot_pair_options,
-    .option_count = OPTION_COUNT(hot_pair_options),
+    TABLE_OPTIONS(hot_pair_options),
 };
 
 static const struct config_table counterparties_table = {
@@ -86,8 +84,7 @@ static const struct config_table counterparties_table = {
                 "are. The data is verified at the end, as by `bench hot-issuer`.",
     .examples = "  flotilla bench counterparties --duration-s 10\n"
                 "  flotilla bench counterparties --zipf 0\n",
-    .options = counterparties_options,
-    .option_count = OPTION_COUNT(counterparties_options),
+    TABLE_OPTIONS(counterparties_options),
 };
 
 static const struct config_table bank_table = {
@@ -98,8 +95,7 @@ static const struct config_table bank_table = {
         "from other workloads. The data is verified at the end, as by `bench hot-issuer`.",
     .examples = "  flotilla bench bank --duration-s 10\n"
                 "  flotilla bench bank --issuers 16 --limit 300\n",
-    .options = bank_options,
-    .option_count = OPTION_COUNT(bank_options),
+    TABLE_OPTIONS(bank_options),
 };
 
 static enum status verify_into(struct load_run *run, struct verifier *verifier, struct buf *error) {
@@ -226,8 +222,7 @@ static const struct config_table verify_table = {
                 "if nothing is lost, doubled or overbooked.",
     .examples = "  flotilla bench hot-issuer --ledger run.ledger\n"
                 "  flotilla bench verify --ledger run.ledger\n",
-    .options = verify_options,
-    .option_count = OPTION_COUNT(verify_options),
+    TABLE_OPTIONS(verify_options),
 };
 
 static int run_verify(const struct verify_options *options) {
@@ -302,8 +297,7 @@ static const struct config_table split_table = {
                 "--split-keys), so that a workload spreads over all ranges.",
     .examples = "  flotilla placement --insecure --data-dir p1 \\\n"
                 "      --split-keys \"$(flotilla bench split-keys --ranges 16)\"\n",
-    .options = split_options,
-    .option_count = OPTION_COUNT(split_options),
+    TABLE_OPTIONS(split_options),
 };
 
 static int run_split_keys(const struct split_options *options) {

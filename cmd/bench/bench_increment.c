@@ -37,8 +37,7 @@ static const struct config_table increment_table = {
                 "and add one to both; split the ranges at increment/1 first. Exits with 0 only if "
                 "both have grown by the number of commits.",
     .examples = "  flotilla bench increment --clients 64\n",
-    .options = increment_option_table,
-    .option_count = OPTION_COUNT(increment_option_table),
+    TABLE_OPTIONS(increment_option_table),
 };
 
 struct client {

@@ -72,32 +72,28 @@ static const struct config_table put_table = {
     .synopsis = KV_SYNOPSIS("Writes single keys."),
     .examples = "  flotilla bench put --clients 16 --in-flight 64\n"
                 "  flotilla bench put --clients 1 --in-flight 1 --distribution sequential\n",
-    .options = put_options,
-    .option_count = OPTION_COUNT(put_options),
+    TABLE_OPTIONS(put_options),
 };
 
 static const struct config_table get_table = {
     .command = "bench get",
     .synopsis = KV_SYNOPSIS("Writes every key once, then reads single keys."),
     .examples = "  flotilla bench get --clients 16 --in-flight 64 --distribution zipf\n",
-    .options = get_options,
-    .option_count = OPTION_COUNT(get_options),
+    TABLE_OPTIONS(get_options),
 };
 
 static const struct config_table mixed_table = {
     .command = "bench mixed",
     .synopsis = KV_SYNOPSIS("Writes every key once, then reads and writes single keys."),
     .examples = "  flotilla bench mixed --read-percent 95\n",
-    .options = mixed_options,
-    .option_count = OPTION_COUNT(mixed_options),
+    TABLE_OPTIONS(mixed_options),
 };
 
 static const struct config_table scan_table = {
     .command = "bench scan",
     .synopsis = KV_SYNOPSIS("Writes every key once, then runs short scans."),
     .examples = "  flotilla bench scan --scan-rows 100\n",
-    .options = scan_options,
-    .option_count = OPTION_COUNT(scan_options),
+    TABLE_OPTIONS(scan_options),
 };
 
 static enum key_distribution distribution_named(const char *name) {

@@ -34,8 +34,7 @@ static const struct config_table limits_table = {
                 "and should run on an idle machine. Ends with one line of JSON.",
     .examples = "  flotilla bench limits\n"
                 "  flotilla bench limits --directory /var/lib/flotilla --json limits.json\n",
-    .options = options_of_limits,
-    .option_count = OPTION_COUNT(options_of_limits),
+    TABLE_OPTIONS(options_of_limits),
 };
 
 /* Everything that a run holds. */

@@ -100,8 +100,7 @@ static const struct config_table overload_table = {
         "peak throughput that remains, how many requests are refused as busy, and how many end "
         "with an unknown outcome. Exits with 0 only if every case reaches --goodput-min.",
     .examples = "  flotilla bench overload --router 127.0.0.1:7101,127.0.0.1:7102 --ranges 16\n",
-    .options = overload_option_table,
-    .option_count = OPTION_COUNT(overload_option_table),
+    TABLE_OPTIONS(overload_option_table),
 };
 
 static struct bench_load_config config_of(const struct overload *overload, uint32_t in_flight,

@@ -41,8 +41,7 @@ static const struct config_table table = {
                 "has gone idle after work (goal: under 4 KiB). It needs no cluster.",
     .examples = "  flotilla bench raft\n"
                 "  flotilla bench raft --batches 1,1024 --payload-bytes 0 --duration-ms 5000\n",
-    .options = options_table,
-    .option_count = OPTION_COUNT(options_table),
+    TABLE_OPTIONS(options_table),
 };
 
 /* ---- batch sizes ---- */

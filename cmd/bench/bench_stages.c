@@ -174,8 +174,7 @@ static const struct config_table stages_table = {
                 "or give the workload --stages. Ends with one line of JSON.",
     .examples = "  flotilla bench stages --duration-s 5\n"
                 "  flotilla bench put --clients 64 --in-flight 1 --unary --stages\n",
-    .options = stages_options,
-    .option_count = OPTION_COUNT(stages_options),
+    TABLE_OPTIONS(stages_options),
 };
 
 static enum status report(const struct stages_options *options, const struct bench_stages *stages,

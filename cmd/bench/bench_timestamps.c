@@ -30,8 +30,7 @@ static const struct config_table timestamps_table = {
     .synopsis = "Requests timestamps from placement as one worker of a node does, one batch at a "
                 "time. Prints their rate and the latency of a request as one line of JSON.",
     .examples = "  flotilla bench timestamps --batch 1\n",
-    .options = option_list,
-    .option_count = OPTION_COUNT(option_list),
+    TABLE_OPTIONS(option_list),
 };
 
 struct measurement {

@@ -18,8 +18,7 @@ static const struct config_table delete_table = {
                 "of `flotilla put`.",
     .examples = "  flotilla delete greeting\n"
                 "  flotilla delete --hex 6772656574\n",
-    .options = delete_option_table,
-    .option_count = OPTION_COUNT(delete_option_table),
+    TABLE_OPTIONS(delete_option_table),
     .operands = "KEY",
     .operands_offset = offsetof(struct delete_options, kv.operands),
     .operands_min = 1,

@@ -42,8 +42,7 @@ static const struct config_table export_table = {
     .examples = "  flotilla export --to all.jsonl\n"
                 "  flotilla export --prefix issuer/ --to - | gzip >issuers.jsonl.gz\n"
                 "  flotilla export a m --at 467139245670400000 --to a-to-m.jsonl\n",
-    .options = export_option_table,
-    .option_count = OPTION_COUNT(export_option_table),
+    TABLE_OPTIONS(export_option_table),
     SPAN_OPERANDS(struct export_options),
 };
 

@@ -25,8 +25,7 @@ static const struct config_table get_table = {
                 "  flotilla get greeting --stale --router 127.0.0.1:7101\n"
                 "  flotilla get greeting --stale --max-age 5s\n"
                 "  flotilla get greeting --at 467139245670400000\n",
-    .options = get_option_table,
-    .option_count = OPTION_COUNT(get_option_table),
+    TABLE_OPTIONS(get_option_table),
     .operands = "KEY",
     .operands_offset = offsetof(struct get_options, kv.operands),
     .operands_min = 1,

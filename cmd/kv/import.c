@@ -70,8 +70,7 @@ static const struct config_table import_table = {
                 "  zcat issuers.jsonl.gz | flotilla import\n"
                 "  flotilla import all.jsonl --from-line 52001\n"
                 "  echo '{\"key\":\"greeting\",\"value\":\"hello\"}' | flotilla import\n",
-    .options = import_option_table,
-    .option_count = OPTION_COUNT(import_option_table),
+    TABLE_OPTIONS(import_option_table),
     .operands = "[FILE]",
     .operands_offset = offsetof(struct import_options, kv.operands),
     .operands_max = 1,

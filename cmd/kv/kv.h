@@ -28,12 +28,11 @@ struct kv_options {
         KV_ENTRY(type, "json", CONFIG_BOOL, json, "false", "", 0, 0,     \
                  "print JSON lines; binary data appears as <name>_hex"), \
         KV_CONNECTION(type)
-#define KV_CONNECTION(type)                                                                     \
-    KV_ENTRY(type, "router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,              \
-             "addresses of routers or nodes, comma-separated; the first that answers is used"), \
-        KV_ENTRY(type, "timeout-ms", CONFIG_U64, timeout_ms, "10000", "ms", 1, 3600000,         \
-                 "give up after this long"),                                                    \
-        SECURITY_OPTIONS(offsetof(type, kv.common.security)),                                   \
+#define KV_CONNECTION(type)                                                             \
+    CLIENT_ROUTER_OPTION(offsetof(type, kv.router)),                                    \
+        KV_ENTRY(type, "timeout-ms", CONFIG_U64, timeout_ms, "10000", "ms", 1, 3600000, \
+                 "give up after this long"),                                            \
+        SECURITY_OPTIONS(offsetof(type, kv.common.security)),                           \
         LOG_LEVEL_OPTION(offsetof(type, kv.common.log_level), "error", "the lowest level to log")
 #define KV_STALE(type)                                                                            \
     KV_ENTRY(type, "stale", CONFIG_BOOL, stale, "false", "", 0, 0,                                \

@@ -26,8 +26,7 @@ static const struct config_table put_table = {
                 "  gzip <report.txt | flotilla put report -\n"
                 "  flotilla put --hex 6772656574 68656c6c6f\n"
                 "  flotilla put offset -- -17x            # what begins with a dash\n",
-    .options = put_option_table,
-    .option_count = OPTION_COUNT(put_option_table),
+    TABLE_OPTIONS(put_option_table),
     .operands = "KEY [VALUE]",
     .operands_offset = offsetof(struct put_options, kv.operands),
     .operands_min = 1,

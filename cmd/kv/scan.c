@@ -42,8 +42,7 @@ static const struct config_table scan_table = {
                 "  flotilla scan a b --limit 10 --reverse\n"
                 "  flotilla scan --keys-only --json\n"
                 "  flotilla scan --prefix issuer/ --count-only\n",
-    .options = scan_option_table,
-    .option_count = OPTION_COUNT(scan_option_table),
+    TABLE_OPTIONS(scan_option_table),
     SPAN_OPERANDS(struct scan_options),
 };
 

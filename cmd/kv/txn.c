@@ -45,8 +45,7 @@ static const struct config_option txn_option_table[] = {
     KV_PRIORITY(struct txn_options),
     TXN_OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0,
                "read and print keys and values in hexadecimal"),
-    TXN_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
-               "addresses of routers or nodes, comma-separated; the first that answers is used"),
+    CLIENT_ROUTER_OPTION(offsetof(struct txn_options, router)),
     TXN_OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 3600000,
                "time limit for each statement"),
     TXN_OPTION("deadline-ms", CONFIG_U64, deadline_ms, "300000", "ms", 1, 300000,
@@ -72,8 +71,7 @@ static const struct config_table txn_table = {
         "outcome unknown (the message says how to find out), 5 permission denied.",
     .examples = "  printf 'get limit\\nadd used 5\\ncommit\\n' | flotilla txn\n"
                 "  flotilla txn --request-id order-4711 --status order-4711\n",
-    .options = txn_option_table,
-    .option_count = OPTION_COUNT(txn_option_table),
+    TABLE_OPTIONS(txn_option_table),
 };
 
 struct shell {

@@ -42,8 +42,7 @@ static const struct config_table watch_table = {
     .examples = "  flotilla watch issuer/MUNI-77/exposure\n"
                 "  flotilla watch --prefix issuer/ --previous --json\n"
                 "  flotilla watch --after 467139245670400000 --limit 10\n",
-    .options = watch_option_table,
-    .option_count = OPTION_COUNT(watch_option_table),
+    TABLE_OPTIONS(watch_option_table),
     .operands = "[KEY...]",
     .operands_offset = offsetof(struct watch_options, kv.operands),
     .operands_max = ROUTER_WATCH_INTERVALS_MAX,

@@ -44,8 +44,7 @@ static const struct config_table write_table = {
         "  flotilla write --guard 'version page 461168601842738790' --put 'page -' <page.html\n"
         "  flotilla write --guard 'equals state open' --put 'state closed' --delete opened\n"
         "  flotilla write --add 'count -1 min 0' --request-id order-4711\n",
-    .options = write_option_table,
-    .option_count = OPTION_COUNT(write_option_table),
+    TABLE_OPTIONS(write_option_table),
 };
 
 static int run(struct kv_session *session, void *target) {

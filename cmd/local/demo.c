@@ -104,8 +104,7 @@ static const struct config_table demo_table = {
                 "  flotilla demo --seconds 20 --ranges 1 --grow\n"
                 "  flotilla demo --workload bank --kill-leader\n"
                 "  flotilla demo --seconds 60 --nodes 5 --ranges 64 --keep\n",
-    .options = demo_option_table,
-    .option_count = OPTION_COUNT(demo_option_table),
+    TABLE_OPTIONS(demo_option_table),
 };
 
 enum fault { FAULT_NONE, FAULT_DUE, FAULT_KILLED, FAULT_RESTARTED };

@@ -62,8 +62,7 @@ static const struct config_table dev_table = {
     .examples = "  flotilla dev-cluster\n"
                 "  flotilla dev-cluster --data-dir ~/flotilla      # goes on where it ended\n"
                 "  flotilla dev-cluster --nodes 3 --port 17000\n",
-    .options = dev_option_table,
-    .option_count = OPTION_COUNT(dev_option_table),
+    TABLE_OPTIONS(dev_option_table),
 };
 
 struct dev_cluster {

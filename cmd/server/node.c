@@ -149,8 +149,7 @@ static const struct config_table node_table = {
         "zone=a\n"
         "  flotilla node --data-dir /var/lib/flotilla --listen 0.0.0.0:7101 --certs-dir certs \\\n"
         "      --advertise db1.example:7101 --placement p1.example:7001\n",
-    .options = node_option_table,
-    .option_count = OPTION_COUNT(node_option_table),
+    TABLE_OPTIONS(node_option_table),
 };
 
 struct node_process {

@@ -135,8 +135,7 @@ static const struct config_table placement_table = {
         "  flotilla placement --insecure --data-dir p1 --split-keys 'issuer/G,issuer/M,issuer/S'\n"
         "  flotilla placement --backup placement.backup --placement 127.0.0.1:7001\n"
         "  flotilla placement --restore placement.backup --data-dir p1-new\n",
-    .options = placement_option_table,
-    .option_count = OPTION_COUNT(placement_option_table),
+    TABLE_OPTIONS(placement_option_table),
 };
 
 struct placement_process {

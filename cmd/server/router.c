@@ -59,8 +59,7 @@ static const struct config_table router_table = {
     .examples =
         "  flotilla router --insecure\n"
         "  flotilla router --certs-dir certs --listen 0.0.0.0:7000 --placement p1.example:7001\n",
-    .options = router_option_table,
-    .option_count = OPTION_COUNT(router_option_table),
+    TABLE_OPTIONS(router_option_table),
 };
 
 struct router_process {

@@ -38,8 +38,7 @@ static const struct config_option shell_option_table[] = {
         "file for the command history, which omits lines that begin with a space; '': no file"),
     SHELL_OPTION("hex", CONFIG_BOOL, hex, "false", "read and print keys and values in hexadecimal"),
     SHELL_OPTION("json", CONFIG_BOOL, json, "false", "make the commands print JSON"),
-    SHELL_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000",
-                 "addresses of routers or nodes, comma-separated; the first that answers is used"),
+    CLIENT_ROUTER_OPTION(offsetof(struct shell_options, router)),
     ADMIN_PLACEMENT(struct shell_options),
     SECURITY_OPTIONS(offsetof(struct shell_options, common.security)),
     LOG_LEVEL_OPTION(offsetof(struct shell_options, common.log_level), "error",
@@ -56,8 +55,7 @@ static const struct config_table shell_table = {
     .examples = "  flotilla shell\n"
                 "  flotilla shell --router db1:7000 --certs-dir certs --user alice\n"
                 "  printf 'put a 1\\nget a\\n' | flotilla shell\n",
-    .options = shell_option_table,
-    .option_count = OPTION_COUNT(shell_option_table),
+    TABLE_OPTIONS(shell_option_table),
 };
 
 struct shell {

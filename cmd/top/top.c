@@ -54,8 +54,7 @@ static const struct config_table top_table = {
     .examples = "  flotilla top\n"
                 "  flotilla top --placement 127.0.0.1:7001 --once\n"
                 "  flotilla top --json\n",
-    .options = option_list,
-    .option_count = OPTION_COUNT(option_list),
+    TABLE_OPTIONS(option_list),
 };
 
 struct top {
