@@ -91,10 +91,10 @@ check_own() { # file folder included
 }
 
 is_below() { # lower higher order
-    local name
+    local name seen=false
     for name in $3; do
-        [[ $name != "$2" ]] || return 1
-        [[ $name != "$1" ]] || return 0
+        [[ $name != "$2" || $seen == false ]] || return 0
+        [[ $name != "$1" ]] || seen=true
     done
     return 1
 }
@@ -105,7 +105,7 @@ check_range() { # file included
     [[ ! $1 =~ ^range/([a-z_]+)/ ]] || own=${BASH_REMATCH[1]}
     if [[ $own == "$theirs" || ($theirs == router && $1 != range/*) ]]; then
         return 0
-    elif ! contains "${range_order//$'\n'/ }" "$own" || ! is_below "$theirs" "$own" "$range_order"; then
+    elif ! is_below "$theirs" "$own" "$range_order"; then
         complain "$1" "\"$2\" is not below it (range_order in tests/layering.sh)"
     elif [[ $theirs != formats && $header != "$theirs.h" ]] && ! contains "$range_orchestrators" "$own"; then
         complain "$1" "range/$theirs/ keeps \"$2\" to itself; include range/$theirs/$theirs.h"

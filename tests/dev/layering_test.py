@@ -1,0 +1,52 @@
+#!/usr/bin/python3
+"""tests/layering.sh refuses each kind of include that it is there to refuse."""
+
+import pathlib
+import subprocess
+import tempfile
+import unittest
+
+CHECK = pathlib.Path(__file__).resolve().parents[1] / "layering.sh"
+TOP = "base raft storage txn range placement rpc clients bench cmd tests".split()
+
+
+def check(files):
+    with tempfile.TemporaryDirectory() as tree:
+        for folder in TOP:
+            pathlib.Path(tree, folder).mkdir()
+        for name, included in files.items():
+            path = pathlib.Path(tree, name)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(f'#include "{included}"\n')
+        return subprocess.run([CHECK, tree], capture_output=True, text=True, check=False)
+
+
+class Layering(unittest.TestCase):
+    def test_includes_go_down_and_through_the_one_header(self):
+        for name, included, allowed in (
+                ("range/read/a.c", "range/locks/locks.h", True),
+                ("range/read/a.c", "range/read/internal.h", True),
+                ("range/read/a.c", "range/formats/entry.h", True),
+                ("range/worker/a.c", "range/locks/internal.h", True),
+                ("range/read/a.c", "range/locks/internal.h", False),
+                ("range/locks/a.c", "range/read/read.h", False),
+                ("range/replica/a.c", "range/worker/worker.h", False),
+                ("range/unlisted/a.c", "range/core/core.h", False),
+                ("range/router/a.c", "range/core/core.h", False),
+                ("rpc/a.c", "range/core/core.h", False),
+                ("range/router/coordinator/a.c", "range/router/core/core.h", True),
+                ("range/router/core/a.c", "range/router/coordinator/coordinator.h", False),
+                ("placement/state/a.c", "placement/view/view.h", False),
+                ("txn/a.c", "range/store.h", False)):
+            with self.subTest(name=name, included=included):
+                done = check({name: included})
+                self.assertEqual(done.returncode, 0 if allowed else 1, done.stdout + done.stderr)
+                self.assertIn(f"{0 if allowed else 1} violations", done.stdout)
+
+    def test_a_folder_has_a_limit(self):
+        done = check({f"cmd/{i}.c": "base/slice.h" for i in range(33)})
+        self.assertIn("cmd/: 33 source files are too many", done.stdout)
+
+
+if __name__ == "__main__":
+    unittest.main()
