@@ -1,7 +1,7 @@
 /* The engine interface: an ordered, multi-family, crash-safe key-value store. Two implementations
  * with the same semantics: RocksDB (storage/rocksdb/rocksdb_engine.h) and memory
- * (storage/memory/memory_engine.h), the latter for simulation, where a simulated crash loses what
- * was not synced.
+ * (tests/memory_engine/memory_engine.h), the latter for simulation, where a simulated crash loses
+ * what was not synced.
  *
  * Semantics that both keep and tests compare:
  * - A batch is atomic over all families and applied in order; after a crash either all of it is

@@ -1,15 +1,9 @@
-# Two libraries: the interface with the engine in memory, which the simulator links, and RocksDB
-# behind the same interface, which only programs that keep data on disk link.
+# Two libraries: the interface, which the simulator links, and RocksDB behind it, which only
+# programs that keep data on disk link.
 storage_sources = files(
   'disk_space.c',
   'engine.c',
   'forget.c',
-  'memory/memory_engine.c',
-  'memory/memory_forget.c',
-  'memory/memory_ingest.c',
-  'memory/memory_read.c',
-  'memory/memory_table.c',
-  'memory/memory_write.c',
   'metrics.c',
   'mvcc.c',
   'raft_log.c',

@@ -1,4 +1,12 @@
 seeds_dep = declare_dependency(compile_args: '-DTESTS_SANITIZED=@0@'.format(sanitized.to_int()))
+
+# The engine of the simulator and of most unit tests.
+memory_engine_dep = declare_dependency(dependencies: storage_dep,
+  link_with: static_library('memory_engine', 'memory_engine/memory_engine.c',
+    'memory_engine/memory_forget.c', 'memory_engine/memory_ingest.c', 'memory_engine/memory_read.c',
+    'memory_engine/memory_table.c', 'memory_engine/memory_write.c', dependencies: storage_dep,
+    implicit_include_directories: false, build_by_default: false))
+
 criterion_dep = dependency('criterion', required: get_option('tests'))
 if criterion_dep.found()
   # Under the name that Criterion asks for, it is loaded in the place of the system's.
@@ -8,7 +16,8 @@ if criterion_dep.found()
   no_pie = get_option('b_sanitize') == 'thread' ? [] : '-no-pie'
   # Criterion's assertions are large macros, and most run once: optimising them takes longer than it
   # saves. What tests spend their time in stands in the libraries below.
-  criterion_dep = declare_dependency(dependencies: [criterion_dep, seeds_dep], compile_args: '-O0',
+  criterion_dep = declare_dependency(dependencies: [criterion_dep, seeds_dep, memory_engine_dep],
+    compile_args: '-O0',
     link_with: without_libgit2,
     link_args: [no_pie, '-Wl,--push-state,--no-as-needed,@0@,--pop-state'.format(without_libgit2.full_path())],
     sources: files('same_session.c') + (sanitized ? files('sanitizers.c') : []))
@@ -25,7 +34,7 @@ raft_simulation_dep = declare_dependency(dependencies: raft_dep,
     'raft/simulation/simulation_faults.c', 'raft/simulation/simulation_node.c', 'raft/simulation/simulation_quiet.c',
     'raft/simulation/simulation_rules.c', 'raft/simulation/simulation_steps.c', dependencies: [base_dep, raft_dep],
     build_by_default: false))
-range_cluster_dep = declare_dependency(dependencies: range_dep,
+range_cluster_dep = declare_dependency(dependencies: [range_dep, memory_engine_dep],
   link_with: static_library('range_cluster', 'range/harness/cluster.c', 'range/harness/cluster_accounts.c',
     'range/harness/cluster_clients.c', 'range/harness/cluster_converge.c', 'range/harness/cluster_durable.c',
     dependencies: [range_dep, seeds_dep], build_by_default: false))

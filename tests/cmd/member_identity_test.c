@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 
 #include "cmd/server/member_identity.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 
 /* A directory that cannot be read must not pass for a fresh one, which may found a cluster. */
 Test(member_identity, a_failed_read_stops_the_start) {

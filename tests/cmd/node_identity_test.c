@@ -1,7 +1,7 @@
 #include <criterion/criterion.h>
 
 #include "cmd/server/node_identity.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 
 static const struct placement_identity sample = {.cluster_id = 0x1111222233334444u,
                                                  .node_id = 3,

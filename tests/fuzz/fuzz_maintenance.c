@@ -6,7 +6,7 @@
 #include "range/formats/verdict.h"
 #include "range/node/internal.h"
 #include "range/unsafe_plan.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,8 +1,8 @@
 /* Any bytes offered as a version key: decoding stays inside them, and what it accepts is exactly
  * what encoding produces, so that no two stored keys mean the same version. */
 #include "base/assert.h"
-#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "txn/participant/open_records.h"
 
 static void on_record(void *ctx, const struct txn_open_record *record) {

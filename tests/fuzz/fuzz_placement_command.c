@@ -2,7 +2,7 @@
  * same bytes again when written back, and safe to apply. */
 #include "base/assert.h"
 #include "placement/state/state.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

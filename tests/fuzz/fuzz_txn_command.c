@@ -2,7 +2,7 @@
  * bytes, may be asked about its span and limits, and, when it is sound, is evaluated by two
  * replicas alike. */
 #include "base/assert.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "txn/evaluate.h"
 #include "txn/locks/locks.h"
 

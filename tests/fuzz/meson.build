@@ -12,9 +12,9 @@ fuzz_targets = [
   ['header_limit', [rpc_dep]],
   ['http_host', [rpc_dep]],
   ['json_row', [cmd_dep]],
-  ['maintenance', [range_dep, placement_dep]],
-  ['mvcc_key', [txn_dep]],
-  ['placement_command', [placement_dep]],
+  ['maintenance', [range_dep, placement_dep, memory_engine_dep]],
+  ['mvcc_key', [txn_dep, memory_engine_dep]],
+  ['placement_command', [placement_dep, memory_engine_dep]],
   ['placement_roster', [rpc_dep], [rpc_proto_headers], rpc_proto_inc],
   ['raft_entry', [raft_dep]],
   ['raft_frame', [range_dep]],
@@ -31,7 +31,7 @@ fuzz_targets = [
   ['rpc_message', [rpc_dep]],
   ['shell_words', [cmd_dep]],
   ['snapshot_frame', [range_dep]],
-  ['txn_command', [txn_dep]],
+  ['txn_command', [txn_dep, memory_engine_dep]],
   ['txn_outcome', [txn_dep]],
 ]
 

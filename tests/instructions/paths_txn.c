@@ -1,9 +1,9 @@
 /* Commands evaluated at apply, and reads of versions: 64 commands per round, as a busy worker has
  * them. The engine is in memory. */
 #include "base/assert.h"
-#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
 #include "tests/instructions/paths.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "txn/evaluate.h"
 
 #define ROUND 64u

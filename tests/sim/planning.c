@@ -6,7 +6,7 @@
 
 #include "placement/driver.h"
 #include "raft/membership/id_set.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/sim/rules/rules.h"
 
 #define LOOK_US 200000u

@@ -23,7 +23,7 @@
 #include "range/orphans.h"
 #include "range/router/router.h"
 #include "range/store.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/sim/sim.h"
 
 #define SIM_NODES_MAX 9u /* ever, dead ones among them */

@@ -1,5 +1,5 @@
 /* What only the engine in memory can do: crash, fail on request, be compared by hash. */
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 
 #include <stdio.h>
 #include <stdlib.h>

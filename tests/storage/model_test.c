@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "base/prng.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/seeds.h"
 #include "tests/storage/harness.h"
 

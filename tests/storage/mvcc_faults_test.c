@@ -1,6 +1,6 @@
 /* Every reader of versions tells of damage and of failed reads, and keeps to its steps. */
-#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/storage/harness.h"
 
 enum way { FORWARD, BACKWARD, CHANGES, NEWEST, GET, OLDEST_NOTE, WAYS };

@@ -5,7 +5,7 @@
 
 #include "base/codec.h"
 #include "base/prng.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/storage/harness.h"
 
 /* Random bytes from the values that are special to the encoding. */

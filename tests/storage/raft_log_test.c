@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/storage/harness.h"
 
 static void append(struct harness *harness, struct raft_log *log, uint64_t index,

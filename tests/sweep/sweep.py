@@ -61,12 +61,10 @@ def programs():
 def build():
     """Returns the mutants that the programs hold."""
     mutants = []
-    product = sources("base") + ["tests/sweep/mutant.c", "tests/sweep/no_rocksdb.c"]
+    product = sources("base", "tests/memory_engine")
+    product += ["tests/sweep/mutant.c", "tests/sweep/no_rocksdb.c"]
     for path in sources(*CORE):
         if path.match("storage/rocksdb/*") or path.match("storage/patches/*"):
-            continue
-        if path.match("storage/memory/*"):
-            product.append(path)
             continue
         schemata, copy = Schemata(str(path), path.read_text()), OUT / "source" / path
         if not copy.exists() or copy.read_text() != schemata.text:

@@ -4,7 +4,7 @@
 
 #include <criterion/criterion.h>
 
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "txn/evaluate.h"
 #include "txn/locks/locks.h"
 

@@ -6,7 +6,7 @@
 #include "base/prng.h"
 #include "placement/placement.h"
 #include "placement/state/members.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 
 #define GROUP_STEP_US 2000u
 /* Founders and all that join later; ids are given in order, so member i has id i + 1. */

@@ -5,7 +5,7 @@
 
 #include "placement/driver.h"
 #include "placement/service/members.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 
 #define TAKEN_MS UINT64_C(1700000000000)
 #define HOUR_MS 3600000u

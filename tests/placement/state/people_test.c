@@ -4,7 +4,7 @@
 
 #include "placement/state/birth.h"
 #include "placement/state/state.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 
 static struct storage_engine *engine;
 static struct storage_batch *batch;

@@ -3,7 +3,7 @@
 #include <criterion/criterion.h>
 
 #include "placement/state/birth.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 
 static struct storage_engine *engine;
 static struct storage_batch *batch;

@@ -3,7 +3,7 @@
 
 #include "raft/host/host.h"
 #include "raft/message_codec.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 
 #define GROUP 7u
 

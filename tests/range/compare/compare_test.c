@@ -3,8 +3,8 @@
 
 #include "range/formats/verdict.h"
 #include "range/worker/worker.h"
-#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/cluster.h"
 
 #define SECOND UINT64_C(1000000)

@@ -8,8 +8,8 @@
 #include "base/containers/heap.h"
 #include "base/memory.h"
 #include "range/worker/worker.h"
-#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/cluster_accounts.h"
 #include "tests/seeds.h"
 

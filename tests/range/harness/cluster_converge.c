@@ -1,8 +1,8 @@
 /* The replicas of a simulated cluster as they stand: who leads, and whether all have come to the
  * same state. */
 #include "range/worker/worker.h"
-#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/cluster.h"
 #include "txn/sweep.h"
 

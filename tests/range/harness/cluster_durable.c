@@ -2,7 +2,7 @@
  * same. A forgotten write shows here at once, also in a test that never restarts a node. */
 #include "base/assert.h"
 #include "range/worker/worker.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/cluster.h"
 
 /* Empty: there is no such row. Meets no fault that a test has armed. */

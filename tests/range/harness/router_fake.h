@@ -9,7 +9,7 @@
 #include "base/containers/heap.h"
 #include "base/prng.h"
 #include "range/router/router.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "txn/evaluate.h"
 #include "txn/locks/locks.h"
 

@@ -6,8 +6,8 @@
 #include "raft/internal.h"
 #include "raft/message_codec.h"
 #include "range/admin/internal.h"
-#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/cluster.h"
 
 #define VOTES (1u << RAFT_MSG_VOTE | 1u << RAFT_MSG_PRE_VOTE)

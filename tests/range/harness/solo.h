@@ -12,8 +12,8 @@
 #include "range/formats/raft_frame.h"
 #include "range/formats/snapshot.h"
 #include "range/worker/worker.h"
-#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
+#include "tests/memory_engine/memory_engine.h"
 
 #define SOLO_SUITE(name) TestSuite(name, .init = solo_init, .fini = solo_done, .timeout = 120)
 #define SOLO_TICK_US UINT64_C(10000)

@@ -9,7 +9,7 @@
 #include "range/formats/record.h"
 #include "range/limits.h"
 #include "range/worker/worker.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/cluster.h"
 
 #define SECOND 1000000u

@@ -1,5 +1,5 @@
 /* What a node makes of its disk when it starts: damage and failed reads are never passed over. */
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/script.h"
 #include "txn/locks/locks.h"
 

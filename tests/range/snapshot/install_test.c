@@ -7,8 +7,8 @@
 #include "range/formats/snapshot.h"
 #include "range/metrics.h"
 #include "range/worker/worker.h"
-#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/cluster.h"
 
 #define SECOND 1000000u

@@ -4,8 +4,8 @@
 #include "range/replica/internal.h"
 #include "range/snapshot/internal.h"
 #include "storage/limits.h"
-#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/script.h"
 #include "txn/locks/locks.h"
 

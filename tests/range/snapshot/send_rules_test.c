@@ -2,7 +2,7 @@
 #include "raft/internal.h"
 #include "range/gc/internal.h"
 #include "range/snapshot/internal.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/script.h"
 
 #define ROWS 10u

@@ -4,8 +4,8 @@
 
 #include "base/prng.h"
 #include "range/split_merge/internal.h"
-#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "txn/limits.h"
 
 struct rows {

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "raft/internal.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/script.h"
 
 TestSuite(range_split_rules, .init = script_init, .fini = script_done, .timeout = 60);

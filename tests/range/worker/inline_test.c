@@ -8,7 +8,7 @@
 #include "range/limits.h"
 #include "range/metrics.h"
 #include "range/worker/worker.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/cluster.h"
 
 #define WORKERS 2u

@@ -8,7 +8,7 @@
 #include "rpc/metrics.h"
 #include "rpc/placement/placement_client.h"
 #include "rpc/placement/placement_service.h"
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/rpc/harness/certified.h"
 #include "tests/rpc/harness/fake_store.h"
 

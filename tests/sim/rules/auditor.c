@@ -2,8 +2,8 @@
  * moments, now or some time ago, and keeps every version that any replica ever applied. */
 #include <inttypes.h>
 
-#include "storage/memory/memory_engine.h"
 #include "storage/mvcc.h"
+#include "tests/memory_engine/memory_engine.h"
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/rules/rules.h"
 

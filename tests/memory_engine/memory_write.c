@@ -1,6 +1,6 @@
 /* Batches, and what a write of one does. */
 #include "base/memory.h"
-#include "storage/memory/memory_internal.h"
+#include "tests/memory_engine/memory_internal.h"
 
 /* Stale versions are pruned when they have doubled since the last time (and are worth a walk): so
  * pruning costs a constant per write however long a snapshot stays open. */

@@ -12,8 +12,8 @@
  * 4. `by_key` holds every node: most lookups name a key exactly, and most of those find nothing.
  *
  * A node lives until pruning or rolling back removes its last version. Not thread-safe. */
-#ifndef FLOTILLA_STORAGE_MEMORY_TABLE_H
-#define FLOTILLA_STORAGE_MEMORY_TABLE_H
+#ifndef FLOTILLA_TESTS_MEMORY_TABLE_H
+#define FLOTILLA_TESTS_MEMORY_TABLE_H
 
 #include "base/containers/hashmap.h"
 #include "base/prng.h"

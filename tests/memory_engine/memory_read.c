@@ -1,7 +1,7 @@
 /* Reads and iterators. */
 #include "base/memory.h"
-#include "storage/memory/memory_internal.h"
 #include "storage/mvcc.h"
+#include "tests/memory_engine/memory_internal.h"
 
 static void memory_pin_add(struct memory_engine *engine, struct memory_pin *pin,
                            const struct storage_snapshot *snapshot) {

@@ -1,4 +1,4 @@
-#include "storage/memory/memory_table.h"
+#include "tests/memory_engine/memory_table.h"
 
 #include "base/assert.h"
 #include "base/containers/list.h"

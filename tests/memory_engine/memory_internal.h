@@ -1,7 +1,7 @@
 /* What the parts of the engine in memory share. Of an engine and of everything that belongs to it:
  * only with its mutex held, unless a function says that it takes it. */
-#ifndef FLOTILLA_STORAGE_MEMORY_INTERNAL_H
-#define FLOTILLA_STORAGE_MEMORY_INTERNAL_H
+#ifndef FLOTILLA_TESTS_MEMORY_INTERNAL_H
+#define FLOTILLA_TESTS_MEMORY_INTERNAL_H
 
 #include <pthread.h>
 
@@ -10,8 +10,8 @@
 #include "base/prng.h"
 #include "storage/engine_impl.h"
 #include "storage/forget.h"
-#include "storage/memory/memory_engine.h"
-#include "storage/memory/memory_table.h"
+#include "tests/memory_engine/memory_engine.h"
+#include "tests/memory_engine/memory_table.h"
 
 /* A reader's hold on a sequence. */
 struct memory_pin {

@@ -1,7 +1,7 @@
 /* The engine in memory, for simulation and tests: same semantics, faults on request, deterministic.
  */
-#ifndef FLOTILLA_STORAGE_MEMORY_ENGINE_H
-#define FLOTILLA_STORAGE_MEMORY_ENGINE_H
+#ifndef FLOTILLA_TESTS_MEMORY_ENGINE_H
+#define FLOTILLA_TESTS_MEMORY_ENGINE_H
 
 #include "storage/engine.h"
 

@@ -1,8 +1,8 @@
 /* Forgetting in memory: what compactions do to the tables of the real engine, at moments that a
  * seed decides. Like those it looks only at what is durable, and not at snapshots. */
 #include "base/memory.h"
-#include "storage/memory/memory_internal.h"
 #include "storage/mvcc.h"
+#include "tests/memory_engine/memory_internal.h"
 
 #define LOOK_ONE_WRITE_IN 4u
 #define ROWS_PER_LOOK_MAX 64u

@@ -8,11 +8,11 @@
  *
  * Here: its life, faults, and what tests look at. memory_write.c, memory_read.c and
  * memory_ingest.c have the rest, as their RocksDB twins do. */
-#include "storage/memory/memory_engine.h"
+#include "tests/memory_engine/memory_engine.h"
 
 #include "base/codec.h"
 #include "base/memory.h"
-#include "storage/memory/memory_internal.h"
+#include "tests/memory_engine/memory_internal.h"
 
 static const struct storage_ops memory_engine_ops;
 

@@ -1,6 +1,6 @@
 /* Bulk installation: one synced write, here. */
 #include "base/memory.h"
-#include "storage/memory/memory_internal.h"
+#include "tests/memory_engine/memory_internal.h"
 
 struct memory_ingest {
     struct storage_ingest base;
