@@ -15,7 +15,6 @@
 #include "base/config/config_names.h"
 #include "base/file_advice.h"
 #include "cmd/cli/command_tree.h"
-#include "cmd/cli/help.h"
 
 #define NESTING_LOOKED_AT 2u
 
@@ -60,25 +59,21 @@ static int apply_client(const struct security_options *options, const struct con
 /* Clients share a configuration file. A server has its own, in which another command's key is a
  * setting that somebody wrongly believes to be in force. */
 static enum status load_options(const struct config_table *table, const struct command_args *args,
-                                void *target, bool *ret_help, struct buf *error) {
+                                void *target, struct buf *error) {
     struct command_tree_tables tables = {0};
     if (!config_find_option(table, SLICE_LITERAL("listen")))
         command_tree_collect_tables(args->root, &tables);
     return config_load_shared(table, (struct config_tables){tables.all, tables.count},
-                              (int)args->count, args->words, target, ret_help, error);
+                              (int)args->count, args->words, target, error);
 }
 
 int common_load(const struct config_table *table, const struct command_args *args, void *target,
                 const struct common_options *common) {
-    bool help = false;
     struct buf text = {0};
     int result = COMMON_GO_ON;
-    if (load_options(table, args, target, &help, &text) != STATUS_OK) {
+    if (load_options(table, args, target, &text) != STATUS_OK) {
         common_complain(table->command, &text);
         result = CMD_USAGE;
-    } else if (help) {
-        help_print_options(stdout, table);
-        result = CMD_OK;
     } else if (common) {
         apply_common(common);
         if (is_client(&common->security)) result = apply_client(&common->security, table, target);

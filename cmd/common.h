@@ -50,9 +50,8 @@ struct common_options {
 
 #define COMMON_GO_ON (-1)
 
-/* Loads the configuration and applies `common` (a member of `target`; may be NULL). Help goes to
- * standard output, mistakes to standard error. Returns the exit code, or COMMON_GO_ON; then the
- * caller frees the values. */
+/* Loads the configuration and applies `common` (a member of `target`; may be NULL). Mistakes go to
+ * standard error. Returns the exit code, or COMMON_GO_ON; then the caller frees the values. */
 int common_load(const struct config_table *table, const struct command_args *args, void *target,
                 const struct common_options *common);
 

@@ -46,7 +46,6 @@ struct loader {
     const char *config_path; /* NULL: no file; borrowed from the arguments or the environment */
     enum source_kind config_path_source;
     struct config_list operands;
-    bool help;
 };
 
 /* ---- describing ---- */
@@ -618,11 +617,6 @@ static enum status walk_arguments(struct loader *loader, int count, char **argum
     list_done(&loader->operands); /* of an earlier walk */
     for (int i = 0; i < count; i++) {
         struct flag flag;
-        if (!after_dashes &&
-            (strcmp(arguments[i], "--help") == 0 || strcmp(arguments[i], "-h") == 0)) {
-            loader->help = true;
-            return STATUS_OK;
-        }
         if (!after_dashes && loader->table->operands && strcmp(arguments[i], "--") == 0) {
             after_dashes = true;
             continue;
@@ -695,7 +689,7 @@ static enum status load_sources(struct loader *loader, int argument_count, char 
     loader->config_path_source = SOURCE_ENVIRONMENT;
     /* The file is weaker than the flags, but only the flags know where it is: hence two walks. */
     enum status status = walk_arguments(loader, argument_count, arguments, take_config_path);
-    if (status != STATUS_OK || loader->help) return status;
+    if (status != STATUS_OK) return status;
     status = load_file(loader);
     if (status != STATUS_OK) return status;
     status = load_environment(loader);
@@ -741,13 +735,13 @@ static void store_setting(const struct config_option *option, struct setting *se
 }
 
 enum status config_load(const struct config_table *table, int argument_count, char **arguments,
-                        void *target, bool *ret_help, struct buf *error) {
+                        void *target, struct buf *error) {
     return config_load_shared(table, (struct config_tables){0}, argument_count, arguments, target,
-                              ret_help, error);
+                              error);
 }
 
 enum status config_load_shared(const struct config_table *table, struct config_tables others,
-                               int argument_count, char **arguments, void *target, bool *ret_help,
+                               int argument_count, char **arguments, void *target,
                                struct buf *error) {
     struct loader loader = {.table = table, .others = others, .error = error};
     loader.settings = memory_zalloc(table->option_count * sizeof(struct setting));
@@ -756,20 +750,17 @@ enum status config_load_shared(const struct config_table *table, struct config_t
         const struct config_option *option = &table->options[i];
         bool shares =
             option->kind == CONFIG_LIST && list_setting(&loader, option) != &loader.settings[i];
-        if (status == STATUS_OK && !loader.help && !shares) {
-            store_setting(option, &loader.settings[i], target);
-        }
+        if (status == STATUS_OK && !shares) store_setting(option, &loader.settings[i], target);
         memory_free(loader.settings[i].text);
         list_done(&loader.settings[i].list);
     }
     memory_free(loader.settings);
-    if (status == STATUS_OK && !loader.help && table->operands) {
+    if (status == STATUS_OK && table->operands) {
         memcpy((uint8_t *)target + table->operands_offset, &loader.operands,
                sizeof(loader.operands));
         loader.operands = (struct config_list){0};
     }
     list_done(&loader.operands);
-    if (status == STATUS_OK) *ret_help = loader.help;
     return status;
 }
 

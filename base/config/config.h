@@ -73,14 +73,13 @@ struct config_tables {
 };
 
 /* Fills `target`. `arguments` are those after the command's name; `--config FILE` names the YAML
- * file. INVALID: `error` says what and how to mend it, and the target is untouched. `--help` sets
- * *ret_help and returns OK, likewise without touching the target. Reads the environment: call it
- * while there is one thread. */
+ * file. INVALID: `error` says what and how to mend it, and the target is untouched. Reads the
+ * environment: call it while there is one thread. */
 enum status config_load(const struct config_table *table, int argument_count, char **arguments,
-                        void *target, bool *ret_help, struct buf *error) MUST_CHECK;
+                        void *target, struct buf *error) MUST_CHECK;
 /* The same, with a file that several commands share: a key that only `others` know is skipped. */
 enum status config_load_shared(const struct config_table *table, struct config_tables others,
-                               int argument_count, char **arguments, void *target, bool *ret_help,
+                               int argument_count, char **arguments, void *target,
                                struct buf *error) MUST_CHECK;
 /* Looks through the environment for FLOTILLA_ variables that are no option of any of the tables:
  * whoever sets one expects an effect. INVALID: `error` names it, and a near one. */

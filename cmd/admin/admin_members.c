@@ -340,8 +340,14 @@ static int run_transfer(struct members_command *command) {
 
 /* ---- the commands ---- */
 
-static int run(const struct config_table *table, int (*part)(struct members_command *command),
-               const struct command_args *args) {
+static int run_part(struct members_command *command) {
+    if (command->table == &list_table) return run_list(command);
+    if (command->table == &add_table) return run_add(command);
+    return command->table == &remove_table ? run_remove(command) : run_transfer(command);
+}
+
+static int run(const struct command_args *args) {
+    const struct config_table *table = args->table;
     struct members_command command = {.table = table};
     struct buf error = {0};
     int exit_code = CMD_USAGE;
@@ -355,7 +361,7 @@ static int run(const struct config_table *table, int (*part)(struct members_comm
     if (placement_client_new(&config, &error, &command.client) != STATUS_OK)
         common_complain(table->command, &error);
     else
-        exit_code = part(&command);
+        exit_code = run_part(&command);
     placement_client_free(command.client);
     rpc_loop_free(command.loop);
     buf_done(&error);
@@ -367,47 +373,23 @@ static int run(const struct config_table *table, int (*part)(struct members_comm
     return exit_code;
 }
 
-static int members_list(const struct command_args *args) {
-    return run(&list_table, run_list, args);
-}
-
-static int members_remove(const struct command_args *args) {
-    return run(&remove_table, run_remove, args);
-}
-
-static int members_transfer(const struct command_args *args) {
-    return run(&transfer_table, run_transfer, args);
-}
-
-static int members_add(const struct command_args *args) {
-    return run(&add_table, run_add, args);
-}
-
 static const struct command command_add = {
     .name = "add",
     .help = "print how to start a new member, and wait until it joins",
-    .run = members_add,
+    .run = run,
     .table = &add_table,
 };
 
 static const struct command command_list = {
-    .name = "list",
-    .help = "list the members and their roles",
-    .run = members_list,
-    .table = &list_table,
-};
+    .name = "list", .help = "list the members and their roles", .run = run, .table = &list_table};
 
 static const struct command command_remove = {
-    .name = "remove",
-    .help = "remove a member permanently",
-    .run = members_remove,
-    .table = &remove_table,
-};
+    .name = "remove", .help = "remove a member permanently", .run = run, .table = &remove_table};
 
 static const struct command command_transfer = {
     .name = "transfer-leader",
     .help = "transfer the leadership to another member",
-    .run = members_transfer,
+    .run = run,
     .table = &transfer_table,
 };
 

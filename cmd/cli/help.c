@@ -86,7 +86,7 @@ static void print_option(void *out, const char *usage, const char *description) 
     print_entry(out, usage, OPTION_HELP_COLUMN, description);
 }
 
-void help_print_options(FILE *out, const struct config_table *table) {
+static void print_options(FILE *out, const struct config_table *table) {
     struct buf usage = {0};
     buf_printf(&usage, "flotilla %s %s [--config FILE] [OPTIONS]", table->command,
                table->operands ? table->operands : "");
@@ -136,7 +136,7 @@ void help_print_all(FILE *out, const struct command *root) {
 
 void help_print_command(FILE *out, const char *path, const struct command *command) {
     if (command->table) {
-        help_print_options(out, command->table);
+        print_options(out, command->table);
         return;
     }
     struct buf title = {0};

@@ -24,7 +24,6 @@ void help_print_overview(FILE *out, const struct command *root);
 void help_print_all(FILE *out, const struct command *root); /* hidden commands too */
 /* Of a command or a group. `path`: "flotilla admin node". */
 void help_print_command(FILE *out, const char *path, const struct command *command);
-void help_print_options(FILE *out, const struct config_table *table);
 
 /* Calls `visit` for each option, --config and --help too: with "--workers N", and with
  * "threads (1 to 64; default 2)". */

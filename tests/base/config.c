@@ -47,7 +47,6 @@ static const struct config_table table = {
 
 struct loaded {
     enum status status;
-    bool help;
     struct settings settings;
     char error[1024];
     char path[64];
@@ -69,7 +68,7 @@ static struct loaded load(const char *yaml, const char *const *arguments) {
     while (arguments && *arguments)
         argv[argc++] = (char *)(uintptr_t)*arguments++;
     struct buf error = {0};
-    result.status = config_load(&table, argc, argv, &result.settings, &result.help, &error);
+    result.status = config_load(&table, argc, argv, &result.settings, &error);
     cr_assert_lt(error.len, sizeof(result.error));
     if (error.len > 0) memcpy(result.error, error.data, error.len);
     buf_done(&error);
@@ -94,7 +93,6 @@ static void assert_refused(const struct loaded *result, const char *expected_err
 Test(base_config, defaults_fill_what_nobody_gave) {
     struct loaded result = load(NO_FILE, ARGUMENTS("--data-dir", "/data"));
     cr_assert_eq(result.status, STATUS_OK, "%s", result.error);
-    cr_assert(!result.help);
     cr_assert_str_eq(result.settings.data_dir, "/data");
     cr_assert_str_eq(result.settings.peers, "");
     cr_assert_eq(result.settings.heartbeat_ms, 50);
@@ -324,14 +322,6 @@ Test(base_config, unreadable_and_huge_files_are_refused) {
     memory_free(huge);
 }
 
-/* Protects `--help` from asking for what is missing. */
-Test(base_config, help_needs_nothing) {
-    struct loaded result = load(NO_FILE, ARGUMENTS("--help"));
-    cr_assert_eq(result.status, STATUS_OK);
-    cr_assert(result.help);
-    cr_assert_null(result.settings.data_dir);
-}
-
 /* Protects `--print-config`: what is printed can be loaded again and gives the same. */
 Test(base_config, printed_values_can_be_loaded_again) {
     struct loaded first =
@@ -381,11 +371,10 @@ static enum status load_call(const char *const *arguments, struct call *ret_call
                              char ret_error[512]) {
     char *argv[12];
     int argc = 0;
-    bool help;
     struct buf error = {0};
     while (*arguments)
         argv[argc++] = (char *)(uintptr_t)*arguments++;
-    enum status status = config_load(&call_table, argc, argv, ret_call, &help, &error);
+    enum status status = config_load(&call_table, argc, argv, ret_call, &error);
     (void)snprintf(ret_error, 512, "%.*s", (int)error.len, (const char *)error.data);
     buf_done(&error);
     return status;

@@ -42,9 +42,7 @@ static enum status load(struct slice yaml, struct settings *settings, struct buf
     char argument[64];
     (void)snprintf(argument, sizeof(argument), "--config=/proc/self/fd/%d", fd); /* always fits */
     char *arguments[] = {argument};
-    bool help = true;
-    enum status status = config_load(&table, 1, arguments, settings, &help, error);
-    ASSERT(status != STATUS_OK || !help);
+    enum status status = config_load(&table, 1, arguments, settings, error);
     (void)close(fd); /* a file in memory */
     return status;
 }
