@@ -33,7 +33,7 @@ yaml_dep = dependency('yaml-0.1')
 json_dep = dependency('libcjson')
 sanitized = get_option('b_sanitize') != 'none'
 
-# One static library per folder; each declares exactly what it may depend on (docs/architecture.md).
+# One static library per folder; each declares exactly what it may depend on (tests/layering.sh).
 subdir('base')
 subdir('storage')
 subdir('raft')

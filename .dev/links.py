@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Checks that the relative links of all Markdown files lead to a file, and their anchors to a
-heading. Called by ./dev lint. Links with a scheme are not followed."""
+heading. Links with a scheme are not followed. In code and in Markdown alike, a path from the root
+of the tree must exist, and so must a heading that is quoted behind it. Called by ./dev lint."""
 
 import argparse
 import collections
@@ -9,13 +10,21 @@ import pathlib
 import re
 import sys
 import urllib.parse
+from collections.abc import Iterator
 
-from prose import markdown_files
+from prose import ROOT
 
 FENCED = re.compile(r"^ *```.*?^ *```", re.M | re.S)
 CODE = re.compile(r"`[^`]+`")
 LINK = re.compile(r"\]\(([^)\s]+)[^)]*\)|^\[[^\]]+\]: +(\S+)", re.M)
 HEADING = re.compile(r"^#+ +(.*)", re.M)
+FOLDERS = "base bench clients cmd debian docs examples placement raft range rpc storage tests txn .dev"
+# A file below one of the folders, a folder of the manual, or a page in capitals such as the README.
+CITATION = re.compile(
+    rf"(?<![\w./$}}-])((?:{'|'.join(map(re.escape, FOLDERS.split()))})/[\w./-]*\.(?:md|c|h|py|sh|pml|proto)"
+    r'|docs/[\w/-]+/|[A-Z]+\.md)(?![\w*<{-]|\.\w)(?:, "([A-Z][^"\n]*)")?')
+# Recorded data and patches speak of other trees, and the tests of the tools make up their paths.
+NOT_CITING = ("tests/dev/", "tests/fuzz/corpus/", "tests/releases/", "storage/patches/")
 
 
 def without(pattern, text):
@@ -47,18 +56,43 @@ def fault(page, link):
     return None
 
 
+def broken_links(page: pathlib.Path, text: str) -> Iterator[tuple[int, str, str]]:
+    text = without(CODE, without(FENCED, text))
+    for match in LINK.finditer(text):
+        link = match[1] or match[2]
+        if why := fault(page, link):
+            yield text.count("\n", 0, match.start()) + 1, link, why
+
+
+def broken_citations(file: pathlib.Path, text: str) -> Iterator[tuple[int, str, str]]:
+    for match in CITATION.finditer(text):
+        path, heading = match.groups()
+        line = text.count("\n", 0, match.start()) + 1
+        found = [base / path for base in (ROOT, *file.resolve().parents) if (base / path).exists()
+                 and ROOT in (base, *base.parents)]
+        if not found:
+            yield line, path, "no such file; cite its present path, from the root of the tree"
+        elif heading and path.startswith("docs/") and found[0].suffix == ".md" and (
+                heading not in HEADING.findall(found[0].read_text(encoding="utf-8"))):
+            yield line, path, f"no heading '{heading}' there"
+
+
+def all_files() -> list[pathlib.Path]:
+    files = [*ROOT.iterdir(), *(file for name in FOLDERS.split() for file in (ROOT / name).rglob("*"))]
+    return sorted(file for file in files if file.is_file() and file.suffix not in (".patch", ".pyc") and (
+        file.suffix == ".md" or not str(file.relative_to(ROOT)).startswith(NOT_CITING)))
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("files", nargs="*", type=pathlib.Path, help="default: all")
     findings = 0
-    for page in parser.parse_args().files or markdown_files():
-        text = without(CODE, without(FENCED, page.read_text(encoding="utf-8")))
-        for match in LINK.finditer(text):
-            link = match[1] or match[2]
-            if why := fault(page, link):
-                line = text.count("\n", 0, match.start()) + 1
-                print(f"link: {page}:{line}: {link}: {why}")
-                findings += 1
+    for file in parser.parse_args().files or all_files():
+        text = file.read_text(encoding="utf-8", errors="replace")
+        links = broken_links(file, text) if file.suffix == ".md" else ()
+        for line, name, why in (*links, *broken_citations(file, text)):
+            print(f"link: {file}:{line}: {name}: {why}")
+            findings += 1
     return 1 if findings else 0
 
 

@@ -65,7 +65,7 @@ struct range_transport {
     void (*refuse)(void *ctx, uint64_t from_node);
 };
 
-/* Timestamps (DESIGN.md, "Time"). At most one request per worker is under way; the answer comes
+/* Timestamps from placement. At most one request per worker is under way; the answer comes
  * through range_store_timestamps. The implementation retries until it has one or is shut down. */
 struct range_oracle {
     void *ctx;

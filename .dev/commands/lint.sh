@@ -58,15 +58,13 @@ run_lint() {
         return
     fi
     [[ $# -eq 0 ]] || die "lint: unknown option '$1'; see ./dev lint --help"
-    local start=$EPOCHREALTIME tidy cpp shell layering mutations scenarios prose links hardening total lint_build_failed=0
+    local start=$EPOCHREALTIME tidy cpp shell layering mutations prose links hardening total lint_build_failed=0
     mkdir -p build/logs
     say "Static checks"
     lint_step layering '^[^ ]*: ' tests/layering.sh
     layering=$findings
     lint_step mutations '^mutation: ' tests/mutations/mutate.py --verify
     mutations=$findings
-    lint_step scenarios '^scenario: ' .dev/scenarios.py
-    scenarios=$findings
     lint_step prose '^prose: ' .dev/prose.py
     prose=$findings
     lint_step links '^link: ' .dev/links.py
@@ -85,8 +83,8 @@ run_lint() {
     if [[ $lint_build_failed -ne 0 ]]; then
         say "    the clang build failed, so some files could not be judged: see build/logs/lint_build.log"
     fi
-    total=$((layering + mutations + scenarios + prose + links + hardening + shell + cpp + tidy + lint_build_failed))
-    echo "{\"layering\":$layering,\"mutations\":$mutations,\"scenarios\":$scenarios,\"prose\":$prose,\"links\":$links,\"hardening\":$hardening,\"shellcheck\":$shell,\"cppcheck\":$cpp,\"clang_tidy\":$tidy,\"wall_s\":$(seconds_since "$start")}"
+    total=$((layering + mutations + prose + links + hardening + shell + cpp + tidy + lint_build_failed))
+    echo "{\"layering\":$layering,\"mutations\":$mutations,\"prose\":$prose,\"links\":$links,\"hardening\":$hardening,\"shellcheck\":$shell,\"cppcheck\":$cpp,\"clang_tidy\":$tidy,\"wall_s\":$(seconds_since "$start")}"
     [[ $total -eq 0 ]]
 }
 
@@ -97,12 +95,11 @@ command_help() {
 With --new it does what continuous integration does: it checks the layering of all files, and runs
 clang-tidy, flake8, shellcheck and mypy on the files that are newer than release 747247ff.
 
-Without --new it runs clang-tidy, cppcheck, shellcheck, the check of the folders' layering, the
-check that every patch of tests/mutations still applies, and the check that the tests which
-docs/testing-raft.md names exist. Prose in Markdown must keep to 100 columns, and its relative links
-and anchors must lead somewhere. Builds the release binary and checks its hardening, and that of the
-systemd units. Fails on any finding. clang-tidy reads only files that have changed since it found
-them clean; remove build/tidy to read all.
+Without --new it runs clang-tidy, cppcheck and shellcheck, checks the folders' layering, and checks
+that every patch of tests/mutations still applies. Markdown must keep to 100 columns. Its links, and
+the paths that code and documents cite, must exist. Builds the release binary and checks its
+hardening, and that of the systemd units. Fails on any finding. clang-tidy reads only files that
+have changed since it found them clean; remove build/tidy to read all.
 TEXT
 }
 

@@ -8,7 +8,7 @@ command_help() {
 Runs the production planner against virtual clusters. Prints for each scenario: operators, bytes
 moved against their lower bound, the spread of replicas, bytes, leaders and load, time to balance,
 flaps, and the longest round. Ends with one line of JSON; exit code 0 only if all bounds of
-docs/placement.md hold. A full run takes a few minutes on one processor.
+docs/internals/placement.md hold. A full run takes a few minutes on one processor.
 
     --scenario NAME  scale-out, scale-in, rack-loss, zone-loss, hot-spots, unequal-disks,
                      slow-node, mass-split, flapping-node, rolling-restart (default: all)

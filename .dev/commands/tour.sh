@@ -1,4 +1,4 @@
-# ./dev tour: redraw the pictures of docs/tour.md
+# ./dev tour: redraw the diagrams of docs/internals/architecture.md
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {

@@ -1,7 +1,7 @@
 /* Apply states of all ranges of a round in one row, instead of a row for each.
  *
  * With many ranges of a little traffic each, an apply state per range and round was a third of all
- * rows written (docs/lab/scale.md). So a worker writes one row per apply round that holds the
+ * rows written. So a worker writes one row per apply round that holds the
  * states of the ranges in it, in the same batch as their effects, into one of a fixed number of
  * slots, in turn. A range that is only in the row to be overwritten next gets a row of its own in
  * the batch that overwrites it: at every instant the newest state of each range is in the engine,

@@ -4,8 +4,7 @@
  * A C program may link it and skip the hop; `flotilla router` gives it a gRPC face.
  *
  * What a client is told is one of three: done, refused (nothing changed), or unknown. A write is
- * sent again after an unknown outcome only when it carries a request id (DESIGN.md, "Exactly
- * once"). */
+ * sent again after an unknown outcome only when it carries a request id. */
 #ifndef FLOTILLA_RANGE_ROUTER_H
 #define FLOTILLA_RANGE_ROUTER_H
 

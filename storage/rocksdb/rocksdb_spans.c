@@ -5,8 +5,7 @@
  * same one, RocksDB steps from row to row: a tenth of a microsecond each, two to three backwards in
  * a memtable. It does so before it looks at the bounds of the iterator, so whoever reads backwards
  * to the beginning of the next range pays for the rows of this one (seconds, for a write buffer
- * full of small rows); and it does not count them, so max_skippable_internal_keys does not end it
- * (figures in docs/lab/deletes.md).
+ * full of small rows); and it does not count them, so max_skippable_internal_keys does not end it.
  *
  * So a family that has rows in its memtable begins another one before a span of it is deleted. The
  * old one is written out in the background, as if it were full. */

@@ -109,6 +109,17 @@ class Links(unittest.TestCase):
         self.assertEqual([line.split(": ")[2] for line in done.stdout.splitlines()],
                          ["gone.md", "gone.svg", "other.md#comment", "#twice", "lost.md"])
 
+    def test_code_cites_only_what_is_in_the_tree(self):
+        with tempfile.NamedTemporaryFile("w", suffix=".c") as file:
+            file.write('/* docs/api.md, "Watches"; base/codec.h; README.md; build/docs/made.md.\n'
+                       ' * docs/gone.md, docs/gone/, base/gone.c, GONE.md, docs/api.md, "Gone". */\n')
+            file.flush()
+            done = subprocess.run([f"{ROOT}/.dev/links.py", file.name], check=False,
+                                  capture_output=True, text=True)
+        self.assertEqual(done.returncode, 1)
+        self.assertEqual([line.split(": ")[2] for line in done.stdout.splitlines()],
+                         ["docs/gone.md", "docs/gone/", "base/gone.c", "GONE.md", "docs/api.md"])
+
 
 class NewFiles(unittest.TestCase):
     def test_a_file_of_the_release_is_not_new_although_it_was_moved_and_edited(self):

@@ -1,4 +1,4 @@
-/* Plays scenarios, prints their figures, and judges them by the bounds of docs/placement.md. */
+/* Plays scenarios, prints their figures, and judges them by docs/internals/placement.md. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

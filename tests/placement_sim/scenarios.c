@@ -1,5 +1,4 @@
-/* What happens to the cluster. docs/placement.md tells each story, and why its lower bound is one.
- */
+/* What happens to the cluster. docs/internals/placement.md explains the lower bounds. */
 #include "tests/placement_sim/cluster.h"
 
 #define ALL_RACKS (CLUSTER_ZONES * CLUSTER_RACKS) /* nodes so far apart share a rack */

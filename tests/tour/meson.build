@@ -1,4 +1,4 @@
-# Each story of docs/tour.md still happens as it is told, and a trace changes no run.
+# The stories of docs/internals/architecture.md still happen, and a trace changes no run.
 if not sanitized
   test('tour', find_program('tour.py'), args: [flotilla_sim, meson.current_build_dir() / 'pictures'],
     suite: 'program', timeout: 120)

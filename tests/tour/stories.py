@@ -1,4 +1,4 @@
-"""The stories of docs/tour.md. Each follows one event of a trace through what it caused, and returns
+"""The stories of the tour. Each follows one event of a trace through what it caused, and returns
 a diagram. Where a step is not in the trace, it raises Missing: nothing is drawn that did not happen."""
 
 from diagram import Diagram

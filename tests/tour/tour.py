@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Draws the pictures of docs/tour.md from traces of the simulator. Called by ./dev tour."""
+"""Draws the pictures in docs/tour/ from traces of the simulator. Called by ./dev tour."""
 
 import argparse
 import json
@@ -30,7 +30,7 @@ def find(simulator, name):
         if diagram := tell(story, trace, kind):
             return diagram, trace
     sys.exit(f"tour: no {name} in {SEEDS_MAX} seeds of {scenario}; if the protocol has changed, "
-             "change tests/tour/stories.py and docs/tour.md with it")
+             "change tests/tour/stories.py and docs/internals/architecture.md with it")
 
 
 def main():
