@@ -18,11 +18,16 @@ FENCED = re.compile(r"^ *```.*?^ *```", re.M | re.S)
 CODE = re.compile(r"`[^`]+`")
 LINK = re.compile(r"\]\(([^)\s]+)[^)]*\)|^\[[^\]]+\]: +(\S+)", re.M)
 HEADING = re.compile(r"^#+ +(.*)", re.M)
-FOLDERS = "base bench clients cmd debian docs examples placement raft range rpc storage tests txn .dev"
-# A file below one of the folders, a folder of the manual, or a page in capitals such as the README.
-CITATION = re.compile(
-    rf"(?<![\w./$}}-])((?:{'|'.join(map(re.escape, FOLDERS.split()))})/[\w./-]*\.(?:md|c|h|py|sh|pml|proto)"
-    r'|docs/[\w/-]+/|[A-Z]+\.md)(?![\w*<{-]|\.\w)(?:, "([A-Z][^"\n]*)")?')
+FOLDERS = (".dev", "base", "bench", "clients", "cmd", "debian", "docs", "examples", "placement",
+           "raft", "range", "rpc", "storage", "tests", "txn")
+CITATION = re.compile(rf"""
+    (?<![\w./$}}:-])                # not the tail of a longer path, nor one in another commit
+    ( (?:{"|".join(map(re.escape, FOLDERS))})/[a-z_\d./-]*(?:README)?\.(?:md|c|h|py|sh|pml|proto)
+    | docs/[\w/-]+/                 # a folder of the manual
+    | [A-Z]+\.md )                  # a page in capitals, at the root or beside the file
+    (?![\w*<{{-]|\.\w)
+    (?:,[ ]"([A-Z][^"\n]*)")?       # a heading
+    """, re.X)
 # Recorded data and patches speak of other trees, and the tests of the tools make up their paths.
 NOT_CITING = ("tests/dev/", "tests/fuzz/corpus/", "tests/releases/", "storage/patches/")
 
@@ -77,10 +82,15 @@ def broken_citations(file: pathlib.Path, text: str) -> Iterator[tuple[int, str, 
             yield line, path, f"no heading '{heading}' there"
 
 
+def is_checked(file: pathlib.Path) -> bool:
+    if not file.is_file() or file.suffix in (".patch", ".pyc"):
+        return False
+    return file.suffix == ".md" or not str(file.relative_to(ROOT)).startswith(NOT_CITING)
+
+
 def all_files() -> list[pathlib.Path]:
-    files = [*ROOT.iterdir(), *(file for name in FOLDERS.split() for file in (ROOT / name).rglob("*"))]
-    return sorted(file for file in files if file.is_file() and file.suffix not in (".patch", ".pyc") and (
-        file.suffix == ".md" or not str(file.relative_to(ROOT)).startswith(NOT_CITING)))
+    below = (file for name in FOLDERS for file in (ROOT / name).rglob("*"))
+    return sorted(filter(is_checked, (*ROOT.iterdir(), *below)))
 
 
 def main():

@@ -1,5 +1,5 @@
 /* `flotilla admin check`: one range after the other, in the order of keys, so that no key is missed
- * while ranges split and merge. range/compare/checksum.h has the nodes' part.
+ * while ranges split and merge. range/compare/checksum.c has the nodes' part.
  *
  *   {ranges: [{id, verdict, index, replicas: [{node, hash (null: none), rows, why}],
  *   outvoted: [node], advice (null: none)}], consistent, different, incomplete}

@@ -161,7 +161,7 @@ static bool check_disk(const struct admission *call) {
     return false;
 }
 
-/* INVALID, as a node of an older program says: routers then do without (router/recovery.c). */
+/* INVALID, as a node of an older program says: routers then do without (coordinator/recovery.c). */
 static bool check_part(const struct admission *call, const struct txn_part *part) {
     if ((part->phase < TXN_HEARTBEAT && !part->budgeted) ||
         range_store_version(call->worker->store) >= RANGE_VERSION_MAINTENANCE)

@@ -55,7 +55,7 @@ void rpc_node_set_address(struct rpc_node *node, uint64_t node_id, const char *a
                           uint64_t incarnation);
 /* The whole book was set since the last call. Other nodes are not heard any more: a forgotten one
  * that still runs would get votes for replicas whose tombstones are gone
- * (range/replica/tombstone.h). */
+ * (range/replica/tombstone.c). */
 void rpc_node_end_book(struct rpc_node *node);
 
 #endif
