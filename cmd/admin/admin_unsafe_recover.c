@@ -1,9 +1,9 @@
 /* `flotilla admin unsafe-recover`.
  *
- *   survey    every other node tells of its replicas; the plan is shown
- * (range/unsafe_plan.h) confirm   until here nothing was changed fence     placement forgets
- * the lost nodes; every survivor ceases to hear them steps     survey, plan, one step for each
- * range; until none is left
+ *   survey    every other node tells of its replicas; the plan is shown (range/unsafe_plan.h)
+ *   confirm   until here nothing was changed
+ *   fence     placement forgets the lost nodes; every survivor ceases to hear them
+ *   steps     survey, plan, one step for each range; until none is left
  *
  * Nothing is remembered, so the command goes on where the cluster stands when it is run again.
  *

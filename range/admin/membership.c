@@ -1,5 +1,5 @@
 /* What a range's entry of a configuration change carries beside the core's change, and what follows
- * from one change for the descriptor. Pure functions; membership.c uses them at the leader and when
+ * from one change for the descriptor. Pure functions; change.c uses them at the leader and when
  * such an entry is applied.
  *
  *   context := version u8 (1) ‖ conf_version varint ‖ count varint ‖ (replica id varint ‖

@@ -12,7 +12,7 @@ struct range_positions;
 
 void range_positions_init(struct range_positions *positions);
 void range_positions_done(struct range_positions *positions);
-/* Puts the states (`applying`) of all replicas of the worker's apply round into its batch. */
+/* Puts the states (`apply.state`) of all replicas of the worker's apply round into its batch. */
 void range_positions_put(struct range_worker *worker, struct storage_batch *batch);
 /* The replica's own row is its newest state, or it has none. */
 void range_positions_forget(struct range_replica *replica);

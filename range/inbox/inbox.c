@@ -1,8 +1,6 @@
 /* What other threads hand to a worker: items in its mailbox. Frames are copied once, and split per
- * worker only when there are several (inbox.c). What clients ask comes behind all others, so that
- * no crowd of them keeps a heartbeat waiting, and a turn takes only a part of it.
- *
- * The way into a worker: the functions of range/store.h that other threads call. */
+ * worker only when there are several. What clients ask comes behind all others, so that no crowd of
+ * them keeps a heartbeat waiting, and a turn takes only a part of it. */
 #include "range/inbox/internal.h"
 
 #include "base/assert.h"

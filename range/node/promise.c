@@ -3,10 +3,10 @@
  * with a shorter one.
  *
  * P1  The record is at least the longest promise that may still run. So it is raised, synced,
- * before any replica answers a leader, and lowered no sooner than that the promises of earlier
- * lives are over by this node's clock. P2  What the record says at the start is how long every
- * replica found on disk keeps still then, whether or not this node reads under leases itself:
- * others do, by its promises.
+ *     before any replica answers a leader, and lowered no sooner than that the promises of earlier
+ *     lives are over by this node's clock.
+ * P2  What the record says at the start is how long every replica found on disk keeps still then,
+ *     whether or not this node reads under leases itself: others do, by its promises.
  *
  * STORAGE_META, key 0x00 ‖ 'p':  version u8 (1) ‖ microseconds varint */
 #include "range/node/internal.h"

@@ -1,6 +1,6 @@
 /* How much a range has to do: looked at in one place, for who splits it (split_load.c) and for
- * placement. Operations are counted where they are done
- * (report.writes_total, reads_total); here they become rates. */
+ * placement. Operations are counted where they are done (figures.writes_total, reads_total); here
+ * they become rates. */
 #include "range/stats/internal.h"
 
 #define LOOK_US 1000000u
