@@ -53,6 +53,6 @@ bool router_overload_heard(const struct router_part *part, const struct route *r
 
 /* ---- stages.c ---- */
 void router_stages_sent(const struct router_part *part); /* its frame has left */
-void router_stages_done(const struct router_call *call, enum router_code code);
+void router_stages_done(struct router_call *call, enum router_code code);
 
 #endif

@@ -5,6 +5,8 @@
  *   node   from there to the answer: the way, the leader's own stages (range/stats/stages.h), and
  *          the way back
  *
+ * A write across ranges is never sent itself: all of its time is `node`, and its steps count too.
+ *
  * Calls of one turn mostly went the same way: they are counted as a run, and recorded when the next
  * one differs or the turn ends. The times are those of the entry points; no clock is read here. */
 #include <inttypes.h>
@@ -100,8 +102,10 @@ static void trace(const struct router_call *call, enum router_code code) {
     trace_emit(&slow);
 }
 
-void router_stages_done(const struct router_call *call, enum router_code code) {
+void router_stages_done(struct router_call *call, enum router_code code) {
     struct router *router = call->router;
+    if (call->first_sent_us == 0 && code == ROUTER_OK)
+        call->first_sent_us = call->last_sent_us = call->begun_us;
     trace(call, code);
     if (call->op != ROUTER_WRITE || code != ROUTER_OK) return;
     if (!continues(&router->stage_run, call)) {

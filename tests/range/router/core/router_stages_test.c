@@ -57,6 +57,26 @@ Test(router_stages, add_up_to_the_time_at_the_router) {
     fake_done(&fake);
 }
 
+/* The client's call is never sent itself; only the steps of its transaction are. */
+Test(router_stages, a_write_across_ranges_has_no_stage_longer_than_itself) {
+    struct fake fake;
+    struct answer answer;
+    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = SLICE_LITERAL("a")},
+                           {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("x")}};
+    struct txn_command command = {.ops = ops, .op_count = 2};
+    struct router_request write = {.op = ROUTER_WRITE, .command = &command};
+    start_warm(&fake, 2);
+    fake_submit(&fake, &write, &answer);
+    fake_run(&fake, fake.now_us + FAKE_SECOND);
+    router_flush(fake.router, fake.now_us);
+    cr_assert(answer.times == 1 && answer.code == ROUTER_OK);
+    uint64_t total_us = (uint64_t)metric_router_stage_total_us.value;
+    cr_assert_leq((uint64_t)metric_router_stage_queue_us.value, total_us);
+    cr_assert_leq((uint64_t)metric_router_stage_node_us.value, total_us);
+    expect_sums(count_of(&metric_router_stage_total_us));
+    fake_done(&fake);
+}
+
 /* A write that was refused by who leads no more spent that time on retries, not at the leader. */
 Test(router_stages, what_was_tried_in_vain_is_retry) {
     struct fake fake;
