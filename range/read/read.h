@@ -44,7 +44,9 @@ void range_read_serve(struct range_worker *worker);
 /* `at` as the client said. */
 void range_read_at_enqueue(struct range_pending *pending, uint64_t at);
 /* The oracle has answered, or will not any more. */
-void range_read_at_answered(struct range_worker *worker);
+void range_read_at_answered(struct range_worker *worker, bool has_timestamp);
+/* Reads wait for the oracle no longer than commands do, and are told the same reason. */
+void range_read_at_refuse_late(struct range_worker *worker);
 /* The replica goes to another worker: its reads wait for that one's answers. */
 void range_read_at_move(struct range_replica *replica, struct range_worker *to);
 

@@ -51,18 +51,31 @@ static void refuse_unknown(struct range_pending *pending, uint64_t newest_ts) {
     buf_done(&text);
 }
 
-void range_read_at_answered(struct range_worker *worker) {
+void range_read_at_answered(struct range_worker *worker, bool has_timestamp) {
     uint64_t newest_ts = worker->oracle.newest_ts;
     LIST_FOR_EACH_SAFE (node, &worker->reads->timed) {
         struct range_pending *pending = range_pending_of(node);
         if (pending->answer > worker->oracle.answered) return; /* they came in order */
         list_remove(&pending->link);
         if (pending->at == RANGE_AT_NOW) pending->at = newest_ts;
-        if (pending->at > newest_ts)
+        if (!has_timestamp)
+            range_pending_refuse_text(pending, RANGE_REPLY_UNAVAILABLE,
+                                      SLICE_LITERAL(RANGE_NO_TIMESTAMP_TEXT));
+        else if (pending->at > newest_ts)
             refuse_unknown(pending, newest_ts);
         else
             fence(pending);
     }
+}
+
+void range_read_at_refuse_late(struct range_worker *worker) {
+    struct buf text = {0};
+    if (list_empty(&worker->reads->timed) || !range_propose_oracle_late(worker, &text)) return;
+    LIST_FOR_EACH_SAFE (node, &worker->reads->timed) {
+        range_pending_refuse_text(range_pending_of(node), RANGE_REPLY_UNAVAILABLE,
+                                  slice_from_buf(&text));
+    }
+    buf_done(&text);
 }
 
 void range_read_at_move(struct range_replica *replica, struct range_worker *to) {

@@ -41,15 +41,20 @@ void range_propose_enqueue(struct range_pending *pending) {
     range_overload_enter(pending);
 }
 
+bool range_propose_oracle_late(const struct range_worker *worker, struct buf *why) {
+    uint64_t waited_us = worker->now_us - worker->commands->oracle_asked_us;
+    if (!worker->commands->oracle_asked || waited_us < RANGE_TIMESTAMP_PATIENCE_US) return false;
+    buf_printf(why, "no timestamp from placement for %" PRIu64 " ms; is it running?",
+               waited_us / 1000);
+    return true;
+}
+
 /* Commands are not left to their deadlines while placement is away: whoever sent them hears soon,
  * and for certain, that nothing was proposed and why, and may try again as long as it likes. The
  * request to the oracle stays under way. */
 static void refuse_when_late(struct range_worker *worker) {
-    uint64_t waited_us = worker->now_us - worker->commands->oracle_asked_us;
-    if (waited_us < RANGE_TIMESTAMP_PATIENCE_US || list_empty(&worker->commands->waiting)) return;
     struct buf text = {0};
-    buf_printf(&text, "no timestamp from placement for %" PRIu64 " ms; is it running?",
-               waited_us / 1000);
+    if (list_empty(&worker->commands->waiting) || !range_propose_oracle_late(worker, &text)) return;
     LIST_FOR_EACH_SAFE (node, &worker->commands->waiting) {
         struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_commands, in_waiting);
         if (!range_replica_may_propose(replica)) continue;
@@ -227,8 +232,7 @@ static uint32_t propose_covered(struct range_replica *replica, uint64_t first, u
 static void refuse_all_waiting(struct range_worker *worker) {
     LIST_FOR_EACH_SAFE (node, &worker->commands->waiting) {
         struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_commands, in_waiting);
-        refuse_covered(replica, SLICE_LITERAL("no timestamp is available: placement is unreachable "
-                                              "from this node, or the node is shutting down"));
+        refuse_covered(replica, SLICE_LITERAL(RANGE_NO_TIMESTAMP_TEXT));
     }
 }
 

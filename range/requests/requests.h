@@ -174,8 +174,14 @@ void range_overload_refuse(struct range_replica *replica, struct range_client *c
 
 /* ---- propose.c ---- */
 
+#define RANGE_NO_TIMESTAMP_TEXT                                                                    \
+    "no timestamp is available: placement is unreachable from this node, or the node is shutting " \
+    "down"
+
 void range_propose_enqueue(struct range_pending *pending);
 void range_propose_ask(struct range_worker *worker);
+/* Whether the oracle's answer is overdue. If so, appends to `why` what clients are told. */
+bool range_propose_oracle_late(const struct range_worker *worker, struct buf *why);
 /* The oracle's answer. False: it has brought no timestamp. */
 bool range_propose_timestamps(struct range_worker *worker, uint64_t first, uint32_t count);
 

@@ -184,8 +184,8 @@ static void process_item(struct range_worker *worker, struct range_item *item) {
         range_snapshot_frame(worker, item->node_id, range_item_bytes(item));
         break;
     case RANGE_ITEM_TIMESTAMPS:
-        if (range_propose_timestamps(worker, item->first, item->count))
-            range_read_at_answered(worker); /* behind the commands that it has stamped */
+        /* Reads come behind the commands that the answer has stamped. */
+        range_read_at_answered(worker, range_propose_timestamps(worker, item->first, item->count));
         break;
     case RANGE_ITEM_CREATE:
         range_create_replica(worker, range_item_bytes(item), item->flag);
@@ -324,6 +324,7 @@ bool range_worker_turn(struct range_worker *worker, uint64_t now_us) {
     range_tick(worker);
     range_remove_stage(worker);
     range_read_ask(worker);
+    range_read_at_refuse_late(worker);
     range_propose_ask(worker);
     range_ready_take(worker);
     range_outbox_flush(worker);

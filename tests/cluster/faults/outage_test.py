@@ -89,7 +89,7 @@ class Outage(unittest.TestCase):
             return False
 
     def test_placement_away(self):
-        """Reads go on; writes wait for timestamps until their deadline and change nothing."""
+        """Gets go on; writes and scans wait for timestamps until their deadline, and say so."""
         put(b"away", b"1")
         c.placement.kill()
         self.assertEqual(get(b"away"), b"1")
@@ -99,6 +99,8 @@ class Outage(unittest.TestCase):
                 b"away", b"2", timeout=2, request_id=i),
                 "no timestamp from placement",
                 "this attempt changed nothing" if request_id else "nothing was changed")
+        self.fails((S.UNAVAILABLE,), lambda: stub.Scan(kv.ScanRequest(start=b"away"), timeout=2),
+                   "no timestamp from placement")
         self.assertEqual(get(b"away"), b"1")
         c.placement.start()
         wait_until("writes go on", lambda: self.tries(lambda: put(b"away", b"3")), 20)

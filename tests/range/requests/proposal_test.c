@@ -110,6 +110,28 @@ Test(range_proposal, a_new_leader_asks_for_timestamps_when_its_own_entry_is_appl
     SOLO_EXPECT(early, RANGE_REPLY_OK);
 }
 
+Test(range_proposal, a_read_waits_for_a_timestamp_as_long_as_a_write) {
+    solo_start();
+    solo.oracle_held = true;
+    const struct range_reply *read = solo_ask(solo_get_at("a", RANGE_AT_NOW));
+    solo_run_us(RANGE_TIMESTAMP_PATIENCE_US - SOLO_TICK_US);
+    SOLO_EXPECT(read, SOLO_WAITS);
+    solo_run_us(SOLO_TICK_US);
+    SOLO_EXPECT(read, RANGE_REPLY_UNAVAILABLE);
+    cr_assert(slice_has_prefix(read->text, SLICE_LITERAL("no timestamp from placement")));
+    SOLO_EXPECT(solo_ask(solo_get_at("a", RANGE_AT_NOW)), RANGE_REPLY_UNAVAILABLE);
+    solo_resume();
+    SOLO_EXPECT(solo_ask(solo_get_at("a", RANGE_AT_NOW)), RANGE_REPLY_OK);
+}
+
+Test(range_proposal, an_answer_without_a_timestamp_refuses_the_reads_that_waited_for_it) {
+    solo_start();
+    solo.oracle_held = true;
+    const struct range_reply *read = solo_ask(solo_get_at("a", RANGE_AT_NOW));
+    give_timestamps(0, 0);
+    SOLO_EXPECT(read, RANGE_REPLY_UNAVAILABLE);
+}
+
 Test(range_proposal, nothing_is_proposed_behind_a_split_that_came_while_the_oracle_was_asked) {
     solo_start();
     solo.oracle_held = solo.peers_held = true;
