@@ -111,7 +111,8 @@ static void unanswered(struct router_part *part) {
         return;
     }
     part->silences++;
-    if (route) route->silent_node = part->node_id;
+    if (route && (route->leader_node == 0 || route->leader_node == part->node_id))
+        route->silent_node = part->node_id;
     if (route && !route->searching && route->leader_node == part->node_id)
         route_search(router, route, part->node_id);
     router_part_give_up(part, "the node did not answer");

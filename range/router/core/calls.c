@@ -171,7 +171,7 @@ static void describe_no_leader(struct buf *out, const struct router_call *call,
                                const struct route *route) {
     const struct range_descriptor *range = &route->descriptor;
     describe_route(out, call, route);
-    if (route->complaint.len > 0) {
+    if (call->router->now_us < route->complaint_until_us) {
         buf_printf(out, ": ");
         buf_append(out, slice_from_buf(&route->complaint));
         return;

@@ -59,7 +59,6 @@ void route_found(struct router *router, struct route *route, uint64_t leader_nod
     route->hints_followed = 0;
     route->silent_node = 0;
     route->hinted_node = 0;
-    buf_clear(&route->complaint);
     recall_probes(router, route);
     route_search_stop(router, route);
 }

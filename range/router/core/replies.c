@@ -158,6 +158,7 @@ static void on_unavailable(struct router_part *part, const struct range_reply *r
     router_part_pause(part, pause_us);
     if (!route) return;
     size_t len = reply->text.len < COMPLAINT_BYTES_MAX ? reply->text.len : COMPLAINT_BYTES_MAX;
+    route->complaint_until_us = router->now_us + pause_us + router->config.attempt_timeout_us;
     buf_clear(&route->complaint);
     buf_printf(&route->complaint, "node %lu: ", node_id);
     buf_append(&route->complaint, slice_make(reply->text.data, len));

@@ -77,8 +77,9 @@ struct route {
     uint32_t candidate;      /* replica to be asked next */
     uint32_t asked, absent;  /* replicas asked in this round; how many have no such range */
     uint32_t rounds;
-    struct router_timer timer; /* next round, or the patience with the probe */
-    struct buf complaint;      /* what a node that was UNAVAILABLE said; empty: nothing */
+    struct router_timer timer;   /* next round, or the patience with the probe */
+    struct buf complaint;        /* what a node that was UNAVAILABLE said last */
+    uint64_t complaint_until_us; /* it lapses then: a reason that lasts would have been repeated */
 };
 
 struct route_cache {

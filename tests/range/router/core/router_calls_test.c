@@ -250,6 +250,22 @@ Test(router_calls, the_last_complaint_is_told_and_not_risked_near_the_deadline) 
     cr_assert(strlen(put->text) < 400);
 }
 
+Test(router_calls, a_complaint_that_is_not_repeated_lapses) {
+    struct result *put = wire_put("a", "");
+    REPLY(TAKE(1), UNAVAILABLE, .text = S("away"));
+    wire_await();
+    wire_ok(TAKE(1));
+    ENDED(put, OK, "");
+    wire_pass(1000 * MS);
+    for (uint64_t node_id = 1; node_id <= 3; node_id++)
+        wire.send_status[node_id] = STATUS_UNAVAILABLE;
+    wire.timeout_us = 100 * MS;
+    put = wire_put("a", "");
+    for (int i = 0; i < 100; i++)
+        wire_pass(MS);
+    ENDED(put, UNAVAILABLE, "no leader elected");
+}
+
 Test(router_calls, busy_is_waited_out_five_times) {
     struct result *put = wire_put("a", "");
     for (uint32_t i = 0; i < ROUTER_BUSY_MAX; i++) {

@@ -109,9 +109,9 @@ Test(router_search, a_found_leader_ends_all_suspicion) {
     wire_get("b");
     REPLY(TAKE(3), UNAVAILABLE, .text = S("away"));
     const struct route *route = wire_route(1);
-    cr_assert(route->silent_node == 4 && route->hinted_node == 4 && route->complaint.len > 0);
+    cr_assert(route->silent_node == 4 && route->hinted_node == 4);
     wire_ok(TAKE(1));
-    cr_assert(route->silent_node == 0 && route->hinted_node == 0 && route->complaint.len == 0);
+    cr_assert(route->silent_node == 0 && route->hinted_node == 0);
     cr_assert_eq(route->hints_followed, 0);
 }
 
@@ -370,6 +370,29 @@ Test(router_search, a_silent_leader_is_named_until_it_speaks) {
     ENDED(get, UNAVAILABLE, "the leader, node 1, did not");
     wire_get("a");
     REPLY(TAKE(1), NOT_LEADER);
+    cr_assert_eq(wire_route(1)->silent_node, 0);
+}
+
+Test(router_search, a_leader_that_serves_a_read_is_not_said_to_be_missing) {
+    wire.timeout_us = 40 * MS;
+    wire_route(1)->leader_node = 0;
+    struct result *put = wire_put("a", "");
+    wire_await();
+    REPLY(TAKE(1), UNAVAILABLE, .text = S("away"));
+    wire_get("a");
+    wire_await();
+    REPLY(TAKE(2), NOT_LEADER, .leader_node = 1);
+    wire_ok(TAKE(1));
+    wire_pass(40 * MS);
+    ENDED(put, UNAVAILABLE, "node 1: away");
+}
+
+Test(router_search, silence_is_not_remembered_once_another_node_leads) {
+    wire_get("a");
+    TAKE(1);
+    wire_route(1)->leader_node = 2;
+    wire_await();
+    wire_ok(TAKE(2));
     cr_assert_eq(wire_route(1)->silent_node, 0);
 }
 
