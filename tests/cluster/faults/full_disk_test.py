@@ -2,7 +2,7 @@
 """Disks that are nearly full, and full: a clear answer, nothing is lost, and the cluster serves
 again when there is room."""
 
-# Takes about 45 s.
+# Takes about 55 s.
 # Loads the machine: it fills disks.
 
 import os
@@ -16,7 +16,10 @@ from cluster import Cluster, wait_until
 from metrics import metric
 
 DISK_BYTES = 96 << 20  # a quarter is the reserve
-BALLAST_BYTES = 48 << 20  # taken from the start
+HEADROOM_BYTES = 24 << 20  # free above the reserve at the start
+# A follower that lags takes its backlog in a burst, before it looks at its disk again. Half of the
+# reserve must hold that burst and a compaction, which 12 MB do not.
+FOLLOWER_DISK_BYTES = 384 << 20
 VALUE = b"x" * 300000
 SMALL_BUFFERS = ["--write-buffer-bytes", 1 << 20]
 
@@ -34,19 +37,19 @@ def resize(mount, size_bytes):
 
 
 class FullDisk(unittest.TestCase):
-    def start(self, small_disks, options):
+    def start(self, small_disks, options, disk_bytes=DISK_BYTES):
         """Three nodes, of which the first so many have a small disk and these options."""
         c = self.c = Cluster(nodes=3, ranges=4)
         self.addCleanup(c.close)
         self.mounts = [c.path(node.name) for node in c.nodes[:small_disks]]
         for node, mount in zip(c.nodes, self.mounts):
             os.mkdir(mount)
-            if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES},mode=700", "tmpfs", mount],
+            if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={disk_bytes},mode=700", "tmpfs", mount],
                               capture_output=True, check=False).returncode != 0:
                 self.skipTest("a small disk cannot be mounted here: that needs root")
             self.addCleanup(subprocess.run, ["umount", "-l", mount], check=True)
             with open(os.path.join(mount, "ballast"), "wb") as ballast:
-                os.posix_fallocate(ballast.fileno(), 0, BALLAST_BYTES)
+                os.posix_fallocate(ballast.fileno(), 0, disk_bytes * 3 // 4 - HEADROOM_BYTES)
             node.arguments += map(str, ["--min-free-bytes", 0, *options])
         self.addCleanup(c.print_tails)
         c.start()
@@ -96,7 +99,7 @@ class FullDisk(unittest.TestCase):
             keys.append(b"near/%d" % len(keys))
             self.put_until_served(keys[-1], VALUE)
         while "entries of other leaders" not in node.log():
-            self.assertLess(len(keys), 500, "150 MB do not fit on 96 MB")
+            self.assertLess(len(keys), 500, "150 MB do not fit in the 120 MB that are free")
             write()
         for _ in range(shutil.disk_usage(self.mounts[0]).free // len(VALUE) + 10):
             write()
@@ -105,7 +108,7 @@ class FullDisk(unittest.TestCase):
     def test_nearly_full_disk(self):
         """With one: the node hands its leaders over and takes no more entries before its engine must
         fail; the others serve all the time; with room again it catches up and may lead."""
-        c = self.start(1, SMALL_BUFFERS)
+        c = self.start(1, SMALL_BUFFERS, FOLLOWER_DISK_BYTES)
         node, node_id, [mount] = c.nodes[0], c.node_id(0), self.mounts
         keys = self.write_beyond_the_disk(node)
         self.assertTrue(node.running(), node.tail())
