@@ -2,7 +2,7 @@
  *
  *   queue  until the frame that it was first sent in left: a turn's gathering, no known leader
  *   retry  refusals, redirects, silent nodes: until the attempt that decided it left; mostly 0
- *   node   from there to the answer: the way, the leader's own stages (range/stats/stages.h), and
+ *   node   from there to the answer: the way, the leader's own stages (range/stats/stages.c), and
  *          the way back
  *
  * A write across ranges is never sent itself: all of its time is `node`, and its steps count too.
