@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "storage/mvcc.h"
 
 void storage_forget_map_init(struct storage_forget_map *map) {
@@ -15,14 +16,6 @@ void storage_forget_map_done(struct storage_forget_map *map) {
         buf_done(&map->pieces[i].begin);
     memory_free(map->pieces);
     ASSERT(pthread_mutex_destroy(&map->mutex) == 0);
-}
-
-static void lock(struct storage_forget_map *map) {
-    ASSERT(pthread_mutex_lock(&map->mutex) == 0);
-}
-
-static void unlock(struct storage_forget_map *map) {
-    ASSERT(pthread_mutex_unlock(&map->mutex) == 0);
 }
 
 /* The first piece that begins at `key` or behind it. */
@@ -77,7 +70,7 @@ void storage_forget_map_set(struct storage_forget_map *map, struct slice start, 
     struct buf begin = {0}, limit = {0};
     if (start.len > 0) mvcc_encode_key(&begin, start);
     if (end.len > 0) mvcc_encode_key(&limit, end);
-    lock(map);
+    mutex_lock(&map->mutex);
     size_t first = cut_at(map, slice_from_buf(&begin));
     size_t last = end.len > 0 ? cut_at(map, slice_from_buf(&limit)) : map->count;
     remove_pieces(map, first + 1, last);
@@ -87,7 +80,7 @@ void storage_forget_map_set(struct storage_forget_map *map, struct slice start, 
         remove_pieces(map, first + 1, first + 2);
     if (first > 0 && same_point(map->pieces[first - 1].point, point))
         remove_pieces(map, first, first + 1);
-    unlock(map);
+    mutex_unlock(&map->mutex);
     buf_done(&begin);
     buf_done(&limit);
 }
@@ -109,12 +102,12 @@ static void find_point(struct storage_forget_judge *judge, struct slice encoded_
     struct slice until = slice_from_buf(&judge->until);
     if (judge->begun && (until.len == 0 || slice_compare(encoded_key, until) < 0)) return;
     struct storage_forget_map *map = judge->map;
-    lock(map);
+    mutex_lock(&map->mutex);
     size_t at = piece_of(map, encoded_key);
     judge->point = map->pieces[at].point;
     buf_clear(&judge->until);
     if (at + 1 < map->count) buf_assign(&judge->until, slice_from_buf(&map->pieces[at + 1].begin));
-    unlock(map);
+    mutex_unlock(&map->mutex);
     judge->begun = true;
 }
 

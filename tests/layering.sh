@@ -53,7 +53,7 @@ RULES
 
 # Deterministic state machines are handed time, threads, disk and network; they fetch none of it.
 pure_folders="raft raft/host txn placement/plan"
-impure_headers='^(pthread|threads|time|unistd|fcntl|poll|signal|sys/.*|netinet/.*|arpa/.*)(\.h)?$|^base/mailbox\.h$'
+impure_headers='^(pthread|threads|time|unistd|fcntl|poll|signal|sys/.*|netinet/.*|arpa/.*)(\.h)?$|^base/(containers/mailbox|mutex)\.h$'
 
 libraries=$(library_rules)
 violations=0
@@ -142,7 +142,7 @@ check_library() { # file folder included
 
 check_purity() { # file folder included
     # All workers of a node share its table of locks, behind a mutex. That starts no thread.
-    [[ "$1 $3" != "txn/locks/locks.c pthread.h" ]] || return 0
+    [[ $1 != txn/locks/locks.c || ($3 != pthread.h && $3 != base/mutex.h) ]] || return 0
     if contains "$pure_folders" "$2" && [[ $3 =~ $impure_headers ]]; then
         complain "$1" "$2/ is a deterministic state machine and must not include $3"
     fi

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "base/mutex.h"
 #include "base/telemetry/rotating_file.h"
 
 #define INTERVAL_NS 100000000
@@ -111,18 +112,18 @@ static bool enqueue(const struct audit_event *event) {
 }
 
 void audit_record(const struct audit_event *event) {
-    ASSERT(pthread_mutex_lock(&audit.mutex) == 0);
+    mutex_lock(&audit.mutex);
     if (!enqueue(event)) {
         audit.batch.dropped++;
         metric_add(&metric_audit_records_dropped_total, 1);
     }
-    ASSERT(pthread_mutex_unlock(&audit.mutex) == 0);
+    mutex_unlock(&audit.mutex);
 }
 
 bool audit_try_record(const struct audit_event *event) {
-    ASSERT(pthread_mutex_lock(&audit.mutex) == 0);
+    mutex_lock(&audit.mutex);
     bool taken = enqueue(event);
-    ASSERT(pthread_mutex_unlock(&audit.mutex) == 0);
+    mutex_unlock(&audit.mutex);
     return taken;
 }
 
@@ -155,13 +156,13 @@ static void write_batch_take(struct batch *batch) {
 
 static void *run_writer(void *ctx) {
     for (;;) {
-        ASSERT(pthread_mutex_lock(&audit.mutex) == 0);
+        mutex_lock(&audit.mutex);
         while (audit.open && audit.batch.lines[CLASS_OTHER].len == 0)
             ASSERT(pthread_cond_wait(&audit.changed, &audit.mutex) == 0);
         struct batch batch = audit.batch;
         audit.batch = (struct batch){0};
         bool last = !audit.open;
-        ASSERT(pthread_mutex_unlock(&audit.mutex) == 0);
+        mutex_unlock(&audit.mutex);
         write_batch_take(&batch);
         if (last) return NULL;
         (void)nanosleep(&(struct timespec){.tv_nsec = INTERVAL_NS}, NULL); /* shorter is harmless */
@@ -171,10 +172,10 @@ static void *run_writer(void *ctx) {
 /* ---- opening and closing ---- */
 
 static void set_open(bool open) {
-    ASSERT(pthread_mutex_lock(&audit.mutex) == 0);
+    mutex_lock(&audit.mutex);
     audit.open = open;
     ASSERT(pthread_cond_signal(&audit.changed) == 0);
-    ASSERT(pthread_mutex_unlock(&audit.mutex) == 0);
+    mutex_unlock(&audit.mutex);
 }
 
 static void release_files(void) {

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 
 /* Waits are cut to this, so that "for ever" cannot overflow a timespec. */
 #define WAIT_US_MAX (365ull * 24 * 3600 * 1000 * 1000)
@@ -33,16 +34,6 @@ struct mailbox {
     pthread_t holder;
 };
 
-static void lock(struct mailbox *mailbox) {
-    int error = pthread_mutex_lock(&mailbox->lock);
-    ASSERT_CMP(error, ==, 0);
-}
-
-static void unlock(struct mailbox *mailbox) {
-    int error = pthread_mutex_unlock(&mailbox->lock);
-    ASSERT_CMP(error, ==, 0);
-}
-
 /* Unlocks, and wakes the consumer if it sleeps. Called with the lock held. */
 static void unlock_and_wake(struct mailbox *mailbox) {
     bool wake = mailbox->consumer_asleep;
@@ -52,7 +43,7 @@ static void unlock_and_wake(struct mailbox *mailbox) {
         int error = pthread_cond_signal(&mailbox->arrived);
         ASSERT_CMP(error, ==, 0);
     }
-    unlock(mailbox);
+    mutex_unlock(&mailbox->lock);
 }
 
 static void lane_empty(struct lane *lane) {
@@ -96,7 +87,7 @@ void mailbox_free(struct mailbox *mailbox) {
 
 static void unlock_after_push(struct mailbox *mailbox) {
     if (mailbox->holds_wakes && pthread_equal(mailbox->holder, pthread_self()))
-        unlock(mailbox);
+        mutex_unlock(&mailbox->lock);
     else
         unlock_and_wake(mailbox);
 }
@@ -117,7 +108,7 @@ enum status mailbox_push(struct mailbox *mailbox, enum mailbox_lane which,
                          struct mailbox_item *item) {
     /* A pause would not help this one. */
     if (item->bytes > mailbox->bytes_max) return STATUS_TOO_LARGE;
-    lock(mailbox);
+    mutex_lock(&mailbox->lock);
     struct lane *lane = &mailbox->lanes[which];
     enum status status = STATUS_OK;
     if (mailbox->closed) {
@@ -127,7 +118,7 @@ enum status mailbox_push(struct mailbox *mailbox, enum mailbox_lane which,
         status = STATUS_BUSY;
     }
     if (status != STATUS_OK) {
-        unlock(mailbox);
+        mutex_unlock(&mailbox->lock);
         return status;
     }
     append(lane, item, false);
@@ -136,9 +127,9 @@ enum status mailbox_push(struct mailbox *mailbox, enum mailbox_lane which,
 }
 
 enum status mailbox_push_control(struct mailbox *mailbox, struct mailbox_item *item) {
-    lock(mailbox);
+    mutex_lock(&mailbox->lock);
     if (mailbox->closed) {
-        unlock(mailbox);
+        mutex_unlock(&mailbox->lock);
         return STATUS_SHUTDOWN;
     }
     append(&mailbox->lanes[MAILBOX_FIRST], item, true);
@@ -178,14 +169,14 @@ struct mailbox_item *mailbox_drain(struct mailbox *mailbox,
                                    struct mailbox_rest *ret_rest) {
     struct mailbox_item *chain = NULL, **end = &chain;
     *ret_rest = (struct mailbox_rest){0};
-    lock(mailbox);
+    mutex_lock(&mailbox->lock);
     for (int i = 0; i < MAILBOX_LANE_COUNT; i++) {
         struct lane *lane = &mailbox->lanes[i];
         end = take(lane, bytes_most[i], end);
         ret_rest->items += lane->all.items;
         ret_rest->bytes += lane->all.bytes;
     }
-    unlock(mailbox);
+    mutex_unlock(&mailbox->lock);
     return chain;
 }
 
@@ -210,7 +201,7 @@ static struct timespec deadline_after_us(uint64_t timeout_us) {
 }
 
 void mailbox_wait(struct mailbox *mailbox, uint64_t timeout_us) {
-    lock(mailbox);
+    mutex_lock(&mailbox->lock);
     if (is_empty(mailbox) && !mailbox->closed && !mailbox->kicked && timeout_us > 0) {
         struct timespec deadline = deadline_after_us(timeout_us);
         int error = 0;
@@ -222,31 +213,31 @@ void mailbox_wait(struct mailbox *mailbox, uint64_t timeout_us) {
         mailbox->consumer_asleep = false;
     }
     mailbox->kicked = false;
-    unlock(mailbox);
+    mutex_unlock(&mailbox->lock);
 }
 
 void mailbox_kick(struct mailbox *mailbox) {
-    lock(mailbox);
+    mutex_lock(&mailbox->lock);
     mailbox->kicked = true;
     unlock_and_wake(mailbox);
 }
 
 void mailbox_hold_wakes(struct mailbox *mailbox, bool on) {
-    lock(mailbox);
+    mutex_lock(&mailbox->lock);
     mailbox->holds_wakes = on;
     mailbox->holder = pthread_self();
-    unlock(mailbox);
+    mutex_unlock(&mailbox->lock);
 }
 
 void mailbox_close(struct mailbox *mailbox) {
-    lock(mailbox);
+    mutex_lock(&mailbox->lock);
     mailbox->closed = true;
     unlock_and_wake(mailbox);
 }
 
 bool mailbox_closed(struct mailbox *mailbox) {
-    lock(mailbox);
+    mutex_lock(&mailbox->lock);
     bool closed = mailbox->closed;
-    unlock(mailbox);
+    mutex_unlock(&mailbox->lock);
     return closed;
 }

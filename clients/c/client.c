@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 
 #define DRAIN_US RANGE_CLAIM_RENEW_US
 
@@ -46,8 +47,8 @@ static void close_route(struct library_client *client) {
 
 void library_client_free(struct library_client *client) {
     if (!client) return;
-    ASSERT(pthread_mutex_lock(&client->interrupting) == 0);
-    ASSERT(pthread_mutex_unlock(&client->interrupting) == 0);
+    mutex_lock(&client->interrupting);
+    mutex_unlock(&client->interrupting);
     ASSERT(pthread_mutex_destroy(&client->interrupting) == 0);
     close_route(client);
     rpc_loop_remove_hook(client->loop, &client->hook);
@@ -132,9 +133,9 @@ static void wake(void *ctx) {
 }
 
 void library_client_interrupt(struct library_client *client) {
-    ASSERT(pthread_mutex_lock(&client->interrupting) == 0);
+    mutex_lock(&client->interrupting);
     if (!atomic_exchange(&client->interrupted, true)) rpc_loop_call(client->loop, wake, NULL);
-    ASSERT(pthread_mutex_unlock(&client->interrupting) == 0);
+    mutex_unlock(&client->interrupting);
 }
 
 bool library_client_interrupted(const struct library_client *client) {

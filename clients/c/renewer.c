@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 
 struct library_renewer {
     const struct library_route_config *config; /* of the library's connection */
@@ -21,7 +22,7 @@ static void on_timer(struct rpc_timer *timer) {
     struct library_renewer *renewer = CONTAINER_OF(timer, struct library_renewer, timer);
     const struct router_port port = library_route_port(renewer->route);
     uint64_t now_us = rpc_loop_now_us(renewer->loop);
-    ASSERT(pthread_mutex_lock(&renewer->mutex) == 0);
+    mutex_lock(&renewer->mutex);
     LIST_FOR_EACH (link, &renewer->renewals) {
         struct library_renewal *renewal = CONTAINER_OF(link, struct library_renewal, link);
         /* Not for young ones: a renewal that comes behind the release would lock again. */
@@ -29,7 +30,7 @@ static void on_timer(struct rpc_timer *timer) {
             router_txn_notify(&port, renewal->request);
         renewal->seen = true;
     }
-    ASSERT(pthread_mutex_unlock(&renewer->mutex) == 0);
+    mutex_unlock(&renewer->mutex);
     rpc_timer_start(renewer->loop, timer, now_us + RANGE_CLAIM_RENEW_US);
 }
 
@@ -82,7 +83,7 @@ void library_renewer_set(struct library_renewer *renewer, struct library_renewal
     struct router_request request = txn ? router_txn_renewal(txn) : (struct router_request){0};
     if (request.key_count == renewal->request.key_count) return;
     if (!renewer->loop) start(renewer);
-    ASSERT(pthread_mutex_lock(&renewer->mutex) == 0);
+    mutex_lock(&renewer->mutex);
     if (renewal->request.key_count > 0) list_remove(&renewal->link);
     renewal->request = request;
     if (request.key_count > 0) {
@@ -91,5 +92,5 @@ void library_renewer_set(struct library_renewer *renewer, struct library_renewal
         renewal->deadline_us = router_txn_view(txn).deadline_us;
         list_push_back(&renewer->renewals, &renewal->link);
     }
-    ASSERT(pthread_mutex_unlock(&renewer->mutex) == 0);
+    mutex_unlock(&renewer->mutex);
 }

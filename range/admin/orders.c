@@ -16,6 +16,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "range/peers/peers.h"
 #include "range/replica_goal.h"
 #include "range/split_merge/split_merge.h"
@@ -67,7 +68,7 @@ void range_orders_done(struct range_order_reports *reports) {
 static void tell_refusal(struct range_order_reports *reports,
                          const struct range_standing_order *standing) {
     uint64_t operator_id = standing->order.operator_id;
-    ASSERT(pthread_mutex_lock(&reports->lock) == 0);
+    mutex_lock(&reports->lock);
     uint32_t at = 0;
     while (at < reports->refusal_count && reports->refusals[at].operator_id != operator_id)
         at++;
@@ -76,17 +77,17 @@ static void tell_refusal(struct range_order_reports *reports,
         reports->refusals[at].operator_id = operator_id;
         memcpy(reports->refusals[at].text, standing->text, sizeof(standing->text));
     }
-    ASSERT(pthread_mutex_unlock(&reports->lock) == 0);
+    mutex_unlock(&reports->lock);
     atomic_fetch_add(&reports->ended, 1);
 }
 
 uint32_t range_store_take_refusals(struct range_store *store, struct range_refusal *ret_refusals) {
     struct range_order_reports *reports = store->order_reports;
-    ASSERT(pthread_mutex_lock(&reports->lock) == 0);
+    mutex_lock(&reports->lock);
     uint32_t count = reports->refusal_count;
     memcpy(ret_refusals, reports->refusals, count * sizeof(*ret_refusals));
     reports->refusal_count = 0;
-    ASSERT(pthread_mutex_unlock(&reports->lock) == 0);
+    mutex_unlock(&reports->lock);
     return count;
 }
 

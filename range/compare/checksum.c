@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "range/inbox/inbox.h"
 #include "range/maintenance.h"
 #include "range/metrics.h"
@@ -124,14 +125,6 @@ static uint64_t hash_state(const struct range_replica *replica) {
 
 /* ---- the jobs of a store ---- */
 
-static void lock(struct range_checksums *checksums) {
-    ASSERT(pthread_mutex_lock(&checksums->lock) == 0);
-}
-
-static void unlock(struct range_checksums *checksums) {
-    ASSERT(pthread_mutex_unlock(&checksums->lock) == 0);
-}
-
 static bool is_running(const struct range_checksum_job *job) {
     return job && job->result.state == RANGE_CHECKSUM_RUNNING;
 }
@@ -176,7 +169,7 @@ static void portion_done(struct range_job *base) {
     if (job->status != STATUS_OK)
         log_error("range_checksum_failed", "range=%" PRIu64 " status=%s",
                   job->result.descriptor.range_id, status_name(job->status));
-    lock(checksums);
+    mutex_lock(&checksums->lock);
     if (job->paced)
         checksums->next_portion_us =
             job->submitted_us + job->read_bytes * 1000000 / bytes_per_s(base->worker->store);
@@ -185,7 +178,7 @@ static void portion_done(struct range_job *base) {
     else
         finish(checksums, job,
                job->status == STATUS_OK ? RANGE_CHECKSUM_DONE : RANGE_CHECKSUM_UNREADABLE);
-    unlock(checksums);
+    mutex_unlock(&checksums->lock);
 }
 
 /* A block in the engine's cache would hide damage of its file. The cache is emptied between any two
@@ -205,7 +198,7 @@ static bool must_empty_cache(struct range_checksums *checksums,
 /* False: all places have a job that is under way. */
 static bool keep(struct range_checksums *checksums, struct range_checksum_job *job) {
     bool kept = false;
-    lock(checksums);
+    mutex_lock(&checksums->lock);
     bool room = !job->paced || atomic_load(&checksums->paced) < RANGE_CHECKSUMS_PACED_MAX;
     for (uint32_t i = 0; i < RANGE_CHECKSUMS_MAX && room && !kept; i++) {
         struct range_checksum_job **place =
@@ -218,7 +211,7 @@ static bool keep(struct range_checksums *checksums, struct range_checksum_job *j
         if (job->paced) atomic_fetch_add(&checksums->paced, 1);
         kept = true;
     }
-    unlock(checksums);
+    mutex_unlock(&checksums->lock);
     return kept;
 }
 
@@ -236,7 +229,7 @@ void range_checksums_get(struct range_checksums *checksums, uint64_t check_id,
                          struct range_checksum *ret_result) {
     range_descriptor_done(&ret_result->descriptor);
     *ret_result = (struct range_checksum){0};
-    lock(checksums);
+    mutex_lock(&checksums->lock);
     for (uint32_t i = 0; i < RANGE_CHECKSUMS_MAX; i++) {
         const struct range_checksum_job *job = checksums->jobs[i];
         if (!job || job->check_id != check_id || job->cancelled) continue;
@@ -245,17 +238,17 @@ void range_checksums_get(struct range_checksums *checksums, uint64_t check_id,
         range_descriptor_copy(&ret_result->descriptor, &job->result.descriptor);
         break;
     }
-    unlock(checksums);
+    mutex_unlock(&checksums->lock);
 }
 
 bool range_checksums_read(struct range_checksums *checksums,
                           const struct range_descriptor *descriptor) {
     bool reads = false;
-    lock(checksums);
+    mutex_lock(&checksums->lock);
     for (uint32_t i = 0; i < RANGE_CHECKSUMS_MAX && !reads; i++)
         reads = is_running(checksums->jobs[i]) &&
                 range_descriptors_overlap(&checksums->jobs[i]->result.descriptor, descriptor);
-    unlock(checksums);
+    mutex_unlock(&checksums->lock);
     return reads;
 }
 
@@ -266,19 +259,19 @@ uint32_t range_checksums_paced(struct range_checksums *checksums) {
 }
 
 void range_checksums_cancel(struct range_checksums *checksums, uint64_t check_id) {
-    lock(checksums);
+    mutex_lock(&checksums->lock);
     for (uint32_t i = 0; i < RANGE_CHECKSUMS_MAX; i++) {
         struct range_checksum_job *job = checksums->jobs[i];
         if (is_running(job) && job->paced && job->check_id == check_id) job->cancelled = true;
     }
-    unlock(checksums);
+    mutex_unlock(&checksums->lock);
 }
 
 void range_checksums_tick(struct range_worker *worker) {
     struct range_checksums *checksums = worker->store->checksums;
     struct range_checksum_job *oldest = NULL;
     if (atomic_load(&checksums->paced) == 0) return;
-    lock(checksums);
+    mutex_lock(&checksums->lock);
     for (uint32_t i = 0; i < RANGE_CHECKSUMS_MAX; i++) {
         struct range_checksum_job *job = checksums->jobs[i];
         if (!is_running(job) || !job->paced) continue;
@@ -292,7 +285,7 @@ void range_checksums_tick(struct range_worker *worker) {
     bool goes = oldest && oldest->parked && oldest->worker == worker &&
                 worker->now_us >= checksums->next_portion_us;
     if (goes) oldest->parked = false;
-    unlock(checksums);
+    mutex_unlock(&checksums->lock);
     if (!goes) return;
     oldest->submitted_us = worker->now_us;
     range_background_submit(worker, &oldest->job, hash_portion, portion_done);

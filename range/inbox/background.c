@@ -10,14 +10,7 @@
 #include "range/inbox/internal.h"
 
 #include "base/assert.h"
-
-static void lock(struct range_background *background) {
-    ASSERT(pthread_mutex_lock(&background->lock) == 0);
-}
-
-static void unlock(struct range_background *background) {
-    ASSERT(pthread_mutex_unlock(&background->lock) == 0);
-}
+#include "base/mutex.h"
 
 void range_background_init(struct range_background *background) {
     ASSERT(pthread_mutex_init(&background->lock, NULL) == 0);
@@ -31,10 +24,10 @@ void range_background_done(struct range_background *background) {
 }
 
 void range_background_stop(struct range_background *background) {
-    lock(background);
+    mutex_lock(&background->lock);
     background->stopped = true;
     ASSERT(pthread_cond_broadcast(&background->changed) == 0);
-    unlock(background);
+    mutex_unlock(&background->lock);
 }
 
 void range_background_submit(struct range_worker *worker, struct range_job *job,
@@ -44,10 +37,10 @@ void range_background_submit(struct range_worker *worker, struct range_job *job,
     ASSERT(!job->busy);
     *job = (struct range_job){.run = run, .done = done, .busy = true, .worker = worker};
     list_init(&job->link);
-    lock(background);
+    mutex_lock(&background->lock);
     list_push_back(&background->jobs, &job->link);
     ASSERT(pthread_cond_signal(&background->changed) == 0);
-    unlock(background);
+    mutex_unlock(&background->lock);
 }
 
 void range_background_finish(struct range_job *job) {
@@ -58,9 +51,9 @@ void range_background_finish(struct range_job *job) {
 
 void range_background_forget(struct range_job *job) {
     if (!job->busy) return;
-    lock(job->worker->store->background);
+    mutex_lock(&job->worker->store->background->lock);
     list_remove(&job->link);
-    unlock(job->worker->store->background);
+    mutex_unlock(&job->worker->store->background->lock);
 }
 
 static void run(struct range_job *job) {
@@ -69,16 +62,16 @@ static void run(struct range_job *job) {
 }
 
 bool range_store_has_work(struct range_store *store) {
-    lock(store->background);
+    mutex_lock(&store->background->lock);
     bool has = !list_empty(&store->background->jobs);
-    unlock(store->background);
+    mutex_unlock(&store->background->lock);
     return has;
 }
 
 bool range_store_work(struct range_store *store) {
-    lock(store->background);
+    mutex_lock(&store->background->lock);
     struct list_node *first = list_pop_front(&store->background->jobs);
-    unlock(store->background);
+    mutex_unlock(&store->background->lock);
     if (first) run(CONTAINER_OF(first, struct range_job, link));
     return first != NULL;
 }
@@ -86,10 +79,10 @@ bool range_store_work(struct range_store *store) {
 /* NULL: the store stops. What still waits then is nobody's business any more. */
 static struct range_job *wait_for_job(struct range_background *background) {
     struct list_node *first = NULL;
-    lock(background);
+    mutex_lock(&background->lock);
     while (!background->stopped && (first = list_pop_front(&background->jobs)) == NULL)
         ASSERT(pthread_cond_wait(&background->changed, &background->lock) == 0);
-    unlock(background);
+    mutex_unlock(&background->lock);
     return first ? CONTAINER_OF(first, struct range_job, link) : NULL;
 }
 

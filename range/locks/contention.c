@@ -2,6 +2,7 @@
 #include "range/locks/internal.h"
 
 #include "base/assert.h"
+#include "base/mutex.h"
 #include "range/contention.h"
 #include "range/inbox/inbox.h"
 #include "range/requests/requests.h"
@@ -40,19 +41,19 @@ void range_contention_publish(struct range_worker *worker) {
         return;
     encode_waits(&waits, &worker->lock_waits->behind_locks, &count);
     encode_waits(&waits, &worker->lock_waits->behind_claims, &count);
-    ASSERT(pthread_mutex_lock(&worker->published_lock) == 0);
+    mutex_lock(&worker->published_lock);
     buf_done(&worker->lock_waits->published);
     worker->lock_waits->published = waits;
-    ASSERT(pthread_mutex_unlock(&worker->published_lock) == 0);
+    mutex_unlock(&worker->published_lock);
 }
 
 void range_store_contention(struct range_store *store, range_contention_fn *each, void *ctx) {
     struct buf waits = {0};
     for (uint32_t i = 0; i < store->worker_count; i++) {
         struct range_worker *worker = store->workers[i];
-        ASSERT(pthread_mutex_lock(&worker->published_lock) == 0);
+        mutex_lock(&worker->published_lock);
         buf_append(&waits, slice_from_buf(&worker->lock_waits->published));
-        ASSERT(pthread_mutex_unlock(&worker->published_lock) == 0);
+        mutex_unlock(&worker->published_lock);
     }
     struct decoder in = decoder_make(slice_from_buf(&waits));
     while (decoder_left(&in) > 0) {

@@ -4,6 +4,7 @@
 #include "range/node/internal.h"
 
 #include "base/assert.h"
+#include "base/mutex.h"
 
 void range_ids_init(struct range_ids *ids) {
     ASSERT(pthread_mutex_init(&ids->lock, NULL) == 0);
@@ -13,17 +14,9 @@ void range_ids_done(struct range_ids *ids) {
     ASSERT(pthread_mutex_destroy(&ids->lock) == 0);
 }
 
-static void lock(struct range_ids *ids) {
-    ASSERT(pthread_mutex_lock(&ids->lock) == 0);
-}
-
-static void unlock(struct range_ids *ids) {
-    ASSERT(pthread_mutex_unlock(&ids->lock) == 0);
-}
-
 bool range_ids_take(struct range_store *store, uint64_t *ret_id) {
     struct range_ids *ids = store->ids;
-    lock(ids);
+    mutex_lock(&ids->lock);
     struct range_id_batch *first = &ids->batches[0];
     bool found = first->left > 0;
     if (found) {
@@ -34,14 +27,14 @@ bool range_ids_take(struct range_store *store, uint64_t *ret_id) {
             ids->batches[RANGE_ID_BATCHES_MAX - 1] = (struct range_id_batch){0};
         }
     }
-    unlock(ids);
+    mutex_unlock(&ids->lock);
     return found;
 }
 
 void range_store_give_ids(struct range_store *store, uint64_t first, uint32_t count) {
     struct range_ids *ids = store->ids;
     if (count == 0) return;
-    lock(ids);
+    mutex_lock(&ids->lock);
     uint32_t batch = 0;
     while (batch < RANGE_ID_BATCHES_MAX && ids->batches[batch].left > 0)
         batch++;
@@ -50,16 +43,16 @@ void range_store_give_ids(struct range_store *store, uint64_t first, uint32_t co
         if (batch < RANGE_ID_BATCHES_MAX)
             ids->batches[batch] = (struct range_id_batch){.next = first, .left = count};
     }
-    unlock(ids);
+    mutex_unlock(&ids->lock);
 }
 
 uint32_t range_store_ids_wanted(struct range_store *store) {
     struct range_ids *ids = store->ids;
-    lock(ids);
+    mutex_lock(&ids->lock);
     uint64_t left = 0;
     for (uint32_t i = 0; i < RANGE_ID_BATCHES_MAX; i++)
         left += ids->batches[i].left;
     bool full = ids->batches[RANGE_ID_BATCHES_MAX - 1].left > 0;
-    unlock(ids);
+    mutex_unlock(&ids->lock);
     return full || left >= RANGE_IDS_STOCK ? 0 : RANGE_IDS_STOCK;
 }

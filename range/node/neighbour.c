@@ -10,13 +10,10 @@
 #include <time.h>
 
 #include "base/assert.h"
+#include "base/mutex.h"
 
 static bool try_lock(struct range_worker *worker) {
     return pthread_mutex_trylock(&worker->turn_lock) == 0;
-}
-
-static void unlock(struct range_worker *worker) {
-    ASSERT(pthread_mutex_unlock(&worker->turn_lock) == 0);
 }
 
 /* Short beside a turn, and nobody has to be woken. */
@@ -40,17 +37,17 @@ static bool wait_for(struct range_worker *worker, struct range_worker *owner) {
 
 void range_neighbour_let_in(struct range_worker *worker) {
     if (!atomic_load(&worker->visits->wanted)) return;
-    unlock(worker);
+    mutex_unlock(&worker->turn_lock);
     while (atomic_load(&worker->visits->wanted))
         pause_briefly();
-    ASSERT(pthread_mutex_lock(&worker->turn_lock) == 0);
+    mutex_lock(&worker->turn_lock);
 }
 
 static bool hold_worker(struct range_worker *worker, struct range_worker *other, bool waits) {
     ASSERT(other != worker);
     if (!try_lock(other) && !(waits && wait_for(worker, other))) return false;
     if (other->syncing || other->stopped) { /* between the halves of a turn, in a simulation */
-        unlock(other);
+        mutex_unlock(&other->turn_lock);
         return false;
     }
     if (other->now_us < worker->now_us) other->now_us = worker->now_us;
@@ -62,7 +59,7 @@ bool range_neighbour_hold_worker(struct range_worker *worker, struct range_worke
 }
 
 void range_neighbour_release_worker(struct range_worker *other) {
-    unlock(other);
+    mutex_unlock(&other->turn_lock);
     mailbox_kick(other->mailbox); /* what was begun there goes on with its next turn */
 }
 
@@ -73,7 +70,7 @@ static bool hold(struct range_worker *worker, uint64_t range_id, bool waits,
         if (!hold_worker(worker, owner, waits)) return false;
         /* It may have gone to another worker meanwhile (migration.c), and does not any more. */
         if (range_store_owner(worker->store, range_id) != owner) {
-            unlock(owner);
+            mutex_unlock(&owner->turn_lock);
             return false;
         }
     }

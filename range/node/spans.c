@@ -11,19 +11,12 @@
 #include "base/assert.h"
 #include "base/containers/list.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 
 struct range_span_hold {
     struct idmap_node by_range;
     struct buf start, end; /* empty end: no end */
 };
-
-static void lock(struct range_spans *spans) {
-    ASSERT(pthread_mutex_lock(&spans->lock) == 0);
-}
-
-static void unlock(struct range_spans *spans) {
-    ASSERT(pthread_mutex_unlock(&spans->lock) == 0);
-}
 
 void range_spans_init(struct range_spans *spans) {
     *spans = (struct range_spans){0};
@@ -105,20 +98,20 @@ static void release(struct range_spans *spans, uint64_t range_id) {
 
 bool range_spans_take(struct range_spans *spans, uint64_t range_id, struct slice start,
                       struct slice end, uint64_t *ret_holder) {
-    lock(spans);
+    mutex_lock(&spans->lock);
     const struct range_span_hold *other = find_other(spans, range_id, start, end);
     bool held = idmap_get(&spans->by_range, range_id) != NULL;
     if (held || other)
         *ret_holder = held ? range_id : other->by_range.id;
     else
         insert(spans, range_id, start, end);
-    unlock(spans);
+    mutex_unlock(&spans->lock);
     return !held && !other;
 }
 
 bool range_spans_change(struct range_spans *spans, uint64_t range_id, struct slice start,
                         struct slice end, uint64_t *ret_holder) {
-    lock(spans);
+    mutex_lock(&spans->lock);
     const struct range_span_hold *other = find_other(spans, range_id, start, end);
     if (other) {
         *ret_holder = other->by_range.id;
@@ -126,26 +119,26 @@ bool range_spans_change(struct range_spans *spans, uint64_t range_id, struct sli
         release(spans, range_id);
         insert(spans, range_id, start, end);
     }
-    unlock(spans);
+    mutex_unlock(&spans->lock);
     return !other;
 }
 
 void range_spans_release(struct range_spans *spans, uint64_t range_id) {
-    lock(spans);
+    mutex_lock(&spans->lock);
     release(spans, range_id);
-    unlock(spans);
+    mutex_unlock(&spans->lock);
 }
 
 bool range_spans_holds(struct range_spans *spans, uint64_t range_id) {
-    lock(spans);
+    mutex_lock(&spans->lock);
     bool holds = idmap_get(&spans->by_range, range_id) != NULL;
-    unlock(spans);
+    mutex_unlock(&spans->lock);
     return holds;
 }
 
 void range_spans_split(struct range_spans *spans, uint64_t range_id, struct slice key,
                        uint64_t right_id) {
-    lock(spans);
+    mutex_lock(&spans->lock);
     size_t at = count_before(spans, key);
     ASSERT_CMP(at, >, 0);
     struct range_span_hold *left = spans->ordered[at - 1];
@@ -153,39 +146,39 @@ void range_spans_split(struct range_spans *spans, uint64_t range_id, struct slic
     ASSERT(!ends_before(left, key));
     insert(spans, right_id, key, slice_from_buf(&left->end));
     buf_assign(&left->end, key);
-    unlock(spans);
+    mutex_unlock(&spans->lock);
 }
 
 uint64_t range_spans_begin_at(struct range_spans *spans, struct slice key) {
-    lock(spans);
+    mutex_lock(&spans->lock);
     size_t at = count_before(spans, key);
     bool found = at < spans->count && slice_equal(slice_from_buf(&spans->ordered[at]->start), key);
     uint64_t range_id = found ? spans->ordered[at]->by_range.id : 0;
-    unlock(spans);
+    mutex_unlock(&spans->lock);
     return range_id;
 }
 
 uint64_t range_spans_end_at(struct range_spans *spans, struct slice key) {
-    lock(spans);
+    mutex_lock(&spans->lock);
     size_t at = count_before(spans, key);
     bool found = at > 0 && slice_equal(slice_from_buf(&spans->ordered[at - 1]->end), key);
     uint64_t range_id = found ? spans->ordered[at - 1]->by_range.id : 0;
-    unlock(spans);
+    mutex_unlock(&spans->lock);
     return range_id;
 }
 
 uint64_t range_spans_other(struct range_spans *spans, uint64_t range_id, struct slice start,
                            struct slice end, struct buf *ret_end) {
-    lock(spans);
+    mutex_lock(&spans->lock);
     const struct range_span_hold *other = find_other(spans, range_id, start, end);
     if (other) buf_assign(ret_end, slice_from_buf(&other->end));
     uint64_t holder = other ? other->by_range.id : 0;
-    unlock(spans);
+    mutex_unlock(&spans->lock);
     return holder;
 }
 
 void range_spans_join(struct range_spans *spans, uint64_t range_id, uint64_t right_id) {
-    lock(spans);
+    mutex_lock(&spans->lock);
     struct idmap_node *left_node = idmap_get(&spans->by_range, range_id);
     struct idmap_node *right_node = idmap_get(&spans->by_range, right_id);
     ASSERT(left_node && right_node);
@@ -194,5 +187,5 @@ void range_spans_join(struct range_spans *spans, uint64_t range_id, uint64_t rig
     ASSERT(slice_equal(slice_from_buf(&left->end), slice_from_buf(&right->start)));
     buf_assign(&left->end, slice_from_buf(&right->end));
     release(spans, right_id);
-    unlock(spans);
+    mutex_unlock(&spans->lock);
 }

@@ -22,6 +22,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "range/formats/raft_frame.h"
 #include "range/metrics.h"
 
@@ -61,7 +62,7 @@ bool range_liveness_heard(const struct range_worker *worker, uint64_t node_id) {
 }
 
 void range_liveness_publish(struct range_worker *worker) {
-    ASSERT(pthread_mutex_lock(&worker->published_lock) == 0);
+    mutex_lock(&worker->published_lock);
     if (worker->liveness->heard_cap < worker->outbox->peers.count) {
         worker->liveness->heard_cap = (uint32_t)worker->outbox->peers.count;
         worker->liveness->heard =
@@ -72,19 +73,19 @@ void range_liveness_publish(struct range_worker *worker) {
     for (struct idmap_node *node = NULL; (node = idmap_next(&worker->outbox->peers, node)) != NULL;)
         worker->liveness->heard[worker->liveness->heard_count++] = (struct range_heard_node){
             node->id, all_heard(worker, CONTAINER_OF(node, struct range_peer, by_node))};
-    ASSERT(pthread_mutex_unlock(&worker->published_lock) == 0);
+    mutex_unlock(&worker->published_lock);
 }
 
 enum range_hearing range_store_hears(struct range_store *store, uint64_t node_id) {
     enum range_hearing hearing = RANGE_HEARING_UNKNOWN;
     for (uint32_t i = 0; i < store->worker_count; i++) {
         struct range_worker *worker = store->workers[i];
-        ASSERT(pthread_mutex_lock(&worker->published_lock) == 0);
+        mutex_lock(&worker->published_lock);
         for (uint32_t j = 0; j < worker->liveness->heard_count && hearing != RANGE_HEARS_NOT; j++) {
             if (worker->liveness->heard[j].node_id != node_id) continue;
             hearing = worker->liveness->heard[j].heard ? RANGE_HEARS : RANGE_HEARS_NOT;
         }
-        ASSERT(pthread_mutex_unlock(&worker->published_lock) == 0);
+        mutex_unlock(&worker->published_lock);
     }
     return hearing;
 }

@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/mutex.h"
 #include "range/metrics.h"
 #include "range/permissions.h"
 
@@ -25,17 +26,17 @@ void range_authorizer_done(struct range_authorizer *authorizer) {
 
 void range_store_set_policy(struct range_store *store, struct access_policy *policy) {
     struct range_authorizer *authorizer = store->authorizer;
-    ASSERT(pthread_mutex_lock(&authorizer->lock) == 0);
+    mutex_lock(&authorizer->lock);
     struct access_policy *before = authorizer->policy;
     authorizer->policy = access_policy_ref(policy);
-    ASSERT(pthread_mutex_unlock(&authorizer->lock) == 0);
+    mutex_unlock(&authorizer->lock);
     access_policy_unref(before);
 }
 
 static struct access_policy *ref_policy(struct range_authorizer *authorizer) {
-    ASSERT(pthread_mutex_lock(&authorizer->lock) == 0);
+    mutex_lock(&authorizer->lock);
     struct access_policy *policy = access_policy_ref(authorizer->policy);
-    ASSERT(pthread_mutex_unlock(&authorizer->lock) == 0);
+    mutex_unlock(&authorizer->lock);
     return policy;
 }
 

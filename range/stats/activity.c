@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "range/activity.h"
 
 const char *const range_slow_stage_names[RANGE_SLOW_STAGES] = {
@@ -12,14 +13,6 @@ struct range_sample {
     uint64_t draw;
     struct key_count key;
 };
-
-static void lock(struct range_worker_activity *activity) {
-    ASSERT(pthread_mutex_lock(&activity->lock) == 0);
-}
-
-static void unlock(struct range_worker_activity *activity) {
-    ASSERT(pthread_mutex_unlock(&activity->lock) == 0);
-}
 
 void range_worker_activity_init(struct range_worker_activity *activity) {
     ASSERT(pthread_mutex_init(&activity->lock, NULL) == 0);
@@ -48,7 +41,7 @@ static void halve(struct range_sampler *sampler) {
 void range_activity_sample(struct range_worker_activity *activity, enum range_operation kind,
                            struct slice key) {
     struct range_sampler *sampler = &activity->samplers[kind];
-    lock(activity);
+    mutex_lock(&activity->lock);
     if (sampler->count == sampler->cap) {
         sampler->cap = sampler->cap ? 2 * sampler->cap : RANGE_SAMPLES_MAX / 16;
         sampler->samples =
@@ -58,7 +51,7 @@ void range_activity_sample(struct range_worker_activity *activity, enum range_op
         (struct range_sample){sampler->draw, key_count_make(range_key_group(key), 1)};
     while (sampler->count == RANGE_SAMPLES_MAX) /* no two draws are the same */
         halve(sampler);
-    unlock(activity);
+    mutex_unlock(&activity->lock);
 }
 
 void range_activity_read(struct range_worker *worker, struct slice key) {
@@ -68,10 +61,10 @@ void range_activity_read(struct range_worker *worker, struct slice key) {
 
 void range_activity_note_slow(struct range_worker_activity *activity,
                               const struct range_slow_write *write) {
-    lock(activity);
+    mutex_lock(&activity->lock);
     if (activity->slow_count < RANGE_SLOW_WRITES_MAX)
         activity->slow[activity->slow_count++] = *write;
-    unlock(activity);
+    mutex_unlock(&activity->lock);
 }
 
 /* ---- taking ---- */
@@ -91,13 +84,13 @@ static uint64_t take_samples(struct range_sampler *sampler, struct key_counts *k
 }
 
 static void take_from(struct range_worker_activity *from, struct range_activity *into) {
-    lock(from);
+    mutex_lock(&from->lock);
     for (int kind = 0; kind < RANGE_OPERATIONS; kind++)
         into->operations[kind] += take_samples(&from->samplers[kind], &into->keys[kind]);
     for (uint32_t i = 0; i < from->slow_count && into->slow_count < RANGE_SLOW_WRITES_MAX; i++)
         into->slow[into->slow_count++] = from->slow[i];
     from->slow_count = 0;
-    unlock(from);
+    mutex_unlock(&from->lock);
 }
 
 void range_store_take_activity(struct range_store *store, struct range_activity *ret_activity) {

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "storage/mvcc.h"
 
 struct range_published {
@@ -13,16 +14,6 @@ struct range_published {
     struct range_descriptor descriptor; /* what status.descriptor points at */
     struct range_replica_rates rates;   /* as of the last look, maybe long ago: it rests */
 };
-
-static void lock(struct range_worker *worker) {
-    int error = pthread_mutex_lock(&worker->published_lock);
-    ASSERT_CMP(error, ==, 0);
-}
-
-static void unlock(struct range_worker *worker) {
-    int error = pthread_mutex_unlock(&worker->published_lock);
-    ASSERT_CMP(error, ==, 0);
-}
 
 static bool same_epoch(struct range_epoch a, struct range_epoch b) {
     return a.conf_version == b.conf_version && a.span_version == b.span_version;
@@ -71,9 +62,9 @@ static void publish(struct range_replica *replica) {
 }
 
 void range_status_publish(struct range_replica *replica) {
-    lock(replica->worker);
+    mutex_lock(&replica->worker->published_lock);
     publish(replica);
-    unlock(replica->worker);
+    mutex_unlock(&replica->worker->published_lock);
 }
 
 void range_status_stale(struct range_replica *replica) {
@@ -84,21 +75,21 @@ void range_status_stale(struct range_replica *replica) {
 void range_status_flush(struct range_worker *worker) {
     struct list_node *node;
     if (!list_empty(&worker->report->stale)) {
-        lock(worker);
+        mutex_lock(&worker->published_lock);
         while ((node = list_pop_front(&worker->report->stale)) != NULL) {
             struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_report, in_stale);
             if (replica->raft) publish(replica);
         }
-        unlock(worker);
+        mutex_unlock(&worker->published_lock);
     }
     if (worker->declines) atomic_store(&worker->decline_published, true);
 }
 
 void range_status_unpublish(struct range_replica *replica) {
     if (!replica->report->published) return;
-    lock(replica->worker);
+    mutex_lock(&replica->worker->published_lock);
     list_remove(&replica->report->published->link);
-    unlock(replica->worker);
+    mutex_unlock(&replica->worker->published_lock);
     range_descriptor_done(&replica->report->published->descriptor);
     memory_free(replica->report->published);
     replica->report->published = NULL;
@@ -130,7 +121,7 @@ static void copy_rates(const struct range_published *published, uint64_t now_us,
 static void copy_more(struct range_worker *worker, struct range_published *cursor,
                       struct status_copies *copies) {
     uint64_t now_us = clock_monotonic_us(worker->store->clock);
-    lock(worker);
+    mutex_lock(&worker->published_lock);
     if (list_empty(&cursor->link)) list_push_front(&worker->report->published, &cursor->link);
     struct list_node *at = cursor->link.next;
     copies->count = 0;
@@ -145,16 +136,16 @@ static void copy_more(struct range_worker *worker, struct range_published *curso
     }
     list_remove(&cursor->link);
     if (copies->count == COPIES_MAX) list_insert_before(at, &cursor->link);
-    unlock(worker);
+    mutex_unlock(&worker->published_lock);
 }
 
 /* No replica goes from one worker to another while all are looked at, or it would be missed. */
 static void hold_replicas(struct range_store *store) {
-    ASSERT(pthread_mutex_lock(&store->migrating) == 0);
+    mutex_lock(&store->migrating);
 }
 
 static void release_replicas(struct range_store *store) {
-    ASSERT(pthread_mutex_unlock(&store->migrating) == 0);
+    mutex_unlock(&store->migrating);
 }
 
 void range_store_status(struct range_store *store, range_status_fn *each, void *ctx) {

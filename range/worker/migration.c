@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/mutex.h"
 #include "range/metrics.h"
 #include "txn/evaluate.h"
 
@@ -162,7 +163,7 @@ static bool try_to_go(struct range_replica *replica, struct range_worker *to) {
         if (goes) migrate(replica, to);
         range_neighbour_release_worker(to);
     }
-    ASSERT(pthread_mutex_unlock(&store->migrating) == 0);
+    mutex_unlock(&store->migrating);
     return goes;
 }
 

@@ -4,6 +4,7 @@
 #include "range/worker/worker.h"
 
 #include "base/assert.h"
+#include "base/mutex.h"
 #include "range/metrics.h"
 
 /* Such a turn serves few: more requests under way, or larger frames, are worth a thread that works
@@ -15,14 +16,6 @@
 #define INLINE_SYNC_US_MAX 1000u
 /* Turns in a row for one worker before its own thread takes over. */
 #define INLINE_TURNS_MAX 4u
-
-static void lock(struct range_worker *worker) {
-    ASSERT(pthread_mutex_lock(&worker->turn_lock) == 0);
-}
-
-static void unlock(struct range_worker *worker) {
-    ASSERT(pthread_mutex_unlock(&worker->turn_lock) == 0);
-}
 
 static void turn(struct range_worker *worker) {
     const struct range_store *store = worker->store;
@@ -41,7 +34,7 @@ static void turn(struct range_worker *worker) {
  */
 static uint64_t turn_until_idle(struct range_worker *worker) {
     uint64_t sleep_us = 0;
-    lock(worker);
+    mutex_lock(&worker->turn_lock);
     while (!worker->stopped && sleep_us == 0) {
         turn(worker);
         uint64_t now_us = clock_monotonic_us(worker->store->clock);
@@ -49,7 +42,7 @@ static uint64_t turn_until_idle(struct range_worker *worker) {
         if (!range_worker_pending(worker) && next_us > now_us) sleep_us = next_us - now_us;
         range_neighbour_let_in(worker);
     }
-    unlock(worker);
+    mutex_unlock(&worker->turn_lock);
     return sleep_us;
 }
 
@@ -58,9 +51,9 @@ void range_worker_run(struct range_worker *worker) {
     while ((sleep_us = turn_until_idle(worker)) > 0)
         mailbox_wait(worker->mailbox, sleep_us);
     /* The mailbox is closed: one more turn answers what came in before that. */
-    lock(worker);
+    mutex_lock(&worker->turn_lock);
     turn(worker);
-    unlock(worker);
+    mutex_unlock(&worker->turn_lock);
 }
 
 /* ---- turns on the caller's thread ---- */
@@ -84,7 +77,7 @@ static void run_inline(struct range_worker *worker) {
     metric_add(&metric_range_inline_turns_total, turns);
     metric_add(&metric_range_lent_turns_total, turns);
     bool more = range_worker_pending(worker);
-    unlock(worker);
+    mutex_unlock(&worker->turn_lock);
     if (more) mailbox_kick(worker->mailbox);
 }
 

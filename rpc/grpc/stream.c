@@ -10,6 +10,7 @@
  * 4. After `events` has become NULL nothing is reported; on_close is what makes it NULL. */
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "rpc/grpc/channel.h"
 #include "rpc/grpc/stream_internal.h"
 #include "rpc/metrics.h"
@@ -93,16 +94,6 @@ struct rpc_stream *rpc_stream_new(struct rpc_loop *loop, bool is_server, grpc_ca
     return stream;
 }
 
-static void lock(struct rpc_stream *stream) {
-    int error = pthread_mutex_lock(&stream->lock);
-    ASSERT_CMP(error, ==, 0);
-}
-
-static void unlock(struct rpc_stream *stream) {
-    int error = pthread_mutex_unlock(&stream->lock);
-    ASSERT_CMP(error, ==, 0);
-}
-
 void rpc_stream_start_locked(struct rpc_stream *stream, const grpc_op *ops, size_t count,
                              struct rpc_tag *tag) {
     ASSERT(stream->call != NULL);
@@ -112,9 +103,9 @@ void rpc_stream_start_locked(struct rpc_stream *stream, const grpc_op *ops, size
 
 void rpc_stream_start(struct rpc_stream *stream, const grpc_op *ops, size_t count,
                       struct rpc_tag *tag) {
-    lock(stream);
+    mutex_lock(&stream->lock);
     rpc_stream_start_locked(stream, ops, count, tag);
-    unlock(stream);
+    mutex_unlock(&stream->lock);
 }
 
 /* ---- sending ---- */
@@ -192,7 +183,7 @@ enum status rpc_stream_send_slice(struct rpc_stream *stream, grpc_slice message)
         grpc_slice_unref(message);
         return STATUS_TOO_LARGE;
     }
-    lock(stream);
+    mutex_lock(&stream->lock);
     if (stream->send_state != RPC_SEND_OPEN)
         status = STATUS_UNAVAILABLE;
     else if (stream->queued_bytes > 0 &&
@@ -203,7 +194,7 @@ enum status rpc_stream_send_slice(struct rpc_stream *stream, grpc_slice message)
         stream->queued_bytes += cost;
         if (!stream->sending) start_send_locked(stream);
     }
-    unlock(stream);
+    mutex_unlock(&stream->lock);
     if (status == STATUS_OK) return status;
     if (status == STATUS_BUSY) metric_add(&metric_rpc_stream_queue_full_total, 1);
     grpc_slice_unref(message);
@@ -215,9 +206,9 @@ enum status rpc_stream_send(struct rpc_stream *stream, struct slice message) {
 }
 
 size_t rpc_stream_queued_bytes(struct rpc_stream *stream) {
-    lock(stream);
+    mutex_lock(&stream->lock);
     size_t bytes = stream->queued_bytes;
-    unlock(stream);
+    mutex_unlock(&stream->lock);
     return bytes;
 }
 
@@ -232,7 +223,7 @@ static void start_receive_locked(struct rpc_stream *stream);
 
 static void send_done(struct rpc_tag *tag, bool ok) {
     struct rpc_stream *stream = CONTAINER_OF(tag, struct rpc_stream, send_tag);
-    lock(stream);
+    mutex_lock(&stream->lock);
     grpc_byte_buffer_destroy(stream->send_buffer);
     stream->send_buffer = NULL;
     stream->sending = false;
@@ -246,7 +237,7 @@ static void send_done(struct rpc_tag *tag, bool ok) {
         finish_sending_locked(stream);
     bool drained = stream->queued_bytes < stream->options.queue_bytes_max / 4;
     if (stream->held_back && drained) start_receive_locked(stream);
-    unlock(stream);
+    mutex_unlock(&stream->lock);
     if (drained && stream->events && stream->events->on_drained)
         stream->events->on_drained(stream->ctx, stream);
     rpc_stream_settled(stream);
@@ -269,24 +260,24 @@ static void start_receive_locked(struct rpc_stream *stream) {
 }
 
 void rpc_stream_receive(struct rpc_stream *stream) {
-    lock(stream);
+    mutex_lock(&stream->lock);
     start_receive_locked(stream);
-    unlock(stream);
+    mutex_unlock(&stream->lock);
 }
 
 void rpc_stream_hold(struct rpc_stream *stream, bool held) {
     ASSERT(rpc_loop_on_thread(stream->loop));
-    lock(stream);
+    mutex_lock(&stream->lock);
     bool goes_on = stream->held && !held && !stream->held_back;
     stream->held = held;
     if (goes_on) start_receive_locked(stream);
-    unlock(stream);
+    mutex_unlock(&stream->lock);
 }
 
 static bool is_closing(struct rpc_stream *stream) {
-    lock(stream);
+    mutex_lock(&stream->lock);
     bool closing = stream->closing;
-    unlock(stream);
+    mutex_unlock(&stream->lock);
     return closing;
 }
 
@@ -315,12 +306,12 @@ static void deliver(struct rpc_stream *stream, struct slice message) {
 }
 
 static void receive_next(struct rpc_stream *stream) {
-    lock(stream);
+    mutex_lock(&stream->lock);
     if (stream->options.hold_back && stream->queued_bytes > stream->options.queue_bytes_max / 2)
         stream->held_back = true;
     else
         start_receive_locked(stream);
-    unlock(stream);
+    mutex_unlock(&stream->lock);
 }
 
 static void peer_half_closed(struct rpc_stream *stream) {
@@ -336,9 +327,9 @@ static void message_done(struct rpc_tag *tag, bool ok) {
     struct rpc_stream *stream = CONTAINER_OF(tag, struct rpc_stream, message_tag);
     grpc_byte_buffer *buffer = stream->receive_buffer;
     stream->receive_buffer = NULL;
-    lock(stream);
+    mutex_lock(&stream->lock);
     stream->reading = false;
-    unlock(stream);
+    mutex_unlock(&stream->lock);
     if (ok && buffer) {
         struct rpc_bytes bytes;
         rpc_bytes_open(&bytes, buffer);
@@ -357,9 +348,9 @@ static void message_done(struct rpc_tag *tag, bool ok) {
 /* `flushes`: a server's status follows the queued messages, instead of replacing them. */
 static void close_with(struct rpc_stream *stream, enum rpc_code code, const char *text,
                        bool flushes) {
-    lock(stream);
+    mutex_lock(&stream->lock);
     if (stream->closing || !stream->call) {
-        unlock(stream);
+        mutex_unlock(&stream->lock);
         return;
     }
     stream->closing = true;
@@ -381,7 +372,7 @@ static void close_with(struct rpc_stream *stream, enum rpc_code code, const char
             stream->call, code == RPC_OK ? GRPC_STATUS_CANCELLED : (grpc_status_code)code, text,
             NULL);
     }
-    unlock(stream);
+    mutex_unlock(&stream->lock);
 }
 
 void rpc_stream_vclose(struct rpc_stream *stream, enum rpc_code code, const char *format,
@@ -405,19 +396,19 @@ void rpc_stream_close(struct rpc_stream *stream, enum rpc_code code, const char 
 
 void rpc_stream_half_close(struct rpc_stream *stream) {
     ASSERT(!stream->is_server);
-    lock(stream);
+    mutex_lock(&stream->lock);
     if (stream->send_state == RPC_SEND_OPEN) {
         stream->send_state = RPC_SEND_DRAINING;
         if (!stream->sending) finish_sending_locked(stream);
     }
-    unlock(stream);
+    mutex_unlock(&stream->lock);
 }
 
 void rpc_stream_mark_finished(struct rpc_stream *stream) {
-    lock(stream);
+    mutex_lock(&stream->lock);
     stream->finished = true;
     stop_sending_locked(stream);
-    unlock(stream);
+    mutex_unlock(&stream->lock);
 }
 
 /* What on_close reports: the reason given here when there is one, else what the core says. */
@@ -443,12 +434,12 @@ static void report_close(struct rpc_stream *stream, const struct rpc_status *sta
 }
 
 void rpc_stream_settled(struct rpc_stream *stream) {
-    lock(stream);
+    mutex_lock(&stream->lock);
     ASSERT_CMP(stream->pending, >, 0);
     bool over = --stream->pending == 0;
     grpc_call *call = stream->call;
     if (over) stream->call = NULL;
-    unlock(stream);
+    mutex_unlock(&stream->lock);
     if (!over) return;
     ASSERT(stream->finished);
     struct rpc_status status;
@@ -466,7 +457,7 @@ void rpc_stream_settled(struct rpc_stream *stream) {
 void rpc_stream_abandon(struct rpc_stream *stream, const char *why) {
     rpc_stream_ref(stream);
     struct rpc_status status = {.code = RPC_CANCELLED, .text = slice_from_text(why)};
-    lock(stream);
+    mutex_lock(&stream->lock);
     if (stream->call) {
         stream->closing = true;
         stop_sending_locked(stream);
@@ -474,7 +465,7 @@ void rpc_stream_abandon(struct rpc_stream *stream, const char *why) {
         grpc_status_code told = stream->is_server ? GRPC_STATUS_UNAVAILABLE : GRPC_STATUS_CANCELLED;
         (void)grpc_call_cancel_with_status(stream->call, told, why, NULL);
     }
-    unlock(stream);
+    mutex_unlock(&stream->lock);
     report_close(stream, &status);
     stream->on_over = NULL;
     list_remove(&stream->owner_node);

@@ -5,14 +5,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-
-static void lock(struct http_exchange *exchange) {
-    ASSERT(pthread_mutex_lock(&exchange->lock) == 0);
-}
-
-static void unlock(struct http_exchange *exchange) {
-    ASSERT(pthread_mutex_unlock(&exchange->lock) == 0);
-}
+#include "base/mutex.h"
 
 static struct http_request *first_of(const struct list_node *list) {
     return list_empty(list) ? NULL : CONTAINER_OF(list->next, struct http_request, node);
@@ -53,35 +46,35 @@ void http_exchange_wake(struct http_exchange *exchange) {
 
 void http_exchange_submit(struct http_exchange *exchange, struct http_request *request) {
     request->exchange = exchange;
-    lock(exchange);
+    mutex_lock(&exchange->lock);
     list_push_back(&exchange->waiting, &request->node);
-    unlock(exchange);
+    mutex_unlock(&exchange->lock);
     rpc_loop_post(exchange->loop, exchange->task);
 }
 
 struct http_request *http_exchange_collect(struct http_exchange *exchange, uint64_t now_us) {
-    lock(exchange);
+    mutex_lock(&exchange->lock);
     const struct http_request *oldest = first_of(&exchange->waiting);
     bool overdue = oldest && oldest->deadline_us <= now_us;
     struct http_request *request = pop(overdue ? &exchange->waiting : &exchange->answered);
-    unlock(exchange);
+    mutex_unlock(&exchange->lock);
     return request;
 }
 
 struct http_request *http_exchange_take(struct http_exchange *exchange) {
-    lock(exchange);
+    mutex_lock(&exchange->lock);
     struct http_request *request = pop(&exchange->waiting);
     if (request) list_push_back(&exchange->open, &request->node);
     bool more = !list_empty(&exchange->waiting);
-    unlock(exchange);
+    mutex_unlock(&exchange->lock);
     if (more) rpc_loop_post(exchange->loop, exchange->task);
     return request;
 }
 
 void http_exchange_answer(struct http_exchange *exchange, struct http_request *request) {
-    lock(exchange);
+    mutex_lock(&exchange->lock);
     list_remove(&request->node);
     list_push_back(&exchange->answered, &request->node);
-    unlock(exchange);
+    mutex_unlock(&exchange->lock);
     http_exchange_wake(exchange);
 }

@@ -24,6 +24,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "base/prng.h"
 #include "rpc/grpc/client_internal.h"
 #include "rpc/grpc/unreachable.h"
@@ -62,21 +63,17 @@ struct rpc_link {
 
 static void set_current(struct rpc_link *link, struct rpc_stream *stream) {
     if (stream) rpc_stream_ref(stream);
-    int error = pthread_mutex_lock(&link->lock);
-    ASSERT_CMP(error, ==, 0);
+    mutex_lock(&link->lock);
     struct rpc_stream *before = link->current;
     link->current = stream;
-    error = pthread_mutex_unlock(&link->lock);
-    ASSERT_CMP(error, ==, 0);
+    mutex_unlock(&link->lock);
     rpc_stream_unref(before);
 }
 
 static struct rpc_stream *get_current(struct rpc_link *link) {
-    int error = pthread_mutex_lock(&link->lock);
-    ASSERT_CMP(error, ==, 0);
+    mutex_lock(&link->lock);
     struct rpc_stream *stream = link->current ? rpc_stream_ref(link->current) : NULL;
-    error = pthread_mutex_unlock(&link->lock);
-    ASSERT_CMP(error, ==, 0);
+    mutex_unlock(&link->lock);
     return stream;
 }
 

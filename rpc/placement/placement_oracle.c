@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/mutex.h"
 #include "rpc/placement/placement_client_internal.h"
 
 /* A member that keeps an ask for so long may be frozen: by then the others have elected. Seen at
@@ -45,13 +46,13 @@ static void request_timestamps(void *ctx, uint32_t worker, uint32_t count) {
     struct placement_oracle *oracle = &((struct placement_client *)ctx)->oracle;
     ASSERT_CMP(worker, <, PLACEMENT_CLIENT_WORKERS_MAX);
     ASSERT_CMP(count, >, 0);
-    pthread_mutex_lock(&oracle->mutex);
+    mutex_lock(&oracle->mutex);
     ASSERT_CMP(oracle->asks[worker].count, ==, 0);
     /* The store asks again for what did not fit. */
     oracle->asks[worker].count =
         count < PLACEMENT_TIMESTAMPS_MAX ? count : PLACEMENT_TIMESTAMPS_MAX;
     send_ask(oracle, worker);
-    pthread_mutex_unlock(&oracle->mutex);
+    mutex_unlock(&oracle->mutex);
 }
 
 struct range_oracle placement_client_oracle(struct placement_client *client) {
@@ -74,7 +75,7 @@ static bool take_ask(struct placement_oracle *oracle, uint32_t worker, uint64_t 
                      const Flotilla__V1__TimestampGrant *grant, bool *ret_sound) {
     bool current = false;
     if (worker > PROBE) return false;
-    pthread_mutex_lock(&oracle->mutex);
+    mutex_lock(&oracle->mutex);
     struct placement_ask *ask = &oracle->asks[worker];
     if (ask->count && ask->number == number) {
         current = true;
@@ -82,7 +83,7 @@ static bool take_ask(struct placement_oracle *oracle, uint32_t worker, uint64_t 
                      grant->first <= UINT64_MAX - grant->count;
         if (*ret_sound) ask->count = 0;
     }
-    pthread_mutex_unlock(&oracle->mutex);
+    mutex_unlock(&oracle->mutex);
     return current;
 }
 
@@ -165,9 +166,9 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     struct placement_client *client = ctx;
     struct placement_oracle *oracle = &client->oracle;
     if (oracle->stream != stream) return; /* on_outdated has replaced it */
-    pthread_mutex_lock(&oracle->mutex);
+    mutex_lock(&oracle->mutex);
     oracle->stream = NULL;
-    pthread_mutex_unlock(&oracle->mutex);
+    mutex_unlock(&oracle->mutex);
     if (client->closing) return;
     complain(client, rpc_code_name(status->code), status->text);
     bool stranger = status->code == rpc_code_from_status(STATUS_MISMATCH); /* of another cluster */
@@ -179,11 +180,11 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
 
 static void ask_all(struct placement_client *client) {
     struct placement_oracle *oracle = &client->oracle;
-    pthread_mutex_lock(&oracle->mutex);
+    mutex_lock(&oracle->mutex);
     for (uint32_t worker = 0; worker <= PROBE; worker++) {
         if (oracle->asks[worker].count) send_ask(oracle, worker);
     }
-    pthread_mutex_unlock(&oracle->mutex);
+    mutex_unlock(&oracle->mutex);
 }
 
 static void open_stream(struct placement_client *client);
@@ -211,9 +212,9 @@ static void open_stream(struct placement_client *client) {
         rpc_client_open(client->members[client->oracle.cursor.at], PLACEMENT_METHOD("Timestamps"),
                         &options, &events, client);
     oracle->member = client->oracle.cursor.at;
-    pthread_mutex_lock(&oracle->mutex);
+    mutex_lock(&oracle->mutex);
     oracle->stream = stream;
-    pthread_mutex_unlock(&oracle->mutex);
+    mutex_unlock(&oracle->mutex);
 }
 
 static void fire(struct rpc_timer *timer) {
@@ -227,7 +228,7 @@ static void fire(struct rpc_timer *timer) {
 /* An ask of the last look or earlier is still there; else the next look compares with this one. */
 static bool has_old_ask(struct placement_oracle *oracle, uint64_t now_us) {
     uint64_t oldest = UINT64_MAX;
-    pthread_mutex_lock(&oracle->mutex);
+    mutex_lock(&oracle->mutex);
     for (uint32_t worker = 0; worker <= PROBE; worker++) {
         const struct placement_ask *ask = &oracle->asks[worker];
         if (ask->count && ask->number < oldest) oldest = ask->number;
@@ -237,7 +238,7 @@ static bool has_old_ask(struct placement_oracle *oracle, uint64_t now_us) {
         oracle->seen_number = oracle->number;
         oracle->seen_us = now_us;
     }
-    pthread_mutex_unlock(&oracle->mutex);
+    mutex_unlock(&oracle->mutex);
     return old;
 }
 
@@ -246,12 +247,12 @@ static bool has_old_ask(struct placement_oracle *oracle, uint64_t now_us) {
  * that out before the first write comes. */
 static void probe(struct placement_client *client) {
     struct placement_oracle *oracle = &client->oracle;
-    pthread_mutex_lock(&oracle->mutex);
+    mutex_lock(&oracle->mutex);
     if (placement_client_choices(client) > 1 && oracle->asks[PROBE].count == 0) {
         oracle->asks[PROBE].count = 1;
         send_ask(oracle, PROBE);
     }
-    pthread_mutex_unlock(&oracle->mutex);
+    mutex_unlock(&oracle->mutex);
 }
 
 /* A stream to a frozen process stays open until its keepalive fails: seconds. */

@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/mutex.h"
 
 #define SLICE_US 5000u
 #define ROUND_US_MAX 100000u /* the first deferred socket may be closed and never come back */
@@ -53,7 +54,7 @@ void rpc_pacing_enable(void) {
 
 /* Only for a socket that is ready: another would not come back. */
 static bool must_wait(int fd) {
-    ASSERT(pthread_mutex_lock(&current.mutex) == 0);
+    mutex_lock(&current.mutex);
     uint64_t now_us = clock_monotonic_us(clock_system());
     /* Not from the slice's beginning: one read may take that long, and all would follow it. */
     bool overdue = current.first_deferred >= 0 && now_us - current.deferred_us > ROUND_US_MAX;
@@ -67,7 +68,7 @@ static bool must_wait(int fd) {
         current.deferred_us = now_us;
     }
     current.last_served = waits ? -1 : fd;
-    ASSERT(pthread_mutex_unlock(&current.mutex) == 0);
+    mutex_unlock(&current.mutex);
     return waits;
 }
 

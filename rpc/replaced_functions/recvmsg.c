@@ -18,6 +18,7 @@
 #include "base/descriptors.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "base/prng.h"
 #include "rpc/grpc/log_throttle.h"
 #include "rpc/limits.h"
@@ -60,15 +61,9 @@ static _Atomic bool any_connections; /* read without the lock */
 static pthread_mutex_t sets_lock = PTHREAD_MUTEX_INITIALIZER;
 static _Thread_local ino_t last_read; /* 0: that socket was none of `connections` */
 
-static void lock(void) {
-    int error = pthread_mutex_lock(&sets_lock);
-    ASSERT_CMP(error, ==, 0);
-}
-
 static void unlock(void) {
     atomic_store(&any_connections, connections.count > 0);
-    int error = pthread_mutex_unlock(&sets_lock);
-    ASSERT_CMP(error, ==, 0);
+    mutex_unlock(&sets_lock);
 }
 
 /* ---- sockets ---- */
@@ -175,7 +170,7 @@ struct rpc_unauthenticated *rpc_unauthenticated_new(uint16_t port) {
     set->port = port;
     set->seed = prng_seed_from_system();
     list_init(&set->connections);
-    lock();
+    mutex_lock(&sets_lock);
     list_push_back(&sets, &set->in_sets);
     unlock();
     return set;
@@ -183,7 +178,7 @@ struct rpc_unauthenticated *rpc_unauthenticated_new(uint16_t port) {
 
 void rpc_unauthenticated_free(struct rpc_unauthenticated *set) {
     if (!set) return;
-    lock();
+    mutex_lock(&sets_lock);
     list_remove(&set->in_sets);
     for (struct list_node *at; (at = list_pop_front(&set->connections));)
         forget(set, connection_of(at));
@@ -224,7 +219,7 @@ static void add_if_at_port(struct rpc_unauthenticated *set, int fd) {
 }
 
 void rpc_unauthenticated_add(int fd) {
-    lock();
+    mutex_lock(&sets_lock);
     LIST_FOR_EACH (at, &sets)
         add_if_at_port(CONTAINER_OF(at, struct rpc_unauthenticated, in_sets), fd);
     unlock();
@@ -232,7 +227,7 @@ void rpc_unauthenticated_add(int fd) {
 
 void rpc_unauthenticated_remove(struct rpc_unauthenticated *set, const char *peer) {
     struct endpoint wanted = endpoint_parse(peer);
-    lock();
+    mutex_lock(&sets_lock);
     for (struct list_node *at = set->connections.next; at != &set->connections;) {
         struct connection *connection = connection_of(at);
         at = at->next;
@@ -247,7 +242,7 @@ void rpc_unauthenticated_remove(struct rpc_unauthenticated *set, const char *pee
 
 uint32_t rpc_unauthenticated_count_calls(uint32_t calls) {
     if (!last_read) return 0;
-    lock();
+    mutex_lock(&sets_lock);
     struct idmap_node *found = idmap_get(&connections, last_read);
     uint32_t total = 0;
     if (found) total = CONTAINER_OF(found, struct connection, by_inode)->calls += calls;
@@ -264,7 +259,7 @@ static uint32_t calls_allowed_each(struct rpc_unauthenticated *set) {
 }
 
 void rpc_unauthenticated_sweep(struct rpc_unauthenticated *set) {
-    lock();
+    mutex_lock(&sets_lock);
     uint32_t calls_max = calls_allowed_each(set);
     for (struct list_node *at = set->connections.next; at != &set->connections;) {
         struct connection *connection = connection_of(at);
@@ -305,7 +300,7 @@ __attribute__((used)) ssize_t recvmsg(int fd, struct msghdr *message, int flags)
     if (!atomic_load(&any_connections) || message->msg_iovlen == 0)
         return rpc_pacing_receive(fd, message, flags, RPC_PACING_USER_BYTES);
     ino_t inode = inode_of(fd);
-    lock();
+    mutex_lock(&sets_lock);
     struct idmap_node *found = idmap_get(&connections, inode);
     ssize_t len = 0;
     if (found) last_read = inode;

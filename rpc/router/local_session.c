@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 
 /* Beyond this the gathering buffer is given back after use. */
 #define KEPT_BYTES_MAX (1u << 20)
@@ -44,11 +45,11 @@ static void release(struct range_session *base) {
 /* Worker threads, and the loop thread for frames that are refused at once. */
 static void gather(struct range_session *base, struct slice frame) {
     struct rpc_local_session *session = session_of(base);
-    ASSERT(pthread_mutex_lock(&session->mutex) == 0);
+    mutex_lock(&session->mutex);
     encode_bytes(&session->gathered, frame);
     bool first = !session->posted;
     session->posted = true;
-    ASSERT(pthread_mutex_unlock(&session->mutex) == 0);
+    mutex_unlock(&session->mutex);
     if (!first) return;
     retain(base);
     rpc_loop_post(session->loop, &session->task);
@@ -56,12 +57,12 @@ static void gather(struct range_session *base, struct slice frame) {
 
 static void hand_over(struct rpc_task *task) {
     struct rpc_local_session *session = CONTAINER_OF(task, struct rpc_local_session, task);
-    ASSERT(pthread_mutex_lock(&session->mutex) == 0);
+    mutex_lock(&session->mutex);
     struct buf empty = session->delivered;
     session->delivered = session->gathered;
     session->gathered = empty;
     session->posted = false;
-    ASSERT(pthread_mutex_unlock(&session->mutex) == 0);
+    mutex_unlock(&session->mutex);
 
     struct decoder in = decoder_make(slice_from_buf(&session->delivered));
     while (session->deliver && !decoder_finished(&in)) {

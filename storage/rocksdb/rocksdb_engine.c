@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
 /* In the engine's own family: "format" → version (4, LE). */
@@ -308,10 +309,10 @@ static void storage_rocksdb_describe(struct storage_engine *base, struct buf *ou
         buf_printf(out, "write_stopped %" PRIu64 "\n", value);
     if (rocksdb_property_int(engine->db, "rocksdb.background-errors", &value) == 0)
         buf_printf(out, "background_errors %" PRIu64 "\n", value);
-    ASSERT(pthread_mutex_lock(&engine->mutex) == 0);
+    mutex_lock(&engine->mutex);
     if (engine->failure_text.len > 0)
         buf_printf(out, "first_failure %s\n", (const char *)engine->failure_text.data);
-    ASSERT(pthread_mutex_unlock(&engine->mutex) == 0);
+    mutex_unlock(&engine->mutex);
 }
 
 const struct storage_ops storage_rocksdb_ops = {

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "storage/limits.h"
 #include "storage/mvcc.h"
 #include "storage/rocksdb/rocksdb_internal.h"
@@ -71,14 +72,6 @@ void storage_rocksdb_set_safe_point(struct storage_engine *base, struct slice st
 
 /* ---- compactions on request ---- */
 
-static void lock(struct storage_rocksdb_forgetting *forgetting) {
-    ASSERT(pthread_mutex_lock(&forgetting->mutex) == 0);
-}
-
-static void unlock(struct storage_rocksdb_forgetting *forgetting) {
-    ASSERT(pthread_mutex_unlock(&forgetting->mutex) == 0);
-}
-
 void storage_rocksdb_forgetting_init(struct storage_rocksdb_forgetting *forgetting) {
     storage_forget_map_init(&forgetting->map);
     ASSERT(pthread_mutex_init(&forgetting->mutex, NULL) == 0);
@@ -104,7 +97,7 @@ static void compact_family(struct storage_rocksdb *engine, enum storage_family f
 static void *run(void *ctx) {
     struct storage_rocksdb *engine = ctx;
     struct storage_rocksdb_forgetting *forgetting = &engine->forgetting;
-    lock(forgetting);
+    mutex_lock(&forgetting->mutex);
     while (!forgetting->stopping) {
         if (forgetting->count == 0) {
             ASSERT(pthread_cond_wait(&forgetting->changed, &forgetting->mutex) == 0);
@@ -113,22 +106,22 @@ static void *run(void *ctx) {
         struct storage_rocksdb_reclaim span = forgetting->spans[0];
         forgetting->count--;
         memmove(&forgetting->spans[0], &forgetting->spans[1], forgetting->count * sizeof(span));
-        unlock(forgetting);
+        mutex_unlock(&forgetting->mutex);
         compact_family(engine, STORAGE_DATA, &span);
         compact_family(engine, STORAGE_META, &span);
         buf_done(&span.start);
         buf_done(&span.end);
-        lock(forgetting);
+        mutex_lock(&forgetting->mutex);
     }
-    unlock(forgetting);
+    mutex_unlock(&forgetting->mutex);
     return NULL;
 }
 
 void storage_rocksdb_forgetting_done(struct storage_rocksdb *engine) {
     struct storage_rocksdb_forgetting *forgetting = &engine->forgetting;
-    lock(forgetting);
+    mutex_lock(&forgetting->mutex);
     forgetting->stopping = true;
-    unlock(forgetting);
+    mutex_unlock(&forgetting->mutex);
     if (forgetting->running) {
         rocksdb_disable_manual_compaction(engine->db); /* ends one that is under way */
         ASSERT(pthread_cond_signal(&forgetting->changed) == 0);
@@ -147,7 +140,7 @@ enum status storage_rocksdb_reclaim(struct storage_engine *base, struct slice st
     struct storage_rocksdb *engine = storage_rocksdb_of(base);
     struct storage_rocksdb_forgetting *forgetting = &engine->forgetting;
     enum status status = STATUS_OK;
-    lock(forgetting);
+    mutex_lock(&forgetting->mutex);
     if (!forgetting->running)
         forgetting->running = pthread_create(&forgetting->thread, NULL, run, engine) == 0;
     if (!forgetting->running || forgetting->count == STORAGE_ROCKSDB_RECLAIMS_MAX)
@@ -156,6 +149,6 @@ enum status storage_rocksdb_reclaim(struct storage_engine *base, struct slice st
         forgetting->spans[forgetting->count++] = (struct storage_rocksdb_reclaim){
             .start = buf_from_slice(start), .end = buf_from_slice(end)};
     ASSERT(pthread_cond_signal(&forgetting->changed) == 0);
-    unlock(forgetting);
+    mutex_unlock(&forgetting->mutex);
     return status;
 }

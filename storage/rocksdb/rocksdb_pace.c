@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/log.h"
+#include "base/mutex.h"
 #include "storage/disk_space.h"
 #include "storage/metrics.h"
 #include "storage/rocksdb/rocksdb_internal.h"
@@ -35,14 +36,6 @@ _Static_assert(2 * BACKLOG_TABLES < STORAGE_ROCKSDB_L0_SLOWDOWN_TRIGGER,
 #define FREE_BYTES_MIN (8 * TRASH_BYTES_MAX)
 #define FREE_PERCENT_MIN 15u
 
-static void lock(struct storage_rocksdb_pace *pace) {
-    ASSERT(pthread_mutex_lock(&pace->mutex) == 0);
-}
-
-static void unlock(struct storage_rocksdb_pace *pace) {
-    ASSERT(pthread_mutex_unlock(&pace->mutex) == 0);
-}
-
 /* For less than a second. False: the engine is being closed. */
 static bool rest(struct storage_rocksdb_pace *pace, uint64_t us) {
     struct timespec end;
@@ -50,13 +43,13 @@ static bool rest(struct storage_rocksdb_pace *pace, uint64_t us) {
     end.tv_nsec += (long)us * 1000;
     end.tv_sec += end.tv_nsec / 1000000000;
     end.tv_nsec %= 1000000000;
-    lock(pace);
+    mutex_lock(&pace->mutex);
     int result = 0;
     while (!pace->stopping && result == 0)
         result = pthread_cond_timedwait(&pace->stopped, &pace->mutex, &end);
     ASSERT(result == 0 || result == ETIMEDOUT);
     bool goes_on = !pace->stopping;
-    unlock(pace);
+    mutex_unlock(&pace->mutex);
     return goes_on;
 }
 
@@ -156,10 +149,10 @@ void storage_rocksdb_pace_start(struct storage_rocksdb *engine) {
 }
 
 void storage_rocksdb_pace_stop(struct storage_rocksdb_pace *pace) {
-    lock(pace);
+    mutex_lock(&pace->mutex);
     pace->stopping = true;
     ASSERT(pthread_cond_broadcast(&pace->stopped) == 0);
-    unlock(pace);
+    mutex_unlock(&pace->mutex);
     if (pace->running) ASSERT(pthread_join(pace->thread, NULL) == 0);
 }
 

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/mutex.h"
 #include "storage/metrics.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
@@ -38,12 +39,12 @@ enum status storage_rocksdb_classify_open(const char *directory, const char *tex
 
 static void remember_text(struct storage_rocksdb *engine, const char *text) {
     metric_add(&metric_storage_failures_total, 1);
-    ASSERT(pthread_mutex_lock(&engine->mutex) == 0);
+    mutex_lock(&engine->mutex);
     if (engine->failure_text.len == 0) {
         buf_assign(&engine->failure_text, slice_from_text(text));
         buf_append_byte(&engine->failure_text, 0);
     }
-    ASSERT(pthread_mutex_unlock(&engine->mutex) == 0);
+    mutex_unlock(&engine->mutex);
 }
 
 enum status storage_rocksdb_take_error(struct storage_rocksdb *engine, char *text) {

@@ -33,6 +33,7 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/mutex.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
 #define MAGIC "FLOTSYNC"
@@ -236,13 +237,13 @@ enum status storage_rocksdb_synced_note(struct storage_rocksdb *engine) {
     struct storage_rocksdb_synced *record = &engine->synced_record;
     struct buf reason = {0};
     enum status status = STATUS_OK;
-    ASSERT(pthread_mutex_lock(&record->mutex) == 0);
+    mutex_lock(&record->mutex);
     uint64_t sequence = storage_rocksdb_synced_sequence(&engine->base);
     if (sequence > record->sequence) {
         record->sequence = sequence; /* a failure stops all writes: it is not tried again */
         status = write_record(record, &reason);
     }
-    ASSERT(pthread_mutex_unlock(&record->mutex) == 0);
+    mutex_unlock(&record->mutex);
     if (status != STATUS_OK) {
         buf_append_byte(&reason, 0);
         status = storage_rocksdb_stop_writes(engine, status, (const char *)reason.data);

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "storage/mvcc.h"
 
 #define ROW_FORMAT_VERSION 2u
@@ -64,14 +65,6 @@ void txn_locks_free(struct txn_locks *locks) {
     memory_free(locks->held.entries);
     ASSERT(pthread_mutex_destroy(&locks->mutex) == 0);
     memory_free(locks);
-}
-
-static void hold(struct txn_locks *locks) {
-    ASSERT(pthread_mutex_lock(&locks->mutex) == 0);
-}
-
-static void release(struct txn_locks *locks) {
-    ASSERT(pthread_mutex_unlock(&locks->mutex) == 0);
 }
 
 uint64_t txn_locks_count(const struct txn_locks *locks) {
@@ -158,11 +151,11 @@ void txn_locks_add(struct txn_locks *locks, const struct txn_lock *lock) {
     entry->lock.part = keep(&next, lock->part);
     entry->lock.end = keep(&next, lock->end);
     entry->lock.value = SLICE_EMPTY;
-    hold(locks);
+    mutex_lock(&locks->mutex);
     insert(index_to_change(locks, lock), entry);
     if (lock->kind != TXN_LOCK_ADDED) insert(&locks->held, entry);
     atomic_fetch_add(&locks->count, 1);
-    release(locks);
+    mutex_unlock(&locks->mutex);
 }
 
 static void remove_entry(struct txn_locks *locks, const struct txn_lock *lock) {
@@ -173,9 +166,9 @@ static void remove_entry(struct txn_locks *locks, const struct txn_lock *lock) {
 }
 
 void txn_locks_remove(struct txn_locks *locks, const struct txn_lock *lock) {
-    hold(locks);
+    mutex_lock(&locks->mutex);
     remove_entry(locks, lock);
-    release(locks);
+    mutex_unlock(&locks->mutex);
 }
 
 static void remove_span(struct txn_locks *locks, const struct index *index, struct slice start,
@@ -204,7 +197,7 @@ static bool hand_out(struct txn_locks *locks, const struct txn_lock *found, stru
         ret_lock->part = arena_copy(arena, found->part);
         ret_lock->end = found->end.len > 0 ? arena_copy(arena, found->end) : SLICE_EMPTY;
     }
-    release(locks);
+    mutex_unlock(&locks->mutex);
     return found != NULL;
 }
 
@@ -227,7 +220,7 @@ bool txn_locks_first(struct txn_locks *locks, struct slice start, struct slice e
                      struct txn_lock *ret_lock) {
     const struct index *points = &locks->points;
     if (txn_locks_count(locks) == 0) return false;
-    hold(locks);
+    mutex_lock(&locks->mutex);
     size_t first = first_from(points, start), behind = first_behind(points, end);
     return hand_out(locks, search(points, first, behind, filter), arena, ret_lock);
 }
@@ -237,7 +230,7 @@ bool txn_locks_last(struct txn_locks *locks, struct slice start, struct slice en
                     struct txn_lock *ret_lock) {
     const struct index *points = &locks->points;
     if (txn_locks_count(locks) == 0) return false;
-    hold(locks);
+    mutex_lock(&locks->mutex);
     size_t first = first_from(points, start), behind = first_behind(points, end);
     while (behind > first && !matters(lock_at(points, behind - 1), filter))
         behind--;
@@ -249,7 +242,7 @@ bool txn_locks_last(struct txn_locks *locks, struct slice start, struct slice en
 bool txn_locks_find(struct txn_locks *locks, struct slice key, const struct txn_lock_filter *filter,
                     struct arena *arena, struct txn_lock *ret_lock) {
     if (txn_locks_count(locks) == 0) return false;
-    hold(locks);
+    mutex_lock(&locks->mutex);
     return hand_out(locks, search_key(&locks->points, key, filter), arena, ret_lock);
 }
 
@@ -267,7 +260,7 @@ bool txn_locks_covering(struct txn_locks *locks, struct slice start, struct slic
     const struct index *intervals = &locks->intervals;
     const struct txn_lock *found = NULL;
     if (txn_locks_count(locks) == 0) return false;
-    hold(locks);
+    mutex_lock(&locks->mutex);
     size_t first = first_from(intervals, start);
     size_t behind = cut ? first_from(intervals, key) : first_after(intervals, key);
     update_reach(locks, behind);
@@ -281,7 +274,7 @@ bool txn_locks_covering(struct txn_locks *locks, struct slice start, struct slic
 
 bool txn_locks_first_of(struct txn_locks *locks, struct slice start, struct slice end,
                         const struct txn_id *id, struct arena *arena, struct txn_lock *ret_lock) {
-    hold(locks);
+    mutex_lock(&locks->mutex);
     size_t at = lower_bound(&locks->held, &(struct txn_lock){.id = *id, .key = start});
     const struct txn_lock *next = at < locks->held.count ? lock_at(&locks->held, at) : NULL;
     bool found =
@@ -301,26 +294,26 @@ bool txn_locks_next_holder(struct txn_locks *locks, const struct txn_id *after,
     struct txn_lock from = {0};
     if (after) from.id = *after;
     if (after && !increment(&from.id)) return false;
-    hold(locks);
+    mutex_lock(&locks->mutex);
     size_t at = lower_bound(&locks->held, &from);
     bool found = at < locks->held.count;
     if (found) *ret_id = lock_at(&locks->held, at)->id;
-    release(locks);
+    mutex_unlock(&locks->mutex);
     return found;
 }
 
 void txn_locks_each(struct txn_locks *locks, struct slice key, txn_lock_fn *each, void *ctx) {
-    hold(locks);
+    mutex_lock(&locks->mutex);
     size_t behind = first_after(&locks->points, key);
     for (size_t at = first_from(&locks->points, key); at < behind; at++)
         each(ctx, lock_at(&locks->points, at));
-    release(locks);
+    mutex_unlock(&locks->mutex);
 }
 
 void txn_locks_each_holder(struct txn_locks *locks, struct slice start, struct slice end,
                            uint64_t ts, txn_lock_fn *each, void *ctx) {
     const struct txn_lock *last = NULL;
-    hold(locks);
+    mutex_lock(&locks->mutex);
     for (size_t at = 0; at < locks->held.count; at++) {
         const struct txn_lock *lock = lock_at(&locks->held, at);
         if (lock->ts > ts || (last && txn_id_equal(&last->id, &lock->id))) continue;
@@ -329,7 +322,7 @@ void txn_locks_each_holder(struct txn_locks *locks, struct slice start, struct s
         each(ctx, lock);
         last = lock;
     }
-    release(locks);
+    mutex_unlock(&locks->mutex);
 }
 
 bool txn_locks_any_since(struct txn_locks *locks, struct slice start, struct slice end,
@@ -337,24 +330,24 @@ bool txn_locks_any_since(struct txn_locks *locks, struct slice start, struct sli
     const struct txn_lock_filter old = {.at = ts};
     const struct index *points = &locks->points, *intervals = &locks->intervals;
     if (ts == 0) return false;
-    hold(locks);
+    mutex_lock(&locks->mutex);
     bool found =
         search(points, first_from(points, start), first_behind(points, end), &old) ||
         search(intervals, first_from(intervals, start), first_behind(intervals, end), &old);
-    release(locks);
+    mutex_unlock(&locks->mutex);
     return found;
 }
 
 uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct slice end) {
     uint64_t lowest = UINT64_MAX;
     if (txn_locks_count(locks) == 0) return lowest;
-    hold(locks);
+    mutex_lock(&locks->mutex);
     size_t behind = first_behind(&locks->points, end);
     for (size_t at = first_from(&locks->points, start); at < behind; at++) {
         const struct txn_lock *lock = lock_at(&locks->points, at);
         if (lock->kind != TXN_LOCK_READ && lock->ts < lowest) lowest = lock->ts;
     }
-    release(locks);
+    mutex_unlock(&locks->mutex);
     return lowest;
 }
 
@@ -463,10 +456,10 @@ enum status txn_locks_load(struct txn_locks *locks, struct storage_engine *engin
     struct storage_iterator *iterator = storage_iterator_new(
         engine, NULL, STORAGE_LOCK, slice_from_buf(&begin), slice_from_buf(&limit));
     enum status status = STATUS_OK;
-    hold(locks);
+    mutex_lock(&locks->mutex);
     remove_span(locks, &locks->points, start, end);
     remove_span(locks, &locks->intervals, start, end);
-    release(locks);
+    mutex_unlock(&locks->mutex);
     storage_iterator_seek_first(iterator);
     while (status == STATUS_OK && storage_iterator_valid(iterator)) {
         status = load_row(locks, iterator, &key);

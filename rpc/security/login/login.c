@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "flotilla/v1/auth.pb-c.h"
 #include "rpc/grpc/core.h"
 #include "rpc/grpc/message.h"
@@ -21,10 +22,10 @@
 static uint64_t take_token(struct rpc_login *login, const Flotilla__V1__LoginResponse *response) {
     size_t len = strlen(response->token);
     uint64_t half_us = (uint64_t)response->lifetime_s * 500000;
-    ASSERT(pthread_mutex_lock(&login->mutex) == 0);
+    mutex_lock(&login->mutex);
     secret_done(&login->token);
     login->token = secret_from_slice(slice_make(response->token, len));
-    ASSERT(pthread_mutex_unlock(&login->mutex) == 0);
+    mutex_unlock(&login->mutex);
     explicit_bzero(response->token, len);
     atomic_fetch_add(&login->generation, 1);
     atomic_store(&login->renewal_us, rpc_loop_now_us(login->loop) + half_us);

@@ -1,6 +1,7 @@
 /* The token of a login, for the calls that carry it. Logging in makes calls itself, so it lies
  * above them, in login.c. */
 #include "base/assert.h"
+#include "base/mutex.h"
 #include "rpc/grpc/core.h"
 #include "rpc/security/login/login_internal.h"
 
@@ -14,10 +15,10 @@ bool rpc_login_overdue(const struct rpc_login *login) {
 
 void rpc_login_write(struct rpc_login *login, struct rpc_handshake_metadata *metadata) {
     if (!login) return;
-    ASSERT(pthread_mutex_lock(&login->mutex) == 0);
+    mutex_lock(&login->mutex);
     const struct slice parts[] = {SLICE_LITERAL("Bearer "), slice_from_secret(&login->token)};
     metadata->items[metadata->count++] =
         (grpc_metadata){.key = grpc_slice_from_static_string("authorization"),
                         .value = rpc_slice_join(parts, 2, parts[0].len + parts[1].len)};
-    ASSERT(pthread_mutex_unlock(&login->mutex) == 0);
+    mutex_unlock(&login->mutex);
 }

@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
 
@@ -78,18 +79,18 @@ enum status dual_port_new(struct rpc_loop *loop, grpc_server *core, uint16_t por
     }
     struct dual_port *dual = MEMORY_NEW(struct dual_port);
     *dual = (struct dual_port){.loop = loop, .core = core, .port = port};
-    ASSERT(pthread_mutex_lock(&ports_lock) == 0);
+    mutex_lock(&ports_lock);
     list_push_back(&ports, &dual->node);
-    ASSERT(pthread_mutex_unlock(&ports_lock) == 0);
+    mutex_unlock(&ports_lock);
     *ret_dual = dual;
     return STATUS_OK;
 }
 
 void dual_port_free(struct dual_port *dual) {
     if (!dual) return;
-    ASSERT(pthread_mutex_lock(&ports_lock) == 0);
+    mutex_lock(&ports_lock);
     list_remove(&dual->node);
-    ASSERT(pthread_mutex_unlock(&ports_lock) == 0);
+    mutex_unlock(&ports_lock);
     memory_free(dual);
 }
 
@@ -103,10 +104,10 @@ static const struct dual_port *find_locked(int fd) {
 
 static void serve_plaintext(void *ctx) {
     struct arrival *arrival = ctx;
-    ASSERT(pthread_mutex_lock(&ports_lock) == 0);
+    mutex_lock(&ports_lock);
     const struct dual_port *dual = find_locked(arrival->fd);
     grpc_server *core = dual && dual->loop == arrival->loop ? dual->core : NULL;
-    ASSERT(pthread_mutex_unlock(&ports_lock) == 0);
+    mutex_unlock(&ports_lock);
     if (core) {
         grpc_server_credentials *insecure = grpc_insecure_server_credentials_create();
         grpc_server_add_channel_from_fd(core, arrival->fd, insecure);
@@ -125,7 +126,7 @@ static bool begins_in_plaintext(int fd) {
 }
 
 bool dual_port_divert(int fd) {
-    ASSERT(pthread_mutex_lock(&ports_lock) == 0);
+    mutex_lock(&ports_lock);
     const struct dual_port *dual = find_locked(fd);
     bool diverted = dual && begins_in_plaintext(fd);
     if (diverted) {
@@ -133,6 +134,6 @@ bool dual_port_divert(int fd) {
         *arrival = (struct arrival){.loop = dual->loop, .fd = fd};
         rpc_loop_call(dual->loop, serve_plaintext, arrival);
     }
-    ASSERT(pthread_mutex_unlock(&ports_lock) == 0);
+    mutex_unlock(&ports_lock);
     return diverted;
 }

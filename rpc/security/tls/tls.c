@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/mutex.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
 
@@ -110,9 +111,9 @@ bool rpc_tls_uses(const struct rpc_tls *tls, const struct tls_files *files) {
 }
 
 struct tls_files *rpc_tls_files(struct rpc_tls *tls) {
-    ASSERT(pthread_mutex_lock(&tls->lock) == 0);
+    mutex_lock(&tls->lock);
     struct tls_files *files = tls_files_ref(tls->files);
-    ASSERT(pthread_mutex_unlock(&tls->lock) == 0);
+    mutex_unlock(&tls->lock);
     return files;
 }
 
@@ -122,9 +123,9 @@ static void reload(struct rpc_tls *tls) {
     struct buf problem = {0};
     struct tls_files *before = tls->files;
     struct tls_files *files = tls_files_read(tls->config.directory, before, &problem);
-    ASSERT(pthread_mutex_lock(&tls->lock) == 0);
+    mutex_lock(&tls->lock);
     tls->files = files;
-    ASSERT(pthread_mutex_unlock(&tls->lock) == 0);
+    mutex_unlock(&tls->lock);
     if (files != before) {
         metric_add(&metric_rpc_tls_reloads_total, 1);
         log_info("tls_reloaded", "directory=%s serial=%s", tls->config.directory,
