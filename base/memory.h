@@ -23,4 +23,14 @@ static inline void memory_prefetch(const void *block, size_t bytes) {
 
 #define MEMORY_NEW(type) ((type *)memory_zalloc(sizeof(type)))
 
+/* Makes room for `needed` items in the array `items`, which has room for `cap`. Growth doubles, so
+ * the array may move. The arguments are evaluated more than once. */
+#define MEMORY_RESERVE(items, cap, needed)                                     \
+    do {                                                                       \
+        if ((needed) <= (cap)) break;                                          \
+        (cap) = (cap) ? 2 * (cap) : 8;                                         \
+        if ((cap) < (needed)) (cap) = (needed);                                \
+        (items) = memory_realloc(items, (cap) * sizeof(__typeof__(*(items)))); \
+    } while (0)
+
 #endif

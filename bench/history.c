@@ -58,10 +58,7 @@ struct check {
 /* ---- the history ---- */
 
 void bench_history_add(struct bench_history *history, const struct bench_txn *txn) {
-    if (history->count == history->cap) {
-        history->cap = history->cap > 0 ? history->cap * 2 : 256;
-        history->txns = memory_realloc(history->txns, history->cap * sizeof(*txn));
-    }
+    MEMORY_RESERVE(history->txns, history->cap, history->count + 1);
     struct arena *arena = &history->arena;
     struct bench_list_op *ops = ARENA_NEW_ARRAY(arena, struct bench_list_op, txn->op_count + 1);
     for (uint32_t i = 0; i < txn->op_count; i++) {

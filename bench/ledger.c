@@ -30,11 +30,7 @@ void ledger_done(struct ledger *ledger) {
 
 uint64_t ledger_add(struct ledger *ledger, uint32_t issuer, uint32_t amount) {
     ASSERT_CMP(ledger->count, <, BENCH_LEDGER_ENTRIES_MAX);
-    if (ledger->count == ledger->cap) {
-        ledger->cap = ledger->cap ? ledger->cap * 2 : 1024;
-        ledger->entries =
-            memory_realloc(ledger->entries, ledger->cap * sizeof(struct ledger_entry));
-    }
+    MEMORY_RESERVE(ledger->entries, ledger->cap, ledger->count + 1);
     ledger->entries[ledger->count] =
         (struct ledger_entry){.issuer = issuer, .amount = amount, .state = LEDGER_PENDING};
     ledger->state_counts[LEDGER_PENDING]++;

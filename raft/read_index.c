@@ -16,10 +16,7 @@ static void push(struct raft_reads *reads, struct raft_read_request request) {
         memmove(reads->items, reads->items + reads->head, reads->count * sizeof(*reads->items));
         reads->head = 0;
     }
-    if (reads->count == reads->cap) {
-        reads->cap = reads->cap ? reads->cap * 2 : 8;
-        reads->items = memory_realloc(reads->items, reads->cap * sizeof(*reads->items));
-    }
+    MEMORY_RESERVE(reads->items, reads->cap, reads->count + 1);
     reads->items[reads->count++] = request;
 }
 

@@ -71,11 +71,7 @@ static bool decode_tombstone(struct decoder *in, uint64_t node_id,
     struct range_deleted deleted = {.node_id = node_id, .range_id = decode_varint(in)};
     deleted.replica_id = decode_varint(in);
     if (in->failed) return false;
-    if (survivors->deleted_count == survivors->deleted_cap) {
-        survivors->deleted_cap = survivors->deleted_cap ? 2 * survivors->deleted_cap : 16;
-        survivors->deleted =
-            memory_realloc(survivors->deleted, survivors->deleted_cap * sizeof(deleted));
-    }
+    MEMORY_RESERVE(survivors->deleted, survivors->deleted_cap, survivors->deleted_count + 1);
     survivors->deleted[survivors->deleted_count++] = deleted;
     return true;
 }
@@ -96,10 +92,7 @@ enum status range_survivors_decode(struct slice reply, uint64_t node_id,
         survivor.leads = decode_u8(&in) != 0;
         if (in.failed || range_descriptor_decode(&in, &survivor.descriptor))
             return STATUS_CORRUPTION;
-        if (survivors->count == survivors->cap) {
-            survivors->cap = survivors->cap ? 2 * survivors->cap : 16;
-            survivors->items = memory_realloc(survivors->items, survivors->cap * sizeof(survivor));
-        }
+        MEMORY_RESERVE(survivors->items, survivors->cap, survivors->count + 1);
         survivors->items[survivors->count++] = survivor;
     }
     return STATUS_OK;

@@ -46,10 +46,7 @@ static bool same_point(struct storage_safe_point a, struct storage_safe_point b)
 static size_t cut_at(struct storage_forget_map *map, struct slice key) {
     size_t at = piece_of(map, key);
     if (slice_equal(slice_from_buf(&map->pieces[at].begin), key)) return at;
-    if (map->count == map->cap) {
-        map->cap *= 2;
-        map->pieces = memory_realloc(map->pieces, map->cap * sizeof(*map->pieces));
-    }
+    MEMORY_RESERVE(map->pieces, map->cap, map->count + 1);
     memmove(&map->pieces[at + 2], &map->pieces[at + 1],
             (map->count - at - 1) * sizeof(*map->pieces));
     map->count++;

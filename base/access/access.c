@@ -139,10 +139,7 @@ static bool decode_rows(struct access_policy *policy) {
         rank = compare_owner(&last, &row) ? 0 : rank + 1;
         if (in.failed || !row_valid(&row, rank) || access_row_compare(&last, &row) >= 0)
             return false;
-        if (policy->row_count == policy->row_cap) {
-            policy->row_cap = policy->row_cap ? 2 * policy->row_cap : 16;
-            policy->rows = memory_realloc(policy->rows, policy->row_cap * sizeof(row));
-        }
+        MEMORY_RESERVE(policy->rows, policy->row_cap, policy->row_count + 1);
         policy->rows[policy->row_count++] = last = row;
     }
     return policy->row_count > 0 &&

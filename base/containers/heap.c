@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-#define HEAP_FIRST_CAP 16u
 #define HEAP_CHILDREN 4u
 
 static size_t parent_of(size_t slot) {
@@ -53,10 +52,7 @@ void heap_done(struct heap *heap) {
 
 void heap_push(struct heap *heap, struct heap_node *node, uint64_t key) {
     ASSERT_CMP(node->slot, ==, 0);
-    if (heap->count == heap->cap) {
-        heap->cap = heap->cap > 0 ? heap->cap * 2 : HEAP_FIRST_CAP;
-        heap->entries = memory_realloc(heap->entries, heap->cap * sizeof(struct heap_entry));
-    }
+    MEMORY_RESERVE(heap->entries, heap->cap, heap->count + 1);
     node->key = key;
     heap->count++;
     sift_up(heap, heap->count, (struct heap_entry){key, node});

@@ -64,11 +64,7 @@ struct plan_entry *plan_operators_add(struct planner *planner,
     entry->operator_.began_ms = entry->operator_.step_began_ms = planner->now_ms;
     entry->range = PLAN_NOWHERE;
     idmap_put(&planner->by_range, &entry->by_range, operator_->range_id);
-    if (planner->entry_count == planner->entry_cap) {
-        planner->entry_cap = planner->entry_cap ? planner->entry_cap * 2 : 64;
-        planner->entries =
-            memory_realloc(planner->entries, planner->entry_cap * sizeof(planner->entries[0]));
-    }
+    MEMORY_RESERVE(planner->entries, planner->entry_cap, planner->entry_count + 1);
     planner->entries[planner->entry_count++] = entry;
     return entry;
 }

@@ -207,10 +207,7 @@ enum status placement_state_check_registration(const struct placement_state *sta
 struct placement_node *placement_state_add_node(struct placement_state *state, uint64_t node_id,
                                                 const struct placement_uuid *uuid) {
     if (!node_id) node_id = state->next_node_id++;
-    if (state->node_count == state->node_cap) {
-        state->node_cap = state->node_cap ? state->node_cap * 2 : 8;
-        state->nodes = memory_realloc(state->nodes, state->node_cap * sizeof(*state->nodes));
-    }
+    MEMORY_RESERVE(state->nodes, state->node_cap, state->node_count + 1);
     struct placement_node *node = &state->nodes[state->node_count++];
     for (; node > state->nodes && node[-1].node_id > node_id; node--)
         *node = node[-1];

@@ -311,10 +311,7 @@ static void load_node(struct placement_state *state, uint8_t record_version, str
     memcpy(node.uuid.bytes, uuid.data, sizeof(node.uuid.bytes));
     buf_assign(&node.address, address);
     buf_assign(&node.version, version);
-    if (state->node_count == state->node_cap) {
-        state->node_cap = state->node_cap ? state->node_cap * 2 : 8;
-        state->nodes = memory_realloc(state->nodes, state->node_cap * sizeof(*state->nodes));
-    }
+    MEMORY_RESERVE(state->nodes, state->node_cap, state->node_count + 1);
     state->nodes[state->node_count++] = node;
 }
 

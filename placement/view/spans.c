@@ -124,10 +124,7 @@ static void fit(struct placement_spans *spans, struct fitting *fitting, uint32_t
 static void replace(struct placement_spans *spans, uint32_t first, uint32_t last,
                     const struct fitting *fitting) {
     uint32_t count = spans->count - (last - first) + fitting->count;
-    if (count > spans->cap) {
-        spans->cap = count > 2 * spans->cap ? count : 2 * spans->cap;
-        spans->pieces = memory_realloc(spans->pieces, spans->cap * sizeof(spans->pieces[0]));
-    }
+    MEMORY_RESERVE(spans->pieces, spans->cap, count);
     memmove(&spans->pieces[first + fitting->count], &spans->pieces[last],
             (spans->count - last) * sizeof(spans->pieces[0]));
     memcpy(&spans->pieces[first], fitting->pieces, fitting->count * sizeof(spans->pieces[0]));

@@ -76,10 +76,7 @@ static void take_node(struct placement_survey *survey, const struct placement_no
 static void take_nodes(struct placement_survey *survey, const struct placement_state *state,
                        struct placement_view *view, const struct placement_settings *settings,
                        uint64_t now_us, uint64_t silence_us) {
-    if (survey->node_cap < state->node_count) {
-        survey->node_cap = 2 * state->node_count;
-        survey->nodes = memory_realloc(survey->nodes, survey->node_cap * sizeof(survey->nodes[0]));
-    }
+    MEMORY_RESERVE(survey->nodes, survey->node_cap, state->node_count);
     survey->view.node_count = 0;
     survey->missing_node = 0;
     for (uint32_t i = 0; i < state->node_count; i++) {
@@ -188,11 +185,7 @@ static bool take_ranges(struct placement_survey *survey, const struct placement_
                         const struct placement_view *view) {
     const struct placement_spans *spans = &view->spans;
     bool all_known = true;
-    if (survey->range_cap < spans->count) {
-        survey->range_cap = 2 * spans->count;
-        survey->ranges =
-            memory_realloc(survey->ranges, survey->range_cap * sizeof(survey->ranges[0]));
-    }
+    MEMORY_RESERVE(survey->ranges, survey->range_cap, spans->count);
     survey->view.range_count = 0;
     for (uint32_t i = 0; i < spans->count; i++) {
         const struct placement_descriptor *descriptor = &spans->pieces[i]->descriptor;

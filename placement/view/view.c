@@ -317,16 +317,10 @@ static struct placement_range_entry entry_of(const struct placement_view *view, 
     return entry;
 }
 
-static void reserve_entries(struct placement_view *view, uint32_t count) {
-    if (count <= view->entry_cap) return;
-    view->entry_cap = count > 2 * view->entry_cap ? count : 2 * view->entry_cap;
-    view->entries = memory_realloc(view->entries, view->entry_cap * sizeof(*view->entries));
-}
-
 const struct placement_range_entry *placement_view_entries(struct placement_view *view,
                                                            uint64_t now_us, uint64_t silence_us,
                                                            uint32_t *ret_count) {
-    reserve_entries(view, view->spans.count);
+    MEMORY_RESERVE(view->entries, view->entry_cap, view->spans.count);
     for (uint32_t i = 0; i < view->spans.count; i++)
         view->entries[i] = entry_of(view, i, now_us, silence_us);
     *ret_count = view->spans.count;
@@ -379,7 +373,7 @@ void placement_view_page(struct placement_view *view, const struct placement_ran
     }
     uint32_t count = 0;
     size_t key_bytes = 0;
-    reserve_entries(view, limit);
+    MEMORY_RESERVE(view->entries, view->entry_cap, limit);
     for (; at < last && count < limit && key_bytes < PLACEMENT_PAGE_KEY_BYTES; at++) {
         if (!is_asked_for(view, query, at)) continue;
         const struct placement_descriptor *descriptor = &spans->pieces[at]->descriptor;

@@ -134,10 +134,7 @@ static int compare(const void *a, const void *b) {
 }
 
 static void add(struct range_position_table *table, const struct range_position *position) {
-    if (table->count == table->cap) {
-        table->cap = table->cap ? table->cap * 2 : 64;
-        table->items = memory_realloc(table->items, table->cap * sizeof(*table->items));
-    }
+    MEMORY_RESERVE(table->items, table->cap, table->count + 1);
     table->items[table->count++] = *position;
 }
 

@@ -73,10 +73,7 @@ static void insert(struct range_spans *spans, uint64_t range_id, struct slice st
     hold->start = buf_from_slice(start);
     hold->end = buf_from_slice(end);
     idmap_put(&spans->by_range, &hold->by_range, range_id);
-    if (spans->count == spans->cap) {
-        spans->cap = spans->cap ? spans->cap * 2 : 16;
-        spans->ordered = memory_realloc(spans->ordered, spans->cap * sizeof(*spans->ordered));
-    }
+    MEMORY_RESERVE(spans->ordered, spans->cap, spans->count + 1);
     size_t at = count_before(spans, start);
     memmove(spans->ordered + at + 1, spans->ordered + at,
             (spans->count - at) * sizeof(*spans->ordered));

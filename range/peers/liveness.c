@@ -63,12 +63,8 @@ bool range_liveness_heard(const struct range_worker *worker, uint64_t node_id) {
 
 void range_liveness_publish(struct range_worker *worker) {
     mutex_lock(&worker->published_lock);
-    if (worker->liveness->heard_cap < worker->outbox->peers.count) {
-        worker->liveness->heard_cap = (uint32_t)worker->outbox->peers.count;
-        worker->liveness->heard =
-            memory_realloc(worker->liveness->heard,
-                           worker->liveness->heard_cap * sizeof(*worker->liveness->heard));
-    }
+    MEMORY_RESERVE(worker->liveness->heard, worker->liveness->heard_cap,
+                   worker->outbox->peers.count);
     worker->liveness->heard_count = 0;
     for (struct idmap_node *node = NULL; (node = idmap_next(&worker->outbox->peers, node)) != NULL;)
         worker->liveness->heard[worker->liveness->heard_count++] = (struct range_heard_node){

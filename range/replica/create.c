@@ -38,11 +38,7 @@ static struct range_apply_state initial_state(uint64_t last_commit_ts) {
 
 static void remember_creation(struct range_worker *worker, const struct range_creation *creation) {
     struct range_worker_creations *creations = worker->creations;
-    if (creations->count == creations->cap) {
-        creations->cap = creations->cap ? creations->cap * 2 : 16;
-        creations->items =
-            memory_realloc(creations->items, creations->cap * sizeof(*creations->items));
-    }
+    MEMORY_RESERVE(creations->items, creations->cap, creations->count + 1);
     creations->items[creations->count++] = *creation;
     worker->log_needs_sync = true;
 }

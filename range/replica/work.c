@@ -5,11 +5,7 @@
 #include "range/metrics.h"
 
 void range_work_wait_for_sync(struct range_worker *worker, const struct range_work *work) {
-    if (worker->ready->work_count == worker->ready->work_cap) {
-        worker->ready->work_cap = worker->ready->work_cap ? worker->ready->work_cap * 2 : 64;
-        worker->ready->works = memory_realloc(
-            worker->ready->works, worker->ready->work_cap * sizeof(*worker->ready->works));
-    }
+    MEMORY_RESERVE(worker->ready->works, worker->ready->work_cap, worker->ready->work_count + 1);
     worker->ready->works[worker->ready->work_count++] = *work;
     work->replica->unsynced = true;
     worker->log_needs_sync = true;

@@ -95,10 +95,7 @@ void range_stages_answered(const struct range_pending *pending) {
         stages->runs[stages->run_count - 1].count++;
         return;
     }
-    if (stages->run_count == stages->run_cap) {
-        stages->run_cap = stages->run_cap ? stages->run_cap * 2 : 64;
-        stages->runs = memory_realloc(stages->runs, stages->run_cap * sizeof(*stages->runs));
-    }
+    MEMORY_RESERVE(stages->runs, stages->run_cap, stages->run_count + 1);
     stages->runs[stages->run_count++] =
         (struct range_stage_run){.range_id = range_replica_id(pending->replica),
                                  .index = pending->id.index,

@@ -413,11 +413,7 @@ static void grant(void *ctx, enum status status, uint64_t first, uint32_t count)
     struct timestamp_stream *stream = ask->stream;
     stream->asks--;
     if (stream->stream) {
-        if (stream->grant_count == stream->grant_cap) {
-            stream->grant_cap = stream->grant_cap ? stream->grant_cap * 2 : 16;
-            stream->grants =
-                memory_realloc(stream->grants, stream->grant_cap * sizeof(*stream->grants));
-        }
+        MEMORY_RESERVE(stream->grants, stream->grant_cap, stream->grant_count + 1);
         Flotilla__V1__TimestampGrant *to = &stream->grants[stream->grant_count++];
         flotilla__v1__timestamp_grant__init(to);
         to->id = ask->id;

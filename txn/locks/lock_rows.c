@@ -14,11 +14,7 @@ struct txn_lock_change {
 static void add_change(struct txn_apply *apply, struct slice key, struct slice row) {
     struct arena *arena = &apply->overlay.arena;
     size_t at = apply->lock_change_count++;
-    if (at == apply->lock_change_cap) {
-        apply->lock_change_cap = at ? 2 * at : 64;
-        apply->lock_changes = memory_realloc(apply->lock_changes,
-                                             apply->lock_change_cap * sizeof(*apply->lock_changes));
-    }
+    MEMORY_RESERVE(apply->lock_changes, apply->lock_change_cap, at + 1);
     apply->lock_changes[at] = (struct txn_lock_change){
         .key = arena_copy(arena, key), .row = arena_copy(arena, row), .sequence = at};
 }

@@ -106,10 +106,7 @@ static size_t first_behind(const struct index *index, struct slice end) {
 static void insert(struct index *index, struct entry *entry) {
     size_t at = lower_bound(index, &entry->lock);
     ASSERT(at == index->count || index->compare(lock_at(index, at), &entry->lock) != 0);
-    if (index->count == index->cap) {
-        index->cap = index->cap ? 2 * index->cap : 64;
-        index->entries = memory_realloc(index->entries, index->cap * sizeof(struct entry *));
-    }
+    MEMORY_RESERVE(index->entries, index->cap, index->count + 1);
     memmove(&index->entries[at + 1], &index->entries[at],
             (index->count++ - at) * sizeof(struct entry *));
     index->entries[at] = entry;

@@ -52,10 +52,7 @@ size_t route_cache_seek(const struct route_cache *cache, struct slice key) {
 }
 
 void route_cache_insert(struct route_cache *cache, struct route *route) {
-    if (cache->count == cache->cap) {
-        cache->cap = cache->cap > 0 ? cache->cap * 2 : 16;
-        cache->ordered = memory_realloc(cache->ordered, cache->cap * sizeof(struct route *));
-    }
+    MEMORY_RESERVE(cache->ordered, cache->cap, cache->count + 1);
     size_t at = count_starting_before(cache, start_of(route), false);
     memmove(&cache->ordered[at + 1], &cache->ordered[at],
             (cache->count - at) * sizeof(struct route *));
