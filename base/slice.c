@@ -26,6 +26,22 @@ bool slice_has_prefix(struct slice s, struct slice prefix) {
     return s.len >= prefix.len && (prefix.len == 0 || memcmp(s.data, prefix.data, prefix.len) == 0);
 }
 
+bool slice_is_printable(struct slice s) {
+    for (size_t i = 0; i < s.len; i++) {
+        if (s.data[i] <= ' ' || s.data[i] > '~') return false;
+    }
+    return true;
+}
+
+struct slice slice_next_item(struct slice *list) {
+    struct slice item = {list->data, 0};
+    while (item.len < list->len && list->data[item.len] != ',')
+        item.len++;
+    size_t taken = item.len < list->len ? item.len + 1 : item.len;
+    *list = slice_make(list->data + taken, list->len - taken);
+    return item;
+}
+
 void buf_done(struct buf *buf) {
     memory_free(buf->data);
     *buf = (struct buf){0};

@@ -41,6 +41,10 @@ static inline struct slice slice_from_buf(const struct buf *buf) {
 int slice_compare(struct slice a, struct slice b);
 bool slice_equal(struct slice a, struct slice b);
 bool slice_has_prefix(struct slice s, struct slice prefix);
+bool slice_is_printable(struct slice s); /* visible ASCII only, so without blanks */
+
+/* Takes the first item, which may be empty, and its comma off a comma-separated list. */
+struct slice slice_next_item(struct slice *list);
 
 /* Growth doubles. Allocation failure aborts the process (see base/memory.h): a replica that cannot
  * allocate can no longer keep its promises, and callers bound sizes beforehand. */

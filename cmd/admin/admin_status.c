@@ -341,13 +341,11 @@ static void run_cluster(struct status_command *command, struct admin_last_look *
 static void run_nodes(struct status_command *command) {
     command->json = json_object();
     cJSON *list = json_add_array(command->json, "nodes");
-    const char *at = command->options.node;
-    while (*at) {
-        size_t len = strcspn(at, ",");
+    for (struct slice rest = slice_from_text(command->options.node); rest.len;) {
+        struct slice address = slice_next_item(&rest);
         cJSON *object = json_add_object(list, NULL);
-        json_add_escaped(object, "address", slice_make((const uint8_t *)at, len));
-        add_asked(command, slice_make((const uint8_t *)at, len), object);
-        at += len + (at[len] == ',');
+        json_add_escaped(object, "address", address);
+        add_asked(command, address, object);
     }
     ask_nodes(command);
     for (uint32_t i = 0; i < command->count; i++) {

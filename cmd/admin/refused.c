@@ -37,10 +37,8 @@ static bool address_refuses(struct slice text) {
 }
 
 bool refused_by_placement(const char *addresses, struct buf *error) {
-    for (const char *rest = addresses; *rest;) {
-        size_t len = strcspn(rest, ",");
-        if (!address_refuses(slice_make(rest, len))) return false;
-        rest += len + (rest[len] == ',');
+    for (struct slice rest = slice_from_text(addresses); rest.len;) {
+        if (!address_refuses(slice_next_item(&rest))) return false;
     }
     buf_printf(error, "no connection to placement at %s: %s; is it running at that address?",
                addresses, strerror(ECONNREFUSED));

@@ -47,15 +47,13 @@ static enum cluster_age ask_once(struct rpc_loop *loop, const char *addresses, s
     struct rpc_client **clients = NULL;
     struct buf address = {0};
     size_t count = 0;
-    while (*addresses) {
-        size_t len = strcspn(addresses, ",");
-        buf_assign(&address, slice_make(addresses, len));
+    for (struct slice rest = slice_from_text(addresses); rest.len;) {
+        buf_assign(&address, slice_next_item(&rest));
         buf_append_byte(&address, 0);
         clients = memory_realloc(clients, (count + 1) * sizeof(struct rpc_client *));
         clients[count] = rpc_client_new(loop, (const char *)address.data);
         round.waiting++;
         rpc_metrics_read(clients[count++], ANSWER_TIMEOUT_US, metrics_came, &round);
-        addresses += len + (addresses[len] == ',');
     }
     while (round.waiting > 0 && !round.over)
         (void)rpc_loop_run_until(loop, &round.over, ANSWER_TIMEOUT_US); /* each call has an end */

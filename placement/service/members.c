@@ -216,20 +216,14 @@ static void refuse_join(struct placement_driver *driver, enum status status,
                                              .cluster_id = driver->state.cluster_id});
 }
 
-static bool printable(struct slice text) {
-    for (size_t i = 0; i < text.len; i++) {
-        if (!isgraph(text.data[i])) return false;
-    }
-    return true;
-}
-
 static enum status check_join_form(const struct placement_join_request *request, struct buf *text) {
     static const struct placement_uuid no_uuid;
     const char *problem = NULL;
     if (request->address.len > 0) problem = address_parse(request->address, ADDRESS_TO_DIAL, NULL);
     if (problem)
         buf_printf(text, "the member's advertised address %s: check --advertise", problem);
-    else if (request->name.len > PLACEMENT_MEMBER_NAME_BYTES_MAX || !printable(request->name))
+    else if (request->name.len > PLACEMENT_MEMBER_NAME_BYTES_MAX ||
+             !slice_is_printable(request->name))
         buf_printf(text, "a member's name may have at most %u printable bytes, without spaces",
                    PLACEMENT_MEMBER_NAME_BYTES_MAX);
     else if (memcmp(&request->uuid, &no_uuid, sizeof(no_uuid)) == 0)

@@ -36,13 +36,6 @@ static void answer(const struct register_call *call, enum status status, uint64_
     call->done(call->ctx, &reply);
 }
 
-static bool printable(struct slice text) {
-    for (size_t i = 0; i < text.len; i++) {
-        if (!isgraph(text.data[i])) return false;
-    }
-    return true;
-}
-
 _Static_assert(PLACEMENT_ADDRESS_BYTES_MAX == ADDRESS_BYTES_MAX, "what may be told is kept");
 
 static enum status check_form(const struct placement_register_request *request, struct buf *text) {
@@ -50,7 +43,8 @@ static enum status check_form(const struct placement_register_request *request, 
     const char *problem = address_parse(request->address, ADDRESS_TO_DIAL, NULL);
     if (problem)
         buf_printf(text, "the node's advertised address %s: check --advertise", problem);
-    else if (request->version.len > PLACEMENT_VERSION_BYTES_MAX || !printable(request->version))
+    else if (request->version.len > PLACEMENT_VERSION_BYTES_MAX ||
+             !slice_is_printable(request->version))
         buf_printf(text, "a node's version has at most %u printable bytes",
                    PLACEMENT_VERSION_BYTES_MAX);
     else if (placement_check_name(request->name, text) ||
@@ -165,7 +159,7 @@ static enum status check_alive(struct placement_driver *driver,
         *ret_retry_after_ms = silent_in_ms(driver, same->node_id);
         buf_printf(&driver->text,
                    "node %" PRIu64 " is running at %.*s with a copy of this data directory; if it "
-                                   "was stopped just now, this clears in %" PRIu64
+                   "was stopped just now, this clears in %" PRIu64
                    " ms; otherwise start this node with an empty --data-dir",
                    same->node_id, (int)same->address.len, (const char *)same->address.data,
                    *ret_retry_after_ms);

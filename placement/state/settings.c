@@ -98,17 +98,6 @@ static bool parse_value(const struct setting *setting, struct slice text, uint64
            *ret_value <= setting->maximum;
 }
 
-/* Cuts off what stands before the next comma. */
-static struct slice next_item(struct slice *rest) {
-    size_t len = 0;
-    while (len < rest->len && rest->data[len] != ',')
-        len++;
-    struct slice item = {rest->data, len};
-    size_t used = len < rest->len ? len + 1 : len;
-    *rest = slice_make(rest->data + used, rest->len - used);
-    return item;
-}
-
 static enum plan_scheduler scheduler_named(struct slice name) {
     for (int i = PLAN_BY_HAND + 1; i < PLAN_SCHEDULERS; i++) {
         enum plan_scheduler scheduler = (enum plan_scheduler)i;
@@ -125,7 +114,7 @@ bool placement_parse_schedulers(struct slice text, uint32_t *ret_paused) {
     if (slice_equal(text, SLICE_LITERAL("all"))) return true;
     *ret_paused = 0;
     while (text.len) {
-        enum plan_scheduler scheduler = scheduler_named(next_item(&text));
+        enum plan_scheduler scheduler = scheduler_named(slice_next_item(&text));
         if (scheduler == PLAN_SCHEDULERS) return false;
         *ret_paused |= 1u << scheduler;
     }
@@ -135,7 +124,7 @@ bool placement_parse_schedulers(struct slice text, uint32_t *ret_paused) {
 static bool parse_levels(struct slice text, struct placement_settings *settings) {
     settings->level_count = 0;
     while (text.len) {
-        struct slice level = next_item(&text);
+        struct slice level = slice_next_item(&text);
         if (!level.len || settings->level_count == PLAN_LEVELS_MAX) return false;
         settings->levels[settings->level_count++] = level;
     }

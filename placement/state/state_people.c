@@ -67,17 +67,6 @@ enum status placement_check_name(struct slice name, struct buf *text) {
     return STATUS_INVALID;
 }
 
-/* Cuts off what stands before the next comma. */
-static struct slice next_label(struct slice *rest) {
-    size_t len = 0;
-    while (len < rest->len && rest->data[len] != ',')
-        len++;
-    struct slice label = {rest->data, len};
-    size_t used = len < rest->len ? len + 1 : len;
-    *rest = slice_make(rest->data + used, rest->len - used);
-    return label;
-}
-
 static bool split_label(struct slice label, struct slice *ret_key, struct slice *ret_value) {
     size_t at = 0;
     while (at < label.len && label.data[at] != '=')
@@ -91,7 +80,8 @@ static bool split_label(struct slice label, struct slice *ret_key, struct slice 
 struct slice placement_label(struct slice labels, struct slice key) {
     while (labels.len) {
         struct slice own, value;
-        if (split_label(next_label(&labels), &own, &value) && slice_equal(own, key)) return value;
+        if (split_label(slice_next_item(&labels), &own, &value) && slice_equal(own, key))
+            return value;
     }
     return SLICE_EMPTY;
 }
@@ -99,7 +89,7 @@ struct slice placement_label(struct slice labels, struct slice key) {
 enum status placement_check_labels(struct slice labels, struct buf *text) {
     bool good = labels.len <= PLACEMENT_LABELS_BYTES_MAX;
     for (struct slice rest = labels; good && rest.len;) {
-        struct slice key, value, label = next_label(&rest);
+        struct slice key, value, label = slice_next_item(&rest);
         /* One that comes twice would mean its first value. */
         good = split_label(label, &key, &value) && placement_label(labels, key).data == value.data;
     }

@@ -80,26 +80,15 @@ void placement_client_learn(struct placement_client *client, struct slice addres
 
 /* ---- lists of addresses ---- */
 
-/* Takes the first address off the list. False: there is none. */
-static bool next_address(struct slice *list, struct slice *ret_address) {
-    if (list->len == 0) return false;
-    const uint8_t *comma = memchr(list->data, ',', list->len);
-    size_t len = comma ? (size_t)(comma - list->data) : list->len;
-    size_t taken = comma ? len + 1 : len;
-    *ret_address = slice_make(list->data, len);
-    *list = slice_make(list->data + taken, list->len - taken);
-    return true;
-}
-
 static bool lists(struct slice list, struct slice wanted) {
-    for (struct slice address; next_address(&list, &address);)
-        if (slice_equal(address, wanted)) return true;
+    while (list.len)
+        if (slice_equal(slice_next_item(&list), wanted)) return true;
     return false;
 }
 
 static void learn_all(struct placement_client *client, struct slice list) {
-    for (struct slice address; next_address(&list, &address);)
-        placement_client_learn(client, address);
+    while (list.len)
+        placement_client_learn(client, slice_next_item(&list));
 }
 
 static void retire_all_but(struct placement_client *client, struct slice list) {

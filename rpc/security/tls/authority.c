@@ -79,13 +79,11 @@ static bool append_host(struct buf *names, struct slice host) {
 }
 
 static enum status append_hosts(struct buf *names, const char *hosts, struct buf *error) {
-    while (hosts && *hosts) {
-        size_t len = strcspn(hosts, ",");
-        if (!append_host(names, slice_make(hosts, len))) {
+    for (struct slice rest = slice_from_text(hosts ? hosts : ""); rest.len;) {
+        if (!append_host(names, slice_next_item(&rest))) {
             buf_printf(error, "each host must be a DNS name or an IP address, without a port");
             return STATUS_INVALID;
         }
-        hosts += len + (hosts[len] == ',');
     }
     return STATUS_OK;
 }

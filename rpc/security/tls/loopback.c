@@ -17,10 +17,8 @@ static bool is_loopback(struct slice text) {
 }
 
 bool rpc_all_loopback(const char *addresses) {
-    while (*addresses) {
-        size_t len = strcspn(addresses, ",");
-        if (!is_loopback(slice_make(addresses, len))) return false;
-        addresses += len + (addresses[len] == ',');
+    for (struct slice rest = slice_from_text(addresses); rest.len;) {
+        if (!is_loopback(slice_next_item(&rest))) return false;
     }
     return true;
 }
