@@ -3,11 +3,8 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "raft/limits.h"
-
-static uint64_t min_u64(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
 
 static size_t entry_bytes(const struct raft_entry *entry) {
     return payload_slice(entry->payload).len;

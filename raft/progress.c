@@ -2,15 +2,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "raft/limits.h"
-
-static uint64_t min_u64(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
-
-static uint64_t max_u64(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
 
 /* Rings start empty and double: thousands of groups per process never fill their windows. */
 static void grow_ring(struct raft_inflights *inflights) {

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 #define VARIABLE_PREFIX "FLOTILLA_"
 
@@ -25,10 +26,6 @@ const struct config_option *config_find_option(const struct config_table *table,
     return NULL;
 }
 
-static size_t least(size_t a, size_t b) {
-    return a < b ? a : b;
-}
-
 /* The optimal string alignment distance, by the last three rows of the usual table. */
 size_t config_typing_errors(struct slice typed, struct slice name) {
     size_t rows[3][CONFIG_NAME_BYTES_MAX + 1];
@@ -42,9 +39,9 @@ size_t config_typing_errors(struct slice typed, struct slice name) {
         row[0] = i;
         for (size_t j = 1; j <= name.len; j++) {
             size_t replaced = above[j - 1] + (a[i - 1] != b[j - 1]);
-            row[j] = least(replaced, least(above[j], row[j - 1]) + 1);
+            row[j] = min_u64(replaced, min_u64(above[j], row[j - 1]) + 1);
             if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
-                row[j] = least(row[j], rows[(i - 2) % 3][j - 2] + 1);
+                row[j] = min_u64(row[j], rows[(i - 2) % 3][j - 2] + 1);
         }
     }
     return rows[typed.len % 3][name.len];

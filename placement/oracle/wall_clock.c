@@ -1,16 +1,13 @@
 /* Believing a wall clock as far as a steady one, or others, bear it out. */
 #include "placement/oracle/wall_clock.h"
 
+#include "base/numbers.h"
 #include "placement/limits.h"
 #include "placement/oracle/timestamps.h"
 
 #define BUDGET_US_MAX (PLACEMENT_CLOCK_STEP_MS * UINT64_C(1000))
 /* What the budget regains per millisecond: 0.8%. */
 #define BUDGET_US_PER_MS 8u
-
-static uint64_t min_u64(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
 
 /* Whole milliseconds; what is left of one counts next time. */
 static void go_on(struct placement_wall *wall, uint64_t now_us) {

@@ -23,6 +23,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "range/locks/locks.h"
 #include "range/metrics.h"
 #include "range/requests/requests.h"
@@ -153,10 +154,6 @@ static bool scan_row(void *ctx, struct slice key, uint64_t commit_ts, struct sli
     return true;
 }
 
-static uint32_t limit_of(uint32_t asked, uint32_t max) {
-    return asked == 0 || asked > max ? max : asked;
-}
-
 /* The part of [start, end) that lies in the range; false when there is none. */
 static bool clamp_span(const struct range_descriptor *descriptor, struct slice *start,
                        struct slice *end) {
@@ -236,8 +233,8 @@ static void serve_scan(struct range_replica *replica, struct range_client *clien
     struct range_worker *worker = replica->worker;
     struct mvcc_reader reader = {.engine = worker->store->engine};
     struct scan scan = {.arena = &worker->arena,
-                        .row_limit = limit_of(request->row_limit, RANGE_SCAN_ROWS_MAX),
-                        .byte_limit = limit_of(request->byte_limit, RANGE_REPLY_BYTES_MAX),
+                        .row_limit = limit_or_max(request->row_limit, RANGE_SCAN_ROWS_MAX),
+                        .byte_limit = limit_or_max(request->byte_limit, RANGE_REPLY_BYTES_MAX),
                         .keys_only = request->keys_only,
                         .reverse = request->reverse};
     struct slice start = request->start, end = request->end;

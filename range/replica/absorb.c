@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/numbers.h"
 #include "range/formats/raft_frame.h"
 #include "range/formats/verdict.h"
 #include "range/metrics.h"
@@ -51,10 +52,6 @@ static void end_replica(struct range_replica *right, uint64_t left_id, struct ra
 
 /* ---- by the log ---- */
 
-static uint64_t greater(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
-
 static void answer_requests(struct range_replica *left) {
     LIST_FOR_EACH_SAFE (node, &left->merges->requests) {
         struct range_pending *pending = range_pending_of(node);
@@ -71,11 +68,11 @@ static void take_over(struct range_replica *left, struct range_replica *right) {
     struct range_descriptor *descriptor = &left->descriptor;
     struct range_apply_state *state = &left->apply.state;
     descriptor->epoch.span_version =
-        1 + greater(descriptor->epoch.span_version, right->descriptor.epoch.span_version);
+        1 + max_u64(descriptor->epoch.span_version, right->descriptor.epoch.span_version);
     buf_assign(&descriptor->end, slice_from_buf(&right->descriptor.end));
-    state->last_commit_ts = greater(state->last_commit_ts, right->applied.last_commit_ts);
+    state->last_commit_ts = max_u64(state->last_commit_ts, right->applied.last_commit_ts);
     left->range_state.safe_point =
-        greater(left->range_state.safe_point, right->range_state.safe_point);
+        max_u64(left->range_state.safe_point, right->range_state.safe_point);
     if (right->range_state.swept < left->range_state.swept)
         left->range_state.swept = right->range_state.swept;
     range_forget_gained(left);

@@ -14,10 +14,7 @@
 #include "range/requests/internal.h"
 
 #include "base/assert.h"
-
-static uint64_t max_u64(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
+#include "base/numbers.h"
 
 static uint64_t work_of(size_t command_bytes) {
     return command_bytes + RANGE_WORK_PER_COMMAND;

@@ -11,6 +11,7 @@
 #include "range/snapshot/internal.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "range/metrics.h"
 #include "storage/engine_impl.h"
 
@@ -24,10 +25,6 @@ uint64_t range_compact_tail(const struct range_replica *replica) {
     return kept < RANGE_LOG_TAIL ? kept : RANGE_LOG_TAIL;
 }
 
-static uint64_t at_least(uint64_t value, uint64_t least) {
-    return value > least ? value : least;
-}
-
 /* Applied entries that stay when the limits cut, whoever needs more. */
 static uint64_t entries_within_limits(const struct range_replica *replica, uint64_t held,
                                       bool protects) {
@@ -35,9 +32,9 @@ static uint64_t entries_within_limits(const struct range_replica *replica, uint6
     uint64_t entries = config->log_entries_kept, bytes = config->log_bytes_kept;
     uint64_t entry_bytes = replica->log_bytes / held + 1;
     if (protects) {
-        entries = at_least(entries, config->log_snapshot_entries ? config->log_snapshot_entries
-                                                                 : RANGE_LOG_SNAPSHOT_ENTRIES_MAX);
-        bytes = at_least(bytes, RANGE_LOG_SNAPSHOT_BYTES_MAX);
+        entries = max_u64(entries, config->log_snapshot_entries ? config->log_snapshot_entries
+                                                                : RANGE_LOG_SNAPSHOT_ENTRIES_MAX);
+        bytes = max_u64(bytes, RANGE_LOG_SNAPSHOT_BYTES_MAX);
     }
     return bytes / entry_bytes < entries ? bytes / entry_bytes : entries;
 }
@@ -53,7 +50,7 @@ static uint64_t target_of_follower(const struct range_replica *replica, uint64_t
     uint64_t applied = replica->apply.state.applied.index;
     uint64_t dropped = raft_leader_truncated(replica->raft);
     if (dropped > applied) dropped = applied;
-    return at_least(dropped, index_above(replica, entries_within_limits(replica, held, true)));
+    return max_u64(dropped, index_above(replica, entries_within_limits(replica, held, true)));
 }
 
 /* The index up to which the log may go. Those who are behind are served as far as the limits allow;
@@ -69,7 +66,7 @@ static uint64_t compaction_target(struct range_replica *replica, uint64_t held) 
     if (snapshot_index < forced) {
         uint64_t last = index_above(replica, entries_within_limits(replica, held, true));
         if (last > snapshot_index) range_snapshot_outrun(replica, last);
-        forced = at_least(snapshot_index, last);
+        forced = max_u64(snapshot_index, last);
     }
     return free > forced ? free : forced;
 }

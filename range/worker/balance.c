@@ -4,6 +4,7 @@
  * The worker that does most gives one replica to the one that does least, if that makes the two
  * clearly more equal. What counts is what was written and read in about the last minute (rates.c).
  * So a range that has nearly all the work stays where it is, and nothing goes to and fro. */
+#include "base/numbers.h"
 #include "range/worker/worker.h"
 
 /* Less than so much more than another worker has is no reason to do anything. */
@@ -13,10 +14,6 @@
 /* What a range did for less than so long may be over in a moment. */
 #define KNOWN_US 10000000u
 #define SETTLED_US 60000000u
-
-static uint64_t min_u64(uint64_t a, uint64_t b) {
-    return a < b ? a : b;
-}
 
 static uint64_t load_of(const struct range_replica *replica) {
     return replica->rates->writes_milli + replica->rates->reads_milli;

@@ -9,6 +9,7 @@
  * Else the scan goes on, and answers at the deadline with what it has, and where to go on: so a
  * client gets on through any number of deleted rows, whatever its deadlines. */
 #include "base/log.h"
+#include "base/numbers.h"
 #include "range/router/core/operations.h"
 
 static bool check_bounds(struct router_call *call, const struct router_request *request) {
@@ -25,10 +26,6 @@ static bool check_bounds(struct router_call *call, const struct router_request *
     if (!sound) router_call_fail(call, ROUTER_INVALID, slice_from_buf(&error));
     buf_done(&error);
     return sound;
-}
-
-static uint32_t limit_or_max(uint32_t limit, uint32_t max) {
-    return limit == 0 || limit > max ? max : limit;
 }
 
 bool router_scan_begin(struct router_call *call, const struct router_request *request) {

@@ -4,6 +4,7 @@
 
 #include "base/containers/list.h"
 #include "base/log.h"
+#include "base/numbers.h"
 #include "range/router/interactive/interactive.h"
 #include "txn/number.h"
 
@@ -129,10 +130,6 @@ static size_t written_within(const struct bytesmap *written, struct slice start,
             (end.len == 0 || slice_compare(node->key, end) < 0))
             keys[count++] = node->key;
     return count;
-}
-
-static uint32_t limit_or_max(uint32_t limit, uint32_t max) {
-    return limit == 0 || limit > max ? max : limit;
 }
 
 static void overlay_scan(struct page *page, const struct router_request *request,
