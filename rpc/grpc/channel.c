@@ -6,13 +6,6 @@
 #include "rpc/limits.h"
 #include "rpc/security/tls/tls_client.h"
 
-static void set_int(grpc_arg *args, size_t *count, const char *key, int value) {
-    args[*count].type = GRPC_ARG_INTEGER;
-    args[*count].key = (char *)key; /* The core only reads it. */
-    args[*count].value.integer = value;
-    (*count)++;
-}
-
 #define CLIENT_ARGS_MAX 24
 
 /* Why each: the minimal stack saves a tenth of a call, and would switch deadlines off; retries are
@@ -22,23 +15,25 @@ static grpc_channel *new_core(const char *target, grpc_channel_credentials *cred
                               uint32_t connect_timeout_ms) {
     grpc_arg args[CLIENT_ARGS_MAX];
     size_t count = 0;
-    set_int(args, &count, GRPC_ARG_MINIMAL_STACK, 1);
-    set_int(args, &count, GRPC_ARG_ENABLE_DEADLINE_CHECKS, 1);
-    set_int(args, &count, GRPC_ARG_ENABLE_RETRIES, 0);
-    set_int(args, &count, GRPC_ARG_ENABLE_CHANNELZ, 0);
-    set_int(args, &count, GRPC_ARG_HTTP2_BDP_PROBE, 0);
-    set_int(args, &count, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, RPC_WINDOW_BYTES);
-    set_int(args, &count, GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-    set_int(args, &count, GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-    set_int(args, &count, GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
-    set_int(args, &count, GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, RPC_CHANNEL_BACKOFF_MAX_MS);
-    set_int(args, &count, GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, (int)connect_timeout_ms);
-    set_int(args, &count, GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, RPC_CHANNEL_BACKOFF_MIN_MS);
-    set_int(args, &count, GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, RPC_CHANNEL_BACKOFF_MAX_MS);
-    set_int(args, &count, GRPC_ARG_KEEPALIVE_TIME_MS, RPC_KEEPALIVE_TIME_MS);
-    set_int(args, &count, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, RPC_KEEPALIVE_TIMEOUT_MS);
-    set_int(args, &count, GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
-    set_int(args, &count, GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
+    rpc_args_add_int(args, &count, GRPC_ARG_MINIMAL_STACK, 1);
+    rpc_args_add_int(args, &count, GRPC_ARG_ENABLE_DEADLINE_CHECKS, 1);
+    rpc_args_add_int(args, &count, GRPC_ARG_ENABLE_RETRIES, 0);
+    rpc_args_add_int(args, &count, GRPC_ARG_ENABLE_CHANNELZ, 0);
+    rpc_args_add_int(args, &count, GRPC_ARG_HTTP2_BDP_PROBE, 0);
+    rpc_args_add_int(args, &count, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, RPC_WINDOW_BYTES);
+    rpc_args_add_int(args, &count, GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+    rpc_args_add_int(args, &count, GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+    rpc_args_add_int(args, &count, GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
+    rpc_args_add_int(args, &count, GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS,
+                     RPC_CHANNEL_BACKOFF_MAX_MS);
+    rpc_args_add_int(args, &count, GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, (int)connect_timeout_ms);
+    rpc_args_add_int(args, &count, GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS,
+                     RPC_CHANNEL_BACKOFF_MIN_MS);
+    rpc_args_add_int(args, &count, GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, RPC_CHANNEL_BACKOFF_MAX_MS);
+    rpc_args_add_int(args, &count, GRPC_ARG_KEEPALIVE_TIME_MS, RPC_KEEPALIVE_TIME_MS);
+    rpc_args_add_int(args, &count, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, RPC_KEEPALIVE_TIMEOUT_MS);
+    rpc_args_add_int(args, &count, GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
+    rpc_args_add_int(args, &count, GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
     ASSERT_CMP(count, <=, CLIENT_ARGS_MAX);
     grpc_channel_args channel_args = {.num_args = count, .args = args};
     return grpc_channel_create(target, credentials, &channel_args);

@@ -54,6 +54,12 @@ void rpc_client_call_slice(struct rpc_client *client, const char *method, grpc_s
                            const struct rpc_call_options *options, rpc_response_fn *done,
                            void *ctx);
 
+/* Appends an argument of a channel or a server. The core only reads the key. */
+static inline void rpc_args_add_int(grpc_arg *args, size_t *count, const char *key, int value) {
+    args[(*count)++] =
+        (grpc_arg){.type = GRPC_ARG_INTEGER, .key = (char *)key, .value.integer = value};
+}
+
 /* Deadlines. UINT64_MAX: none. */
 gpr_timespec rpc_deadline_from_timeout(uint64_t timeout_us);
 uint64_t rpc_timeout_from_deadline(gpr_timespec deadline);

@@ -26,6 +26,14 @@ enum status rpc_message_unpack_response(struct arena *arena,
                                         struct slice bytes, struct buf *error,
                                         ProtobufCMessage **ret_message) MUST_CHECK;
 
+/* The request of a unary call. NULL: it is none, and the call has been answered. */
+const void *rpc_call_unpack(struct rpc_call *call, struct arena *arena,
+                            const ProtobufCMessageDescriptor *descriptor, struct slice bytes);
+/* The response of a call that ended with `*status`. NULL: there is none, and `*status` says why;
+ * its text may then be in the arena. */
+const void *rpc_response_unpack(struct rpc_status *status, struct arena *arena,
+                                const ProtobufCMessageDescriptor *descriptor, struct slice bytes);
+
 void rpc_call_reply_message(struct rpc_call *call, const ProtobufCMessage *message);
 enum status rpc_stream_send_message(struct rpc_stream *stream,
                                     const ProtobufCMessage *message) MUST_CHECK;

@@ -104,18 +104,14 @@ static bool is_meant(const struct rpc_node *node,
 
 static void answer(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct arena arena;
-    struct buf error = {0};
-    ProtobufCMessage *message = NULL;
     arena_init(&arena, 0);
-    if (rpc_message_unpack_request(&arena, &flotilla__v1__take_activity_request__descriptor, bytes,
-                                   &error, &message) != STATUS_OK)
-        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len, (const char *)error.data);
-    else if (!is_meant(ctx, (const void *)message))
+    const Flotilla__V1__TakeActivityRequest *request =
+        rpc_call_unpack(call, &arena, &flotilla__v1__take_activity_request__descriptor, bytes);
+    if (request && is_meant(ctx, request))
+        reply(ctx, call, &arena);
+    else if (request)
         rpc_call_fail(call, RPC_FAILED_PRECONDITION,
                       "another node has its address; check the --advertise of both");
-    else
-        reply(ctx, call, &arena);
-    buf_done(&error);
     arena_done(&arena);
 }
 
@@ -187,17 +183,12 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
     struct rpc_status seen = *status;
     struct rpc_node_activity activity = {0};
     struct arena arena;
-    struct buf error = {0};
-    ProtobufCMessage *message = NULL;
     arena_init(&arena, 0);
-    if (seen.code == RPC_OK &&
-        rpc_message_unpack_response(&arena, &flotilla__v1__take_activity_response__descriptor,
-                                    bytes, &error, &message) != STATUS_OK)
-        seen = (struct rpc_status){RPC_INTERNAL, slice_from_buf(&error)};
-    if (message) activity_from_proto((const void *)message, &activity);
-    question->done(question->ctx, &seen, message ? &activity : NULL);
+    const Flotilla__V1__TakeActivityResponse *response = rpc_response_unpack(
+        &seen, &arena, &flotilla__v1__take_activity_response__descriptor, bytes);
+    if (response) activity_from_proto(response, &activity);
+    question->done(question->ctx, &seen, response ? &activity : NULL);
     range_activity_done(&activity.store);
-    buf_done(&error);
     arena_done(&arena);
     memory_free(question);
 }

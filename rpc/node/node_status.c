@@ -141,19 +141,16 @@ void rpc_node_answer_status(void *ctx, struct rpc_call *call, struct slice reque
     struct answer answer = {
         .viewer = {rpc_server_policy(node->server), rpc_viewer_user(rpc_call_principal(call))}};
     struct buf text = {0};
-    ProtobufCMessage *message = NULL;
     Flotilla__V1__StatusResponse response = FLOTILLA__V1__STATUS_RESPONSE__INIT;
     arena_init(&answer.arena, 0);
-    if (rpc_message_unpack_request(&answer.arena, &flotilla__v1__status_request__descriptor,
-                                   request, &text, &message) != STATUS_OK) {
-        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)text.len, (const char *)text.data);
-    } else {
+    const Flotilla__V1__StatusRequest *asked =
+        rpc_call_unpack(call, &answer.arena, &flotilla__v1__status_request__descriptor, request);
+    if (asked) {
         response.cluster_id = node->identity.cluster_id;
         response.node_id = node->identity.node_id;
         add_facts(node, &response);
         add_other_protocol(node, &answer.arena, &response);
-        if (!((const Flotilla__V1__StatusRequest *)(const void *)message)->brief)
-            answer_in_full(node, &answer, &response, &text);
+        if (!asked->brief) answer_in_full(node, &answer, &response, &text);
         rpc_call_reply_message(call, &response.base);
     }
     buf_done(&text);
@@ -224,16 +221,10 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
     struct rpc_status seen = *status;
     struct rpc_node_status node = {0};
     struct arena arena;
-    struct buf error = {0};
-    ProtobufCMessage *message = NULL;
     arena_init(&arena, 0);
-    if (seen.code == RPC_OK &&
-        rpc_message_unpack_response(&arena, &flotilla__v1__status_response__descriptor, bytes,
-                                    &error, &message) != STATUS_OK)
-        seen = (struct rpc_status){RPC_INTERNAL, slice_from_buf(&error)};
-    if (message) {
-        const Flotilla__V1__StatusResponse *response =
-            (const Flotilla__V1__StatusResponse *)(const void *)message;
+    const Flotilla__V1__StatusResponse *response =
+        rpc_response_unpack(&seen, &arena, &flotilla__v1__status_response__descriptor, bytes);
+    if (response) {
         node = (struct rpc_node_status){
             .cluster_id = response->cluster_id,
             .node_id = response->node_id,
@@ -247,8 +238,7 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
         read_lists(&arena, response, &node);
         read_waits(&arena, response, &node);
     }
-    question->done(question->ctx, &seen, message ? &node : NULL);
-    buf_done(&error);
+    question->done(question->ctx, &seen, response ? &node : NULL);
     arena_done(&arena);
     memory_free(question);
 }

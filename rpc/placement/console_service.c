@@ -31,19 +31,15 @@ static struct rpc_console_query query_from_proto(const Flotilla__V1__ConsoleRequ
 static void serve(const struct rpc_console_service *service, struct rpc_call *call,
                   struct slice bytes, bool forwarded) {
     struct arena arena;
-    struct buf error = {0};
-    ProtobufCMessage *message = NULL;
     arena_init(&arena, 1024);
-    if (rpc_message_unpack_request(&arena, &flotilla__v1__console_request__descriptor, bytes,
-                                   &error, &message) != STATUS_OK) {
-        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len, (const char *)error.data);
-    } else {
-        struct rpc_console_query query = query_from_proto((const void *)message);
+    const Flotilla__V1__ConsoleRequest *request =
+        rpc_call_unpack(call, &arena, &flotilla__v1__console_request__descriptor, bytes);
+    if (request) {
+        struct rpc_console_query query = query_from_proto(request);
         query.forwarded = forwarded;
         if (!forwarded) query.user = rpc_viewer_user(rpc_call_principal(call));
         service->ask(service->ctx, &query, reply, call);
     }
-    buf_done(&error);
     arena_done(&arena);
 }
 
@@ -76,17 +72,11 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
     struct question *question = ctx;
     struct rpc_status seen = *status;
     struct arena arena;
-    struct buf error = {0};
-    ProtobufCMessage *message = NULL;
     arena_init(&arena, 0);
-    if (seen.code == RPC_OK &&
-        rpc_message_unpack_response(&arena, &flotilla__v1__console_response__descriptor, bytes,
-                                    &error, &message) != STATUS_OK)
-        seen = (struct rpc_status){RPC_INTERNAL, slice_from_buf(&error)};
-    const Flotilla__V1__ConsoleResponse *response = (const void *)message;
+    const Flotilla__V1__ConsoleResponse *response =
+        rpc_response_unpack(&seen, &arena, &flotilla__v1__console_response__descriptor, bytes);
     question->done(question->ctx, &seen,
                    response ? rpc_slice_from_bytes(response->json) : SLICE_EMPTY);
-    buf_done(&error);
     arena_done(&arena);
     memory_free(question);
 }

@@ -7,16 +7,10 @@
 #include "rpc/placement/placement_messages.h"
 
 /* Unpacks a request; on failure the call has been answered. */
-static const ProtobufCMessage *unpack(struct member_service *service, struct rpc_call *call,
-                                      const ProtobufCMessageDescriptor *type,
-                                      struct slice request) {
-    struct buf error = {0};
-    ProtobufCMessage *message = NULL;
+static const void *unpack(struct member_service *service, struct rpc_call *call,
+                          const ProtobufCMessageDescriptor *type, struct slice request) {
     arena_reset(&service->arena);
-    if (rpc_message_unpack_request(&service->arena, type, request, &error, &message))
-        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len, (const char *)error.data);
-    buf_done(&error);
-    return message;
+    return rpc_call_unpack(call, &service->arena, type, request);
 }
 
 /* ---- joining ---- */
@@ -43,7 +37,7 @@ static void joined(void *ctx, const struct placement_join_reply *reply) {
 void member_serve_join(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct member_service *service = ctx;
     const Flotilla__V1__JoinRequest *message =
-        (const void *)unpack(service, call, &flotilla__v1__join_request__descriptor, bytes);
+        unpack(service, call, &flotilla__v1__join_request__descriptor, bytes);
     if (!message) return;
     struct placement_join_request request = {
         .cluster_id = message->cluster_id,
@@ -133,8 +127,8 @@ static void audit_change(const struct rpc_call *call, const char *action, uint64
 
 void member_serve_remove(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct member_service *service = ctx;
-    const Flotilla__V1__RemoveMemberRequest *message = (const void *)unpack(
-        service, call, &flotilla__v1__remove_member_request__descriptor, bytes);
+    const Flotilla__V1__RemoveMemberRequest *message =
+        unpack(service, call, &flotilla__v1__remove_member_request__descriptor, bytes);
     struct slice text = SLICE_EMPTY;
     if (!message) return;
     enum status status =
@@ -147,8 +141,8 @@ void member_serve_remove(void *ctx, struct rpc_call *call, struct slice bytes) {
 
 void member_serve_transfer(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct member_service *service = ctx;
-    const Flotilla__V1__TransferLeadRequest *message = (const void *)unpack(
-        service, call, &flotilla__v1__transfer_lead_request__descriptor, bytes);
+    const Flotilla__V1__TransferLeadRequest *message =
+        unpack(service, call, &flotilla__v1__transfer_lead_request__descriptor, bytes);
     struct slice text = SLICE_EMPTY;
     if (!message) return;
     enum status status = placement_driver_transfer_lead(service->driver, message->member_id,

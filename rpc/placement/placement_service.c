@@ -46,15 +46,10 @@ static uint64_t now_us(const struct placement_service *service) {
 }
 
 /* Unpacks a request; on failure the call has been answered. */
-static ProtobufCMessage *unpack(struct placement_service *service, struct rpc_call *call,
-                                const ProtobufCMessageDescriptor *type, struct slice request) {
-    struct buf error = {0};
-    ProtobufCMessage *message = NULL;
+static const void *unpack(struct placement_service *service, struct rpc_call *call,
+                          const ProtobufCMessageDescriptor *type, struct slice request) {
     arena_reset(&service->arena);
-    if (rpc_message_unpack_request(&service->arena, type, request, &error, &message))
-        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len, (const char *)error.data);
-    buf_done(&error);
-    return message;
+    return rpc_call_unpack(call, &service->arena, type, request);
 }
 
 Flotilla__V1__PlacementOutcome *placement_outcome_of(struct arena *arena,
@@ -117,8 +112,7 @@ static void refuse_first_protocol(struct late_call *registration) {
 static void serve_register(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_service *service = ctx;
     const Flotilla__V1__RegisterNodeRequest *message =
-        (const Flotilla__V1__RegisterNodeRequest *)(const void *)unpack(
-            service, call, &flotilla__v1__register_node_request__descriptor, bytes);
+        unpack(service, call, &flotilla__v1__register_node_request__descriptor, bytes);
     if (!message) return;
     struct placement_register_request request = {
         .cluster_id = message->cluster_id,
@@ -220,8 +214,7 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
 static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_service *service = ctx;
     const Flotilla__V1__HeartbeatRequest *message =
-        (const Flotilla__V1__HeartbeatRequest *)(const void *)unpack(
-            service, call, &flotilla__v1__heartbeat_request__descriptor, bytes);
+        unpack(service, call, &flotilla__v1__heartbeat_request__descriptor, bytes);
     if (!message) return;
     if (message->n_reports > PLACEMENT_REPORTS_MAX) {
         rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%zu reports in a heartbeat; the limit is %u",
@@ -273,8 +266,7 @@ static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes
 static void serve_ranges(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_service *service = ctx;
     const Flotilla__V1__GetRangesRequest *message =
-        (const Flotilla__V1__GetRangesRequest *)(const void *)unpack(
-            service, call, &flotilla__v1__get_ranges_request__descriptor, bytes);
+        unpack(service, call, &flotilla__v1__get_ranges_request__descriptor, bytes);
     if (!message) return;
     const struct placement_ranges_query query = {
         .range_id = message->range_id,
@@ -356,8 +348,7 @@ static void admin_done(void *ctx, const struct placement_admin_reply *reply) {
 static void serve_admin(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_service *service = ctx;
     const Flotilla__V1__AdminRequest *message =
-        (const Flotilla__V1__AdminRequest *)(const void *)unpack(
-            service, call, &flotilla__v1__admin_request__descriptor, bytes);
+        unpack(service, call, &flotilla__v1__admin_request__descriptor, bytes);
     if (!message) return;
     struct placement_admin_request request = {
         .what = (enum placement_admin_what)message->what,

@@ -49,15 +49,10 @@ static void reply_policy(struct policy_source *source, struct rpc_call *call,
 
 static void serve_policy(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct policy_source *source = ctx;
-    struct buf error = {0};
-    ProtobufCMessage *request;
     arena_reset(&source->arena);
-    if (rpc_message_unpack_request(&source->arena, &flotilla__v1__get_policy_request__descriptor,
-                                   bytes, &error, &request))
-        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len, (const char *)error.data);
-    else
-        reply_policy(source, call, (const void *)request);
-    buf_done(&error);
+    const Flotilla__V1__GetPolicyRequest *request =
+        rpc_call_unpack(call, &source->arena, &flotilla__v1__get_policy_request__descriptor, bytes);
+    if (request) reply_policy(source, call, request);
 }
 
 /* Any member may: a token for an outdated password is void wherever the new one is known. */

@@ -50,20 +50,11 @@ struct reading {
 static void answered(void *ctx, const struct rpc_status *status, struct slice bytes) {
     struct reading *reading = ctx;
     struct rpc_status seen = *status;
-    struct slice text = SLICE_EMPTY;
     struct arena arena;
-    struct buf error = {0};
-    ProtobufCMessage *message = NULL;
     arena_init(&arena, 0);
-    if (seen.code == RPC_OK &&
-        rpc_message_unpack_response(&arena, &flotilla__v1__read_metrics_response__descriptor, bytes,
-                                    &error, &message) != STATUS_OK)
-        seen = (struct rpc_status){RPC_INTERNAL, slice_from_buf(&error)};
-    if (message)
-        text = slice_from_text(
-            ((const Flotilla__V1__ReadMetricsResponse *)(const void *)message)->text);
-    reading->done(reading->ctx, &seen, text);
-    buf_done(&error);
+    const Flotilla__V1__ReadMetricsResponse *response =
+        rpc_response_unpack(&seen, &arena, &flotilla__v1__read_metrics_response__descriptor, bytes);
+    reading->done(reading->ctx, &seen, response ? slice_from_text(response->text) : SLICE_EMPTY);
     arena_done(&arena);
     memory_free(reading);
 }

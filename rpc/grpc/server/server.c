@@ -24,13 +24,6 @@
 /* Connections that have not ended by then are cut. */
 #define SERVER_DISCONNECT_US 2000000u
 
-static void set_int(grpc_arg *args, size_t *count, const char *key, int value) {
-    args[*count].type = GRPC_ARG_INTEGER;
-    args[*count].key = (char *)key; /* The core only reads it. */
-    args[*count].value.integer = value;
-    (*count)++;
-}
-
 static void set_quota(grpc_arg *args, size_t *count, grpc_resource_quota *quota) {
     args[*count].type = GRPC_ARG_POINTER;
     args[*count].key = (char *)GRPC_ARG_RESOURCE_QUOTA; /* The core only reads it. */
@@ -47,28 +40,30 @@ static void set_quota(grpc_arg *args, size_t *count, grpc_resource_quota *quota)
 static grpc_server *new_core(const struct rpc_tls *tls) {
     grpc_arg args[SERVER_ARGS_MAX];
     size_t count = 0;
-    set_int(args, &count, GRPC_ARG_ALLOW_REUSEPORT, 0);
-    set_int(args, &count, GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, (int)RPC_MESSAGE_BYTES_MAX);
-    set_int(args, &count, GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, (int)RPC_MESSAGE_BYTES_MAX);
-    set_int(args, &count, GRPC_ARG_MAX_CONCURRENT_STREAMS, RPC_SERVER_CALLS_PER_CONNECTION);
-    set_int(args, &count, GRPC_ARG_KEEPALIVE_TIME_MS, RPC_KEEPALIVE_TIME_MS);
-    set_int(args, &count, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, RPC_SERVER_KEEPALIVE_TIMEOUT_MS);
-    set_int(args, &count, GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
-    set_int(args, &count, GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
-    set_int(args, &count, GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 1);
-    set_int(args, &count, GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0);
-    set_int(args, &count, GRPC_ARG_MAX_CONNECTION_IDLE_MS, RPC_CONNECTION_IDLE_MS);
+    rpc_args_add_int(args, &count, GRPC_ARG_ALLOW_REUSEPORT, 0);
+    rpc_args_add_int(args, &count, GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, (int)RPC_MESSAGE_BYTES_MAX);
+    rpc_args_add_int(args, &count, GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, (int)RPC_MESSAGE_BYTES_MAX);
+    rpc_args_add_int(args, &count, GRPC_ARG_MAX_CONCURRENT_STREAMS,
+                     RPC_SERVER_CALLS_PER_CONNECTION);
+    rpc_args_add_int(args, &count, GRPC_ARG_KEEPALIVE_TIME_MS, RPC_KEEPALIVE_TIME_MS);
+    rpc_args_add_int(args, &count, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, RPC_SERVER_KEEPALIVE_TIMEOUT_MS);
+    rpc_args_add_int(args, &count, GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
+    rpc_args_add_int(args, &count, GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
+    rpc_args_add_int(args, &count, GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 1);
+    rpc_args_add_int(args, &count, GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0);
+    rpc_args_add_int(args, &count, GRPC_ARG_MAX_CONNECTION_IDLE_MS, RPC_CONNECTION_IDLE_MS);
     if (tls)
-        set_int(args, &count, GRPC_ARG_MAX_CONNECTION_AGE_MS,
-                (int)rpc_tls_connection_age_ms_max(tls));
-    set_int(args, &count, GRPC_ARG_ENABLE_CHANNELZ, 0);
-    set_int(args, &count, GRPC_ARG_HTTP2_BDP_PROBE, 0);
-    set_int(args, &count, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, RPC_WINDOW_BYTES);
-    set_int(args, &count, GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, RPC_SERVER_HANDSHAKE_TIMEOUT_MS);
+        rpc_args_add_int(args, &count, GRPC_ARG_MAX_CONNECTION_AGE_MS,
+                         (int)rpc_tls_connection_age_ms_max(tls));
+    rpc_args_add_int(args, &count, GRPC_ARG_ENABLE_CHANNELZ, 0);
+    rpc_args_add_int(args, &count, GRPC_ARG_HTTP2_BDP_PROBE, 0);
+    rpc_args_add_int(args, &count, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, RPC_WINDOW_BYTES);
+    rpc_args_add_int(args, &count, GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS,
+                     RPC_SERVER_HANDSHAKE_TIMEOUT_MS);
     if (tls) { /* The core would inflate a stranger's message without a bound. */
-        set_int(args, &count, GRPC_COMPRESSION_CHANNEL_ENABLED_ALGORITHMS_BITSET,
-                1 << GRPC_COMPRESS_NONE);
-        set_int(args, &count, GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
+        rpc_args_add_int(args, &count, GRPC_COMPRESSION_CHANNEL_ENABLED_ALGORITHMS_BITSET,
+                         1 << GRPC_COMPRESS_NONE);
+        rpc_args_add_int(args, &count, GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
     }
     grpc_resource_quota *quota = grpc_resource_quota_create("rpc_server");
     grpc_resource_quota_resize(quota, RPC_SERVER_MEMORY_BYTES_MAX);

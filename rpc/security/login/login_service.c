@@ -95,13 +95,8 @@ static void begin(struct login_service *service, struct rpc_call *call, const ch
 /* NULL: the call has been answered. */
 static const void *unpack(struct login_service *service, struct rpc_call *call,
                           const ProtobufCMessageDescriptor *type, struct slice bytes) {
-    struct buf error = {0};
-    ProtobufCMessage *message = NULL;
     arena_reset(&service->arena);
-    if (rpc_message_unpack_request(&service->arena, type, bytes, &error, &message))
-        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len, (const char *)error.data);
-    buf_done(&error);
-    return message;
+    return rpc_call_unpack(call, &service->arena, type, bytes);
 }
 
 static void serve_login(void *ctx, struct rpc_call *call, struct slice bytes) {
