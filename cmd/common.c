@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <sched.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -155,6 +156,14 @@ enum status common_make_directory(const char *path, struct buf *error) {
         status = STATUS_INVALID;
     }
     buf_done(&part);
+    return status;
+}
+
+enum status common_make_directory_of(const char *path, struct buf *error) {
+    struct buf copy = {0};
+    buf_printf(&copy, "%s", path);
+    enum status status = common_make_directory(dirname((char *)copy.data), error);
+    buf_done(&copy);
     return status;
 }
 

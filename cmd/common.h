@@ -67,6 +67,8 @@ int common_exit_code(enum status status);
 enum status common_write_file(const char *path, const char *line, struct buf *error) MUST_CHECK;
 /* Creates a directory and its parents. */
 enum status common_make_directory(const char *path, struct buf *error) MUST_CHECK;
+/* The same for the directory that `path` is in. */
+enum status common_make_directory_of(const char *path, struct buf *error) MUST_CHECK;
 /* The same for the data directory of a process (engine/ lies in it), which neither holds another
  * one nor lies in one: whoever removes, copies or restores one would not know of the other. INVALID
  * with a sentence that names both; also when every user may write to it. Closes engine/ to other

@@ -122,16 +122,8 @@ static enum status show(const struct cert_options *options, struct buf *error) {
 
 /* ---- create ---- */
 
-static enum status make_parents(const char *directory, struct buf *error) {
-    struct buf copy = {0};
-    buf_printf(&copy, "%s", directory);
-    enum status status = common_make_directory(dirname((char *)copy.data), error);
-    buf_done(&copy);
-    return status;
-}
-
 static enum status create_ca(const struct cert_options *options, struct buf *error) {
-    enum status status = make_parents(options->ca_dir, error);
+    enum status status = common_make_directory_of(options->ca_dir, error);
     if (!status) status = authority_create(options->ca_dir, (int64_t)options->lifetime_s, error);
     if (!status)
         printf("created; keep %s/" AUTHORITY_FILE_KEY " secret: it can issue any identity\n",
@@ -163,7 +155,7 @@ static enum status issue(const struct cert_options *options, const struct princi
     struct authority *authority = NULL;
     enum status status = authority_load(options->ca_dir, error, &authority);
     if (!status) status = check_renewal(options->certs_dir, principal, error);
-    if (!status) status = make_parents(options->certs_dir, error);
+    if (!status) status = common_make_directory_of(options->certs_dir, error);
     if (!status) status = authority_issue(authority, &profile, options->certs_dir, error);
     authority_free(authority);
     return status ? status : show_path(options->certs_dir, options->json, error);

@@ -26,20 +26,12 @@ static struct trace_file *trace_file;
 
 /* ---- files ---- */
 
-static enum status make_directory_of(const char *file, struct buf *error) {
-    struct buf path = {0};
-    buf_printf(&path, "%s", file);
-    enum status status = common_make_directory(dirname((char *)path.data), error);
-    buf_done(&path);
-    return status;
-}
-
 static enum status open_audit_log(const struct daemon_options *options, struct buf *error) {
     const struct audit_config config = {.path = options->audit_log,
                                         .keys = options->audit_keys,
                                         .file_bytes_max = options->audit_file_bytes,
                                         .files_kept = (uint32_t)options->audit_files_kept};
-    enum status status = make_directory_of(config.path, error);
+    enum status status = common_make_directory_of(config.path, error);
     if (status == STATUS_OK) status = audit_open(&config, error);
     if (status != STATUS_OK) buf_printf(error, " (--audit-log)");
     return status;
@@ -68,7 +60,7 @@ static enum status export_traces(const struct daemon_options *options, const cha
                                                           .host = machine.nodename,
                                                           .pid = (uint64_t)getpid()},
                                              .seed = prng_seed_from_system()};
-    enum status status = make_directory_of(config.path, error);
+    enum status status = common_make_directory_of(config.path, error);
     if (status == STATUS_OK) status = trace_file_open(&config, error, &trace_file);
     if (status != STATUS_OK) buf_printf(error, " (--trace-file)");
     return status;

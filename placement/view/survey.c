@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/containers/list.h"
 #include "base/memory.h"
+#include "placement/plan/view.h"
 #include "placement/view/slow.h"
 
 /* A range that nobody has led for so long has lost its majority, or will not find its leader by
@@ -90,19 +91,6 @@ static void take_nodes(struct placement_survey *survey, const struct placement_s
     }
 }
 
-static uint32_t index_of(const struct placement_survey *survey, uint64_t node_id) {
-    uint32_t low = 0, high = survey->view.node_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (survey->nodes[middle].node_id < node_id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    bool found = low < survey->view.node_count && survey->nodes[low].node_id == node_id;
-    return found ? low : PLAN_NOWHERE;
-}
-
 /* ---- rules ---- */
 
 /* Levels from 1 on; all of them when it names none. */
@@ -154,7 +142,8 @@ bool placement_survey_range(const struct placement_survey *survey,
                             const struct placement_view_range *range,
                             const struct placement_descriptor *descriptor, struct plan_range *row) {
     bool known = !placement_epoch_newer(range->newest_epoch, range->epoch);
-    uint32_t leader = range->leader_node ? index_of(survey, range->leader_node) : PLAN_NOWHERE;
+    uint32_t leader =
+        range->leader_node ? plan_node_index(&survey->view, range->leader_node) : PLAN_NOWHERE;
     if (leader != PLAN_NOWHERE && !survey->nodes[leader].alive) leader = PLAN_NOWHERE;
     *row = (struct plan_range){
         .range_id = descriptor->range_id,
@@ -174,7 +163,7 @@ bool placement_survey_range(const struct placement_survey *survey,
     };
     for (uint32_t i = 0; i < descriptor->replica_count; i++)
         row->replicas[i] = (struct plan_replica){
-            .node = index_of(survey, descriptor->replicas[i].node_id),
+            .node = plan_node_index(&survey->view, descriptor->replicas[i].node_id),
             .role = role_of(&descriptor->replicas[i], known && !descriptor->joint),
         };
     return known && leader != PLAN_NOWHERE;

@@ -291,5 +291,8 @@ uint64_t range_replica_leader_node(const struct range_replica *replica);
 void range_replica_put_record(const struct range_replica *replica, struct storage_batch *batch);
 void range_replica_put_apply_state(const struct range_replica *replica, struct storage_batch *batch,
                                    const struct range_apply_state *state);
+/* Puts all that a new replica has on disk into a batch. */
+void range_replica_put_birth(struct range_replica *replica, struct storage_batch *batch,
+                             const struct raft_hard_state *hard_state);
 
 #endif

@@ -65,3 +65,10 @@ void range_replica_put_apply_state(const struct range_replica *replica, struct s
     range_apply_state_encode(bytes, state);
     raft_log_put_state(&replica->host.log, batch, RAFT_LOG_APPLY_STATE, slice_from_buf(bytes));
 }
+
+void range_replica_put_birth(struct range_replica *replica, struct storage_batch *batch,
+                             const struct raft_hard_state *hard_state) {
+    raft_host_put_birth(&replica->host, batch, hard_state);
+    range_replica_put_apply_state(replica, batch, &replica->applied);
+    range_replica_put_record(replica, batch);
+}

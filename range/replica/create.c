@@ -23,13 +23,6 @@ struct range_creation {
     uint64_t leader; /* replica id, of who is told that this one is there; 0: nobody */
 };
 
-static void write_initial_state(struct range_replica *replica, struct storage_batch *batch,
-                                const struct raft_hard_state *hard_state) {
-    raft_host_put_birth(&replica->host, batch, hard_state);
-    range_replica_put_apply_state(replica, batch, &replica->applied);
-    range_replica_put_record(replica, batch);
-}
-
 static struct range_apply_state initial_state(uint64_t last_commit_ts) {
     struct raft_log_id start = {.term = RANGE_INITIAL_TERM, .index = RANGE_INITIAL_INDEX};
     return (struct range_apply_state){
@@ -72,7 +65,7 @@ static void create(struct range_worker *worker, const struct range_descriptor *d
         .hard_state = {.term = RANGE_INITIAL_TERM, .commit = RANGE_INITIAL_INDEX}};
     creation.replica->campaign = campaign;
     creation.replica->applied = initial_state(0);
-    write_initial_state(creation.replica, worker->log_batch, &creation.hard_state);
+    range_replica_put_birth(creation.replica, worker->log_batch, &creation.hard_state);
     remember_creation(worker, &creation);
 }
 
@@ -135,7 +128,7 @@ void range_create_right_half(struct range_replica *parent, const struct range_de
     if (!voted && leader != parent->replica_id) creation.leader = leader;
     creation.replica->applied = initial_state(parent->apply.state.last_commit_ts);
     *creation.replica->effects = *parent->effects;
-    write_initial_state(creation.replica, batch, &creation.hard_state);
+    range_replica_put_birth(creation.replica, batch, &creation.hard_state);
     /* What the round writes is not synced; the next turn's batch is, and is behind it. */
     range_replica_put_record(creation.replica, worker->log_batch);
     remember_creation(worker, &creation);

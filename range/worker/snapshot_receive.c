@@ -272,13 +272,6 @@ static void stage_arrived(struct range_snapshot_receive *receive) {
 
 /* ---- birth ---- */
 
-static void put_birth(struct range_replica *replica, const struct raft_hard_state *hard_state,
-                      struct storage_batch *batch) {
-    raft_host_put_birth(&replica->host, batch, hard_state);
-    range_replica_put_apply_state(replica, batch, &replica->applied);
-    range_replica_put_record(replica, batch);
-}
-
 /* The tombstone of an earlier replica is overwritten by the record of this one. */
 static struct range_replica *make_replica(struct range_snapshot_receive *receive,
                                           const struct raft_message *message) {
@@ -352,7 +345,7 @@ static void give_birth(struct range_snapshot_receive *receive) {
     raft_message_done(&message);
     receive->born = true;
     receive->batch = storage_batch_new(worker->store->engine);
-    put_birth(replica, &receive->hard_state, receive->batch);
+    range_replica_put_birth(replica, receive->batch, &receive->hard_state);
     receive->waits_for_batch = true;
     worker->log_needs_sync = true;
 }
