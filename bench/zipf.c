@@ -55,10 +55,3 @@ uint64_t zipf_next(const struct zipf *zipf, struct prng *prng) {
             return (uint64_t)rank - 1;
     }
 }
-
-double zipf_probability(const struct zipf *zipf, uint64_t rank) {
-    double sum = 0.0;
-    for (uint64_t k = 0; k < zipf->count; k++)
-        sum += density(zipf, (double)(k + 1));
-    return density(zipf, (double)(rank + 1)) / sum;
-}

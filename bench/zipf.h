@@ -17,7 +17,5 @@ struct zipf {
 
 void zipf_init(struct zipf *zipf, uint64_t count, double exponent);
 uint64_t zipf_next(const struct zipf *zipf, struct prng *prng);
-/* The exact probability of a rank; sums over all ranks, so for tests and small counts only. */
-double zipf_probability(const struct zipf *zipf, uint64_t rank);
 
 #endif

@@ -64,8 +64,8 @@ static enum status load_options(const struct config_table *table, const struct c
     struct command_tree_tables tables = {0};
     if (!config_find_option(table, SLICE_LITERAL("listen")))
         command_tree_collect_tables(args->root, &tables);
-    return config_load_shared(table, (struct config_tables){tables.all, tables.count},
-                              (int)args->count, args->words, target, error);
+    return config_load(table, (struct config_tables){tables.all, tables.count}, (int)args->count,
+                       args->words, target, error);
 }
 
 int common_load(const struct config_table *table, const struct command_args *args, void *target,

@@ -34,7 +34,6 @@
 /* Orders in one answer, and refusals in one heartbeat: what is left over comes with the next. */
 #define PLACEMENT_ORDERS_MAX 256u
 #define PLACEMENT_REFUSALS_MAX 256u
-#define PLACEMENT_REFUSAL_TEXT_BYTES_MAX 160u
 
 /* Ids of ranges that are taken through the log at a time, for all nodes, and that one answer to a
  * heartbeat gives. */

@@ -173,7 +173,7 @@ struct placement_order {
 /* The range's leader cannot do it, now or ever. Orders that are done are seen in the descriptor. */
 struct placement_order_refusal {
     uint64_t operator_id;
-    struct slice text; /* why, for people; cut at PLACEMENT_REFUSAL_TEXT_BYTES_MAX */
+    struct slice text; /* why, for people */
 };
 
 struct placement_heartbeat_request {

@@ -57,10 +57,6 @@ size_t storage_batch_count(const struct storage_batch *batch) {
     return batch->ops->batch_count(batch);
 }
 
-size_t storage_batch_bytes(const struct storage_batch *batch) {
-    return batch->ops->batch_bytes(batch);
-}
-
 enum status storage_write(struct storage_engine *engine, struct storage_batch *batch,
                           enum storage_durability durability) {
     ASSERT(batch->ops == engine->ops);
@@ -232,10 +228,6 @@ uint64_t storage_approximate_bytes(struct storage_engine *engine, const struct s
 
 uint64_t storage_synced_sequence(const struct storage_engine *engine) {
     return engine->ops->synced_sequence(engine);
-}
-
-void storage_describe(struct storage_engine *engine, struct buf *out) {
-    engine->ops->describe(engine, out);
 }
 
 const char *storage_family_name(enum storage_family family) {

@@ -60,7 +60,6 @@ void storage_batch_delete(struct storage_batch *batch, enum storage_family famil
 void storage_batch_delete_range(struct storage_batch *batch, enum storage_family family,
                                 struct slice begin, struct slice end);
 size_t storage_batch_count(const struct storage_batch *batch);
-size_t storage_batch_bytes(const struct storage_batch *batch); /* approximate */
 
 /* Leaves the batch as it was; clear it to reuse it. */
 enum status storage_write(struct storage_engine *engine, struct storage_batch *batch,
@@ -179,7 +178,5 @@ uint64_t storage_approximate_bytes(struct storage_engine *engine, const struct s
  * about another directory. Cheap: no I/O; what is reported right after a synced write
  * covers that write. */
 uint64_t storage_synced_sequence(const struct storage_engine *engine);
-/* Appends "name value" lines for the operator. */
-void storage_describe(struct storage_engine *engine, struct buf *out);
 
 #endif

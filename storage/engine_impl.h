@@ -46,7 +46,6 @@ struct storage_ops {
     void (*batch_delete_range)(struct storage_batch *batch, enum storage_family family,
                                struct slice begin, struct slice end);
     size_t (*batch_count)(const struct storage_batch *batch);
-    size_t (*batch_bytes)(const struct storage_batch *batch);
 
     enum status (*write)(struct storage_engine *engine, struct storage_batch *batch,
                          enum storage_durability durability);
@@ -89,7 +88,6 @@ struct storage_ops {
     enum status (*reclaim)(struct storage_engine *engine, struct slice start, struct slice end);
     uint64_t (*approximate_bytes)(struct storage_engine *engine, const struct storage_span *span);
     uint64_t (*synced_sequence)(const struct storage_engine *engine);
-    void (*describe)(struct storage_engine *engine, struct buf *out);
 };
 
 /* "raft", "data", "lock", "meta": also the names of the real engine's column families, so they are

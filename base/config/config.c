@@ -734,15 +734,8 @@ static void store_setting(const struct config_option *option, struct setting *se
     }
 }
 
-enum status config_load(const struct config_table *table, int argument_count, char **arguments,
-                        void *target, struct buf *error) {
-    return config_load_shared(table, (struct config_tables){0}, argument_count, arguments, target,
-                              error);
-}
-
-enum status config_load_shared(const struct config_table *table, struct config_tables others,
-                               int argument_count, char **arguments, void *target,
-                               struct buf *error) {
+enum status config_load(const struct config_table *table, struct config_tables others,
+                        int argument_count, char **arguments, void *target, struct buf *error) {
     struct loader loader = {.table = table, .others = others, .error = error};
     loader.settings = memory_zalloc(table->option_count * sizeof(struct setting));
     enum status status = load_sources(&loader, argument_count, arguments);

@@ -73,14 +73,12 @@ struct config_tables {
 };
 
 /* Fills `target`. `arguments` are those after the command's name; `--config FILE` names the YAML
- * file. INVALID: `error` says what and how to mend it, and the target is untouched. Reads the
- * environment: call it while there is one thread. */
-enum status config_load(const struct config_table *table, int argument_count, char **arguments,
-                        void *target, struct buf *error) MUST_CHECK;
-/* The same, with a file that several commands share: a key that only `others` know is skipped. */
-enum status config_load_shared(const struct config_table *table, struct config_tables others,
-                               int argument_count, char **arguments, void *target,
-                               struct buf *error) MUST_CHECK;
+ * file, which commands may share: a key that only `others` know is skipped. INVALID: `error` says
+ * what and how to mend it, and the target is untouched. Reads the environment: call it while there
+ * is one thread. */
+enum status config_load(const struct config_table *table, struct config_tables others,
+                        int argument_count, char **arguments, void *target,
+                        struct buf *error) MUST_CHECK;
 /* Looks through the environment for FLOTILLA_ variables that are no option of any of the tables:
  * whoever sets one expects an effect. INVALID: `error` names it, and a near one. */
 enum status config_check_environment(const struct config_table *const *tables, size_t table_count,

@@ -40,15 +40,6 @@ void histogram_record(struct histogram *histogram, uint64_t value) {
     histogram->buckets[bucket_of(value)]++;
 }
 
-void histogram_merge(struct histogram *into, const struct histogram *from) {
-    into->count += from->count;
-    into->sum += from->sum;
-    if (from->min < into->min) into->min = from->min;
-    if (from->max > into->max) into->max = from->max;
-    for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++)
-        into->buckets[i] += from->buckets[i];
-}
-
 uint64_t histogram_quantile(const struct histogram *histogram, double quantile) {
     ASSERT(quantile >= 0.0 && quantile <= 1.0);
     if (histogram->count == 0) return 0;

@@ -1,7 +1,7 @@
 /* Latency histogram with fixed relative error (log-linear buckets, as HdrHistogram: 64 linear
- * sub-buckets per power of two, so at most 1/64 = 1.6% off), mergeable, fixed size, no allocation.
+ * sub-buckets per power of two, so at most 1/64 = 1.6% off), fixed size, no allocation.
  * Values are any unit; Flotilla records microseconds. Values above the top count in the top bucket.
- * Not thread-safe: one per thread, merge to read. */
+ * Not thread-safe: one per thread. */
 #ifndef FLOTILLA_BASE_HISTOGRAM_H
 #define FLOTILLA_BASE_HISTOGRAM_H
 
@@ -18,7 +18,6 @@ struct histogram {
 
 void histogram_init(struct histogram *histogram);
 void histogram_record(struct histogram *histogram, uint64_t value);
-void histogram_merge(struct histogram *into, const struct histogram *from);
 /* Smallest recorded magnitude that at least `quantile` (0..1) of the values do not exceed; 0 when
  * empty. */
 uint64_t histogram_quantile(const struct histogram *histogram, double quantile);

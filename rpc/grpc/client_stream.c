@@ -111,8 +111,7 @@ struct rpc_stream *rpc_client_open(struct rpc_client *client, const char *method
     grpc_call *call = grpc_channel_create_call(
         channel->core, NULL, GRPC_PROPAGATE_DEFAULTS, rpc_loop_queue(client->loop),
         grpc_slice_from_static_string(method), NULL, deadline, NULL);
-    struct rpc_stream *stream =
-        rpc_stream_new(client->loop, false, call, deadline, &options->stream);
+    struct rpc_stream *stream = rpc_stream_new(client->loop, false, call, &options->stream);
     stream->events = events;
     stream->ctx = ctx;
     stream->channel = channel;

@@ -72,13 +72,12 @@ static void send_done(struct rpc_tag *tag, bool ok);
 static void finish_done(struct rpc_tag *tag, bool ok);
 
 struct rpc_stream *rpc_stream_new(struct rpc_loop *loop, bool is_server, grpc_call *call,
-                                  gpr_timespec deadline, const struct rpc_stream_options *options) {
+                                  const struct rpc_stream_options *options) {
     struct rpc_stream *stream = MEMORY_NEW(struct rpc_stream);
     atomic_init(&stream->refs, 1);
     stream->loop = loop;
     stream->is_server = is_server;
     stream->call = call;
-    stream->deadline = deadline;
     stream->options = *options;
     if (stream->options.queue_bytes_max == 0)
         stream->options.queue_bytes_max = RPC_STREAM_QUEUE_BYTES_DEFAULT;
@@ -488,8 +487,4 @@ uint64_t rpc_stream_peer_incarnation(const struct rpc_stream *stream) {
 
 bool rpc_stream_is_successor(const struct rpc_stream *stream) {
     return stream->handshake.successor;
-}
-
-uint64_t rpc_stream_timeout_us(const struct rpc_stream *stream) {
-    return rpc_timeout_from_deadline(stream->deadline);
 }

@@ -90,7 +90,5 @@ uint64_t rpc_stream_peer_node(const struct rpc_stream *stream);
 uint64_t rpc_stream_peer_incarnation(const struct rpc_stream *stream);
 /* Server: it replaces a stream that the peer will half-close. */
 bool rpc_stream_is_successor(const struct rpc_stream *stream);
-/* Time left of the call's deadline in us; UINT64_MAX: none. */
-uint64_t rpc_stream_timeout_us(const struct rpc_stream *stream);
 
 #endif

@@ -28,8 +28,7 @@ struct rpc_stream {
     _Atomic uint32_t refs; /* one is the core's, dropped when the call is over */
     struct rpc_loop *loop;
     bool is_server;
-    struct rpc_stream_options options; /* constant; bounds filled in */
-    gpr_timespec deadline;
+    struct rpc_stream_options options;  /* constant; bounds filled in */
     struct rpc_handshake handshake;     /* what the peer said; loop thread, constant once open */
     struct rpc_credentials credentials; /* what it has proved; likewise */
     const char *path;                   /* server: the method's */
@@ -77,7 +76,7 @@ struct rpc_stream {
 
 /* Refs 1: the core's. `call` is taken over. */
 struct rpc_stream *rpc_stream_new(struct rpc_loop *loop, bool is_server, grpc_call *call,
-                                  gpr_timespec deadline, const struct rpc_stream_options *options);
+                                  const struct rpc_stream_options *options);
 /* Counts and starts a batch under the lock. */
 void rpc_stream_start(struct rpc_stream *stream, const grpc_op *ops, size_t count,
                       struct rpc_tag *tag);

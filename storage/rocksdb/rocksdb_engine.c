@@ -284,37 +284,6 @@ static void storage_rocksdb_close(struct storage_engine *base) {
 
 /* ---- for the operator ---- */
 
-static void describe_property(struct storage_rocksdb *engine, unsigned family, const char *property,
-                              const char *name, struct buf *out) {
-    uint64_t value = 0;
-    if (rocksdb_property_int_cf(engine->db, engine->families[family], property, &value) != 0)
-        return;
-    buf_printf(out, "%s_%s %" PRIu64 "\n", name, storage_rocksdb_family_name(family), value);
-}
-
-static void storage_rocksdb_describe(struct storage_engine *base, struct buf *out) {
-    struct storage_rocksdb *engine = storage_rocksdb_of(base);
-    buf_printf(out, "engine rocksdb\ndirectory %s\nsynced_sequence %" PRIu64 "\n",
-               engine->directory, atomic_load(&engine->synced_sequence));
-    for (unsigned family = 0; family < STORAGE_FAMILY_COUNT; family++) {
-        describe_property(engine, family, "rocksdb.estimate-num-keys", "keys", out);
-        describe_property(engine, family, "rocksdb.total-sst-files-size", "file_bytes", out);
-        describe_property(engine, family, "rocksdb.cur-size-all-mem-tables", "memtable_bytes", out);
-        describe_property(engine, family, "rocksdb.estimate-pending-compaction-bytes",
-                          "pending_compaction_bytes", out);
-    }
-    buf_printf(out, "block_cache_bytes %zu\n", rocksdb_cache_get_usage(engine->block_cache));
-    uint64_t value = 0;
-    if (rocksdb_property_int(engine->db, "rocksdb.is-write-stopped", &value) == 0)
-        buf_printf(out, "write_stopped %" PRIu64 "\n", value);
-    if (rocksdb_property_int(engine->db, "rocksdb.background-errors", &value) == 0)
-        buf_printf(out, "background_errors %" PRIu64 "\n", value);
-    mutex_lock(&engine->mutex);
-    if (engine->failure_text.len > 0)
-        buf_printf(out, "first_failure %s\n", (const char *)engine->failure_text.data);
-    mutex_unlock(&engine->mutex);
-}
-
 const struct storage_ops storage_rocksdb_ops = {
     .close = storage_rocksdb_close,
     .batch_new = storage_rocksdb_batch_new,
@@ -324,7 +293,6 @@ const struct storage_ops storage_rocksdb_ops = {
     .batch_delete = storage_rocksdb_batch_delete,
     .batch_delete_range = storage_rocksdb_batch_delete_range,
     .batch_count = storage_rocksdb_batch_count,
-    .batch_bytes = storage_rocksdb_batch_bytes,
     .write = storage_rocksdb_write,
     .get = storage_rocksdb_get,
     .get_version = storage_rocksdb_get_version,
@@ -352,5 +320,4 @@ const struct storage_ops storage_rocksdb_ops = {
     .reclaim = storage_rocksdb_reclaim,
     .approximate_bytes = storage_rocksdb_approximate_bytes,
     .synced_sequence = storage_rocksdb_synced_sequence,
-    .describe = storage_rocksdb_describe,
 };

@@ -257,7 +257,6 @@ void storage_rocksdb_batch_delete(struct storage_batch *batch, enum storage_fami
 void storage_rocksdb_batch_delete_range(struct storage_batch *batch, enum storage_family family,
                                         struct slice begin, struct slice end);
 size_t storage_rocksdb_batch_count(const struct storage_batch *batch);
-size_t storage_rocksdb_batch_bytes(const struct storage_batch *batch);
 struct slice storage_rocksdb_batch_data(const struct storage_batch *batch); /* RocksDB's own form */
 enum status storage_rocksdb_write(struct storage_engine *engine, struct storage_batch *batch,
                                   enum storage_durability durability) MUST_CHECK;

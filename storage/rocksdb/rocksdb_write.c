@@ -89,10 +89,6 @@ struct slice storage_rocksdb_batch_data(const struct storage_batch *batch) {
     return slice_make(data, len);
 }
 
-size_t storage_rocksdb_batch_bytes(const struct storage_batch *batch) {
-    return storage_rocksdb_batch_data(batch).len;
-}
-
 /* RocksDB tells its reason only to a write that it refuses, which it does after a failed flush. An
  * empty one, so that nothing more is written if it goes on instead, as after a failed compaction.
  */

@@ -68,7 +68,8 @@ static struct loaded load(const char *yaml, const char *const *arguments) {
     while (arguments && *arguments)
         argv[argc++] = (char *)(uintptr_t)*arguments++;
     struct buf error = {0};
-    result.status = config_load(&table, argc, argv, &result.settings, &error);
+    result.status =
+        config_load(&table, (struct config_tables){0}, argc, argv, &result.settings, &error);
     cr_assert_lt(error.len, sizeof(result.error));
     if (error.len > 0) memcpy(result.error, error.data, error.len);
     buf_done(&error);
@@ -374,7 +375,8 @@ static enum status load_call(const char *const *arguments, struct call *ret_call
     struct buf error = {0};
     while (*arguments)
         argv[argc++] = (char *)(uintptr_t)*arguments++;
-    enum status status = config_load(&call_table, argc, argv, ret_call, &error);
+    enum status status =
+        config_load(&call_table, (struct config_tables){0}, argc, argv, ret_call, &error);
     (void)snprintf(ret_error, 512, "%.*s", (int)error.len, (const char *)error.data);
     buf_done(&error);
     return status;

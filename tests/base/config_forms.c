@@ -55,8 +55,8 @@ static void check(const char *yaml, const char *flag, enum status wanted, const 
     int fd = memfd_create("config", MFD_CLOEXEC);
     cr_assert_eq(write(fd, yaml, strlen(yaml)), (ssize_t)strlen(yaml));
     (void)snprintf(config, sizeof(config), "--config=/proc/self/fd/%d", fd); /* always fits */
-    enum status status = config_load_shared(&table, (struct config_tables){others, 1}, flag ? 2 : 1,
-                                            arguments, &settings, &text);
+    enum status status = config_load(&table, (struct config_tables){others, 1}, flag ? 2 : 1,
+                                     arguments, &settings, &text);
     if (status == STATUS_OK) config_print_values(&table, &settings, &text);
     buf_append_byte(&text, 0);
     cr_expect(status == wanted && strstr((const char *)text.data, expected), "%s%s gives: %s", yaml,

@@ -165,25 +165,6 @@ Test(base_histogram, values_above_the_top_count_in_the_top_bucket) {
     cr_assert_eq(histogram_quantile(&histogram, 0.5), UINT64_MAX);
 }
 
-/* Protects per-thread recording: merged parts equal the whole, also with an empty part. */
-Test(base_histogram, merge_equals_recording_together) {
-    static struct histogram parts[3], whole, merged;
-    struct prng prng;
-    prng_init(&prng, 12);
-    histogram_init(&whole);
-    histogram_init(&merged);
-    for (int i = 0; i < 3; i++)
-        histogram_init(&parts[i]);
-    for (int i = 0; i < 5000; i++) {
-        uint64_t value = prng_next(&prng) >> prng_between(&prng, 20, 63);
-        histogram_record(&parts[prng_below(&prng, 2)], value); /* parts[2] stays empty */
-        histogram_record(&whole, value);
-    }
-    for (int i = 0; i < 3; i++)
-        histogram_merge(&merged, &parts[i]);
-    cr_assert_eq(memcmp(&merged, &whole, sizeof(whole)), 0);
-}
-
 /* Protects reports before the first event. */
 Test(base_histogram, an_empty_one_answers_zero) {
     static struct histogram histogram;

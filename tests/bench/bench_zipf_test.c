@@ -5,6 +5,13 @@
 
 #define DRAWS 400000
 
+static double probability(uint64_t count, double exponent, uint64_t rank) {
+    double sum = 0.0;
+    for (uint64_t k = 1; k <= count; k++)
+        sum += pow((double)k, -exponent);
+    return pow((double)(rank + 1), -exponent) / sum;
+}
+
 /* The skew that a run claims is the skew that it has, at and around the exponent where the integral
  * changes its form. Five standard deviations per rank: a wrong distribution misses by hundreds. */
 static void expect_distribution(uint64_t count, double exponent) {
@@ -20,7 +27,7 @@ static void expect_distribution(uint64_t count, double exponent) {
         drawn[rank]++;
     }
     for (uint64_t rank = 0; rank < count; rank++) {
-        double p = zipf_probability(&zipf, rank), expected = p * DRAWS;
+        double p = probability(count, exponent, rank), expected = p * DRAWS;
         double deviation = sqrt(DRAWS * p * (1 - p));
         cr_expect_float_eq((double)drawn[rank], expected, 5 * deviation + 1,
                            "s=%.2f rank %lu drawn %lu times, expected %.0f", exponent, rank,

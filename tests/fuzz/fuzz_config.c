@@ -42,7 +42,8 @@ static enum status load(struct slice yaml, struct settings *settings, struct buf
     char argument[64];
     (void)snprintf(argument, sizeof(argument), "--config=/proc/self/fd/%d", fd); /* always fits */
     char *arguments[] = {argument};
-    enum status status = config_load(&table, 1, arguments, settings, error);
+    enum status status =
+        config_load(&table, (struct config_tables){0}, 1, arguments, settings, error);
     (void)close(fd); /* a file in memory */
     return status;
 }

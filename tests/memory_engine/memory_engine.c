@@ -183,20 +183,12 @@ static uint64_t memory_synced_sequence(const struct storage_engine *base) {
     return synced;
 }
 
-static void memory_describe(struct storage_engine *base, struct buf *out) {
+size_t memory_engine_stale_versions(struct storage_engine *base, enum storage_family family) {
     struct memory_engine *engine = checked(base);
     memory_lock(engine);
-    buf_printf(out, "engine memory\n");
-    for (int family = 0; family < STORAGE_FAMILY_COUNT; family++) {
-        const char *name = storage_family_name((enum storage_family)family);
-        buf_printf(out, "keys_%s %zu\nstale_versions_%s %zu\n", name,
-                   engine->tables[family].key_count, name, engine->tables[family].stale_versions);
-    }
-    buf_printf(out, "writes %llu\nreads %llu\nbytes_written %llu\nunsynced_writes %llu\n",
-               (unsigned long long)engine->write_count, (unsigned long long)engine->read_count,
-               (unsigned long long)engine->bytes_written,
-               (unsigned long long)(engine->sequence - engine->synced));
+    size_t count = engine->tables[family].stale_versions;
     memory_unlock(engine);
+    return count;
 }
 
 static const struct storage_ops memory_engine_ops = {
@@ -208,7 +200,6 @@ static const struct storage_ops memory_engine_ops = {
     .batch_delete = memory_batch_delete,
     .batch_delete_range = memory_batch_delete_range,
     .batch_count = memory_batch_count,
-    .batch_bytes = memory_batch_bytes,
     .write = memory_write,
     .get = memory_get,
     .get_version = memory_get_version,
@@ -235,5 +226,4 @@ static const struct storage_ops memory_engine_ops = {
     .reclaim = memory_reclaim,
     .approximate_bytes = memory_approximate_bytes,
     .synced_sequence = memory_synced_sequence,
-    .describe = memory_describe,
 };

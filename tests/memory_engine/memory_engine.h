@@ -45,4 +45,7 @@ uint64_t memory_engine_hash(struct storage_engine *engine, const struct storage_
 uint64_t memory_engine_hash_above(struct storage_engine *engine, const struct storage_span *span,
                                   struct storage_safe_point point);
 
+/* How many overwritten or deleted values of a family it still holds. */
+size_t memory_engine_stale_versions(struct storage_engine *engine, enum storage_family family);
+
 #endif

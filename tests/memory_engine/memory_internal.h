@@ -45,7 +45,6 @@ struct memory_engine {
     uint64_t fault_countdown;  /* operations that still succeed */
     enum status write_failure; /* the first failed write's status: every later one fails alike */
     bool failed;               /* an operation met the fault since the last crash */
-    uint64_t write_count, read_count, bytes_written;
 };
 
 struct memory_batch {
@@ -101,7 +100,6 @@ void memory_batch_delete(struct storage_batch *batch, enum storage_family family
 void memory_batch_delete_range(struct storage_batch *batch, enum storage_family family,
                                struct slice begin, struct slice end);
 size_t memory_batch_count(const struct storage_batch *batch);
-size_t memory_batch_bytes(const struct storage_batch *batch);
 void memory_apply(struct memory_engine *engine, const struct memory_batch *batch);
 enum status memory_begin_write(struct memory_engine *engine);
 enum status memory_sync(struct memory_engine *engine);

@@ -40,7 +40,6 @@ void memory_snapshot_free(struct storage_engine *base, struct storage_snapshot *
 }
 
 enum status memory_begin_read(struct memory_engine *engine) {
-    engine->read_count++;
     return memory_take_fault(engine, MEMORY_ENGINE_READ);
 }
 

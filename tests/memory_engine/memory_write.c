@@ -76,10 +76,6 @@ size_t memory_batch_count(const struct storage_batch *batch) {
     return memory_batch_of(batch)->count;
 }
 
-size_t memory_batch_bytes(const struct storage_batch *batch) {
-    return memory_batch_of(batch)->operations.len;
-}
-
 void memory_apply(struct memory_engine *engine, const struct memory_batch *batch) {
     if (batch->count == 0) return;
     const uint8_t *at = batch->operations.data;
@@ -103,7 +99,6 @@ void memory_apply(struct memory_engine *engine, const struct memory_batch *batch
         }
     }
     ASSERT(at == batch->operations.data + batch->operations.len);
-    engine->bytes_written += batch->operations.len;
 }
 
 /* Whether a write may happen; a failure is remembered. */
@@ -112,7 +107,6 @@ enum status memory_begin_write(struct memory_engine *engine) {
     if (status == STATUS_OK) status = memory_take_fault(engine, MEMORY_ENGINE_WRITE);
     engine->write_failure = status;
     if (status == STATUS_OK) {
-        engine->write_count++;
         engine->sequence++;
     }
     return status;

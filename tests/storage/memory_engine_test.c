@@ -99,13 +99,7 @@ Test(memory_engine_crash, forgets_overwritten_versions_of_one_hot_key) {
         put(&harness, STORAGE_RAFT, "hot", "value");
         sync_engine(&harness);
     }
-    struct buf text = {0};
-    storage_describe(harness.engine, &text);
-    buf_append_byte(&text, 0);
-    const char *line = strstr((const char *)text.data, "stale_versions_raft ");
-    cr_assert_not_null(line);
-    cr_assert_lt(atoi(line + strlen("stale_versions_raft ")), 200);
-    buf_done(&text);
+    cr_assert_lt(memory_engine_stale_versions(harness.engine, STORAGE_RAFT), 200);
     harness_done(&harness);
 }
 

@@ -256,7 +256,6 @@ Test(rocksdb_faults, large_installation_is_completed) {
 Test(rocksdb_faults, first_failure_stops_every_kind_of_write) {
     struct storage_rocksdb *engine = storage_rocksdb_of(harness.engine);
     struct storage_ingest *ingest = prepared('a');
-    struct buf text = {0};
     uint64_t synced = storage_synced_sequence(harness.engine);
     cr_assert_eq(storage_rocksdb_take_write_error(engine, strdup("Disk quota exceeded")),
                  STATUS_NO_SPACE);
@@ -268,10 +267,7 @@ Test(rocksdb_faults, first_failure_stops_every_kind_of_write) {
     storage_ingest_free(ingest);
     cr_assert_eq(storage_ingest_new(harness.engine, &ingest), STATUS_NO_SPACE);
     cr_assert_eq(storage_synced_sequence(harness.engine), synced);
-    storage_describe(harness.engine, &text);
-    buf_append_byte(&text, 0);
-    cr_assert_not_null(strstr((const char *)text.data, "first_failure Disk quota"));
-    buf_done(&text);
+    cr_assert_not_null(strstr((const char *)engine->failure_text.data, "Disk quota"));
     harness_reopen(&harness);
     expect_rows("");
 }

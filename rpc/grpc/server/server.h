@@ -124,7 +124,6 @@ void rpc_call_fail(struct rpc_call *call, enum rpc_code code, const char *format
     __attribute__((format(printf, 3, 4)));
 /* Time left of the caller's deadline in us, now; UINT64_MAX: the caller gave none. */
 uint64_t rpc_call_timeout_us(const struct rpc_call *call);
-const struct rpc_handshake *rpc_call_handshake(const struct rpc_call *call);
 
 /* ---- inside rpc_open_fn ---- */
 /* `events` must live as long as the stream; events begin after the open handler has returned. */

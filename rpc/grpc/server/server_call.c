@@ -16,7 +16,6 @@ struct rpc_call {
     struct list_node node; /* in the server's `calls`, then in its `answered` */
     grpc_call *call;
     gpr_timespec deadline;
-    struct rpc_handshake handshake;
     struct rpc_credentials credentials;
     const char *path;   /* the method's */
     enum rpc_role role; /* likewise */
@@ -68,7 +67,6 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
     call->loop = server->loop;
     call->call = accept->call;
     call->deadline = accept->deadline;
-    call->handshake = accept->handshake;
     call->credentials = accept->credentials;
     call->path = rpc_method_path(accept->method->method);
     call->role = accept->method->method->role;
@@ -201,10 +199,6 @@ void rpc_call_fail(struct rpc_call *call, enum rpc_code code, const char *format
 
 uint64_t rpc_call_timeout_us(const struct rpc_call *call) {
     return rpc_timeout_from_deadline(call->deadline);
-}
-
-const struct rpc_handshake *rpc_call_handshake(const struct rpc_call *call) {
-    return &call->handshake;
 }
 
 /* ---- who calls ---- */

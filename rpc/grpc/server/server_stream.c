@@ -78,8 +78,7 @@ void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept
         buf_done(&text);
         return;
     }
-    struct rpc_stream *stream =
-        rpc_stream_new(server->loop, true, accept->call, accept->deadline, &method->stream);
+    struct rpc_stream *stream = rpc_stream_new(server->loop, true, accept->call, &method->stream);
     accept->call = NULL;
     stream->handshake = accept->handshake;
     stream->credentials = accept->credentials;
