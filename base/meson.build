@@ -20,7 +20,6 @@ base_sources = files(
   'access/secret.c',
   'config/config.c',
   'config/config_names.c',
-  'config/config_print.c',
   'config/config_text.c',
   'config/config_yaml.c',
   'config/quantity.c',

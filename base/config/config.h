@@ -84,7 +84,6 @@ enum status config_load(const struct config_table *table, struct config_tables o
 enum status config_check_environment(const struct config_table *const *tables, size_t table_count,
                                      struct buf *error) MUST_CHECK;
 void config_append_allowed(struct buf *out, const struct config_option *option); /* "1 to 9 ms" */
-void config_print_values(const struct config_table *table, const void *source, struct buf *out);
 void config_free_values(const struct config_table *table, void *target);
 
 #endif

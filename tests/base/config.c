@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "tests/base/config_print.h"
 
 struct settings {
     char *data_dir;

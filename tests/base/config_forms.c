@@ -10,6 +10,7 @@
 #include "base/config/config_text.h"
 #include "base/log.h"
 #include "base/prng.h"
+#include "tests/base/config_print.h"
 
 struct settings {
     char *dir, *json, *routers, *hosts, *labels, *age, *key, *mode;

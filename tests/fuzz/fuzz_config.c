@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/config/config.h"
+#include "tests/base/config_print.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

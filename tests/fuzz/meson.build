@@ -6,7 +6,7 @@
 fuzz_targets = [
   ['certificate', [rpc_dep]],
   ['access', [rpc_dep]],
-  ['config', [base_dep]],
+  ['config', [base_dep], files('../base/config_print.c')],
   ['console_parameters', [cmd_dep]],
   ['decoder', [base_dep]],
   ['header_limit', [rpc_dep]],

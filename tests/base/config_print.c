@@ -1,8 +1,7 @@
-/* The values of options as YAML that config_load reads back. */
+#include "tests/base/config_print.h"
+
 #include <inttypes.h>
 #include <string.h>
-
-#include "base/config/config.h"
 
 /* A YAML text in double quotes. What is not ASCII is escaped, because YAML forbids some of it and
  * folds some other as line breaks. Bytes that are no UTF-8 cannot be expressed; they are shown. */
