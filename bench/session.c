@@ -1,7 +1,5 @@
 #include "bench/session.h"
 
-#include <stdio.h>
-
 #include "base/assert.h"
 #include "base/memory.h"
 #include "bench/limits.h"

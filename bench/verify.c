@@ -4,7 +4,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/assert.h"
 #include "bench/limits.h"
 
 void verify_begin(struct verifier *verifier, struct ledger *ledger) {

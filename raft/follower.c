@@ -1,5 +1,4 @@
 /* The follower's side of replication: taking entries, heartbeats and snapshots (thesis 3.5, 5). */
-#include "base/assert.h"
 #include "raft/internal.h"
 
 static void answer_append(struct raft *raft, const struct raft_message *message, uint64_t index) {

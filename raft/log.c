@@ -1,7 +1,6 @@
 #include "raft/log.h"
 
 #include "base/assert.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "raft/limits.h"

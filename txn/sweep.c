@@ -1,6 +1,5 @@
 #include "txn/sweep.h"
 
-#include "base/assert.h"
 #include "txn/request_record.h"
 
 /* Rows of one key that are deleted one by one; more are deleted as a span. A replica that has

@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 #include "bench/roof/roof.h"
 

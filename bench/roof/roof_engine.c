@@ -1,5 +1,4 @@
 /* The engine as the product opens it: synced batches of puts under random keys, one writer. */
-#include "base/assert.h"
 #include "base/prng.h"
 #include "bench/roof/roof.h"
 #include "storage/mvcc.h"

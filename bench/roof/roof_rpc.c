@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "bench/roof/roof.h"
 #include "rpc/grpc/client.h"

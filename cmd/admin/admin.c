@@ -1,8 +1,6 @@
 /* `flotilla admin metrics`, and the router that other parts of `admin` send requests through. */
-#include <inttypes.h>
 #include <stdio.h>
 
-#include "base/memory.h"
 #include "base/prng.h"
 #include "cmd/admin/admin.h"
 #include "cmd/commands.h"

@@ -4,7 +4,6 @@
  * asks the range's leader how far it is, until the goal is reached, refused, or the time is over.
  * It adds the operator again when a new leader of placement does not know it. */
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "base/json.h"

@@ -1,6 +1,4 @@
 /* `flotilla admin split` and `merge`: a range begins at a key from now on, or none does. */
-#include <inttypes.h>
-#include <stdio.h>
 
 #include "cmd/admin/admin.h"
 #include "cmd/admin/refused.h"

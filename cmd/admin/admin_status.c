@@ -12,7 +12,6 @@
  * other_protocol: [text] names the processes that speak another internal protocol.
  *
  * With --node placement is not asked: each node says what it knows (admin_status_node.c). */
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/address.h"

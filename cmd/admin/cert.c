@@ -1,5 +1,4 @@
 /* `flotilla cert`: certificates for those without a PKI. It works on files and asks no server. */
-#include <libgen.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>

@@ -2,7 +2,6 @@
  * watches a cluster under somebody else's load. */
 #include "cmd/bench/bench_stages.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/memory.h"

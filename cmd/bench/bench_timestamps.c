@@ -2,7 +2,6 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
-#include "placement/limits.h"
 #include "rpc/placement/timestamp_probe.h"
 
 struct timestamps_options {

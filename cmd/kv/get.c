@@ -1,6 +1,4 @@
 /* `flotilla get`: the value of one key. */
-#include <inttypes.h>
-#include <stdio.h>
 
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"

@@ -2,7 +2,6 @@
 
 #include <ctype.h>
 
-#include "base/assert.h"
 #include "cmd/kv/kv.h"
 
 #define TEXT_SHOWN_BYTES 200

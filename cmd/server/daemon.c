@@ -1,7 +1,6 @@
 #include "cmd/server/daemon.h"
 
 #include <errno.h>
-#include <libgen.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/assert.h"
 #include "placement/driver/driver_upgrade.h"
 #include "placement/report/admin_access.h"
 #include "placement/report/admin_print.h"

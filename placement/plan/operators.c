@@ -1,5 +1,4 @@
 /* The operators under way, and the last ones that ended. */
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/assert.h"

@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 #include "placement/metrics.h"
 #include "placement/service/members.h"

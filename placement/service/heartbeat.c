@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 
-#include "base/assert.h"
 #include "placement/metrics.h"
 #include "placement/service/leadership.h"
 #include "placement/service/planning.h"

@@ -1,10 +1,8 @@
 #include "placement/service/members.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 
 #include "base/address.h"
-#include "base/assert.h"
 #include "placement/service/leadership.h"
 #include "placement/state/member_plan.h"
 #include "raft/membership/configuration.h"

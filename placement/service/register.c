@@ -1,10 +1,8 @@
 #include "placement/service/register.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 
 #include "base/address.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "placement/metrics.h"
 #include "placement/service/leadership.h"

@@ -1,6 +1,5 @@
 #include "placement/service/status.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "placement/service/alarms.h"

@@ -1,8 +1,5 @@
 #include "placement/service/timestamps.h"
 
-#include <inttypes.h>
-
-#include "base/assert.h"
 #include "placement/metrics.h"
 #include "placement/service/clock.h"
 #include "placement/service/leadership.h"

@@ -15,7 +15,6 @@
 
 #include <inttypes.h>
 
-#include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "range/formats/verdict.h"

@@ -15,7 +15,6 @@
  *   synced     it is durable; but an open snapshot of the engine may still read below it */
 #include "range/gc/internal.h"
 
-#include "base/assert.h"
 #include "range/compare/compare.h"
 #include "range/limits.h"
 #include "range/locks/locks.h"

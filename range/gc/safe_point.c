@@ -7,7 +7,6 @@
  * range's and its safe point allows. `swept`: the leader found no others up to there. */
 #include "range/gc/internal.h"
 
-#include "base/assert.h"
 #include "range/metrics.h"
 #include "range/requests/requests.h"
 #include "txn/sweep.h"

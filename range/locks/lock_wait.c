@@ -10,11 +10,9 @@
  * priority counts as older (txn/locks/priority.h). */
 #include "range/locks/internal.h"
 
-#include "base/assert.h"
 #include "range/contention.h"
 #include "range/inbox/inbox.h"
 #include "range/metrics.h"
-#include "range/orphans.h"
 #include "range/requests/requests.h"
 #include "range/stats/stats.h"
 #include "storage/mvcc.h"

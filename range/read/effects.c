@@ -9,7 +9,6 @@
 
 #include <stdlib.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 
 /* A record lies in one piece; what is too short at the ring's end for one is passed over. */

@@ -11,8 +11,6 @@
  * that has not makes the watch wait until it has. */
 #include "range/read/internal.h"
 
-#include <inttypes.h>
-
 #include "base/assert.h"
 #include "range/locks/locks.h"
 #include "range/metrics.h"

@@ -14,7 +14,6 @@
 
 #include <inttypes.h>
 
-#include "base/assert.h"
 #include "base/log.h"
 #include "range/formats/raft_frame.h"
 #include "range/metrics.h"

@@ -20,7 +20,6 @@
 
 #include <inttypes.h>
 
-#include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "raft/message_codec.h"

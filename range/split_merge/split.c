@@ -27,7 +27,6 @@
 
 #include <inttypes.h>
 
-#include "base/assert.h"
 #include "base/log.h"
 #include "range/metrics.h"
 #include "range/node/node.h"

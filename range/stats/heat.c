@@ -5,10 +5,8 @@
  * check. A split there would leave an idle range behind, every ten seconds. */
 #include "range/stats/internal.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "range/metrics.h"
 

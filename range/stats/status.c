@@ -2,7 +2,6 @@
  * status_lock, which nobody holds for longer than a few copies take. */
 #include "range/stats/internal.h"
 
-#include "base/assert.h"
 #include "base/memory.h"
 #include "base/mutex.h"
 #include "storage/mvcc.h"

@@ -19,7 +19,6 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "range/formats/entry.h"
 #include "range/metrics.h"

@@ -6,7 +6,6 @@
 #include <inttypes.h>
 
 #include "range/formats/entry.h"
-#include "range/limits.h"
 #include "txn/command.h"
 
 static enum status check_command(struct slice encoded, uint32_t at, uint64_t *last_ts,

@@ -20,7 +20,6 @@
 #include "range/worker/worker.h"
 
 #include "base/assert.h"
-#include "base/memory.h"
 #include "range/metrics.h"
 #include "storage/engine_impl.h"
 

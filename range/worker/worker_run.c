@@ -3,7 +3,6 @@
  * thread"). Who turns holds `turn_lock`. */
 #include "range/worker/worker.h"
 
-#include "base/assert.h"
 #include "base/mutex.h"
 #include "range/metrics.h"
 

@@ -6,7 +6,6 @@
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "base/prng.h"
 #include "rpc/grpc/unreachable.h"
 #include "rpc/metrics.h"
 #include "rpc/security/login/login.h"

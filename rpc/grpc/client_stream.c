@@ -1,6 +1,5 @@
 /* Streams at the client: opening, and checking who answered. */
 #include "base/assert.h"
-#include "base/memory.h"
 #include "rpc/grpc/client_internal.h"
 #include "rpc/security/login/login.h"
 #include "rpc/security/tls/tls.h"

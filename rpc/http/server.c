@@ -7,7 +7,6 @@
 #include "rpc/http/admission.h"
 #include "rpc/http/thread.h"
 #include "rpc/security/tls/loopback.h"
-#include "rpc/security/tls/tls.h"
 
 struct bound_route {
     const struct http_route *route;

@@ -20,7 +20,6 @@
 #include "base/pace.h"
 #include "base/prng.h"
 #include "rpc/kv/kv_messages.h"
-#include "rpc/kv/kv_service.h"
 #include "rpc/limits.h"
 #include "rpc/link/failover.h"
 #include "rpc/security/login/login.h"

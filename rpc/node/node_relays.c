@@ -14,7 +14,6 @@
  * a message could have more frames than anybody accepts. */
 #include <inttypes.h>
 
-#include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "rpc/link/connection.h"

@@ -1,8 +1,6 @@
 /* Talking to placement: its members, and who of them leads. */
 #include "rpc/placement/placement_client.h"
 
-#include <stdlib.h>
-
 #include "base/address.h"
 #include "base/memory.h"
 #include "rpc/link/other_protocol.h"

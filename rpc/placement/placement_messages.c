@@ -4,7 +4,6 @@
 #include <inttypes.h>
 
 #include "base/address.h"
-#include "base/assert.h"
 #include "base/log.h"
 
 _Static_assert(PLACEMENT_REPLICAS_MAX == RANGE_REPLICAS_MAX, "descriptors convert both ways");

@@ -5,7 +5,6 @@
  * most one ask outstanding; when the stream breaks, or the member refuses, it is asked again under
  * a new number, and an answer to the old number is ignored: it was for timestamps that nobody used.
  */
-#include <inttypes.h>
 
 #include "base/assert.h"
 #include "base/log.h"

@@ -1,7 +1,6 @@
 /* Serving placement over gRPC. */
 #include "rpc/placement/placement_service.h"
 
-#include "base/assert.h"
 #include "base/containers/list.h"
 #include "base/memory.h"
 #include "placement/admin.h"

@@ -9,7 +9,6 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "rpc/grpc/log_throttle.h"
-#include "rpc/limits.h"
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/d2i_x509.h"
 #include "rpc/replaced_functions/pacing.h"

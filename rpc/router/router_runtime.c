@@ -1,7 +1,5 @@
 #include "rpc/router/router_runtime_internal.h"
 
-#include <inttypes.h>
-
 #include "base/log.h"
 #include "base/memory.h"
 #include "range/router/record_gc.h"

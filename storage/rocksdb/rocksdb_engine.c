@@ -1,11 +1,9 @@
 /* Opening, closing and describing the RocksDB engine, and its table of operations. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/memory.h"
-#include "base/mutex.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
 /* In the engine's own family: "format" → version (4, LE). */

@@ -53,7 +53,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/assert.h"
 #include "base/clock.h"
 #include "base/codec.h"
 #include "base/containers/list.h"

@@ -1,7 +1,6 @@
 /* RocksDB's error texts become statuses here and nowhere else. */
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/mutex.h"
 #include "storage/metrics.h"
 #include "storage/rocksdb/rocksdb_internal.h"

@@ -38,7 +38,6 @@
 #include <unistd.h>
 
 #include "base/codec.h"
-#include "base/memory.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
 #define BLOCK_BYTES 32768u

@@ -1,5 +1,4 @@
 /* Batches and writes of the RocksDB engine. */
-#include "base/assert.h"
 #include "base/clock.h"
 #include "base/containers/list.h"
 #include "base/memory.h"

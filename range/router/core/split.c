@@ -1,7 +1,6 @@
 /* SPLIT and MERGE: an operator's wish that a range begins at a key, or that none does. It names the
  * key alone, so it may be sent again: once it has come true, there is nothing left to do.
  * The cache decides whether it has. A caller that has to be sure reads the key first. */
-#include "base/log.h"
 #include "range/router/core/operations.h"
 
 bool router_split_begin(struct router_call *call, const struct router_request *request) {

@@ -1,6 +1,5 @@
 /* The token of a login, for the calls that carry it. Logging in makes calls itself, so it lies
  * above them, in login.c. */
-#include "base/assert.h"
 #include "base/mutex.h"
 #include "rpc/grpc/core.h"
 #include "rpc/security/login/login_internal.h"

@@ -14,7 +14,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 #include "base/mutex.h"
 #include "rpc/limits.h"
