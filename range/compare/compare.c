@@ -8,9 +8,7 @@
  *      (verdict.h). It changes range_state.compared, which heartbeats report to placement.
  *
  * A replica has one comparison at a time. A newer CHECKSUM entry or a snapshot ends it, and so does
- * a split or a merge: a verdict counts only for the span that was hashed.
- *
- * A comparison that is under way: the answers of the replicas, and the verdict. */
+ * a split or a merge: a verdict counts only for the span that was hashed. */
 #include "range/compare/internal.h"
 
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 /* Replicas that come into being with an empty log: at cluster birth, and by a split. (The others
  * are born by a snapshot.)
  *
- * Creating replicas with an empty log. All of a range's first replicas begin at the same position
- * (limits.h says why not at zero), and take part in nothing before their records are durable. */
+ * All of a range's first replicas begin at the same position (limits.h says why not at zero), and
+ * take part in nothing before their records are durable. */
 #include "range/replica/internal.h"
 
 #include <inttypes.h>

@@ -5,13 +5,13 @@
  *
  * The two versions are those that it was made for: under others it is void.
  *
- * Splits: one entry of the parent's log, applied by every replica of the parent in its own time.
+ * It is one entry of the parent's log, applied by every replica of the parent in its own time.
  *
  *   parent   keeps [start, key): descriptor and record change in the round of the entry
  *   right    [key, end) is a range of its own from then on. Its replica here is written in the same
  *            batch, so both halves or none are there after a crash; it takes part once that is
- *            durable (create.c). Rows, request records and locks lie where they lay. It inherits
- * the last commit timestamp and the range state.
+ *            durable (create.c). Rows, request records and locks lie where they lay. It
+ *            inherits the last commit timestamp and the range state.
  *
  * The right half's group is born with the parent's replica ids, in a term in which all have voted
  * for the parent's leader: that one leads at once, and nobody else can win the term. The others

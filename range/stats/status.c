@@ -1,5 +1,5 @@
 /* What other threads may know of the replicas: copies, one per replica, under the worker's
- * status_lock, which nobody holds for longer than a few copies take. */
+ * published_lock, which nobody holds for longer than a few copies take. */
 #include "range/stats/internal.h"
 
 #include "base/memory.h"
@@ -18,7 +18,7 @@ static bool same_epoch(struct range_epoch a, struct range_epoch b) {
     return a.conf_version == b.conf_version && a.span_version == b.span_version;
 }
 
-/* Under the worker's status_lock. */
+/* Under the worker's published_lock. */
 static void publish(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
     struct range_published *published = replica->report->published;
