@@ -277,7 +277,7 @@ Test(range_admission, a_watch_lies_within_its_range) {
     solo_start();
     for (size_t i = 0; i < SOLO_COUNT(outside); i++)
         expect_invalid(in_range(SOLO_MIDDLE, solo_watch(outside[i][0], outside[i][1], 0)),
-                       "out of range 2");
+                       "outside of range 2");
     for (size_t i = 0; i < SOLO_COUNT(within); i++)
         SOLO_EXPECT(solo_ask(solo_watch(within[i][0], within[i][1], 0)), SOLO_WAITS);
     cr_assert_eq(solo.worker->clients->held_bytes, 0, "a watch keeps no frame");
