@@ -41,8 +41,7 @@ static void add_locked_participant(struct router_transaction *transaction,
                              .hold = HOLD_LOCKED};
 }
 
-/* The anchor of a decided transaction names no participants. Only the locks that were met are
- * known. */
+/* Once it is decided, its anchor names no participants. Only the locks that were met are known. */
 static void release_met(struct router_transaction *transaction) {
     const struct participant anchor = transaction->participants[0];
     struct decoder in = decoder_make(transaction->swept);

@@ -21,8 +21,7 @@ struct router_coordinator {
     uint64_t linger_suspended_until_us;
 };
 
-/* Lives in the arena of its call, from the first time that the write spans ranges or claims keys.
- */
+/* Lives in the arena of its call, from when the write first spans ranges or claims keys. */
 struct coordinator_client {
     struct router_coordinator *coordinator;
     struct router_call *call;

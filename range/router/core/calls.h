@@ -4,21 +4,44 @@
 
 #include "range/router/core/core.h"
 
+/* It names the range, not keys. */
+static inline bool router_call_by_range(const struct router_call *call) {
+    return call->op == ROUTER_TRANSFER || call->op == ROUTER_CHANGE_REPLICAS ||
+           call->op == ROUTER_DESCRIBE;
+}
+
+static inline bool router_call_changes(const struct router_call *call) {
+    return call->op == ROUTER_WRITE || call->op == ROUTER_CHANGE_REPLICAS ||
+           call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE;
+}
+
+static inline bool router_part_repeatable(const struct router_part *part) {
+    return part->call->op != ROUTER_WRITE || part->call->has_request_id;
+}
+
+/* Any replica may answer it. Only a GET or a SCAN has a read mode. */
+static inline bool router_part_stale(const struct router_part *part) {
+    return part->call->read_mode == RANGE_READ_STALE && !part->too_old;
+}
+
+/* Its answer says as of when it is. */
+static inline bool router_part_dated(const struct router_part *part) {
+    return part->call->read_mode == RANGE_READ_STALE || part->call->read_mode == RANGE_READ_AT;
+}
+
+/* It changes something and has no time for an answer: refused while that is certain. */
+static inline bool router_part_too_late(const struct router_part *part) {
+    const struct router_call *call = part->call;
+    return router_call_changes(call) && !part->uncertain &&
+           call->deadline.node.key < call->router->now_us + ROUTER_SEND_TIME_LEFT_US_MIN;
+}
+
 /* ---- parts.c ---- */
 /* Takes the part out of whatever state it is in; the caller puts it into the next one. */
 void router_part_detach(struct router_part *part);
 void router_part_ready(struct router_part *part);
-/* The range of its last dispatch; NULL: that is not cached. */
-struct route *router_part_last_route(const struct router_part *part);
 /* The first key that it is about; not of calls by range, nor of reverse scans. */
 struct slice router_part_key(const struct router_part *part);
-bool router_part_repeatable(const struct router_part *part);
-bool router_part_stale(const struct router_part *part); /* any replica may answer it */
-bool router_part_dated(const struct router_part *part); /* its answer says as of when it is */
-/* It changes something and has no time for an answer: refused while that is certain. */
-bool router_part_too_late(const struct router_part *part);
-bool router_call_by_range(const struct router_call *call); /* it names the range, not keys */
-bool router_call_changes(const struct router_call *call);
 
 /* ---- calls.c ---- */
 struct router_call *router_call_new(struct router *router);

@@ -17,7 +17,7 @@ static uint64_t left_us(const struct router_call *call) {
 
 /* NULL: the part was sent to another one, which is forgotten. */
 static struct route *route_of(const struct router_part *part) {
-    struct route *route = route_cache_by_id(&part->call->router->cache, part->range_id);
+    struct route *route = router_part_last_route(part);
     return route && route->serial == part->route_serial ? route : NULL;
 }
 
@@ -37,7 +37,7 @@ void router_overload_leave(struct router_part *part) {
 }
 
 void router_overload_served(struct router_part *part) {
-    struct route *route = route_cache_by_id(&part->call->router->cache, part->range_id);
+    struct route *route = router_part_last_route(part);
     if (route && route->retry_credit < ROUTER_RETRY_CREDIT_MAX) route->retry_credit++;
     route = route_of(part);
     if (part->work == 0 || !route) return;

@@ -1,4 +1,4 @@
-/* The states of a part (state.h has the table), their timers, and what a part may do. */
+/* The states of a part (state.h has the table), and the timers that end them. */
 #include "range/router/core/routes.h"
 
 void router_timer_set(struct router *router, struct router_timer *timer, uint64_t at_us) {
@@ -46,46 +46,9 @@ void router_part_back_off(struct router_part *part) {
                                               router->config.backoff_max_us, part->pauses++));
 }
 
-struct route *router_part_last_route(const struct router_part *part) {
-    return route_cache_by_id(&part->call->router->cache, part->range_id);
-}
-
 struct slice router_part_key(const struct router_part *part) {
     const struct router_call *call = part->call;
     if (call->op == ROUTER_GET) return call->keys[call->order[part->first]];
     if (call->missing.len > 0) return call->missing;
     return call->op == ROUTER_SCAN || call->op == ROUTER_WATCH ? call->start : call->anchor;
-}
-
-bool router_part_too_late(const struct router_part *part) {
-    const struct router_call *call = part->call;
-    return router_call_changes(call) && !part->uncertain &&
-           call->deadline.node.key < call->router->now_us + ROUTER_SEND_TIME_LEFT_US_MIN;
-}
-
-bool router_part_repeatable(const struct router_part *part) {
-    return part->call->op != ROUTER_WRITE || part->call->has_request_id;
-}
-
-bool router_call_by_range(const struct router_call *call) {
-    return call->op == ROUTER_TRANSFER || call->op == ROUTER_CHANGE_REPLICAS ||
-           call->op == ROUTER_DESCRIBE;
-}
-
-bool router_call_changes(const struct router_call *call) {
-    return call->op == ROUTER_WRITE || call->op == ROUTER_CHANGE_REPLICAS ||
-           call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE;
-}
-
-static bool is_stale(const struct router_call *call) {
-    return (call->op == ROUTER_GET || call->op == ROUTER_SCAN) &&
-           call->read_mode == RANGE_READ_STALE;
-}
-
-bool router_part_stale(const struct router_part *part) {
-    return is_stale(part->call) && !part->too_old;
-}
-
-bool router_part_dated(const struct router_part *part) {
-    return is_stale(part->call) || part->call->read_mode == RANGE_READ_AT;
 }

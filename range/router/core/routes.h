@@ -13,6 +13,11 @@ size_t route_cache_seek(const struct route_cache *cache, struct slice key);
 void route_cache_insert(struct route_cache *cache, struct route *route);
 void route_cache_remove(struct route_cache *cache, struct route *route);
 
+/* The range of the part's last dispatch; NULL: that is not cached. */
+static inline struct route *router_part_last_route(const struct router_part *part) {
+    return route_cache_by_id(&part->call->router->cache, part->range_id);
+}
+
 /* ---- map.c ---- */
 /* True when it was newer than what is cached of that range and of every range it overlaps
  * (those are evicted). */
