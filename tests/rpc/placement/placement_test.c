@@ -437,7 +437,7 @@ static void on_status(void *ctx, enum status status, struct slice text, struct s
     struct query *query = ctx;
     query->done = true;
     query->status = status;
-    query->text_names_cluster = memmem(text.data, text.len, "cluster", 7) != NULL;
+    query->text_names_cluster = memmem(text.data, text.len, "Cluster:", 8) != NULL;
     query->json_has_nodes = json.len && memmem(json.data, json.len, "\"nodes\":[{\"id\":1", 16);
 }
 
