@@ -1,5 +1,6 @@
 /* The stand-in for the store. Only what rpc/ calls is here: what it must not call does not link. */
 #include "tests/rpc/harness/fake_range.h"
+#include "range/contention.h"
 
 void fake_store_done(struct range_store *store) {
     if (store->session) store->session->release(store->session);
@@ -78,3 +79,6 @@ void range_store_unreachable(struct range_store *store, uint64_t node_id) {
     atomic_store(&store->last_unreachable, node_id);
     atomic_fetch_add(&store->unreachables, 1);
 }
+
+/* No request waits for a lock in a stand-in. */
+void range_store_contention(struct range_store *store, range_contention_fn *each, void *ctx) {}

@@ -1,4 +1,4 @@
-/* What the HTTP server promises its handlers. The port as clients see it: tests/cluster/*/http_*. */
+/* What the HTTP server promises its handlers. Cluster tests show the port as clients see it. */
 #include "rpc/http/server.h"
 
 #include <arpa/inet.h>
