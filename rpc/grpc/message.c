@@ -85,16 +85,6 @@ enum status rpc_message_unpack_request(struct arena *arena,
     return STATUS_OK;
 }
 
-const void *rpc_call_unpack(struct rpc_call *call, struct arena *arena,
-                            const ProtobufCMessageDescriptor *descriptor, struct slice bytes) {
-    struct buf error = {0};
-    ProtobufCMessage *message = NULL;
-    if (rpc_message_unpack_request(arena, descriptor, bytes, &error, &message))
-        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len, (const char *)error.data);
-    buf_done(&error);
-    return message;
-}
-
 const void *rpc_response_unpack(struct rpc_status *status, struct arena *arena,
                                 const ProtobufCMessageDescriptor *descriptor, struct slice bytes) {
     if (status->code != RPC_OK) return NULL;

@@ -183,6 +183,16 @@ void rpc_call_reply_message(struct rpc_call *call, const ProtobufCMessage *messa
     rpc_call_reply_slice(call, rpc_slice_pack(message));
 }
 
+const void *rpc_call_unpack(struct rpc_call *call, struct arena *arena,
+                            const ProtobufCMessageDescriptor *descriptor, struct slice bytes) {
+    struct buf error = {0};
+    ProtobufCMessage *message = NULL;
+    if (rpc_message_unpack_request(arena, descriptor, bytes, &error, &message))
+        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len, (const char *)error.data);
+    buf_done(&error);
+    return message;
+}
+
 void rpc_call_reply(struct rpc_call *call, struct slice response) {
     rpc_call_reply_slice(call, rpc_slice_join(&response, 1, response.len));
 }
