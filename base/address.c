@@ -2,7 +2,7 @@
 
 #define PORT_DIGITS_MAX 5u
 
-static const char *const no_address = "is not HOST:PORT, such as 127.0.0.1:7001";
+static const char *const no_address = "is not HOST:PORT";
 
 static bool is_host(struct slice host) {
     for (size_t i = 0; i < host.len; i++) {
@@ -30,8 +30,7 @@ const char *address_parse(struct slice text, enum address_use use, struct addres
     const uint8_t *colon = text.len ? memrchr(text.data, ':', text.len) : NULL;
     if (!colon) return no_address;
     if (text.len > ADDRESS_BYTES_MAX) return "is longer than an address can be (256 bytes)";
-    if (memmem(text.data, text.len, "://", 3))
-        return "is a URL; write only HOST:PORT, such as 127.0.0.1:7001";
+    if (memmem(text.data, text.len, "://", 3)) return "is a URL, not an address";
     struct slice host = slice_make(text.data, (size_t)(colon - text.data));
     struct slice digits = slice_make(colon + 1, text.len - host.len - 1);
     bool bracketed = host.len >= 2 && host.data[0] == '[' && host.data[host.len - 1] == ']';

@@ -586,14 +586,12 @@ static enum status walk_one(struct loader *loader, const struct flag *flag, cons
 
 static enum status refuse_argument(struct loader *loader, const char *argument) {
     const char *expected = loader->table->operands;
-    buf_printf(loader->error,
-               "'%s': unexpected (from the command line); options look like --name VALUE",
-               argument);
+    buf_printf(loader->error, "unexpected argument '%s': options look like --name VALUE", argument);
     if (expected && argument[0] == '-')
         buf_printf(loader->error, ", and an operand that begins with a dash must follow --");
     else if (expected)
-        buf_printf(loader->error, ", and the operands are only %s", expected);
-    buf_printf(loader->error, ", see `flotilla %s --help`", loader->table->command);
+        buf_printf(loader->error, ", and the command takes only %s", expected);
+    buf_printf(loader->error, "; see `flotilla %s --help`", loader->table->command);
     return STATUS_INVALID;
 }
 
@@ -643,17 +641,15 @@ static enum status check_required(struct loader *loader) {
         if (loader->settings[i].given || option->kind == CONFIG_LIST) continue;
         char variable[CONFIG_VARIABLE_BYTES_MAX];
         config_environment_name(option->name, variable);
-        buf_printf(loader->error,
-                   "--%s: required, but not given; give --%s, or `%s:` in the --config file, or %s "
-                   "in the environment; allowed ",
-                   option->name, option->name, option->name, variable);
-        config_append_allowed(loader->error, option);
+        buf_printf(
+            loader->error,
+            "--%s is required (or %s, or `%s:` in the --config file); see `flotilla %s --help`",
+            option->name, variable, option->name, loader->table->command);
         return STATUS_INVALID;
     }
     if (loader->operands.count < loader->table->operands_min) {
-        buf_printf(loader->error, "%s: %s missing; see `flotilla %s --help`",
-                   loader->table->operands, loader->operands.count > 0 ? "the last is" : "it is",
-                   loader->table->command);
+        buf_printf(loader->error, "too few arguments: expected %s; see `flotilla %s --help`",
+                   loader->table->operands, loader->table->command);
         return STATUS_INVALID;
     }
     return STATUS_OK;

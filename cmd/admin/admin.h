@@ -13,7 +13,7 @@
     { name, kind, offsetof(type, field), fallback, unit, minimum, maximum, help }
 #define ADMIN_PLACEMENT(type)                                                                \
     ADMIN_OPTION(type, "placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001", "", 0, 0, \
-                 "addresses of the placement driver's members, comma-separated")
+                 "addresses of placement's members, comma-separated")
 #define ADMIN_JSON(type)                                             \
     ADMIN_OPTION(type, "json", CONFIG_BOOL, json, "false", "", 0, 0, \
                  "print one line of JSON instead of text")

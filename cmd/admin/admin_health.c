@@ -97,7 +97,7 @@ static void judge_counts(struct verdict *verdict, const cJSON *status) {
         {"ranges_under_replicated", "ranges are under-replicated",
          "start or add nodes, or wait for repair: `flotilla admin ranges --problems`"},
         {"problems_total", "problems hold placement up",
-         "read their reasons, at the nodes and under `problems`"},
+         "see the PROBLEM lines of `flotilla admin status`"},
         {"clock_ahead_ms", "ms is how far placement's clock is ahead",
          "correct the clock of the leading member's machine"},
     };

@@ -251,7 +251,7 @@ static int run_add(struct members_command *command) {
     struct buf told = {0};
     if (!command->caught_up)
         fprintf(stderr,
-                "waiting for it; on its machine, with an empty directory:\n"
+                "waiting for the new member; start it on its machine, with an empty directory:\n"
                 "  flotilla placement --data-dir DIR --listen %s --join %s %s\n",
                 options->member, options->placement,
                 options->common.security.certs_dir[0] ? "--certs-dir CERTS_DIR" : "--insecure");

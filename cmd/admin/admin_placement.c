@@ -155,12 +155,12 @@ static struct placement_admin_request request_of(const struct session *session) 
 
 enum progress { UNDER_WAY, REACHED, FAILED };
 
-/* "node 2 leads 3 ranges, has 7 replicas", and a line for each range that is stuck. */
+/* "node 2: leaders 3, replicas 7", and a line for each range that is stuck. */
 static enum progress judge_node(const cJSON *node, enum goal goal, struct buf *out) {
     const cJSON *problem;
     const char *state = admin_text(node, "state");
     uint64_t leaders = admin_number(node, "leaders"), replicas = admin_number(node, "replicas");
-    buf_printf(out, "node %" PRIu64 " leads %" PRIu64 " ranges, has %" PRIu64 " replicas",
+    buf_printf(out, "node %" PRIu64 ": leaders %" PRIu64 ", replicas %" PRIu64,
                admin_number(node, "id"), leaders, replicas);
     cJSON_ArrayForEach(problem, admin_item(node, "problems")) {
         uint64_t range_id = admin_number(problem, "range");
@@ -627,7 +627,7 @@ const struct command command_admin_settings = {
 static const struct ask ask_rules = {
     .table = {TABLE(
         "admin rules get", plain_options,
-        "Prints the placement rules: how many replicas each span of keys should have, and where.",
+        "Prints the replication rules: how many replicas each span of keys has, and where.",
         "  flotilla admin rules get\n")},
     .what = PLACEMENT_ADMIN_RULES,
 };
@@ -642,7 +642,7 @@ static const struct ask ask_rule = {
     .what = PLACEMENT_ADMIN_RULE_SET,
 };
 
-COMMAND(rules, "get", "print the placement rules");
+COMMAND(rules, "get", "print the replication rules");
 COMMAND(rule, "set", "set or delete a rule");
 
 static const struct command *const rule_parts[] = {&command_rules, &command_rule,

@@ -36,7 +36,8 @@ struct ranges_options {
         ADMIN_PLACEMENT(struct ranges_options), COMMON_OPTIONS(struct ranges_options)
 
 static const struct config_option list_options[] = {
-    OPTION("key", CONFIG_TEXT, key, "", "", 0, 0, "only the range that holds this key"),
+    OPTION("key", CONFIG_TEXT, key, "", "", 0, 0,
+           "only the range that holds this key; \\xHH is not decoded"),
     OPTION("problems", CONFIG_BOOL, problems, "false", "", 0, 0, "only ranges with a problem"),
     SHARED("key", "0"),
 };

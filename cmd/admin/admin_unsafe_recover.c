@@ -14,6 +14,7 @@
 #include <time.h>
 
 #include "base/memory.h"
+#include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/confirm.h"
@@ -211,9 +212,9 @@ static void tell_step(const struct range_unsafe_step *step, FILE *text, cJSON *o
                      step->chosen->last_commit_ts >> MVCC_TS_COUNTER_BITS);
         buf_printf(&line, "range %" PRIu64 " [", step->descriptor->range_id);
     }
-    json_append_escaped(&line, step->start);
+    table_quote(step->start, &line);
     buf_printf(&line, ", ");
-    json_append_escaped(&line, step->end);
+    table_quote(step->end, &line);
     buf_printf(&line, "): %s", actions[step->verdict].text);
     if (step->verdict == RANGE_UNSAFE_FORCE) describe_loss(step->chosen, &line);
     if (step->verdict == RANGE_UNSAFE_FORCE && step->request.start.len > 0)

@@ -158,7 +158,7 @@ static const struct config_option stages_options[] = {
     STAGES_KIND("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000",
                 "addresses of the routers, or of nodes that serve the clients, comma-separated"),
     STAGES_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
-                "addresses of the placement driver's members, comma-separated"),
+                "addresses of placement's members, comma-separated"),
     {"duration-s", CONFIG_U64, offsetof(struct stages_options, duration_s), "10", "s", 1, 86400,
      "how long to observe the cluster"},
     STAGES_KIND("json", CONFIG_PATH, json, "", "also write the final JSON line to this file"),

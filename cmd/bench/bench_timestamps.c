@@ -18,7 +18,7 @@ struct timestamps_options {
 
 static const struct config_option option_list[] = {
     {"placement", CONFIG_ADDRESSES, FIELD(placement), "127.0.0.1:7001", "", 0, 0,
-     "addresses of the placement driver's members, comma-separated"},
+     "addresses of placement's members, comma-separated"},
     {"batch", CONFIG_U64, FIELD(batch), "128", "", 1, BATCH_MAX, "timestamps per request"},
     {"duration-s", CONFIG_U64, FIELD(duration_s), "3", "s", 1, 60, "how long to run"},
     COMMON_OPTIONS(struct timestamps_options),

@@ -25,7 +25,7 @@ static const struct config_table put_table = {
                 "  flotilla put picture --value-file picture.jpg\n"
                 "  gzip <report.txt | flotilla put report -\n"
                 "  flotilla put --hex 6772656574 68656c6c6f\n"
-                "  flotilla put offset -- -17x            # what begins with a dash\n",
+                "  flotilla put offset -- -17x            # a value that begins with a dash\n",
     TABLE_OPTIONS(put_option_table),
     .operands = "KEY [VALUE]",
     .operands_offset = offsetof(struct put_options, kv.operands),

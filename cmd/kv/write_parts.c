@@ -9,7 +9,7 @@
 static const struct {
     const char *option, *notation;
 } notations[] = {
-    {"guard", "exists KEY, absent KEY, equals KEY VALUE, version KEY N, unchanged KEY [END] N"},
+    {"guard", "exists KEY | absent KEY | equals KEY VALUE | version KEY N | unchanged KEY [END] N"},
     {"put", "KEY VALUE"},
     {"insert", "KEY VALUE"},
     {"delete", "KEY"},

@@ -55,12 +55,12 @@ static const struct config_option dev_option_table[] = {
 
 static const struct config_table dev_table = {
     .command = "dev-cluster",
-    .synopsis = "Starts a cluster on this machine and keeps it running: placement, a router, and "
-                "by default one node. Ctrl-C stops it cleanly and removes its data, unless --keep "
-                "or --data-dir is given. It is for development: data survives the loss of a disk "
-                "only with three nodes on three machines.",
+    .synopsis =
+        "Starts a cluster on this machine and keeps it running: placement, a router, and "
+        "by default one node. Ctrl-C stops it cleanly and removes its data, unless --keep "
+        "or --data-dir is given. It is for development only, and stops if one of its servers dies.",
     .examples = "  flotilla dev-cluster\n"
-                "  flotilla dev-cluster --data-dir ~/flotilla      # goes on where it ended\n"
+                "  flotilla dev-cluster --data-dir ~/flotilla      # keeps its data between runs\n"
                 "  flotilla dev-cluster --nodes 3 --port 17000\n",
     TABLE_OPTIONS(dev_option_table),
 };

@@ -66,7 +66,7 @@ static const struct config_option node_option_table[] = {
               "address at which others reach this node; if empty, the bound address, unless that "
               "is a wildcard such as 0.0.0.0"),
     NODE_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
-              "addresses of the placement driver's members, comma-separated"),
+              "addresses of placement's members, comma-separated"),
     NODE_KIND(
         "name", CONFIG_TEXT, name, "",
         "name of this node; if empty, its address, or the name that `admin node rename` gave it"),

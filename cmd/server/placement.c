@@ -162,7 +162,7 @@ static enum status prepare(void *ctx, struct buf *error) {
         return STATUS_INVALID;
     }
     if (!options->data_dir[0] && !options->backup[0]) {
-        buf_printf(error, "--data-dir: required, but not given; only --backup works without it");
+        buf_printf(error, "--data-dir is required, except with --backup");
         return STATUS_INVALID;
     }
     if (options->join[0] || options->advertise[0]) {

@@ -24,7 +24,7 @@ static const struct config_option router_option_table[] = {
     ROUTER_KIND("listen", CONFIG_LISTEN, daemon.listen, "127.0.0.1:7000",
                 "address to serve clients on; port 0 picks a free port; 0.0.0.0 includes IPv6"),
     ROUTER_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
-                "addresses of the placement driver's members, comma-separated"),
+                "addresses of placement's members, comma-separated"),
     ROUTER_KIND("state-dir", CONFIG_PATH, state_dir, "",
                 "directory in which to remember placement's members across restarts; created when "
                 "missing; if empty, nothing is kept"),

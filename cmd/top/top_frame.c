@@ -179,7 +179,7 @@ static void print_ranges(const struct frame *frame, const cJSON *answer) {
             buf_printf(frame->out, "%6" PRIu64, admin_number(range, "leader_node"));
         else
             print_in(frame, BAD, "  NONE");
-        buf_printf(frame->out, " %8s %7s %7s [%s, %s)\n", count(range, "writes_per_s").text,
+        buf_printf(frame->out, " %8s %7s %7s [\"%s\", \"%s\")\n", count(range, "writes_per_s").text,
                    count(range, "reads_per_s").text, flushed(range, "bytes").text,
                    admin_text(range, "start"), admin_text(range, "end"));
     }

@@ -15,6 +15,7 @@
 
 #include <inttypes.h>
 
+#include "base/table.h"
 #include "placement/driver.h"
 #include "placement/report/admin_ranges.h"
 #include "placement/report/inspect.h"
@@ -237,9 +238,9 @@ void placement_answer_rules(struct placement_driver *driver, struct placement_an
                          rule->followers_only ? rule->replicas_in : SLICE_EMPTY);
         json_add_escaped(object, "leader_in", rule->leader_in);
         buf_printf(answer->lines, "[");
-        json_append_escaped(answer->lines, rule->start);
+        table_quote(rule->start, answer->lines);
         buf_printf(answer->lines, ", ");
-        json_append_escaped(answer->lines, rule->end);
+        table_quote(rule->end, answer->lines);
         buf_printf(answer->lines, "): %u replicas", rule->replicas);
         print_word("spread over", rule->spread_over, answer->lines);
         print_word(rule->followers_only ? "followers in" : "all in", rule->replicas_in,

@@ -189,7 +189,8 @@ void placement_status_print(const struct placement_status *status, struct buf *o
     buf_printf(out, "Cluster:     %016" PRIx64 ", replication factor %u\n", status->cluster_id,
                status->replication_factor);
     buf_printf(out,
-               "Placement:   member %" PRIu64 ", leader %" PRIu64 ", applied index %" PRIu64 "\n",
+               "Placement:   answered by member %" PRIu64 ", leader %" PRIu64
+               ", applied index %" PRIu64 "\n",
                status->member_id, status->leader_member, status->applied_index);
     buf_printf(out, "Timestamps:  next %" PRIu64 ", bound %" PRIu64 "\n", status->timestamp_next,
                status->timestamp_bound);

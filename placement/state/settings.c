@@ -179,7 +179,7 @@ static void say_what_may_be(const struct setting *setting, struct buf *text) {
         [VALUE_LEVELS] = "at most four label keys, comma-separated",
         [VALUE_SCHEDULERS] = "all, none, or names of schedulers, comma-separated",
     };
-    buf_printf(text, "%s is %s", setting->key, forms[setting->kind]);
+    buf_printf(text, "%s must be %s", setting->key, forms[setting->kind]);
     if (setting->kind == VALUE_COUNT)
         buf_printf(text, " from %lu to %lu", (unsigned long)setting->minimum,
                    (unsigned long)setting->maximum);

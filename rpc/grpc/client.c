@@ -100,7 +100,7 @@ static uint16_t port_of(const char *address) {
 struct rpc_client *rpc_client_new(struct rpc_loop *loop, const char *address) {
     struct rpc_client *client = MEMORY_NEW(struct rpc_client);
     client->loop = loop;
-    client->server = "a process of flotilla";
+    client->server = "a Flotilla server";
     client->address = strdup(address);
     if (!client->address) fatal("out of memory");
     client->connect_timeout_ms = RPC_CONNECT_TIMEOUT_MS_MIN;

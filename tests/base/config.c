@@ -129,9 +129,7 @@ Test(base_config, addresses_are_checked_where_they_are_given) {
         {"--listen=127.0.0.1:99999", "--listen: '127.0.0.1:99999' has a port that is not a number "
                                      "from 1 to 65535 (or 0, for any "
                                      "free one) (from the command line); allowed HOST:PORT"},
-        {"--listen=",
-         "--listen: '' is not HOST:PORT, such as 127.0.0.1:7001 (from the command line); allowed "
-         "HOST:PORT"},
+        {"--listen=", "--listen: '' is not HOST:PORT (from the command line); allowed HOST:PORT"},
         {"--join=a:0",
          "--join: 'a:0' has a port that is not a number from 1 to 65535 (from the command line); "
          "allowed HOST:PORT"},
@@ -235,9 +233,9 @@ Test(base_config, refused_values_are_explained) {
                          " --help`"},
         {"--no-skew", "--no-skew: unknown option (from the command line); see `flotilla node"
                       " --help`"},
-        {"surprise", "'surprise': unexpected (from the command line); options look like --name"
-                     " VALUE, see `flotilla node --help`"},
-        {"--", "'--': unexpected (from the command line); options look like --name VALUE, see"
+        {"surprise", "unexpected argument 'surprise': options look like --name VALUE;"
+                     " see `flotilla node --help`"},
+        {"--", "unexpected argument '--': options look like --name VALUE; see"
                " `flotilla node --help`"},
         {"--ranges", "--ranges: the value is missing (from the command line); allowed a whole"
                      " number"},
@@ -256,9 +254,8 @@ Test(base_config, refused_values_are_explained) {
 /* Protects against running with a data directory nobody chose. */
 Test(base_config, a_required_option_is_asked_for) {
     struct loaded result = load(NO_FILE, NULL);
-    assert_refused(&result, "--data-dir: required, but not given; give --data-dir, or"
-                            " `data-dir:` in the --config file, or FLOTILLA_DATA_DIR in the"
-                            " environment; allowed text");
+    assert_refused(&result, "--data-dir is required (or FLOTILLA_DATA_DIR, or `data-dir:` in the"
+                            " --config file); see `flotilla node --help`");
 }
 
 /* Protects the environment's share of errors. */
@@ -422,7 +419,7 @@ Test(base_config, operands_with_a_dash_are_told_from_options) {
     cr_expect_eq(load_call(ARGUMENTS("a", "b", "c"), &call, error), STATUS_INVALID);
     cr_expect(strstr(error, "KEY [VALUE]"), "%s", error);
     cr_expect_eq(load_call(ARGUMENTS("--loud"), &call, error), STATUS_INVALID);
-    cr_expect(strstr(error, "missing"), "%s", error);
+    cr_expect(strstr(error, "too few arguments: expected KEY [VALUE]"), "%s", error);
     cr_expect_eq(call.operands.count, 0, "untouched");
 }
 

@@ -163,7 +163,7 @@ static void post_all(struct rpc_server_method *entry, uint32_t count) {
 static void take_unknown(struct rpc_server *server, struct rpc_accept *accept) {
     struct buf text = {0};
     struct slice path = rpc_slice_view(&accept->details.method);
-    buf_printf(&text, "no method %.*s here; grpc.reflection.v1alpha lists the methods",
+    buf_printf(&text, "no method %.*s here: this is another kind of server, or an older one",
                (int)(path.len > 200 ? 200 : path.len), (const char *)path.data);
     rpc_server_refuse(server, accept, RPC_UNIMPLEMENTED, slice_from_buf(&text));
     buf_done(&text);

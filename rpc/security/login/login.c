@@ -125,7 +125,7 @@ enum status rpc_login_new(const struct rpc_login_config *config, struct buf *err
     ASSERT(pthread_mutex_init(&login->mutex, NULL) == 0);
     login->loop = rpc_loop_new();
     rpc_loop_take_tls(login->loop, rpc_tls_copy(config->tls));
-    login->servers = rpc_failover_new(login->loop, config->addresses, "a process of flotilla");
+    login->servers = rpc_failover_new(login->loop, config->addresses, "a Flotilla server");
     attempt(&login->timer);
     bool decided = rpc_loop_run_until(login->loop, &login->decided, FIRST_LOGIN_US);
     if (rpc_login_generation(login) == 0) {

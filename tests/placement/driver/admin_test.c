@@ -236,7 +236,8 @@ Test(placement_admin, rules_are_checked_and_listed) {
                                            .replicas = 5,
                                            .replicas_in = SLICE_LITERAL("region=eu")};
     cr_assert_eq(ask(&request), STATUS_OK, "%s", answer.text);
-    cr_expect(strstr(answer.text, "[eu/, eu0): 5 replicas, all in region=eu\n"), "%s", answer.text);
+    cr_expect(strstr(answer.text, "[\"eu/\", \"eu0\"): 5 replicas, all in region=eu\n"), "%s",
+              answer.text);
     request.rule.replicas_in = SLICE_LITERAL("planet=earth");
     cr_expect_eq(ask(&request), STATUS_INVALID);
     request.rule.replicas_in = SLICE_EMPTY;
