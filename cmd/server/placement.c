@@ -51,9 +51,8 @@ struct placement_options {
 #define PLACEMENT_KIND(...) DAEMON_KIND(struct placement_options, __VA_ARGS__)
 
 static const struct config_option placement_option_table[] = {
-    PLACEMENT_KIND(
-        "data-dir", CONFIG_PATH, data_dir, "",
-        "directory of this member's data; created when missing; required except with --backup"),
+    PLACEMENT_KIND("data-dir", CONFIG_PATH, data_dir, "",
+                   "this member's directory, created if missing; required except with --backup"),
     PLACEMENT_KIND("listen", CONFIG_LISTEN, daemon.listen, "127.0.0.1:7001",
                    "address to serve on; port 0 picks a free port; 0.0.0.0 includes IPv6"),
     PLACEMENT_KIND("advertise", CONFIG_ADDRESS, advertise, "",
@@ -63,8 +62,7 @@ static const struct config_option placement_option_table[] = {
                    "addresses of existing members, comma-separated: join their cluster instead of "
                    "creating one (first start only)"),
     PLACEMENT_KIND("ca-dir", CONFIG_PATH, ca_dir, "",
-                   "directory of the certificate authority, to sign certificates for nodes that "
-                   "have a join token"),
+                   "directory of the CA, to issue certificates to nodes that have a join token"),
     PLACEMENT_KIND("ready-file", CONFIG_PATH, daemon.ready_file, "",
                    "file to write the bound address to, once this member serves"),
     PLACEMENT_U64("replication-factor", replication_factor, "3", "replicas", 1,
@@ -77,29 +75,26 @@ static const struct config_option placement_option_table[] = {
                   "number of initial ranges, split evenly by the keys' first two bytes; 0: one, or "
                   "as --split-keys says (first start only)"),
     PLACEMENT_KIND("split-keys", CONFIG_TEXT, split_keys, "",
-                   "keys at which to split the initial ranges instead, ascending, comma-separated; "
-                   "\\xHH for a byte, \\, for a comma (first start only)"),
+                   "split the initial ranges at these keys (ascending, comma-separated); write "
+                   "\\xHH for any byte and \\, for a comma (first start only)"),
     PLACEMENT_U64("timestamp-window-ms", timestamp_window_ms, "3000", "ms", 10, 3600000,
-                  "how far ahead the upper bound of the timestamps is persisted"),
-    PLACEMENT_U64(
-        "election-timeout-ms", election_timeout_ms, "150", "ms", 100, 60000,
-        "members start an election after a random silence of between one and two times this; it is "
-        "also the leader's lease, so it must exceed a round trip plus a sync"),
+                  "how far ahead timestamps are reserved on disk"),
+    PLACEMENT_U64("election-timeout-ms", election_timeout_ms, "150", "ms", 100, 60000,
+                  "a member calls an election after 1 to 2 times this long without a leader; "
+                  "also the leader's lease, so it must exceed a round trip plus a disk sync"),
     PLACEMENT_U64("node-silence-ms", silence_ms, "3000", "ms", 100, 3600000,
                   "a node that is silent for this long counts as down"),
     PLACEMENT_KIND("replace-after", CONFIG_DURATION, replace_after, "10m",
                    "replace the replicas of a node that has been silent for this long (500ms, 10s, "
                    "10m, 2h); the setting `replace-after` overrides it"),
-    PLACEMENT_KIND(
-        "paused", CONFIG_WORDS, paused, "none",
-        "schedulers that start paused: all, or names from `flotilla admin schedulers list`"),
+    PLACEMENT_KIND("paused", CONFIG_WORDS, paused, "none",
+                   "schedulers that start paused: all, or names from `admin schedulers list`"),
     PLACEMENT_U64("node-heartbeat-ms", node_heartbeat_ms, "1000", "ms", 10, 60000,
                   "how often nodes send heartbeats"),
     PLACEMENT_U64("token-lifetime-s", token_lifetime_s, "3600", "s", 2, 86400,
-                  "lifetime of the token from a password login"),
+                  "how long a password login stays valid"),
     PLACEMENT_KIND("trust-clock", CONFIG_BOOL, trust_clock, "false",
-                   "accept this machine's clock although placement refused it as too far ahead; "
-                   "use for one start only"),
+                   "accept a clock that was refused as too far ahead; use for one start only"),
     PLACEMENT_U64("min-free-bytes", min_free_bytes, "67108864", "bytes", 0, UINT64_C(1) << 50,
                   "refuse to start with less free disk space than this"),
     PLACEMENT_KIND("backup", CONFIG_PATH, backup, "",
@@ -109,9 +104,8 @@ static const struct config_option placement_option_table[] = {
     PLACEMENT_KIND("restore", CONFIG_PATH, restore, "",
                    "restore this backup into an empty --data-dir as the only member, and exit; all "
                    "former members must be gone"),
-    PLACEMENT_U64(
-        "restore-margin-ms", restore_margin_ms, "60000", "ms", 0, 86400000,
-        "with --restore: how far the lost members' clocks may have been ahead of this one"),
+    PLACEMENT_U64("restore-margin-ms", restore_margin_ms, "60000", "ms", 0, 86400000,
+                  "with --restore: how far ahead the lost members' clocks may have been"),
     PLACEMENT_KIND("json", CONFIG_BOOL, json, "false",
                    "with --backup or --restore: print one line of JSON instead of text"),
     DAEMON_OPTIONS(struct placement_options),
@@ -126,7 +120,7 @@ static const struct config_table placement_table = {
         "registered, hands out node ids and timestamps, and tracks which node leads which range. "
         "The replication factor and the initial ranges are fixed at the first start; later starts "
         "read them from the data directory. Run 1, 3 or 5 members, each with its own directory and "
-        "address: the first creates the cluster, and the others join it.",
+        "address: the first creates the cluster, and the others --join it.",
     .examples =
         "  flotilla placement --insecure --data-dir p1\n"
         "  flotilla placement --insecure --data-dir p1 --initial-ranges 16\n"
@@ -208,7 +202,7 @@ static enum status open_directory(void *ctx, struct buf *error) {
                         error, &process->past);
 }
 
-/* Who this directory is. SHUTDOWN: a signal came while it waited to join. */
+/* Who this directory is. SHUTDOWN: a signal came while it joined, perhaps with the answer. */
 static enum status settle_identity(struct placement_process *process, struct buf *error) {
     struct member_identity *identity = &process->identity;
     enum status status =
@@ -218,6 +212,7 @@ static enum status settle_identity(struct placement_process *process, struct buf
             placement_join_cluster(process->daemon.loop, process->options.join, identity, error);
         if (status == STATUS_OK) status = member_identity_save(process->daemon.engine, identity);
     }
+    if (status == STATUS_OK && process->daemon.state == DAEMON_STOPPED) return STATUS_SHUTDOWN;
     if (status != STATUS_OK && status != STATUS_SHUTDOWN)
         buf_printf(error, " (--data-dir %s)", process->options.data_dir);
     return status;
@@ -239,9 +234,8 @@ static enum status open_driver(struct placement_process *process, struct buf *er
     config.election_ticks = (uint32_t)(options->election_timeout_ms * 1000 / config.tick_us);
     config.silence_ms = options->silence_ms;
     config.node_heartbeat_ms = options->node_heartbeat_ms;
-    (void)placement_parse_duration(
-        slice_from_text(options->replace_after),
-        &config.settings.replace_after_ms); /* prepare has looked at both */
+    (void)placement_parse_duration(slice_from_text(options->replace_after), /* prepare checked */
+                                   &config.settings.replace_after_ms);
     (void)placement_parse_schedulers(slice_from_text(options->paused), &config.settings.paused);
     config.trust_clock = options->trust_clock;
     config.seed = prng_seed_from_system();

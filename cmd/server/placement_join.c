@@ -34,8 +34,7 @@ enum status placement_join_cluster(struct rpc_loop *loop, const char *contacts,
     const struct placement_client_config config = {.loop = loop, .addresses = contacts};
     enum status status = placement_client_new(&config, error, &client);
     if (status != STATUS_OK) return status;
-    /* Its address is told once it listens there (rpc/placement/member_service.c): nobody dials it
-     * before. */
+    /* No address yet: rpc/placement/member_service.c announces it once the member listens. */
     const struct placement_join_request request = {.uuid = identity->uuid,
                                                    .command_version = PLACEMENT_COMMAND_VERSION};
     placement_client_join(client, &request, joined, &join);

@@ -1,8 +1,11 @@
 #!/usr/bin/python3
 """What stock gRPC clients hear of a server that stops."""
 
+import contextlib
 import queue
+import select
 import signal
+import socket
 import unittest
 
 import cluster
@@ -129,6 +132,26 @@ class Shutdown(unittest.TestCase):
             self.assertLessEqual({call.code() for call in calls}, {grpc.StatusCode.OK, UNAVAILABLE})
             self.assertEqual(router.wait(), 0)
             router.start()
+
+    def test_signal_that_comes_with_the_answer_to_a_join_is_not_lost(self):
+        """The newcomer is frozen while both arrive, so that they are likely to share a turn."""
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        listener.settimeout(60)
+        self.c.placement_address = f"127.0.0.1:{listener.getsockname()[1]}"
+        newcomer = self.c.make_member(2).launch()
+        self.c.members.append(newcomer)
+        near = self.enterContext(listener.accept()[0])
+        far = self.enterContext(socket.create_connection(("127.0.0.1", self.c.placement.port)))
+        # Bytes are passed on until both sides are quiet.
+        with contextlib.suppress(ConnectionError):
+            while (ready := select.select([near, far], [], [], 0.5)[0]) and \
+                    (data := ready[0].recv(1 << 16)):
+                if b"/Join" in data:
+                    newcomer.pause()
+                (far if ready[0] is near else near).sendall(data)
+        newcomer.child.terminate()
+        newcomer.resume()
+        self.assertEqual(newcomer.wait(60), 0)
 
 
 if __name__ == "__main__":
