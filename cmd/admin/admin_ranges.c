@@ -12,12 +12,14 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/kv/kv.h"
 
 struct ranges_options {
     struct common_options common;
-    char *placement, *node, *leader, *sort, *key;
+    char *placement, *node, *leader, *sort;
+    struct config_list keys;
     uint64_t timeout_ms, limit;
-    bool json, watch, problems;
+    bool json, watch, problems, hex;
 };
 
 #define OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
@@ -36,8 +38,8 @@ struct ranges_options {
         ADMIN_PLACEMENT(struct ranges_options), COMMON_OPTIONS(struct ranges_options)
 
 static const struct config_option list_options[] = {
-    OPTION("key", CONFIG_TEXT, key, "", "", 0, 0,
-           "only the range that holds this key; \\xHH is not decoded"),
+    OPTION("key", CONFIG_LIST, keys, "", "", 0, 0, "only the range that holds this key"),
+    OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "--key is hexadecimal: 6101 for a\\x01"),
     OPTION("problems", CONFIG_BOOL, problems, "false", "", 0, 0, "only ranges with a problem"),
     SHARED("key", "0"),
 };
@@ -100,25 +102,28 @@ static int compare_rows(const void *left, const void *right) {
     return (a->position > b->position) - (a->position < b->position);
 }
 
-static uint8_t hex_byte(const char *digits) {
-    return (uint8_t)strtoul((char[]){digits[0], digits[1], 0}, NULL, 16);
-}
-
 /* Undoes json_add_escaped. The bytes are valid until `scratch` changes. */
 static struct slice bound_of(const cJSON *range, const char *name, struct buf *scratch) {
     buf_clear(scratch);
     for (const char *at = admin_text(range, name); *at;) {
         bool escaped = at[0] == '\\' && strnlen(at, 4) == 4;
-        buf_append_byte(scratch, escaped ? hex_byte(at + 2) : (uint8_t)*at);
+        if (!escaped || !kv_parse_hex(slice_make(at + 2, 2), scratch))
+            buf_append_byte(scratch, (uint8_t)*at);
         at += escaped ? 4 : 1;
     }
     return slice_from_buf(scratch);
 }
 
-static bool holds(const cJSON *range, struct slice key) {
-    struct buf scratch = {0};
-    bool inside = slice_compare(bound_of(range, "start", &scratch), key) <= 0 &&
-                  (slice_compare(key, bound_of(range, "end", &scratch)) < 0 || scratch.len == 0);
+static bool holds_a_key(const cJSON *range, const struct ranges_options *options) {
+    struct buf bytes = {0}, scratch = {0};
+    bool inside = false;
+    for (size_t i = 0; !inside && i < options->keys.count; i++, buf_clear(&bytes)) {
+        struct slice key = slice_from_text(options->keys.items[i].text);
+        if (options->hex && kv_parse_hex(key, &bytes)) key = slice_from_buf(&bytes);
+        inside = slice_compare(bound_of(range, "start", &scratch), key) <= 0 &&
+                 (slice_compare(key, bound_of(range, "end", &scratch)) < 0 || scratch.len == 0);
+    }
+    buf_done(&bytes);
     buf_done(&scratch);
     return inside;
 }
@@ -126,8 +131,7 @@ static bool holds(const cJSON *range, struct slice key) {
 static bool is_wanted(const struct listing *listing, const cJSON *range) {
     const cJSON *node;
     bool only_problems = listing->options.problems || listing->table == &check_table;
-    const char *key = listing->options.key;
-    if (key && key[0] && !holds(range, slice_from_text(key))) return false;
+    if (listing->options.keys.count && !holds_a_key(range, &listing->options)) return false;
     if (only_problems && !weight_of(range, BY_PROBLEM)) return false;
     if (listing->table == &hot_table && !weight_of(range, BY_LOAD)) return false;
     if (listing->leader && admin_number(range, "leader_node") != listing->leader) return false;
@@ -155,9 +159,8 @@ static bool read_pages(struct listing *listing) {
     while (admin_ask(&listing->asker, &request)) {
         take_page(listing, admin_item(listing->asker.json, "ranges"));
         buf_clear(&next);
-        for (const char *hex = admin_text(listing->asker.json, "next"); hex[0] && hex[1]; hex += 2)
-            buf_append_byte(&next, hex_byte(hex));
-        if (next.len == 0) break;
+        struct slice hex = slice_from_text(admin_text(listing->asker.json, "next"));
+        if (hex.len == 0 || !kv_parse_hex(hex, &next)) break;
         request.start = slice_from_buf(&next);
     }
     buf_done(&next);
@@ -252,6 +255,12 @@ static int list_all(struct listing *listing) {
     while (listing->order < ORDERS && strcmp(options->sort, orders[listing->order]) != 0)
         listing->order++;
     ASSERT(listing->order < ORDERS);
+    for (size_t i = 0; options->hex && i < options->keys.count; i++) {
+        const char *key = options->keys.items[i].text;
+        if (strlen(key) % 2 == 0 && !key[strspn(key, "0123456789abcdefABCDEF")]) continue;
+        common_complain_text(list_table.command, "with --hex, --key must be pairs of 0-9 and a-f");
+        return CMD_USAGE;
+    }
     if (!admin_find_node(&listing->asker, options->node, &listing->node) ||
         !admin_find_node(&listing->asker, options->leader, &listing->leader))
         return CMD_FAILED;

@@ -59,6 +59,17 @@ class Tables(unittest.TestCase):
             self.assertEqual([one["id"] for one in found], [wanted], key)
         self.assertEqual(len(table(text("ranges", "--key", "b"))), 2)
 
+    def test_a_key_may_be_empty_or_hexadecimal(self):
+        ranges = [one["id"] for one in c.admin("ranges")["ranges"]]
+        for options, wanted in ((["--key", ""], ranges[:1]),
+                                (["--hex", "--key", "010a1b5b324a00"], ranges[1:2]),
+                                (["--hex", "--key=ff", "--key=00"], [ranges[0], ranges[-2]])):
+            self.assertEqual([one["id"] for one in c.admin("ranges", *options)["ranges"]], wanted)
+        code, _, err = cluster.run(["admin", "ranges", "--hex", "--key", "xy",
+                                    "--placement", c.placement_address])
+        self.assertEqual(code, 2, err)
+        self.assertIn("pairs of 0-9 and a-f", err)
+
     def test_range_show_has_the_whole_bounds(self):
         [one] = c.admin("ranges", "--key", LONG + "/1")["ranges"]
         self.assertIn(f'["{LONG}/1", "{LONG}/2")', text("range", "show", "--range", one["id"]))
