@@ -15,6 +15,7 @@
 
 #include <inttypes.h>
 
+#include "base/config/quantity.h"
 #include "base/table.h"
 #include "placement/driver.h"
 #include "placement/report/admin_ranges.h"
@@ -210,9 +211,14 @@ void placement_answer_settings(struct placement_driver *driver, struct slice onl
             json_add_null(object, "value");
         json_add_text(object, "default", row.fallback);
         json_add_text(object, "help", row.help);
-        buf_printf(answer->lines, "%-17s %.*s%s%s  %s\n", row.key, (int)row.value.len,
-                   (const char *)row.value.data, row.value.len ? "" : row.fallback,
-                   row.value.len ? "" : " (default)", row.help);
+        buf_printf(answer->lines, "%-17s ", row.key);
+        if (!row.value.len && strcmp(row.key, "paused") == 0)
+            placement_schedulers_print(driver->config.settings.paused, answer->lines);
+        else if (!row.value.len && strcmp(row.key, "replace-after") == 0)
+            quantity_append_ms(answer->lines, driver->config.settings.replace_after_ms);
+        else
+            buf_append(answer->lines, row.value.len ? row.value : slice_from_text(row.fallback));
+        buf_printf(answer->lines, "%s  %s\n", row.value.len ? "" : " (default)", row.help);
     }
 }
 

@@ -40,6 +40,10 @@ bool rpc_connect_was_too_slow(struct slice status_text) {
     return false;
 }
 
+bool rpc_connect_was_refused(struct slice status_text) {
+    return find(status_text, "Connection refused") != NULL;
+}
+
 /* "failed to connect to all addresses; last error: ..." ends with what the system said, or with
  * several parts about a handshake. */
 static struct slice cause_in(struct slice text) {

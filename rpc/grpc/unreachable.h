@@ -5,7 +5,7 @@
 
 #include "base/slice.h"
 
-#define RPC_NO_ANSWER "Deadline Exceeded" /* as the core says it */
+#define RPC_NO_ANSWER "Deadline Exceeded"              /* as the core says it */
 #define RPC_NO_RANGE_MAP "no range map from placement" /* so begins a router that has none */
 
 struct rpc_dialled {
@@ -17,6 +17,7 @@ struct rpc_dialled {
 bool rpc_is_unreachable(struct slice status_text);
 /* That is no refusal: the attempt has run out of time, and a machine may be busy. */
 bool rpc_connect_was_too_slow(struct slice status_text);
+bool rpc_connect_was_refused(struct slice status_text); /* also once it is explained */
 /* The question that its cause suggests, a static text. NULL: nobody may be there. */
 const char *rpc_unreachable_hint(struct slice status_text);
 /* Appends "no connection to ADDRESS: CAUSE; QUESTION?", or "no answer from ...". */

@@ -3,12 +3,14 @@
 
 #include "base/address.h"
 #include "base/memory.h"
+#include "rpc/grpc/unreachable.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_client_internal.h"
 #include "rpc/security/tls/tls.h"
 
 #define TIMEOUT_MS_DEFAULT 1000u
 #define BACKOFF_MS_MAX_DEFAULT 500u
+#define STRANGER "a placement of another cluster answers at this address"
 
 /* ---- members ---- */
 
@@ -80,6 +82,7 @@ struct placement_call {
     uint32_t tried;  /* members */
     uint32_t asked;  /* the last of them */
     struct buf told; /* by a member that was not the one to ask: better than no answer at the end */
+    struct buf failure; /* of a member that may be alive: tells more than a refused connection */
     placement_answer_fn *answer;
     void (*freed)(void *ctx);
     void *ctx;
@@ -90,6 +93,7 @@ static void call_member(struct placement_call *call);
 static void call_done(struct placement_call *call) {
     buf_done(&call->request);
     buf_done(&call->told);
+    buf_done(&call->failure);
     memory_free(call);
 }
 
@@ -120,10 +124,7 @@ static enum placement_verdict hear(struct placement_call *call, const struct rpc
     return verdict;
 }
 
-static void on_response(void *ctx, const struct rpc_status *rpc_status, struct slice response) {
-    static const char stranger_text[] = "a placement of another cluster answers at this address";
-    const struct rpc_status stranger = {.code = RPC_UNAVAILABLE,
-                                        .text = slice_from_text(stranger_text)};
+static void on_response(void *ctx, const struct rpc_status *outcome, struct slice response) {
     struct placement_call *call = ctx;
     struct placement_client *client = call->client;
     if (client->closing) {
@@ -131,14 +132,16 @@ static void on_response(void *ctx, const struct rpc_status *rpc_status, struct s
         call_done(call);
         return;
     }
-    if (rpc_status->code == RPC_OK &&
-        !placement_client_hear_response(client, call->asked, response))
-        rpc_status = &stranger;
+    struct rpc_status status = *outcome;
+    if (status.code == RPC_OK && !placement_client_hear_response(client, call->asked, response))
+        status = (struct rpc_status){.code = RPC_UNAVAILABLE, .text = SLICE_LITERAL(STRANGER)};
     client->roster.calls[call->asked]--;
-    bool answered = rpc_status->code == RPC_OK;
+    bool answered = status.code == RPC_OK;
     if (answered) client->cursor.failed_us[call->asked] = 0;
     bool last = call->tried >= placement_client_choices(client);
-    if (hear(call, rpc_status, response, last) == PLACEMENT_DONE) {
+    if (!answered && !rpc_connect_was_refused(status.text)) buf_assign(&call->failure, status.text);
+    if (!answered && call->failure.len > 0) status.text = slice_from_buf(&call->failure);
+    if (hear(call, &status, response, last) == PLACEMENT_DONE) {
         call_done(call);
         return;
     }

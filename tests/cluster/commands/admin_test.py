@@ -2,6 +2,7 @@
 """What an operator asks: the status as text and as JSON, and a leader moved from node to node."""
 
 import json
+import socket
 import sys
 import time
 import unittest
@@ -184,6 +185,23 @@ class Admin(unittest.TestCase):
         code, _, err = run(["admin", "status", "--placement", address, "--timeout-ms", 1000])
         self.assertEqual(code, 1)
         self.assertIn(address, err)
+
+    def test_error_names_the_silent_member_rather_than_the_dead_one(self):
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            silent = f"127.0.0.1:{listener.getsockname()[1]}"
+            members = f"{silent},127.0.0.1:{cluster.free_port()}"
+            for command in ("status", "nodes"):
+                code, _, err = run(["admin", command, "--placement", members, "--timeout-ms", 2000])
+                self.assertEqual(code, 1)
+                self.assertNotIn("Connection refused", err)
+                self.assertIn("no answer from", err)
+
+    def test_settings_show_the_values_in_force(self):
+        out = admin("settings", "get")[1]
+        self.assertRegex(out, r"(?m)^replace-after +10m \(default\)")
+        self.assertRegex(out, r"(?m)^paused +[a-z,-]+ \(default\)")
+        [setting] = c.admin("settings", "get", "replace-after")["settings"]
+        self.assertEqual((setting["value"], setting["default"]), (None, "as --replace-after says"))
 
 
 def main():
