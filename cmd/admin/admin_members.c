@@ -123,9 +123,8 @@ static void wait_answer(struct members_command *command) {
 
 /* False: the time is over. */
 static bool pause_ends_in_time(struct members_command *command) {
-    static const bool never = false;
     if (rpc_loop_now_us(command->loop) + PAUSE_US >= command->deadline_us) return false;
-    (void)rpc_loop_run_until(command->loop, &never, PAUSE_US);
+    admin_pause(command->loop, PAUSE_US);
     return true;
 }
 

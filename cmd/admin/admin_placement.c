@@ -28,8 +28,7 @@ struct ask_options {
 #define OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
     ADMIN_OPTION(struct ask_options, name, kind, field, fallback, unit, minimum, maximum, help)
 #define SHARED                                                                \
-    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0,                      \
-           "print one line of JSON instead of text"),                         \
+    ADMIN_JSON(struct ask_options),                                           \
         OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000, \
                "how long to wait for each answer from placement"),            \
         ADMIN_PLACEMENT(struct ask_options), COMMON_OPTIONS(struct ask_options)

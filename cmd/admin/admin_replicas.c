@@ -164,9 +164,8 @@ static uint64_t time_left_us(const struct session *session) {
 }
 
 static void pause_for(struct session *session, uint64_t pause_us) {
-    static const bool never = false;
     uint64_t left_us = time_left_us(session);
-    (void)rpc_loop_run_until(session->asker.loop, &never, pause_us < left_us ? pause_us : left_us);
+    admin_pause(session->asker.loop, pause_us < left_us ? pause_us : left_us);
 }
 
 /* Longer each time, until a step succeeds. */

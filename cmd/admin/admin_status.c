@@ -12,7 +12,7 @@
  * other_protocol: [text] names the processes that speak another internal protocol.
  *
  * With --node placement is not asked: each node says what it knows (admin_status_node.c). */
-#include <stdio.h>
+#include <inttypes.h>
 
 #include "base/address.h"
 #include "base/memory.h"
@@ -150,16 +150,15 @@ static void ask_nodes(struct status_command *command) {
     }
     /* The calls' deadlines end the wait. */
     (void)rpc_loop_run_until(command->loop, &command->all_answered, 2 * timeout_us + 1000000);
-    for (uint32_t i = 0; i < command->count; i++)
-        if (command->nodes[i].bare_cluster_id) probe_protocol(&command->nodes[i]);
-}
-
-static void add_answer(const struct asked *asked) {
-    json_add_bool(asked->json, "answers", asked->ok);
-    if (asked->problem.len > 0)
-        json_add_escaped(asked->json, "problem", slice_from_buf(&asked->problem));
-    else
-        json_add_null(asked->json, "problem");
+    for (uint32_t i = 0; i < command->count; i++) {
+        struct asked *asked = &command->nodes[i];
+        if (asked->bare_cluster_id) probe_protocol(asked);
+        json_add_bool(asked->json, "answers", asked->ok);
+        if (asked->problem.len > 0)
+            json_add_escaped(asked->json, "problem", slice_from_buf(&asked->problem));
+        else
+            json_add_null(asked->json, "problem");
+    }
 }
 
 /* ---- with placement ---- */
@@ -265,10 +264,6 @@ static bool ask_placement(struct status_command *command) {
     return command->json != NULL;
 }
 
-static bool is_true(const cJSON *object, const char *name) {
-    return cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(object, name));
-}
-
 static void print_with_answers(struct status_command *command) {
     struct buf out = {0};
     buf_append(&out, slice_from_buf(&command->text));
@@ -276,13 +271,12 @@ static void print_with_answers(struct status_command *command) {
     uint32_t answering = 0;
     for (uint32_t i = 0; i < command->count; i++) {
         const struct asked *asked = &command->nodes[i];
-        const cJSON *id = cJSON_GetObjectItemCaseSensitive(asked->json, "id");
         if (asked->ok && asked->problem.len == 0)
             answering++;
         else
-            buf_printf(&out, "node %.0f at %s DOES NOT SERVE: %.*s\n",
-                       cJSON_IsNumber(id) ? id->valuedouble : 0, asked->address,
-                       (int)asked->problem.len, (const char *)asked->problem.data);
+            buf_printf(&out, "node %" PRIu64 " at %s DOES NOT SERVE: %.*s\n",
+                       admin_number(asked->json, "id"), asked->address, (int)asked->problem.len,
+                       (const char *)asked->problem.data);
     }
     buf_printf(&out, "%u of %u nodes are serving\n", answering, command->count);
     admin_print_wrapped(&out);
@@ -290,11 +284,8 @@ static void print_with_answers(struct status_command *command) {
 }
 
 static void print_json(struct status_command *command) {
-    struct buf out = {0};
-    json_print_take(&out, command->json);
+    common_print_json_take(command->json);
     command->json = NULL;
-    printf("%.*s\n", (int)out.len, (const char *)out.data);
-    buf_done(&out);
 }
 
 static void run_cluster(struct status_command *command, struct admin_last_look *last) {
@@ -304,15 +295,13 @@ static void run_cluster(struct status_command *command, struct admin_last_look *
         return;
     }
     cJSON *node;
-    cJSON_ArrayForEach(node, cJSON_GetObjectItemCaseSensitive(command->json, "nodes")) {
-        const cJSON *address = cJSON_GetObjectItemCaseSensitive(node, "address");
-        if (cJSON_IsString(address))
-            add_asked(command, slice_from_text(address->valuestring), node);
+    cJSON_ArrayForEach(node, admin_item(command->json, "nodes")) {
+        const char *address = cJSON_GetStringValue(admin_item(node, "address"));
+        if (address) add_asked(command, slice_from_text(address), node);
     }
     ask_nodes(command);
     for (uint32_t i = 0; i < command->count; i++) {
         const struct asked *asked = &command->nodes[i];
-        add_answer(asked);
         json_add_text(asked->json, "wanted_state", admin_text(asked->json, "state"));
         cJSON_DeleteItemFromObjectCaseSensitive(asked->json, "state");
         if (asked->state)
@@ -320,8 +309,9 @@ static void run_cluster(struct status_command *command, struct admin_last_look *
         else
             json_add_null(asked->json, "state");
         json_add_bool(asked->json, "healthy",
-                      is_true(asked->json, "alive") && !is_true(asked->json, "set_back") &&
-                          asked->ok && asked->problem.len == 0);
+                      cJSON_IsTrue(admin_item(asked->json, "alive")) &&
+                          !cJSON_IsTrue(admin_item(asked->json, "set_back")) && asked->ok &&
+                          asked->problem.len == 0);
     }
     struct buf verdict = {0};
     admin_security_report(command->loop, ASK_TIMEOUT_US_MAX, command->json, &verdict);
@@ -349,7 +339,6 @@ static void run_nodes(struct status_command *command) {
     ask_nodes(command);
     for (uint32_t i = 0; i < command->count; i++) {
         const struct asked *asked = &command->nodes[i];
-        add_answer(asked);
         if (!asked->ok) command->exit_code = CMD_FAILED;
         if (command->options.json) continue;
         if (asked->ok)
