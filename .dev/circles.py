@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Fails when more than three files of a static library call each other in a circle.
 
-    circles.py LIBRARY [PREFIX]     files whose names begin with PREFIX are left out
+    circles.py LIBRARY
 
 A file is named as meson names its object: service/members.c is service_members.c.
 """
@@ -45,17 +45,16 @@ def reached_from(file: File, calls: Calls) -> set[File]:
     reached: set[File] = set()
     open_files = [file]
     while open_files:
-        new = calls.get(open_files.pop(), set()) - reached
+        new = calls[open_files.pop()] - reached
         reached |= new
         open_files += new
     return reached
 
 
 def main() -> int:
-    calls = {file: called for file, called in read_calls(sys.argv[1]).items()
-             if not file.name.startswith(tuple(sys.argv[2:]))}
+    calls = read_calls(sys.argv[1])
     reach = {file: reached_from(file, calls) for file in calls}
-    circles = {frozenset(other for other in reach[file] if file in reach.get(other, ()))
+    circles = {frozenset(other for other in reach[file] if file in reach[other])
                for file in calls}
     large = [circle for circle in circles if len(circle) > FILES_MAX]
     for circle in large:

@@ -4,6 +4,7 @@
 command_help() {
     cat <<'TEXT'
 ./dev demo [--seconds N] [--nodes 3] [--ranges 16] [--grow] [--kill-leader] [--keep] [--secure]
+           [--data-dir DIR]
 ./dev demo --workload bank|counterparties [the same options]
 ./dev demo --story [--nodes 5] [--rate 300]
 
