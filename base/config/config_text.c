@@ -114,7 +114,7 @@ const char *config_text_path(const char *text, struct buf *out) {
         if (skipped > 0)
             log_warn("path_not_expanded",
                      "path=./%s meaning=\"it exists in the working directory, so it is used\" "
-                     "way_out=\"move it, or write ./ before it\"",
+                     "way_out=\"move it away, or begin the path with ./\"",
                      text);
         buf_printf(out, "%s%s", skipped > 0 ? "./" : "", text);
         return NULL;

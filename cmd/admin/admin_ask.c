@@ -38,10 +38,8 @@ static void answered(void *ctx, enum status status, struct slice text, struct sl
     asker->json = status ? NULL : cJSON_ParseWithLength((const char *)json.data, json.len);
     if (status || asker->json) return;
     asker->status = STATUS_CORRUPTION;
-    buf_assign(
-        &asker->text,
-        SLICE_LITERAL(
-            "placement's answer is not JSON; check that its version matches this program's"));
+    buf_assign(&asker->text,
+               SLICE_LITERAL("placement's answer is not JSON; is it from another version?"));
 }
 
 static void ask_members(struct admin_asker *asker, const struct placement_admin_request *request) {

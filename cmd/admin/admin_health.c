@@ -96,7 +96,7 @@ static void judge_counts(struct verdict *verdict, const cJSON *status) {
          "start the nodes of their replicas: `flotilla admin ranges --problems`"},
         {"ranges_under_replicated", "ranges are under-replicated",
          "start or add nodes, or wait for repair: `flotilla admin ranges --problems`"},
-        {"problems_total", "problems hold placement up",
+        {"problems_total", "problems are blocking placement",
          "see the PROBLEM lines of `flotilla admin status`"},
         {"clock_ahead_ms", "ms is how far placement's clock is ahead",
          "correct the clock of the leading member's machine"},

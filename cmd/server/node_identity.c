@@ -17,7 +17,7 @@ static enum status check_empty(struct storage_engine *engine, struct buf *error)
         storage_iterator_seek_first(iterator);
         if (storage_iterator_valid(iterator)) {
             buf_printf(error, "the data directory holds data but no node's identity, so it is not "
-                              "a node's; choose another --data-dir");
+                              "a node's; give the node a directory of its own");
             status = STATUS_MISMATCH;
         } else {
             status = storage_iterator_status(iterator);

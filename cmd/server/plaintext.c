@@ -10,7 +10,7 @@
 
 static void warn(const struct plaintext_server *server) {
     const struct security_options *options = server->options;
-    log_warn("insecure", "listen=%s tls=%s meaning=\"whoever reaches this port may do everything\"",
+    log_warn("insecure", "listen=%s tls=%s meaning=\"anyone who can connect has full access\"",
              server->listen, options->certs_dir[0] ? options->tls_mode : "off");
 }
 
@@ -40,8 +40,8 @@ static enum cluster_age await_age(const char *placement) {
     enum cluster_age age = cluster_age_ask(placement, 0, &why);
     while (age == CLUSTER_AGE_UNANSWERED && !signals_pending()) {
         log_warn("placement_waiting",
-                 "what=cluster_age members=%s reason=\"%.*s\" hint=\"only a cluster from before "
-                 "TLS listens beyond loopback without --certs-dir or --insecure\"",
+                 "what=cluster_age members=%s reason=\"%.*s\" hint=\"only a cluster that predates "
+                 "TLS may listen beyond loopback without --certs-dir or --insecure\"",
                  placement, (int)why.len, (const char *)why.data);
         age = cluster_age_ask(placement, WAITING_LOG_PAUSE_US, &why);
     }

@@ -323,7 +323,7 @@ static void begin_one(struct plan_round *round, enum plan_scheduler scheduler,
     if (found->leads || !moves)
         operator_.steps[operator_.step_count++] = (struct plan_step){PLAN_STEP_LEAD, to_id, 0};
     (void)snprintf(operator_.reason, sizeof(operator_.reason),
-                   "%s: node %" PRIu64 " is %+.0f%% from its share, node %" PRIu64 " %+.0f%%",
+                   "%s: node %" PRIu64 " is %+.0f%% off target, node %" PRIu64 " is %+.0f%%",
                    measure_names[measure], view->nodes[from].node_id,
                    100 * distance(round, measure, from), to_id,
                    100 * distance(round, measure, found->to));

@@ -28,12 +28,12 @@ static bool relieve(struct plan_round *round, uint32_t node) {
     uint32_t to = plan_target(round, largest, node, &obstacles);
     if (to != PLAN_NOWHERE)
         return plan_move(round, PLAN_BALANCE_REPLICAS, largest, to, node,
-                         "the disk of node %" PRIu64 " is above 95%%", view->nodes[node].node_id);
+                         "node %" PRIu64 " is over 95%% full", view->nodes[node].node_id);
     if (!obstacles.busy) {
         char why[PLAN_REASON_BYTES_MAX];
         plan_obstacles_print(&obstacles, why);
         plan_problem(round->planner, view->nodes[node].node_id, view->ranges[largest].range_id,
-                     "the disk is above 95%%, and nothing can leave it: %s", why);
+                     "its disk is over 95%% full, and no replica can move: %s", why);
     }
     return false;
 }

@@ -13,7 +13,7 @@ static void move_leader(struct plan_round *round, uint32_t range) {
     const struct plan_range *row = &round->view->ranges[range];
     const struct plan_node *node = &round->view->nodes[row->leader];
     uint32_t to = plan_heir(round, range);
-    (void)plan_transfer(round, PLAN_DRAIN, range, to, "node %" PRIu64 " is %s", node->node_id,
+    (void)plan_transfer(round, PLAN_DRAIN, range, to, "node %" PRIu64 " is being %s", node->node_id,
                         node->state == PLAN_NODE_DRAINING ? "drained" : "removed");
 }
 
@@ -30,11 +30,12 @@ static void move_replica(struct plan_round *round, uint32_t range, uint32_t from
     const struct plan_wish wish = {.range = range, .from = from, .crowded = true};
     uint32_t to = plan_target_for(round, &wish, &obstacles);
     if (to != PLAN_NOWHERE) {
-        (void)plan_move(round, PLAN_DRAIN, range, to, from, "node %" PRIu64 " is removed", node_id);
+        (void)plan_move(round, PLAN_DRAIN, range, to, from, "node %" PRIu64 " is being removed",
+                        node_id);
     } else if (!obstacles.busy) {
         char why[PLAN_REASON_BYTES_MAX];
         plan_obstacles_print(&obstacles, why);
-        plan_problem(round->planner, node_id, row->range_id, "cannot leave: %s", why);
+        plan_problem(round->planner, node_id, row->range_id, "cannot leave this node: %s", why);
     }
 }
 
@@ -55,7 +56,7 @@ static void drain_range(struct plan_round *round, uint32_t range) {
     }
     if (row->leader != PLAN_NOWHERE && view->nodes[row->leader].state == PLAN_NODE_DRAINING)
         plan_problem(round->planner, view->nodes[row->leader].node_id, row->range_id,
-                     "cannot move its leader: no other replica answers on a node that may lead");
+                     "cannot move its leader: no other live replica is allowed to lead");
     for (uint32_t i = 0; i < row->replica_count; i++) {
         uint32_t node = row->replicas[i].node;
         if (!plan_node_answers(round, node)) continue;
@@ -90,7 +91,7 @@ static void warn_of_pause(struct plan_round *round, uint32_t node) {
     if (row->state == PLAN_NODE_UP || !plan_paused(round, scheduler)) return;
     if (has[row->state == PLAN_NODE_DRAINING ? PLAN_MEASURE_LEADERS : PLAN_MEASURE_REPLICAS] > 0)
         plan_problem(round->planner, row->node_id, 0,
-                     "its scheduler is paused: `flotilla admin schedulers resume %s`",
+                     "blocked by a paused scheduler: run `flotilla admin schedulers resume %s`",
                      plan_scheduler_name(scheduler));
 }
 

@@ -24,7 +24,7 @@ static void lead_apart(struct plan_round *round, uint32_t range) {
     }
     if (best != PLAN_NOWHERE) /* beyond the limits: in a later round */
         (void)plan_transfer(round, PLAN_HOT, range, best,
-                            "it has a hot key, and node %" PRIu64 " leads another",
+                            "it has a hot key, and node %" PRIu64 " leads another hot range",
                             round->view->nodes[row->leader].node_id);
 }
 

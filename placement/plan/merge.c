@@ -91,19 +91,19 @@ const char *plan_merge_align(const struct plan_view *view, uint32_t left,
         if (replica->role != PLAN_VOTER || replica->node == PLAN_NOWHERE ||
             !view->nodes[replica->node].alive ||
             view->nodes[replica->node].state == PLAN_NODE_REMOVING)
-            return "a replica of one of them is silent or moving: `flotilla admin ranges`";
+            return "a replica of one of them is silent or moving: see `flotilla admin ranges`";
     }
     uint32_t moves = 0;
     for (uint32_t i = 0; i < a->replica_count; i++)
         moves += !plan_replica_at(b, a->replicas[i].node);
     if (moves == 0) return NULL;
-    if (a->rule != b->rule) return "they have different rules: `flotilla admin rules get`";
+    if (a->rule != b->rule) return "they have different rules: see `flotilla admin rules get`";
     if (moves + 2 > PLAN_STEPS_MAX) return "too many replicas would have to move: move some first";
     if (b->leader == PLAN_NOWHERE) return "the right-hand range has no known leader: try again";
     operator_->step_count = 0;
     add_moves(view, a, b, operator_);
     if (!keeps_isolation(view, a, operator_))
-        return "replicas of the right-hand range share a place: move them apart first";
+        return "replicas of the right-hand range share a location: move them apart first";
     operator_->steps[operator_->step_count++] =
         (struct plan_step){.kind = PLAN_STEP_LEAD, .to = view->nodes[b->leader].node_id};
     operator_->steps[operator_->step_count++] = (struct plan_step){.kind = PLAN_STEP_MERGE};

@@ -74,7 +74,7 @@ static bool judge(struct planner *planner, const struct plan_view *view, struct 
     char why[PLAN_REASON_BYTES_MAX] = "";
     if (entry->range == PLAN_NOWHERE) {
         if (!view->complete) return false;
-        plan_operators_end(planner, entry, PLAN_POINTLESS, "the range is gone");
+        plan_operators_end(planner, entry, PLAN_POINTLESS, "the range no longer exists");
         return true;
     }
     enum plan_verdict verdict;
@@ -98,7 +98,7 @@ static bool judge(struct planner *planner, const struct plan_view *view, struct 
     }
     if (view->now_ms - operator_->began_ms < view->settings.operator_ms) return false;
     (void)snprintf(why, sizeof(why),
-                   "step %" PRIu32 " of %" PRIu32 " was not reached in %" PRIu64 " s",
+                   "step %" PRIu32 " of %" PRIu32 " did not finish in %" PRIu64 " s",
                    operator_->at + 1, operator_->step_count, view->settings.operator_ms / 1000);
     plan_operators_end(planner, entry, PLAN_LATE, why);
     return true;

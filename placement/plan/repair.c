@@ -45,7 +45,7 @@ static void replace(struct plan_round *round, uint32_t range, uint32_t lost) {
     char why[PLAN_REASON_BYTES_MAX];
     plan_obstacles_print(&obstacles, why);
     plan_problem(round->planner, node_id, row->range_id,
-                 "its replica on lost node %" PRIu64 " has no new place: %s", node_id, why);
+                 "cannot replace its replica on lost node %" PRIu64 ": %s", node_id, why);
 }
 
 static void add(struct plan_round *round, uint32_t range, uint32_t voters, uint32_t wanted) {
@@ -53,15 +53,14 @@ static void add(struct plan_round *round, uint32_t range, uint32_t voters, uint3
     uint32_t to = plan_target(round, range, PLAN_NOWHERE, &obstacles);
     if (to != PLAN_NOWHERE) {
         (void)plan_move(round, PLAN_REPAIR, range, to, PLAN_NOWHERE,
-                        "%" PRIu32 " replicas of %" PRIu32, voters, wanted);
+                        "it has only %" PRIu32 " of %" PRIu32 " replicas", voters, wanted);
         return;
     }
     if (obstacles.busy) return;
     char why[PLAN_REASON_BYTES_MAX];
     plan_obstacles_print(&obstacles, why);
     plan_problem(round->planner, 0, round->view->ranges[range].range_id,
-                 "%" PRIu32 " replicas of %" PRIu32 ", and no place for another: %s", voters,
-                 wanted, why);
+                 "has only %" PRIu32 " of %" PRIu32 " replicas: %s", voters, wanted, why);
 }
 
 /* The replica that a range misses least: a lost one, else where it is isolated worst, and of those
@@ -93,7 +92,7 @@ static void remove_surplus(struct plan_round *round, uint32_t range, uint32_t vo
     uint32_t live = plan_live_voters(round, range) - plan_node_answers(round, from);
     if (live <= (voters - 1) / 2) return;
     (void)plan_move(round, PLAN_REPAIR, range, PLAN_NOWHERE, from,
-                    "%" PRIu32 " replicas, %" PRIu32 " are enough", voters, wanted);
+                    "it has %" PRIu32 " replicas and needs %" PRIu32, voters, wanted);
 }
 
 /* A learner that is left over, PLAN_NOWHERE: none. */
@@ -120,7 +119,7 @@ static void repair_range(struct plan_round *round, uint32_t range, bool urgent) 
     if (urgent && live <= voters / 2)
         plan_problem(round->planner, lost_id, row->range_id,
                      "is unavailable: %" PRIu32 " of %" PRIu32
-                     " voters answer, no majority; start the nodes of the others, or see `flotilla "
+                     " voters answer, no majority; start the missing nodes, or see `flotilla "
                      "admin unsafe-recover --help`",
                      live, voters);
     if (live <= voters / 2 || urgent != (live == voters / 2 + 1)) return;

@@ -49,7 +49,7 @@ bool plan_range_free_if_urgent(struct plan_round *round, uint32_t range, uint64_
     const struct plan_resting *resting =
         plan_memory_resting(&round->planner->memory, range_id, round->view->now_ms);
     if (!resting || !resting->urgent) return true;
-    plan_problem(round->planner, node_id, range_id, "is retried after a pause of %" PRIu64 " s: %s",
+    plan_problem(round->planner, node_id, range_id, "will be retried after %" PRIu64 " s: %s",
                  (uint64_t)resting->rest_ms / 1000, resting->why);
     return false;
 }

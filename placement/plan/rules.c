@@ -99,7 +99,7 @@ static bool move_apart(struct plan_round *round, uint32_t range, uint32_t least)
         return false;
     }
     (void)plan_move(round, PLAN_RULES, range, to, worst,
-                    "node %" PRIu64 " shares a place with another replica",
+                    "node %" PRIu64 " shares a location with another replica",
                     round->view->nodes[worst].node_id);
     return true;
 }

@@ -46,11 +46,11 @@ static enum plan_verdict judge_move(const struct plan_view *view,
     if (step->to && to == PLAN_NOWHERE) return pointless(why, "node %" PRIu64 " is gone", step->to);
     if (!step->to || votes) return PLAN_STEP_UNDER_WAY;
     if (step->from && !leaves)
-        return pointless(why, "node %" PRIu64 " has no replica any more", step->from);
+        return pointless(why, "node %" PRIu64 " no longer has a replica", step->from);
     const struct plan_node *target = &view->nodes[to];
     if (operator_->scheduler == PLAN_BY_HAND) return PLAN_STEP_UNDER_WAY;
     if (!target->alive || target->unfit)
-        return pointless(why, "node %" PRIu64 " does not answer any more", step->to);
+        return pointless(why, "node %" PRIu64 " has stopped answering", step->to);
     if (target->state == PLAN_NODE_REMOVING)
         return pointless(why, "node %" PRIu64 " is being removed", step->to);
     if (operator_->scheduler == PLAN_REPAIR && leaves && view->nodes[from].alive &&
@@ -68,11 +68,11 @@ static enum plan_verdict judge_lead(const struct plan_view *view,
     if (view->ranges[range].leader == to) return PLAN_STEP_REACHED;
     const struct plan_replica *replica = plan_replica_at(&view->ranges[range], to);
     if (!replica || replica->role == PLAN_LEARNER)
-        return pointless(why, "node %" PRIu64 " has no voter", node_id);
+        return pointless(why, "node %" PRIu64 " has no voting replica", node_id);
     if (operator_->scheduler == PLAN_BY_HAND) return PLAN_STEP_UNDER_WAY;
     const struct plan_node *node = &view->nodes[to];
     if (!node->alive || node->unfit || node->state != PLAN_NODE_UP)
-        return pointless(why, "node %" PRIu64 " should not lead any more", node_id);
+        return pointless(why, "node %" PRIu64 " should no longer lead", node_id);
     return PLAN_STEP_UNDER_WAY;
 }
 
@@ -88,7 +88,7 @@ static enum plan_verdict judge_merge(const struct plan_view *view,
                                      char why[PLAN_REASON_BYTES_MAX]) {
     if (!lies_behind(view, range, operator_->neighbour_range_id)) return PLAN_STEP_REACHED;
     if (view->ranges[range].span_version > operator_->span_version)
-        return pointless(why, "the range was split or frozen meanwhile");
+        return pointless(why, "the range was split or frozen in the meantime");
     return PLAN_STEP_UNDER_WAY;
 }
 

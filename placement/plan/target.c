@@ -109,17 +109,17 @@ void plan_obstacles_print(const struct plan_obstacles *obstacles,
         uint32_t count;
         const char *what;
     } rows[] = {
-        {obstacles->crowded, "would put two replicas into one place"},
-        {obstacles->full, "have a disk above 85%"},
-        {obstacles->elsewhere, "are where the rule does not allow the range"},
-        {obstacles->away, "are down, slow, draining or being removed"},
+        {obstacles->crowded, "sharing a location with a replica"},
+        {obstacles->full, "over 85% full"},
+        {obstacles->elsewhere, "excluded by the rule"},
+        {obstacles->away, "down, slow, draining or being removed"},
     };
     size_t len = 0;
     text[0] = 0;
     for (uint32_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         if (rows[i].count == 0 || len >= PLAN_REASON_BYTES_MAX) continue;
         int written = snprintf(text + len, PLAN_REASON_BYTES_MAX - len, "%s%" PRIu32 " %s",
-                               len ? ", " : "of the other nodes ", rows[i].count, rows[i].what);
+                               len ? "; " : "no other node fits: ", rows[i].count, rows[i].what);
         len += written > 0 ? (size_t)written : 0;
     }
     if (len == 0) (void)snprintf(text, PLAN_REASON_BYTES_MAX, "there is no other node");

@@ -32,11 +32,11 @@ enum problem {
 };
 
 static const char *const problem_texts[] = {
-    [PROBLEM_LEADER_MISPLACED] = "the leader is outside of the place that its rule names",
-    [PROBLEM_OVER_REPLICATED] = "more voters than its rule wants",
-    [PROBLEM_REPLICA_MISPLACED] = "a replica is outside of the place that its rule names",
-    [PROBLEM_NOT_ISOLATED] = "replicas share a place that they need not share",
-    [PROBLEM_UNDER_REPLICATED] = "fewer live voters than its rule wants",
+    [PROBLEM_LEADER_MISPLACED] = "its leader is not where its rule requires",
+    [PROBLEM_OVER_REPLICATED] = "more voters than its rule requires",
+    [PROBLEM_REPLICA_MISPLACED] = "a replica is not where its rule requires",
+    [PROBLEM_NOT_ISOLATED] = "replicas share a location although they could be spread out",
+    [PROBLEM_UNDER_REPLICATED] = "fewer live voters than its rule requires",
     [PROBLEM_NO_LEADER] = "no leader is known",
     [PROBLEM_NO_QUORUM] = "no majority of its voters is alive",
     [PROBLEM_DAMAGED] = "its replicas differ, or one cannot be read",

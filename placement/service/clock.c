@@ -65,9 +65,9 @@ static void complain(struct placement_driver *driver) {
     driver->clock_refused = refused;
     if (refused)
         log_error("placement_clock_refused",
-                  "member=%" PRIu64 " ahead_ms=%" PRIu64 " confirmed=%d action=\"timestamps go on "
-                  "from where they were\" hint=\"set the clock right, or start placement with "
-                  "--trust-clock if it is\"",
+                  "member=%" PRIu64 " ahead_ms=%" PRIu64 " confirmed=%d action=\"timestamps ignore "
+                  "the jump\" hint=\"correct the clock; if it is right, start placement with "
+                  "--trust-clock\"",
                   driver->config.member_id, wall->refused_ms, wall->confirmed);
     else
         log_info("placement_clock_believed", "member=%" PRIu64, driver->config.member_id);

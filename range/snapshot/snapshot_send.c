@@ -176,7 +176,7 @@ static void tell_outrun(const struct range_replica *replica, uint64_t to_replica
     metric_add(&metric_range_snapshots_outrun_total, 1);
     log_warn("range_snapshot_outrun",
              "%s to_replica=%" PRIu64 " index=%" PRIu64
-             " hint=\"writes outrun the snapshot; it is sent anew: raise --snapshot-bytes-per-s\"",
+             " hint=\"writes outran the snapshot, so it restarts; raise --snapshot-bytes-per-s\"",
              replica->log_prefix, to_replica, index);
 }
 

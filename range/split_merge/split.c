@@ -128,7 +128,7 @@ static void tell_inseparable(struct range_replica *replica) {
     log_warn(
         "range_inseparable",
         "%s bytes=%" PRIu64
-        " hint=\"no split key was found that divides its bytes; keys that share a prefix up to the "
+        " hint=\"found no key at which its data can be divided; keys that share a prefix up to the "
         "second slash stay together; flotilla admin range split --key splits anywhere\"",
         replica->log_prefix, replica->figures.approximate_bytes);
 }

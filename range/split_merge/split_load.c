@@ -28,7 +28,7 @@ static void tell_no_cut(struct range_replica *replica, const struct buf *group) 
     else
         log_warn("range_load_moves",
                  "%s operations_per_s=%" PRIu64
-                 " keys=%s hint=\"the load moves along the keys, so a split would not divide it; "
+                 " keys=%s hint=\"the load sweeps over the keys, so a split would not divide it; "
                  "put a hash or a shard number in front of ascending keys\"",
                  replica->log_prefix, rate, log_key(slice_from_buf(group)));
 }

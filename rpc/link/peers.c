@@ -104,7 +104,7 @@ static const char *method_of(const struct rpc_peer *peer, enum rpc_channel_kind 
 
 static void log_protocol_error(const struct rpc_peer *peer, enum rpc_channel_kind kind) {
     log_error("rpc_node_protocol_error",
-              "peer=%" PRIu64 " method=%s action=\"the stream is closed\" hint=\"is the peer of "
+              "peer=%" PRIu64 " method=%s action=\"the stream is closed\" hint=\"does the peer run "
               "another version?\"",
               peer_id(peer), method_of(peer, kind));
 }

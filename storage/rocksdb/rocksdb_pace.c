@@ -144,8 +144,7 @@ void storage_rocksdb_pace_init(struct storage_rocksdb_pace *pace) {
 void storage_rocksdb_pace_start(struct storage_rocksdb *engine) {
     int error = pthread_create(&engine->pace.thread, NULL, run, engine);
     engine->pace.running = error == 0;
-    if (error)
-        log_warn("storage_not_paced", "errno=%d advice=\"raise the limit of threads\"", error);
+    if (error) log_warn("storage_not_paced", "errno=%d advice=\"raise the thread limit\"", error);
 }
 
 void storage_rocksdb_pace_stop(struct storage_rocksdb_pace *pace) {

@@ -158,8 +158,9 @@ static void describe_route(struct buf *out, const struct router_call *call,
     const struct range_descriptor *range = &route->descriptor;
     buf_printf(out, "range %" PRIu64, range->range_id);
     if (call->user.len > 0) return;
-    buf_printf(out, " [%s, %s)", log_bytes(slice_from_buf(&range->start)),
-               range->end.len > 0 ? log_bytes(slice_from_buf(&range->end)) : "end");
+    buf_printf(out, " [\"%s\", \"%s\")",
+               range->start.len ? log_bytes(slice_from_buf(&range->start)) : "",
+               range->end.len ? log_bytes(slice_from_buf(&range->end)) : "");
 }
 
 static void describe_nodes(struct buf *out, const struct range_descriptor *range) {

@@ -19,7 +19,7 @@ static bool check_bounds(struct router_call *call, const struct router_request *
                    request->start.len > request->end.len ? request->start.len : request->end.len,
                    TXN_BOUND_BYTES_MAX);
     } else if (request->end.len > 0 && slice_compare(request->start, request->end) >= 0) {
-        buf_printf(&error, "the scan ends at %s, which is not after its start %s",
+        buf_printf(&error, "the scan ends at \"%s\", which is not after its start \"%s\"",
                    log_bytes(request->end), log_bytes(request->start));
     }
     bool sound = error.len == 0;

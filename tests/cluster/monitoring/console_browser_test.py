@@ -153,7 +153,7 @@ class Console(unittest.TestCase):
             "admin", "node", "decommission", c.node_id(0), "--yes", "--placement", c.placement_address])
         self.addCleanup(removal.launch().kill)
         show("operators")
-        browser.wait_text("[aria-label='Operators in progress']", r"(?s)is removed.*Move from node \d to 4.*Step 1")
+        browser.wait_text("[aria-label='Operators in progress']", r"(?s)is being removed.*Move from node \d to 4.*Step 1")
         photograph("operators")
 
     def test_7_a_dead_node_is_named_with_the_way_out(self):

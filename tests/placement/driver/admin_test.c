@@ -205,7 +205,7 @@ Test(placement_admin, a_shared_zone_is_a_problem) {
     cr_expect(strstr(answer.json, "\"problem\":null"), "%s", answer.json);
     cr_assert_eq(set_node("3", "labels", "zone=a"), STATUS_OK);
     cr_assert_eq(want(PLACEMENT_ADMIN_RANGES, "", "", ""), STATUS_OK);
-    cr_expect(strstr(answer.json, "share a place"), "%s", answer.json);
+    cr_expect(strstr(answer.json, "share a location"), "%s", answer.json);
 }
 
 /* Six nodes in three zones: wherever a replica goes, it stays in its zone. */

@@ -334,7 +334,7 @@ Test(plan_balance, a_replica_needs_room_for_its_log_too) {
     cluster.nodes[2].state = PLAN_NODE_REMOVING;
     cluster.ranges[0].log_bytes = 500 * CLUSTER_MIB;
     cluster_round(&cluster);
-    cr_assert(cluster_says(&cluster, "above 85%"));
+    cr_assert(cluster_says(&cluster, "over 85% full"));
     cluster.ranges[0].log_bytes = 0;
     cr_assert_lt(cluster_settle(&cluster, 10), 10);
     cr_assert(cluster_has(&cluster, 1, 4));

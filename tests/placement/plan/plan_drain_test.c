@@ -125,7 +125,7 @@ Test(plan_drain, backs_off_only_after_its_own_failure) {
     refuse_operator_of_first_range(PLAN_DRAIN);
     cluster_round(&cluster);
     cr_assert_null(planner_operator(cluster.planner, 1));
-    cr_assert(cluster_says(&cluster, "pause of 60 s: not today"));
+    cr_assert(cluster_says(&cluster, "retried after 60 s: not today"));
 }
 
 /* A decommission shows the problems of its node only. */

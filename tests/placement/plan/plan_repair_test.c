@@ -263,7 +263,7 @@ Test(plan_repair, says_why_a_replica_has_no_new_place) {
     cluster_kill(&cluster, 1);
     cluster_node(&cluster, 1)->silent_ms = 600000;
     run_for(5);
-    cr_assert(cluster_says(&cluster, "disk above 85%"));
+    cr_assert(cluster_says(&cluster, "over 85% full"));
 }
 
 /* What is on its way to a node needs its room as well: two replicas do not both go where one fits.

@@ -33,11 +33,11 @@ Test(placement_admin_lists, a_range_shows_its_worst_problem) {
     cr_assert(RANGE_SAYS("\"nodes\":[2,3,1],\"roles\":[\"voter\"") &&
               RANGE_SAYS("\"leader_term\":1,") && RANGE_SAYS("\"leader_node\":1"));
     SET_RULE(.replicas = 3, .leader_in = TEXT("zone=b"));
-    cr_assert(RANGE_SAYS("the leader is outside"));
+    cr_assert(RANGE_SAYS("its leader is not where"));
     SET_RULE(.replicas = 1, .leader_in = TEXT("zone=b"));
     cr_assert(RANGE_SAYS("more voters"));
     SET_RULE(.replicas = 3, .replicas_in = TEXT("zone=a"));
-    cr_assert(RANGE_SAYS("a replica is outside"));
+    cr_assert(RANGE_SAYS("a replica is not where"));
     stop_node(2);
     cr_assert(RANGE_SAYS("fewer live voters"));
     placement_view_node(&driver->view, 3)->set_back = true;

@@ -360,7 +360,7 @@ Test(router, says_which_range_has_no_leader) {
     cr_assert_gt(fake.refreshes, refreshes, "but nodes that moved are");
     cr_assert(write.times == 1 && write.code == ROUTER_UNAVAILABLE);
     cr_assert_str_eq(write.text,
-                     "range 2 [g, p): no leader elected; replicas on nodes 1, 2, 3, 4, 5; "
+                     "range 2 [\"g\", \"p\"): no leader elected; replicas on nodes 1, 2, 3, 4, 5; "
                      "this attempt changed nothing; retry with the same request id");
     cr_assert(read.times == 1 && read.code == ROUTER_UNAVAILABLE);
     cr_assert_eq(write.at_us - began_us, 5 * FAKE_SECOND);
