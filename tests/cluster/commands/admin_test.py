@@ -24,8 +24,11 @@ class Admin(unittest.TestCase):
     def test_status_for_people_and_for_programs(self):
         code, out, err = admin("status")
         self.assertEqual(code, 0, err)
+        listed = admin("nodes")[1]
         for node in c.nodes:
-            self.assertIn(f"127.0.0.1:{node.port}", out)
+            address = f"127.0.0.1:{node.port}"
+            self.assertIn(node.name if c.secure else address, out)  # a certificate names its node
+            self.assertIn(address, listed)
         code, out, err = admin("status", "--json")
         self.assertEqual(code, 0, err)
         status = json.loads(out)
