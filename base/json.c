@@ -66,8 +66,7 @@ void json_add_text(cJSON *parent, const char *name, const char *text) {
 }
 
 static void add_buf_take(cJSON *parent, const char *name, struct buf *text) {
-    buf_append_byte(text, 0);
-    json_add_text(parent, name, (const char *)text->data);
+    json_add_text(parent, name, buf_text(text));
     buf_done(text);
 }
 

@@ -105,6 +105,12 @@ struct buf buf_from_slice(struct slice bytes) {
     return copy;
 }
 
+char *buf_text(struct buf *buf) {
+    buf_reserve(buf, 1);
+    buf->data[buf->len] = 0;
+    return (char *)buf->data;
+}
+
 bool buf_assign_prefix_end(struct buf *buf, struct slice prefix) {
     /* Trailing 0xff bytes have no successor of their length: the end is the shorter prefix plus
      * one. */

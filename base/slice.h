@@ -64,6 +64,8 @@ void buf_assign(struct buf *buf, struct slice bytes); /* replaces */
 void buf_printf(struct buf *buf, const char *format, ...)
     __attribute__((format(printf, 2, 3)));     /* appends text */
 struct buf buf_from_slice(struct slice bytes); /* copies */
+/* The contents with a NUL behind them, which `len` does not count. Valid until the buf changes. */
+char *buf_text(struct buf *buf);
 
 /* The length of the UTF-8 sequence at the beginning of `bytes`, and its code point; 0 when it is
  * none. */

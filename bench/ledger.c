@@ -66,8 +66,7 @@ enum status ledger_save(const struct ledger *ledger, const char *path, struct bu
     enum status status = STATUS_OK;
     struct buf temporary = {0};
     buf_printf(&temporary, "%s.tmp", path);
-    buf_append_byte(&temporary, 0);
-    const char *temporary_path = (const char *)temporary.data;
+    const char *temporary_path = buf_text(&temporary);
     FILE *file = fopen(temporary_path, "we");
     if (!file) {
         status = file_error(error, "create", temporary_path);

@@ -121,8 +121,7 @@ enum status common_write_file(const char *path, const char *line, struct buf *er
     enum status status = STATUS_OK;
     struct buf temporary = {0};
     buf_printf(&temporary, "%s.%d.tmp", path, (int)getpid());
-    buf_append_byte(&temporary, 0);
-    const char *temporary_path = (const char *)temporary.data;
+    const char *temporary_path = buf_text(&temporary);
     FILE *file = fopen(temporary_path, "we");
     if (!file) {
         status = describe_errno(error, "create", temporary_path);

@@ -54,8 +54,7 @@ enum status roof_measure_disk(const char *directory, double seconds, struct roof
         .key = "fdatasync_64k", .text = "disk: write + fdatasync, 64 KiB", .unit = "syncs"};
     struct buf path = {0};
     buf_printf(&path, "%s/disk", directory);
-    buf_append_byte(&path, '\0');
-    const char *name = (const char *)path.data;
+    const char *name = buf_text(&path);
     uint8_t *block = memory_alloc(DISK_BLOCK_BYTES_MAX);
     memset(block, 0xa5, DISK_BLOCK_BYTES_MAX);
     int fd = open(name, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);

@@ -57,8 +57,7 @@ enum status roof_measure_engine(const char *directory, double seconds, struct ro
     struct buf path = {0};
     struct writer writer = {0};
     buf_printf(&path, "%s/engine", directory);
-    buf_append_byte(&path, '\0');
-    struct storage_rocksdb_config config = {.directory = (const char *)path.data};
+    struct storage_rocksdb_config config = {.directory = buf_text(&path)};
     enum status status = storage_rocksdb_open(&config, error, &writer.engine);
     if (status != STATUS_OK) goto out;
     writer.batch = storage_batch_new(writer.engine);

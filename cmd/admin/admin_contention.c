@@ -127,11 +127,9 @@ static void map_came(void *ctx, enum status status, struct slice text,
         struct asked *asked = &command->nodes[i];
         struct buf address = {0};
         buf_append(&address, map->nodes[i].address);
-        buf_append_byte(&address, 0);
-        *asked =
-            (struct asked){.command = command,
-                           .node_id = map->nodes[i].node_id,
-                           .client = rpc_client_new(command->loop, (const char *)address.data)};
+        *asked = (struct asked){.command = command,
+                                .node_id = map->nodes[i].node_id,
+                                .client = rpc_client_new(command->loop, buf_text(&address))};
         rpc_node_status_ask(asked->client, false, command->options.timeout_ms * 1000, node_answered,
                             asked);
         buf_done(&address);

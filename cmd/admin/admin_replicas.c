@@ -244,12 +244,6 @@ static bool look(struct session *session) {
 
 /* ---- what is printed ---- */
 
-static const char *last_text(struct session *session) {
-    buf_append_byte(&session->text, 0);
-    session->text.len--;
-    return (const char *)session->text.data;
-}
-
 static void add_replica(const struct session *session, uint32_t index, cJSON *replicas) {
     const struct range_replica_ref *replica = &session->descriptor.replicas[index];
     const struct range_replica_progress *progress =
@@ -371,7 +365,7 @@ static int fail(const struct session *session, const char *why, bool again) {
 /* What it was at, and what the last request that failed was told. */
 static int fail_late(struct session *session, const char *step) {
     char why[768];
-    const char *told = last_text(session);
+    const char *told = buf_text(&session->text);
     (void)snprintf(why, sizeof(why), "not done within %" PRIu64 " s: %s%s%s%s",
                    session->options.timeout_s, step, *told ? " (" : "", told, *told ? ")" : "");
     return fail(session, why, true);
@@ -409,7 +403,7 @@ static bool keep_operator(struct session *session) {
         if (asker->status == STATUS_NOT_FOUND) session->operator_id = 0;
         buf_assign(&session->text, slice_from_buf(&asker->text));
         if (asker->status == STATUS_INVALID) return false;
-        tell(session, last_text(session));
+        tell(session, buf_text(&session->text));
         return true;
     }
     const cJSON *operator_ = admin_first(asker->json, "operators");
@@ -427,7 +421,7 @@ static int run_change(struct session *session) {
     }
     if (!look(session)) {
         common_complain_text(session->table->command, "%s; nothing was started",
-                             last_text(session));
+                             buf_text(&session->text));
         return CMD_FAILED;
     }
     uint64_t first_version = session->descriptor.epoch.conf_version;
@@ -442,7 +436,7 @@ static int run_change(struct session *session) {
             (step.kind == RANGE_STEP_REFUSED || (unsafe && stays_unsafe(session))))
             return fail(session, step.text, false);
         if ((session->operator_id || !unsafe) && !keep_operator(session))
-            return fail(session, last_text(session), false);
+            return fail(session, buf_text(&session->text), false);
         if (session->operator_id && session->asker.status == STATUS_OK) tell(session, step.text);
         pause_for(session, LOOK_US);
     } while (time_left_us(session) > 0 && look(session));
@@ -453,7 +447,7 @@ static int run_change(struct session *session) {
 static int run_list(struct session *session) {
     struct buf out = {0};
     if (!look(session)) {
-        common_complain_text(session->table->command, "%s", last_text(session));
+        common_complain_text(session->table->command, "%s", buf_text(&session->text));
         return CMD_FAILED;
     }
     if (session->options.json) {
@@ -505,7 +499,7 @@ static int run_transfer(struct session *session) {
             return CMD_OK;
         }
         if (!to || to->role != RANGE_VOTER) return fail_transfer(session, "");
-        if (time_left_us(session) == 0) return fail_transfer(session, last_text(session));
+        if (time_left_us(session) == 0) return fail_transfer(session, buf_text(&session->text));
         /* Each attempt holds writes up. The first one wakes a quiet leader, which hears nobody. */
         const struct range_replica_progress *progress =
             range_replica_progress_of(&session->now, to);
@@ -516,12 +510,12 @@ static int run_transfer(struct session *session) {
         asked = true;
         enum router_code code = ask(session, &request);
         if (code == ROUTER_INVALID || code == ROUTER_DENIED)
-            return fail_transfer(session, last_text(session));
+            return fail_transfer(session, buf_text(&session->text));
         if (code == ROUTER_OK || code == ROUTER_UNKNOWN) session->steps++;
         if (code != ROUTER_OK) pause_longer(session);
     }
-    if (session->descriptor.range_id) return fail_transfer(session, last_text(session));
-    common_complain_text(session->table->command, "%s", last_text(session));
+    if (session->descriptor.range_id) return fail_transfer(session, buf_text(&session->text));
+    common_complain_text(session->table->command, "%s", buf_text(&session->text));
     return CMD_FAILED;
 }
 

@@ -40,8 +40,7 @@ static void metrics_came(void *ctx, const struct rpc_status *status, struct slic
     question->answered = true;
     if (status->code != RPC_OK) return;
     struct buf copy = buf_from_slice(text);
-    buf_append_byte(&copy, 0);
-    const char *metrics = (const char *)copy.data;
+    const char *metrics = buf_text(&copy);
     json_add_bool(question->server, "insecure", gauge_in(metrics, &metric_rpc_insecure) != 0);
     cJSON_AddNumberToObject(question->server, "expiry_s",
                             gauge_in(metrics, &metric_rpc_tls_certificate_expiry_s));

@@ -96,9 +96,8 @@ static void map_came(void *ctx, enum status status, struct slice text,
     session->ranges = memory_zalloc((map->range_count + 1) * sizeof(*session->ranges));
     for (size_t i = 0; i < map->node_count; i++) {
         struct buf address = buf_from_slice(map->nodes[i].address);
-        buf_append_byte(&address, 0);
         session->nodes[i].node_id = map->nodes[i].node_id;
-        session->nodes[i].client = rpc_client_new(session->loop, (const char *)address.data);
+        session->nodes[i].client = rpc_client_new(session->loop, buf_text(&address));
         buf_done(&address);
     }
     for (size_t i = 0; i < map->range_count; i++) {

@@ -296,10 +296,9 @@ static int report(struct overload *overload, const struct overload_case *cases, 
     print_table(cases, count, options->rounds);
     json_print_take(&line, json_of(overload, cases, count));
     printf("%.*s\n", (int)line.len, (const char *)line.data);
-    buf_append_byte(&line, '\0');
     enum status status = STATUS_OK;
     if (options->json[0] != '\0')
-        status = common_write_file(options->json, (const char *)line.data, &overload->error);
+        status = common_write_file(options->json, buf_text(&line), &overload->error);
     buf_done(&line);
     return status == STATUS_OK && worst_of(cases, count) >= options->goodput_min ? CMD_OK
                                                                                  : CMD_FAILED;

@@ -97,9 +97,8 @@ static void follow_address(struct console_collector *collector,
     if (at && slice_equal(slice_from_text(rpc_client_address(node->client)), named->address))
         return;
     struct buf address = buf_from_slice(named->address);
-    buf_append_byte(&address, 0);
     if (at) rpc_client_free(node->client);
-    node->client = rpc_client_new(collector->loop, (const char *)address.data);
+    node->client = rpc_client_new(collector->loop, buf_text(&address));
     buf_done(&address);
 }
 

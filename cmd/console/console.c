@@ -115,8 +115,7 @@ static const char *copy_text(struct arena *arena, const char *text) {
 /* Freeing the client of a former leader answers its questions, which calls the driver. */
 static void dial_leader(struct console *console) {
     struct buf address = buf_from_slice(placement_driver_leader_address(console->driver));
-    buf_append_byte(&address, 0);
-    const char *text = (const char *)address.data;
+    const char *text = buf_text(&address);
     if (!console->leader || strcmp(rpc_client_address(console->leader), text) != 0) {
         if (console->leader) rpc_client_free(console->leader);
         console->leader = rpc_client_new(console->loop, text);

@@ -499,8 +499,7 @@ static void write_done(void *ctx, const struct router_reply *reply) {
         return;
     }
     struct buf why = buf_from_slice(reply->text);
-    buf_append_byte(&why, 0);
-    write->exit_code = say_undecided(write, reply->code, (const char *)why.data);
+    write->exit_code = say_undecided(write, reply->code, buf_text(&why));
     buf_done(&why);
 }
 

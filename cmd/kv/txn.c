@@ -250,8 +250,7 @@ static int run_lines(struct shell *shell, struct line_reader *reader) {
         if (status == STATUS_NOT_FOUND) break;
         if (status == STATUS_OK) {
             buf_assign(&text, line);
-            buf_append_byte(&text, 0);
-            code = run_statement(shell, (char *)text.data, line.len);
+            code = run_statement(shell, buf_text(&text), line.len);
             (void)fflush(stdout); /* ferror tells */
         } else if (status != STATUS_BUSY) {
             code = status == STATUS_IO ? CMD_FAILED : CMD_USAGE;

@@ -317,7 +317,6 @@ static enum status start_cluster(struct demo *demo) {
         buf_printf(&demo->error, "--ranges %" PRIu64 " needs at least as many --issuers",
                    demo->options.ranges);
     } else {
-        buf_append_byte(&cuts, 0);
         status = cluster_root_make(&demo->root, demo->options.data_dir, "flotilla-demo",
                                    demo->options.keep, &demo->error);
     }
@@ -326,7 +325,7 @@ static enum status start_cluster(struct demo *demo) {
                 demo->options.nodes, cluster_root_path(&demo->root));
         struct demo_cluster_config config = {.root = cluster_root_path(&demo->root),
                                              .nodes = (uint32_t)demo->options.nodes,
-                                             .split_keys = (const char *)cuts.data,
+                                             .split_keys = buf_text(&cuts),
                                              .secure = demo->options.secure,
                                              .split_bytes = demo->options.grow ? GROW_BYTES : 0};
         status = demo_cluster_start(&demo->cluster, &config, &demo->error);

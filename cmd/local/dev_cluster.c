@@ -168,7 +168,6 @@ static void print_welcome(const struct dev_cluster *dev) {
         buf_printf(&to_placement, " --placement %s", placement);
     }
     buf_append_byte(&to_router, 0);
-    buf_append_byte(&to_placement, 0);
     printf("ready: %" PRIu64 " node%s, router at %s, placement at %s\n", options->nodes,
            options->nodes > 1 ? "s" : "", router, placement);
     printf("console: %s://127.0.0.1:%u/%s\n", options->secure ? "https" : "http",
@@ -189,7 +188,7 @@ static void print_welcome(const struct dev_cluster *dev) {
     printf("    flotilla admin status%s\n"
            "\n"
            "Ctrl-C stops it.\n",
-           (const char *)to_placement.data);
+           buf_text(&to_placement));
     (void)fflush(stdout); /* nobody to tell when stdout is gone */
     buf_done(&to_router);
     buf_done(&to_placement);

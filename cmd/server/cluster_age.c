@@ -49,9 +49,8 @@ static enum cluster_age ask_once(struct rpc_loop *loop, const char *addresses, s
     size_t count = 0;
     for (struct slice rest = slice_from_text(addresses); rest.len;) {
         buf_assign(&address, slice_next_item(&rest));
-        buf_append_byte(&address, 0);
         clients = memory_realloc(clients, (count + 1) * sizeof(struct rpc_client *));
-        clients[count] = rpc_client_new(loop, (const char *)address.data);
+        clients[count] = rpc_client_new(loop, buf_text(&address));
         round.waiting++;
         rpc_metrics_read(clients[count++], ANSWER_TIMEOUT_US, metrics_came, &round);
     }

@@ -225,8 +225,7 @@ static void address_known(void *ctx, const struct placement_node_address *node) 
     struct node_process *process = ctx;
     struct buf text = {0};
     buf_append(&text, node->address);
-    buf_append_byte(&text, 0);
-    rpc_node_set_address(process->node, node->node_id, (const char *)text.data, node->incarnation);
+    rpc_node_set_address(process->node, node->node_id, buf_text(&text), node->incarnation);
     buf_done(&text);
 }
 

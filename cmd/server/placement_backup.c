@@ -37,8 +37,7 @@ static enum status write_synced(const char *path, struct slice bytes, struct buf
 static enum status replace_file(const char *path, struct slice bytes, struct buf *error) {
     struct buf name = {0};
     buf_printf(&name, "%s.%d.tmp", path, (int)getpid());
-    buf_append_byte(&name, 0);
-    char *temporary = (char *)name.data;
+    char *temporary = buf_text(&name);
     enum status status = write_synced(temporary, bytes, error);
     if (!status && rename(temporary, path) != 0) status = file_error(error, "replace", path);
     if (status)

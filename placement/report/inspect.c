@@ -159,8 +159,7 @@ void placement_inspect_keyspace(struct placement_driver *driver, uint32_t segmen
 
 static void add_text(cJSON *item, const struct buf *text) {
     struct buf ended = buf_from_slice(slice_from_buf(text));
-    buf_append_byte(&ended, 0);
-    json_add_text(item, "text", (const char *)ended.data);
+    json_add_text(item, "text", buf_text(&ended));
     buf_done(&ended);
 }
 

@@ -409,8 +409,7 @@ static void on_unary_done(void *ctx, const struct rpc_status *status, struct sli
         reply.get = (Flotilla__V1__GetResponse *)(void *)message; /* whichever it is */
     } else {
         buf_append(&text, status->text);
-        buf_append_byte(&text, 0);
-        reply.text = (char *)text.data;
+        reply.text = buf_text(&text);
     }
     kv_reply_from_proto(&client->reply_arena, pending->request_case, true, &reply, &answer);
     finish(pending, &answer);

@@ -226,8 +226,7 @@ static void on_unary(void *ctx, struct rpc_call *call, struct slice request_byte
         const struct kv_caller caller = kv_caller_of_call(&service->backend, call);
         submit(&caller, &request, unary_timeout_us(call), pending);
     } else {
-        buf_append_byte(&error, 0);
-        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%s", (const char *)error.data);
+        rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%s", buf_text(&error));
     }
     buf_done(&error);
 }
@@ -270,8 +269,7 @@ static void on_pipe_message(void *ctx, struct rpc_stream *stream, struct slice b
     arena_reset(&service->request_arena);
     if (rpc_message_unpack_request(&service->request_arena, &flotilla__v1__pipe_request__descriptor,
                                    bytes, &error, &message) != STATUS_OK) {
-        buf_append_byte(&error, 0);
-        rpc_stream_close(stream, RPC_INVALID_ARGUMENT, "%s", (const char *)error.data);
+        rpc_stream_close(stream, RPC_INVALID_ARGUMENT, "%s", buf_text(&error));
         buf_done(&error);
         return;
     }

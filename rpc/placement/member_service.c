@@ -83,10 +83,9 @@ static void follow_book(struct member_service *service, const struct placement_m
         if (member->address.len == 0) continue;
         buf_clear(&address);
         buf_append(&address, member->address);
-        buf_append_byte(&address, 0);
         /* Until they are started, the peers do not know which id is this member's. */
         if (member->member_id != list->self)
-            rpc_peers_set(&service->peers, member->member_id, (const char *)address.data, 0);
+            rpc_peers_set(&service->peers, member->member_id, buf_text(&address), 0);
         placement_client_learn(service->client, member->address);
     }
     for (struct idmap_node *at = NULL; (at = idmap_next(&service->peers.map, at)) != NULL;)

@@ -124,8 +124,7 @@ static void send_registration(struct placement_client *client) {
     request.range_version = placement_program_announce(
         (struct placement_program){slice_from_text(client->version), RANGE_VERSION_NEWEST},
         &version);
-    buf_append_byte(&version, 0);
-    request.version = (char *)version.data;
+    request.version = buf_text(&version);
     request.name = client->name;
     request.labels = client->labels;
     placement_client_call(client, PLACEMENT_METHOD("RegisterNode"), &request.base, on_registered,

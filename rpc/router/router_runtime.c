@@ -33,8 +33,7 @@ static void set_addresses(struct router_runtime *runtime, const struct placement
     struct buf text = {0};
     for (uint32_t i = 0; i < map->node_count; i++) {
         buf_assign(&text, map->nodes[i].address);
-        buf_append_byte(&text, 0);
-        rpc_node_client_set_address(runtime->nodes, map->nodes[i].node_id, (const char *)text.data);
+        rpc_node_client_set_address(runtime->nodes, map->nodes[i].node_id, buf_text(&text));
     }
     buf_done(&text);
 }

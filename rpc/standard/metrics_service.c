@@ -26,8 +26,7 @@ static void answer_read(void *ctx, struct rpc_call *call, struct slice request) 
     } else {
         Flotilla__V1__ReadMetricsResponse response = FLOTILLA__V1__READ_METRICS_RESPONSE__INIT;
         metrics_render(&text);
-        buf_append_byte(&text, '\0');
-        response.text = (char *)text.data;
+        response.text = buf_text(&text);
         rpc_call_reply_message(call, &response.base);
     }
     buf_done(&text);

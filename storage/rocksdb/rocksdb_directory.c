@@ -55,8 +55,7 @@ static int make_with_parents(const char *directory) {
 bool storage_rocksdb_directory_holds(const char *directory, const char *name) {
     struct buf path = {0};
     buf_printf(&path, "%s/%s", directory, name);
-    buf_append_byte(&path, 0);
-    bool there = access((const char *)path.data, F_OK) == 0;
+    bool there = access(buf_text(&path), F_OK) == 0;
     buf_done(&path);
     return there;
 }
@@ -92,8 +91,7 @@ static enum status refuse_used(const struct storage_rocksdb_config *config, cons
     struct buf text = {0};
     buf_printf(&text, content ? "it holds %s but the file CURRENT is gone" : "it already holds %s",
                name);
-    buf_append_byte(&text, 0);
-    storage_rocksdb_explain(error, config, status, (const char *)text.data);
+    storage_rocksdb_explain(error, config, status, buf_text(&text));
     buf_done(&text);
     return status;
 }

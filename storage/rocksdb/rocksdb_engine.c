@@ -75,8 +75,7 @@ static enum status open_database(struct storage_rocksdb *engine,
     enum status status =
         storage_rocksdb_synced_check(engine, config->read_only_check, &reason, &torn);
     if (status != STATUS_OK) {
-        buf_append_byte(&reason, 0);
-        storage_rocksdb_explain(error, config, status, (const char *)reason.data);
+        storage_rocksdb_explain(error, config, status, buf_text(&reason));
     }
     buf_done(&reason);
     if (status != STATUS_OK) return status;

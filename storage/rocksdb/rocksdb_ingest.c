@@ -95,8 +95,7 @@ static const char *staged_path(struct buf *out, const struct storage_rocksdb *en
     buf_clear(out);
     buf_printf(out, "%s/" STORAGE_ROCKSDB_STAGING "/%016llx-%s.%s", engine->directory,
                (unsigned long long)id, storage_rocksdb_family_name(family), extension);
-    buf_append_byte(out, 0);
-    return (const char *)out->data;
+    return buf_text(out);
 }
 
 static const char *file_path(struct buf *out, const struct storage_rocksdb *engine, uint64_t id,
@@ -118,8 +117,7 @@ static const char *tail_path(struct buf *out, const struct storage_rocksdb *engi
 static const char *staging_path(struct buf *out, const struct storage_rocksdb *engine) {
     buf_clear(out);
     buf_printf(out, "%s/" STORAGE_ROCKSDB_STAGING, engine->directory);
-    buf_append_byte(out, 0);
-    return (const char *)out->data;
+    return buf_text(out);
 }
 
 static void mark_key(struct buf *out, uint64_t id) {
@@ -133,9 +131,8 @@ static enum status system_error(struct storage_rocksdb *engine, const char *what
     int error = errno;
     struct buf text = {0};
     buf_printf(&text, "%s %s: %s", what, path, strerror(error));
-    buf_append_byte(&text, 0);
     enum status status = error == ENOSPC || error == EDQUOT ? STATUS_NO_SPACE : STATUS_IO;
-    (void)storage_rocksdb_stop_writes(engine, status, (const char *)text.data);
+    (void)storage_rocksdb_stop_writes(engine, status, buf_text(&text));
     buf_done(&text);
     return status;
 }

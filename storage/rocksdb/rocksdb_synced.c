@@ -45,8 +45,7 @@ static const char *path_of(struct buf *out, const struct storage_rocksdb *engine
                            const char *name) {
     buf_clear(out);
     buf_printf(out, "%s/%s", engine->directory, name);
-    buf_append_byte(out, 0);
-    return (const char *)out->data;
+    return buf_text(out);
 }
 
 /* ---- the record ---- */
@@ -226,8 +225,7 @@ enum status storage_rocksdb_synced_start(struct storage_rocksdb *engine) {
     if (status == STATUS_OK && storage_rocksdb_directory_sync(engine->directory) < 0)
         status = system_error(&reason, "sync the directory of");
     if (status != STATUS_OK) {
-        buf_append_byte(&reason, 0);
-        (void)storage_rocksdb_stop_writes(engine, status, (const char *)reason.data);
+        (void)storage_rocksdb_stop_writes(engine, status, buf_text(&reason));
     }
     buf_done(&reason);
     return status;
@@ -245,8 +243,7 @@ enum status storage_rocksdb_synced_note(struct storage_rocksdb *engine) {
     }
     mutex_unlock(&record->mutex);
     if (status != STATUS_OK) {
-        buf_append_byte(&reason, 0);
-        status = storage_rocksdb_stop_writes(engine, status, (const char *)reason.data);
+        status = storage_rocksdb_stop_writes(engine, status, buf_text(&reason));
     }
     buf_done(&reason);
     return status;

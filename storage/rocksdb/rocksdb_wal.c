@@ -334,8 +334,7 @@ static int judge_logs(struct judgement *judgement, const char *directory, struct
         judgement->name = logs[i]->d_name;
         buf_clear(&path);
         buf_printf(&path, "%s/%s", directory, logs[i]->d_name);
-        buf_append_byte(&path, 0);
-        result = judge_path(judgement, (const char *)path.data);
+        result = judge_path(judgement, buf_text(&path));
         if (bounds->first_log_exists && !bounds->begins && was_empty && judgement->any_records)
             fault(judgement, "write-ahead log %06" PRIu64 ".log is empty but a later one is not",
                   bounds->first_log);

@@ -239,10 +239,8 @@ void rpc_server_reauthorize_calls(struct rpc_server *server) {
         call->unauthorized = true;
         rpc_call_audit(
             call, &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(&why)});
-        buf_append_byte(&why, 0);
         /* Not with the code of a refusal: the handler may still do it. This cannot fail. */
-        (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_CANCELLED,
-                                           (const char *)why.data, NULL);
+        (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_CANCELLED, buf_text(&why), NULL);
         buf_done(&why);
     }
 }

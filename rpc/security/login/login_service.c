@@ -105,8 +105,7 @@ static void serve_login(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct buf address = {0};
     if (!request) return;
     rpc_call_address(call, &address);
-    buf_append_byte(&address, 0);
-    begin(ctx, call, request->user, request->password, (const char *)address.data);
+    begin(ctx, call, request->user, request->password, buf_text(&address));
     buf_done(&address);
 }
 
