@@ -147,10 +147,9 @@ enum status bench_session_check(struct bench_session *session, struct buf *error
     const struct kv_client_config config = {.address = session->config.addresses,
                                             .fail_fast = true};
     struct kv_client *probe = kv_client_new(session->loop, &config);
-    const bool never = false;
     while (!kv_client_connected(probe) && kv_client_failure(probe, NULL) == ROUTER_OK &&
            session->interrupts == 0)
-        (void)rpc_loop_run_until(session->loop, &never, CHECK_POLL_US);
+        rpc_loop_pause(session->loop, CHECK_POLL_US);
     enum status status =
         kv_client_failure(probe, error) == ROUTER_OK ? STATUS_OK : STATUS_UNAVAILABLE;
     kv_client_free(probe);
@@ -253,7 +252,6 @@ enum status bench_session_scan(struct bench_session *session, struct slice start
     uint32_t interrupts_before = session->interrupts;
     enum status status = STATUS_OK;
     while (!scan.complete && status == STATUS_OK) {
-        bool never = false;
         scan_page(&scan, timeout_us);
         uint64_t now_us = rpc_loop_now_us(session->loop);
         if (session->interrupts != interrupts_before) status = STATUS_SHUTDOWN;
@@ -264,7 +262,7 @@ enum status bench_session_scan(struct bench_session *session, struct slice start
             status = STATUS_TIMEOUT;
         } else if (status == STATUS_OK) {
             /* Run the loop meanwhile: the connection is being made again. */
-            (void)rpc_loop_run_until(session->loop, &never, BENCH_BACKOFF_MAX_US);
+            rpc_loop_pause(session->loop, BENCH_BACKOFF_MAX_US);
         }
     }
     buf_done(&scan.from);

@@ -45,9 +45,7 @@ static void answered(void *ctx, enum status status, struct slice text, struct sl
 static void ask_members(struct admin_asker *asker, const struct placement_admin_request *request) {
     asker->answered = false;
     placement_client_admin(asker->client, request, answered, asker);
-    /* The client's own attempts end within its time-out at each member. */
-    while (!asker->answered)
-        (void)rpc_loop_run_until(asker->loop, &asker->answered, WATCH_US);
+    rpc_loop_wait(asker->loop, &asker->answered);
 }
 
 /* Members that answer and do not lead are probably electing: that is waited for. */
@@ -55,7 +53,7 @@ bool admin_ask(struct admin_asker *asker, const struct placement_admin_request *
     uint64_t deadline_us = rpc_loop_now_us(asker->loop) + asker->timeout_us;
     ask_members(asker, request);
     while (asker->status == STATUS_NOT_LEADER && rpc_loop_now_us(asker->loop) < deadline_us) {
-        admin_pause(asker->loop, ELECTION_PAUSE_US);
+        rpc_loop_pause(asker->loop, ELECTION_PAUSE_US);
         ask_members(asker, request);
     }
     if (asker->status == STATUS_NOT_LEADER)
@@ -86,14 +84,9 @@ void admin_print_wrapped(const struct buf *lines) {
     buf_done(&out);
 }
 
-void admin_pause(struct rpc_loop *loop, uint64_t pause_us) {
-    static const bool never = false;
-    (void)rpc_loop_run_until(loop, &never, pause_us); /* always false */
-}
-
 bool admin_watch_again(struct rpc_loop *loop, bool watch, bool json) {
     if (!watch || fflush(stdout) != 0) return false;
-    admin_pause(loop, WATCH_US);
+    rpc_loop_pause(loop, WATCH_US);
     if (!json) printf("\n");
     return true;
 }

@@ -33,7 +33,6 @@ bool admin_find_node(struct admin_asker *asker, const char *name, uint64_t *ret_
 /* Writes lines to standard output, none of them wider than a table (base/table.h). */
 void admin_print_wrapped(const struct buf *lines);
 
-void admin_pause(struct rpc_loop *loop, uint64_t pause_us);
 /* For --watch: waits until the next look is due. False: no watch, or nobody reads any more. */
 bool admin_watch_again(struct rpc_loop *loop, bool watch, bool json);
 

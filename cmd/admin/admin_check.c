@@ -119,7 +119,7 @@ static bool try_once(struct check *check, const struct router_range *range, uint
     uint64_t began_us = rpc_loop_now_us(check->session.loop);
     for (uint64_t pause_us = POLL_US_MIN;; pause_us += pause_us < POLL_US_MAX ? pause_us / 2 : 0) {
         bool settled = true, running = false;
-        admin_pause(check->session.loop, pause_us);
+        rpc_loop_pause(check->session.loop, pause_us);
         for (uint32_t i = 0; i < attempt->descriptor.replica_count; i++)
             if (!is_settled(&attempt->answers[i])) poll_replica(check, i);
         for (uint32_t i = 0; i < attempt->descriptor.replica_count; i++) {
@@ -168,7 +168,7 @@ static bool check_range(struct check *check, struct slice key) {
         else if (rpc_loop_now_us(session->loop) >= deadline_us)
             return maintenance_fail(session, "placement has not yet learned of a split: try again");
         else
-            admin_pause(session->loop, POLL_US_MAX);
+            rpc_loop_pause(session->loop, POLL_US_MAX);
         if (!maintenance_load_map(session)) return false;
     }
 }

@@ -149,8 +149,7 @@ static void ask_all(struct contention *command) {
         command->exit_code = CMD_USAGE;
     } else {
         placement_client_all_ranges(placement, map_came, command);
-        /* The deadlines of the calls end the wait. */
-        (void)rpc_loop_run_until(command->loop, &command->over, UINT64_MAX / 2);
+        rpc_loop_wait(command->loop, &command->over);
     }
     for (size_t i = 0; i < command->count; i++)
         rpc_client_free(command->nodes[i].client);

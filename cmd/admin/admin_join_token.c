@@ -43,7 +43,7 @@ static bool create(struct admin_asker *asker, uint32_t lifetime_s, cJSON *answer
     while ((status = join_create_token(asker->client, lifetime_s, answer, &asker->text)) ==
                STATUS_NOT_LEADER &&
            rpc_loop_now_us(asker->loop) < deadline_us)
-        admin_pause(asker->loop, ELECTION_PAUSE_US);
+        rpc_loop_pause(asker->loop, ELECTION_PAUSE_US);
     if (status) common_complain(asker->command, &asker->text);
     return !status;
 }

@@ -116,15 +116,13 @@ static void note_answer(struct members_command *command, enum status status, str
 
 static void wait_answer(struct members_command *command) {
     command->answered = false;
-    /* The client's own attempts end within its time-out at each member. */
-    while (!command->answered)
-        (void)rpc_loop_run_until(command->loop, &command->answered, 1000000);
+    rpc_loop_wait(command->loop, &command->answered);
 }
 
 /* False: the time is over. */
 static bool pause_ends_in_time(struct members_command *command) {
     if (rpc_loop_now_us(command->loop) + PAUSE_US >= command->deadline_us) return false;
-    admin_pause(command->loop, PAUSE_US);
+    rpc_loop_pause(command->loop, PAUSE_US);
     return true;
 }
 

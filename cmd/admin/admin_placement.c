@@ -248,7 +248,7 @@ static int wait_for_goal(struct session *session) {
     bool answered = true;
     while ((progress = judge(session)) == UNDER_WAY && rpc_loop_now_us(asker->loop) < deadline_us) {
         bool empty = answered && admin_number(admin_first(asker->json, "nodes"), "replicas") == 0;
-        admin_pause(asker->loop, LOOK_US);
+        rpc_loop_pause(asker->loop, LOOK_US);
         answered = admin_ask(asker, goal == FORGOTTEN && empty ? &forget : &look);
     }
     if (progress == FAILED) common_complain(asker->command, &session->told);

@@ -165,7 +165,7 @@ static uint64_t time_left_us(const struct session *session) {
 
 static void pause_for(struct session *session, uint64_t pause_us) {
     uint64_t left_us = time_left_us(session);
-    admin_pause(session->asker.loop, pause_us < left_us ? pause_us : left_us);
+    rpc_loop_pause(session->asker.loop, pause_us < left_us ? pause_us : left_us);
 }
 
 /* Longer each time, until a step succeeds. */
@@ -224,8 +224,7 @@ static enum router_code ask(struct session *session, struct router_request *requ
     session->answered = false;
     session->request = request;
     rpc_loop_call(session->asker.loop, submit, session);
-    while (!session->answered)
-        (void)rpc_loop_run_until(session->asker.loop, &session->answered, REQUEST_US);
+    rpc_loop_wait(session->asker.loop, &session->answered);
     session->code = router_runtime_explain(session->runtime, session->code, &session->text);
     return session->code;
 }

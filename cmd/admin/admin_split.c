@@ -105,8 +105,7 @@ static bool ask(struct split *split, bool reading) {
     split->reading = reading;
     split->answered = false;
     rpc_loop_call(split->loop, submit, split);
-    while (!split->answered)
-        (void)rpc_loop_run_until(split->loop, &split->answered, REQUEST_US);
+    rpc_loop_wait(split->loop, &split->answered);
     split->code = router_runtime_explain(split->runtime, split->code, &split->text);
     return split->code == ROUTER_OK;
 }
@@ -114,7 +113,6 @@ static bool ask(struct split *split, bool reading) {
 /* Asking again is safe: what is so already is what was wanted. The router judges that by its cache,
  * and placement's map may be a heartbeat old. A linearizable read of the key corrects it first. */
 static int ask_until_done(struct split *split) {
-    static const bool never = false;
     for (;;) {
         if (ask(split, true) && ask(split, false)) break;
         uint64_t now_us = rpc_loop_now_us(split->loop);
@@ -123,7 +121,7 @@ static int ask_until_done(struct split *split) {
             common_complain(split->table->command, &split->text);
             return CMD_FAILED;
         }
-        (void)rpc_loop_run_until(split->loop, &never, PAUSE_US);
+        rpc_loop_pause(split->loop, PAUSE_US);
     }
     cJSON *object = json_object();
     json_add_u64(object, "range", split->range_id);

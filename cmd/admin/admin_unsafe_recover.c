@@ -337,7 +337,7 @@ static bool take_steps(struct recovery *recovery) {
                                     "range has lost its majority)");
         if (left != before && left > 0) fprintf(recovery->text, "%zu ranges to go\n", left);
         before = left;
-        admin_pause(session->loop, ROUND_US);
+        rpc_loop_pause(session->loop, ROUND_US);
     }
     return false;
 }

@@ -105,8 +105,7 @@ static void status_came(void *ctx, enum status status, struct slice text, struct
 static void ask_old_leader(struct admin_asker *asker, bool finalizes) {
     struct status_answer answer = {0};
     placement_client_status(asker->client, status_came, &answer);
-    while (!answer.answered) /* the client's attempts end within its time-out at each member */
-        (void)rpc_loop_run_until(asker->loop, &answer.answered, asker->timeout_us);
+    rpc_loop_wait(asker->loop, &answer.answered);
     if (admin_number(answer.json, "leader_member"))
         answer_from_status(asker, answer.json, finalizes);
     else
@@ -122,7 +121,7 @@ static int ask(struct admin_asker *asker, enum placement_admin_what what, bool j
     uint64_t deadline_us = rpc_loop_now_us(asker->loop) + asker->timeout_us;
     while (!admin_ask(asker, &request) && asker->status == STATUS_BUSY &&
            rpc_loop_now_us(asker->loop) < deadline_us)
-        admin_pause(asker->loop, RETRY_PAUSE_US);
+        rpc_loop_pause(asker->loop, RETRY_PAUSE_US);
     if (slice_equal(slice_from_buf(&asker->text), SLICE_LITERAL(UNKNOWN_REQUEST)))
         ask_old_leader(asker, what == PLACEMENT_ADMIN_UPGRADE_FINALIZE);
     if (asker->status != STATUS_OK) {

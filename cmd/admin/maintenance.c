@@ -74,13 +74,12 @@ static bool note_answer(struct question *question, enum status status, struct sl
 /* Waits for the answer. True: placement's members may be electing, ask again. */
 static bool wait_for_retry(struct question *question) {
     struct rpc_loop *loop = question->session->loop;
-    while (!question->answered) /* the calls' deadlines end the wait */
-        (void)rpc_loop_run_until(loop, &question->answered, TIMEOUT_US);
+    rpc_loop_wait(loop, &question->answered);
     question->answered = false;
     bool passing = question->status == STATUS_NOT_LEADER || question->status == STATUS_BUSY ||
                    question->status == STATUS_UNAVAILABLE || question->status == STATUS_TIMEOUT;
     if (!passing || rpc_loop_now_us(loop) >= question->deadline_us) return false;
-    admin_pause(question->session->loop, RETRY_US);
+    rpc_loop_pause(question->session->loop, RETRY_US);
     return true;
 }
 

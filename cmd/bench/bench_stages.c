@@ -15,7 +15,6 @@
 #define ANSWER_TIMEOUT_US 5000000u
 
 /* Waits for what never comes. */
-static const bool never = false;
 
 /* ---- whom to ask ---- */
 
@@ -198,7 +197,7 @@ static int run_stages(const struct stages_options *options) {
         .loop = security_loop_new(), .router = options->router, .placement = options->placement};
     enum status status = stages_fetch(&source, &before, &error);
     if (status == STATUS_OK) {
-        (void)rpc_loop_run_until(source.loop, &never, options->duration_s * 1000000);
+        rpc_loop_pause(source.loop, options->duration_s * 1000000);
         status = stages_fetch(&source, &after, &error);
     }
     if (status == STATUS_OK) {

@@ -55,8 +55,7 @@ static int measure(struct measurement *measurement) {
     struct admin_asker *asker = &measurement->asker;
     struct rpc_timestamp_probe *probe = &measurement->probe;
     placement_client_members(asker->client, listed, measurement);
-    while (!asker->answered) /* the client's own time-outs end it */
-        (void)rpc_loop_run_until(asker->loop, &asker->answered, 1000000);
+    rpc_loop_wait(asker->loop, &asker->answered);
     if (measurement->leader.len == 0) {
         if (asker->text.len == 0)
             buf_printf(&asker->text, "no leader of placement answers: check --placement");

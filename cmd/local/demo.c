@@ -464,13 +464,12 @@ static enum status digest_all(struct demo *demo, struct bench_session *session,
 static bool catches_up(struct demo *demo, struct bench_session *session,
                        const struct digest *wanted) {
     struct digest own = {0};
-    const bool never = false;
     uint64_t deadline_us = rpc_loop_now_us(demo->loop) + SETTLE_US;
     bool same = false, late = false;
     while (!same && !late && digest_all(demo, session, &own) == STATUS_OK) {
         same = own.rows == wanted->rows && own.checksum == wanted->checksum;
         late = rpc_loop_now_us(demo->loop) >= deadline_us;
-        if (!same) (void)rpc_loop_run_until(demo->loop, &never, MAP_POLL_US);
+        if (!same) rpc_loop_pause(demo->loop, MAP_POLL_US);
     }
     if (late && !same)
         buf_printf(&demo->error,

@@ -64,13 +64,12 @@ static enum cluster_age ask_once(struct rpc_loop *loop, const char *addresses, s
 }
 
 enum cluster_age cluster_age_ask(const char *addresses, uint64_t patience_us, struct buf *why) {
-    static const bool never = false;
     struct rpc_loop *loop = rpc_loop_new();
     uint64_t until_us = rpc_loop_now_us(loop) + patience_us;
     enum cluster_age age = ask_once(loop, addresses, why);
     while (age == CLUSTER_AGE_UNANSWERED && rpc_loop_now_us(loop) < until_us &&
            !signals_pending()) {
-        (void)rpc_loop_run_until(loop, &never, PAUSE_US); /* always false */
+        rpc_loop_pause(loop, PAUSE_US);
         age = ask_once(loop, addresses, why);
     }
     rpc_loop_free(loop);

@@ -324,6 +324,16 @@ bool rpc_loop_run_until(struct rpc_loop *loop, const bool *done, uint64_t timeou
     return *done;
 }
 
+void rpc_loop_wait(struct rpc_loop *loop, const bool *done) {
+    while (!*done)
+        (void)rpc_loop_run_until(loop, done, 1000000);
+}
+
+void rpc_loop_pause(struct rpc_loop *loop, uint64_t pause_us) {
+    const bool never = false;
+    (void)rpc_loop_run_until(loop, &never, pause_us);
+}
+
 /* Turns until nothing is held any more. */
 static void settle(struct rpc_loop *loop) {
     uint64_t until_us = rpc_loop_now_us(loop) + LOOP_SETTLE_US;

@@ -35,8 +35,11 @@ void rpc_loop_stop(struct rpc_loop *loop);
 /* Runs turns until *done or until timeout_us have passed; returns *done. For start-up, shutdown and
  * tests, on the loop thread while rpc_loop_run is not running. */
 bool rpc_loop_run_until(struct rpc_loop *loop, const bool *done, uint64_t timeout_us);
-bool rpc_loop_on_thread(const struct rpc_loop *loop);  /* is the caller the loop thread? */
-uint64_t rpc_loop_now_us(const struct rpc_loop *loop); /* monotonic; any thread */
+/* The same without a time-out, for what ends by a deadline of its own, as a call does. */
+void rpc_loop_wait(struct rpc_loop *loop, const bool *done);
+void rpc_loop_pause(struct rpc_loop *loop, uint64_t pause_us); /* runs turns for so long */
+bool rpc_loop_on_thread(const struct rpc_loop *loop);          /* is the caller the loop thread? */
+uint64_t rpc_loop_now_us(const struct rpc_loop *loop);         /* monotonic; any thread */
 
 /* ---- work from other threads ---- */
 /* A task is owned by its poster and must outlive its run. Zeroed except `run` is ready for use. */

@@ -108,8 +108,7 @@ enum status rpc_node_maintain(struct rpc_loop *loop, struct rpc_client *client,
     buf_clear(reply);
     struct rpc_call_options options = {.timeout_us = timeout_us, .retry_slow_connect = true};
     rpc_client_call_message(client, METHOD, &message.base, &options, answered, &question);
-    while (!question.answered) /* the call's deadline ends the wait */
-        (void)rpc_loop_run_until(loop, &question.answered, timeout_us);
+    rpc_loop_wait(loop, &question.answered);
     buf_done(&bytes);
     return question.status;
 }

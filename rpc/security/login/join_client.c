@@ -47,8 +47,7 @@ static enum status ask(struct placement_client *client, struct question *questio
                        const ProtobufCMessage *request) {
     question->answered = false;
     placement_client_call(client, question->method, request, on_answer, NULL, question);
-    while (!question->answered) /* each member's call has a deadline */
-        (void)rpc_loop_run_until(client->loop, &question->answered, PAUSE_US);
+    rpc_loop_wait(client->loop, &question->answered);
     return question->status;
 }
 

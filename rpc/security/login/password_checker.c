@@ -98,8 +98,7 @@ void password_checker_submit(struct password_checker *checker, const struct acce
 
 void password_checker_free(struct password_checker *checker) {
     checker->closing = true;
-    while (!checker->idle)
-        (void)rpc_loop_run_until(checker->loop, &checker->idle, WAIT_US); /* else again */
+    rpc_loop_wait(checker->loop, &checker->idle);
     mailbox_close(checker->jobs);
     ASSERT(pthread_join(checker->thread, NULL) == 0);
     mailbox_free(checker->jobs);
