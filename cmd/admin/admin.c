@@ -3,6 +3,7 @@
 
 #include "base/prng.h"
 #include "cmd/admin/admin.h"
+#include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "rpc/standard/metrics_service.h"
@@ -95,9 +96,7 @@ static int run(const struct command_args *args) {
     struct admin admin = {0};
     int loaded = common_load(args->table, args, &admin.options, &admin.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
-    /* The answer speaks for itself; connections coming and going do not matter here. */
-    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
-    admin.loop = security_loop_new();
+    admin.loop = admin_loop_new();
     run_metrics(&admin);
     rpc_loop_free(admin.loop);
     config_free_values(args->table, &admin.options);

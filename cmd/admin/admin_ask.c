@@ -9,12 +9,16 @@
 #define WATCH_US 1000000u
 #define ELECTION_PAUSE_US 100000u
 
-bool admin_asker_init(struct admin_asker *asker, const char *command, const char *placement,
-                      uint64_t timeout_ms) {
+struct rpc_loop *admin_loop_new(void) {
     /* The answer speaks for itself; connections coming and going do not matter here. */
     if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
+    return security_loop_new();
+}
+
+bool admin_asker_init(struct admin_asker *asker, const char *command, const char *placement,
+                      uint64_t timeout_ms) {
     *asker = (struct admin_asker){
-        .command = command, .loop = security_loop_new(), .timeout_us = timeout_ms * 1000};
+        .command = command, .loop = admin_loop_new(), .timeout_us = timeout_ms * 1000};
     const struct placement_client_config config = {
         .loop = asker->loop, .addresses = placement, .timeout_ms = (uint32_t)timeout_ms};
     if (placement_client_new(&config, &asker->text, &asker->client) == STATUS_OK) return true;
@@ -75,6 +79,15 @@ bool admin_find_node(struct admin_asker *asker, const char *name, uint64_t *ret_
     else
         common_complain(asker->command, &asker->text);
     return false;
+}
+
+void admin_print_answer(struct admin_asker *asker, bool json) {
+    if (json) {
+        common_print_json_take(asker->json);
+        asker->json = NULL;
+    } else {
+        printf("%.*s", (int)asker->text.len, (const char *)asker->text.data);
+    }
 }
 
 void admin_print_wrapped(const struct buf *lines) {

@@ -7,6 +7,9 @@
 #include "rpc/grpc/loop.h"
 #include "rpc/placement/placement_client.h"
 
+/* The loop of a command, which logs only errors unless told otherwise. */
+struct rpc_loop *admin_loop_new(void);
+
 /* A connection to placement, and its last answer. */
 struct admin_asker {
     const char *command; /* for complaints */
@@ -30,6 +33,8 @@ bool admin_ask(struct admin_asker *asker, const struct placement_admin_request *
 /* The id of the node of this name, address or id; 0 for "". False: the reason was said. */
 bool admin_find_node(struct admin_asker *asker, const char *name, uint64_t *ret_id) MUST_CHECK;
 
+/* Writes the last answer to standard output: its lines, or its JSON, which is then gone. */
+void admin_print_answer(struct admin_asker *asker, bool json);
 /* Writes lines to standard output, none of them wider than a table (base/table.h). */
 void admin_print_wrapped(const struct buf *lines);
 

@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "cmd/admin/admin.h"
+#include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "rpc/placement/placement_client.h"
@@ -50,7 +51,7 @@ struct asked {
 
 struct contention {
     struct contention_options options;
-    struct rpc_loop *loop;
+    struct admin_asker asker;
     struct asked *nodes;
     size_t count, answered;
     bool over;
@@ -125,11 +126,10 @@ static void map_came(void *ctx, enum status status, struct slice text,
     command->nodes = memory_alloc(command->count * sizeof(*command->nodes));
     for (size_t i = 0; i < command->count; i++) {
         struct asked *asked = &command->nodes[i];
-        struct buf address = {0};
-        buf_append(&address, map->nodes[i].address);
+        struct buf address = buf_from_slice(map->nodes[i].address);
         *asked = (struct asked){.command = command,
                                 .node_id = map->nodes[i].node_id,
-                                .client = rpc_client_new(command->loop, buf_text(&address))};
+                                .client = rpc_client_new(command->asker.loop, buf_text(&address))};
         rpc_node_status_ask(asked->client, false, command->options.timeout_ms * 1000, node_answered,
                             asked);
         buf_done(&address);
@@ -137,34 +137,25 @@ static void map_came(void *ctx, enum status status, struct slice text,
 }
 
 static void ask_all(struct contention *command) {
-    struct placement_client *placement = NULL;
-    struct buf error = {0};
-    command->loop = security_loop_new();
-    const struct placement_client_config config = {.loop = command->loop,
-                                                   .addresses = command->options.placement,
-                                                   .timeout_ms =
-                                                       (uint32_t)command->options.timeout_ms};
-    if (placement_client_new(&config, &error, &placement) != STATUS_OK) {
-        common_complain(contention_table.command, &error);
-        command->exit_code = CMD_USAGE;
+    const struct contention_options *options = &command->options;
+    struct admin_asker *asker = &command->asker;
+    if (admin_asker_init(asker, contention_table.command, options->placement,
+                         options->timeout_ms)) {
+        placement_client_all_ranges(asker->client, map_came, command);
+        rpc_loop_wait(asker->loop, &command->over);
     } else {
-        placement_client_all_ranges(placement, map_came, command);
-        rpc_loop_wait(command->loop, &command->over);
+        command->exit_code = CMD_USAGE;
     }
     for (size_t i = 0; i < command->count; i++)
         rpc_client_free(command->nodes[i].client);
     memory_free(command->nodes);
-    placement_client_free(placement);
-    rpc_loop_free(command->loop);
-    buf_done(&error);
+    admin_asker_done(asker);
 }
 
 static int run_contention(const struct command_args *args) {
     struct contention command = {0};
     int loaded = common_load(&contention_table, args, &command.options, &command.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
-    /* The answer speaks for itself; connections coming and going do not matter here. */
-    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
     cJSON *json = json_object();
     command.waits = json_add_array(json, "waits");
     ask_all(&command);

@@ -90,12 +90,8 @@ static const struct config_table transfer_table = {
 struct members_command {
     const struct config_table *table;
     struct members_options options;
-    struct rpc_loop *loop;
-    struct placement_client *client;
+    struct admin_asker asker;
     uint64_t deadline_us;
-    bool answered;
-    enum status status;
-    struct buf text; /* what the last answer that was no success said */
     uint64_t member; /* the id of the one that is meant; 0: not known yet */
     /* Of the last list: */
     bool caught_up;      /* a member at the address is heard, has the log and its role */
@@ -107,22 +103,24 @@ struct members_command {
     cJSON *json;
 };
 
-static void note_answer(struct members_command *command, enum status status, struct slice text) {
-    command->answered = true;
-    command->status = status;
-    buf_assign(&command->text, text);
-    if (status != STATUS_OK && text.len == 0) buf_printf(&command->text, "%s", status_text(status));
+static void note_answer(void *ctx, enum status status, struct slice text) {
+    struct members_command *command = ctx;
+    command->asker.answered = true;
+    command->asker.status = status;
+    buf_assign(&command->asker.text, text);
+    if (status != STATUS_OK && text.len == 0)
+        buf_printf(&command->asker.text, "%s", status_text(status));
 }
 
 static void wait_answer(struct members_command *command) {
-    command->answered = false;
-    rpc_loop_wait(command->loop, &command->answered);
+    command->asker.answered = false;
+    rpc_loop_wait(command->asker.loop, &command->asker.answered);
 }
 
 /* False: the time is over. */
 static bool pause_ends_in_time(struct members_command *command) {
-    if (rpc_loop_now_us(command->loop) + PAUSE_US >= command->deadline_us) return false;
-    rpc_loop_pause(command->loop, PAUSE_US);
+    if (rpc_loop_now_us(command->asker.loop) + PAUSE_US >= command->deadline_us) return false;
+    rpc_loop_pause(command->asker.loop, PAUSE_US);
     return true;
 }
 
@@ -212,13 +210,13 @@ static void listed(void *ctx, enum status status, struct slice text,
 }
 
 static enum status read_list(struct members_command *command) {
-    placement_client_members(command->client, listed, command);
+    placement_client_members(command->asker.client, listed, command);
     wait_answer(command);
-    return command->status;
+    return command->asker.status;
 }
 
 static int complain(const struct members_command *command) {
-    common_complain(command->table->command, &command->text);
+    common_complain(command->table->command, &command->asker.text);
     return CMD_FAILED;
 }
 
@@ -236,7 +234,7 @@ static int run_list(struct members_command *command) {
     int exit_code;
     do {
         exit_code = read_list(command) == STATUS_OK ? print_list(command) : complain(command);
-    } while (admin_watch_again(command->loop, command->options.watch, command->options.json));
+    } while (admin_watch_again(command->asker.loop, command->options.watch, command->options.json));
     return exit_code;
 }
 
@@ -274,22 +272,18 @@ static bool find_member(struct members_command *command) {
     if (!name[strspn(name, "0123456789")]) command->member = strtoull(name, NULL, 10);
     if (command->member) return true;
     if (read_list(command) == STATUS_OK && !command->member)
-        buf_printf(&command->text, "there is no placement member %s: `flotilla admin members list`",
-                   name);
+        buf_printf(&command->asker.text,
+                   "there is no placement member %s: `flotilla admin members list`", name);
     return command->member != 0;
 }
 
-static void changed(void *ctx, enum status status, struct slice text) {
-    note_answer(ctx, status, text);
-}
-
 static void ask_to_remove(struct members_command *command) {
-    placement_client_remove_member(command->client, command->member, command->options.force,
-                                   changed, command);
+    placement_client_remove_member(command->asker.client, command->member, command->options.force,
+                                   note_answer, command);
 }
 
 static void ask_to_transfer(struct members_command *command) {
-    placement_client_transfer_lead(command->client, command->member, changed, command);
+    placement_client_transfer_lead(command->asker.client, command->member, note_answer, command);
 }
 
 static bool is_removed(const struct members_command *command) {
@@ -309,13 +303,14 @@ static int change(struct members_command *command, void (*ask)(struct members_co
             return print_list(command);
         ask(command);
         wait_answer(command);
-        bool passes = command->status == STATUS_OK || command->status == STATUS_NOT_LEADER ||
-                      command->status == STATUS_UNAVAILABLE || command->status == STATUS_BUSY ||
-                      command->status == STATUS_TIMEOUT;
-        if (!passes && !(asked && command->status == STATUS_NOT_FOUND)) return complain(command);
+        enum status status = command->asker.status;
+        bool passes = status == STATUS_OK || status == STATUS_NOT_LEADER ||
+                      status == STATUS_UNAVAILABLE || status == STATUS_BUSY ||
+                      status == STATUS_TIMEOUT;
+        if (!passes && !(asked && status == STATUS_NOT_FOUND)) return complain(command);
         if (!pause_ends_in_time(command)) {
-            if (command->status == STATUS_OK)
-                buf_printf(&command->text, "the change has begun but is not finished yet");
+            if (status == STATUS_OK)
+                buf_printf(&command->asker.text, "the change has begun but is not finished yet");
             return complain(command);
         }
     }
@@ -338,6 +333,8 @@ static int run_transfer(struct members_command *command) {
 /* ---- the commands ---- */
 
 static int run_part(struct members_command *command) {
+    command->deadline_us =
+        rpc_loop_now_us(command->asker.loop) + command->options.timeout_s * 1000000;
     if (command->table == &list_table) return run_list(command);
     if (command->table == &add_table) return run_add(command);
     return command->table == &remove_table ? run_remove(command) : run_transfer(command);
@@ -346,23 +343,12 @@ static int run_part(struct members_command *command) {
 static int run(const struct command_args *args) {
     const struct config_table *table = args->table;
     struct members_command command = {.table = table};
-    struct buf error = {0};
     int exit_code = CMD_USAGE;
     int loaded = common_load(table, args, &command.options, &command.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
-    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
-    command.loop = security_loop_new();
-    command.deadline_us = rpc_loop_now_us(command.loop) + command.options.timeout_s * 1000000;
-    const struct placement_client_config config = {.loop = command.loop,
-                                                   .addresses = command.options.placement};
-    if (placement_client_new(&config, &error, &command.client) != STATUS_OK)
-        common_complain(table->command, &error);
-    else
+    if (admin_asker_init(&command.asker, table->command, command.options.placement, 0))
         exit_code = run_part(&command);
-    placement_client_free(command.client);
-    rpc_loop_free(command.loop);
-    buf_done(&error);
-    buf_done(&command.text);
+    admin_asker_done(&command.asker);
     buf_done(&command.lines);
     buf_done(&command.progress);
     cJSON_Delete(command.json);

@@ -264,14 +264,10 @@ static int wait_for_goal(struct session *session) {
 
 static int print(struct session *session) {
     struct admin_asker *asker = &session->asker;
-    if (session->options.json) {
-        common_print_json_take(asker->json);
-        asker->json = NULL;
-    } else if (admin_item(asker->json, "nodes")) {
+    if (!session->options.json && admin_item(asker->json, "nodes"))
         admin_print_wrapped(&asker->text);
-    } else {
-        printf("%.*s", (int)asker->text.len, (const char *)asker->text.data);
-    }
+    else
+        admin_print_answer(asker, session->options.json);
     return CMD_OK;
 }
 

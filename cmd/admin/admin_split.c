@@ -1,6 +1,7 @@
 /* `flotilla admin split` and `merge`: a range begins at a key from now on, or none does. */
 
 #include "cmd/admin/admin.h"
+#include "cmd/admin/admin_ask.h"
 #include "cmd/admin/refused.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
@@ -139,8 +140,7 @@ static int run(const struct command_args *args) {
     int exit_code = CMD_USAGE;
     int loaded = common_load(table, args, &split.options, &split.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
-    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
-    split.loop = security_loop_new();
+    split.loop = admin_loop_new();
     split.deadline_us = rpc_loop_now_us(split.loop) + split.options.timeout_s * 1000000;
     if (refused_by_placement(split.options.placement, &error))
         exit_code = CMD_FAILED;

@@ -374,9 +374,7 @@ static int run_status(const struct command_args *args) {
     struct admin_last_look last = {0};
     int loaded = common_load(&status_table, args, &command.options, &command.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
-    /* The answer speaks for itself; connections coming and going do not matter here. */
-    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
-    command.loop = security_loop_new();
+    command.loop = admin_loop_new();
     do {
         command = (struct status_command){.options = command.options, .loop = command.loop};
         if (command.options.node[0])

@@ -128,13 +128,7 @@ static int ask(struct admin_asker *asker, enum placement_admin_what what, bool j
         common_complain(asker->command, &asker->text);
         return CMD_FAILED;
     }
-    if (json) {
-        buf_clear(&asker->text);
-        json_print_take(&asker->text, asker->json);
-        asker->json = NULL;
-        buf_append_byte(&asker->text, '\n');
-    }
-    printf("%.*s", (int)asker->text.len, (const char *)asker->text.data);
+    admin_print_answer(asker, json);
     return CMD_OK;
 }
 

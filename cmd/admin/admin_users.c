@@ -121,11 +121,8 @@ static int ask(const char *command, const struct session *session) {
     } else if (!admin_ask(&asker, &session->request)) {
         common_complain(command, &asker.text);
         exit_code = CMD_FAILED;
-    } else if (options->json) {
-        common_print_json_take(asker.json);
-        asker.json = NULL;
     } else {
-        printf("%.*s", (int)asker.text.len, (const char *)asker.text.data);
+        admin_print_answer(&asker, options->json);
     }
     admin_asker_done(&asker);
     return exit_code;

@@ -22,9 +22,7 @@ struct question {
 };
 
 bool maintenance_open(struct maintenance *session, const char *placement) {
-    /* The answer speaks for itself; connections coming and going do not matter here. */
-    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
-    session->loop = security_loop_new();
+    session->loop = admin_loop_new();
     if (refused_by_placement(placement, &session->error)) return false;
     const struct placement_client_config config = {.loop = session->loop, .addresses = placement};
     return placement_client_new(&config, &session->error, &session->placement) == STATUS_OK;

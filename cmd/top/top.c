@@ -240,8 +240,7 @@ static int run_top(const struct command_args *args) {
     struct top top = {0};
     int exit_code = common_load(&top_table, args, &top.options, &top.options.common);
     if (exit_code != COMMON_GO_ON) return exit_code;
-    if (log_level_current == LOG_INFO) log_set_level(LOG_ERROR);
-    top.loop = security_loop_new();
+    top.loop = admin_loop_new();
     struct signals *signals = signals_watch(top.loop, signal_caught, &top);
     dial_members(&top);
     exit_code = show(&top);
