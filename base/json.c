@@ -40,6 +40,13 @@ void json_add_u64(cJSON *parent, const char *name, uint64_t value) {
     add_digits(parent, name, digits, value <= JSON_NUMBER_MAX);
 }
 
+void json_add_known(cJSON *parent, const char *name, uint64_t value) {
+    if (value == UINT64_MAX)
+        json_add_null(parent, name);
+    else
+        json_add_u64(parent, name, value);
+}
+
 void json_add_i64(cJSON *parent, const char *name, int64_t value) {
     char digits[24];
     const int64_t max = (int64_t)JSON_NUMBER_MAX;
@@ -62,7 +69,7 @@ void json_add_null(cJSON *parent, const char *name) {
 }
 
 void json_add_text(cJSON *parent, const char *name, const char *text) {
-    add(parent, name, cJSON_CreateString(text));
+    add(parent, name, text ? cJSON_CreateString(text) : cJSON_CreateNull());
 }
 
 static void add_buf_take(cJSON *parent, const char *name, struct buf *text) {
@@ -84,6 +91,13 @@ void json_add_escaped(cJSON *parent, const char *name, struct slice bytes) {
     struct buf text = {0};
     json_append_escaped(&text, bytes);
     add_buf_take(parent, name, &text);
+}
+
+void json_add_escaped_or_null(cJSON *parent, const char *name, struct slice bytes) {
+    if (bytes.len == 0)
+        json_add_null(parent, name);
+    else
+        json_add_escaped(parent, name, bytes);
 }
 
 void json_add_hex(cJSON *parent, const char *name, struct slice bytes) {

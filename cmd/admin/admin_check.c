@@ -259,10 +259,7 @@ static void report(struct check *check) {
             printf("  node %" PRIu64 ": hash %s, %" PRIu64 " rows\n", node_id, hash, answer->rows);
     }
     const char *advice = advise(attempt, verdict, cJSON_GetArraySize(outvoted) > 0);
-    if (advice)
-        json_add_text(range, "advice", advice);
-    else
-        json_add_null(range, "advice");
+    json_add_text(range, "advice", advice);
     if (advice && details) printf("  what to do: %s\n", advice);
     (void)fflush(stdout); /* nobody to tell when stdout is gone */
 }

@@ -86,10 +86,7 @@ static void add_wait(const struct asked *asked, const struct range_contention *w
     json_add_u64(object, "range", wait->range_id);
     json_add_escaped(object, "key", wait->key);
     json_add_text(object, "kind", kind);
-    if (wait->waiter.len > 0)
-        json_add_text(object, "waiter", waiter.text);
-    else
-        json_add_null(object, "waiter");
+    json_add_text(object, "waiter", wait->waiter.len > 0 ? waiter.text : NULL);
     json_add_text(object, "holder", holder.text);
     json_add_escaped(object, "anchor", wait->anchor);
     json_add_u64(object, "waited_ms", wait->waited_us / 1000);

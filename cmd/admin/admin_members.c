@@ -151,10 +151,7 @@ static void add_member(cJSON *list, const struct placement_member_status *member
     json_add_bool(object, "leads", member->leads);
     json_add_bool(object, "alive", member->alive);
     json_add_bool(object, "leaving", member->fate != PLACEMENT_MEMBER_STAYS);
-    if (member->behind_entries == UINT64_MAX)
-        json_add_null(object, "behind_entries");
-    else
-        json_add_u64(object, "behind_entries", member->behind_entries);
+    json_add_known(object, "behind_entries", member->behind_entries);
 }
 
 static void match_name(struct members_command *command,

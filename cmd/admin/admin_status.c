@@ -154,10 +154,7 @@ static void ask_nodes(struct status_command *command) {
         struct asked *asked = &command->nodes[i];
         if (asked->bare_cluster_id) probe_protocol(asked);
         json_add_bool(asked->json, "answers", asked->ok);
-        if (asked->problem.len > 0)
-            json_add_escaped(asked->json, "problem", slice_from_buf(&asked->problem));
-        else
-            json_add_null(asked->json, "problem");
+        json_add_escaped_or_null(asked->json, "problem", slice_from_buf(&asked->problem));
     }
 }
 
@@ -304,10 +301,7 @@ static void run_cluster(struct status_command *command, struct admin_last_look *
         const struct asked *asked = &command->nodes[i];
         json_add_text(asked->json, "wanted_state", admin_text(asked->json, "state"));
         cJSON_DeleteItemFromObjectCaseSensitive(asked->json, "state");
-        if (asked->state)
-            json_add_text(asked->json, "state", asked->state);
-        else
-            json_add_null(asked->json, "state");
+        json_add_text(asked->json, "state", asked->state);
         json_add_bool(asked->json, "healthy",
                       cJSON_IsTrue(admin_item(asked->json, "alive")) &&
                           !cJSON_IsTrue(admin_item(asked->json, "set_back")) && asked->ok &&

@@ -34,10 +34,8 @@ static void add_rate(cJSON *object, const char *name, const struct console_colum
 void console_add_load(const struct console_column *column, cJSON *object) {
     add_rate(object, "writes_per_s", column, RANGE_WRITES);
     add_rate(object, "reads_per_s", column, RANGE_READS);
-    placement_add_known(object, "write_p50_us",
-                        console_latency_quantile(column->write_latency, 0.5));
-    placement_add_known(object, "write_p99_us",
-                        console_latency_quantile(column->write_latency, 0.99));
+    json_add_known(object, "write_p50_us", console_latency_quantile(column->write_latency, 0.5));
+    json_add_known(object, "write_p99_us", console_latency_quantile(column->write_latency, 0.99));
     json_add_u64(object, "nodes_missing", column->nodes_missing);
 }
 
@@ -45,12 +43,12 @@ void console_add_load(const struct console_column *column, cJSON *object) {
 
 static void add_figures(const struct console_node_figures *figures, cJSON *object) {
     json_add_bool(object, "insecure", figures->insecure);
-    placement_add_known(object, "memory_bytes",
-                        figures->memory_bytes ? figures->memory_bytes : UINT64_MAX);
+    json_add_known(object, "memory_bytes",
+                   figures->memory_bytes ? figures->memory_bytes : UINT64_MAX);
     json_add_decimal(object, "processors", figures->processors, 3);
     json_add_decimal(object, "writes_per_s", figures->per_s[RANGE_WRITES], 1);
     json_add_decimal(object, "reads_per_s", figures->per_s[RANGE_READS], 1);
-    placement_add_known(object, "write_p99_us", figures->write_p99_us);
+    json_add_known(object, "write_p99_us", figures->write_p99_us);
 }
 
 /* What a node said before its good-bye does not show that it still runs. */
@@ -67,10 +65,8 @@ static void complete_node(const struct console_node *node, uint64_t now_us, cJSO
         json_add_null(object, "answers");
     else
         json_add_bool(object, "answers", hearing != CONSOLE_SILENT);
-    if (node && node->problem.len > 0)
-        json_add_escaped(object, "problem", slice_from_buf(&node->problem));
-    else
-        json_add_null(object, "problem");
+    json_add_escaped_or_null(object, "problem",
+                             node ? slice_from_buf(&node->problem) : SLICE_EMPTY);
     if (hearing == CONSOLE_TOLD)
         add_figures(&node->figures, json_add_object(object, "activity"));
     else
@@ -94,7 +90,7 @@ static void complete_nodes(const struct console_collector *collector, uint64_t n
     json_add_bool(status, "insecure", insecure);
     json_add_u64(status, "node_count", count);
     json_add_u64(status, "nodes_alive", alive);
-    placement_add_known(status, "data_bytes", any_size ? data_bytes : UINT64_MAX);
+    json_add_known(status, "data_bytes", any_size ? data_bytes : UINT64_MAX);
 }
 
 static void add_members(struct placement_driver *driver, uint64_t now_us, cJSON *status) {

@@ -205,10 +205,7 @@ void placement_answer_settings(struct placement_driver *driver, struct slice onl
         if (only.len && !slice_equal(only, slice_from_text(row.key))) continue;
         cJSON *object = json_add_object(list, NULL);
         json_add_text(object, "key", row.key);
-        if (row.value.len)
-            json_add_escaped(object, "value", row.value);
-        else
-            json_add_null(object, "value");
+        json_add_escaped_or_null(object, "value", row.value);
         json_add_text(object, "default", row.fallback);
         json_add_text(object, "help", row.help);
         buf_printf(answer->lines, "%-17s ", row.key);

@@ -154,15 +154,12 @@ static void add_figures(cJSON *object, const struct plan_view *view, const struc
     bool led = row->leader != PLAN_NOWHERE;
     enum problem problem = problem_of(view, row, true);
     json_add_u64(object, "leader_node", led ? view->nodes[row->leader].node_id : 0);
-    placement_add_known(object, "bytes", led ? row->bytes : UINT64_MAX);
-    placement_add_known(object, "log_bytes", led ? row->log_bytes : UINT64_MAX);
-    placement_add_known(object, "writes_per_s", led ? row->writes_per_s : UINT64_MAX);
-    placement_add_known(object, "reads_per_s", led ? row->reads_per_s : UINT64_MAX);
+    json_add_known(object, "bytes", led ? row->bytes : UINT64_MAX);
+    json_add_known(object, "log_bytes", led ? row->log_bytes : UINT64_MAX);
+    json_add_known(object, "writes_per_s", led ? row->writes_per_s : UINT64_MAX);
+    json_add_known(object, "reads_per_s", led ? row->reads_per_s : UINT64_MAX);
     json_add_bool(object, "hot_key", led && row->hot_key);
-    if (problem == PROBLEM_NONE)
-        json_add_null(object, "problem");
-    else
-        json_add_text(object, "problem", problem_texts[problem]);
+    json_add_text(object, "problem", problem == PROBLEM_NONE ? NULL : problem_texts[problem]);
     json_add_u64(object, "severity", problem);
 }
 
@@ -201,7 +198,7 @@ void placement_add_range(const struct placement_driver *driver,
         placement_view_range(&driver->view, descriptor->range_id);
     json_add_u64(object, "leader_term", range->leader_term);
     json_add_bool(object, "damaged", row.damaged);
-    placement_add_known(
+    json_add_known(
         object, "compared_ms_ago",
         placement_damage_ms_ago(range->compared.at_ms, placement_driver_timestamp_ms(driver)));
     add_figures(object, &survey->view, &row);

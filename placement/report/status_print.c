@@ -232,18 +232,11 @@ void placement_status_print(const struct placement_status *status, struct buf *o
 
 /* ---- JSON ---- */
 
-void placement_add_known(cJSON *object, const char *name, uint64_t value) {
-    if (value == UINT64_MAX)
-        json_add_null(object, name);
-    else
-        json_add_u64(object, name, value);
-}
-
 static void add_damage(const struct placement_damage *damage, cJSON *object) {
     json_add_u64(object, "ranges_damaged", damage->damaged);
     json_add_u64(object, "ranges_never_compared", damage->never_compared);
-    placement_add_known(object, "oldest_comparison_ms_ago",
-                        damage->compared > 0 ? damage->oldest_ms_ago : UINT64_MAX);
+    json_add_known(object, "oldest_comparison_ms_ago",
+                   damage->compared > 0 ? damage->oldest_ms_ago : UINT64_MAX);
     cJSON *list = json_add_array(object, "damaged");
     for (uint32_t i = 0; i < damage->damaged && i < PLACEMENT_DAMAGED_NAMED_MAX; i++) {
         cJSON *range = json_add_object(list, NULL);
@@ -276,17 +269,16 @@ void placement_status_add_node(const struct placement_status *status,
     json_add_bool(object, "alive", node->alive);
     json_add_bool(object, "down", node->down);
     json_add_bool(object, "set_back", node->set_back);
-    placement_add_known(object, "seen_ms_ago", node->seen_ms_ago);
+    json_add_known(object, "seen_ms_ago", node->seen_ms_ago);
     json_add_u64(object, "replicas", node->replicas);
     json_add_u64(object, "leaders", node->leaders);
-    placement_add_known(object, "behind_entries", node->behind_entries);
+    json_add_known(object, "behind_entries", node->behind_entries);
     bool known = sizes_known(node);
-    placement_add_known(object, "data_bytes", known ? node->figures.data_bytes : UINT64_MAX);
-    placement_add_known(object, "disk_free_bytes",
-                        known ? node->figures.available_bytes : UINT64_MAX);
-    placement_add_known(object, "disk_bytes", known ? node->figures.capacity_bytes : UINT64_MAX);
-    placement_add_known(object, "writes_per_s", node->alive ? node->writes_per_s : UINT64_MAX);
-    placement_add_known(object, "reads_per_s", node->alive ? node->reads_per_s : UINT64_MAX);
+    json_add_known(object, "data_bytes", known ? node->figures.data_bytes : UINT64_MAX);
+    json_add_known(object, "disk_free_bytes", known ? node->figures.available_bytes : UINT64_MAX);
+    json_add_known(object, "disk_bytes", known ? node->figures.capacity_bytes : UINT64_MAX);
+    json_add_known(object, "writes_per_s", node->alive ? node->writes_per_s : UINT64_MAX);
+    json_add_known(object, "reads_per_s", node->alive ? node->reads_per_s : UINT64_MAX);
     json_add_u64(object, "set_back_ms", node->set_back_ms);
     json_add_u64(object, "disk_full_ms", node->disk_full_ms);
     add_problems(status, node->node_id, json_add_array(object, "problems"));

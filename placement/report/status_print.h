@@ -10,9 +10,6 @@ void placement_status_print_nodes(const struct placement_status *status, struct 
 void placement_status_add_node(const struct placement_status *status,
                                const struct placement_node_status *node, cJSON *nodes);
 
-/* UINT64_MAX is not known, and becomes null. */
-void placement_add_known(cJSON *object, const char *name, uint64_t value);
-
 /* up, draining, removing, forgotten */
 const char *placement_node_state_name(enum placement_node_state state);
 

@@ -91,10 +91,7 @@ static void add_process(const struct placement_upgrade_process *process, cJSON *
     json_add_u64(object, "id", process->id);
     json_add_escaped(object, "name", process->name.len ? process->name : process->address);
     json_add_escaped(object, "address", process->address);
-    if (process->program.version.len)
-        json_add_escaped(object, "program", process->program.version);
-    else
-        json_add_null(object, "program");
+    json_add_escaped_or_null(object, "program", process->program.version);
     if (process->program.cluster_version)
         json_add_u64(object, "newest_version", process->program.cluster_version);
     else
