@@ -17,6 +17,10 @@ struct common_options {
     struct security_options security;
 };
 
+/* The entry of an option table for a field of `type`. The rest is as in struct config_option. */
+#define OPTION_OF(type, name, kind, field, ...) \
+    { name, kind, offsetof(type, field), __VA_ARGS__ }
+
 /* Entries for a command's option table. */
 #define LOG_LEVEL_OPTION(offset, fallback, help)                                          \
     {                                                                                     \

@@ -14,8 +14,7 @@ struct admin_options {
     uint64_t timeout_ms;
 };
 
-#define OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    ADMIN_OPTION(struct admin_options, name, kind, field, fallback, unit, minimum, maximum, help)
+#define OPTION(...) OPTION_OF(struct admin_options, __VA_ARGS__)
 #define ADMIN_SHARED                                                      \
     OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000, \
            "give up after this long"),                                    \

@@ -2,24 +2,22 @@
 #ifndef FLOTILLA_CMD_ADMIN_H
 #define FLOTILLA_CMD_ADMIN_H
 
-#include "base/config/config.h"
 #include "base/json.h"
+#include "cmd/common.h"
 #include "placement/state/members.h"
 #include "rpc/node/node_status.h"
 #include "rpc/router/router_runtime.h"
 
 /* Entries of option tables whose struct has the fields `placement` and `common`. */
-#define ADMIN_OPTION(type, name, kind, field, fallback, unit, minimum, maximum, help) \
-    { name, kind, offsetof(type, field), fallback, unit, minimum, maximum, help }
-#define ADMIN_PLACEMENT(type)                                                                \
-    ADMIN_OPTION(type, "placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001", "", 0, 0, \
-                 "addresses of placement's members, comma-separated")
-#define ADMIN_JSON(type)                                             \
-    ADMIN_OPTION(type, "json", CONFIG_BOOL, json, "false", "", 0, 0, \
-                 "print one line of JSON instead of text")
-#define ADMIN_WATCH(type)                                              \
-    ADMIN_OPTION(type, "watch", CONFIG_BOOL, watch, "false", "", 0, 0, \
-                 "print again every second, until Ctrl-C")
+#define ADMIN_PLACEMENT(type)                                                             \
+    OPTION_OF(type, "placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001", "", 0, 0, \
+              "addresses of placement's members, comma-separated")
+#define ADMIN_JSON(type)                                          \
+    OPTION_OF(type, "json", CONFIG_BOOL, json, "false", "", 0, 0, \
+              "print one line of JSON instead of text")
+#define ADMIN_WATCH(type)                                           \
+    OPTION_OF(type, "watch", CONFIG_BOOL, watch, "false", "", 0, 0, \
+              "print again every second, until Ctrl-C")
 
 /* A router for one command's requests. INVALID with a sentence: an address is unreadable. */
 enum status admin_router_new(struct rpc_loop *loop, const char *placement,

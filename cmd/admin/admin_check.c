@@ -29,13 +29,13 @@ struct check_options {
     bool json;
 };
 
-#define OPTION(...) ADMIN_OPTION(struct check_options, __VA_ARGS__)
+#define OPTION(...) OPTION_OF(struct check_options, __VA_ARGS__)
 
 static const struct config_option check_options[] = {
     OPTION("range", CONFIG_U64, range, "0", "", 0, UINT64_MAX, "the range's id; 0: all ranges"),
     OPTION("timeout-s", CONFIG_U64, timeout_s, "60", "s", 1, 86400,
            "give up on a range after this long"),
-    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "print one line of JSON instead of text"),
+    ADMIN_JSON(struct check_options),
     ADMIN_PLACEMENT(struct check_options),
     COMMON_OPTIONS(struct check_options),
 };

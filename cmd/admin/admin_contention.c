@@ -21,12 +21,10 @@ struct contention_options {
     bool json;
 };
 
-#define OPTION(name, kind, field, fallback, unit, minimum, maximum, help)                        \
-    ADMIN_OPTION(struct contention_options, name, kind, field, fallback, unit, minimum, maximum, \
-                 help)
+#define OPTION(...) OPTION_OF(struct contention_options, __VA_ARGS__)
 
 static const struct config_option option_list[] = {
-    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "print one line of JSON instead of text"),
+    ADMIN_JSON(struct contention_options),
     OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
            "give up after this long"),
     ADMIN_PLACEMENT(struct contention_options),

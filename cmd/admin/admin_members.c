@@ -22,14 +22,13 @@ struct members_options {
     bool json, force, watch, yes;
 };
 
-#define MEMBERS_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    ADMIN_OPTION(struct members_options, name, kind, field, fallback, unit, minimum, maximum, help)
-#define MEMBERS_SHARED(timeout)                                                        \
-    MEMBERS_OPTION("timeout-s", CONFIG_U64, timeout_s, timeout, "s", 1, 86400,         \
-                   "stop waiting after this long; a change that has begun continues"), \
-        ADMIN_JSON(struct members_options), ADMIN_PLACEMENT(struct members_options),   \
+#define OPTION(...) OPTION_OF(struct members_options, __VA_ARGS__)
+#define MEMBERS_SHARED(timeout)                                                      \
+    OPTION("timeout-s", CONFIG_U64, timeout_s, timeout, "s", 1, 86400,               \
+           "stop waiting after this long; a change that has begun continues"),       \
+        ADMIN_JSON(struct members_options), ADMIN_PLACEMENT(struct members_options), \
         COMMON_OPTIONS(struct members_options)
-#define MEMBERS_MEMBER(help) MEMBERS_OPTION("member", CONFIG_TEXT, member, NULL, "", 0, 0, help)
+#define MEMBERS_MEMBER(help) OPTION("member", CONFIG_TEXT, member, NULL, "", 0, 0, help)
 
 static const struct config_option list_options[] = {
     ADMIN_WATCH(struct members_options),
@@ -45,7 +44,7 @@ static const struct config_table list_table = {
 };
 
 static const struct config_option add_options[] = {
-    MEMBERS_OPTION("address", CONFIG_ADDRESS, member, NULL, "", 0, 0, "address of the new member"),
+    OPTION("address", CONFIG_ADDRESS, member, NULL, "", 0, 0, "address of the new member"),
     MEMBERS_SHARED("600"),
 };
 
@@ -61,8 +60,8 @@ static const struct config_table add_table = {
 static const struct config_option remove_options[] = {
     MEMBERS_MEMBER("id, name or address of the member to remove"),
     CONFIRM_OPTION(struct members_options),
-    MEMBERS_OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
-                   "remove it even if fewer than a majority of the others are reachable"),
+    OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
+           "remove it even if fewer than a majority of the others are reachable"),
     MEMBERS_SHARED("30"),
 };
 

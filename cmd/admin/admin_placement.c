@@ -25,8 +25,7 @@ struct ask_options {
     struct config_list operands;
 };
 
-#define OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    ADMIN_OPTION(struct ask_options, name, kind, field, fallback, unit, minimum, maximum, help)
+#define OPTION(...) OPTION_OF(struct ask_options, __VA_ARGS__)
 #define SHARED                                                                \
     ADMIN_JSON(struct ask_options),                                           \
         OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000, \

@@ -22,8 +22,7 @@ struct ranges_options {
     bool json, watch, problems, hex;
 };
 
-#define OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    ADMIN_OPTION(struct ranges_options, name, kind, field, fallback, unit, minimum, maximum, help)
+#define OPTION(...) OPTION_OF(struct ranges_options, __VA_ARGS__)
 #define SHARED(sort_default, limit_default)                                                      \
     OPTION("node", CONFIG_TEXT, node, "", "", 0, 0,                                              \
            "only ranges with a replica on this node (name, address or id)"),                     \

@@ -37,14 +37,12 @@ struct replicas_options {
     bool json, force, watch;
 };
 
-#define REPLICAS_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    ADMIN_OPTION(struct replicas_options, name, kind, field, fallback, unit, minimum, maximum, help)
-#define REPLICAS_RANGE \
-    REPLICAS_OPTION("range", CONFIG_U64, range, NULL, "", 1, UINT64_MAX, "the range's id")
-#define REPLICAS_SHARED(timeout_s_default)                                                \
-    REPLICAS_OPTION("timeout-s", CONFIG_U64, timeout_s, timeout_s_default, "s", 1, 86400, \
-                    "stop waiting after this long; a change that has begun continues"),   \
-        ADMIN_JSON(struct replicas_options), ADMIN_PLACEMENT(struct replicas_options),    \
+#define OPTION(...) OPTION_OF(struct replicas_options, __VA_ARGS__)
+#define REPLICAS_RANGE OPTION("range", CONFIG_U64, range, NULL, "", 1, UINT64_MAX, "the range's id")
+#define REPLICAS_SHARED(timeout_s_default)                                             \
+    OPTION("timeout-s", CONFIG_U64, timeout_s, timeout_s_default, "s", 1, 86400,       \
+           "stop waiting after this long; a change that has begun continues"),         \
+        ADMIN_JSON(struct replicas_options), ADMIN_PLACEMENT(struct replicas_options), \
         COMMON_OPTIONS(struct replicas_options)
 
 static const struct config_option list_options[] = {
@@ -55,35 +53,32 @@ static const struct config_option list_options[] = {
 
 static const struct config_option add_options[] = {
     REPLICAS_RANGE,
-    REPLICAS_OPTION("node", CONFIG_TEXT, to, NULL, "", 0, 0,
-                    "name or id of the node that gets the replica"),
+    OPTION("node", CONFIG_TEXT, to, NULL, "", 0, 0, "name or id of the node that gets the replica"),
     REPLICAS_SHARED("60"),
 };
 
 static const struct config_option remove_options[] = {
     REPLICAS_RANGE,
-    REPLICAS_OPTION("node", CONFIG_TEXT, from, NULL, "", 0, 0,
-                    "name or id of the node that loses its replica; it may be down"),
-    REPLICAS_OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
-                    "proceed even if one more node failure would then make the range unavailable"),
+    OPTION("node", CONFIG_TEXT, from, NULL, "", 0, 0,
+           "name or id of the node that loses its replica; it may be down"),
+    OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
+           "proceed even if one more node failure would then make the range unavailable"),
     REPLICAS_SHARED("60"),
 };
 
 static const struct config_option move_options[] = {
     REPLICAS_RANGE,
-    REPLICAS_OPTION("from", CONFIG_TEXT, from, NULL, "", 0, 0,
-                    "name or id of the node that loses its replica; it may be down"),
-    REPLICAS_OPTION("to", CONFIG_TEXT, to, NULL, "", 0, 0,
-                    "name or id of the node that gets the replica"),
+    OPTION("from", CONFIG_TEXT, from, NULL, "", 0, 0,
+           "name or id of the node that loses its replica; it may be down"),
+    OPTION("to", CONFIG_TEXT, to, NULL, "", 0, 0, "name or id of the node that gets the replica"),
     REPLICAS_SHARED("60"),
 };
 
 static const struct config_option transfer_options[] = {
     REPLICAS_RANGE,
-    REPLICAS_OPTION("to-node", CONFIG_TEXT, to, NULL, "", 0, 0,
-                    "name or id of the new leader's node"),
-    REPLICAS_OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
-                    "give up after this long"),
+    OPTION("to-node", CONFIG_TEXT, to, NULL, "", 0, 0, "name or id of the new leader's node"),
+    OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
+           "give up after this long"),
     ADMIN_JSON(struct replicas_options),
     ADMIN_PLACEMENT(struct replicas_options),
     COMMON_OPTIONS(struct replicas_options),

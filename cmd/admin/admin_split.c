@@ -16,14 +16,12 @@ struct split_options {
     bool json; /* taken as by every command: the answer is JSON anyway */
 };
 
-#define SPLIT_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    ADMIN_OPTION(struct split_options, name, kind, field, fallback, unit, minimum, maximum, help)
+#define OPTION(...) OPTION_OF(struct split_options, __VA_ARGS__)
 
 static const struct config_option split_options[] = {
-    SPLIT_OPTION("key", CONFIG_TEXT, key, NULL, "", 0, 0,
-                 "the first key of the new range; the existing range keeps the keys before it"),
-    SPLIT_OPTION("timeout-s", CONFIG_U64, timeout_s, "10", "s", 1, 86400,
-                 "give up after this long"),
+    OPTION("key", CONFIG_TEXT, key, NULL, "", 0, 0,
+           "the first key of the new range; the existing range keeps the keys before it"),
+    OPTION("timeout-s", CONFIG_U64, timeout_s, "10", "s", 1, 86400, "give up after this long"),
     ADMIN_JSON(struct split_options),
     ADMIN_PLACEMENT(struct split_options),
     COMMON_OPTIONS(struct split_options),
@@ -39,10 +37,9 @@ static const struct config_table split_table = {
 };
 
 static const struct config_option merge_options[] = {
-    SPLIT_OPTION("key", CONFIG_TEXT, key, NULL, "", 0, 0,
-                 "the first key of the range to merge into the one before it"),
-    SPLIT_OPTION("timeout-s", CONFIG_U64, timeout_s, "30", "s", 1, 86400,
-                 "give up after this long"),
+    OPTION("key", CONFIG_TEXT, key, NULL, "", 0, 0,
+           "the first key of the range to merge into the one before it"),
+    OPTION("timeout-s", CONFIG_U64, timeout_s, "30", "s", 1, 86400, "give up after this long"),
     ADMIN_JSON(struct split_options),
     ADMIN_PLACEMENT(struct split_options),
     COMMON_OPTIONS(struct split_options),

@@ -36,11 +36,10 @@ struct status_options {
     bool json, watch;
 };
 
-#define OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    ADMIN_OPTION(struct status_options, name, kind, field, fallback, unit, minimum, maximum, help)
+#define OPTION(...) OPTION_OF(struct status_options, __VA_ARGS__)
 
 static const struct config_option option_list[] = {
-    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "print one line of JSON instead of text"),
+    ADMIN_JSON(struct status_options),
     OPTION("node", CONFIG_ADDRESSES, node, "", "", 0, 0,
            "ask these nodes directly instead of placement; works while placement is down"),
     OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,

@@ -36,7 +36,7 @@ struct recover_options {
     bool dry_run, yes, json;
 };
 
-#define OPTION(...) ADMIN_OPTION(struct recover_options, __VA_ARGS__)
+#define OPTION(...) OPTION_OF(struct recover_options, __VA_ARGS__)
 
 static const struct config_option recover_options[] = {
     OPTION("dry-run", CONFIG_BOOL, dry_run, "false", "", 0, 0, "show the plan and change nothing"),

@@ -22,8 +22,8 @@ struct upgrade_options {
 
 static const struct config_option option_list[] = {
     ADMIN_JSON(struct upgrade_options),
-    ADMIN_OPTION(struct upgrade_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1,
-                 600000, "how long to wait for placement"),
+    OPTION_OF(struct upgrade_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
+              "how long to wait for placement"),
     ADMIN_PLACEMENT(struct upgrade_options),
     COMMON_OPTIONS(struct upgrade_options),
 };

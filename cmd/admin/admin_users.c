@@ -19,11 +19,11 @@ struct user_options {
 };
 
 #define OPTION(name, kind, field, fallback, help) \
-    ADMIN_OPTION(struct user_options, name, kind, field, fallback, "", 0, 0, help)
-#define SHARED                                                                                   \
-    ADMIN_JSON(struct user_options),                                                             \
-        ADMIN_OPTION(struct user_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, \
-                     600000, "how long to wait for placement"),                                  \
+    OPTION_OF(struct user_options, name, kind, field, fallback, "", 0, 0, help)
+#define SHARED                                                                                \
+    ADMIN_JSON(struct user_options),                                                          \
+        OPTION_OF(struct user_options, "timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, \
+                  600000, "how long to wait for placement"),                                  \
         ADMIN_PLACEMENT(struct user_options), COMMON_OPTIONS(struct user_options)
 
 static const struct config_option plain_options[] = {SHARED};

@@ -16,8 +16,8 @@ struct load_options {
 };
 
 /* Entries for the option table of a struct with a member `load`. */
-#define LOAD_ENTRY(type, name, kind, field, fallback, unit, minimum, maximum, help) \
-    { name, kind, offsetof(type, load.field), fallback, unit, minimum, maximum, help }
+#define LOAD_ENTRY(type, name, kind, field, ...) \
+    OPTION_OF(type, name, kind, load.field, __VA_ARGS__)
 #define LOAD_OPTIONS(type)                                                                         \
     LOAD_ENTRY(type, "target", CONFIG_CHOICE, target, "flotilla", "flotilla|etcd", 0, 0,           \
                "the system to load: flotilla, or etcd for comparison"),                            \

@@ -22,25 +22,21 @@ struct append_options {
     bool snapshot_isolation;
 };
 
-#define APPEND_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    { name, kind, offsetof(struct append_options, field), fallback, unit, minimum, maximum, help }
+#define OPTION(...) OPTION_OF(struct append_options, __VA_ARGS__)
 
 static const struct config_option append_option_table[] = {
     CLIENT_ROUTER_OPTION(offsetof(struct append_options, router)),
-    APPEND_OPTION("clients", CONFIG_U64, clients, "8", "", 1, 1024,
-                  "number of concurrent transactions"),
-    APPEND_OPTION("duration-s", CONFIG_U64, duration_s, "10", "s", 1, 86400,
-                  "how long to run the load"),
-    APPEND_OPTION("think-ms", CONFIG_U64, think_ms, "0", "ms", 0, 10000,
-                  "pause between a client's steps"),
-    APPEND_OPTION("timeout-ms", CONFIG_U64, timeout_ms, "2000", "ms", 1, 300000,
-                  "time limit for each request"),
-    APPEND_OPTION("settle-s", CONFIG_U64, settle_s, "120", "s", 1, 86400,
-                  "how long to wait for the last outcomes, and again for the final reads"),
-    APPEND_OPTION("snapshot-isolation", CONFIG_BOOL, snapshot_isolation, "false", "", 0, 0,
-                  "use snapshot isolation; write skew is then reported, but is not a failure"),
-    APPEND_OPTION("history", CONFIG_PATH, history, "", "", 0, 0,
-                  "write the history to this file, a line of JSON per transaction"),
+    OPTION("clients", CONFIG_U64, clients, "8", "", 1, 1024, "number of concurrent transactions"),
+    OPTION("duration-s", CONFIG_U64, duration_s, "10", "s", 1, 86400, "how long to run the load"),
+    OPTION("think-ms", CONFIG_U64, think_ms, "0", "ms", 0, 10000, "pause between a client's steps"),
+    OPTION("timeout-ms", CONFIG_U64, timeout_ms, "2000", "ms", 1, 300000,
+           "time limit for each request"),
+    OPTION("settle-s", CONFIG_U64, settle_s, "120", "s", 1, 86400,
+           "how long to wait for the last outcomes, and again for the final reads"),
+    OPTION("snapshot-isolation", CONFIG_BOOL, snapshot_isolation, "false", "", 0, 0,
+           "use snapshot isolation; write skew is then reported, but is not a failure"),
+    OPTION("history", CONFIG_PATH, history, "", "", 0, 0,
+           "write the history to this file, a line of JSON per transaction"),
     COMMON_OPTIONS(struct append_options),
 };
 

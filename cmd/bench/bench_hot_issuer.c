@@ -203,8 +203,7 @@ struct verify_options {
     uint64_t timeout_s;
 };
 
-#define VERIFY_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    { name, kind, offsetof(struct verify_options, field), fallback, unit, minimum, maximum, help }
+#define VERIFY_OPTION(...) OPTION_OF(struct verify_options, __VA_ARGS__)
 
 static const struct config_option verify_options[] = {
     VERIFY_OPTION("ledger", CONFIG_PATH, ledger, NULL, "", 0, 0, "the ledger that the run saved"),

@@ -16,45 +16,40 @@ struct key_value_options {
     bool random_values, preload, request_ids, stale_reads, snapshot_reads, read_modify_write;
 };
 
-#define KV_OPTION(name, kind, field, fallback, unit, minimum, maximum, help)                     \
-    {                                                                                            \
-        name, kind, offsetof(struct key_value_options, field), fallback, unit, minimum, maximum, \
-            help                                                                                 \
-    }
+#define OPTION(...) OPTION_OF(struct key_value_options, __VA_ARGS__)
 
 /* The commands differ in these defaults only. */
 #define KV_OPTIONS(default_read_percent, default_preload, default_scan_rows)                       \
     {                                                                                              \
-        KV_OPTION("keys", CONFIG_U64, keys, "100000", "", 1, BENCH_KEYS_MAX, "number of keys"),    \
-            KV_OPTION("value-bytes", CONFIG_U64, value_bytes, "256", "bytes", KEY_VALUE_BYTES_MIN, \
-                      TXN_VALUE_BYTES_MAX, "size of each value"),                                  \
-            KV_OPTION("random-values", CONFIG_BOOL, random_values, "false", "", 0, 0,              \
-                      "use random values, which do not compress"),                                 \
-            KV_OPTION("distribution", CONFIG_CHOICE, distribution, "uniform",                      \
-                      "uniform|zipf|sequential", 0, 0,                                             \
-                      "how keys are chosen: uniform, zipf or sequential"),                         \
-            KV_OPTION("zipf", CONFIG_DOUBLE, zipf, "0.99", "", 0, 0,                               \
-                      "skew of the zipf distribution"),                                            \
-            KV_OPTION("read-percent", CONFIG_U64, read_percent, default_read_percent, "%", 0, 100, \
-                      "percentage of operations that are reads"),                                  \
-            KV_OPTION("scan-rows", CONFIG_U64, scan_rows, default_scan_rows, "", 0, 10000,         \
-                      "rows that each read scans from its key; 0: a point read"),                  \
-            KV_OPTION(                                                                             \
+        OPTION("keys", CONFIG_U64, keys, "100000", "", 1, BENCH_KEYS_MAX, "number of keys"),       \
+            OPTION("value-bytes", CONFIG_U64, value_bytes, "256", "bytes", KEY_VALUE_BYTES_MIN,    \
+                   TXN_VALUE_BYTES_MAX, "size of each value"),                                     \
+            OPTION("random-values", CONFIG_BOOL, random_values, "false", "", 0, 0,                 \
+                   "use random values, which do not compress"),                                    \
+            OPTION("distribution", CONFIG_CHOICE, distribution, "uniform",                         \
+                   "uniform|zipf|sequential", 0, 0,                                                \
+                   "how keys are chosen: uniform, zipf or sequential"),                            \
+            OPTION("zipf", CONFIG_DOUBLE, zipf, "0.99", "", 0, 0,                                  \
+                   "skew of the zipf distribution"),                                               \
+            OPTION("read-percent", CONFIG_U64, read_percent, default_read_percent, "%", 0, 100,    \
+                   "percentage of operations that are reads"),                                     \
+            OPTION("scan-rows", CONFIG_U64, scan_rows, default_scan_rows, "", 0, 10000,            \
+                   "rows that each read scans from its key; 0: a point read"),                     \
+            OPTION(                                                                                \
                 "pair-distance", CONFIG_U64, pair_distance, "0", "keys", 0, BENCH_KEYS_MAX,        \
                 "each write atomically puts a second key, this many keys further on; 0: one key"), \
-            KV_OPTION("read-modify-write", CONFIG_BOOL, read_modify_write, "false", "", 0, 0,      \
-                      "each operation reads its keys and writes them if they are unchanged, or "   \
-                      "else backs off and retries (not for etcd)"),                                \
-            KV_OPTION("preload", CONFIG_BOOL, preload, default_preload, "", 0, 0,                  \
-                      "write every key once before the run"),                                      \
-            KV_OPTION(                                                                             \
-                "request-ids", CONFIG_BOOL, request_ids, "false", "", 0, 0,                        \
-                "give writes a request id; without one, a retried put may be applied twice"),      \
-            KV_OPTION("stale-reads", CONFIG_BOOL, stale_reads, "false", "", 0, 0,                  \
-                      "let the node that is asked answer reads from its own replica (etcd: "       \
-                      "serializable reads)"),                                                      \
-            KV_OPTION("snapshot-reads", CONFIG_BOOL, snapshot_reads, "false", "", 0, 0,            \
-                      "each read is one snapshot of all its ranges; overrides --stale-reads"),     \
+            OPTION("read-modify-write", CONFIG_BOOL, read_modify_write, "false", "", 0, 0,         \
+                   "each operation reads its keys and writes them if they are unchanged, or "      \
+                   "else backs off and retries (not for etcd)"),                                   \
+            OPTION("preload", CONFIG_BOOL, preload, default_preload, "", 0, 0,                     \
+                   "write every key once before the run"),                                         \
+            OPTION("request-ids", CONFIG_BOOL, request_ids, "false", "", 0, 0,                     \
+                   "give writes a request id; without one, a retried put may be applied twice"),   \
+            OPTION("stale-reads", CONFIG_BOOL, stale_reads, "false", "", 0, 0,                     \
+                   "let the node that is asked answer reads from its own replica (etcd: "          \
+                   "serializable reads)"),                                                         \
+            OPTION("snapshot-reads", CONFIG_BOOL, snapshot_reads, "false", "", 0, 0,               \
+                   "each read is one snapshot of all its ranges; overrides --stale-reads"),        \
             LOAD_OPTIONS(struct key_value_options), COMMON_OPTIONS(struct key_value_options),      \
     }
 

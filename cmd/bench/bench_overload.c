@@ -66,30 +66,28 @@ struct overload {
     struct buf error;
 };
 
-#define OVERLOAD_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    { name, kind, offsetof(struct overload_options, field), fallback, unit, minimum, maximum, help }
+#define OPTION(...) OPTION_OF(struct overload_options, __VA_ARGS__)
 
 static const struct config_option overload_option_table[] = {
-    OVERLOAD_OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
-                    "addresses of routers or nodes, comma-separated"),
-    OVERLOAD_OPTION("connections", CONFIG_U64, connections, "8", "", 1, 256,
-                    "connections that the requests are spread over"),
-    OVERLOAD_OPTION("keys", CONFIG_U64, keys, "100000", "", 1, BENCH_KEYS_MAX, "number of keys"),
-    OVERLOAD_OPTION("ranges", CONFIG_U64, ranges, "1", "", 1, 100000,
-                    "number of ranges that `bench split-keys --workload put` split these keys "
-                    "into; above 1, one range is overloaded first, and then all"),
-    OVERLOAD_OPTION("seconds", CONFIG_U64, seconds, "3", "s", 1, 600, "duration of each run"),
-    OVERLOAD_OPTION("rounds", CONFIG_U64, rounds, "3", "", 1, OVERLOAD_ROUNDS_MAX,
-                    "number of rounds for each case"),
-    OVERLOAD_OPTION("large-bytes", CONFIG_U64, large_bytes, "20000", "bytes", KEY_VALUE_BYTES_MIN,
-                    TXN_VALUE_BYTES_MAX, "size of large values; small ones have 16 to 256"),
-    OVERLOAD_OPTION("timeout-ms", CONFIG_U64, timeout_ms, "2000", "ms", 1, 600000,
-                    "deadline of each attempt"),
-    OVERLOAD_OPTION("goodput-min", CONFIG_DOUBLE, goodput_min, "0.8", "", 0, 0,
-                    "the fraction of peak throughput that must remain under overload"),
-    OVERLOAD_OPTION("seed", CONFIG_U64, seed, "1", "", 0, UINT64_MAX, "random seed for keys"),
-    OVERLOAD_OPTION("json", CONFIG_PATH, json, "", "", 0, 0,
-                    "also write the final JSON line to this file"),
+    OPTION("router", CONFIG_ADDRESSES, router, "127.0.0.1:7000", "", 0, 0,
+           "addresses of routers or nodes, comma-separated"),
+    OPTION("connections", CONFIG_U64, connections, "8", "", 1, 256,
+           "connections that the requests are spread over"),
+    OPTION("keys", CONFIG_U64, keys, "100000", "", 1, BENCH_KEYS_MAX, "number of keys"),
+    OPTION("ranges", CONFIG_U64, ranges, "1", "", 1, 100000,
+           "number of ranges that `bench split-keys --workload put` split these keys "
+           "into; above 1, one range is overloaded first, and then all"),
+    OPTION("seconds", CONFIG_U64, seconds, "3", "s", 1, 600, "duration of each run"),
+    OPTION("rounds", CONFIG_U64, rounds, "3", "", 1, OVERLOAD_ROUNDS_MAX,
+           "number of rounds for each case"),
+    OPTION("large-bytes", CONFIG_U64, large_bytes, "20000", "bytes", KEY_VALUE_BYTES_MIN,
+           TXN_VALUE_BYTES_MAX, "size of large values; small ones have 16 to 256"),
+    OPTION("timeout-ms", CONFIG_U64, timeout_ms, "2000", "ms", 1, 600000,
+           "deadline of each attempt"),
+    OPTION("goodput-min", CONFIG_DOUBLE, goodput_min, "0.8", "", 0, 0,
+           "the fraction of peak throughput that must remain under overload"),
+    OPTION("seed", CONFIG_U64, seed, "1", "", 0, UINT64_MAX, "random seed for keys"),
+    OPTION("json", CONFIG_PATH, json, "", "", 0, 0, "also write the final JSON line to this file"),
     COMMON_OPTIONS(struct overload_options),
 };
 

@@ -20,8 +20,7 @@ struct kv_options {
 };
 
 /* Entries for the option table of a struct with a member `kv`. */
-#define KV_ENTRY(type, name, kind, field, fallback, unit, minimum, maximum, help) \
-    { name, kind, offsetof(type, kv.field), fallback, unit, minimum, maximum, help }
+#define KV_ENTRY(type, name, kind, field, ...) OPTION_OF(type, name, kind, kv.field, __VA_ARGS__)
 #define KV_OPTIONS(type)                                                 \
     KV_ENTRY(type, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,           \
              "read and print keys and values in hexadecimal"),           \

@@ -12,20 +12,19 @@ struct scan_options {
     bool reverse, keys_only, count_only, per_range;
 };
 
-#define SCAN_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    { name, kind, offsetof(struct scan_options, field), fallback, unit, minimum, maximum, help }
+#define OPTION(...) OPTION_OF(struct scan_options, __VA_ARGS__)
 
 static const struct config_option scan_option_table[] = {
     SPAN_PREFIX(struct scan_options),
-    SCAN_OPTION("limit", CONFIG_U64, limit, "0", "rows", 0, UINT64_MAX,
-                "print at most this many keys; 0: no limit"),
-    SCAN_OPTION("reverse", CONFIG_BOOL, reverse, "false", "", 0, 0, "scan in descending order"),
-    SCAN_OPTION("keys-only", CONFIG_BOOL, keys_only, "false", "", 0, 0, "leave out the values"),
-    SCAN_OPTION("count-only", CONFIG_BOOL, count_only, "false", "", 0, 0,
-                "print only the number of keys"),
-    SCAN_OPTION("per-range", CONFIG_BOOL, per_range, "false", "", 0, 0,
-                "read each range and page at its own point in time; needs neither placement nor "
-                "old versions"),
+    OPTION("limit", CONFIG_U64, limit, "0", "rows", 0, UINT64_MAX,
+           "print at most this many keys; 0: no limit"),
+    OPTION("reverse", CONFIG_BOOL, reverse, "false", "", 0, 0, "scan in descending order"),
+    OPTION("keys-only", CONFIG_BOOL, keys_only, "false", "", 0, 0, "leave out the values"),
+    OPTION("count-only", CONFIG_BOOL, count_only, "false", "", 0, 0,
+           "print only the number of keys"),
+    OPTION("per-range", CONFIG_BOOL, per_range, "false", "", 0, 0,
+           "read each range and page at its own point in time; needs neither placement nor "
+           "old versions"),
     KV_STALE(struct scan_options),
     KV_AT(struct scan_options),
     KV_OPTIONS(struct scan_options),

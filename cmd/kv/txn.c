@@ -27,29 +27,27 @@ struct txn_options {
     bool hex, snapshot_isolation, read_only;
 };
 
-#define TXN_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    { name, kind, offsetof(struct txn_options, field), fallback, unit, minimum, maximum, help }
+#define OPTION(...) OPTION_OF(struct txn_options, __VA_ARGS__)
 
 static const struct config_option txn_option_table[] = {
-    TXN_OPTION(
-        "snapshot-isolation", CONFIG_BOOL, snapshot_isolation, "false", "", 0, 0,
-        "detect conflicts only on keys that are written or locked, not on all that were read"),
-    TXN_OPTION("read-only", CONFIG_BOOL, read_only, "false", "", 0, 0,
-               "allow no writes, and any number of reads"),
-    TXN_OPTION("at", CONFIG_U64, at, "0", "", 0, UINT64_MAX, "run read-only at this version"),
-    TXN_OPTION("request-id", CONFIG_TEXT, request_id, "", "", 0, 0,
-               "idempotency key: at most one run with this id commits; generated if empty"),
-    TXN_OPTION("status", CONFIG_TEXT, status, "", "", 0, 0,
-               "run nothing, but resolve the outcome of --request-id; the value is the write's "
-               "anchor key, or for a transaction the id again"),
+    OPTION("snapshot-isolation", CONFIG_BOOL, snapshot_isolation, "false", "", 0, 0,
+           "detect conflicts only on keys that are written or locked, not on all that were read"),
+    OPTION("read-only", CONFIG_BOOL, read_only, "false", "", 0, 0,
+           "allow no writes, and any number of reads"),
+    OPTION("at", CONFIG_U64, at, "0", "", 0, UINT64_MAX, "run read-only at this version"),
+    OPTION("request-id", CONFIG_TEXT, request_id, "", "", 0, 0,
+           "idempotency key: at most one run with this id commits; generated if empty"),
+    OPTION("status", CONFIG_TEXT, status, "", "", 0, 0,
+           "run nothing, but resolve the outcome of --request-id; the value is the write's "
+           "anchor key, or for a transaction the id again"),
     KV_PRIORITY(struct txn_options),
-    TXN_OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0,
-               "read and print keys and values in hexadecimal"),
+    OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0,
+           "read and print keys and values in hexadecimal"),
     CLIENT_ROUTER_OPTION(offsetof(struct txn_options, router)),
-    TXN_OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 3600000,
-               "time limit for each statement"),
-    TXN_OPTION("deadline-ms", CONFIG_U64, deadline_ms, "300000", "ms", 1, 300000,
-               "time limit for the whole transaction"),
+    OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 3600000,
+           "time limit for each statement"),
+    OPTION("deadline-ms", CONFIG_U64, deadline_ms, "300000", "ms", 1, 300000,
+           "time limit for the whole transaction"),
     SECURITY_OPTIONS(offsetof(struct txn_options, common.security)),
     LOG_LEVEL_OPTION(offsetof(struct txn_options, common.log_level), "error",
                      "the lowest level to log"),

@@ -14,19 +14,16 @@ struct watch_options {
     bool previous;
 };
 
-#define WATCH_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    { name, kind, offsetof(struct watch_options, field), fallback, unit, minimum, maximum, help }
+#define OPTION(...) OPTION_OF(struct watch_options, __VA_ARGS__)
 
 static const struct config_option watch_option_table[] = {
-    WATCH_OPTION("prefix", CONFIG_LIST, prefixes, "", "", 0, 0,
-                 "watch all keys with this prefix; may be repeated"),
-    WATCH_OPTION(
-        "after", CONFIG_U64, after, "0", "version", 0, UINT64_MAX,
-        "first replay the changes after this version, which must still be retained; 0: none"),
-    WATCH_OPTION("limit", CONFIG_U64, limit, "0", "events", 0, UINT64_MAX,
-                 "exit after this many events; 0: no limit"),
-    WATCH_OPTION("previous", CONFIG_BOOL, previous, "false", "", 0, 0,
-                 "also print the previous value"),
+    OPTION("prefix", CONFIG_LIST, prefixes, "", "", 0, 0,
+           "watch all keys with this prefix; may be repeated"),
+    OPTION("after", CONFIG_U64, after, "0", "version", 0, UINT64_MAX,
+           "first replay the changes after this version, which must still be retained; 0: none"),
+    OPTION("limit", CONFIG_U64, limit, "0", "events", 0, UINT64_MAX,
+           "exit after this many events; 0: no limit"),
+    OPTION("previous", CONFIG_BOOL, previous, "false", "", 0, 0, "also print the previous value"),
     KV_OPTIONS(struct watch_options),
 };
 

@@ -31,25 +31,24 @@ struct dev_options {
     bool keep, secure;
 };
 
-#define DEV_OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    { name, kind, offsetof(struct dev_options, field), fallback, unit, minimum, maximum, help }
+#define OPTION(...) OPTION_OF(struct dev_options, __VA_ARGS__)
 
 static const struct config_option dev_option_table[] = {
-    DEV_OPTION("nodes", CONFIG_U64, nodes, "0", "", 0, DEMO_NODES_MAX,
-               "number of nodes; with 3 or more, every range has 3 replicas; 0: as many as the "
-               "data directory has, or 1"),
-    DEV_OPTION("port", CONFIG_U64, port, "7000", "", 1024, 65000,
-               "port of the router; placement uses PORT + 1 and the nodes PORT + 101 upwards; each "
-               "serves HTTP on its own port + 50"),
-    DEV_OPTION("data-dir", CONFIG_PATH, data_dir, "", "", 0, 0,
-               "directory for data and logs: new, empty, or from an earlier dev-cluster, which "
-               "resumes; a temporary one if not given"),
-    DEV_OPTION("secure", CONFIG_BOOL, secure, "false", "", 0, 0,
-               "use mutual TLS everywhere, with generated certificates; the data directory "
-               "remembers this"),
-    DEV_OPTION("keep", CONFIG_BOOL, keep, "false", "", 0, 0, "keep the temporary directory"),
-    DEV_OPTION("ready-file", CONFIG_PATH, ready_file, "", "", 0, 0,
-               "file to write the router's address to, once the cluster serves"),
+    OPTION("nodes", CONFIG_U64, nodes, "0", "", 0, DEMO_NODES_MAX,
+           "number of nodes; with 3 or more, every range has 3 replicas; 0: as many as the "
+           "data directory has, or 1"),
+    OPTION("port", CONFIG_U64, port, "7000", "", 1024, 65000,
+           "port of the router; placement uses PORT + 1 and the nodes PORT + 101 upwards; each "
+           "serves HTTP on its own port + 50"),
+    OPTION("data-dir", CONFIG_PATH, data_dir, "", "", 0, 0,
+           "directory for data and logs: new, empty, or from an earlier dev-cluster, which "
+           "resumes; a temporary one if not given"),
+    OPTION("secure", CONFIG_BOOL, secure, "false", "", 0, 0,
+           "use mutual TLS everywhere, with generated certificates; the data directory "
+           "remembers this"),
+    OPTION("keep", CONFIG_BOOL, keep, "false", "", 0, 0, "keep the temporary directory"),
+    OPTION("ready-file", CONFIG_PATH, ready_file, "", "", 0, 0,
+           "file to write the router's address to, once the cluster serves"),
     COMMON_OPTIONS(struct dev_options),
 };
 

@@ -29,8 +29,7 @@ struct top_options {
     bool once, json;
 };
 
-#define OPTION(name, kind, field, fallback, unit, minimum, maximum, help) \
-    ADMIN_OPTION(struct top_options, name, kind, field, fallback, unit, minimum, maximum, help)
+#define OPTION(...) OPTION_OF(struct top_options, __VA_ARGS__)
 
 static const struct config_option option_list[] = {
     OPTION("once", CONFIG_BOOL, once, "false", "", 0, 0,
