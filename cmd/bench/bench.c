@@ -191,26 +191,23 @@ struct bench_load *load_run_measure(struct load_run *run, const struct bench_wor
     return load;
 }
 
+enum status bench_print_json_take(cJSON *object, const char *path, struct buf *error) {
+    struct buf line = {0};
+    json_print_take(&line, object);
+    printf("%s\n", buf_text(&line));
+    enum status status = path[0] ? common_write_file(path, buf_text(&line), error) : STATUS_OK;
+    buf_done(&line);
+    return status;
+}
+
 enum status load_run_report(const struct load_run *run, struct bench_result *result,
                             struct buf *error) {
-    struct buf line = {0};
     result->with_attempts = true;
     result->conflicts = run->conflicts;
     cJSON *object = bench_result_json(result, run->unit);
     if (run->stages)
         bench_stages_add_json(json_add_object(object, "stages"), run->stages, client_of(run));
-    json_print_take(&line, object);
-    buf_append_byte(&line, 0);
-    printf("%s\n", (const char *)line.data);
-    enum status status = STATUS_OK;
-    if (run->options->json[0])
-        status = common_write_file(run->options->json, (const char *)line.data, error);
-    buf_done(&line);
-    return status;
-}
-
-uint64_t load_run_random(void) {
-    return prng_seed_from_system();
+    return bench_print_json_take(object, run->options->json, error);
 }
 
 static void verify_one(void *ctx, struct slice key, struct slice value) {

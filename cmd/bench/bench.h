@@ -102,7 +102,8 @@ struct bench_load *load_run_measure(struct load_run *run, const struct bench_wor
 /* The final JSON line on standard output and in --json; with "stages" when they were asked for. */
 enum status load_run_report(const struct load_run *run, struct bench_result *result,
                             struct buf *error) MUST_CHECK;
-uint64_t load_run_random(void); /* marks a run */
+/* Prints the final line, and writes it to `path` unless that is empty. Frees the object. */
+enum status bench_print_json_take(cJSON *object, const char *path, struct buf *error) MUST_CHECK;
 
 /* Reads the whole issuer/ span and holds it against the ledger. */
 enum status bench_verify_ledger(struct bench_session *session, struct verifier *verifier,

@@ -174,7 +174,7 @@ static int run_hot_issuer(const struct config_table *table, struct hot_issuer_op
                                                 .amount_max = (uint32_t)options->amount_max,
                                                 .limit = (int64_t)options->limit,
                                                 .seed = options->load.seed,
-                                                .run = load_run_random()});
+                                                .run = prng_seed_from_system()});
     struct bench_workload bench_workload = hot_issuer_workload(&workload);
     struct bench_load *load = load_run_measure(&run, &bench_workload, &error);
     int exit_code = finish_hot_issuer(&run, options, &workload, load);

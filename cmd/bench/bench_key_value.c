@@ -201,7 +201,7 @@ static int run_key_value(const struct config_table *table, const char *unit,
                                               .snapshot_reads = options->snapshot_reads,
                                               .stale_reads = options->stale_reads,
                                               .seed = options->load.seed,
-                                              .run = load_run_random()});
+                                              .run = prng_seed_from_system()});
     int exit_code = run_phases(&run, options, &workload);
     load_run_close(&run);
     key_value_done(&workload);

@@ -196,7 +196,7 @@ static bool run_case(struct overload *overload, struct overload_case *each) {
                                   .distribution = KEYS_UNIFORM,
                                   .zipf_exponent = 0.99,
                                   .seed = options->seed,
-                                  .run = load_run_random()});
+                                  .run = prng_seed_from_system()});
     overload->workload = &workload;
     bool good = find_best(overload, each);
     for (uint32_t i = 0; good && i < options->rounds; i++)
@@ -290,14 +290,9 @@ static cJSON *json_of(const struct overload *overload, const struct overload_cas
 
 static int report(struct overload *overload, const struct overload_case *cases, uint32_t count) {
     const struct overload_options *options = overload->options;
-    struct buf line = {0};
     print_table(cases, count, options->rounds);
-    json_print_take(&line, json_of(overload, cases, count));
-    printf("%.*s\n", (int)line.len, (const char *)line.data);
-    enum status status = STATUS_OK;
-    if (options->json[0] != '\0')
-        status = common_write_file(options->json, buf_text(&line), &overload->error);
-    buf_done(&line);
+    cJSON *object = json_of(overload, cases, count);
+    enum status status = bench_print_json_take(object, options->json, &overload->error);
     return status == STATUS_OK && worst_of(cases, count) >= options->goodput_min ? CMD_OK
                                                                                  : CMD_FAILED;
 }

@@ -56,15 +56,13 @@ static bool is_known(const struct addresses *addresses, struct slice address) {
 /* A node that serves the clients itself is asked once. */
 static void add_routers(struct addresses *addresses, const char *list) {
     size_t count_max = sizeof(addresses->servers) / sizeof(addresses->servers[0]);
-    while (*list && addresses->count < count_max) {
-        size_t len = strcspn(list, ",");
-        struct slice address = slice_make(list, len);
-        if (len > 0 && !is_known(addresses, address)) {
+    for (struct slice rest = slice_from_text(list); rest.len && addresses->count < count_max;) {
+        struct slice address = slice_next_item(&rest);
+        if (address.len > 0 && !is_known(addresses, address)) {
             struct buf *server = &addresses->servers[addresses->count++];
             buf_append(server, address);
             buf_append_byte(server, 0);
         }
-        list += len + (list[len] == ',');
     }
 }
 
@@ -177,17 +175,10 @@ static const struct config_table stages_table = {
 
 static enum status report(const struct stages_options *options, const struct bench_stages *stages,
                           struct buf *error) {
-    struct buf json = {0};
-    enum status status = STATUS_OK;
     stages_print(stdout, stages, NULL);
     cJSON *object = json_object();
     bench_stages_add_json(object, stages, NULL);
-    json_print_take(&json, object);
-    buf_append_byte(&json, 0);
-    printf("%s\n", (const char *)json.data);
-    if (options->json[0]) status = common_write_file(options->json, (const char *)json.data, error);
-    buf_done(&json);
-    return status;
+    return bench_print_json_take(object, options->json, error);
 }
 
 static int run_stages(const struct stages_options *options) {

@@ -396,7 +396,7 @@ static void run_load(struct demo *demo) {
                                                 .limit = limit,
                                                 .hottest_limit = seconds * HOTTEST_LIMIT_PER_S,
                                                 .seed = options->seed,
-                                                .run = load_run_random()});
+                                                .run = prng_seed_from_system()});
     struct bench_workload workload = hot_issuer_workload(&demo->workload);
     struct bench_load_config config = {.clients = (uint32_t)options->clients,
                                        .in_flight = (uint32_t)options->in_flight,
