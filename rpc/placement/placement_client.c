@@ -190,8 +190,8 @@ void placement_client_pack(struct buf *out, const ProtobufCMessage *message) {
 }
 
 enum status placement_client_read(struct arena *arena, const ProtobufCMessageDescriptor *type,
-                                  struct slice bytes, size_t outcome_offset,
-                                  ProtobufCMessage **ret_message, struct slice *ret_text) {
+                                  struct slice bytes, ProtobufCMessage **ret_message,
+                                  struct slice *ret_text) {
     struct buf error = {0};
     enum status status = rpc_message_unpack_response(arena, type, bytes, &error, ret_message);
     if (status) {
@@ -199,9 +199,9 @@ enum status placement_client_read(struct arena *arena, const ProtobufCMessageDes
         buf_done(&error);
         return STATUS_CORRUPTION;
     }
-    const Flotilla__V1__PlacementOutcome *outcome =
-        *(Flotilla__V1__PlacementOutcome *const *)(const void *)((const char *)*ret_message +
-                                                                 outcome_offset);
+    size_t offset = protobuf_c_message_descriptor_get_field_by_name(type, "outcome")->offset;
+    const Flotilla__V1__PlacementOutcome *outcome = *(
+        Flotilla__V1__PlacementOutcome *const *)(const void *)((const char *)*ret_message + offset);
     *ret_text = outcome ? slice_from_text(outcome->text) : SLICE_EMPTY;
     return outcome ? placement_status_from_code(outcome->code) : STATUS_OK;
 }

@@ -167,8 +167,8 @@ void placement_client_pack(struct buf *out, const ProtobufCMessage *message); /*
 /* Unpacks and reads the outcome. A response that cannot be read is CORRUPTION. Text borrows from
  * the arena or is static. */
 enum status placement_client_read(struct arena *arena, const ProtobufCMessageDescriptor *type,
-                                  struct slice bytes, size_t outcome_offset,
-                                  ProtobufCMessage **ret_message, struct slice *ret_text);
+                                  struct slice bytes, ProtobufCMessage **ret_message,
+                                  struct slice *ret_text);
 bool placement_ask_elsewhere(enum status status); /* NOT_LEADER and its like */
 uint64_t placement_backoff_us(struct placement_client *client, struct placement_backoff *backoff);
 

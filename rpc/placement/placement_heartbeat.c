@@ -402,13 +402,12 @@ static enum placement_verdict on_answer(void *ctx, enum status status, struct sl
     arena_init(&arena, 0);
     if (!status)
         status = placement_client_read(&arena, &flotilla__v1__heartbeat_response__descriptor,
-                                       response, offsetof(Flotilla__V1__HeartbeatResponse, outcome),
-                                       &message, &text);
+                                       response, &message, &text);
     enum placement_verdict verdict =
         placement_ask_elsewhere(status) ? PLACEMENT_NEXT : PLACEMENT_DONE;
     if (verdict == PLACEMENT_DONE || last) {
         if (status == STATUS_OK) {
-            follow_answer(client, (const Flotilla__V1__HeartbeatResponse *)(const void *)message);
+            follow_answer(client, (const void *)message);
         } else if (status == STATUS_MISMATCH || status == STATUS_EXISTS) {
             fence(client, text);
         } else {

@@ -30,9 +30,8 @@ static enum placement_verdict on_joined(void *ctx, enum status status, struct sl
     ProtobufCMessage *message = NULL;
     arena_init(&arena, 1024);
     if (!status)
-        status =
-            placement_client_read(&arena, &flotilla__v1__join_response__descriptor, response,
-                                  offsetof(Flotilla__V1__JoinResponse, outcome), &message, &text);
+        status = placement_client_read(&arena, &flotilla__v1__join_response__descriptor, response,
+                                       &message, &text);
     const Flotilla__V1__JoinResponse *answer = (const void *)message;
     bool elsewhere = placement_ask_elsewhere(status);
     bool later = elsewhere || (answer && answer->outcome && answer->outcome->retry_after_ms);
@@ -106,10 +105,6 @@ static struct member_question *question_new(placement_members_fn *listed,
     return question;
 }
 
-static void question_free(void *ctx) {
-    memory_free(ctx);
-}
-
 static struct placement_member_status member_from_proto(const Flotilla__V1__PlacementMember *from) {
     return (struct placement_member_status){
         .member_id = from->member_id,
@@ -132,9 +127,8 @@ static enum placement_verdict on_members(void *ctx, enum status status, struct s
     struct placement_member_list list = {0};
     arena_init(&arena, 0);
     if (!status)
-        status = placement_client_read(
-            &arena, &flotilla__v1__list_members_response__descriptor, response,
-            offsetof(Flotilla__V1__ListMembersResponse, outcome), &message, &text);
+        status = placement_client_read(&arena, &flotilla__v1__list_members_response__descriptor,
+                                       response, &message, &text);
     const Flotilla__V1__ListMembersResponse *answer = (const void *)message;
     bool elsewhere = placement_ask_elsewhere(status) || (!status && !answer->serves);
     if (!elsewhere || last) {
@@ -151,7 +145,7 @@ static enum placement_verdict on_members(void *ctx, enum status status, struct s
                                                   .members = members};
         }
         question->listed(question->ctx, status, text, status ? NULL : &list);
-        question_free(question);
+        memory_free(question);
     }
     arena_done(&arena);
     return elsewhere ? PLACEMENT_NEXT : PLACEMENT_DONE;
@@ -160,7 +154,7 @@ static enum placement_verdict on_members(void *ctx, enum status status, struct s
 void placement_client_members(struct placement_client *client, placement_members_fn *done,
                               void *ctx) {
     Flotilla__V1__ListMembersRequest request = FLOTILLA__V1__LIST_MEMBERS_REQUEST__INIT;
-    placement_client_call(client, MEMBER_METHOD("List"), &request.base, on_members, question_free,
+    placement_client_call(client, MEMBER_METHOD("List"), &request.base, on_members, memory_free,
                           question_new(done, NULL, ctx));
 }
 
@@ -171,13 +165,12 @@ static enum placement_verdict on_changed(void *ctx, enum status status, struct s
     ProtobufCMessage *message = NULL;
     arena_init(&arena, 1024);
     if (!status)
-        status = placement_client_read(
-            &arena, &flotilla__v1__change_members_response__descriptor, response,
-            offsetof(Flotilla__V1__ChangeMembersResponse, outcome), &message, &text);
+        status = placement_client_read(&arena, &flotilla__v1__change_members_response__descriptor,
+                                       response, &message, &text);
     bool elsewhere = placement_ask_elsewhere(status);
     if (!elsewhere || last) {
         question->changed(question->ctx, status, text);
-        question_free(question);
+        memory_free(question);
     }
     arena_done(&arena);
     return elsewhere ? PLACEMENT_NEXT : PLACEMENT_DONE;
@@ -188,7 +181,7 @@ void placement_client_remove_member(struct placement_client *client, uint64_t me
     Flotilla__V1__RemoveMemberRequest request = FLOTILLA__V1__REMOVE_MEMBER_REQUEST__INIT;
     request.member_id = member_id;
     request.force = force;
-    placement_client_call(client, MEMBER_METHOD("Remove"), &request.base, on_changed, question_free,
+    placement_client_call(client, MEMBER_METHOD("Remove"), &request.base, on_changed, memory_free,
                           question_new(NULL, done, ctx));
 }
 
@@ -197,5 +190,5 @@ void placement_client_transfer_lead(struct placement_client *client, uint64_t me
     Flotilla__V1__TransferLeadRequest request = FLOTILLA__V1__TRANSFER_LEAD_REQUEST__INIT;
     request.member_id = member_id;
     placement_client_call(client, MEMBER_METHOD("TransferLead"), &request.base, on_changed,
-                          question_free, question_new(NULL, done, ctx));
+                          memory_free, question_new(NULL, done, ctx));
 }

@@ -89,10 +89,9 @@ static enum placement_verdict on_registered(void *ctx, enum status status, struc
     uint32_t retry_after_ms = 0;
     enum placement_verdict verdict = PLACEMENT_DONE;
     if (!status) {
-        status = placement_client_read(
-            &arena, &flotilla__v1__register_node_response__descriptor, response,
-            offsetof(Flotilla__V1__RegisterNodeResponse, outcome), &message, &text);
-        answer = (const Flotilla__V1__RegisterNodeResponse *)(const void *)message;
+        status = placement_client_read(&arena, &flotilla__v1__register_node_response__descriptor,
+                                       response, &message, &text);
+        answer = (const void *)message;
         if (answer && answer->outcome) retry_after_ms = answer->outcome->retry_after_ms;
     }
     if (!status) {

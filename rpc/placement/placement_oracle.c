@@ -130,8 +130,7 @@ static void on_grants(void *ctx, struct rpc_stream *stream, struct slice bytes) 
         rpc_stream_close(stream, RPC_CANCELLED, "unreadable grants");
         return;
     }
-    const Flotilla__V1__TimestampResponse *response =
-        (const Flotilla__V1__TimestampResponse *)(const void *)message;
+    const Flotilla__V1__TimestampResponse *response = (const void *)message;
     struct range_store *store = client->heartbeats.node.store;
     const Flotilla__V1__TimestampGrant *refusal = NULL;
     if (!store) return; /* nobody has asked */

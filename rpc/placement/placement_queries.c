@@ -107,13 +107,11 @@ static enum placement_verdict on_ranges(void *ctx, enum status status, struct sl
     ProtobufCMessage *message = NULL;
     if (!query->all) arena_reset(&query->arena);
     if (!status)
-        status = placement_client_read(
-            &query->arena, &flotilla__v1__get_ranges_response__descriptor, response,
-            offsetof(Flotilla__V1__GetRangesResponse, outcome), &message, &text);
-    if (!status) status = check_protocol(query, (const void *)message, &text);
-    if (!status)
         status =
-            read_map(query, (const Flotilla__V1__GetRangesResponse *)(const void *)message, &map);
+            placement_client_read(&query->arena, &flotilla__v1__get_ranges_response__descriptor,
+                                  response, &message, &text);
+    if (!status) status = check_protocol(query, (const void *)message, &text);
+    if (!status) status = read_map(query, (const void *)message, &map);
     if (placement_ask_elsewhere(status) && !last) return PLACEMENT_NEXT;
     enum placement_verdict verdict =
         placement_ask_elsewhere(status) ? PLACEMENT_NEXT : PLACEMENT_DONE;
@@ -161,12 +159,10 @@ void placement_client_all_ranges(struct placement_client *client, placement_map_
 
 /* Both answers are lines for people, and JSON. */
 static enum placement_verdict read_answer(struct query *query, enum status status,
-                                          struct slice text, ProtobufCMessage *message,
-                                          const char *lines, const char *json, bool last) {
+                                          struct slice text, struct slice json, bool last) {
     bool elsewhere = placement_ask_elsewhere(status);
     if (elsewhere && !last) return PLACEMENT_NEXT;
-    query->status_done(query->ctx, status, message ? slice_from_text(lines) : text,
-                       message ? slice_from_text(json) : SLICE_EMPTY);
+    query->status_done(query->ctx, status, text, json);
     query_free(query);
     return elsewhere ? PLACEMENT_NEXT : PLACEMENT_DONE;
 }
@@ -177,15 +173,15 @@ static enum placement_verdict on_status(void *ctx, enum status status, struct sl
     ProtobufCMessage *message = NULL;
     arena_reset(&query->arena);
     if (!status)
-        status = placement_client_read(
-            &query->arena, &flotilla__v1__placement_status_response__descriptor, response,
-            offsetof(Flotilla__V1__PlacementStatusResponse, outcome), &message, &text);
-    const Flotilla__V1__PlacementStatusResponse *answer =
-        (const Flotilla__V1__PlacementStatusResponse *)(const void *)message;
+        status = placement_client_read(&query->arena,
+                                       &flotilla__v1__placement_status_response__descriptor,
+                                       response, &message, &text);
+    const Flotilla__V1__PlacementStatusResponse *answer = (const void *)message;
     bool knows_better = !status && answer->outcome && answer->outcome->leader[0]; /* another */
     if (knows_better && !last) return PLACEMENT_NEXT;
-    if (status) return read_answer(query, status, text, NULL, NULL, NULL, last);
-    return read_answer(query, status, text, message, answer->text, answer->json, last);
+    if (status) return read_answer(query, status, text, SLICE_EMPTY, last);
+    return read_answer(query, status, slice_from_text(answer->text), slice_from_text(answer->json),
+                       last);
 }
 
 void placement_client_status(struct placement_client *client, placement_status_fn *done,
@@ -204,12 +200,11 @@ static enum placement_verdict on_admin(void *ctx, enum status status, struct sli
     arena_reset(&query->arena);
     if (!status)
         status = placement_client_read(&query->arena, &flotilla__v1__admin_response__descriptor,
-                                       response, offsetof(Flotilla__V1__AdminResponse, outcome),
-                                       &message, &text);
-    const Flotilla__V1__AdminResponse *answer =
-        (const Flotilla__V1__AdminResponse *)(const void *)message;
-    if (status) return read_answer(query, status, text, NULL, NULL, NULL, last);
-    return read_answer(query, status, text, message, answer->text, answer->json, last);
+                                       response, &message, &text);
+    const Flotilla__V1__AdminResponse *answer = (const void *)message;
+    if (status) return read_answer(query, status, text, SLICE_EMPTY, last);
+    return read_answer(query, status, slice_from_text(answer->text), slice_from_text(answer->json),
+                       last);
 }
 
 static Flotilla__V1__AccessChange *change_to_proto(struct arena *arena,

@@ -430,8 +430,7 @@ static void on_asks(void *ctx, struct rpc_stream *rpc_stream, struct slice bytes
         buf_done(&error);
         return;
     }
-    const Flotilla__V1__TimestampRequest *request =
-        (const Flotilla__V1__TimestampRequest *)(const void *)message;
+    const Flotilla__V1__TimestampRequest *request = (const void *)message;
     if (request->n_asks > RPC_TIMESTAMP_ASKS_MAX - stream->asks) {
         rpc_stream_close(rpc_stream, RPC_RESOURCE_EXHAUSTED,
                          "more than %u requests for timestamps outstanding on one stream",

@@ -56,8 +56,7 @@ static enum placement_verdict on_policy(void *ctx, enum status status, struct sl
     ProtobufCMessage *response = NULL;
     if (!status)
         status = placement_client_read(&arena, &flotilla__v1__get_policy_response__descriptor,
-                                       bytes, offsetof(Flotilla__V1__GetPolicyResponse, outcome),
-                                       &response, &text);
+                                       bytes, &response, &text);
     if (!status) status = install(ctx, (const void *)response);
     arena_done(&arena);
     if (!status || last) end_poll(ctx, status);

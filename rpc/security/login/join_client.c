@@ -21,7 +21,6 @@
 struct question {
     const char *method;
     const ProtobufCMessageDescriptor *response_type;
-    size_t outcome_offset;
     struct buf *error;
     struct arena arena;
     ProtobufCMessage *response; /* in the arena */
@@ -35,7 +34,7 @@ static enum placement_verdict on_answer(void *ctx, enum status status, struct sl
     arena_reset(&question->arena);
     if (!status)
         status = placement_client_read(&question->arena, question->response_type, response,
-                                       question->outcome_offset, &question->response, &text);
+                                       &question->response, &text);
     bool elsewhere = placement_ask_elsewhere(status);
     buf_assign(question->error, status ? text : SLICE_EMPTY);
     question->status = status;
@@ -55,11 +54,10 @@ static enum status ask(struct placement_client *client, struct question *questio
 
 enum status join_create_token(struct placement_client *client, uint32_t lifetime_s, cJSON *object,
                               struct buf *error) {
-    struct question question = {
-        .method = PLACEMENT_METHOD("CreateJoinToken"),
-        .response_type = &flotilla__v1__create_join_token_response__descriptor,
-        .outcome_offset = offsetof(Flotilla__V1__CreateJoinTokenResponse, outcome),
-        .error = error};
+    struct question question = {.method = PLACEMENT_METHOD("CreateJoinToken"),
+                                .response_type =
+                                    &flotilla__v1__create_join_token_response__descriptor,
+                                .error = error};
     Flotilla__V1__CreateJoinTokenRequest request = FLOTILLA__V1__CREATE_JOIN_TOKEN_REQUEST__INIT;
     request.lifetime_s = lifetime_s;
     enum status status = ask(client, &question, &request.base);
@@ -154,11 +152,10 @@ static enum status save_answer(const struct applicant *applicant,
 }
 
 static enum status fetch_certificate(const struct applicant *applicant) {
-    struct question question = {
-        .method = PLACEMENT_METHOD("IssueCertificate"),
-        .response_type = &flotilla__v1__issue_certificate_response__descriptor,
-        .outcome_offset = offsetof(Flotilla__V1__IssueCertificateResponse, outcome),
-        .error = applicant->error};
+    struct question question = {.method = PLACEMENT_METHOD("IssueCertificate"),
+                                .response_type =
+                                    &flotilla__v1__issue_certificate_response__descriptor,
+                                .error = applicant->error};
     Flotilla__V1__IssueCertificateRequest request = FLOTILLA__V1__ISSUE_CERTIFICATE_REQUEST__INIT;
     struct address address;
     ASSERT(
