@@ -2,6 +2,7 @@
 #include "base/memory.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/assert.h"
 
@@ -26,6 +27,11 @@ void *memory_realloc(void *old, size_t bytes) {
     void *block = realloc(old, at_least_one(bytes));
     if (!block) fatal("reason=out_of_memory requested_bytes=%zu", bytes);
     return block;
+}
+
+char *memory_copy_text(const char *text) {
+    size_t bytes = strlen(text) + 1;
+    return memcpy(memory_alloc(bytes), text, bytes);
 }
 
 void memory_free(void *block) {

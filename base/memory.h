@@ -10,6 +10,7 @@
 void *memory_alloc(size_t bytes);  /* uninitialised */
 void *memory_zalloc(size_t bytes); /* zeroed */
 void *memory_realloc(void *old, size_t bytes);
+char *memory_copy_text(const char *text);
 void memory_free(void *block); /* NULL is fine */
 
 /* Asks the processor for the lines of a block that is about to be read and written, and goes on

@@ -340,17 +340,10 @@ static const char *parse_value(const struct config_option *option, const char *t
     return "is of an unknown kind";
 }
 
-static char *copy_text(const char *text) {
-    size_t size = strlen(text) + 1;
-    char *copy = memory_alloc(size);
-    memcpy(copy, text, size);
-    return copy;
-}
-
 static void list_add(struct config_list *list, const char *option, const char *text) {
     list->items = memory_realloc(list->items, (list->count + 1) * sizeof(list->items[0]));
     list->items[list->count++] =
-        (struct config_list_item){.option = option, .text = copy_text(text)};
+        (struct config_list_item){.option = option, .text = memory_copy_text(text)};
 }
 
 static void list_done(struct config_list *list) {
@@ -374,7 +367,7 @@ static void keep_text(struct loader *loader, const struct config_option *option,
     setting->given = true;
     if (is_text(option->kind)) {
         memory_free(setting->text);
-        setting->text = copy_text(text);
+        setting->text = memory_copy_text(text);
     } else if (option->kind == CONFIG_LIST) {
         list_add(&list_setting(loader, option)->list, option->name, text);
     }
@@ -392,9 +385,8 @@ static enum status set_value(struct loader *loader, const struct config_option *
     }
     struct buf tidy = {0};
     const char *problem = tidy_value(option, text, &tidy);
-    buf_append_byte(&tidy, 0);
-    if (!problem) problem = parse_value(option, (const char *)tidy.data, setting);
-    if (!problem) keep_text(loader, option, (const char *)tidy.data);
+    if (!problem) problem = parse_value(option, buf_text(&tidy), setting);
+    if (!problem) keep_text(loader, option, buf_text(&tidy));
     buf_done(&tidy);
     return problem ? refuse_value(loader, option, text, source, problem) : STATUS_OK;
 }

@@ -118,3 +118,10 @@ struct slice arena_copy(struct arena *arena, struct slice bytes) {
     memcpy(copy, bytes.data, bytes.len);
     return slice_make(copy, bytes.len);
 }
+
+char *arena_copy_text(struct arena *arena, struct slice bytes) {
+    char *copy = arena_alloc(arena, bytes.len + 1);
+    if (bytes.len > 0) memcpy(copy, bytes.data, bytes.len);
+    copy[bytes.len] = 0;
+    return copy;
+}

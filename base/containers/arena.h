@@ -20,6 +20,7 @@ void arena_done(struct arena *arena);
 void arena_reset(struct arena *arena);                /* keeps up to 1 MiB of blocks */
 void *arena_alloc(struct arena *arena, size_t bytes); /* 16-byte aligned, uninitialised */
 struct slice arena_copy(struct arena *arena, struct slice bytes);
+char *arena_copy_text(struct arena *arena, struct slice bytes); /* with a NUL behind them */
 
 #define ARENA_NEW_ARRAY(arena, type, count) ((type *)arena_alloc((arena), sizeof(type) * (count)))
 

@@ -45,10 +45,7 @@ struct arena *library_report_arena(struct flotilla *db) {
 }
 
 struct flotilla_bytes library_copy_terminated(struct arena *arena, struct slice bytes) {
-    uint8_t *copy = arena_alloc(arena, bytes.len + 1);
-    if (bytes.len > 0) memcpy(copy, bytes.data, bytes.len);
-    copy[bytes.len] = 0;
-    return (struct flotilla_bytes){copy, bytes.len};
+    return (struct flotilla_bytes){arena_copy_text(arena, bytes), bytes.len};
 }
 
 enum flotilla_code library_code(enum router_code code) {

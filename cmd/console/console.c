@@ -109,7 +109,7 @@ static void leader_answered(void *ctx, const struct rpc_status *status, struct s
 }
 
 static const char *copy_text(struct arena *arena, const char *text) {
-    return (const char *)arena_copy(arena, slice_make(text, strlen(text) + 1)).data;
+    return arena_copy_text(arena, slice_from_text(text));
 }
 
 /* Freeing the client of a former leader answers its questions, which calls the driver. */

@@ -39,9 +39,7 @@ static bool refuse(const struct reader *in, const char *problem) {
 }
 
 static struct slice keep(const struct reader *in, struct slice bytes) {
-    uint8_t *copy = arena_alloc(&in->parts->arena, bytes.len + 1); /* one, that it is not NULL */
-    if (bytes.len > 0) memcpy(copy, bytes.data, bytes.len);
-    return slice_make(copy, bytes.len);
+    return slice_make(arena_copy_text(&in->parts->arena, bytes), bytes.len); /* never NULL */
 }
 
 /* ---- words ---- */

@@ -29,12 +29,11 @@ static enum status make_temporary(struct cluster_root *root, const char *name, s
     struct buf path = {0};
     enum status status = STATUS_OK;
     buf_printf(&path, "%s/%s-XXXXXX", base && base[0] ? base : "/tmp", name);
-    buf_append_byte(&path, 0);
-    if (mkdtemp((char *)path.data)) {
-        set_path(root, (const char *)path.data);
+    if (mkdtemp(buf_text(&path))) {
+        set_path(root, buf_text(&path));
     } else {
         buf_printf(error, "cannot create a temporary directory like %s: %m; give --data-dir",
-                   (const char *)path.data);
+                   buf_text(&path));
         status = STATUS_IO;
     }
     buf_done(&path);

@@ -166,7 +166,6 @@ static void print_welcome(const struct dev_cluster *dev) {
         buf_printf(&to_router, " --router %s", router);
         buf_printf(&to_placement, " --placement %s", placement);
     }
-    buf_append_byte(&to_router, 0);
     printf("ready: %" PRIu64 " node%s, router at %s, placement at %s\n", options->nodes,
            options->nodes > 1 ? "s" : "", router, placement);
     printf("console: %s://127.0.0.1:%u/%s\n", options->secure ? "https" : "http",
@@ -182,8 +181,8 @@ static void print_welcome(const struct dev_cluster *dev) {
         printf("    export FLOTILLA_CERTS_DIR='%s/" DEMO_CERTS_DIR "/" ACCESS_ROOT "'\n",
                realpath(root, absolute) ? absolute : root);
     }
-    printf("    flotilla put greeting 'hello, world'%s\n", (const char *)to_router.data);
-    printf("    flotilla get greeting%s\n", (const char *)to_router.data);
+    printf("    flotilla put greeting 'hello, world'%s\n", buf_text(&to_router));
+    printf("    flotilla get greeting%s\n", buf_text(&to_router));
     printf("    flotilla admin status%s\n"
            "\n"
            "Ctrl-C stops it.\n",

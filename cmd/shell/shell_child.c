@@ -27,8 +27,7 @@ struct launch {
 };
 
 static void add_argument(struct launch *launch, const char *text) {
-    size_t bytes = strlen(text) + 1;
-    launch->argv[launch->argc++] = memcpy(arena_alloc(&launch->arena, bytes), text, bytes);
+    launch->argv[launch->argc++] = arena_copy_text(&launch->arena, slice_from_text(text));
 }
 
 static void add_option(struct launch *launch, const char *name, const char *value) {

@@ -78,8 +78,7 @@ static char *key_if_slow(const struct range_pending *pending) {
     const struct range_worker *worker = pending->replica->worker;
     bool slow = is_slow(worker, between(pending->arrived_us, worker->now_us));
     if (!slow || worker->stages->key.len == 0) return NULL;
-    const char *key = log_key(worker->stages->key);
-    return memcpy(memory_alloc(strlen(key) + 1), key, strlen(key) + 1);
+    return memory_copy_text(log_key(worker->stages->key));
 }
 
 static bool continues(const struct range_stage_run *run, const struct range_pending *pending) {

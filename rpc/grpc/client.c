@@ -101,8 +101,7 @@ struct rpc_client *rpc_client_new(struct rpc_loop *loop, const char *address) {
     struct rpc_client *client = MEMORY_NEW(struct rpc_client);
     client->loop = loop;
     client->server = "a Flotilla server";
-    client->address = strdup(address);
-    if (!client->address) fatal("out of memory");
+    client->address = memory_copy_text(address);
     client->connect_timeout_ms = RPC_CONNECT_TIMEOUT_MS_MIN;
     client->stuck_timer.fire = close_stuck_streams;
     rpc_cork_init(&client->cork, loop, RPC_CORK_DIALLED, port_of(address));
@@ -338,6 +337,6 @@ void rpc_client_free(struct rpc_client *client) {
     rpc_cork_done(&client->cork);
     rpc_timer_stop(client->loop, &client->stuck_timer);
     rpc_channel_unref(client->channel);
-    free(client->address);
+    memory_free(client->address);
     memory_free(client);
 }

@@ -153,10 +153,8 @@ static void end_of_turn(struct rpc_turn_hook *hook) {
 /* The router knows only that a node cannot be reached. */
 static void add_other_protocol(struct kv_service *service, Flotilla__V1__PipeReply *message) {
     struct buf text = buf_from_slice(slice_from_text(message->text));
-    if (rpc_protocol_explain_server(service->backend.loop, &text)) {
-        buf_append_byte(&text, 0);
-        message->text = memcpy(arena_alloc(&service->reply_arena, text.len), text.data, text.len);
-    }
+    if (rpc_protocol_explain_server(service->backend.loop, &text))
+        message->text = arena_copy_text(&service->reply_arena, slice_from_buf(&text));
     buf_done(&text);
 }
 

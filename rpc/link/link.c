@@ -259,8 +259,7 @@ struct rpc_link *rpc_link_new(struct rpc_loop *loop, const struct rpc_link_confi
     struct rpc_link *link = MEMORY_NEW(struct rpc_link);
     link->loop = loop;
     link->config = *config;
-    link->address = strdup(config->address);
-    if (!link->address) fatal("out of memory");
+    link->address = memory_copy_text(config->address);
     link->config.address = link->address;
     link->events = events;
     link->ctx = ctx;
@@ -283,7 +282,7 @@ void rpc_link_free(struct rpc_link *link) {
     set_current(link, NULL);
     rpc_client_free(link->client);
     (void)pthread_mutex_destroy(&link->lock); /* Nobody sends any more: cannot fail. */
-    free(link->address);
+    memory_free(link->address);
     memory_free(link);
 }
 
@@ -329,9 +328,8 @@ void rpc_link_drop(struct rpc_link *link, const char *why) {
 void rpc_link_set_address(struct rpc_link *link, const char *address) {
     ASSERT(rpc_loop_on_thread(link->loop));
     if (strcmp(link->address, address) == 0) return;
-    char *copy = strdup(address);
-    if (!copy) fatal("out of memory");
-    free(link->address);
+    char *copy = memory_copy_text(address);
+    memory_free(link->address);
     link->address = copy;
     link->config.address = copy;
     link->redial = true;

@@ -166,9 +166,8 @@ void rpc_peers_set(struct rpc_peers *peers, uint64_t id, const char *address,
     peer->listed = true;
     (void)is_newest(peer, incarnation); /* what was told before this may be newer */
     if (peer->address && strcmp(peer->address, address) == 0) return;
-    free(peer->address);
-    peer->address = strdup(address);
-    if (!peer->address) fatal("out of memory");
+    memory_free(peer->address);
+    peer->address = memory_copy_text(address);
     dial(peer);
 }
 
@@ -331,7 +330,7 @@ static void stop_peer(struct rpc_peer *peer, const char *why) {
 void rpc_peers_remove(struct rpc_peers *peers, uint64_t id) {
     struct rpc_peer *peer = find_peer(peers, id);
     if (!peer || !peer->address) return;
-    free(peer->address);
+    memory_free(peer->address);
     peer->address = NULL;
     stop_peer(peer, "the peer has been removed");
 }
@@ -344,7 +343,7 @@ void rpc_peers_end_book(struct rpc_peers *peers) {
         peer->listed = false;
         if (listed) continue;
         if (peer->address) log_info("rpc_node_peer_unlisted", "peer=%" PRIu64, at->id);
-        free(peer->address);
+        memory_free(peer->address);
         peer->address = NULL;
         stop_peer(peer, "placement does not list the peer");
     }
@@ -367,7 +366,7 @@ void rpc_peers_done(struct rpc_peers *peers) {
     while ((at = idmap_next(&peers->map, NULL))) {
         struct rpc_peer *peer = CONTAINER_OF(at, struct rpc_peer, map_node);
         (void)idmap_remove(&peers->map, at->id); /* It is `at`. */
-        free(peer->address);
+        memory_free(peer->address);
         memory_free(peer);
     }
     idmap_done(&peers->map);

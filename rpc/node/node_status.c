@@ -110,10 +110,8 @@ static void add_other_protocol(const struct rpc_node *node, struct arena *arena,
                                Flotilla__V1__StatusResponse *response) {
     struct buf text = {0};
     if (rpc_protocol_explain_caller(node->loop, &text) ||
-        rpc_protocol_explain_server(node->loop, &text)) {
-        buf_append_byte(&text, 0);
-        response->other_protocol = memcpy(arena_alloc(arena, text.len), text.data, text.len);
-    }
+        rpc_protocol_explain_server(node->loop, &text))
+        response->other_protocol = arena_copy_text(arena, slice_from_buf(&text));
     buf_done(&text);
 }
 
@@ -121,8 +119,7 @@ static void answer_in_full(struct rpc_node *node, struct answer *answer,
                            Flotilla__V1__StatusResponse *response, struct buf *metrics) {
     struct range_store *store = atomic_load(&node->store);
     metrics_render(metrics);
-    buf_append_byte(metrics, '\0');
-    response->metrics = (char *)metrics->data;
+    response->metrics = buf_text(metrics);
     add_peers(node, &answer->arena, response);
     if (store) range_store_status(store, add_replica, answer);
     response->n_replicas = answer->count;

@@ -71,8 +71,8 @@ static Flotilla__V1__PlacementMember *member_to_proto(struct arena *arena,
     Flotilla__V1__PlacementMember *to = arena_alloc(arena, sizeof(*to));
     flotilla__v1__placement_member__init(to);
     to->member_id = from->member_id;
-    to->address = placement_text(arena, from->address);
-    to->name = placement_text(arena, from->name);
+    to->address = arena_copy_text(arena, from->address);
+    to->name = arena_copy_text(arena, from->name);
     if (from->learner) to->role = FLOTILLA__V1__PLACEMENT_MEMBER__ROLE__LEARNER;
     if (from->voter) to->role = FLOTILLA__V1__PLACEMENT_MEMBER__ROLE__VOTER;
     to->leads = from->leads;
@@ -93,7 +93,7 @@ void member_serve_list(void *ctx, struct rpc_call *call, struct slice bytes) {
     response.outcome = placement_outcome_of(arena, service->driver, STATUS_OK, SLICE_EMPTY, 0);
     if (!list.serves) /* somebody else's word counts more */
         response.outcome->leader =
-            placement_text(arena, placement_driver_leader_address(service->driver));
+            arena_copy_text(arena, placement_driver_leader_address(service->driver));
     response.cluster_id = list.cluster_id;
     response.self = list.self;
     response.leader = list.leader;

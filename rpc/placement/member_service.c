@@ -197,11 +197,6 @@ const struct placement_transport *member_service_transport(struct member_service
     return &service->transport;
 }
 
-static char *copy_text(const char *text) {
-    size_t size = strlen(text) + 1;
-    return memcpy(memory_alloc(size), text, size);
-}
-
 enum status member_service_start(struct member_service *service, struct placement_driver *driver,
                                  const struct member_self *self, member_removed_fn *removed,
                                  void *ctx, struct buf *error) {
@@ -216,8 +211,8 @@ enum status member_service_start(struct member_service *service, struct placemen
                                               .incarnation = self->incarnation,
                                               .member = true};
     service->uuid = self->uuid;
-    service->address = copy_text(self->address);
-    service->name = copy_text(self->name);
+    service->address = memory_copy_text(self->address);
+    service->name = memory_copy_text(self->name);
     service->removed = removed;
     service->removed_ctx = ctx;
     service->unsettled_us = now_us(service);

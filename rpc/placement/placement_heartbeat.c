@@ -470,10 +470,7 @@ void placement_client_start_node(struct placement_client *client,
     heartbeats->started = true;
     heartbeats->node = *node;
     heartbeats->node.data_directory = NULL;
-    if (node->data_directory) {
-        size_t size = strlen(node->data_directory) + 1;
-        heartbeats->data_directory = memcpy(memory_alloc(size), node->data_directory, size);
-    }
+    if (node->data_directory) heartbeats->data_directory = memory_copy_text(node->data_directory);
     heartbeats->want_complete = true;
     send_heartbeat(client, false);
 }

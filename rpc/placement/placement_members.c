@@ -70,8 +70,8 @@ void placement_client_join(struct placement_client *client,
     message.member_id = request->member_id;
     message.uuid = rpc_bytes_from_slice(slice_make(request->uuid.bytes, 16));
     message.command_version = request->command_version;
-    message.address = placement_text(&arena, request->address);
-    message.name = placement_text(&arena, request->name);
+    message.address = arena_copy_text(&arena, request->address);
+    message.name = arena_copy_text(&arena, request->name);
     buf_clear(&joining->request);
     placement_client_pack(&joining->request, &message.base);
     arena_done(&arena);

@@ -8,13 +8,6 @@
 
 _Static_assert(PLACEMENT_REPLICAS_MAX == RANGE_REPLICAS_MAX, "descriptors convert both ways");
 
-char *placement_text(struct arena *arena, struct slice text) {
-    char *copy = arena_alloc(arena, text.len + 1);
-    if (text.len) memcpy(copy, text.data, text.len);
-    copy[text.len] = '\0';
-    return copy;
-}
-
 /* status, code in the proto */
 #define CODES(X)              \
     X(OK, OK)                 \
@@ -57,7 +50,7 @@ Flotilla__V1__PlacementOutcome *placement_outcome_to_proto(struct arena *arena, 
     Flotilla__V1__PlacementOutcome *outcome = arena_alloc(arena, sizeof(*outcome));
     flotilla__v1__placement_outcome__init(outcome);
     outcome->code = placement_code_from_status(status);
-    outcome->text = placement_text(arena, text);
+    outcome->text = arena_copy_text(arena, text);
     outcome->retry_after_ms = retry_after_ms;
     return outcome;
 }
@@ -202,8 +195,8 @@ placement_addresses_to_proto(struct arena *arena, const struct placement_node_ad
         flotilla__v1__placement_node_address__init(list[i]);
         list[i]->node_id = nodes[i].node_id;
         list[i]->incarnation = nodes[i].incarnation;
-        list[i]->address = placement_text(arena, nodes[i].address);
-        list[i]->name = placement_text(arena, nodes[i].name);
+        list[i]->address = arena_copy_text(arena, nodes[i].address);
+        list[i]->name = arena_copy_text(arena, nodes[i].name);
     }
     return list;
 }

@@ -10,8 +10,6 @@
 
 #define PLACEMENT_METHOD(name) "/flotilla.v1.Placement/" name
 
-char *placement_text(struct arena *arena, struct slice text); /* NUL-terminated copy */
-
 Flotilla__V1__PlacementOutcome *placement_outcome_to_proto(struct arena *arena, enum status status,
                                                            struct slice text,
                                                            uint32_t retry_after_ms);

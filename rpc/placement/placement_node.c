@@ -140,8 +140,7 @@ static void retry_registration(struct rpc_timer *timer) {
 }
 
 static char *copy_text(const char *text) {
-    size_t size = text ? strlen(text) + 1 : 1;
-    return memcpy(memory_alloc(size), text ? text : "", size);
+    return memory_copy_text(text ? text : "");
 }
 
 /* A node without a name goes by the one in its certificate. It does so while it still dials

@@ -212,8 +212,8 @@ static Flotilla__V1__AccessChange *change_to_proto(struct arena *arena,
     Flotilla__V1__AccessChange *to = arena_alloc(arena, sizeof(*to));
     flotilla__v1__access_change__init(to);
     to->kind = from->kind;
-    to->user = placement_text(arena, from->user);
-    to->role = placement_text(arena, from->role);
+    to->user = arena_copy_text(arena, from->user);
+    to->role = arena_copy_text(arena, from->role);
     to->prefix = rpc_bytes_from_slice(from->prefix);
     to->permissions = from->permissions;
     to->verifier = rpc_bytes_from_slice(from->verifier);
@@ -229,9 +229,9 @@ void placement_client_admin(struct placement_client *client,
     Flotilla__V1__PlacementRule rule = FLOTILLA__V1__PLACEMENT_RULE__INIT;
     Flotilla__V1__AdminRequest request = FLOTILLA__V1__ADMIN_REQUEST__INIT;
     request.what = (Flotilla__V1__AdminRequest__What)asked->what;
-    request.node = placement_text(arena, asked->node);
-    request.key = placement_text(arena, asked->key);
-    request.value = placement_text(arena, asked->value);
+    request.node = arena_copy_text(arena, asked->node);
+    request.key = arena_copy_text(arena, asked->key);
+    request.value = arena_copy_text(arena, asked->value);
     request.operator_id = asked->operator_id;
     request.range_id = asked->range_id;
     request.to_node = asked->to_node;
@@ -242,9 +242,9 @@ void placement_client_admin(struct placement_client *client,
     rule.start = rpc_bytes_from_slice(asked->rule.start);
     rule.end = rpc_bytes_from_slice(asked->rule.end);
     rule.replicas = asked->rule.replicas;
-    rule.spread_over = placement_text(arena, asked->rule.spread_over);
-    rule.replicas_in = placement_text(arena, asked->rule.replicas_in);
-    rule.leader_in = placement_text(arena, asked->rule.leader_in);
+    rule.spread_over = arena_copy_text(arena, asked->rule.spread_over);
+    rule.replicas_in = arena_copy_text(arena, asked->rule.replicas_in);
+    rule.leader_in = arena_copy_text(arena, asked->rule.leader_in);
     rule.followers_only = asked->rule.followers_only;
     if (asked->what == PLACEMENT_ADMIN_RULE_SET) request.rule = &rule;
     placement_client_call(client, PLACEMENT_METHOD("Admin"), &request.base, on_admin, query_free,

@@ -58,11 +58,11 @@ Flotilla__V1__PlacementOutcome *placement_outcome_of(struct arena *arena,
     Flotilla__V1__PlacementOutcome *outcome =
         placement_outcome_to_proto(arena, status, text, retry_after_ms);
     if (status == STATUS_NOT_LEADER)
-        outcome->leader = placement_text(arena, placement_driver_leader_address(driver));
+        outcome->leader = arena_copy_text(arena, placement_driver_leader_address(driver));
     struct buf members = {0};
     bool current;
     outcome->cluster_id = placement_driver_roster(driver, &members, &current);
-    outcome->members = placement_text(arena, slice_from_buf(&members));
+    outcome->members = arena_copy_text(arena, slice_from_buf(&members));
     /* A caller that is refused may belong to another cluster, and must not keep these members. */
     outcome->members_current = current && status == STATUS_OK;
     buf_done(&members);
@@ -313,9 +313,9 @@ static void serve_status(void *ctx, struct rpc_call *call, struct slice bytes) {
         placement_outcome_of(&service->arena, service->driver, STATUS_OK, SLICE_EMPTY, 0);
     if (status.leader_member != status.member_id) /* who knows more */
         response.outcome->leader =
-            placement_text(&service->arena, placement_driver_leader_address(service->driver));
-    response.text = placement_text(&service->arena, slice_from_buf(&text));
-    response.json = placement_text(&service->arena, slice_from_buf(&json));
+            arena_copy_text(&service->arena, placement_driver_leader_address(service->driver));
+    response.text = arena_copy_text(&service->arena, slice_from_buf(&text));
+    response.json = arena_copy_text(&service->arena, slice_from_buf(&json));
     rpc_call_reply_message(call, &response.base);
     buf_done(&text);
     buf_done(&json);
@@ -336,8 +336,8 @@ static void admin_done(void *ctx, const struct placement_admin_reply *reply) {
     Flotilla__V1__AdminResponse response = FLOTILLA__V1__ADMIN_RESPONSE__INIT;
     struct slice refusal = reply->status ? reply->text : SLICE_EMPTY;
     response.outcome = placement_outcome_of(&arena, late->driver, reply->status, refusal, 0);
-    response.text = placement_text(&arena, reply->status ? SLICE_EMPTY : reply->text);
-    response.json = placement_text(&arena, reply->json);
+    response.text = arena_copy_text(&arena, reply->status ? SLICE_EMPTY : reply->text);
+    response.json = arena_copy_text(&arena, reply->json);
     admin_guard_finish(late->call, &late->record, reply->status);
     rpc_call_reply_message(late->call, &response.base);
     arena_done(&arena);
@@ -474,7 +474,7 @@ static void send_grants(struct placement_service *service) {
         /* All are refused for that, or none is. */
         if (stream->grants[0].code == FLOTILLA__V1__PLACEMENT_OUTCOME__CODE__NOT_LEADER)
             response.leader =
-                placement_text(&service->arena, placement_driver_leader_address(service->driver));
+                arena_copy_text(&service->arena, placement_driver_leader_address(service->driver));
         response.grants =
             ARENA_NEW_ARRAY(&service->arena, Flotilla__V1__TimestampGrant *, stream->grant_count);
         for (size_t i = 0; i < stream->grant_count; i++)

@@ -63,7 +63,7 @@ void rpc_node_client_free(struct rpc_node_client *client) {
         (void)idmap_remove(&client->nodes, at->id); /* It is `at`. */
         rpc_link_free(entry->link);
         rpc_relay_free(entry->relay);
-        free(entry->address);
+        memory_free(entry->address);
         memory_free(entry);
     }
     idmap_done(&client->nodes);
@@ -231,9 +231,8 @@ void rpc_node_client_set_address(struct rpc_node_client *client, uint64_t node_i
         entry->client = client;
         idmap_put(&client->nodes, &entry->map_node, node_id);
     }
-    free(entry->address);
-    entry->address = strdup(address);
-    if (!entry->address) fatal("out of memory");
+    memory_free(entry->address);
+    entry->address = memory_copy_text(address);
     if (client->local_node == 0 || entry->link) dial(entry);
 }
 

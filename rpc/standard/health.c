@@ -145,7 +145,7 @@ void rpc_health_free(struct rpc_health *health) {
     struct list_node *at;
     while ((at = list_pop_front(&health->entries))) {
         struct health_entry *entry = CONTAINER_OF(at, struct health_entry, node);
-        free(entry->service);
+        memory_free(entry->service);
         memory_free(entry);
     }
     memory_free(health);
@@ -157,8 +157,7 @@ static struct health_entry *find_or_add(struct rpc_health *health, const char *s
         if (strcmp(entry->service, service) == 0) return entry;
     }
     struct health_entry *entry = MEMORY_NEW(struct health_entry);
-    entry->service = strdup(service);
-    if (!entry->service) fatal("out of memory");
+    entry->service = memory_copy_text(service);
     list_push_back(&health->entries, &entry->node);
     return entry;
 }

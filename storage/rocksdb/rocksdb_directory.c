@@ -36,8 +36,7 @@ static int make_one(char *path) {
 
 static int make_with_parents(const char *directory) {
     size_t len = strlen(directory);
-    char *path = memory_alloc(len + 1);
-    memcpy(path, directory, len + 1);
+    char *path = memory_copy_text(directory);
     while (len > 1 && path[len - 1] == '/')
         path[--len] = 0;
     int result = 0;

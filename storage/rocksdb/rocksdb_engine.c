@@ -74,9 +74,7 @@ static enum status open_database(struct storage_rocksdb *engine,
     bool torn = false;
     enum status status =
         storage_rocksdb_synced_check(engine, config->read_only_check, &reason, &torn);
-    if (status != STATUS_OK) {
-        storage_rocksdb_explain(error, config, status, buf_text(&reason));
-    }
+    if (status != STATUS_OK) storage_rocksdb_explain(error, config, status, buf_text(&reason));
     buf_done(&reason);
     if (status != STATUS_OK) return status;
     storage_rocksdb_set_strict_recovery(engine, !torn);
@@ -234,9 +232,7 @@ enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *con
     if (status != STATUS_OK) return status;
     struct storage_rocksdb *engine = MEMORY_NEW(struct storage_rocksdb);
     engine->base.ops = &storage_rocksdb_ops;
-    size_t directory_bytes = strlen(config->directory) + 1;
-    engine->directory = memory_alloc(directory_bytes);
-    memcpy(engine->directory, config->directory, directory_bytes);
+    engine->directory = memory_copy_text(config->directory);
     ASSERT(pthread_mutex_init(&engine->mutex, NULL) == 0);
     ASSERT(pthread_mutex_init(&engine->synced_record.mutex, NULL) == 0);
     engine->synced_record.fd = -1;

@@ -224,9 +224,7 @@ enum status storage_rocksdb_synced_start(struct storage_rocksdb *engine) {
     /* Also for the name of the first log, which from here on must exist. */
     if (status == STATUS_OK && storage_rocksdb_directory_sync(engine->directory) < 0)
         status = system_error(&reason, "sync the directory of");
-    if (status != STATUS_OK) {
-        (void)storage_rocksdb_stop_writes(engine, status, buf_text(&reason));
-    }
+    if (status != STATUS_OK) (void)storage_rocksdb_stop_writes(engine, status, buf_text(&reason));
     buf_done(&reason);
     return status;
 }
@@ -242,9 +240,8 @@ enum status storage_rocksdb_synced_note(struct storage_rocksdb *engine) {
         status = write_record(record, &reason);
     }
     mutex_unlock(&record->mutex);
-    if (status != STATUS_OK) {
+    if (status != STATUS_OK)
         status = storage_rocksdb_stop_writes(engine, status, buf_text(&reason));
-    }
     buf_done(&reason);
     return status;
 }

@@ -79,8 +79,7 @@ struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server
     struct rpc_server *server = MEMORY_NEW(struct rpc_server);
     server->loop = loop;
     server->config = *config;
-    server->listen = strdup(config->listen);
-    if (!server->listen) fatal("out of memory");
+    server->listen = memory_copy_text(config->listen);
     server->config.listen = server->listen;
     if (!server->config.calls_max) server->config.calls_max = RPC_SERVER_CALLS_DEFAULT;
     if (!server->config.streams_max) server->config.streams_max = RPC_SERVER_STREAMS_DEFAULT;
@@ -189,7 +188,7 @@ void rpc_server_free_when_idle(struct rpc_server *server) {
     struct rpc_loop *loop = server->loop;
     if (server->gone) *server->gone = true;
     access_policy_unref(server->authorizer.policy);
-    free(server->listen);
+    memory_free(server->listen);
     memory_free(server);
     rpc_loop_release(loop);
 }

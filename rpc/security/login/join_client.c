@@ -163,8 +163,8 @@ static enum status fetch_certificate(const struct applicant *applicant) {
     request.secret =
         rpc_bytes_from_slice(slice_make(applicant->token.secret, sizeof(applicant->token.secret)));
     request.signing_request =
-        placement_text(&question.arena, slice_from_buf(&applicant->signing_request));
-    request.hosts = placement_text(&question.arena, address.host);
+        arena_copy_text(&question.arena, slice_from_buf(&applicant->signing_request));
+    request.hosts = arena_copy_text(&question.arena, address.host);
     enum status status = ask(applicant->client, &question, &request.base);
     if (!status) status = save_answer(applicant, (const void *)question.response);
     arena_done(&question.arena);

@@ -87,7 +87,7 @@ static Flotilla__V1__PlacementOutcome *conclude(struct join_call *join, enum sta
     Flotilla__V1__PlacementOutcome *outcome = placement_outcome_of(
         &join->arena, join->service->driver, status, slice_from_buf(&join->error), 0);
     /* The caller may be a stranger, who needs to know no more than where the leader is. */
-    if (status != STATUS_OK) outcome->members = placement_text(&join->arena, SLICE_EMPTY);
+    if (status != STATUS_OK) outcome->members = arena_copy_text(&join->arena, SLICE_EMPTY);
     return outcome;
 }
 
@@ -151,7 +151,7 @@ static void serve_create(void *ctx, struct rpc_call *call, struct slice bytes) {
 static enum status read_own_file(struct join_call *join, const char *name, char **ret_text) {
     struct buf text = {0};
     enum status status = pem_file_read(join->service->certs_dir, name, &text, &join->error);
-    if (!status) *ret_text = placement_text(&join->arena, slice_from_buf(&text));
+    if (!status) *ret_text = arena_copy_text(&join->arena, slice_from_buf(&text));
     buf_done(&text);
     return status;
 }
@@ -171,7 +171,7 @@ static enum status issue(struct join_call *join, Flotilla__V1__IssueCertificateR
     if (status || load_authority(join, &authority)) return STATUS_UNAVAILABLE;
     status = authority_sign(authority, &profile, slice_from_text(request->signing_request), &pem,
                             &join->error);
-    response->certificate = placement_text(&join->arena, slice_from_buf(&pem));
+    response->certificate = arena_copy_text(&join->arena, slice_from_buf(&pem));
     buf_done(&pem);
     authority_free(authority);
     return status;

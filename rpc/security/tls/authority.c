@@ -160,8 +160,7 @@ static X509 *find_certificate(struct slice trusted, const EVP_PKEY *key) {
 enum status authority_load(const char *ca_dir, struct buf *error,
                            struct authority **ret_authority) {
     struct authority *authority = MEMORY_NEW(struct authority);
-    authority->directory = strdup(ca_dir);
-    ASSERT(authority->directory);
+    authority->directory = memory_copy_text(ca_dir);
     enum status status = pem_key_read(ca_dir, AUTHORITY_FILE_KEY, error, &authority->key);
     if (status == STATUS_NOT_FOUND) buf_printf(error, "; `flotilla cert create-ca` makes it");
     if (!status) status = pem_file_read(ca_dir, CERTIFICATE_FILE_CA, &authority->trusted, error);
@@ -184,7 +183,7 @@ enum status authority_load(const char *ca_dir, struct buf *error,
 
 void authority_free(struct authority *authority) {
     if (!authority) return;
-    free(authority->directory);
+    memory_free(authority->directory);
     buf_done(&authority->trusted);
     X509_free(authority->certificate);
     EVP_PKEY_free(authority->key);

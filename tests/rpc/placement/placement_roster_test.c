@@ -49,7 +49,7 @@ static bool hear(const char *from, uint64_t cluster_id, const char *members, boo
     struct buf packed = {0};
     arena_init(&arena, 0);
     outcome.cluster_id = cluster_id;
-    outcome.members = placement_text(&arena, slice_from_text(members));
+    outcome.members = arena_copy_text(&arena, slice_from_text(members));
     outcome.members_current = current;
     response.outcome = &outcome;
     placement_client_pack(&packed, &response.base);
