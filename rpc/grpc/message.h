@@ -26,7 +26,8 @@ enum status rpc_message_unpack_response(struct arena *arena,
                                         struct slice bytes, struct buf *error,
                                         ProtobufCMessage **ret_message) MUST_CHECK;
 
-/* The request of a unary call. NULL: it is none, and the call has been answered. */
+/* The request of a unary call, in the arena, which is reset first. NULL: it is none, and the call
+ * has been answered. */
 const void *rpc_call_unpack(struct rpc_call *call, struct arena *arena,
                             const ProtobufCMessageDescriptor *descriptor, struct slice bytes);
 /* The response of a call that ended with `*status`. NULL: there is none, and `*status` says why;

@@ -6,13 +6,6 @@
 #include "rpc/placement/member_internal.h"
 #include "rpc/placement/placement_messages.h"
 
-/* Unpacks a request; on failure the call has been answered. */
-static const void *unpack(struct member_service *service, struct rpc_call *call,
-                          const ProtobufCMessageDescriptor *type, struct slice request) {
-    arena_reset(&service->arena);
-    return rpc_call_unpack(call, &service->arena, type, request);
-}
-
 /* ---- joining ---- */
 
 struct join_call {
@@ -37,7 +30,7 @@ static void joined(void *ctx, const struct placement_join_reply *reply) {
 void member_serve_join(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct member_service *service = ctx;
     const Flotilla__V1__JoinRequest *message =
-        unpack(service, call, &flotilla__v1__join_request__descriptor, bytes);
+        rpc_call_unpack(call, &service->arena, &flotilla__v1__join_request__descriptor, bytes);
     if (!message) return;
     struct placement_join_request request = {
         .cluster_id = message->cluster_id,
@@ -86,7 +79,9 @@ static Flotilla__V1__PlacementMember *member_to_proto(struct arena *arena,
 void member_serve_list(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct member_service *service = ctx;
     struct arena *arena = &service->arena;
-    if (!unpack(service, call, &flotilla__v1__list_members_request__descriptor, bytes)) return;
+    if (!rpc_call_unpack(call, &service->arena, &flotilla__v1__list_members_request__descriptor,
+                         bytes))
+        return;
     struct placement_member_list list;
     placement_driver_members(service->driver, clock_monotonic_us(service->clock), &list);
     Flotilla__V1__ListMembersResponse response = FLOTILLA__V1__LIST_MEMBERS_RESPONSE__INIT;
@@ -127,8 +122,8 @@ static void audit_change(const struct rpc_call *call, const char *action, uint64
 
 void member_serve_remove(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct member_service *service = ctx;
-    const Flotilla__V1__RemoveMemberRequest *message =
-        unpack(service, call, &flotilla__v1__remove_member_request__descriptor, bytes);
+    const Flotilla__V1__RemoveMemberRequest *message = rpc_call_unpack(
+        call, &service->arena, &flotilla__v1__remove_member_request__descriptor, bytes);
     struct slice text = SLICE_EMPTY;
     if (!message) return;
     enum status status =
@@ -141,8 +136,8 @@ void member_serve_remove(void *ctx, struct rpc_call *call, struct slice bytes) {
 
 void member_serve_transfer(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct member_service *service = ctx;
-    const Flotilla__V1__TransferLeadRequest *message =
-        unpack(service, call, &flotilla__v1__transfer_lead_request__descriptor, bytes);
+    const Flotilla__V1__TransferLeadRequest *message = rpc_call_unpack(
+        call, &service->arena, &flotilla__v1__transfer_lead_request__descriptor, bytes);
     struct slice text = SLICE_EMPTY;
     if (!message) return;
     enum status status = placement_driver_transfer_lead(service->driver, message->member_id,

@@ -44,13 +44,6 @@ static uint64_t now_us(const struct placement_service *service) {
     return clock_monotonic_us(service->clock);
 }
 
-/* Unpacks a request; on failure the call has been answered. */
-static const void *unpack(struct placement_service *service, struct rpc_call *call,
-                          const ProtobufCMessageDescriptor *type, struct slice request) {
-    arena_reset(&service->arena);
-    return rpc_call_unpack(call, &service->arena, type, request);
-}
-
 Flotilla__V1__PlacementOutcome *placement_outcome_of(struct arena *arena,
                                                      const struct placement_driver *driver,
                                                      enum status status, struct slice text,
@@ -110,8 +103,8 @@ static void refuse_first_protocol(struct late_call *registration) {
 
 static void serve_register(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_service *service = ctx;
-    const Flotilla__V1__RegisterNodeRequest *message =
-        unpack(service, call, &flotilla__v1__register_node_request__descriptor, bytes);
+    const Flotilla__V1__RegisterNodeRequest *message = rpc_call_unpack(
+        call, &service->arena, &flotilla__v1__register_node_request__descriptor, bytes);
     if (!message) return;
     struct placement_register_request request = {
         .cluster_id = message->cluster_id,
@@ -213,7 +206,7 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
 static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_service *service = ctx;
     const Flotilla__V1__HeartbeatRequest *message =
-        unpack(service, call, &flotilla__v1__heartbeat_request__descriptor, bytes);
+        rpc_call_unpack(call, &service->arena, &flotilla__v1__heartbeat_request__descriptor, bytes);
     if (!message) return;
     if (message->n_reports > PLACEMENT_REPORTS_MAX) {
         rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%zu reports in a heartbeat; the limit is %u",
@@ -264,8 +257,8 @@ static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes
 
 static void serve_ranges(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_service *service = ctx;
-    const Flotilla__V1__GetRangesRequest *message =
-        unpack(service, call, &flotilla__v1__get_ranges_request__descriptor, bytes);
+    const Flotilla__V1__GetRangesRequest *message = rpc_call_unpack(
+        call, &service->arena, &flotilla__v1__get_ranges_request__descriptor, bytes);
     if (!message) return;
     const struct placement_ranges_query query = {
         .range_id = message->range_id,
@@ -302,7 +295,9 @@ static void serve_ranges(void *ctx, struct rpc_call *call, struct slice bytes) {
 
 static void serve_status(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_service *service = ctx;
-    if (!unpack(service, call, &flotilla__v1__placement_status_request__descriptor, bytes)) return;
+    if (!rpc_call_unpack(call, &service->arena, &flotilla__v1__placement_status_request__descriptor,
+                         bytes))
+        return;
     struct buf text = {0}, json = {0};
     struct placement_status status;
     Flotilla__V1__PlacementStatusResponse response = FLOTILLA__V1__PLACEMENT_STATUS_RESPONSE__INIT;
@@ -347,7 +342,7 @@ static void admin_done(void *ctx, const struct placement_admin_reply *reply) {
 static void serve_admin(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_service *service = ctx;
     const Flotilla__V1__AdminRequest *message =
-        unpack(service, call, &flotilla__v1__admin_request__descriptor, bytes);
+        rpc_call_unpack(call, &service->arena, &flotilla__v1__admin_request__descriptor, bytes);
     if (!message) return;
     struct placement_admin_request request = {
         .what = (enum placement_admin_what)message->what,

@@ -49,7 +49,6 @@ static void reply_policy(struct policy_source *source, struct rpc_call *call,
 
 static void serve_policy(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct policy_source *source = ctx;
-    arena_reset(&source->arena);
     const Flotilla__V1__GetPolicyRequest *request =
         rpc_call_unpack(call, &source->arena, &flotilla__v1__get_policy_request__descriptor, bytes);
     if (request) reply_policy(source, call, request);

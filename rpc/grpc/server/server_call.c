@@ -187,6 +187,7 @@ const void *rpc_call_unpack(struct rpc_call *call, struct arena *arena,
                             const ProtobufCMessageDescriptor *descriptor, struct slice bytes) {
     struct buf error = {0};
     ProtobufCMessage *message = NULL;
+    arena_reset(arena);
     if (rpc_message_unpack_request(arena, descriptor, bytes, &error, &message))
         rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%.*s", (int)error.len, (const char *)error.data);
     buf_done(&error);

@@ -92,16 +92,10 @@ static void begin(struct login_service *service, struct rpc_call *call, const ch
     if (password.len) explicit_bzero(password.data, password.len);
 }
 
-/* NULL: the call has been answered. */
-static const void *unpack(struct login_service *service, struct rpc_call *call,
-                          const ProtobufCMessageDescriptor *type, struct slice bytes) {
-    arena_reset(&service->arena);
-    return rpc_call_unpack(call, &service->arena, type, bytes);
-}
-
 static void serve_login(void *ctx, struct rpc_call *call, struct slice bytes) {
+    struct login_service *service = ctx;
     const Flotilla__V1__LoginRequest *request =
-        unpack(ctx, call, &flotilla__v1__login_request__descriptor, bytes);
+        rpc_call_unpack(call, &service->arena, &flotilla__v1__login_request__descriptor, bytes);
     struct buf address = {0};
     if (!request) return;
     rpc_call_address(call, &address);
@@ -110,8 +104,9 @@ static void serve_login(void *ctx, struct rpc_call *call, struct slice bytes) {
 }
 
 static void serve_forwarded(void *ctx, struct rpc_call *call, struct slice bytes) {
-    const Flotilla__V1__ForwardLoginRequest *request =
-        unpack(ctx, call, &flotilla__v1__forward_login_request__descriptor, bytes);
+    struct login_service *service = ctx;
+    const Flotilla__V1__ForwardLoginRequest *request = rpc_call_unpack(
+        call, &service->arena, &flotilla__v1__forward_login_request__descriptor, bytes);
     if (request) begin(ctx, call, request->user, request->password, request->address);
 }
 
