@@ -2,9 +2,7 @@
 
 #include <stdio.h>
 
-#include "cmd/cli/command_tree.h"
-#include "cmd/cli/help.h"
-#include "cmd/cli/suggest.h"
+#include "cmd/cli/cli.h"
 #include "cmd/common.h"
 #include "cmd/signals.h"
 

@@ -15,7 +15,7 @@
 #include "base/assert.h"
 #include "base/config/config_names.h"
 #include "base/file_advice.h"
-#include "cmd/cli/command_tree.h"
+#include "cmd/cli/cli.h"
 
 #define NESTING_LOOKED_AT 2u
 

@@ -5,7 +5,7 @@
  *   leads, not yet serving  no entry of its own term is applied yet, so what earlier leaders
  *                           committed may be missing
  *   serves                  until its role or term changes
- * Even while it serves, each answer needs the lease (service/leadership.h). */
+ * Even while it serves, each answer needs the lease (service/leadership.c). */
 #ifndef FLOTILLA_PLACEMENT_DRIVER_H
 #define FLOTILLA_PLACEMENT_DRIVER_H
 
@@ -83,7 +83,7 @@ struct placement_member_clock {
     struct placement_heard_clock heard;
 };
 
-/* The members themselves (service/members.h). */
+/* The members themselves (service/members.c). */
 struct placement_membership {
     uint64_t version;     /* placement_driver_members_version */
     uint64_t leader;      /* as the version has it */
@@ -95,7 +95,7 @@ struct placement_membership {
     struct placement_member_clock clocks[RAFT_REPLICAS_MAX];
 };
 
-/* Somebody who waits for what he wants to be durable (driver/driver_admin.h). */
+/* Somebody who waits for what he wants to be durable (driver/driver_admin.c). */
 struct placement_admin_wait {
     struct raft_log_id id;
     enum placement_admin_what what;
@@ -111,7 +111,7 @@ struct placement_admin_waits {
     uint32_t paused;
 };
 
-/* What the leading member plans (service/planning.h). */
+/* What the leading member plans (service/planning.c). */
 struct placement_planning {
     struct planner *planner; /* NULL: this member does not serve */
     struct placement_survey survey;

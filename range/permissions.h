@@ -28,7 +28,7 @@ bool range_permits_key(struct range_permission_check *check, enum access_permiss
 bool range_permits_span(struct range_permission_check *check, enum access_permission permission,
                         struct slice start, struct slice end);
 bool range_permits_scan(struct range_permission_check *check, struct slice start, struct slice end);
-/* These two assume that the request id is the user's own (rpc/kv/kv_request_ids.h).
+/* These two assume that the request id is the user's own (rpc/kv/kv_request_ids.c).
  * `claim` NULL: the keys are read. */
 bool range_permits_get(struct range_permission_check *check, const struct slice *keys,
                        uint32_t key_count, const struct range_claim *claim);

@@ -1,4 +1,4 @@
-#include "bench/roof/allocation.h"
+#include "bench/roof/roof.h"
 
 #include <stddef.h>
 

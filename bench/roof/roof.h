@@ -8,6 +8,8 @@
 #ifndef FLOTILLA_BENCH_ROOF_H
 #define FLOTILLA_BENCH_ROOF_H
 
+#include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 #include "base/slice.h"
@@ -88,5 +90,16 @@ void roof_append_table(struct buf *out, const struct roof_list *list);
 /* {"fdatasync_4k":{"unit":"syncs","per_s":…,"cpu_us":…,"peer_cpu_us":…,"p50_us":…,"p99_us":…},…}
  * without a line's end; peer_cpu_us only where there is a peer. */
 void roof_append_json(struct buf *out, const struct roof_list *list);
+
+/* allocation.c: what this thread has asked of the allocator so far, as the allocator itself counts
+ * it. */
+
+struct bench_allocation {
+    uint64_t allocated_bytes; /* ever, rounded up to what the allocator hands out */
+    uint64_t freed_bytes;
+};
+
+/* False: the process runs without jemalloc, and nobody counts. */
+bool bench_allocation_now(struct bench_allocation *ret_now);
 
 #endif

@@ -6,7 +6,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
-#include "rpc/standard/metrics_service.h"
+#include "rpc/standard/services.h"
 
 struct admin_options {
     struct common_options common;

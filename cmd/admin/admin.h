@@ -2,9 +2,12 @@
 #ifndef FLOTILLA_CMD_ADMIN_H
 #define FLOTILLA_CMD_ADMIN_H
 
+#include "base/config/config.h"
 #include "base/json.h"
+#include "base/slice.h"
 #include "cmd/common.h"
 #include "placement/state/members.h"
+#include "rpc/grpc/loop.h"
 #include "rpc/node/node_status.h"
 #include "rpc/router/router_runtime.h"
 
@@ -39,5 +42,38 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
 void admin_print_node(const struct rpc_node_status *node, const char *address, struct buf *out);
 void admin_add_node(cJSON *object, const struct rpc_node_status *node);
 const char *admin_node_state(const struct rpc_node_status *node);
+
+/* confirm.c: what cannot be undone is asked about first, unless the command was given --yes. */
+
+/* Entry of an option table whose struct has `bool yes`. */
+#define CONFIRM_OPTION(type) \
+    { "yes", CONFIG_BOOL, offsetof(type, yes), "false", "", 0, 0, "do not ask for confirmation" }
+
+/* Whether `command` may go on. `format` makes a sentence, without a full stop, that says what will
+ * happen. Unless `yes`, blocks until the terminal answers; standard input that is no terminal is
+ * not read, and means no. A no is explained on standard error; the caller exits with CMD_FAILED. */
+bool confirm(const char *command, bool yes, const char *format, ...)
+    __attribute__((format(printf, 3, 4))) MUST_CHECK;
+
+/* refused.c: a command that waits patiently for an election must not wait so for a wrong
+ * address. */
+
+/* True, with a sentence: each of placement's comma-separated addresses refuses a connection. One
+ * that is silent, or cannot be resolved, does not refuse. It blocks to resolve and to connect. */
+bool refused_by_placement(const char *addresses, struct buf *error);
+
+/* admin_security.c: the part of `flotilla admin status` that says who accepts plaintext and when
+ * certificates expire.
+ *
+ * In JSON: insecure (any server that answered accepts plaintext), and, when asked over TLS,
+ * certificates: [{address, insecure, expiry_s (Unix time)}]; only the address of a silent server.
+ *
+ * Threads: the loop's, outside of a turn. */
+
+/* Notes in `status` a server that is to be asked. */
+void admin_security_add(cJSON *status, struct slice address);
+/* Asks them all at once, completes `status`, and appends the same for people to `lines`. */
+void admin_security_report(struct rpc_loop *loop, uint64_t timeout_us, cJSON *status,
+                           struct buf *lines);
 
 #endif

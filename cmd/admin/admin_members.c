@@ -9,7 +9,6 @@
 
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
-#include "cmd/admin/confirm.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 

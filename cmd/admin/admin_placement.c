@@ -9,7 +9,6 @@
 #include "base/config/quantity.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
-#include "cmd/admin/confirm.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "placement/state/settings.h"

@@ -10,7 +10,6 @@
 #include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
-#include "cmd/admin/refused.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "range/replica_goal.h"

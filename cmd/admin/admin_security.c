@@ -1,14 +1,13 @@
 /* Nodes and members of placement tell both facts in their metrics. */
-#include "cmd/admin/admin_security.h"
-
 #include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "rpc/metrics.h"
 #include "rpc/security/tls/tls.h"
-#include "rpc/standard/metrics_service.h"
+#include "rpc/standard/services.h"
 
 #define DAY_S 86400
 #define RENEW_DAYS 30

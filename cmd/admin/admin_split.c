@@ -2,7 +2,6 @@
 
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
-#include "cmd/admin/refused.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 

@@ -17,7 +17,6 @@
 #include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
-#include "cmd/admin/confirm.h"
 #include "cmd/admin/maintenance.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"

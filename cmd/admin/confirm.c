@@ -1,10 +1,9 @@
-#include "cmd/admin/confirm.h"
-
 #include <stdarg.h>
 #include <stdio.h>
 #include <strings.h>
 #include <unistd.h>
 
+#include "cmd/admin/admin.h"
 #include "cmd/common.h"
 
 bool confirm(const char *command, bool yes, const char *format, ...) {

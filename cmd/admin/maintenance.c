@@ -6,8 +6,8 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
-#include "cmd/admin/refused.h"
 #include "cmd/security_options.h"
 
 #define TIMEOUT_US 5000000u

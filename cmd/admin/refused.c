@@ -1,5 +1,3 @@
-#include "cmd/admin/refused.h"
-
 #include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -7,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "cmd/admin/admin.h"
 
 #define CONNECT_TIMEOUT_US 500000
 

@@ -7,7 +7,6 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "bench/limits.h"
-#include "cmd/bench/bench_stages.h"
 #include "cmd/commands.h"
 #include "cmd/signals.h"
 

@@ -2,10 +2,13 @@
 #ifndef FLOTILLA_CMD_BENCH_H
 #define FLOTILLA_CMD_BENCH_H
 
+#include <stdio.h>
+
 #include "bench/report.h"
 #include "bench/session.h"
 #include "bench/stages.h"
 #include "cmd/common.h"
+#include "rpc/grpc/loop.h"
 
 struct load_options {
     char *target, *router, *endpoints;
@@ -108,5 +111,20 @@ enum status bench_print_json_take(cJSON *object, const char *path, struct buf *e
 /* Reads the whole issuer/ span and holds it against the ledger. */
 enum status bench_verify_ledger(struct bench_session *session, struct verifier *verifier,
                                 uint64_t timeout_us, struct buf *error) MUST_CHECK;
+
+/* bench_stages.c: reading where the time of writes went from the processes of a cluster. */
+
+struct stages_source {
+    struct rpc_loop *loop; /* not running; turned while waiting */
+    const char *router;    /* one or several, comma-separated; nodes may be among them */
+    const char *placement; /* knows where the nodes are */
+};
+
+/* All that router and nodes have counted so far; the caller frees it (memory_free). UNAVAILABLE
+ * with a sentence: somebody did not answer. */
+enum status stages_fetch(const struct stages_source *source, struct bench_stages **ret_stages,
+                         struct buf *error) MUST_CHECK;
+void stages_print(FILE *out, const struct bench_stages *stages,
+                  const struct bench_stages_client *client);
 
 #endif

@@ -7,8 +7,8 @@
 
 #include "base/clock.h"
 #include "bench/limits.h"
-#include "bench/roof/allocation.h"
 #include "bench/roof/raft_group.h"
+#include "bench/roof/roof.h"
 #include "cmd/bench/bench.h"
 #include "cmd/commands.h"
 

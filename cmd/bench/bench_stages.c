@@ -1,7 +1,5 @@
 /* Where the time of writes went: what `--stages` adds to a load, and `flotilla bench stages`, which
  * watches a cluster under somebody else's load. */
-#include "cmd/bench/bench_stages.h"
-
 #include <stdio.h>
 
 #include "base/memory.h"
@@ -10,7 +8,7 @@
 #include "cmd/signals.h"
 #include "range/limits.h"
 #include "rpc/placement/placement_client.h"
-#include "rpc/standard/metrics_service.h"
+#include "rpc/standard/services.h"
 
 #define ANSWER_TIMEOUT_US 5000000u
 

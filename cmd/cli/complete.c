@@ -1,10 +1,8 @@
-#include "cmd/cli/complete.h"
-
 #include <fnmatch.h>
 #include <stdio.h>
 
 #include "base/config/config_names.h"
-#include "cmd/cli/command_tree.h"
+#include "cmd/cli/cli.h"
 
 /* The value of an option is known by its name or its kind, an operand by the command's usage. */
 struct rule {

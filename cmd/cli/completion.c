@@ -4,7 +4,7 @@
  * ":directories", which the shell lists better by itself. */
 #include <stdio.h>
 
-#include "cmd/cli/complete.h"
+#include "cmd/cli/cli.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 

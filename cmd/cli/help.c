@@ -1,6 +1,4 @@
-#include "cmd/cli/help.h"
-
-#include "cmd/cli/command_tree.h"
+#include "cmd/cli/cli.h"
 #include "cmd/cli/terminal.h"
 #include "cmd/common.h"
 

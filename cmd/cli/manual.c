@@ -5,8 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "cmd/cli/command_tree.h"
-#include "cmd/cli/help.h"
+#include "cmd/cli/cli.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 

@@ -1,5 +1,3 @@
-#include "cmd/cli/progress.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>

@@ -1,7 +1,5 @@
-#include "cmd/cli/suggest.h"
-
 #include "base/config/config_names.h"
-#include "cmd/cli/command_tree.h"
+#include "cmd/cli/cli.h"
 
 #define PREFIX_BYTES_MIN 3u
 /* Two edits make almost anything of a word that is no longer. */

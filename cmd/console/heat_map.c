@@ -1,6 +1,5 @@
-#include "cmd/console/heat_map.h"
-
 #include "base/assert.h"
+#include "cmd/console/history.h"
 
 #define HOTTEST_MAX 8u
 #define OWN_ROW_SHARE_MIN 0.02

@@ -1,6 +1,6 @@
 #include "cmd/console/views.h"
 
-#include "cmd/console/heat_map.h"
+#include "cmd/console/history.h"
 
 #define PAGE_DEFAULT 100u
 #define PAGE_MAX 500u

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/cli/progress.h"
+#include "cmd/cli/terminal.h"
 #include "cmd/commands.h"
 #include "cmd/kv/span.h"
 #include "cmd/rows/export_frame.h"

@@ -15,7 +15,7 @@
 #include "base/config/config_text.h"
 #include "base/memory.h"
 #include "clients/c/retry.h"
-#include "cmd/cli/progress.h"
+#include "cmd/cli/terminal.h"
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
 #include "cmd/rows/export_check.h"

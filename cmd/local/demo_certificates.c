@@ -1,8 +1,7 @@
-#include "cmd/local/demo_certificates.h"
-
 #include <stdio.h>
 
 #include "cmd/common.h"
+#include "cmd/local/demo_cluster.h"
 #include "rpc/security/tls/authority.h"
 #include "rpc/security/tls/pem.h"
 

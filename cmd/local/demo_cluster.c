@@ -13,7 +13,6 @@
 
 #include "base/assert.h"
 #include "base/prng.h"
-#include "cmd/local/demo_certificates.h"
 #include "cmd/security_options.h"
 #include "cmd/signals.h"
 

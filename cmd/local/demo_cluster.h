@@ -3,6 +3,8 @@
 #ifndef FLOTILLA_CMD_DEMO_CLUSTER_H
 #define FLOTILLA_CMD_DEMO_CLUSTER_H
 
+#include "base/slice.h"
+#include "base/status.h"
 #include "cmd/local/child.h"
 
 #define DEMO_NODES_MAX 16u
@@ -32,7 +34,7 @@ struct demo_cluster_config {
     const char *split_keys; /* comma-separated; "": one range */
     uint64_t split_bytes;   /* of the nodes; 0: their default */
     uint16_t port; /* of the router; placement has the next, nodes from + 101 on. 0: free ones */
-    bool secure;   /* TLS everywhere (demo_certificates.h); this process becomes the user root */
+    bool secure;   /* TLS everywhere (demo_certificates.c); this process becomes the user root */
 };
 
 /* Starts everything and waits until each process says that it is ready. On failure what runs is for
@@ -52,5 +54,15 @@ void demo_cluster_print_tails(const struct demo_cluster *cluster, FILE *out);
 /* SIGTERM to all, then SIGKILL to those that take too long. True: all ended by themselves, with
  * code 0; else `error` names those that did not. */
 bool demo_cluster_stop(struct demo_cluster *cluster, struct buf *error);
+
+/* demo_certificates.c: the certificates of a cluster on this machine, under its root: ca/, and
+ * certs/NAME for placement, router, node1 ... and the user root. */
+
+#define DEMO_CA_DIR "ca"
+#define DEMO_CERTS_DIR "certs"
+
+/* Makes the authority unless it is there, and all certificates anew. Errors as in
+ * rpc/security/tls/authority.h. */
+enum status demo_certificates_make(const char *root, uint32_t nodes, struct buf *error) MUST_CHECK;
 
 #endif

@@ -15,7 +15,6 @@
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/local/cluster_root.h"
-#include "cmd/local/demo_certificates.h"
 #include "cmd/local/demo_cluster.h"
 #include "cmd/signals.h"
 #include "rpc/kv/kv_client.h"

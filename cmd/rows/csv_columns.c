@@ -1,9 +1,8 @@
-#include "cmd/rows/csv_columns.h"
-
 #include <strings.h>
 
 #include "base/json.h"
 #include "cmd/kv/kv.h"
+#include "cmd/rows/csv.h"
 
 #define NAME_SHOWN_BYTES 40u
 #define UNNAMED_MAX 64u /* the bits of csv_columns.unnamed */

@@ -1,4 +1,4 @@
-#include "cmd/rows/csv_record.h"
+#include "cmd/rows/csv.h"
 
 /* The part of a line that has not been read. */
 struct cursor {

@@ -1,7 +1,6 @@
-#include "cmd/rows/csv_table.h"
-
 #include <ctype.h>
 
+#include "cmd/rows/csv.h"
 #include "cmd/rows/line_reader.h"
 
 #define DELIMITERS "\t;,"

@@ -2,7 +2,7 @@
  * blank decides, once:
  *
  *   ROW_UNDECIDED -> ROW_IN_JSON                          JSON lines (json_row.h)
- *                 -> ROW_IN_TABLE                         CSV or TSV (csv_table.h)
+ *                 -> ROW_IN_TABLE                         CSV or TSV (csv_table.c)
  *                 -> ROW_IN_EXPORT <-> ROW_BEHIND_EXPORT  between a header and its end, and behind
  *                                                         the end (export_frame.h)
  *
@@ -10,7 +10,7 @@
 #ifndef FLOTILLA_CMD_ROWS_ROW_READER_H
 #define FLOTILLA_CMD_ROWS_ROW_READER_H
 
-#include "cmd/rows/csv_table.h"
+#include "cmd/rows/csv.h"
 #include "cmd/rows/export_frame.h"
 #include "cmd/rows/line_reader.h"
 

@@ -1,9 +1,8 @@
-#include "cmd/server/advertise.h"
-
 #include <arpa/inet.h>
 #include <stdio.h>
 
 #include "base/address.h"
+#include "cmd/server/startup.h"
 
 bool advertise_is_wildcard(const char *address) {
     char host[INET6_ADDRSTRLEN + 1];

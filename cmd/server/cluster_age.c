@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "cmd/signals.h"
 #include "rpc/metrics.h"
-#include "rpc/standard/metrics_service.h"
+#include "rpc/standard/services.h"
 
 #define ANSWER_TIMEOUT_US 3000000u
 #define PAUSE_US 200000u

@@ -1,7 +1,6 @@
 /* Looking for running processes of release d9f6cc8c. */
-#include "cmd/server/cold_upgrade.h"
-
 #include "cmd/server/node_identity.h"
+#include "cmd/server/startup.h"
 #include "placement/state/state.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/link/protocol_probe.h"

@@ -11,15 +11,14 @@
 #include "base/access/audit.h"
 #include "base/assert.h"
 #include "base/telemetry/trace_file.h"
-#include "cmd/server/plaintext.h"
+#include "cmd/server/startup.h"
 #include "cmd/signals.h"
 #include "rpc/grpc/resolver.h"
 #include "rpc/http/metrics.h"
 #include "rpc/metrics.h"
-#include "rpc/replaced_functions/check.h"
+#include "rpc/replaced_functions/replaced.h"
 #include "rpc/security/tls/loopback.h"
-#include "rpc/standard/metrics_service.h"
-#include "rpc/standard/reflection.h"
+#include "rpc/standard/services.h"
 
 static struct trace_file *trace_file;
 

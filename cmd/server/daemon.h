@@ -14,7 +14,7 @@
 #include "cmd/common.h"
 #include "cmd/server/security_past.h"
 #include "rpc/http/monitoring.h"
-#include "rpc/standard/health.h"
+#include "rpc/standard/services.h"
 #include "storage/rocksdb/rocksdb_engine.h"
 
 /* The member `daemon` of a server's configuration struct. */
@@ -119,7 +119,7 @@ int daemon_main(struct daemon *daemon, const struct command_args *args);
 enum status daemon_open_engine(struct daemon *daemon, struct storage_rocksdb_config config,
                                struct buf *error) MUST_CHECK;
 /* Opens the engine, if `config` is not NULL, and decides whether the server may start with
- * plaintext (plaintext.h). A first start that is refused leaves no directory behind. `placement`:
+ * plaintext (plaintext.c). A first start that is refused leaves no directory behind. `placement`:
  * the members that know the cluster's age. */
 typedef enum status daemon_past_fn(struct storage_engine *engine, struct buf *error,
                                    enum security_past *ret_past);

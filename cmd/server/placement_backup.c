@@ -1,5 +1,3 @@
-#include "cmd/server/placement_backup.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -11,6 +9,7 @@
 #include "cmd/common.h"
 #include "cmd/kv/kv.h"
 #include "cmd/server/member_identity.h"
+#include "cmd/server/startup.h"
 
 static enum status file_error(struct buf *error, const char *verb, const char *path) {
     buf_printf(error, "cannot %s %s: %s", verb, path, strerror(errno));

@@ -1,8 +1,7 @@
-#include "cmd/server/placement_join.h"
-
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "cmd/server/startup.h"
 #include "placement/state/command.h"
 #include "rpc/placement/placement_client.h"
 

@@ -1,7 +1,6 @@
-#include "cmd/server/plaintext.h"
-
 #include "base/log.h"
 #include "cmd/server/cluster_age.h"
+#include "cmd/server/startup.h"
 #include "cmd/signals.h"
 #include "rpc/metrics.h"
 #include "rpc/security/tls/loopback.h"

@@ -15,9 +15,7 @@
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/rows/line_reader.h"
-#include "cmd/shell/shell_child.h"
-#include "cmd/shell/shell_editor.h"
-#include "cmd/shell/shell_words.h"
+#include "cmd/shell/shell.h"
 #include "cmd/signals.h"
 
 #define PROMPT "flotilla> "

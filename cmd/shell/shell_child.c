@@ -1,5 +1,3 @@
-#include "cmd/shell/shell_child.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -11,8 +9,9 @@
 #include "base/assert.h"
 #include "base/config/config_names.h"
 #include "base/containers/arena.h"
-#include "cmd/cli/command_tree.h"
+#include "cmd/cli/cli.h"
 #include "cmd/common.h"
+#include "cmd/shell/shell.h"
 #include "cmd/signals.h"
 
 #define EXIT_CODE_OF_SIGNAL 128

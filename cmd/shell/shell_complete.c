@@ -1,10 +1,8 @@
-#include "cmd/shell/shell_complete.h"
-
 #include "base/memory.h"
 #include "clients/c/retry.h"
-#include "cmd/cli/complete.h"
+#include "cmd/cli/cli.h"
 #include "cmd/security_options.h"
-#include "cmd/shell/shell_words.h"
+#include "cmd/shell/shell.h"
 
 struct candidates {
     struct shell_completion *completion;

@@ -1,5 +1,3 @@
-#include "cmd/shell/shell_editor.h"
-
 #include <editline/readline.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -10,7 +8,7 @@
 
 #include "base/assert.h"
 #include "cmd/common.h"
-#include "cmd/shell/shell_complete.h"
+#include "cmd/shell/shell.h"
 #include "cmd/signals.h"
 
 /* libedit's callbacks have no context. */

@@ -1,9 +1,8 @@
-#include "cmd/shell/shell_words.h"
-
 #include <ctype.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "cmd/shell/shell.h"
 
 /* `rest` follows a backslash. Appends what they mean, and returns how much of `rest` that took. */
 static size_t take_escape(struct shell_words *words, struct slice rest) {

@@ -1,4 +1,4 @@
-#include "cmd/top/screen.h"
+#include "cmd/top/top.h"
 
 #include <stdio.h>
 #include <sys/ioctl.h>

@@ -13,8 +13,7 @@
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "cmd/signals.h"
-#include "cmd/top/screen.h"
-#include "cmd/top/top_frame.h"
+#include "cmd/top/top.h"
 #include "rpc/placement/console_service.h"
 
 #define KEY_POLL_US 50000u

@@ -1,9 +1,8 @@
-#include "cmd/top/top_frame.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "cmd/admin/admin_ask.h"
+#include "cmd/top/top.h"
 
 #define KEYS_SHOWN 3
 

@@ -3,18 +3,9 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "placement/driver/driver_admin.h"
-#include "placement/driver/driver_apply.h"
-#include "placement/driver/driver_raft.h"
-#include "placement/driver/driver_upgrade.h"
+#include "placement/driver/internal.h"
 #include "placement/metrics.h"
-#include "placement/service/clock.h"
-#include "placement/service/heartbeat.h"
-#include "placement/service/leadership.h"
-#include "placement/service/members.h"
-#include "placement/service/planning.h"
-#include "placement/service/register.h"
-#include "placement/service/timestamps.h"
+#include "placement/service/service.h"
 #include "placement/state/birth.h"
 #include "raft/membership/configuration.h"
 #include "raft/message_codec.h"
@@ -395,7 +386,7 @@ void placement_driver_run(struct placement_driver *driver, uint64_t now_us) {
         enum status status = storage_write(driver->engine, driver->batch, STORAGE_SYNCED);
         if (status)
             fatal("placement member %" PRIu64 ": writing its log failed: %s; it stops, because it "
-                                              "can no longer guarantee durability",
+                  "can no longer guarantee durability",
                   driver->config.member_id, status_text(status));
         if (driver->clock->monotonic_us) now_us = clock_monotonic_us(driver->clock);
         placement_driver_synced(driver, now_us);

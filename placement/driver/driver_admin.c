@@ -1,19 +1,14 @@
-#include "placement/driver/driver_admin.h"
-
 #include "placement/admin.h"
+#include "placement/driver/internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "placement/driver/driver_upgrade.h"
 #include "placement/report/admin_access.h"
 #include "placement/report/admin_print.h"
 #include "placement/report/admin_ranges.h"
 #include "placement/report/status_print.h"
-#include "placement/service/clock.h"
-#include "placement/service/leadership.h"
-#include "placement/service/members.h"
-#include "placement/service/planning.h"
+#include "placement/service/service.h"
 #include "placement/state/backup.h"
 
 struct admin_call {

@@ -1,16 +1,12 @@
 /* Apply state of the group (RAFT_LOG_APPLY_STATE):
  *   version u8 = 1 ‖ member id varint ‖ applied term, index varints ‖
  *   compacted term, index varints ‖ conf state (raft/message_codec.h) */
-#include "placement/driver/driver_apply.h"
-
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "placement/driver/driver_admin.h"
+#include "placement/driver/internal.h"
 #include "placement/metrics.h"
-#include "placement/service/members.h"
-#include "placement/service/range_ids.h"
-#include "placement/service/register.h"
+#include "placement/service/service.h"
 #include "raft/message_codec.h"
 #include "raft/peer.h"
 

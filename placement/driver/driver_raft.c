@@ -1,10 +1,8 @@
-#include "placement/driver/driver_raft.h"
-
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "placement/driver/driver_apply.h"
-#include "placement/service/members.h"
+#include "placement/driver/internal.h"
+#include "placement/service/service.h"
 #include "raft/message_codec.h"
 
 /* ---- recovery ---- */

@@ -1,9 +1,7 @@
 /* The leading member's view of an upgrade, and its decision to finalize. */
-#include "placement/driver/driver_upgrade.h"
-
+#include "placement/driver/internal.h"
 #include "placement/report/upgrade.h"
-#include "placement/service/leadership.h"
-#include "placement/service/members.h"
+#include "placement/service/service.h"
 #include "raft/membership/configuration.h"
 #include "raft/membership/id_set.h"
 

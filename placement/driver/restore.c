@@ -1,6 +1,6 @@
 /* A new group from a backup (backup.h says what is skipped, and why). */
 #include "base/memory.h"
-#include "placement/driver/driver_apply.h"
+#include "placement/driver/internal.h"
 #include "placement/state/backup.h"
 
 /* On average no cluster has more than one new node, member or term a second, after a burst. */

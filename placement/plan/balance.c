@@ -1,5 +1,3 @@
-#include "placement/plan/balance.h"
-
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
@@ -7,6 +5,7 @@
 
 #include "base/memory.h"
 #include "placement/plan/imbalance.h"
+#include "placement/plan/schedulers.h"
 #include "placement/plan/target.h"
 
 /* Parts of what a node is due. Evening out begins above the first, and ends below the second. */

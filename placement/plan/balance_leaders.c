@@ -1,7 +1,6 @@
 /* Every node leads as many ranges as it is due. A transfer costs writes a few milliseconds. */
 #include <inttypes.h>
 
-#include "placement/plan/balance.h"
 #include "placement/plan/schedulers.h"
 #include "placement/plan/target.h"
 

@@ -2,7 +2,6 @@
  * whether or not that makes anything more even. */
 #include <inttypes.h>
 
-#include "placement/plan/balance.h"
 #include "placement/plan/schedulers.h"
 #include "placement/plan/target.h"
 

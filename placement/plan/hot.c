@@ -6,7 +6,6 @@
  * and the rest make room for it: its leader is due fewer of them (share.c). */
 #include <inttypes.h>
 
-#include "placement/plan/balance.h"
 #include "placement/plan/schedulers.h"
 #include "placement/plan/target.h"
 

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "placement/plan/share.h"
 
 /* Of a hot key's load: what its transfer has to gain. */
 #define HOT_KEY_MARGIN 0.25

@@ -20,4 +20,11 @@ void plan_balance_replicas(struct plan_round *round);
 const char *plan_merge_align(const struct plan_view *view, uint32_t left,
                              struct plan_operator *operator_);
 
+/* balance.c: the search that all balancing schedulers share: for the steps that gain most
+ * (imbalance.h). */
+
+/* Brings the measure nearer to what nodes are due, those first that are furthest from it; does
+ * nothing while it is even enough. */
+void plan_level(struct plan_round *round, enum plan_scheduler scheduler, enum plan_measure measure);
+
 #endif

@@ -1,9 +1,8 @@
-#include "placement/plan/share.h"
-
 #include <math.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "placement/plan/round.h"
 
 #define DISK_FRACTION 0.80
 /* Below this a node's load is no reason to do anything. */

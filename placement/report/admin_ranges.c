@@ -10,7 +10,7 @@
 #include "base/prng.h"
 #include "placement/plan/view.h"
 #include "placement/report/status_print.h"
-#include "placement/service/status.h"
+#include "placement/service/service.h"
 #include "placement/view/damage.h"
 
 #define PAGE_RANGES_MAX 500u

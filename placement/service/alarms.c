@@ -1,6 +1,4 @@
-#include "placement/service/alarms.h"
-
-#include "placement/service/members.h"
+#include "placement/service/service.h"
 
 static void follow(uint64_t *since_us, bool holds, uint64_t now_us) {
     if (!holds)

@@ -1,10 +1,8 @@
-#include "placement/service/clock.h"
-
 #include <inttypes.h>
 
 #include "base/memory.h"
 #include "placement/metrics.h"
-#include "placement/service/members.h"
+#include "placement/service/service.h"
 
 /* How often the others' clocks are looked at while they are needed. */
 #define CONFIRM_PAUSE_US 50000u

@@ -5,7 +5,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "placement/driver.h"
-#include "placement/service/alarms.h"
+#include "placement/service/service.h"
 
 #define KEY_BYTES_SHOWN 64u
 /* An election or a split leaves a range without a known leader for a moment: that is no event. */

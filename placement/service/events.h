@@ -34,7 +34,7 @@ void placement_event_operator(struct placement_driver *driver,
 /* Splits and merges that the heartbeat tells of: before the view learns of them. */
 void placement_events_of_heartbeat(struct placement_driver *driver,
                                    const struct placement_heartbeat_request *request);
-/* Nodes and alarms that have changed: after each round of planning, behind alarms.h. */
+/* Nodes and alarms that have changed: after each round of planning, behind alarms.c. */
 void placement_events_of_round(struct placement_driver *driver);
 
 #endif

@@ -1,12 +1,7 @@
-#include "placement/service/heartbeat.h"
-
 #include <inttypes.h>
 
 #include "placement/metrics.h"
-#include "placement/service/leadership.h"
-#include "placement/service/planning.h"
-#include "placement/service/range_ids.h"
-#include "placement/service/status.h"
+#include "placement/service/service.h"
 
 struct heartbeat_call {
     struct placement_driver *driver;

@@ -1,8 +1,7 @@
-#include "placement/service/leadership.h"
-
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "placement/service/service.h"
 
 void placement_driver_set_now(struct placement_driver *driver, uint64_t now_us) {
     ASSERT_CMP(now_us, >=, driver->now_us);

@@ -1,9 +1,7 @@
-#include "placement/service/members.h"
-
 #include <inttypes.h>
 
 #include "base/address.h"
-#include "placement/service/leadership.h"
+#include "placement/service/service.h"
 #include "placement/state/member_plan.h"
 #include "raft/membership/configuration.h"
 #include "raft/membership/id_set.h"

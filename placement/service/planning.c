@@ -1,11 +1,8 @@
-#include "placement/service/planning.h"
-
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "placement/metrics.h"
-#include "placement/service/alarms.h"
-#include "placement/service/leadership.h"
+#include "placement/service/service.h"
 
 /* Rounds are close together while ranges are few, and cost little of the thread that also gives
  * out timestamps when they are many. */

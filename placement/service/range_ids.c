@@ -1,6 +1,4 @@
-#include "placement/service/range_ids.h"
-
-#include "placement/service/leadership.h"
+#include "placement/service/service.h"
 
 static void ask_for_more(struct placement_driver *driver) {
     struct placement_range_ids *ids = &driver->range_ids;

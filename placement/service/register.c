@@ -1,12 +1,9 @@
-#include "placement/service/register.h"
-
 #include <inttypes.h>
 
 #include "base/address.h"
 #include "base/memory.h"
 #include "placement/metrics.h"
-#include "placement/service/leadership.h"
-#include "placement/service/members.h"
+#include "placement/service/service.h"
 
 /* What a node is told to wait when nothing says more precisely how long. */
 #define RETRY_MS 100u

@@ -1,10 +1,6 @@
-#include "placement/service/status.h"
-
 #include <stdlib.h>
 
-#include "placement/service/alarms.h"
-#include "placement/service/leadership.h"
-#include "placement/service/register.h"
+#include "placement/service/service.h"
 #include "placement/view/damage.h"
 
 uint64_t placement_driver_roster(const struct placement_driver *driver, struct buf *addresses,

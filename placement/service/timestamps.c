@@ -1,8 +1,5 @@
-#include "placement/service/timestamps.h"
-
 #include "placement/metrics.h"
-#include "placement/service/clock.h"
-#include "placement/service/leadership.h"
+#include "placement/service/service.h"
 
 static bool take(struct placement_driver *driver, uint32_t count, uint64_t *ret_first) {
     if (!placement_driver_may_answer(driver) ||

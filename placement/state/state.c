@@ -366,7 +366,7 @@ static void apply_range_ids(struct placement_state *state, uint32_t count,
     placement_put_small(state, batch);
 }
 
-/* The leader has seen that every node understands the version (driver_upgrade.h). */
+/* The leader has seen that every node understands the version (driver_upgrade.c). */
 static void apply_finalize(struct placement_state *state, uint32_t version,
                            struct storage_batch *batch) {
     if (version <= state->range_version) return;

@@ -1,10 +1,9 @@
-#include "placement/view/slow.h"
-
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "placement/view/survey.h"
 
 #define SLOW_SYNC_US_MIN 20000u
 #define TIMES_MEDIAN 5u

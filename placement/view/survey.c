@@ -5,7 +5,6 @@
 #include "base/containers/list.h"
 #include "base/memory.h"
 #include "placement/plan/view.h"
-#include "placement/view/slow.h"
 
 /* A range that nobody has led for so long has lost its majority, or will not find its leader by
  * being waited for. */

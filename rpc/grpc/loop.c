@@ -22,7 +22,6 @@
 #include "rpc/link/other_protocol.h"
 #include "rpc/metrics.h"
 #include "rpc/security/authenticate.h"
-#include "rpc/security/tls/tls_failures.h"
 #include "rpc/security/tls/tls_internal.h"
 
 /* How long rpc_loop_free waits for the core to give everything back. */

@@ -1,10 +1,9 @@
-#include "rpc/http/chain_limit.h"
-
 #include <gnutls/abstract.h>
 #include <stdbool.h>
 
 #include "base/assert.h"
 #include "rpc/http/limits.h"
+#include "rpc/http/tls.h"
 
 static bool exponent_is_small(gnutls_pubkey_t key) {
     gnutls_datum_t exponent;

@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "rpc/http/chain_limit.h"
 #include "rpc/http/limits.h"
 #include "rpc/security/tls/tls_internal.h"
 

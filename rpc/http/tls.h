@@ -34,4 +34,13 @@ void http_tls_release(struct http_tls_credentials *credentials); /* NULL is fine
 void http_tls_identify(const struct http_tls_credentials *credentials, gnutls_session_t session,
                        struct http_peer *peer);
 
+/* chain_limit.c: bounds on the certificates that a client shows (limits.h). GnuTLS computes with
+ * the client's key in the handshake, before anybody has vouched for it, and an RSA key can be made
+ * to take minutes.
+ *
+ * Threads: the HTTP thread. */
+
+/* Before the handshake, which then fails with a chain beyond the bounds. */
+void http_chain_limit_attach(gnutls_session_t session);
+
 #endif

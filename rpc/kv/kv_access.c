@@ -1,8 +1,6 @@
-#include "rpc/kv/kv_access.h"
-
 #include "base/assert.h"
 #include "range/permissions.h"
-#include "rpc/kv/kv_request_ids.h"
+#include "rpc/kv/service_internal.h"
 
 /* ---- callers ---- */
 

@@ -1,9 +1,8 @@
-#include "rpc/kv/kv_request_ids.h"
-
 #include <openssl/sha.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "rpc/kv/service_internal.h"
 #include "rpc/security/tls/tls.h"
 #include "txn/status_probe.h"
 

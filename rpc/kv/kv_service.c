@@ -8,10 +8,8 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/memory.h"
-#include "rpc/kv/kv_access.h"
 #include "rpc/kv/kv_messages.h"
-#include "rpc/kv/txn_service.h"
-#include "rpc/kv/watch_service.h"
+#include "rpc/kv/service_internal.h"
 #include "rpc/link/other_protocol.h"
 
 /* A unary caller's own deadline ends its call; the router's is a little earlier, so that the caller

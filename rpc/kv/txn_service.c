@@ -5,8 +5,6 @@
  *                    └─────────┴──▶ OVER  the outcome is sent; the stream ends when that has left
  *
  * A timer ends every state but BUSY, which the router's deadline ends. */
-#include "rpc/kv/txn_service.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -14,8 +12,8 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "range/router/interactive/interactive.h"
-#include "rpc/kv/kv_access.h"
 #include "rpc/kv/kv_messages.h"
+#include "rpc/kv/service_internal.h"
 
 /* For a client to begin, and to read its outcome. */
 #define PATIENCE_US 30000000u

@@ -1,11 +1,9 @@
-#include "rpc/kv/watch_service.h"
-
 #include "base/assert.h"
 #include "base/memory.h"
 #include "range/router/watch.h"
-#include "rpc/kv/kv_access.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
+#include "rpc/kv/service_internal.h"
 
 /* Events wait here for a client, and no more are taken. One answer of a range comes on top. */
 #define QUEUE_BYTES_MAX (8u << 20)

@@ -9,8 +9,6 @@
  *
  * The core polls by edges: it must be told "nothing there" only when that is so, else who waits is
  * noticed only when the next one comes. */
-#include "rpc/replaced_functions/accept4.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>
@@ -25,6 +23,7 @@
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/pacing.h"
 #include "rpc/replaced_functions/recvmsg.h"
+#include "rpc/replaced_functions/replaced.h"
 #include "rpc/security/tls/dual_port.h"
 
 static _Atomic int held_back = -1;

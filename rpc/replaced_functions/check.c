@@ -1,4 +1,4 @@
-#include "rpc/replaced_functions/check.h"
+#include "rpc/replaced_functions/replaced.h"
 
 #include <dlfcn.h>
 

@@ -1,5 +1,3 @@
-#include "rpc/replaced_functions/ssl_read.h"
-
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <pthread.h>
@@ -13,6 +11,7 @@
 #include "rpc/replaced_functions/d2i_x509.h"
 #include "rpc/replaced_functions/pacing.h"
 #include "rpc/replaced_functions/recvmsg.h"
+#include "rpc/replaced_functions/replaced.h"
 #include "rpc/security/header_limit.h"
 #include "rpc/security/tls/certificate.h"
 

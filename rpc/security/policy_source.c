@@ -4,7 +4,7 @@
 #include "base/access/access_rows.h"
 #include "base/memory.h"
 #include "rpc/placement/placement_messages.h"
-#include "rpc/security/login/password_checker.h"
+#include "rpc/security/login/login_service.h"
 #include "rpc/security/tls/tls.h"
 
 struct policy_source {

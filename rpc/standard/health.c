@@ -1,6 +1,4 @@
 /* The standard health service. A service is known once rpc_health_set has named it. */
-#include "rpc/standard/health.h"
-
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -8,6 +6,7 @@
 #include "base/memory.h"
 #include "rpc/grpc/wire.h"
 #include "rpc/limits.h"
+#include "rpc/standard/services.h"
 
 /* Numbers of grpc.health.v1.HealthCheckResponse.ServingStatus. */
 enum serving_status { SERVING = 1, NOT_SERVING = 2, SERVICE_UNKNOWN = 3 };

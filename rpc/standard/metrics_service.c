@@ -1,9 +1,8 @@
-#include "rpc/standard/metrics_service.h"
-
 #include "base/memory.h"
 #include "base/telemetry/metrics.h"
 #include "flotilla/v1/metrics.pb-c.h"
 #include "rpc/grpc/message.h"
+#include "rpc/standard/services.h"
 
 #define READ_METHOD "/flotilla.v1.Metrics/Read"
 

@@ -7,11 +7,10 @@
  *                             4 file_descriptor_response { 1 file_descriptor_proto* },
  *                             6 list_services_response { 1 service* { 1 name } },
  *                             7 error_response { 1 error_code, 2 error_message } */
-#include "rpc/standard/reflection.h"
-
 #include "base/memory.h"
 #include "rpc/grpc/wire.h"
 #include "rpc/standard/reflection_index.h"
+#include "rpc/standard/services.h"
 
 enum {
     REQUEST_HOST = 1,

@@ -5,8 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cmd/cli/command_tree.h"
-#include "cmd/cli/suggest.h"
+#include "cmd/cli/cli.h"
 
 static unsigned count;
 

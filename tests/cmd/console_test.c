@@ -6,7 +6,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/console/budget.h"
 #include "cmd/console/cluster.h"
-#include "cmd/console/heat_map.h"
+#include "cmd/console/history.h"
 
 static struct console_history *history;
 static struct console_selection selection;

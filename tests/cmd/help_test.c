@@ -1,10 +1,9 @@
-#include "cmd/cli/help.h"
+#include "cmd/cli/cli.h"
 
 #include <criterion/criterion.h>
 #include <fcntl.h>
 #include <stdlib.h>
 
-#include "cmd/cli/command_tree.h"
 #include "cmd/cli/terminal.h"
 
 static void check_width(void *ctx, const char *path, const struct command *command) {

@@ -1,4 +1,4 @@
-#include "cmd/shell/shell_words.h"
+#include "cmd/shell/shell.h"
 
 #include <criterion/criterion.h>
 

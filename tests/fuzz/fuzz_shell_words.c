@@ -1,7 +1,7 @@
 /* Any bytes as a line of `flotilla shell` are split or refused. And what Tab would type for any
  * key, in any kind of quote, is read back as that key. */
 #include "base/assert.h"
-#include "cmd/shell/shell_words.h"
+#include "cmd/shell/shell.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

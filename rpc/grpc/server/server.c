@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "rpc/metrics.h"
-#include "rpc/replaced_functions/accept4.h"
+#include "rpc/replaced_functions/replaced.h"
 #include "rpc/security/tls/tls_internal.h"
 
 /* How long rpc_server_free waits for the port to be free, when it can wait. */

@@ -1,5 +1,3 @@
-#include "rpc/security/login/password_checker.h"
-
 #include <pthread.h>
 
 #include "base/assert.h"
@@ -7,6 +5,7 @@
 #include "base/containers/mailbox.h"
 #include "base/memory.h"
 #include "flotilla/v1/auth.pb-c.h"
+#include "rpc/security/login/login_service.h"
 #include "rpc/security/login/password.h"
 
 #define WAIT_US (60u * 1000u * 1000u)

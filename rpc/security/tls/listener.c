@@ -8,9 +8,8 @@
 #include "rpc/grpc/server/listen_addresses.h"
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/pacing.h"
-#include "rpc/replaced_functions/ssl_read.h"
+#include "rpc/replaced_functions/replaced.h"
 #include "rpc/security/tls/dual_port.h"
-#include "rpc/security/tls/tls_failures.h"
 #include "rpc/security/tls/tls_internal.h"
 
 /* The core asks before every handshake, on any thread. */

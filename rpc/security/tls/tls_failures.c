@@ -1,11 +1,10 @@
-#include "rpc/security/tls/tls_failures.h"
-
 #include <inttypes.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "rpc/grpc/log_throttle.h"
 #include "rpc/metrics.h"
+#include "rpc/security/tls/tls_internal.h"
 
 static _Atomic bool enabled;
 static struct rpc_log_throttle throttle;

@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "placement/driver/driver_apply.h"
+#include "placement/driver/internal.h"
 #include "raft/message_codec.h"
 #include "tests/placement/harness/calls.h"
 

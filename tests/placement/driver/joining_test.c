@@ -1,5 +1,5 @@
 /* What members and people ask about the group itself. */
-#include "placement/service/members.h"
+#include "placement/service/service.h"
 #include "tests/placement/harness/calls.h"
 
 #define JOIN(...) \

@@ -1,7 +1,6 @@
 /* What begins and ends with a leadership, and what a leader does unasked. */
-#include "placement/driver/driver_admin.h"
-#include "placement/service/members.h"
-#include "placement/service/register.h"
+#include "placement/driver/internal.h"
+#include "placement/service/service.h"
 #include "raft/message_codec.h"
 #include "tests/placement/harness/calls.h"
 

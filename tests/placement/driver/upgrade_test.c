@@ -1,7 +1,7 @@
 /* Until an upgrade is finalized, placement replicates nothing that release 747247ff cannot read or
  * would raise the cluster version by. */
 #include "base/prng.h"
-#include "placement/service/members.h"
+#include "placement/service/service.h"
 #include "tests/placement/harness/calls.h"
 
 #define OLD PLACEMENT_CLUSTER_VERSION_AUTOMATIC

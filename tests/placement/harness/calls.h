@@ -4,7 +4,7 @@
 #define FLOTILLA_TESTS_PLACEMENT_CALLS_H
 
 #include "placement/driver.h"
-#include "placement/service/leadership.h"
+#include "placement/service/service.h"
 #include "tests/placement/harness/group.h"
 #include "tests/placement/harness/tables.h"
 

@@ -6,7 +6,7 @@
 #include "base/codec.h"
 #include "base/memory.h"
 #include "placement/driver.h"
-#include "placement/driver/driver_apply.h"
+#include "placement/driver/internal.h"
 #include "raft/raft.h"
 #include "tests/placement/harness/same_state.h"
 

@@ -9,7 +9,6 @@
 #ifndef FLOTILLA_TESTS_PLACEMENT_PLAN_CASES_H
 #define FLOTILLA_TESTS_PLACEMENT_PLAN_CASES_H
 
-#include "placement/plan/balance.h"
 #include "placement/plan/round.h"
 #include "placement/plan/schedulers.h"
 #include "placement/plan/step.h"

@@ -4,7 +4,7 @@
 #include <criterion/criterion.h>
 
 #include "placement/driver.h"
-#include "placement/service/members.h"
+#include "placement/service/service.h"
 #include "tests/memory_engine/memory_engine.h"
 
 #define TAKEN_MS UINT64_C(1700000000000)

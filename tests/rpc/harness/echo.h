@@ -9,8 +9,7 @@
 
 #include "rpc/grpc/client.h"
 #include "rpc/grpc/server/server.h"
-#include "rpc/standard/health.h"
-#include "rpc/standard/reflection.h"
+#include "rpc/standard/services.h"
 
 #define ECHO_UNARY "/test.Echo/Unary"
 #define ECHO_HANG "/test.Echo/Hang"         /* never answers until the server goes */

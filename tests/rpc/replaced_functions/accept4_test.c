@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/descriptors.h"
-#include "rpc/replaced_functions/accept4.h"
+#include "rpc/replaced_functions/replaced.h"
 #include "tests/rpc/harness/echo.h"
 
 TestSuite(rpc_accept, .timeout = 60);

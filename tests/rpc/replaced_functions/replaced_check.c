@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "rpc/grpc/server/server.h"
-#include "rpc/replaced_functions/check.h"
+#include "rpc/replaced_functions/replaced.h"
 
 /* A server brings the four functions along. */
 __attribute__((used)) static void (*volatile const server)(struct rpc_server *) = rpc_server_free;

@@ -11,7 +11,7 @@
 #include <stdio.h>
 
 #include "placement/driver.h"
-#include "placement/service/leadership.h"
+#include "placement/service/service.h"
 #include "range/maintenance.h"
 #include "tests/sim/rules/rules.h"
 

@@ -1,0 +1,113 @@
+/* Reading CSV and TSV, from the syntax of a record up to the rows of a table. */
+#ifndef FLOTILLA_CMD_ROWS_CSV_H
+#define FLOTILLA_CMD_ROWS_CSV_H
+
+#include "base/slice.h"
+#include "base/status.h"
+#include "cmd/rows/json_row.h"
+
+/* csv_record.c: the syntax of CSV (RFC 4180), with any delimiter: one record, fed line by line.
+ *
+ * A field that begins with a quote ends at the closing one, and may hold delimiters, line ends and
+ * doubled quotes. In any other field a quote is an ordinary character. */
+
+#define CSV_RECORD_BYTES_MAX (8u << 20)
+
+struct csv_record {
+    /* Set by the owner; the rest begins as zeros. */
+    uint8_t delimiter;
+    bool padded; /* spaces around a field are not part of it */
+
+    size_t count;     /* of complete fields */
+    bool in_quotes;   /* the record goes on in the next line */
+    bool had_padding; /* spaces were dropped */
+    size_t fed_bytes;
+    struct buf text; /* the fields, one behind the other */
+    struct buf ends; /* a uint32_t for each field: where it ends in `text` */
+};
+
+/* Takes one line with its end, if it has one. Unless `in_quotes`, the line begins a new record.
+ * INVALID with a sentence; the next line then begins a new record. */
+enum status csv_record_feed(struct csv_record *record, struct slice line,
+                            struct buf *error) MUST_CHECK;
+/* Valid until the next line is fed. Empty beyond the last field. */
+struct slice csv_record_field(const struct csv_record *record, size_t index);
+void csv_record_done(struct csv_record *record);
+
+/* csv_columns.c: which fields of a CSV record are the key and the value: by a header, or the first
+ * two. */
+
+/* What the user has called the columns. NULL: key or key_hex, and value or value_hex. Names are
+ * compared without regard to case. */
+struct csv_names {
+    const char *key, *value;
+};
+
+struct csv_column {
+    size_t index;
+    bool hex;
+};
+
+struct csv_columns {
+    struct csv_column key, value;
+    size_t width;      /* the fields from here on must be empty */
+    size_t fields_max; /* of a row; where columns are ignored, one more field may hide a shift */
+    /* A bit for each column without a name, which must be empty. The first column is exempt: data
+     * frames are saved with their row numbers there. */
+    uint64_t unnamed;
+};
+
+#define CSV_COLUMNS_WITHOUT_HEADER \
+    ((struct csv_columns){.value.index = 1, .width = 2, .fields_max = SIZE_MAX})
+
+/* Whether the record names both columns. */
+bool csv_columns_is_header(const struct csv_record *record, struct csv_names names);
+/* Of such a record. INVALID with a sentence: it has a column twice, or one that would be dropped
+ * although the user has chosen none. */
+enum status csv_columns_read(const struct csv_record *header, struct csv_names names,
+                             struct buf *error, struct csv_columns *ret_columns) MUST_CHECK;
+/* Replaces what `row` holds by the text of the two fields, unchanged. INVALID with a sentence. */
+enum status csv_columns_take_row(const struct csv_columns *columns, const struct csv_record *record,
+                                 struct json_row *row, struct buf *error) MUST_CHECK;
+
+/* csv_table.c: keys and values from CSV or TSV as spreadsheets save it. The first lines settle the
+ * layout:
+ *
+ *   sep=;          Excel's line that names the delimiter; optional
+ *   a title        lines with one filled field, if a header follows; optional
+ *   the header     names the columns (csv_columns.c), and shows the delimiter: comma, semicolon or
+ *                  tab. If its names have spaces around them, so may all fields.
+ *
+ * Without a header the first row could be one with other names. It is taken as data only if its
+ * value is a number, or the user says so. Rows of empty fields are skipped. */
+
+struct csv_options {
+    uint8_t delimiter; /* 0: the first lines show it */
+    bool prefers_tab;  /* where they show several */
+    bool no_header;
+    struct csv_names names;
+};
+
+enum csv_stage { CSV_AT_START, CSV_BELOW_TITLE, CSV_IN_ROWS };
+
+struct csv_table {
+    struct csv_options options; /* set by the owner; the rest begins as zeros */
+    enum csv_stage stage;
+    struct csv_columns columns; /* CSV_IN_ROWS */
+    struct csv_record record;
+    const char *notice; /* static: what was assumed, to be told to the user; or NULL */
+};
+
+/* Whether the line, with its end, shows by itself that the input is such a table. */
+bool csv_table_recognizes(const struct csv_options *options, struct slice line);
+/* Takes the next line, with its end and with a byte order mark that it may have. OK: `row` holds a
+ * row. NOT_FOUND: the line completes none. INVALID with a sentence. */
+enum status csv_table_take(struct csv_table *table, struct slice line, struct json_row *row,
+                           struct buf *error) MUST_CHECK;
+/* The next line belongs to what an earlier one has begun: a quoted field, or a title. */
+bool csv_table_is_midway(const struct csv_table *table);
+/* At the end of the input. INVALID with a sentence: it is midway. */
+enum status csv_table_end(const struct csv_table *table, struct buf *error) MUST_CHECK;
+void csv_table_done(struct csv_table *table);
+
+#endif

@@ -1,0 +1,65 @@
+/* What the files of the driver call of each other. */
+#ifndef FLOTILLA_PLACEMENT_DRIVER_INTERNAL_H
+#define FLOTILLA_PLACEMENT_DRIVER_INTERNAL_H
+
+#include "placement/driver.h"
+#include "placement/report/admin_print.h"
+
+/* driver_raft.c: the Raft side of the driver: recovery, the log as the core sees it, and what
+ * becomes of a ready work.
+ *
+ * Order within a turn, and why nothing is promised too early:
+ *   collect  sends messages that promise nothing, puts entries, hard state and an arriving snapshot
+ *            into `batch`
+ *   sync     by the owner of the driver
+ *   finish   tells the core what is durable, sends the promises, applies what is committed: effects
+ *            and applied index go into one buffered write, after the synced log they came from; so
+ *            after a crash the effects are a prefix and the log re-makes the rest */
+
+enum status placement_driver_recover(struct placement_driver *driver,
+                                     struct raft_hard_state *ret_hard_state,
+                                     struct buf *error) MUST_CHECK;
+/* The log as the Raft core sees it. */
+struct raft_storage placement_driver_storage(struct placement_driver *driver);
+/* Takes the ready works, and sets sync_needed if one of them promises something. */
+void placement_driver_collect(struct placement_driver *driver);
+/* Once `batch` is as durable as it has to be. */
+void placement_driver_finish_works(struct placement_driver *driver);
+
+/* driver_apply.c: applying committed entries, and the record of how far that has come. */
+
+/* Whether an entry can be applied, as far as its bytes tell: asked before it enters the log. */
+enum status placement_driver_check_entry(const struct raft_entry *entry,
+                                         struct buf *why) MUST_CHECK;
+void placement_driver_apply(struct placement_driver *driver, const struct raft_entry *entries,
+                            uint32_t count);
+void placement_driver_put_apply_state(const struct placement_driver *driver,
+                                      struct storage_batch *batch);
+enum status placement_driver_read_apply_state(struct placement_driver *driver, struct slice bytes,
+                                              uint64_t *ret_member_id) MUST_CHECK;
+
+/* driver_admin.c: what people ask of the leading member. Questions are answered at once; what
+ * changes something goes through the log, and is answered when it is applied. */
+
+void placement_driver_answer_admin(struct placement_driver *driver, struct raft_log_id applied,
+                                   const struct placement_command *command,
+                                   const struct placement_outcome *outcome);
+void placement_driver_fail_admin(struct placement_driver *driver, enum status status);
+
+/* driver_upgrade.c: when the leading member may finalize an upgrade. Inside placement/ only.
+ *
+ * FINALIZE is the first entry that an older program cannot read, so there is no way back once it is
+ * in the log. Applying it therefore never refuses. The leader proposes it only when the applied
+ * state has the last word of every process: no registration and no join is on its way. Those that
+ * come behind it in the log are judged by the new version. */
+
+void placement_answer_upgrade(struct placement_driver *driver, struct placement_answer *answer);
+/* OK: `ret_command` may be proposed. EXISTS: there is nothing to finalize. INVALID: `driver->text`
+ * names the processes that are old or unheard. BUSY: one is starting; ask again. */
+enum status placement_driver_prepare_finalize(struct placement_driver *driver,
+                                              struct placement_command *ret_command) MUST_CHECK;
+/* Finalizes a cluster that is about to be born, unless an older program is part of it. False: the
+ * birth has to wait for a later turn. */
+bool placement_driver_finalize_before_birth(struct placement_driver *driver) MUST_CHECK;
+
+#endif

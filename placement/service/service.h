@@ -1,0 +1,121 @@
+/* What the driver and the reports call of placement's services, file by file. Inside placement/
+ * only, on the driver's thread. */
+#ifndef FLOTILLA_PLACEMENT_SERVICE_SERVICE_H
+#define FLOTILLA_PLACEMENT_SERVICE_SERVICE_H
+
+#include <stdint.h>
+
+#include "placement/driver.h"
+
+/* leadership.c: what every service needs of Raft. The lease, a way into the log, and a leader
+ * hint. */
+
+/* Sets the time of an input. Raft must know it before anything is answered under the lease. */
+void placement_driver_set_now(struct placement_driver *driver, uint64_t now_us);
+/* This member serves and holds its lease. */
+bool placement_driver_may_answer(const struct placement_driver *driver);
+/* Fails as raft_propose does. `ret_id` may be NULL. */
+enum status placement_driver_propose(struct placement_driver *driver,
+                                     const struct placement_command *command,
+                                     struct raft_log_id *ret_id) MUST_CHECK;
+
+/* clock.c: the leader's wall clock, and who bears it out (wall_clock.h).
+ *
+ * Within a life the steady clock tells how much time has passed. At a start, or a change of the
+ * lead, it cannot: after a weekend without placement the wall clock is ahead of the timestamps'
+ * bound and right. Then the clocks of the other members and of the nodes that hold replicas decide:
+ * a majority of all of them, this member's own included, whether they have been heard or not. */
+
+/* The time of the next timestamp: what is believed of the wall clock. */
+uint64_t placement_driver_wall_ms(struct placement_driver *driver);
+void placement_driver_begin_clock(struct placement_driver *driver);
+void placement_driver_follow_clock(struct placement_driver *driver);
+
+/* timestamps.c: serving timestamps from memory while the bound and the lease allow, else from a
+ * bounded queue in the order of arrival. */
+
+void placement_driver_extend_bound(struct placement_driver *driver);
+void placement_driver_serve_timestamps(struct placement_driver *driver);
+void placement_driver_fail_timestamps(struct placement_driver *driver, enum status status);
+
+/* register.c: who gets an id, who gets it back, who is turned away.
+ *
+ * A registration passes four gates: the form of the request; the caller's certificate; who is alive
+ * (volatile, judged here by the leader); who owns the id (replicated, judged here and again when
+ * the command is applied). It is answered when it is applied, so an id that was told is durable.
+ * Asking again with the same uuid gives the same id, so a lost answer costs nothing. */
+
+/* The nodes that would be born with ranges now; their ids go to `node_ids` (may be NULL). */
+uint32_t placement_driver_living(const struct placement_driver *driver, struct buf *node_ids);
+void placement_driver_answer_waiter(struct placement_driver *driver, struct raft_log_id applied,
+                                    const struct placement_outcome *outcome);
+void placement_driver_fail_waiters(struct placement_driver *driver, enum status status);
+
+/* range_ids.c: ids for the ranges that nodes split off. Each is taken through the log before
+ * anybody hears of it: a later leader, or this member after a restart, goes on above it. */
+
+/* Gives `wanted` ids, or what is there. False: none, but more are on their way. */
+bool placement_driver_give_range_ids(struct placement_driver *driver, uint32_t wanted,
+                                     struct placement_heartbeat_reply *reply);
+void placement_driver_range_ids_taken(struct placement_driver *driver, uint64_t first,
+                                      uint32_t count);
+
+/* heartbeat.c: merging what a node reports, and telling it what it lacks. */
+
+/* Proposes SYNCED when it is due. In every turn of a member that serves. */
+void placement_driver_note_synced(struct placement_driver *driver);
+
+/* planning.c: the leading member plans: rounds of the planner over a fresh survey, orders for the
+ * leaders of ranges in the answers to heartbeats, and what comes of them.
+ *
+ * Nothing of it is replicated. A new leader of placement plans anew from where the ranges stand. */
+
+void placement_driver_begin_planning(struct placement_driver *driver);
+void placement_driver_end_planning(struct placement_driver *driver);
+/* A round, when it is time for one. */
+void placement_driver_plan(struct placement_driver *driver);
+/* What the node is to do with the ranges that it leads, in the memory of the answer under way. */
+void placement_driver_add_orders(struct placement_driver *driver, uint64_t node_id,
+                                 struct placement_heartbeat_reply *reply);
+void placement_driver_take_refusals(struct placement_driver *driver,
+                                    const struct placement_heartbeat_request *request);
+
+/* alarms.c: since when something is wrong, for status. Volatile: a new leader counts from its own
+ * beginning. */
+
+/* After each round of planning, whose survey it reads. */
+void placement_alarms_follow(struct placement_driver *driver);
+/* For how long an alarm has held that began at `since_us`; 0 when no round has seen it. */
+uint64_t placement_alarm_ms(const struct placement_driver *driver, uint64_t since_us);
+
+/* status.c: the range map for routers, the status for the operator. */
+
+/* Every node that is not gone, in the memory of the answer under way. */
+const struct placement_node_address *placement_driver_addresses(struct placement_driver *driver,
+                                                                uint32_t *ret_count);
+/* The time that a timestamp would have now. */
+uint64_t placement_driver_timestamp_ms(const struct placement_driver *driver);
+
+/* members.c: the members of placement. Who joins, who goes, who leads, and what the leading one
+ * does about it unasked. */
+
+/* Whether every member understands commands of this version: else they must not enter the log. */
+bool placement_driver_understood(const struct placement_driver *driver, uint32_t version);
+/* The leading member's next step towards what the members' records say. */
+void placement_driver_follow_members(struct placement_driver *driver);
+/* Who leads, or where members are, may have changed. */
+void placement_driver_note_leader(struct placement_driver *driver);
+void placement_driver_note_members(struct placement_driver *driver);
+void placement_driver_hear_member(struct placement_driver *driver, uint64_t member_id,
+                                  uint64_t wall_ms);
+const struct placement_heard_clock *
+placement_driver_member_clock(const struct placement_driver *driver, uint64_t member_id);
+bool placement_driver_misses_member(const struct placement_driver *driver); /* one is silent */
+/* Whether its frames are to be taken: members, and those that this one may not have heard of yet.
+ */
+bool placement_driver_knows_member(const struct placement_driver *driver, uint64_t member_id);
+void placement_driver_answer_join(struct placement_driver *driver, struct raft_log_id applied,
+                                  const struct placement_outcome *outcome);
+void placement_driver_fail_joins(struct placement_driver *driver, enum status status);
+
+#endif

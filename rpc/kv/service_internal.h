@@ -1,0 +1,92 @@
+/* The parts of the service flotilla.v1.KeyValue (kv_service.h), file by file. */
+#ifndef FLOTILLA_RPC_KV_SERVICE_INTERNAL_H
+#define FLOTILLA_RPC_KV_SERVICE_INTERNAL_H
+
+#include "range/router/interactive/interactive.h"
+#include "range/router/router.h"
+#include "range/router/watch.h"
+#include "rpc/grpc/server/server.h"
+
+/* The sender of a request to flotilla.v1.KeyValue, and the router that serves it. */
+
+/* What the parts of the service work with. */
+struct kv_backend {
+    struct rpc_loop *loop;
+    struct rpc_server *server;
+    struct router *router;
+};
+
+/* Valid until the call is answered, or the stream's on_close has returned. */
+struct kv_caller {
+    const struct kv_backend *backend;
+    struct rpc_call *call;     /* either this */
+    struct rpc_stream *stream; /* or this */
+    struct slice user;         /* empty: root or insecure, who may do everything */
+    /* Of a call, which may outlive its server: the policy at its arrival. Who keeps the caller
+     * beyond the handler takes a reference. Streams follow the server's policy. */
+    struct access_policy *policy;
+};
+
+/* kv_request_ids.c: gives each user a namespace of request ids, and finds the outcome of an id with
+ * status probes.
+ *
+ * Inside the cluster an id is its first 48 bytes, followed by 16 bytes of SHA-256(user ‖ 0 ‖ id).
+ * An interactive transaction's anchor is its id, so that becomes a key which nobody else uses, near
+ * to the one that the client chose. Stored request records depend on this form. The ids of root and
+ * of insecure clients stay as they are.
+ *
+ * Threads: the loop thread. */
+
+/* As router_submit, in the caller's name and namespace. It checks no permissions, so services call
+ * kv_access_submit instead. The caller is borrowed until this returns. */
+void kv_request_ids_submit(const struct kv_caller *caller, const struct router_request *request,
+                           router_done_fn *done, void *ctx);
+
+/* kv_access.c: access control of flotilla.v1.KeyValue. Every read and write of a client reaches the
+ * router through kv_access_submit, which checks it, and names the user for the node's check.
+ *
+ * Threads: the loop thread. */
+
+/* Of methods with RPC_ROLE_USER. */
+struct kv_caller kv_caller_of_call(const struct kv_backend *backend, struct rpc_call *call);
+struct kv_caller kv_caller_of_stream(const struct kv_backend *backend, struct rpc_stream *stream);
+
+/* As router_submit, for GET, SCAN and WRITE. The caller is borrowed until this returns.
+ * ROUTER_DENIED: a permission is missing, which is audited. ROUTER_UNAVAILABLE: also while no
+ * policy is known. */
+void kv_access_submit(const struct kv_caller *caller, const struct router_request *request,
+                      router_done_fn *done, void *ctx);
+/* The same as a port, which borrows the caller for as long as it is used. */
+struct router_port kv_access_port(struct kv_caller *caller);
+/* OK, or one of those two codes with a sentence in `error`. */
+enum router_code kv_access_check_watch(const struct kv_caller *caller,
+                                       const struct router_interval *intervals, uint32_t count,
+                                       struct buf *error);
+
+/* txn_service.c: Transact and Status of flotilla.v1.KeyValue: a part of kv_service.h, with its
+ * threads and its order at stop. */
+
+#define TXN_SERVICE_STREAMS_MAX 1024u
+/* What the open transactions hold, and their unread answers; beyond it none may read or write. */
+#define TXN_SERVICE_BYTES_MAX (256u << 20)
+
+struct txn_service;
+
+struct txn_service *txn_service_new(struct rpc_loop *loop, struct rpc_server *server,
+                                    struct router *router);
+void txn_service_set_ready(struct txn_service *service, bool ready);
+void txn_service_free(struct txn_service *service);
+
+/* watch_service.c: KeyValue.Watch (rpc/proto/flotilla/v1/kv.proto): a stream of events per client,
+ * from the router's watches (range/router/watch.h). What a client does not read is not asked for:
+ * it waits in the store, as versions. Part of kv_service.c; the same threads and order at stop. */
+
+struct watch_service;
+
+struct watch_service *watch_service_new(struct rpc_loop *loop, struct rpc_server *server,
+                                        struct router *router);
+void watch_service_free(struct watch_service *service);
+/* New watches are refused with UNAVAILABLE and this text, which is borrowed. NULL: no longer. */
+void watch_service_refuse(struct watch_service *service, const char *why);
+
+#endif
