@@ -10,8 +10,8 @@
 #include "placement/report/upgrade.h"
 
 #define RETRY_PAUSE_US 100000u
-/* How release 747247ff refuses an admin request that it does not know. */
-#define UNKNOWN_REQUEST "this version of flotilla does not support the request"
+/* The exact words in which release 747247ff refuses an admin request that it does not know. */
+#define UNKNOWN_REQUEST "this version of flotilla does not know what is asked for"
 
 struct upgrade_options {
     struct common_options common;
