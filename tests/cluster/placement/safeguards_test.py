@@ -38,7 +38,7 @@ def zones():
         assert "--leader-in" in refused(c, "rules", "set", "--followers-in", "zone=b")
         rules = c.admin("rules", "set", "--leader-in", "zone=a", "--followers-in", "zone=b")
         assert rules["rules"][0]["followers_in"] == "zone=b", rules
-        assert "outside" in refused(c, "rules", "check")
+        assert "not where its rule requires" in refused(c, "rules", "check")
         c.admin("range", "transfer-leader", "--range", 1, "--to-node", 1)
         c.admin("schedulers", "resume", "all")
         wait_until("the rule holds", lambda: attempt(c, "rules", "check")[0] == 0, 120, 0.3)
