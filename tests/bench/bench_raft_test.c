@@ -8,7 +8,8 @@
 #include "raft/limits.h"
 #include "tests/seeds.h"
 
-static struct {
+/* Other tests of this program allocate on several threads. */
+static _Thread_local struct {
     bool on;
     uint64_t calls, freed_bytes;
 } counter;
