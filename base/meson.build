@@ -27,6 +27,8 @@ base_sources = files(
   'containers/hashmap.c',
   'containers/heap.c',
   'containers/mailbox.c',
+  'resources/budget.c',
+  'resources/machine.c',
   'telemetry/histogram.c',
   'telemetry/key_counts.c',
   'telemetry/metrics.c',

@@ -1,0 +1,65 @@
+#include "base/resources/budget.h"
+
+#include "base/assert.h"
+#include "base/numbers.h"
+
+#define MIB (UINT64_C(1) << 20)
+/* A restart replays what the write buffers held, so larger ones would make it slow. */
+#define WRITE_BUFFER_BYTES_MAX (128 * MIB)
+/* A small budget makes fewer workers, not workers with useless queues. */
+#define WORKER_QUEUE_BYTES_MIN (64 * MIB)
+#define WORKER_QUEUE_BYTES_MAX (512 * MIB)
+/* All workers write to one log, which more of them do not make faster. */
+#define WORKERS_MAX 16u
+#define COMPACTION_THREADS_MAX 8u
+#define LOOP_THREADS_MAX 16u
+
+static uint32_t threads(uint64_t wanted, uint32_t most) {
+    return (uint32_t)max_u64(1, min_u64(wanted, most));
+}
+
+static uint64_t whole_mib(uint64_t bytes) {
+    return bytes / MIB * MIB;
+}
+
+static void divide_node(struct budget *budget) {
+    uint64_t eighth = whole_mib(budget->memory_bytes / 8);
+    budget->workers =
+        threads(min_u64(budget->processors / 2, eighth / WORKER_QUEUE_BYTES_MIN), WORKERS_MAX);
+    budget->compaction_threads = threads(budget->processors / 4, COMPACTION_THREADS_MAX);
+    budget->loop_threads = threads(budget->processors / 4, LOOP_THREADS_MAX);
+
+    budget->client_bytes = 2 * eighth;
+    budget->queue_bytes = min_u64(eighth, budget->workers * WORKER_QUEUE_BYTES_MAX);
+    budget->write_buffer_bytes =
+        min_u64(eighth / BUDGET_WRITE_BUFFER_COPIES, WRITE_BUFFER_BYTES_MAX);
+    uint64_t taken = budget->client_bytes + budget->queue_bytes +
+                     BUDGET_WRITE_BUFFER_COPIES * budget->write_buffer_bytes;
+    budget->block_cache_bytes = whole_mib(budget->memory_bytes - taken - eighth);
+    budget->rest_bytes = budget->memory_bytes - taken - budget->block_cache_bytes;
+}
+
+static void divide_router(struct budget *budget) {
+    budget->loop_threads = threads(budget->processors / 2, LOOP_THREADS_MAX);
+    budget->client_bytes = whole_mib(budget->memory_bytes / 4 * 3);
+    budget->rest_bytes = budget->memory_bytes - budget->client_bytes;
+}
+
+uint64_t budget_default_bytes(const struct machine *machine) {
+    uint64_t bytes = whole_mib(min_u64(machine->physical_bytes / 4, machine->limit_bytes / 2));
+    return min_u64(max_u64(bytes, BUDGET_BYTES_MIN), BUDGET_BYTES_MAX);
+}
+
+struct budget budget_divide(enum budget_role role, const struct machine *machine,
+                            uint64_t memory_bytes) {
+    struct budget budget = {
+        .memory_bytes = memory_bytes > 0 ? memory_bytes : budget_default_bytes(machine),
+        .processors = machine->processors,
+    };
+    ASSERT(budget.memory_bytes >= BUDGET_BYTES_MIN && budget.memory_bytes <= BUDGET_BYTES_MAX);
+    if (role == BUDGET_NODE)
+        divide_node(&budget);
+    else
+        divide_router(&budget);
+    return budget;
+}
