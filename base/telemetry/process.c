@@ -1,8 +1,10 @@
 #include "base/telemetry/process.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -31,4 +33,13 @@ struct process_usage process_usage(void) {
 
 uint64_t process_thread_us(void) {
     return used_us(CLOCK_THREAD_CPUTIME_ID);
+}
+
+void process_name_thread(const char *format, ...) {
+    char name[16];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(name, sizeof(name), format, arguments); /* A long name is cut. */
+    va_end(arguments);
+    (void)prctl(PR_SET_NAME, name); /* The thread works without one, too. */
 }

@@ -7,7 +7,8 @@
  *
  * The core does not say which sockets are its own; they are found by their port. Should a
  * descriptor be another socket by the time it is corked, nothing happens but that this socket's
- * writes wait for the end of the turn, too.
+ * writes wait for the end of the turn, too. The loops of one server cork the same sockets: a write
+ * leaves when the next of them ends its turn.
  *
  * Loop thread only. */
 #ifndef FLOTILLA_RPC_CORK_H

@@ -9,14 +9,17 @@
  * keeps a call on a channel that leads nowhere for this. */
 #include "rpc/grpc/loop.h"
 
+#include <errno.h>
 #include <grpc/support/log.h>
 #include <grpc/support/time.h>
 #include <pthread.h>
+#include <semaphore.h>
 
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/telemetry/process.h"
 #include "rpc/grpc/core.h"
 #include "rpc/limits.h"
 #include "rpc/link/other_protocol.h"
@@ -37,6 +40,8 @@ struct rpc_loop {
     _Atomic bool sleeping;             /* blocked, or about to block after one more look */
     _Atomic bool stopping;
     _Atomic(const void *) thread; /* marks the thread in rpc_loop_run; NULL: not running */
+    pthread_t spawned;
+    bool has_spawned; /* from rpc_loop_spawn to rpc_loop_join */
     struct rpc_authenticator authenticator;
     struct heap timers;
     struct list_node hooks, last_hooks, idle_hooks;
@@ -176,6 +181,39 @@ void rpc_loop_call(struct rpc_loop *loop, void (*fn)(void *ctx), void *ctx) {
     rpc_loop_post(loop, &call->task);
 }
 
+struct awaited_task {
+    struct call_task call;
+    sem_t done;
+};
+
+static void awaited_task_run(struct rpc_task *task) {
+    struct awaited_task *awaited = CONTAINER_OF(task, struct awaited_task, call.task);
+    awaited->call.fn(awaited->call.ctx);
+    ASSERT(sem_post(&awaited->done) == 0);
+}
+
+static void post_awaited(struct rpc_loop *loop, struct awaited_task *awaited) {
+    awaited->call.task.run = awaited_task_run;
+    ASSERT(sem_init(&awaited->done, 0, 0) == 0);
+    rpc_loop_post(loop, &awaited->call.task);
+}
+
+static void await_task(struct awaited_task *awaited) {
+    while (sem_wait(&awaited->done) != 0)
+        ASSERT(errno == EINTR);
+    ASSERT(sem_destroy(&awaited->done) == 0);
+}
+
+void rpc_loop_call_and_wait(struct rpc_loop *loop, void (*fn)(void *ctx), void *ctx) {
+    if (rpc_loop_on_thread(loop)) {
+        fn(ctx);
+        return;
+    }
+    struct awaited_task awaited = {.call = {.fn = fn, .ctx = ctx}};
+    post_awaited(loop, &awaited);
+    await_task(&awaited);
+}
+
 static void run_tasks(struct rpc_loop *loop) {
     if (!atomic_load(&loop->posted)) return;
     struct rpc_task *newest = atomic_exchange(&loop->posted, NULL);
@@ -313,6 +351,32 @@ void rpc_loop_run(struct rpc_loop *loop) {
 void rpc_loop_stop(struct rpc_loop *loop) {
     atomic_store(&loop->stopping, true);
     wake(loop);
+}
+
+static void *run_spawned(void *loop) {
+    rpc_loop_run(loop);
+    return NULL;
+}
+
+static void name_thread(void *number) {
+    process_name_thread("loop-%u", *(const uint32_t *)number);
+}
+
+void rpc_loop_spawn(struct rpc_loop *loop, uint32_t number) {
+    ASSERT(!rpc_loop_running(loop));
+    struct awaited_task first = {.call = {.fn = name_thread, .ctx = &number}};
+    post_awaited(loop, &first);
+    if (pthread_create(&loop->spawned, NULL, run_spawned, loop) != 0)
+        fatal("cannot start loop thread %u; raise the limit on threads (ulimit -u)", number);
+    loop->has_spawned = true;
+    await_task(&first);
+}
+
+void rpc_loop_join(struct rpc_loop *loop) {
+    if (!loop->has_spawned) return;
+    rpc_loop_stop(loop);
+    ASSERT(pthread_join(loop->spawned, NULL) == 0);
+    loop->has_spawned = false;
 }
 
 bool rpc_loop_run_until(struct rpc_loop *loop, const bool *done, uint64_t timeout_us) {

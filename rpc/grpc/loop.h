@@ -1,4 +1,4 @@
-/* The event loop of a process: one gRPC completion queue and the one thread that polls it.
+/* An event loop: one gRPC completion queue and the one thread that polls it.
  *
  * Everything in rpc/ reports to its users on the loop thread, so services and clients that live
  * there need no locks. A turn is: wait for events, handle all that are ready (up to a bound), run
@@ -29,6 +29,10 @@ void rpc_loop_free(struct rpc_loop *loop);
 /* Runs turns until rpc_loop_stop; the calling thread is the loop thread meanwhile. May be called
  * again after it returned. */
 void rpc_loop_run(struct rpc_loop *loop);
+/* Calls rpc_loop_run on a new thread, which is named "loop-NUMBER", and is the loop thread when
+ * this returns. rpc_loop_join stops that thread and waits for it; without one it does nothing. */
+void rpc_loop_spawn(struct rpc_loop *loop, uint32_t number);
+void rpc_loop_join(struct rpc_loop *loop);
 /* Any thread, also a callback. The present turn is finished first. A stop before run ends that run
  * after its first turn. Not safe in a signal handler: use signalfd or a thread in sigwait. */
 void rpc_loop_stop(struct rpc_loop *loop);
@@ -55,6 +59,9 @@ struct rpc_task {
 void rpc_loop_post(struct rpc_loop *loop, struct rpc_task *task);
 /* The same with a task of the loop's own, for rare events. */
 void rpc_loop_call(struct rpc_loop *loop, void (*fn)(void *ctx), void *ctx);
+/* Runs `fn` on the loop thread and returns afterwards, so it holds the caller up for a turn of that
+ * loop. The loop must not be stopped meanwhile, nor wait for the caller. */
+void rpc_loop_call_and_wait(struct rpc_loop *loop, void (*fn)(void *ctx), void *ctx);
 
 /* ---- timers: loop thread ---- */
 /* Zeroed except `fire` is ready for use. Resolution is about 1 to 2 ms (the poller's). */

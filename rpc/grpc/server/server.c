@@ -6,7 +6,8 @@
  *
  * Freeing: reports end at once (abandon), then the core is shut down with all calls cancelled,
  * which spares the third of a second that it would wait for open connections. The struct itself
- * goes when the core's last completion has come home. */
+ * goes when the core's last completion has come home. Branches are freed first, and keep the
+ * requests that they have posted until the shutdown returns them. */
 #include "rpc/grpc/server/server_internal.h"
 
 #include <stdlib.h>
@@ -75,9 +76,12 @@ static grpc_server *new_core(const struct rpc_tls *tls) {
     return core;
 }
 
-struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server_config *config) {
+static struct rpc_server *new_on_core(struct rpc_loop *loop, const struct rpc_server_config *config,
+                                      grpc_server *core) {
     struct rpc_server *server = MEMORY_NEW(struct rpc_server);
     server->loop = loop;
+    server->first = server;
+    list_init(&server->branches);
     server->config = *config;
     server->listen = memory_copy_text(config->listen);
     server->config.listen = server->listen;
@@ -92,15 +96,70 @@ struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server
     list_init(&server->answered);
     list_init(&server->unread);
     list_init(&server->streams);
-    server->core = new_core(rpc_loop_tls(loop));
+    server->core = core;
     grpc_server_register_completion_queue(server->core, rpc_loop_queue(loop), NULL);
     rpc_loop_hold(loop);
     return server;
 }
 
+struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server_config *config) {
+    return new_on_core(loop, config, new_core(rpc_loop_tls(loop)));
+}
+
+/* ---- branches ---- */
+
+struct rpc_server *rpc_server_new_branch(struct rpc_server *first, struct rpc_loop *loop) {
+    ASSERT(first->first == first && !first->started && !rpc_loop_running(loop));
+    ASSERT(!rpc_loop_tls(loop) == !rpc_loop_tls(first->loop));
+    struct rpc_server *branch = new_on_core(loop, &first->config, first->core);
+    branch->first = first;
+    rpc_server_set_policy(branch, rpc_server_policy(first));
+    list_push_back(&first->branches, &branch->in_branches);
+    return branch;
+}
+
+struct branch_visit {
+    void (*fn)(struct rpc_server *branch, const void *ctx);
+    struct rpc_server *branch;
+    const void *ctx;
+};
+
+static void visit_branch(void *ctx) {
+    const struct branch_visit *visit = ctx;
+    visit->fn(visit->branch, visit->ctx);
+}
+
+void rpc_server_each_branch(struct rpc_server *server,
+                            void (*fn)(struct rpc_server *branch, const void *ctx),
+                            const void *ctx) {
+    for (struct list_node *at = server->branches.next; at != &server->branches;) {
+        struct branch_visit visit = {fn, CONTAINER_OF(at, struct rpc_server, in_branches), ctx};
+        at = at->next;
+        rpc_loop_call_and_wait(visit.branch->loop, visit_branch, &visit);
+    }
+}
+
+/* ---- methods ---- */
+
 /* It saves an event per call, but the core reads the request before the caller is checked. */
 static bool arrives_with_request(const struct rpc_server *server, const struct rpc_method *method) {
     return method->unary && !rpc_loop_tls(server->loop);
+}
+
+/* The core's handle. NULL: a first server has the path already, or a branch's first lacks it. */
+static void *register_method(const struct rpc_server *server, const struct rpc_method *method) {
+    const struct rpc_server *first = server->first;
+    const char *path = rpc_method_path(method);
+    if (server == first)
+        return grpc_server_register_method(server->core, path, NULL,
+                                           arrives_with_request(server, method)
+                                               ? GRPC_SRM_PAYLOAD_READ_INITIAL_BYTE_BUFFER
+                                               : GRPC_SRM_PAYLOAD_NONE,
+                                           0);
+    for (size_t i = 0; i < first->method_count; i++)
+        if (strcmp(rpc_method_path(first->methods[i].method), path) == 0)
+            return first->methods[i].registered;
+    return NULL;
 }
 
 void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count,
@@ -112,14 +171,10 @@ void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods,
         ASSERT(method->role >= RPC_ROLE_ANYONE && method->role < RPC_ROLE_END);
         ASSERT(method->role != RPC_ROLE_ANYONE || method->unary);
         ASSERT_CMP(server->method_count, <, RPC_SERVER_METHODS_MAX);
-        grpc_server_register_method_payload_handling payload =
-            arrives_with_request(server, method) ? GRPC_SRM_PAYLOAD_READ_INITIAL_BYTE_BUFFER
-                                                 : GRPC_SRM_PAYLOAD_NONE;
         struct rpc_server_method *entry = &server->methods[server->method_count++];
         *entry = (struct rpc_server_method){.server = server, .method = method, .ctx = ctx};
-        entry->registered =
-            grpc_server_register_method(server->core, rpc_method_path(method), NULL, payload, 0);
-        ASSERT(entry->registered != NULL); /* The path was registered before. */
+        entry->registered = register_method(server, method);
+        ASSERT(entry->registered != NULL);
     }
 }
 
@@ -183,7 +238,7 @@ static void take(struct rpc_server *server, struct rpc_accept *accept) {
 void rpc_server_free_when_idle(struct rpc_server *server) {
     if (!server->freed || !server->shut_down || server->accepts_open > 0) return;
     rpc_timer_stop(server->loop, &server->disconnect_timer);
-    grpc_server_destroy(server->core);
+    if (server->first == server) grpc_server_destroy(server->core);
     rpc_listener_done(&server->listener);
     struct rpc_loop *loop = server->loop;
     if (server->gone) *server->gone = true;
@@ -199,7 +254,7 @@ static void accept_done(struct rpc_tag *tag, bool ok) {
     if (ok && !server->freed) {
         if (rpc_server_admit(server, accept)) take(server, accept);
     } else if (ok) {
-        grpc_call_unref(accept->call); /* It has ended with its connection. */
+        rpc_server_refuse_late(server, accept);
     }
     grpc_metadata_array_destroy(&accept->metadata);
     if (accept->payload) grpc_byte_buffer_destroy(accept->payload);
@@ -216,8 +271,23 @@ static void accept_done(struct rpc_tag *tag, bool ok) {
 
 /* ---- start ---- */
 
+static void await_calls(struct rpc_server *server) {
+    rpc_cork_init(&server->cork, server->loop, RPC_CORK_ACCEPTED, server->port);
+    for (size_t i = 0; i < server->method_count; i++)
+        post_all(&server->methods[i], server->methods[i].method->unary ? RPC_SERVER_UNARY_ACCEPTS
+                                                                       : RPC_SERVER_STREAM_ACCEPTS);
+    post_all(&server->unknown, RPC_SERVER_STREAM_ACCEPTS);
+}
+
+static void start_branch(struct rpc_server *branch, const void *ctx) {
+    branch->port = branch->first->port;
+    branch->started = true;
+    rpc_server_admission_start(branch);
+    await_calls(branch);
+}
+
 enum status rpc_server_start(struct rpc_server *server, struct buf *error) {
-    ASSERT(!server->started && rpc_loop_on_thread(server->loop));
+    ASSERT(!server->started && server->first == server && rpc_loop_on_thread(server->loop));
     if (descriptors_limit() < DESCRIPTORS_MIN) {
         buf_printf(
             error,
@@ -230,13 +300,10 @@ enum status rpc_server_start(struct rpc_server *server, struct buf *error) {
                                            server->listen, error, &server->port);
     if (status != STATUS_OK) return status;
     server->started = true;
-    rpc_cork_init(&server->cork, server->loop, RPC_CORK_ACCEPTED, server->port);
     rpc_server_admission_start(server);
     grpc_server_start(server->core);
-    for (size_t i = 0; i < server->method_count; i++)
-        post_all(&server->methods[i], server->methods[i].method->unary ? RPC_SERVER_UNARY_ACCEPTS
-                                                                       : RPC_SERVER_STREAM_ACCEPTS);
-    post_all(&server->unknown, RPC_SERVER_STREAM_ACCEPTS);
+    await_calls(server);
+    rpc_server_each_branch(server, start_branch, NULL);
     return STATUS_OK;
 }
 
@@ -256,8 +323,13 @@ const struct rpc_identity *rpc_server_identity(const struct rpc_server *server) 
     return &server->config.identity;
 }
 
+static void set_identity(struct rpc_server *server, const void *identity) {
+    server->config.identity = *(const struct rpc_identity *)identity;
+}
+
 void rpc_server_set_identity(struct rpc_server *server, const struct rpc_identity *identity) {
-    server->config.identity = *identity;
+    set_identity(server, identity);
+    rpc_server_each_branch(server, set_identity, identity);
 }
 
 void rpc_server_each_service(const struct rpc_server *server,
@@ -286,12 +358,9 @@ static void disconnect_peers(struct rpc_timer *timer) {
     if (server->started) rpc_server_disconnect_all(server->port);
 }
 
-void rpc_server_free(struct rpc_server *server) {
-    if (!server) return;
-    ASSERT(rpc_loop_on_thread(server->loop) && !server->freed);
-    struct rpc_loop *loop = server->loop;
+static void abandon(struct rpc_server *server) {
     server->freed = true;
-    rpc_timer_stop(loop, &server->drain.timer);
+    rpc_timer_stop(server->loop, &server->drain.timer);
     while (!list_empty(&server->streams)) {
         struct list_node *first = server->streams.next;
         rpc_stream_abandon(CONTAINER_OF(first, struct rpc_stream, owner_node), RPC_SERVER_CUT_OFF);
@@ -300,6 +369,21 @@ void rpc_server_free(struct rpc_server *server) {
     rpc_server_abandon_calls(server);
     rpc_server_admission_stop(server);
     if (server->started) rpc_cork_done(&server->cork);
+}
+
+static void free_branch(struct rpc_server *branch, const void *ctx) {
+    list_remove(&branch->in_branches);
+    abandon(branch);
+    branch->shut_down = true; /* That is for the first to wait for. */
+    rpc_server_free_when_idle(branch);
+}
+
+void rpc_server_free(struct rpc_server *server) {
+    if (!server) return;
+    ASSERT(rpc_loop_on_thread(server->loop) && server->first == server && !server->freed);
+    struct rpc_loop *loop = server->loop;
+    rpc_server_each_branch(server, free_branch, NULL);
+    abandon(server);
     bool gone = false;
     bool waits = !rpc_loop_running(loop);
     /* It outlives this call only when waiting failed, and is taken back then. */

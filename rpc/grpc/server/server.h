@@ -4,7 +4,8 @@
  * RESOURCE_EXHAUSTED; messages over RPC_MESSAGE_BYTES_MAX, RESOURCE_EXHAUSTED with both sizes in
  * the text. Bytes that are not HTTP/2 close that connection and nothing else.
  *
- * Threads: everything here is for the loop thread (rpc/grpc/loop.h). */
+ * Threads: everything here is for the loop thread (rpc/grpc/loop.h). A server that is to use more
+ * threads gets a branch on each further loop. */
 #ifndef FLOTILLA_RPC_SERVER_H
 #define FLOTILLA_RPC_SERVER_H
 
@@ -52,6 +53,15 @@ struct rpc_server_config {
 };
 
 struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server_config *config);
+/* A server on another loop for the port of `first`, before that starts. The core gives connections
+ * to the loops in turn. A call goes to its connection's loop, unless that lacks the method or is
+ * behind with it: then it goes to the next.
+ *
+ * A branch takes only methods that `first` has too, with handlers' state of its own. It needs its
+ * own token verifier, and a loop whose TLS follows that of `first` (rpc_tls_follow). Bounds, policy
+ * and identity are those of `first`, which also starts, drains and frees it. The branch's loop must
+ * run on another thread from rpc_server_start until rpc_server_free has returned. */
+struct rpc_server *rpc_server_new_branch(struct rpc_server *first, struct rpc_loop *loop);
 /* Before start. The table must outlive the server. */
 void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count,
                     void *ctx);

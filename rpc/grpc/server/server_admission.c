@@ -19,10 +19,16 @@ struct rpc_authorizer *rpc_server_authorizer(struct rpc_server *server) {
     return &server->authorizer;
 }
 
+static void follow_policy(struct rpc_server *branch, const void *ctx) {
+    rpc_server_set_policy(branch, rpc_server_policy(branch->first));
+}
+
+/* It waits for the branches, so that no loop goes on with an older policy than the first. */
 void rpc_server_set_policy(struct rpc_server *server, struct access_policy *policy) {
     struct access_policy *before = server->authorizer.policy;
     server->authorizer.policy = access_policy_ref(policy);
     access_policy_unref(before);
+    rpc_server_each_branch(server, follow_policy, NULL);
 }
 
 struct access_policy *rpc_server_policy(const struct rpc_server *server) {
@@ -125,7 +131,7 @@ static enum rpc_code check_handshake(struct rpc_server *server, struct rpc_accep
 static enum rpc_code check_room(const struct rpc_server *server, const struct rpc_accept *accept,
                                 struct buf *error) {
     if (server->drain.done && !method_of(accept)->during_drain) {
-        buf_printf(error, "the server is shutting down; this attempt changed nothing");
+        buf_printf(error, RPC_SERVER_STOPPING);
         return RPC_UNAVAILABLE;
     }
     if (!server->unread_full ||
@@ -153,6 +159,11 @@ bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept) {
     if (code == RPC_OK) code = check_handshake(server, accept, &error);
     if (code == RPC_OK) code = check_room(server, accept, &error);
     return conclude(server, accept, code, &error);
+}
+
+/* A branch is freed while connections are still open, where dropping a call would say CANCELLED. */
+void rpc_server_refuse_late(struct rpc_server *server, struct rpc_accept *accept) {
+    rpc_server_refuse(server, accept, RPC_UNAVAILABLE, SLICE_LITERAL(RPC_SERVER_STOPPING));
 }
 
 /* ---- the request of an admitted call ---- */
@@ -193,6 +204,8 @@ static void request_done(struct rpc_tag *tag, bool ok) {
                                            method_of(accept)->role, &error);
         if (code == RPC_OK) code = check_room(server, accept, &error);
         if (conclude(server, accept, code, &error)) rpc_server_take_unary(server, accept);
+    } else if (ok) {
+        rpc_server_refuse_late(server, accept);
     } else {
         grpc_call_unref(accept->call);
     }
@@ -223,7 +236,8 @@ static void sweep(struct rpc_timer *timer) {
     rpc_server_reauthorize_calls(server);
     rpc_server_reauthorize_streams(server);
     rpc_server_bound_unread(server);
-    if (server->unauthenticated) rpc_unauthenticated_sweep(server->unauthenticated);
+    if (server->unauthenticated && server->first == server)
+        rpc_unauthenticated_sweep(server->unauthenticated);
     rpc_server_announce_renewal(server);
     rpc_timer_start(server->loop, timer,
                     rpc_loop_now_us(server->loop) + RPC_REAUTHORIZE_INTERVAL_US);
@@ -232,7 +246,9 @@ static void sweep(struct rpc_timer *timer) {
 void rpc_server_admission_start(struct rpc_server *server) {
     const struct rpc_tls *tls = rpc_loop_tls(server->loop);
     if (!tls) return;
-    if (!rpc_tls_accepts_plaintext(tls))
+    if (server->first != server)
+        server->unauthenticated = server->first->unauthenticated;
+    else if (!rpc_tls_accepts_plaintext(tls))
         server->unauthenticated = rpc_unauthenticated_new(server->port);
     server->sweep_timer.fire = sweep;
     sweep(&server->sweep_timer);
@@ -240,6 +256,6 @@ void rpc_server_admission_start(struct rpc_server *server) {
 
 void rpc_server_admission_stop(struct rpc_server *server) {
     rpc_timer_stop(server->loop, &server->sweep_timer);
-    rpc_unauthenticated_free(server->unauthenticated);
+    if (server->first == server) rpc_unauthenticated_free(server->unauthenticated);
     server->unauthenticated = NULL;
 }

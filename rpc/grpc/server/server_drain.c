@@ -29,13 +29,24 @@ static void look(struct rpc_timer *timer) {
     uint64_t now_us = rpc_loop_now_us(server->loop);
     uint32_t streams = count_awaited_streams(server);
     uint32_t calls = rpc_server_count_awaited_calls(server);
-    if (streams + calls > 0 && now_us < server->drain.deadline_us) {
+    bool waits = streams + calls > 0 && now_us < server->drain.deadline_us;
+    if (waits || atomic_load(&server->branches_draining) > 0) {
         rpc_timer_start(server->loop, timer, now_us + POLL_US);
         return;
     }
     if (streams + calls > 0)
         log_warn("rpc_drain_incomplete", "calls_left=%u streams_left=%u", calls, streams);
     server->drain.done(server->drain.ctx);
+}
+
+static void branch_drained(void *ctx) {
+    struct rpc_server *first = ctx;
+    atomic_fetch_sub(&first->branches_draining, 1);
+}
+
+static void drain_branch(struct rpc_server *branch, const void *timeout_us) {
+    atomic_fetch_add(&branch->first->branches_draining, 1);
+    rpc_server_drain(branch, *(const uint64_t *)timeout_us, branch_drained, branch->first);
 }
 
 void rpc_server_drain(struct rpc_server *server, uint64_t timeout_us, void (*done)(void *ctx),
@@ -49,6 +60,7 @@ void rpc_server_drain(struct rpc_server *server, uint64_t timeout_us, void (*don
         const struct rpc_stream_events *events = stream->events;
         if (events && events->on_stopping) events->on_stopping(stream->ctx, stream);
     }
+    rpc_server_each_branch(server, drain_branch, &timeout_us);
     rpc_timer_start(server->loop, &server->drain.timer, now_us);
 }
 

@@ -17,6 +17,8 @@
 #define RPC_SERVER_CUT_OFF \
     "the server is shutting down; the outcome of what was under way is unknown"
 
+#define RPC_SERVER_STOPPING "the server is shutting down; this attempt changed nothing"
+
 struct rpc_server;
 
 struct rpc_server_drain {
@@ -57,8 +59,12 @@ struct rpc_server {
     struct rpc_loop *loop;
     struct rpc_server_config config; /* `listen` is owned; bounds are filled in */
     char *listen;
-    grpc_server *core;
-    struct rpc_listener listener;
+    grpc_server *core;            /* of `first` */
+    struct rpc_listener listener; /* not of a branch */
+    /* Itself, unless it is a branch. A branch that is `freed` may outlive it. */
+    struct rpc_server *first;
+    struct list_node branches, in_branches; /* both belong to the first loop's thread */
+    _Atomic uint32_t branches_draining;
     uint16_t port;
     struct rpc_cork cork; /* of the answers to unary calls */
     bool started;
@@ -83,11 +89,16 @@ struct rpc_server {
     /* ---- server_admission.c ---- */
     struct rpc_authorizer authorizer;
     struct rpc_timer sweep_timer;                /* runs with TLS only */
-    struct rpc_unauthenticated *unauthenticated; /* NULL: plaintext is accepted */
+    struct rpc_unauthenticated *unauthenticated; /* the first's; NULL: plaintext is accepted */
     struct list_node anonymous;                  /* such calls, while their request is awaited */
     uint32_t anonymous_count;
     struct rpc_log_throttle refused_handshakes;
 };
+
+/* Calls `fn` for each branch, on the branch's thread, and waits for that. `fn` may free it. */
+void rpc_server_each_branch(struct rpc_server *server,
+                            void (*fn)(struct rpc_server *branch, const void *ctx),
+                            const void *ctx);
 
 /* All take the call out of `accept` (call, payload). */
 void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept);
@@ -95,6 +106,8 @@ void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept
 /* Answers with a status alone. */
 void rpc_server_refuse(struct rpc_server *server, struct rpc_accept *accept, enum rpc_code code,
                        struct slice text);
+/* For a call that comes after rpc_server_free. */
+void rpc_server_refuse_late(struct rpc_server *server, struct rpc_accept *accept);
 /* True when the caller may speak to this method; else it has been refused. */
 bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept);
 /* Reads the request of a unary call; rpc_server_take_unary follows. */

@@ -24,7 +24,12 @@ struct login_service {
     uint32_t attempts;  /* under way */
     struct arena arena; /* of the request at hand */
     struct login_throttle throttle;
-    struct token_cache tokens;
+    struct login_tokens *tokens;
+};
+
+struct login_tokens {
+    struct rpc_server *server;
+    struct token_cache cache;
 };
 
 /* ---- answers ---- */
@@ -113,15 +118,29 @@ static void serve_forwarded(void *ctx, struct rpc_call *call, struct slice bytes
 /* ---- tokens ---- */
 
 static enum status verify(void *ctx, struct slice token, struct rpc_token_claims *ret_claims) {
-    struct login_service *service = ctx;
-    const struct access_policy *policy = rpc_server_policy(service->server);
+    struct login_tokens *tokens = ctx;
+    const struct access_policy *policy = rpc_server_policy(tokens->server);
     if (!policy) return STATUS_UNAVAILABLE;
-    return token_verify(&service->tokens, policy, token, ret_claims) ? STATUS_OK : STATUS_INVALID;
+    return token_verify(&tokens->cache, policy, token, ret_claims) ? STATUS_OK : STATUS_INVALID;
 }
 
 static bool holds(void *ctx, const struct rpc_token_claims *claims) {
-    const struct login_service *service = ctx;
-    return token_holds(rpc_server_policy(service->server), claims);
+    const struct login_tokens *tokens = ctx;
+    return token_holds(rpc_server_policy(tokens->server), claims);
+}
+
+struct login_tokens *login_tokens_new(struct rpc_server *server) {
+    struct login_tokens *tokens = MEMORY_NEW(struct login_tokens);
+    tokens->server = server;
+    token_cache_init(&tokens->cache);
+    rpc_server_set_token_verifier(server, &(struct rpc_token_verifier){verify, holds, tokens});
+    return tokens;
+}
+
+void login_tokens_free(struct login_tokens *tokens) {
+    if (!tokens) return;
+    token_cache_done(&tokens->cache);
+    memory_free(tokens);
 }
 
 /* ---- the service ---- */
@@ -136,9 +155,8 @@ struct login_service *login_service_new(struct rpc_loop *loop, struct rpc_server
     service->check = check;
     service->ctx = ctx;
     service->throttle.seed = prng_seed_from_system();
-    token_cache_init(&service->tokens);
+    service->tokens = login_tokens_new(server);
     rpc_server_add(server, &method, 1, service);
-    rpc_server_set_token_verifier(server, &(struct rpc_token_verifier){verify, holds, service});
     return service;
 }
 
@@ -152,7 +170,7 @@ void login_service_serve_forwarded(struct login_service *service) {
 void login_service_free(struct login_service *service) {
     ASSERT_CMP(service->attempts, ==, 0);
     rpc_server_set_token_verifier(service->server, NULL);
-    token_cache_done(&service->tokens);
+    login_tokens_free(service->tokens);
     arena_done(&service->arena);
     memory_free(service);
 }

@@ -18,6 +18,7 @@
 #define LOGIN_ATTEMPTS_MAX 8u
 
 struct login_service;
+struct login_tokens;
 
 struct login_attempt {
     struct login_service *service;
@@ -42,6 +43,11 @@ void login_service_free(struct login_service *service);
  * name or password; the client may try again after any other. */
 void login_accept(struct login_attempt *attempt, struct slice response);
 void login_refuse(struct login_attempt *attempt, enum rpc_code code);
+
+/* Lets a server accept tokens, as a login service does for its own: for a branch, which serves no
+ * logins. It is freed after the server. */
+struct login_tokens *login_tokens_new(struct rpc_server *server);
+void login_tokens_free(struct login_tokens *tokens); /* NULL is fine */
 
 /* password_checker.c: checks passwords on a thread of its own, one at a time, so that the loop
  * never waits for a hash.

@@ -25,6 +25,8 @@ struct rpc_tls {
     struct tls_files *files; /* counted */
     struct rpc_loop *loop;   /* NULL until one has taken it */
     struct rpc_login *login; /* borrowed; NULL: none */
+    struct list_node followers;
+    struct list_node in_followers; /* of its leader; alone without one */
     struct rpc_timer timer;
     struct buf problem; /* of the last reload */
     size_t warnings;    /* that were due at the last look */
@@ -36,6 +38,8 @@ static struct rpc_tls *new_take(const struct rpc_tls_config *config, struct tls_
     tls->config = *config;
     tls->config.directory = (const char *)tls->directory.data;
     tls->files = files;
+    list_init(&tls->followers);
+    list_init(&tls->in_followers);
     ASSERT(pthread_mutex_init(&tls->lock, NULL) == 0);
     return tls;
 }
@@ -60,6 +64,12 @@ struct rpc_tls *rpc_tls_copy(const struct rpc_tls *tls) {
     return copy;
 }
 
+struct rpc_tls *rpc_tls_follow(struct rpc_tls *leader) {
+    struct rpc_tls *follower = rpc_tls_copy(leader);
+    if (follower) list_push_back(&leader->followers, &follower->in_followers);
+    return follower;
+}
+
 void rpc_tls_set_login(struct rpc_tls *tls, struct rpc_login *login) {
     tls->login = login;
 }
@@ -71,6 +81,8 @@ struct rpc_login *rpc_loop_login(const struct rpc_loop *loop) {
 
 void rpc_tls_free(struct rpc_tls *tls) {
     if (!tls) return;
+    ASSERT(list_empty(&tls->followers));
+    list_remove(&tls->in_followers);
     if (tls->loop) rpc_timer_stop(tls->loop, &tls->timer);
     ASSERT(pthread_mutex_destroy(&tls->lock) == 0);
     tls_files_unref(tls->files);
@@ -119,23 +131,45 @@ struct tls_files *rpc_tls_files(struct rpc_tls *tls) {
 
 /* ---- every second ---- */
 
+struct renewal {
+    struct rpc_tls *tls;
+    struct tls_files *files;
+};
+
+static void renew(void *ctx) {
+    const struct renewal *renewal = ctx;
+    struct rpc_tls *tls = renewal->tls;
+    struct tls_files *before = tls->files;
+    mutex_lock(&tls->lock);
+    tls->files = tls_files_ref(renewal->files);
+    mutex_unlock(&tls->lock);
+    tls_files_unref(before);
+}
+
+/* Followers come first. A loop remembers its verdict on a connection's certificate, so it must
+ * know every authority that the listener accepts. */
+static void renew_all(struct rpc_tls *tls, struct tls_files *files) {
+    LIST_FOR_EACH (at, &tls->followers) {
+        struct rpc_tls *follower = CONTAINER_OF(at, struct rpc_tls, in_followers);
+        rpc_loop_call_and_wait(follower->loop, renew, &(struct renewal){follower, files});
+    }
+    renew(&(struct renewal){tls, files});
+}
+
 static void reload(struct rpc_tls *tls) {
     struct buf problem = {0};
-    struct tls_files *before = tls->files;
-    struct tls_files *files = tls_files_read(tls->config.directory, before, &problem);
-    mutex_lock(&tls->lock);
-    tls->files = files;
-    mutex_unlock(&tls->lock);
-    if (files != before) {
+    struct tls_files *files = tls_files_read(tls->config.directory, tls->files, &problem);
+    if (files != tls->files) {
+        renew_all(tls, files);
         metric_add(&metric_rpc_tls_reloads_total, 1);
         log_info("tls_reloaded", "directory=%s serial=%s", tls->config.directory,
                  files->own.serial);
     }
-    tls_files_unref(before);
     if (problem.len > 0) metric_add(&metric_rpc_tls_reload_failures_total, 1);
     if (problem.len > 0 && !slice_equal(slice_from_buf(&problem), slice_from_buf(&tls->problem)))
         log_warn("tls_reload_failed", "directory=%s problem=\"%s\" serial_in_use=%s",
                  tls->config.directory, (const char *)problem.data, files->own.serial);
+    tls_files_unref(files);
     buf_done(&tls->problem);
     tls->problem = problem;
 }
@@ -170,6 +204,7 @@ static void timer_fired(struct rpc_timer *timer) {
 void rpc_tls_watch(struct rpc_tls *tls, struct rpc_loop *loop) {
     ASSERT(!tls->loop);
     tls->loop = loop;
+    if (!list_empty(&tls->in_followers)) return;
     tls->timer.fire = timer_fired;
     report_expiry(tls);
     start_timer(tls);

@@ -37,7 +37,11 @@ struct rpc_tls_config {
 enum status rpc_tls_new(const struct rpc_tls_config *config, struct buf *error,
                         struct rpc_tls **ret_tls) MUST_CHECK;
 struct rpc_tls *rpc_tls_copy(const struct rpc_tls *tls); /* for another loop; NULL gives NULL */
-void rpc_tls_free(struct rpc_tls *tls);                  /* NULL is fine */
+/* A copy for another loop of the same server, which never reads the directory: it is given what
+ * `leader` has read before the listener is. On the leader's thread, as is freeing it, which comes
+ * before the leader is freed. NULL gives NULL. */
+struct rpc_tls *rpc_tls_follow(struct rpc_tls *leader);
+void rpc_tls_free(struct rpc_tls *tls); /* NULL is fine */
 
 /* Once, before the loop has servers or clients. The loop frees it. NULL: plaintext. */
 void rpc_loop_take_tls(struct rpc_loop *loop, struct rpc_tls *tls);
