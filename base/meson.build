@@ -27,6 +27,7 @@ base_sources = files(
   'containers/hashmap.c',
   'containers/heap.c',
   'containers/mailbox.c',
+  'containers/tree.c',
   'resources/budget.c',
   'resources/machine.c',
   'telemetry/histogram.c',
