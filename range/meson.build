@@ -50,6 +50,7 @@ range_sources = files(
   'read/read_at.c',
   'read/read_index.c',
   'read/watch.c',
+  'read/watch_index.c',
   'repair/maintenance.c',
   'repair/raise_epoch.c',
   'repair/unsafe_recovery.c',

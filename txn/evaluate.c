@@ -142,6 +142,8 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
         eval.fingerprint =
             command->part ? command->part->fingerprint : txn_command_fingerprint(encoded);
     enum status status = STATUS_OK;
+    apply->overlay.observer = span->observer;
+    apply->overlay.observer_ctx = span->observer_ctx;
 
     if (!anchor_within(command, span)) {
         outcome.result = TXN_REFUSED_WRONG_RANGE;
@@ -165,6 +167,7 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
     if (status == STATUS_OK && idempotent)
         txn_evaluation_remember(&eval, txn_marks_record_plain(command));
 out:
+    apply->overlay.observer = NULL;
     if (status == STATUS_OK) *ret_outcome = outcome;
     return status;
 }

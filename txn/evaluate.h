@@ -44,11 +44,21 @@ void txn_apply_forget(struct txn_apply *apply);
  * the intervals that are locked across it. */
 void txn_apply_split(struct txn_apply *apply, struct slice start, struct slice key);
 
+/* Hears what a command changes for readers, while it is evaluated. Keys are borrowed. */
+struct txn_observer {
+    /* The key has got a version. That of a transaction is older than the command that writes it. */
+    void (*wrote)(void *ctx, struct slice key, uint64_t commit_ts);
+    /* The key has gained or lost a lock that may become a version. */
+    void (*lock_changed)(void *ctx, struct slice key);
+};
+
 /* The range that the command is applied in. Keys outside of its span refuse it (WRONG_RANGE). */
 struct txn_span {
     struct slice start, end; /* empty end: no end */
     uint64_t safe_point;     /* deletions up to this commit timestamp may be forgotten (sweep.h) */
     bool unlocked;           /* the caller knows that it has no locks: none is looked for */
+    const struct txn_observer *observer; /* NULL: none */
+    void *observer_ctx;
 };
 
 /* Evaluates one command, adds its effects and its request record to the batch. `encoded` is what

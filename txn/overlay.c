@@ -136,6 +136,8 @@ static void commit_key(struct txn_overlay *overlay, struct txn_overlay_key *key,
         overlay->deletions++;
     }
     set_newest(overlay, key, commit_ts, key->staged_kind, key->staged_value);
+    if (overlay->observer)
+        overlay->observer->wrote(overlay->observer_ctx, key->node.key, commit_ts);
     if (key->written) return;
     key->written = true;
     key->next_written = overlay->written;

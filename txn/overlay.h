@@ -14,6 +14,7 @@
 #include "base/containers/arena.h"
 #include "base/containers/hashmap.h"
 #include "storage/mvcc.h"
+#include "txn/evaluate.h"
 #include "txn/newest_cache.h"
 #include "txn/number.h"
 #include "txn/row_cache.h"
@@ -51,6 +52,8 @@ struct txn_overlay {
     uint32_t round_seeks;                          /* keys that were looked up in the engine */
     uint64_t deletions;                            /* written since it was made */
     struct txn_row_cache open_records, open_locks; /* of this round and earlier ones */
+    const struct txn_observer *observer;           /* of the command at hand; NULL: none */
+    void *observer_ctx;
 };
 
 struct txn_overlay_record {

@@ -1,6 +1,10 @@
-/* What commands have changed of late: keys and commit timestamps, of all ranges of a worker, in one
- * ring that forgets the oldest. Who watches a range hears from here what is new, and the load of a
- * range is judged by it. Values are read where they lie, at their timestamps.
+/* The versions that were written of late: keys and commit timestamps, of all ranges of a worker, in
+ * one ring that forgets the oldest. A watch hears from here what is new, and the load of a range is
+ * judged by it. Values are read where they lie, at their timestamps.
+ *
+ * Effects are noted in the order of writing, which is not that of time: a transaction's versions
+ * are written when its locks are released, and an add when the escrows below it have ended. So each
+ * record says how high the timestamps before it go, and a search sorts what it finds.
  *
  * The effects of a range are a chain from the newest to the oldest. It stays true when the range is
  * split: each half goes on with the chain, and passes over the other's keys. After anything else
@@ -10,13 +14,14 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "base/numbers.h"
+#include "txn/evaluate.h"
 
 /* A record lies in one piece; what is too short at the ring's end for one is passed over. */
 struct record {
     uint64_t before; /* position of the range's effect before this one; 0: none */
     uint64_t commit_ts;
-    uint64_t before_ts; /* nothing of the range lies between this and commit_ts; the same as
-                           commit_ts where the command has more keys */
+    uint64_t before_ts; /* no version that the range got earlier is above it */
     uint32_t key_len;
 };
 
@@ -50,31 +55,39 @@ static uint64_t make_room(struct range_worker_effects *effects, size_t bytes) {
     return position;
 }
 
-static void note_key(struct range_replica *replica, struct slice key, uint64_t commit_ts,
-                     uint64_t before_ts) {
-    struct range_worker_effects *effects = replica->worker->effects;
-    if (!effects->ring) make_ring(replica->worker);
-    if (record_bytes(key.len) > effects->bytes) { /* in a test */
-        range_effects_forget(replica);
+static void on_version(void *ctx, struct slice key, uint64_t commit_ts) {
+    struct range_replica *replica = ctx;
+    struct range_worker_effects *all = replica->worker->effects;
+    struct range_replica_effects *own = replica->effects;
+    struct record record = {own->newest, commit_ts, own->highest_ts, (uint32_t)key.len};
+    range_watch_wake_key(replica, key);
+    if (!all->ring) make_ring(replica->worker);
+    own->highest_ts = max_u64(own->highest_ts, commit_ts);
+    if (record_bytes(key.len) > all->bytes) { /* in a test */
+        own->newest = 0;
         return;
     }
-    uint64_t position = make_room(effects, record_bytes(key.len));
-    uint8_t *at = place(effects, position);
-    struct record record = {replica->effects->newest, commit_ts, before_ts, (uint32_t)key.len};
+    own->newest = make_room(all, record_bytes(key.len));
+    uint8_t *at = place(all, own->newest);
     memcpy(at, &record, sizeof(record));
     memcpy(at + sizeof(record), key.data, key.len);
-    replica->effects->newest = position;
 }
 
-void range_effects_note(struct range_replica *replica, const struct txn_command *command,
-                        uint64_t before_ts) {
-    for (uint32_t i = 0; i < command->op_count; i++)
-        note_key(replica, command->ops[i].key, command->commit_ts,
-                 i == 0 ? before_ts : command->commit_ts);
+static void on_lock(void *ctx, struct slice key) {
+    range_watch_wake_key(ctx, key);
+}
+
+void range_effects_observe(struct range_replica *replica, struct txn_span *span) {
+    static const struct txn_observer observer = {.wrote = on_version, .lock_changed = on_lock};
+    struct range_replica_effects *own = replica->effects;
+    if (!own->observed) own->highest_ts = replica->apply.state.last_commit_ts;
+    own->observed = true;
+    span->observer = &observer;
+    span->observer_ctx = replica;
 }
 
 void range_effects_forget(struct range_replica *replica) {
-    replica->effects->newest = 0;
+    *replica->effects = (struct range_replica_effects){0};
 }
 
 static struct range_effect effect_of(const struct record *record) {
@@ -99,42 +112,37 @@ static int compare(const void *a, const void *b) {
     return slice_compare(left->key, right->key);
 }
 
-static uint32_t drop_repeated(struct range_effect *effects, uint32_t count) {
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < count; i++)
-        if (kept == 0 || compare(&effects[kept - 1], &effects[i]) != 0)
-            effects[kept++] = effects[i];
-    return kept;
+static bool is_sought(const struct range_effects_search *search,
+                      const struct range_effect *effect) {
+    return effect->commit_ts > search->after && effect->commit_ts <= search->until &&
+           slice_compare(effect->key, search->start) >= 0 &&
+           (search->end.len == 0 || slice_compare(effect->key, search->end) < 0);
 }
 
-bool range_effects_since(const struct range_replica *replica, uint64_t after, struct slice start,
-                         struct slice end, uint32_t most, struct arena *arena,
-                         struct range_effect **ret_effects, uint32_t *ret_count) {
-    const struct range_worker_effects *all = replica->worker->effects;
-    uint64_t position = replica->effects->newest, before_ts = replica->applied.last_commit_ts;
-    uint32_t count = 0, cap = 0, looked_at = 0;
-    struct range_effect *effects = NULL;
-    while (before_ts > after) {
-        const struct record *record = find(all, position);
-        if (!record || looked_at++ == most) return false;
-        if (record->commit_ts <= after) break; /* what came behind it had no effect */
-        struct range_effect effect = effect_of(record);
-        if (slice_compare(effect.key, start) >= 0 &&
-            (end.len == 0 || slice_compare(effect.key, end) < 0)) {
-            if (count == cap) {
-                cap = cap ? cap * 2 : 16;
-                struct range_effect *grown = ARENA_NEW_ARRAY(arena, struct range_effect, cap);
-                if (count > 0) memcpy(grown, effects, count * sizeof(*grown));
-                effects = grown;
-            }
-            effects[count++] = effect;
-        }
-        before_ts = record->before_ts;
+bool range_effects_find(const struct range_replica *replica, struct arena *arena,
+                        struct range_effects_search *search) {
+    const struct range_replica_effects *own = replica->effects;
+    uint64_t position = own->newest;
+    uint64_t highest_ts = own->observed ? own->highest_ts : replica->applied.last_commit_ts;
+    uint32_t cap = 0;
+    while (highest_ts > search->after) {
+        const struct record *record = find(replica->worker->effects, position);
+        if (!record) return false;
+        search->passed++;
+        highest_ts = record->before_ts;
         position = record->before;
+        struct range_effect effect = effect_of(record);
+        if (!is_sought(search, &effect)) continue;
+        if (search->count == search->most) return false;
+        if (search->count == cap) {
+            cap = cap ? cap * 2 : 16;
+            struct range_effect *grown = ARENA_NEW_ARRAY(arena, struct range_effect, cap);
+            if (search->count > 0) memcpy(grown, search->found, search->count * sizeof(*grown));
+            search->found = grown;
+        }
+        search->found[search->count++] = effect;
     }
-    if (count > 1) qsort(effects, count, sizeof(*effects), compare);
-    *ret_effects = effects;
-    *ret_count = drop_repeated(effects, count);
+    if (search->count > 1) qsort(search->found, search->count, sizeof(*search->found), compare);
     return true;
 }
 

@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_RANGE_READ_INTERNAL_H
 #define FLOTILLA_RANGE_READ_INTERNAL_H
 
+#include "base/containers/tree.h"
 #include "range/read/read.h"
 
 struct txn_lock;
@@ -28,15 +29,25 @@ struct range_worker_effects {
 
 /* Of a replica. */
 struct range_replica_effects {
-    uint64_t newest; /* position; 0: none is known */
+    uint64_t newest;     /* position; 0: none is known */
+    uint64_t highest_ts; /* no version of the range is above it */
+    bool observed;       /* false: `highest_ts` is unknown, but for the last command's timestamp */
 };
 
-/* All keys of [start, end) that commands named above `after`, in order of time, then of keys, each
- * once for each time, in the arena. (Not every one has a new version: an absent key was deleted.)
- * False: some are forgotten by now, or there are more than `most`. */
-bool range_effects_since(const struct range_replica *replica, uint64_t after, struct slice start,
-                         struct slice end, uint32_t most, struct arena *arena,
-                         struct range_effect **ret_effects, uint32_t *ret_count);
+/* A search for the versions of [start, end) with timestamps in (after, until]. */
+struct range_effects_search {
+    struct slice start, end; /* empty end: no end */
+    uint64_t after, until;
+    uint32_t most;
+    /* Its results: */
+    struct range_effect *found; /* in the arena, in order of time, then of keys */
+    uint32_t count;
+    uint64_t passed; /* effects that were looked at, those of other keys included */
+};
+
+/* False: some are forgotten by now, or there are more than `most`. */
+bool range_effects_find(const struct range_replica *replica, struct arena *arena,
+                        struct range_effects_search *search);
 
 /* ---- read.c ---- */
 
@@ -86,7 +97,12 @@ void range_read_again(struct range_pending *pending);
 /* Of a replica. */
 struct range_replica_watches {
     struct range_replica *replica;
-    struct list_node waiting;    /* struct range_pending */
+    /* Each struct range_pending is in one of three lists: */
+    struct list_node due;    /* to be looked at */
+    struct list_node asleep; /* until something happens to its keys; also in `index` */
+    struct list_node ahead;  /* its position is of a replica that has applied more */
+    struct tree index;       /* struct range_sleeper (watch_index.c) */
+    uint64_t sleepers_total;
     struct list_node in_changed; /* worker->watches->changed */
 };
 
@@ -97,5 +113,15 @@ struct range_worker_watches {
 };
 
 void range_watch_closed(struct range_pending *pending); /* its index is applied */
+
+/* ---- watch_index.c ---- */
+
+void range_watch_index_init(struct range_replica_watches *watches);
+/* The watch has seen everything up to the closed timestamp of the request's keys. `behind_lock`:
+ * that is below the range's last command. */
+void range_watch_sleep(struct range_pending *pending, const struct range_request *request,
+                       bool behind_lock);
+/* The command that is being applied changes the key or its locks: the key's watches become due. */
+void range_watch_wake_key(struct range_replica *replica, struct slice key);
 
 #endif

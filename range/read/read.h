@@ -6,6 +6,7 @@
 
 struct range_client;
 struct range_pending;
+struct txn_span;
 
 /* ---- effects.c ---- */
 
@@ -14,11 +15,12 @@ struct range_effect {
     uint64_t commit_ts;
 };
 
-/* The command has had its effect; `before_ts` is the commit timestamp of the one before it. */
-void range_effects_note(struct range_replica *replica, const struct txn_command *command,
-                        uint64_t before_ts);
+/* The next commands of the replica are evaluated in `span`: their versions are noted, and the
+ * watches of their keys are woken. */
+void range_effects_observe(struct range_replica *replica, struct txn_span *span);
+/* The range holds versions that were not noted, or it leaves its worker. */
 void range_effects_forget(struct range_replica *replica);
-/* Up to `most` of the newest keys that commands named, the newest first; returns how many. */
+/* Up to `most` of the newest keys that got a version, the newest first; returns how many. */
 uint32_t range_effects_newest(const struct range_replica *replica, struct range_effect *effects,
                               uint32_t most);
 void range_effects_done(struct range_worker *worker);
@@ -68,7 +70,7 @@ void range_read_detach(struct range_replica *replica);
 /* ---- watch.c ---- */
 
 void range_watch_enqueue(struct range_pending *pending);
-/* Commands were applied: those who wait may have something to hear. */
+/* Commands were applied: the watches that they woke are looked at in this turn, or soon. */
 void range_watch_changed(struct range_replica *replica);
 /* Answers whoever there is something for, within what a turn does for reads. */
 void range_watch_serve(struct range_worker *worker);
@@ -80,5 +82,11 @@ void range_watch_refuse_all(struct range_replica *replica, enum range_reply_code
 /* With the life and the role of the replica (replica.c). */
 void range_watch_attach(struct range_replica *replica);
 void range_watch_detach(struct range_replica *replica);
+
+/* ---- watch_index.c ---- */
+
+/* Takes a sleeping watch out of the index; it must not be freed while it is there. No command up to
+ * `unchanged_ts` has touched its keys since it fell asleep. */
+void range_watch_wake(struct range_pending *pending, uint64_t unchanged_ts);
 
 #endif

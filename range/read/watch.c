@@ -1,24 +1,30 @@
 /* Watches of a range: requests that wait until something happens to their keys (watch_message.h).
  * Served by the leader, from what is applied.
  *
- * A watch that waits costs nothing until something is applied. Then the keys that changed since it
- * looked last are found in the worker's effects, and their versions read from the engine. What is
- * not in the effects any more (a slow client, a new leader, a restart) is scanned for in the
- * versions themselves, key by key, up to a fixed timestamp, in as many answers as it takes.
+ * A watch that waits is asleep, and costs nothing until one of its keys changes (watch_index.c).
+ * Then the versions that it has not seen are found in the worker's effects, and read from the
+ * engine. Nothing above the closed timestamp of its keys is told, because a lock may still become a
+ * version below it. What is not in the effects any more (a slow client, a restart) is scanned for
+ * in the versions themselves, key by key, up to a fixed timestamp, in as many answers as it takes.
  *
  * Commit timestamps grow along a range's log, also over changes of leadership, splits and merges.
  * So "everything up to `after`" means the same to every replica that has applied so much, and one
  * that has not makes the watch wait until it has. */
 #include "range/read/internal.h"
 
+#include <inttypes.h>
+
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "range/locks/locks.h"
 #include "range/metrics.h"
 #include "range/requests/requests.h"
 #include "storage/mvcc.h"
 
-/* Effects that one look passes; more of them are cheaper to scan for. */
+/* Effects of its own keys that one look sorts; more of them are cheaper to scan for. */
 #define EFFECTS_MAX 16384u
+/* Passing so many effects is a step. */
+#define EFFECTS_PER_STEP 32u
 
 /* One watch that is looked at. */
 struct look {
@@ -26,22 +32,33 @@ struct look {
     struct range_pending *pending;
     struct range_request request;
     struct range_watch_position at; /* where it goes on */
+    uint64_t closed;                /* the closed timestamp of its keys */
     struct range_event *events;
     uint32_t count, cap;
     size_t bytes;
     uint64_t steps;
 };
 
-void range_watch_changed(struct range_replica *replica) {
-    if (!list_empty(&replica->watches->waiting) && list_empty(&replica->watches->in_changed))
+static void make_ahead_due(struct range_replica_watches *watches) {
+    struct list_node *link;
+    while ((link = list_pop_front(&watches->ahead)) != NULL)
+        list_push_back(&watches->due, link);
+}
+
+static void enlist(struct range_replica *replica) {
+    if (!list_empty(&replica->watches->due) && list_empty(&replica->watches->in_changed))
         list_push_back(&replica->worker->watches->changed, &replica->watches->in_changed);
 }
 
+void range_watch_changed(struct range_replica *replica) {
+    make_ahead_due(replica->watches);
+    enlist(replica);
+}
+
 void range_watch_enqueue(struct range_pending *pending) {
-    struct range_replica *replica = pending->replica;
     range_pending_begin_watch(pending);
-    list_push_back(&replica->watches->waiting, &pending->link);
-    range_watch_changed(replica);
+    list_push_back(&pending->replica->watches->due, &pending->link);
+    enlist(pending->replica);
 }
 
 /* ---- answers ---- */
@@ -134,20 +151,22 @@ static void scan(struct look *look, uint64_t until) {
 
 /* ---- in order of time ---- */
 
-/* The version that the key got then, if it did. False: the answer is full. */
+/* The effect lies above the safe point, so its version is there. False: the answer is full. */
 static bool add_effect(struct look *look, const struct range_effect *effect) {
     const struct range_worker *worker = look->replica->worker;
     struct mvcc_reader reader = {.engine = worker->store->engine};
     struct buf value = {0}, before = {0};
     struct mvcc_change change = {.key = effect->key};
     enum status status = mvcc_get(&reader, effect->key, effect->commit_ts, &value, &change.version);
-    bool changed = status == STATUS_OK && change.version.commit_ts == effect->commit_ts;
-    if (changed)
+    if (status == STATUS_NOT_FOUND ||
+        (status == STATUS_OK && change.version.commit_ts != effect->commit_ts))
+        status = STATUS_CORRUPTION;
+    if (status == STATUS_OK)
         status = mvcc_get(&reader, effect->key, effect->commit_ts - 1, &before, &change.before);
     if (status != STATUS_OK && status != STATUS_NOT_FOUND)
         range_worker_fatal(worker, "read for a watch", range_replica_id(look->replica), status);
     look->steps += 2 * RANGE_GET_STEPS + (value.len + before.len) / MVCC_STEP_BYTES;
-    bool taken = !changed || add_event(look, &change);
+    bool taken = add_event(look, &change);
     buf_done(&value);
     buf_done(&before);
     return taken;
@@ -158,17 +177,15 @@ static void drop_events_of(struct look *look, uint64_t version) {
         look->count--;
 }
 
-/* Answers with whole commands; one that is too large for that is told key by key. False: nothing of
- * what was looked at, up to pending->seen, is an event. (An absent key was deleted, for example.)
- */
-static bool tell(struct look *look, const struct range_effect *effects, uint32_t count) {
+/* Answers with whole commits; one that is too large for that is told key by key. */
+static void tell(struct look *look, const struct range_effect *effects, uint32_t count) {
     uint64_t steps_most = look->steps + range_read_steps_max(look->replica->worker);
-    struct range_watch_position next = {.after = look->replica->applied.last_commit_ts};
-    uint64_t last_ts = look->pending->seen; /* the last command that is in the answer */
+    struct range_watch_position next = {.after = look->closed};
+    uint64_t last_ts = look->pending->seen; /* the last commit that is in the answer */
     for (uint32_t i = 0; i < count; i++) {
-        bool begins = i == 0 || effects[i].commit_ts != effects[i - 1].commit_ts;
-        if (begins && i > 0) last_ts = effects[i - 1].commit_ts;
-        if (begins && i > 0 && look->steps >= steps_most) {
+        bool begins = i > 0 && effects[i].commit_ts != effects[i - 1].commit_ts;
+        if (begins) last_ts = effects[i - 1].commit_ts;
+        if (begins && look->steps >= steps_most) {
             next.after = last_ts;
             break;
         }
@@ -177,169 +194,158 @@ static bool tell(struct look *look, const struct range_effect *effects, uint32_t
         if (look->count == 0) {
             look->at.after = last_ts;
             scan(look, effects[i].commit_ts);
-            return true;
+            return;
         }
         next.after = last_ts;
         break;
     }
-    if (look->count == 0) {
-        look->pending->seen = next.after;
-        return false;
-    }
     answer(look, &next, false);
-    return true;
 }
-
-static void answer_seen(struct range_pending *pending, uint64_t closed);
 
 /* ---- looking ---- */
 
-/* False: it has to go on waiting. What it was told of before it came, or has looked at since, is
- * pending->seen. */
+/* False: there is nothing for it, and pending->seen has reached the closed timestamp. */
 static bool look_in_order(struct look *look) {
     const struct range_replica *replica = look->replica;
-    uint64_t last = range_closed_ts_of(replica, &look->request);
-    struct range_effect *effects;
-    uint32_t count;
-    if (look->pending->seen >= last) return false;
-    /* What is not closed is not told; so the effects are not asked, which are not in that order. */
-    if (last < replica->applied.last_commit_ts ||
-        !range_effects_since(replica, look->pending->seen, look->request.start, look->request.end,
-                             EFFECTS_MAX, &replica->worker->arena, &effects, &count)) {
-        look->at.after = look->pending->seen;
-        scan(look, last);
-        return true;
-    }
-    look->steps += 1 + count;
-    if (count > 0 && effects[0].commit_ts <= replica->range_state.safe_point) {
-        answer_compacted(look);
-        return true;
-    }
-    if (count > 0) return tell(look, effects, count);
-    look->pending->seen = last;
-    return false;
-}
-
-/* False: there is nothing for it yet, up to pending->seen. That is below what is applied when the
- * effects were more than a turn has steps for. A watch may wait for minutes, so each look asks anew
- * whether its user may read. */
-static bool look_at(struct look *look) {
-    const struct range_replica *replica = look->replica;
     struct range_pending *pending = look->pending;
-    arena_reset(&replica->worker->arena);
-    enum status status =
-        range_request_decode(pending->bytes, &replica->worker->arena, &look->request);
-    ASSERT(status == STATUS_OK); /* it was decoded when it was admitted */
-    if (!range_authorize(replica->worker, pending->client, &look->request)) {
-        range_pending_free(pending);
-        return true;
-    }
-    const struct range_watch_position *position = &look->request.watch->position;
-    look->at = *position;
-    uint64_t last = range_closed_ts_of(replica, &look->request);
-    if (position->after == RANGE_WATCH_FROM_NOW) {
-        struct range_watch_position now = {.after = last};
-        answer(look, &now, false);
-        return true;
-    }
-    if (pending->seen < position->after) pending->seen = position->after;
-    pending->looked = true;
-    if (position->until == 0) return look_in_order(look);
-    if (position->until > last) {
-        pending->seen = last;
+    if (pending->seen >= look->closed) return false;
+    struct range_effects_search search = {.start = look->request.start,
+                                          .end = look->request.end,
+                                          .after = pending->seen,
+                                          .until = look->closed,
+                                          .most = EFFECTS_MAX};
+    bool known = range_effects_find(replica, &replica->worker->arena, &search);
+    look->steps += 1 + search.count + search.passed / EFFECTS_PER_STEP;
+    if (!known) {
+        look->at.after = pending->seen;
+        scan(look, look->closed);
+    } else if (search.count == 0) {
+        pending->seen = look->closed;
         return false;
+    } else if (search.found[0].commit_ts <= replica->range_state.safe_point) {
+        answer_compacted(look);
+    } else {
+        tell(look, search.found, search.count);
     }
-    scan(look, position->until);
     return true;
 }
 
-/* Of the watched keys. It may reset the worker's arena. */
-static uint64_t closed_ts(const struct range_pending *pending) {
-    const struct range_replica *replica = pending->replica;
-    struct range_worker *worker = replica->worker;
-    struct range_request request;
-    if (txn_locks_count(worker->store->locks) == 0) return replica->applied.last_commit_ts;
-    arena_reset(&worker->arena);
-    enum status status = range_request_decode(pending->bytes, &worker->arena, &request);
+/* It resets the worker's arena, where the request is decoded. */
+static struct look begin_look(struct range_pending *pending) {
+    struct look look = {.replica = pending->replica, .pending = pending};
+    struct arena *arena = &pending->replica->worker->arena;
+    arena_reset(arena);
+    enum status status = range_request_decode(pending->bytes, arena, &look.request);
     ASSERT(status == STATUS_OK); /* it was decoded when it was admitted */
-    return range_closed_ts_of(replica, &request);
+    look.at = look.request.watch->position;
+    look.closed = range_closed_ts_of(look.replica, &look.request);
+    return look;
 }
 
-static bool has_seen_all(const struct range_pending *pending) {
-    return pending->seen >= closed_ts(pending);
+/* False: there is nothing for it yet. A watch may wait for minutes, so each look asks anew whether
+ * its user may read. */
+static bool look_at(struct look *look) {
+    struct range_pending *pending = look->pending;
+    if (!range_authorize(look->replica->worker, pending->client, &look->request)) {
+        range_pending_free(pending);
+        return true;
+    }
+    if (look->at.after == RANGE_WATCH_FROM_NOW) {
+        struct range_watch_position now = {.after = look->closed};
+        answer(look, &now, false);
+        return true;
+    }
+    pending->seen = max_u64(pending->seen, look->at.after);
+    if (look->at.until == 0) return look_in_order(look);
+    if (look->at.until > look->closed) return false;
+    scan(look, look->at.until);
+    return true;
+}
+
+/* Tells it that nothing has happened up to what it has seen, and up to `closed`. */
+static void answer_seen(const struct look *look, uint64_t closed) {
+    struct range_watch_position position = look->at;
+    if (position.until == 0)
+        position.after = max_u64(position.after, max_u64(look->pending->seen, closed));
+    answer(look, &position, false);
+}
+
+/* Whether the watch begins at a timestamp that the oracle is known to have given out. Any other
+ * must not come back as progress. */
+static bool begins_in_past(const struct look *look) {
+    const struct range_replica *replica = look->replica;
+    return look->at.after <=
+           max_u64(replica->applied.last_commit_ts, replica->worker->oracle.newest_ts);
 }
 
 /* Behind a lock it has the patience of a read: the lock's router may be dead. */
-static void limit_wait_for_lock(struct range_pending *pending) {
-    const struct range_replica *replica = pending->replica;
+static void go_on_waiting(const struct look *look) {
+    struct range_pending *pending = look->pending;
+    struct range_replica *replica = look->replica;
+    bool behind_lock = look->closed < replica->applied.last_commit_ts;
     uint64_t until_us = replica->worker->now_us + RANGE_LOCK_PATIENCE_US;
-    if (pending->deadline.key <= until_us || closed_ts(pending) == replica->applied.last_commit_ts)
+    if (behind_lock && pending->deadline.key > until_us)
+        range_pending_set_deadline(pending, until_us);
+    if (look->at.until == 0) {
+        range_watch_sleep(pending, &look->request, behind_lock);
         return;
-    range_pending_set_deadline(pending, until_us);
-}
-
-/* Who has no time to wait is answered by the first look. False: it is to be gone on with. */
-static bool look_at_waiting(struct range_pending *pending) {
-    struct range_worker *worker = pending->replica->worker;
-    struct look look = {.replica = pending->replica, .pending = pending};
-    bool waits = pending->deadline.key > worker->now_us, answered = look_at(&look);
-    bool done = answered || !waits || has_seen_all(pending);
-    if (!answered && !waits) answer_seen(pending, 0);
-    if (!answered && waits) limit_wait_for_lock(pending);
-    worker->watches->steps += 1 + look.steps;
-    return done;
-}
-
-/* False: there is no time left in this turn. */
-static bool look_at_all(struct range_replica *replica) {
-    if (replica->life == RANGE_INSTALLING) return true; /* looked at when the snapshot is in */
-    bool all = true;
-    LIST_FOR_EACH_SAFE (link, &replica->watches->waiting) {
-        struct range_pending *pending = range_pending_of(link);
-        if (pending->looked && has_seen_all(pending)) {
-            limit_wait_for_lock(pending); /* one may have come right behind what it has seen */
-            continue;
-        }
-        if (replica->worker->watches->steps >= range_read_steps_max(replica->worker)) return false;
-        if (!look_at_waiting(pending)) all = false;
     }
-    return all;
+    list_remove(&pending->link);
+    list_push_back(&replica->watches->ahead, &pending->link);
 }
 
+/* A watch that has no time to wait is answered by its first look. */
+static void look_at_due(struct range_pending *pending) {
+    struct range_worker *worker = pending->replica->worker;
+    struct look look = begin_look(pending);
+    if (!look_at(&look)) {
+        if (pending->deadline.key <= worker->now_us && begins_in_past(&look))
+            answer_seen(&look, 0);
+        else
+            go_on_waiting(&look);
+    }
+    worker->watches->steps += 1 + look.steps;
+}
+
+/* False: the turn has no steps left. */
+static bool look_at_all_due(struct range_replica *replica) {
+    struct range_worker *worker = replica->worker;
+    if (replica->life == RANGE_INSTALLING) return true; /* looked at when the snapshot is in */
+    while (!list_empty(&replica->watches->due)) {
+        if (worker->watches->steps >= range_read_steps_max(worker)) return false;
+        look_at_due(range_pending_of(replica->watches->due.next));
+    }
+    return true;
+}
+
+/* The next turn begins with the range behind the one that this turn ended with. */
 void range_watch_serve(struct range_worker *worker) {
+    struct list_node *node;
     worker->watches->steps = 0;
-    while (!list_empty(&worker->watches->changed)) {
-        struct range_replica *replica =
-            RANGE_REPLICA_OF(worker->watches->changed.next, range_replica_watches, in_changed);
-        if (!look_at_all(replica)) return;
-        list_remove(&replica->watches->in_changed);
+    while (worker->watches->steps < range_read_steps_max(worker) &&
+           (node = list_pop_front(&worker->watches->changed)) != NULL) {
+        struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_watches, in_changed);
+        if (!look_at_all_due(replica)) enlist(replica);
     }
 }
 
 /* ---- closing ---- */
 
-static void answer_seen(struct range_pending *pending, uint64_t closed) {
-    struct look look = {.replica = pending->replica, .pending = pending};
-    arena_reset(&pending->replica->worker->arena);
-    enum status status =
-        range_request_decode(pending->bytes, &pending->replica->worker->arena, &look.request);
-    ASSERT(status == STATUS_OK);
-    struct range_watch_position position = look.request.watch->position;
-    if (position.until == 0 && pending->seen > position.after) position.after = pending->seen;
-    if (position.until == 0 && closed > position.after) position.after = closed;
-    answer(&look, &position, false);
-}
-
 /* From here on it is a read at a timestamp of now: when that is served, nothing below it is to come
  * (read_at.c). */
 void range_watch_expire(struct range_pending *pending) {
-    struct range_worker *worker = pending->replica->worker;
-    if (!range_replica_may_propose(pending->replica)) {
-        answer_seen(pending, 0);
+    struct range_replica *replica = pending->replica;
+    if (pending->sleeper) range_watch_wake(pending, replica->applied.last_commit_ts);
+    if (!range_replica_may_propose(replica)) {
+        struct look look = begin_look(pending);
+        if (begins_in_past(&look))
+            answer_seen(&look, 0);
+        else
+            range_pending_refuse(pending, RANGE_REPLY_BUSY);
         return;
     }
     range_pending_end_watch(pending);
-    range_pending_set_deadline(pending, worker->now_us + RANGE_WATCH_CLOSING_US_MAX);
+    range_pending_set_deadline(pending, replica->worker->now_us + RANGE_WATCH_CLOSING_US_MAX);
     list_remove(&pending->link);
     range_read_at_enqueue(pending, RANGE_AT_NOW);
 }
@@ -356,24 +362,44 @@ static bool refuse_locked(const struct look *look) {
     return true;
 }
 
+static void refuse_future(const struct look *look) {
+    struct buf text = {0};
+    buf_printf(&text,
+               "the watch begins after %" PRIu64 ", which has not been issued yet; the newest "
+               "version is %" PRIu64 ": use one that a write, a read or a watch has returned",
+               look->at.after, look->pending->at);
+    range_pending_refuse_text(look->pending, RANGE_REPLY_INVALID, slice_from_buf(&text));
+    buf_done(&text);
+}
+
 /* What has happened meanwhile is told first. */
 void range_watch_closed(struct range_pending *pending) {
-    struct look look = {.replica = pending->replica, .pending = pending};
-    if (look_at(&look)) return;
-    bool seen_all = pending->seen >= range_closed_ts_of(look.replica, &look.request);
-    if (seen_all && refuse_locked(&look)) return;
-    answer_seen(pending, seen_all ? pending->at : 0);
+    struct range_worker *worker = pending->replica->worker;
+    struct look look = begin_look(pending);
+    if (!look_at(&look)) {
+        if (look.at.after > pending->at && !begins_in_past(&look))
+            refuse_future(&look);
+        else if (!refuse_locked(&look))
+            answer_seen(&look, pending->at);
+    }
+    worker->reads->steps += 1 + look.steps;
 }
 
 void range_watch_refuse_all(struct range_replica *replica, enum range_reply_code code) {
-    range_pending_refuse_all(&replica->watches->waiting, code);
+    struct range_replica_watches *watches = replica->watches;
+    while (!list_empty(&watches->asleep))
+        range_watch_wake(range_pending_of(watches->asleep.next), 0);
+    make_ahead_due(watches);
+    range_pending_refuse_all(&watches->due, code);
 }
 
 /* ---- with the life and the role of the replica ---- */
 
 void range_watch_attach(struct range_replica *replica) {
-    list_init(&replica->watches->waiting);
+    list_init(&replica->watches->due);
+    list_init(&replica->watches->ahead);
     list_init(&replica->watches->in_changed);
+    range_watch_index_init(replica->watches);
 }
 
 void range_watch_detach(struct range_replica *replica) {

@@ -8,6 +8,7 @@
 #include "txn/locks/locks.h"
 
 struct range_item;
+struct range_sleeper;
 
 /* ---- client.c ---- */
 
@@ -26,7 +27,7 @@ enum range_pending_state {
     RANGE_PENDING_TRANSFER, /* in replica->transfer->requests */
     RANGE_PENDING_CHANGE,   /* a change of replicas in the log, in replica->changes->requests */
     RANGE_PENDING_ADMIN,    /* an admin command in the log, in replica->admin->requests */
-    RANGE_PENDING_WATCH,    /* in replica->watches->waiting */
+    RANGE_PENDING_WATCH,    /* in a list of replica->watches */
     /* The rest are in replica->lock_waits. */
     RANGE_PENDING_LOCKED_COMMAND, /* behind a lock or a claim */
     RANGE_PENDING_LOCKED_READ,
@@ -48,7 +49,6 @@ struct range_pending {
     bool covered;        /* WAITING: the timestamp request under way counts it */
     bool has_request_id; /* a command: asking again settles an unknown outcome */
     bool quorum;         /* READ: a ReadIndex whatever the lease says */
-    bool looked;         /* WATCH: it was looked at, when `seen` was applied or later */
     uint32_t position;   /* PROPOSED: which command of its entry */
     bool changed;        /* CHANGE: its entry is applied; the joint configuration may not be left */
     struct raft_log_id id; /* PROPOSED, CHANGE, ADMIN */
@@ -60,8 +60,9 @@ struct range_pending {
     uint64_t index;        /* READ, in reads.indexed: what must be applied */
     uint64_t index_least;  /* READ: whatever the index that it gets says */
     uint64_t seen;         /* WATCH: nothing happened to its keys up to this commit timestamp */
-    uint64_t to_node;      /* TRANSFER */
-    uint64_t at;           /* READ: its timestamp; 0: the newest state */
+    struct range_sleeper *sleeper; /* WATCH: its place in the index by key; NULL: awake */
+    uint64_t to_node;              /* TRANSFER */
+    uint64_t at;                   /* READ: its timestamp; 0: the newest state */
     uint64_t answer; /* READ, in worker->reads->timed: the oracle's answer that it waits for */
 };
 

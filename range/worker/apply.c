@@ -84,13 +84,14 @@ static struct range_pending *waiting_for(struct range_replica *replica, struct r
 }
 
 /* One look at the node's locks serves all commands of an entry. */
-static struct txn_span span_of(const struct range_replica *replica) {
+static struct txn_span span_of(struct range_replica *replica) {
     struct txn_locks *locks = replica->worker->store->locks;
     struct txn_span span = {.start = slice_from_buf(&replica->descriptor.start),
                             .end = slice_from_buf(&replica->descriptor.end),
                             .safe_point = replica->range_state.safe_point};
     span.unlocked = txn_locks_count(locks) == 0 ||
                     !txn_locks_any_since(locks, span.start, span.end, UINT64_MAX);
+    range_effects_observe(replica, &span);
     return span;
 }
 
@@ -117,7 +118,6 @@ static void apply_command(struct range_replica *replica, const struct raft_entry
                          "a command has timestamp %" PRIu64 ", and one of %" PRIu64
                          " was applied before it",
                          command.commit_ts, replica->apply.state.last_commit_ts);
-    uint64_t before_ts = replica->apply.state.last_commit_ts;
     replica->apply.state.last_commit_ts = command.commit_ts;
     if (!span) {
         *ret = (struct txn_outcome){.result = TXN_REFUSED_WRONG_RANGE};
@@ -127,11 +127,6 @@ static void apply_command(struct range_replica *replica, const struct raft_entry
     status = txn_evaluate(worker->apply.txn, span, encoded, &command, &worker->arena, ret);
     if (status != STATUS_OK)
         range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
-    /* What a transaction writes is older than what was written since its keys were locked. */
-    if (command.part)
-        range_effects_forget(replica);
-    else if (ret->result == TXN_DONE && !ret->replayed)
-        range_effects_note(replica, &command, before_ts);
 }
 
 static bool round_is_full(const struct range_worker *worker) {

@@ -82,7 +82,8 @@ static void check_inactive(const struct range_replica *replica) {
     ASSERT(list_empty(&replica->in_awake) && list_empty(&replica->waking->in_waking));
     ASSERT(list_empty(&replica->commands->waiting) && list_empty(&replica->commands->proposed));
     ASSERT(list_empty(&replica->changes->requests) && list_empty(&replica->transfer->requests));
-    ASSERT(list_empty(&replica->admin->requests) && list_empty(&replica->watches->waiting));
+    ASSERT(list_empty(&replica->admin->requests) && list_empty(&replica->watches->due));
+    ASSERT(list_empty(&replica->watches->asleep) && list_empty(&replica->watches->ahead));
     ASSERT(list_empty(&replica->merges->requests) && list_empty(&replica->merges->in_merging));
 }
 

@@ -73,7 +73,9 @@ static void move_requests(struct range_replica *replica, struct range_worker *to
                                  &replica->transfer->requests,
                                  &replica->changes->requests,
                                  &replica->admin->requests,
-                                 &replica->watches->waiting,
+                                 &replica->watches->due,
+                                 &replica->watches->asleep,
+                                 &replica->watches->ahead,
                                  &replica->lock_waits->behind_locks.requests,
                                  &replica->lock_waits->behind_claims.requests};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)

@@ -153,6 +153,7 @@ static void stop(struct range_worker *worker) {
     struct heap_node *first;
     while ((first = heap_min(&worker->clients->deadlines)) != NULL) {
         struct range_pending *pending = CONTAINER_OF(first, struct range_pending, deadline);
+        if (pending->sleeper) range_watch_wake(pending, 0);
         range_pending_refuse_text(
             pending, range_pending_in_log(pending) ? RANGE_REPLY_UNKNOWN : RANGE_REPLY_UNAVAILABLE,
             text);

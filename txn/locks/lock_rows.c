@@ -51,6 +51,11 @@ static struct slice row_key(struct txn_apply *apply, const struct txn_lock *lock
     return slice_from_buf(&apply->lock_key);
 }
 
+static void tell_observer(const struct txn_overlay *overlay, const struct txn_lock *lock) {
+    if (overlay->observer && lock->kind != TXN_LOCK_READ && lock->kind != TXN_LOCK_INTERVAL)
+        overlay->observer->lock_changed(overlay->observer_ctx, lock->key);
+}
+
 /* Only the row of a PUT is ever read back, and only while the table has it. */
 void txn_lock_put(struct txn_apply *apply, const struct txn_lock *lock) {
     buf_clear(&apply->lock_row);
@@ -58,6 +63,7 @@ void txn_lock_put(struct txn_apply *apply, const struct txn_lock *lock) {
     struct slice key = row_key(apply, lock), row = slice_from_buf(&apply->lock_row);
     if (lock->kind == TXN_LOCK_PUT) txn_overlay_know_lock(&apply->overlay, key, row);
     add_change(apply, key, row);
+    tell_observer(&apply->overlay, lock);
     txn_locks_add(apply->locks, lock);
 }
 
@@ -65,6 +71,7 @@ void txn_lock_delete(struct txn_apply *apply, const struct txn_lock *lock) {
     struct slice key = row_key(apply, lock);
     if (lock->kind == TXN_LOCK_PUT) txn_row_cache_remove(&apply->overlay.open_locks, key);
     add_change(apply, key, SLICE_EMPTY);
+    tell_observer(&apply->overlay, lock);
     txn_locks_remove(apply->locks, lock);
     apply->round_steps++;
 }

@@ -82,12 +82,12 @@ static void check_woken(const struct range_replica *replica) {
     LIST_FOR_EACH (node, &replica->reads->indexed)
         ASSERT(replica->worker->reads->left ||
                range_pending_of(node)->index > replica->applied.applied.index);
-    LIST_FOR_EACH (node, &replica->watches->waiting) {
-        const struct range_pending *watch = range_pending_of(node);
-        ASSERT(replica->leads);
-        ASSERT(!list_empty(&replica->watches->in_changed) ||
-               (watch->looked && watch->seen >= range_closed_ts(replica)));
-    }
+    const struct range_replica_watches *watches = replica->watches;
+    ASSERT(list_empty(&watches->due) || (replica->leads && !list_empty(&watches->in_changed)));
+    ASSERT(list_empty(&watches->ahead) || replica->leads);
+    ASSERT(list_empty(&watches->asleep) == !watches->index.root);
+    LIST_FOR_EACH (node, &watches->asleep)
+        ASSERT(replica->leads && replica->life == RANGE_ACTIVE && range_pending_of(node)->sleeper);
     LIST_FOR_EACH (node, &replica->admin->requests)
         ASSERT_CMP(range_pending_of(node)->id.index, >, replica->applied.applied.index);
 }

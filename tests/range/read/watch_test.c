@@ -123,9 +123,8 @@ static bool count_steps(void *ctx) {
     return steps->call->done;
 }
 
-/* Many commands that changed nothing are looked at in as many turns as it takes, and what comes
- * behind them is told all the same. */
-Test(range_watch, looks_no_further_than_a_turn_has_steps_for) {
+/* Commands that changed nothing leave no effects, so a watch takes no steps for them. */
+Test(range_watch, takes_no_steps_for_commands_without_effect) {
     struct cluster_config config = cluster_config_default(5);
     config.read_steps_max = 40;
     struct cluster *cluster = cluster_of(config);
@@ -139,7 +138,7 @@ Test(range_watch, looks_no_further_than_a_turn_has_steps_for) {
     cr_assert(cluster_run_until(cluster, SECOND / 2, count_steps, &steps));
     cr_assert_eq(call->reply.watch->event_count, 1);
     expect_event(&call->reply.watch->events[0], "b", last, "2", 0);
-    cr_assert_leq(steps.most, 102 + 40 + 10, "%lu steps", (unsigned long)steps.most);
+    cr_assert_leq(steps.most, 10, "%lu steps", (unsigned long)steps.most);
     cluster_call_free(cluster, call);
     cluster_free(cluster);
 }
@@ -150,11 +149,11 @@ Test(range_watch, says_how_far_it_looked) {
     config.read_steps_max = 40;
     struct cluster *cluster = cluster_of(config);
     struct range_watch_position position = {.after = put(cluster, "a", "1")};
+    uint64_t last = 0;
     for (int i = 0; i < 30; i++)
-        delete_absent(cluster);
-    uint64_t last = put(cluster, "b", "2");
+        last = put(cluster, "b", "2");
     uint32_t calls = 0, events = 0;
-    for (; events == 0 && position.after < last; calls++) {
+    for (; position.after < last; calls++) {
         struct range_watch_question question = {.position = position};
         struct range_request request = {
             .kind = RANGE_WATCH, .range_id = 1, .timeout_us = 1, .watch = &question};
@@ -162,10 +161,10 @@ Test(range_watch, says_how_far_it_looked) {
         cr_assert(cluster_await(cluster, call, SECOND));
         cr_assert_eq(call->reply.code, RANGE_REPLY_OK);
         position = call->reply.watch->position;
-        events = call->reply.watch->event_count;
+        events += call->reply.watch->event_count;
         cluster_call_free(cluster, call);
     }
-    cr_assert_eq(events, 1);
+    cr_assert_eq(events, 30);
     cr_assert_gt(calls, 1);
     cluster_free(cluster);
 }

@@ -100,7 +100,7 @@ Test(range_watching, a_position_ahead_of_the_replica_waits_for_it) {
     scanning = watch_from(midway, SOLO_TICK_US);
     ahead = watch_after(midway.until, SOLO_TICK_US);
     solo_run_us(2 * SOLO_TICK_US);
-    expect_events(ahead, "", midway.until);
+    SOLO_EXPECT(ahead, RANGE_REPLY_INVALID); /* the oracle has not given that timestamp out */
     SOLO_EXPECT(scanning, RANGE_REPLY_OK);
     cr_assert(scanning->watch->position.after == 1 &&
               scanning->watch->position.until == midway.until);
@@ -243,7 +243,7 @@ Test(range_watching, a_watch_that_has_not_seen_all_at_its_deadline_skips_nothing
     reply = watch_after(after, SOLO_TICK_US);
     solo_run_us(3 * SOLO_TICK_US);
     solo_resume();
-    expect_events(reply, "", first->outcome.commit_ts);
+    expect_events(reply, "b", first->outcome.commit_ts + 1);
 }
 
 Test(range_watching, a_leader_that_cannot_close_a_timestamp_says_how_far_it_has_looked) {
@@ -283,6 +283,55 @@ Test(range_watching, nothing_above_a_lock_is_told_and_the_lock_is_named_soon) {
     cr_assert(slice_equal(lock.key, SLICE_LITERAL("e")));
 }
 
+/* A scan would tell these key by key. */
+Test(range_watching, transactions_are_told_in_order_of_time_up_to_the_lowest_lock) {
+    solo_start();
+    uint64_t first = put_letters("e", "1"), early = solo_write(solo_lock("d"));
+    put_letters("c", "1");
+    uint64_t late = solo_write(solo_lock("b"));
+    put_letters("a", "1");
+    const struct range_reply *reply = watch_after(first, 0);
+    solo_write(solo_lock("0"));
+    SOLO_EXPECT(reply, SOLO_WAITS);
+    solo_write(solo_release("d", early));
+    expect_events(reply, "dc", late - 1);
+    solo_write(solo_release("b", late));
+    expect_events(watch_after(first, 0), "dcba", solo.next_ts - 1);
+}
+
+Test(range_watching, a_lock_that_is_rolled_back_lets_the_events_above_it_go) {
+    solo_start();
+    const struct range_reply *reply = watch_after(put_letters("a", "1"), 0);
+    solo_write(solo_lock("e"));
+    put_letters("b", "1");
+    SOLO_EXPECT(reply, SOLO_WAITS);
+    solo_write(solo_release("e", 0));
+    expect_events(reply, "b", solo.next_ts - 1);
+}
+
+/* Every interval between two of six letters is watched. */
+Test(range_watching, a_write_wakes_the_watches_of_its_key_and_no_others) {
+    static const char *const bounds[] = {"a", "b", "c", "d", "e", "f"};
+    const struct range_reply *replies[6][6];
+    solo_start();
+    uint64_t last = put_letters("0", "1");
+    for (size_t key = 0; key < 5; key++) {
+        for (size_t start = 0; start < 6; start++)
+            for (size_t end = start + 1; end < 6; end++)
+                if (key == 0 || replies[start][end]->code != SOLO_WAITS)
+                    replies[start][end] = solo_ask(solo_watch(bounds[start], bounds[end], last));
+        uint64_t sleepers = solo_replica(SOLO_LEFT)->watches->sleepers_total;
+        solo_write(solo_lock(solo_text('0', key + 1)));
+        solo_write(solo_release(solo_text('0', key + 1), 0));
+        last = put_letters(bounds[key], "1");
+        cr_assert_eq(solo_replica(SOLO_LEFT)->watches->sleepers_total, sleepers, "woken in vain");
+        for (size_t start = 0; start < 6; start++)
+            for (size_t end = start + 1; end < 6; end++)
+                SOLO_EXPECT(replies[start][end],
+                            start <= key && key < end ? RANGE_REPLY_OK : SOLO_WAITS);
+    }
+}
+
 Test(range_watching, a_watch_that_waits_already_is_told_of_a_lock_as_soon) {
     solo_start();
     const struct range_reply *reply = watch_after(put_letters("a", "1"), 0);
@@ -294,14 +343,11 @@ Test(range_watching, a_watch_that_waits_already_is_told_of_a_lock_as_soon) {
 
 /* -1: they are not known. */
 static int count_effects(uint64_t after, uint32_t most) {
-    struct range_effect *effects;
-    uint32_t count;
-    if (!range_effects_since(solo_replica(SOLO_LEFT), after, SLICE_EMPTY, SLICE_EMPTY, most,
-                             &solo.arena, &effects, &count))
-        return -1;
-    for (uint32_t i = 0; i < count; i++)
-        cr_assert_eq(effects[i].commit_ts, after + 1 + i);
-    return (int)count;
+    struct range_effects_search search = {.after = after, .until = UINT64_MAX, .most = most};
+    if (!range_effects_find(solo_replica(SOLO_LEFT), &solo.arena, &search)) return -1;
+    for (uint32_t i = 0; i < search.count; i++)
+        cr_assert_eq(search.found[i].commit_ts, after + 1 + i);
+    return (int)search.count;
 }
 
 Test(range_watching, the_ring_of_effects_knows_the_newest_and_admits_what_it_has_forgotten) {

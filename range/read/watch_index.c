@@ -1,0 +1,105 @@
+/* The watches of a range that are asleep, by their keys: an interval tree (Cormen et al.,
+ * Introduction to Algorithms, 14.3).
+ *
+ * A watch falls asleep when it has seen everything up to the closed timestamp of its keys. It wakes
+ * when one of those keys gets a version, or gains or loses a lock for writing. Waking takes it out
+ * of the tree, so a round visits it once however many of its keys change, and a command visits no
+ * watch of other keys.
+ *
+ * Invariant: the keys of a sleeper that is not behind a lock have no lock for writing, and no
+ * version above pending->seen. So `seen` is brought up to date when it wakes, and not before. */
+#include "range/read/internal.h"
+
+#include "base/memory.h"
+#include "range/requests/requests.h"
+
+struct range_sleeper {
+    struct tree_node node; /* in replica->watches->index, by start, then by number */
+    struct range_pending *pending;
+    uint64_t number;         /* of its replica's sleepers so far */
+    struct slice start, end; /* in `bytes`; empty end: no end */
+    struct slice reach;      /* the greatest end in its subtree */
+    bool behind_lock;        /* a lock holds the closed timestamp of its keys back */
+    uint8_t bytes[];
+};
+
+static struct range_sleeper *sleeper_of(const struct tree_node *node) {
+    return CONTAINER_OF(node, struct range_sleeper, node);
+}
+
+static int compare(const struct tree_node *a, const struct tree_node *b) {
+    const struct range_sleeper *left = sleeper_of(a), *right = sleeper_of(b);
+    int order = slice_compare(left->start, right->start);
+    return order != 0 ? order : (left->number > right->number) - (left->number < right->number);
+}
+
+static bool ends_after(struct slice end, struct slice key) {
+    return end.len == 0 || slice_compare(end, key) > 0;
+}
+
+static void extend_reach(struct range_sleeper *sleeper, const struct tree_node *child) {
+    if (child && sleeper->reach.len > 0 && ends_after(sleeper_of(child)->reach, sleeper->reach))
+        sleeper->reach = sleeper_of(child)->reach;
+}
+
+static void summarize(struct tree_node *node) {
+    struct range_sleeper *sleeper = sleeper_of(node);
+    sleeper->reach = sleeper->end;
+    extend_reach(sleeper, node->left);
+    extend_reach(sleeper, node->right);
+}
+
+/* If anything in the left subtree ends after the key, then either it begins at or before the key,
+ * or nothing further to the right does. */
+static struct range_sleeper *find_covering(const struct tree *index, struct slice key) {
+    const struct tree_node *node = index->root;
+    while (node && ends_after(sleeper_of(node)->reach, key)) {
+        struct range_sleeper *sleeper = sleeper_of(node);
+        bool begun = slice_compare(sleeper->start, key) <= 0;
+        if (begun && ends_after(sleeper->end, key)) return sleeper;
+        bool left = !begun || (node->left && ends_after(sleeper_of(node->left)->reach, key));
+        node = left ? node->left : node->right;
+    }
+    return NULL;
+}
+
+void range_watch_index_init(struct range_replica_watches *watches) {
+    watches->index = (struct tree){.compare = compare, .summarize = summarize};
+    list_init(&watches->asleep);
+}
+
+void range_watch_sleep(struct range_pending *pending, const struct range_request *request,
+                       bool behind_lock) {
+    struct range_replica_watches *watches = pending->replica->watches;
+    struct slice start = request->start, end = request->end;
+    struct range_sleeper *sleeper = memory_alloc(sizeof(*sleeper) + start.len + end.len);
+    *sleeper = (struct range_sleeper){.pending = pending,
+                                      .number = watches->sleepers_total++,
+                                      .start = slice_make(sleeper->bytes, start.len),
+                                      .end = slice_make(sleeper->bytes + start.len, end.len),
+                                      .behind_lock = behind_lock};
+    if (start.len > 0) memcpy(sleeper->bytes, start.data, start.len);
+    if (end.len > 0) memcpy(sleeper->bytes + start.len, end.data, end.len);
+    tree_insert(&watches->index, &sleeper->node);
+    pending->sleeper = sleeper;
+    list_remove(&pending->link);
+    list_push_back(&watches->asleep, &pending->link);
+}
+
+void range_watch_wake(struct range_pending *pending, uint64_t unchanged_ts) {
+    struct range_replica_watches *watches = pending->replica->watches;
+    struct range_sleeper *sleeper = pending->sleeper;
+    if (!sleeper->behind_lock && pending->seen < unchanged_ts) pending->seen = unchanged_ts;
+    tree_remove(&watches->index, &sleeper->node);
+    memory_free(sleeper);
+    pending->sleeper = NULL;
+    list_remove(&pending->link);
+    list_push_back(&watches->due, &pending->link);
+}
+
+/* On keys without locks, the command at hand writes and locks at its own timestamp. */
+void range_watch_wake_key(struct range_replica *replica, struct slice key) {
+    const struct range_sleeper *sleeper;
+    while ((sleeper = find_covering(&replica->watches->index, key)) != NULL)
+        range_watch_wake(sleeper->pending, replica->apply.state.last_commit_ts - 1);
+}
