@@ -19,6 +19,7 @@ struct storage_batch {
 struct storage_snapshot {
     const struct storage_engine *engine; /* for asserting that it is used with its own engine */
     bool uncached;                       /* storage_snapshot_new_uncached */
+    bool cache_only;                     /* storage_ops.snapshot_cache_only */
 };
 
 struct storage_iterator {
@@ -56,6 +57,9 @@ struct storage_ops {
                                storage_pair_fn *pair, void *ctx);
 
     struct storage_snapshot *(*snapshot_new)(struct storage_engine *engine);
+    /* Stands for the latest state, and holds nothing back. Its reads are as storage_cache_only_new
+     * says (storage/view.h). */
+    struct storage_snapshot *(*snapshot_cache_only)(struct storage_engine *engine);
     void (*snapshot_free)(struct storage_engine *engine, struct storage_snapshot *snapshot);
     void (*empty_cache)(struct storage_engine *engine); /* NULL: it has none */
 

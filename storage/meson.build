@@ -1,8 +1,10 @@
 # Two libraries: the interface, which the simulator links, and RocksDB behind it, which only
 # programs that keep data on disk link.
 storage_sources = files(
+  'cache_only.c',
   'disk_space.c',
   'engine.c',
+  'fetched.c',
   'forget.c',
   'metrics.c',
   'mvcc.c',

@@ -290,6 +290,7 @@ const struct storage_ops storage_rocksdb_ops = {
     .get = storage_rocksdb_get,
     .get_version = storage_rocksdb_get_version,
     .snapshot_new = storage_rocksdb_snapshot_new,
+    .snapshot_cache_only = storage_rocksdb_snapshot_cache_only,
     .snapshot_free = storage_rocksdb_snapshot_free,
     .empty_cache = storage_rocksdb_empty_cache,
     .iterator_new = storage_rocksdb_iterator_new,

@@ -278,6 +278,7 @@ enum status storage_rocksdb_get_version(struct storage_engine *engine,
                                         struct slice version_key, storage_pair_fn *pair,
                                         void *ctx) MUST_CHECK;
 struct storage_snapshot *storage_rocksdb_snapshot_new(struct storage_engine *engine);
+struct storage_snapshot *storage_rocksdb_snapshot_cache_only(struct storage_engine *engine);
 void storage_rocksdb_snapshot_free(struct storage_engine *engine,
                                    struct storage_snapshot *snapshot);
 void storage_rocksdb_empty_cache(struct storage_engine *engine);

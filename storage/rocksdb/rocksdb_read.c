@@ -7,9 +7,13 @@
 #include "storage/mvcc.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
+/* RocksDB's kBlockCacheTier, and how the text of a read begins that it ends. */
+#define READ_TIER_CACHE_ONLY 1
+#define INCOMPLETE_TEXT "Result incomplete"
+
 struct storage_rocksdb_snapshot {
     struct storage_snapshot base;
-    const rocksdb_snapshot_t *native;
+    const rocksdb_snapshot_t *native; /* NULL: cache_only */
     /* Made once for all reads of this snapshot; only read afterwards, so any thread may use them.
      */
     rocksdb_readoptions_t *read, *version;
@@ -24,6 +28,8 @@ struct storage_rocksdb_iterator {
     /* Where it stands. A scan asks for that many times per row. */
     bool valid;
     struct slice key;
+    bool cache_only;
+    enum status failure; /* cache_only: the first one, which a seek must not clear */
 };
 
 static struct storage_rocksdb_snapshot *snapshot_of(const struct storage_snapshot *snapshot) {
@@ -34,28 +40,39 @@ static struct storage_rocksdb_iterator *iterator_of(const struct storage_iterato
     return CONTAINER_OF(iterator, struct storage_rocksdb_iterator, base);
 }
 
+/* A block that is not cached is no failure of the engine. */
+static enum status take_read_error(struct storage_rocksdb *engine, bool cache_only, char *text) {
+    if (!cache_only || !text || strncmp(text, INCOMPLETE_TEXT, strlen(INCOMPLETE_TEXT)) != 0)
+        return storage_rocksdb_take_error(engine, text);
+    rocksdb_free(text);
+    return STATUS_BUSY;
+}
+
 enum status storage_rocksdb_get(struct storage_engine *base,
                                 const struct storage_snapshot *snapshot, enum storage_family family,
                                 struct slice key, struct buf *ret_value) {
     struct storage_rocksdb *engine = storage_rocksdb_of(base);
+    bool cache_only = snapshot && snapshot->cache_only;
     char *error = NULL;
     rocksdb_pinnableslice_t *pinned = rocksdb_get_pinned_cf(
         engine->db, snapshot ? snapshot_of(snapshot)->read : engine->read_latest,
         engine->families[family], (const char *)key.data, key.len, &error);
-    if (error) return storage_rocksdb_take_error(engine, error);
+    if (error) return take_read_error(engine, cache_only, error);
     if (!pinned) return STATUS_NOT_FOUND;
     size_t len = 0;
     const char *value = rocksdb_pinnableslice_value(pinned, &len);
-    buf_assign(ret_value, slice_make(value, len));
+    /* RocksDB "finds" an empty value in a table that it may not open (TableCache::Get). */
+    bool known = len > 0 || !cache_only;
+    if (known) buf_assign(ret_value, slice_make(value, len));
     rocksdb_pinnableslice_destroy(pinned);
-    return STATUS_OK;
+    return known ? STATUS_OK : STATUS_BUSY;
 }
 
-static enum status iterator_error(struct storage_rocksdb *engine,
+static enum status iterator_error(struct storage_rocksdb *engine, bool cache_only,
                                   const rocksdb_iterator_t *iterator) {
     char *error = NULL;
     rocksdb_iter_get_error(iterator, &error);
-    return storage_rocksdb_take_error(engine, error);
+    return take_read_error(engine, cache_only, error);
 }
 
 enum status storage_rocksdb_get_version(struct storage_engine *base,
@@ -80,22 +97,34 @@ enum status storage_rocksdb_get_version(struct storage_engine *base,
             status = STATUS_OK;
         }
     } else {
-        enum status error = iterator_error(engine, iterator);
+        enum status error = iterator_error(engine, snapshot && snapshot->cache_only, iterator);
         if (error != STATUS_OK) status = error;
     }
     rocksdb_iter_destroy(iterator);
     return status;
 }
 
-struct storage_snapshot *storage_rocksdb_snapshot_new(struct storage_engine *base) {
-    struct storage_rocksdb *engine = storage_rocksdb_of(base);
+static struct storage_rocksdb_snapshot *snapshot_new(const rocksdb_snapshot_t *native) {
     struct storage_rocksdb_snapshot *snapshot = MEMORY_NEW(struct storage_rocksdb_snapshot);
-    snapshot->native = rocksdb_create_snapshot(engine->db);
+    snapshot->native = native;
     snapshot->read = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_snapshot(snapshot->read, snapshot->native);
     snapshot->version = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_snapshot(snapshot->version, snapshot->native);
     rocksdb_readoptions_set_prefix_same_as_start(snapshot->version, 1);
+    return snapshot;
+}
+
+struct storage_snapshot *storage_rocksdb_snapshot_new(struct storage_engine *base) {
+    struct storage_rocksdb_snapshot *snapshot =
+        snapshot_new(rocksdb_create_snapshot(storage_rocksdb_of(base)->db));
+    rocksdb_readoptions_set_snapshot(snapshot->read, snapshot->native);
+    rocksdb_readoptions_set_snapshot(snapshot->version, snapshot->native);
+    return &snapshot->base;
+}
+
+struct storage_snapshot *storage_rocksdb_snapshot_cache_only(struct storage_engine *base) {
+    struct storage_rocksdb_snapshot *snapshot = snapshot_new(NULL);
+    rocksdb_readoptions_set_read_tier(snapshot->read, READ_TIER_CACHE_ONLY);
+    rocksdb_readoptions_set_read_tier(snapshot->version, READ_TIER_CACHE_ONLY);
     return &snapshot->base;
 }
 
@@ -104,7 +133,7 @@ void storage_rocksdb_snapshot_free(struct storage_engine *base, struct storage_s
     struct storage_rocksdb_snapshot *mine = snapshot_of(snapshot);
     rocksdb_readoptions_destroy(mine->version);
     rocksdb_readoptions_destroy(mine->read);
-    rocksdb_release_snapshot(engine->db, mine->native);
+    if (mine->native) rocksdb_release_snapshot(engine->db, mine->native);
     memory_free(mine);
 }
 
@@ -140,7 +169,10 @@ struct storage_iterator *storage_rocksdb_iterator_new(struct storage_engine *bas
     if (upper.len > 0)
         rocksdb_readoptions_set_iterate_upper_bound(
             iterator->options, (const char *)iterator->upper.data, iterator->upper.len);
-    if (snapshot)
+    iterator->cache_only = snapshot && snapshot->cache_only;
+    if (iterator->cache_only)
+        rocksdb_readoptions_set_read_tier(iterator->options, READ_TIER_CACHE_ONLY);
+    else if (snapshot)
         rocksdb_readoptions_set_snapshot(iterator->options, snapshot_of(snapshot)->native);
     if (snapshot && snapshot->uncached) rocksdb_readoptions_set_fill_cache(iterator->options, 0);
     iterator->native =
@@ -158,7 +190,9 @@ void storage_rocksdb_iterator_free(struct storage_iterator *base) {
 }
 
 static void note_position(struct storage_rocksdb_iterator *iterator) {
-    iterator->valid = rocksdb_iter_valid(iterator->native);
+    iterator->valid = iterator->failure == STATUS_OK && rocksdb_iter_valid(iterator->native);
+    if (!iterator->valid && iterator->cache_only && iterator->failure == STATUS_OK)
+        iterator->failure = iterator_error(iterator->engine, true, iterator->native);
     if (iterator->valid)
         iterator->key.data =
             (const uint8_t *)rocksdb_iter_key(iterator->native, &iterator->key.len);
@@ -210,7 +244,7 @@ struct slice storage_rocksdb_iterator_value(const struct storage_iterator *itera
 
 enum status storage_rocksdb_iterator_status(const struct storage_iterator *iterator) {
     const struct storage_rocksdb_iterator *mine = iterator_of(iterator);
-    return iterator_error(mine->engine, mine->native);
+    return mine->cache_only ? mine->failure : iterator_error(mine->engine, false, mine->native);
 }
 
 /* ---- sizes ---- */

@@ -44,6 +44,26 @@ static void memory_close(struct storage_engine *base) {
     memory_free(engine);
 }
 
+/* ---- the cache ---- */
+
+void memory_engine_set_cache(struct storage_engine *base, uint32_t cold_per_mille, uint32_t slots) {
+    struct memory_engine *engine = checked(base);
+    ASSERT_CMP(slots, <=, MEMORY_ENGINE_CACHE_SLOTS_MAX);
+    memory_lock(engine);
+    engine->cache.cold_per_mille = cold_per_mille;
+    engine->cache.slots = slots;
+    memset(engine->cache.rows, 0, sizeof(engine->cache.rows));
+    memory_unlock(engine);
+}
+
+uint64_t memory_engine_disk_reads(struct storage_engine *base, enum storage_family family) {
+    struct memory_engine *engine = checked(base);
+    memory_lock(engine);
+    uint64_t reads = engine->cache.disk_reads[family];
+    memory_unlock(engine);
+    return reads;
+}
+
 /* ---- faults ---- */
 
 void memory_engine_fail(struct storage_engine *base, unsigned operations, uint64_t countdown,
@@ -204,6 +224,7 @@ static const struct storage_ops memory_engine_ops = {
     .get = memory_get,
     .get_version = memory_get_version,
     .snapshot_new = memory_snapshot_new,
+    .snapshot_cache_only = memory_snapshot_cache_only,
     .snapshot_free = memory_snapshot_free,
     .iterator_new = memory_iterator_new,
     .iterator_free = memory_iterator_free,

@@ -15,6 +15,15 @@ void memory_engine_seed(struct storage_engine *engine, uint64_t seed);
 void memory_engine_crash(struct storage_engine *engine, size_t keep_writes);
 size_t memory_engine_unsynced_writes(const struct storage_engine *engine);
 
+/* ---- a block cache that misses ---- */
+#define MEMORY_ENGINE_CACHE_SLOTS_MAX 256u
+/* So many of a thousand rows are on disk alone; which ones changes with the writes. A cache of
+ * `slots` rows keeps those that were read from there. At first no row is on disk alone. */
+void memory_engine_set_cache(struct storage_engine *engine, uint32_t cold_per_mille,
+                             uint32_t slots);
+/* How many reads of the family have waited for the disk so far. */
+uint64_t memory_engine_disk_reads(struct storage_engine *engine, enum storage_family family);
+
 /* ---- faults ---- */
 enum memory_engine_operation {
     MEMORY_ENGINE_READ = 1,

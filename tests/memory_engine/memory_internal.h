@@ -30,6 +30,13 @@ struct memory_forgetting {
     struct buf from[STORAGE_FAMILY_COUNT]; /* where the next look begins */
 };
 
+/* memory_engine_set_cache */
+struct memory_cache {
+    uint32_t cold_per_mille, slots;
+    uint64_t rows[MEMORY_ENGINE_CACHE_SLOTS_MAX]; /* their hashes */
+    uint64_t disk_reads[STORAGE_FAMILY_COUNT];
+};
+
 struct memory_engine {
     struct storage_engine base;
     pthread_mutex_t mutex;
@@ -40,6 +47,7 @@ struct memory_engine {
     size_t stale_after_prune; /* versions that the last prune had to leave */
     size_t open_ingests;      /* for the assert at crash and close */
     struct memory_forgetting forgetting;
+    struct memory_cache cache;
     unsigned faulty;           /* enum memory_engine_operation: what the fault is about */
     enum status fault;         /* what operations fail with; OK: no fault is set */
     uint64_t fault_countdown;  /* operations that still succeed */
@@ -108,6 +116,7 @@ enum status memory_write(struct storage_engine *base, struct storage_batch *batc
 
 /* memory_read.c */
 struct storage_snapshot *memory_snapshot_new(struct storage_engine *base);
+struct storage_snapshot *memory_snapshot_cache_only(struct storage_engine *base);
 void memory_snapshot_free(struct storage_engine *base, struct storage_snapshot *snapshot);
 enum status memory_begin_read(struct memory_engine *engine);
 enum status memory_get_at(struct memory_engine *engine, uint64_t sequence,

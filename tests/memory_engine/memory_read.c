@@ -1,12 +1,39 @@
 /* Reads and iterators. */
+#include "base/codec.h"
 #include "base/memory.h"
 #include "storage/mvcc.h"
 #include "tests/memory_engine/memory_internal.h"
 
+/* Other rows are on disk alone after so many writes. */
+#define COLD_WRITES 32u
+
+static bool is_cache_only(const struct storage_snapshot *snapshot) {
+    return snapshot && snapshot->cache_only;
+}
+
+static uint64_t memory_read_sequence(const struct memory_engine *engine,
+                                     const struct storage_snapshot *snapshot) {
+    if (!snapshot || snapshot->cache_only) return engine->sequence;
+    return CONTAINER_OF(snapshot, struct memory_snapshot, base)->pin.sequence;
+}
+
+/* Brings a row into the cache, if it is on disk alone. BUSY: this reader may not. */
+static enum status load_row(struct memory_engine *engine, bool cache_only,
+                            enum storage_family family, struct slice key) {
+    struct memory_cache *cache = &engine->cache;
+    if (cache->cold_per_mille == 0) return STATUS_OK;
+    uint64_t row = checksum64_seeded(key, engine->sequence / COLD_WRITES);
+    uint64_t *slot = cache->slots > 0 ? &cache->rows[(row >> 32) % cache->slots] : NULL;
+    if (row % 1000 >= cache->cold_per_mille || (slot && *slot == row)) return STATUS_OK;
+    if (cache_only) return STATUS_BUSY;
+    if (slot) *slot = row;
+    cache->disk_reads[family]++;
+    return STATUS_OK;
+}
+
 static void memory_pin_add(struct memory_engine *engine, struct memory_pin *pin,
                            const struct storage_snapshot *snapshot) {
-    pin->sequence = snapshot ? CONTAINER_OF(snapshot, struct memory_snapshot, base)->pin.sequence
-                             : engine->sequence;
+    pin->sequence = memory_read_sequence(engine, snapshot);
     /* A new pin is nearly always the youngest; only iterators on a snapshot go further back. */
     struct list_node *before = engine->pins.prev;
     while (before != &engine->pins &&
@@ -15,18 +42,18 @@ static void memory_pin_add(struct memory_engine *engine, struct memory_pin *pin,
     list_insert_before(before->next, &pin->link);
 }
 
-static uint64_t memory_read_sequence(const struct memory_engine *engine,
-                                     const struct storage_snapshot *snapshot) {
-    if (!snapshot) return engine->sequence;
-    return CONTAINER_OF(snapshot, struct memory_snapshot, base)->pin.sequence;
-}
-
 struct storage_snapshot *memory_snapshot_new(struct storage_engine *base) {
     struct memory_engine *engine = memory_engine_of(base);
     struct memory_snapshot *snapshot = MEMORY_NEW(struct memory_snapshot);
     memory_lock(engine);
     memory_pin_add(engine, &snapshot->pin, NULL);
     memory_unlock(engine);
+    return &snapshot->base;
+}
+
+struct storage_snapshot *memory_snapshot_cache_only(struct storage_engine *base) {
+    struct memory_snapshot *snapshot = MEMORY_NEW(struct memory_snapshot);
+    list_init(&snapshot->pin.link);
     return &snapshot->base;
 }
 
@@ -58,6 +85,7 @@ enum status memory_get(struct storage_engine *base, const struct storage_snapsho
     struct memory_engine *engine = memory_engine_of(base);
     memory_lock(engine);
     enum status status = memory_begin_read(engine);
+    if (status == STATUS_OK) status = load_row(engine, is_cache_only(snapshot), family, key);
     if (status == STATUS_OK)
         status =
             memory_get_at(engine, memory_read_sequence(engine, snapshot), family, key, ret_value);
@@ -72,6 +100,8 @@ enum status memory_get_version(struct storage_engine *base, const struct storage
     struct slice prefix = slice_make(version_key.data, version_key.len - MVCC_VERSION_BYTES);
     memory_lock(engine);
     enum status status = memory_begin_read(engine);
+    if (status == STATUS_OK)
+        status = load_row(engine, is_cache_only(snapshot), STORAGE_DATA, prefix);
     if (status == STATUS_OK) {
         uint64_t sequence = memory_read_sequence(engine, snapshot);
         const struct memory_node *node =
@@ -102,6 +132,7 @@ struct memory_iterator {
     const struct memory_node *node; /* NULL: not valid */
     const struct memory_version *version;
     enum status status;
+    bool cache_only;
 };
 
 static struct memory_iterator *memory_iterator_of(const struct storage_iterator *iterator) {
@@ -116,6 +147,7 @@ struct storage_iterator *memory_iterator_new(struct storage_engine *base,
     iterator->base.ops = base->ops;
     iterator->engine = memory_engine_of(base);
     iterator->family = family;
+    iterator->cache_only = is_cache_only(snapshot);
     iterator->lower = buf_from_slice(lower);
     iterator->upper = buf_from_slice(upper);
     memory_lock(iterator->engine);
@@ -141,8 +173,19 @@ static bool begin_move(struct memory_iterator *iterator) {
     memory_lock(iterator->engine);
     iterator->node = NULL;
     iterator->version = NULL;
-    iterator->status = memory_begin_read(iterator->engine);
+    if (!iterator->cache_only || iterator->status == STATUS_OK)
+        iterator->status = memory_begin_read(iterator->engine);
     return iterator->status == STATUS_OK;
+}
+
+/* Finding the end may take the disk, too. */
+static void end_move(struct memory_iterator *iterator) {
+    struct slice key =
+        iterator->node ? memory_node_key(iterator->node) : slice_from_buf(&iterator->upper);
+    if (iterator->status == STATUS_OK)
+        iterator->status = load_row(iterator->engine, iterator->cache_only, iterator->family, key);
+    if (iterator->status != STATUS_OK) iterator->node = NULL;
+    memory_unlock(iterator->engine);
 }
 
 static void settle_forward(struct memory_iterator *iterator, const struct memory_node *node) {
@@ -177,7 +220,7 @@ void memory_iterator_seek(struct storage_iterator *base, struct slice key) {
     if (begin_move(iterator))
         settle_forward(iterator,
                        memory_table_first_from(&iterator->engine->tables[iterator->family], key));
-    memory_unlock(iterator->engine);
+    end_move(iterator);
 }
 
 void memory_iterator_seek_first(struct storage_iterator *base) {
@@ -191,7 +234,7 @@ void memory_iterator_seek_last(struct storage_iterator *base) {
     if (begin_move(iterator))
         settle_backward(iterator, upper.len > 0 ? memory_table_last_before(table, upper)
                                                 : memory_table_last(table));
-    memory_unlock(iterator->engine);
+    end_move(iterator);
 }
 
 void memory_iterator_seek_for_prev(struct storage_iterator *base, struct slice key) {
@@ -208,14 +251,14 @@ void memory_iterator_seek_for_prev(struct storage_iterator *base, struct slice k
             node = memory_table_last_before(table, key);
         settle_backward(iterator, node);
     }
-    memory_unlock(iterator->engine);
+    end_move(iterator);
 }
 
 void memory_iterator_next(struct storage_iterator *base) {
     struct memory_iterator *iterator = memory_iterator_of(base);
     const struct memory_node *node = iterator->node;
     if (begin_move(iterator)) settle_forward(iterator, memory_table_next(node));
-    memory_unlock(iterator->engine);
+    end_move(iterator);
 }
 
 void memory_iterator_prev(struct storage_iterator *base) {
@@ -223,7 +266,7 @@ void memory_iterator_prev(struct storage_iterator *base) {
     const struct memory_table *table = &iterator->engine->tables[iterator->family];
     const struct memory_node *node = iterator->node;
     if (begin_move(iterator)) settle_backward(iterator, memory_table_previous(table, node));
-    memory_unlock(iterator->engine);
+    end_move(iterator);
 }
 
 bool memory_iterator_valid(const struct storage_iterator *iterator) {
