@@ -81,6 +81,7 @@ cmd_sources = files(
   'rows/row_reader.c',
   'rows/whole_file.c',
   'server/advertise.c',
+  'server/client_loops.c',
   'server/cluster_age.c',
   'server/cluster_metrics.c',
   'server/cold_upgrade.c',

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/containers/list.h"
 #include "base/memory.h"
+#include "base/telemetry/process.h"
 
 /* Ends the waiting thread; never sent from outside. */
 #define SIGNAL_END SIGUSR1
@@ -64,6 +65,7 @@ static void run_on_loop(struct rpc_task *task) {
 
 static void *wait_for_signals(void *ctx) {
     struct signals *signals = ctx;
+    process_name_thread("signals");
     sigset_t set = watched_set();
     for (;;) {
         int number = 0;

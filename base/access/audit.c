@@ -12,6 +12,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/mutex.h"
+#include "base/telemetry/process.h"
 #include "base/telemetry/rotating_file.h"
 
 #define INTERVAL_NS 100000000
@@ -155,6 +156,7 @@ static void write_batch_take(struct batch *batch) {
 }
 
 static void *run_writer(void *ctx) {
+    process_name_thread("audit");
     for (;;) {
         mutex_lock(&audit.mutex);
         while (audit.open && audit.batch.lines[CLASS_OTHER].len == 0)

@@ -6,6 +6,7 @@
 #include "base/containers/mailbox.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/telemetry/process.h"
 #include "base/telemetry/rotating_file.h"
 
 #define IDLE_US 60000000u /* any: a push and the close wake the writer */
@@ -62,6 +63,7 @@ static void write_queued(struct trace_file *file) {
 
 static void *run_writer(void *ctx) {
     struct trace_file *file = ctx;
+    process_name_thread("traces");
     for (bool last = false; !last;) {
         mailbox_wait(file->queue, IDLE_US);
         last = mailbox_closed(file->queue);

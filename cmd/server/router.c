@@ -2,6 +2,7 @@
  * and one that is killed is replaced by starting another. */
 
 #include "base/prng.h"
+#include "cmd/server/client_loops.h"
 #include "cmd/server/daemon.h"
 #include "cmd/server/roster_file.h"
 #include "range/router/metrics.h"
@@ -14,7 +15,7 @@ struct router_options {
     struct daemon_options daemon;
     char *placement, *state_dir;
     uint64_t default_timeout_ms, attempt_timeout_ms, backoff_min_ms, backoff_max_ms;
-    uint64_t slow_ms, outstanding_max, outstanding_bytes_max;
+    uint64_t slow_ms, outstanding_max, outstanding_bytes_max, loop_threads;
 };
 
 #define ROUTER_U64(...) DAEMON_U64(struct router_options, __VA_ARGS__)
@@ -30,6 +31,7 @@ static const struct config_option router_option_table[] = {
                 "missing; if empty, nothing is kept"),
     ROUTER_KIND("ready-file", CONFIG_PATH, daemon.ready_file, "",
                 "file to write the bound address to, once this router listens"),
+    CLIENT_LOOPS_OPTION(struct router_options, "one for every two processors"),
     ROUTER_U64("default-timeout-ms", default_timeout_ms, "5000", "ms", 1, 600000,
                "deadline for requests that do not set one"),
     ROUTER_U64("attempt-timeout-ms", attempt_timeout_ms, "500", "ms", 1, 600000,
@@ -41,10 +43,12 @@ static const struct config_option router_option_table[] = {
     ROUTER_U64("slow-ms", slow_ms, "1000", "ms", 0, 600000,
                "log requests slower than this, with the time of each stage; 0: none"),
     ROUTER_U64("outstanding-max", outstanding_max, "65536", "requests", 1, 10000000,
-               "most requests in progress; further ones are refused as busy"),
+               "most requests in progress, in equal parts for the loop threads; further ones are "
+               "refused as busy"),
     ROUTER_U64("outstanding-bytes-max", outstanding_bytes_max, "268435456", "bytes", 16777216,
                UINT64_C(1) << 40,
-               "most bytes of requests in progress; further ones are refused as busy"),
+               "most bytes of requests in progress, in equal parts for the loop threads; further "
+               "ones are refused as busy"),
     DAEMON_OPTIONS(struct router_options),
     DAEMON_TRACE_OPTIONS(struct router_options),
     SECURITY_SERVER_OPTIONS(struct router_options),
@@ -67,6 +71,7 @@ struct router_process {
     struct router_options options;
     struct router_runtime *runtime;
     struct kv_service *service;
+    struct client_loops loops;
     struct policy_feed *policy;
     struct roster_file roster;
 };
@@ -80,6 +85,7 @@ static void mapped(void *ctx, bool born) {
 static void unmapped(void *ctx, struct slice why) {
     struct router_process *process = ctx;
     kv_service_refuse_streams(process->service, why);
+    client_loops_refuse_streams(&process->loops, why);
 }
 
 static enum status keep_members(struct router_process *process, struct buf *error) {
@@ -119,6 +125,8 @@ static enum status open_router(void *ctx, struct buf *error) {
         .unmapped = unmapped,
         .ctx = process,
     };
+    uint32_t threads = client_loops_threads(options->loop_threads, BUDGET_ROUTER);
+    client_loops_divide(&config.router, threads);
     enum status status =
         router_runtime_new(process->daemon.loop, &config, error, &process->runtime);
     if (status == STATUS_OK)
@@ -128,6 +136,9 @@ static enum status open_router(void *ctx, struct buf *error) {
     if (status != STATUS_OK) return status;
     process->service = kv_service_new(process->daemon.loop, process->daemon.server,
                                       router_runtime_router(process->runtime));
+    client_loops_start(&process->loops, threads, process->daemon.loop, process->daemon.server,
+                       &config);
+    client_loops_recall(&process->loops, slice_from_buf(&process->roster.line));
     return daemon_listen(&process->daemon, error);
 }
 
@@ -152,6 +163,7 @@ static void release(void *ctx) {
     router_runtime_free(process->runtime);
     roster_file_done(&process->roster);
     if (process->service) kv_service_free(process->service);
+    client_loops_done(&process->loops);
 }
 
 static const struct daemon_role role = {

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/telemetry/process.h"
 #include "rpc/http/connections.h"
 #include "rpc/http/limits.h"
 #include "rpc/http/listener.h"
@@ -191,6 +192,7 @@ static void dismiss_waiting(struct http_thread *thread) {
 
 static void *run(void *ctx) {
     struct http_thread *thread = ctx;
+    process_name_thread("http");
     while (!thread->stopping) {
         wait_for_work(thread);
         accept_some(thread);

@@ -33,6 +33,9 @@ enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtim
  * its orphan locks are resolved, and the records that dead routers left in its engine ended. */
 void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
                               struct range_store *store, struct storage_engine *engine);
+/* The same without those chores, for all but one of a node's routers. */
+void router_runtime_use_store(struct router_runtime *runtime, uint64_t node_id,
+                              struct range_store *store);
 /* Before range_store_free. NULL is fine, and a runtime without a store. */
 void router_runtime_unset_store(struct router_runtime *runtime);
 /* Every outstanding request is answered first (see router_free). NULL is fine. */

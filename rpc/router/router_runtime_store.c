@@ -14,12 +14,17 @@ static void sweep_orphans(struct rpc_timer *timer) {
     rpc_timer_start(runtime->loop, timer, now_us + RANGE_ORPHAN_SWEEP_US);
 }
 
-void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
-                              struct range_store *store, struct storage_engine *engine) {
+void router_runtime_use_store(struct router_runtime *runtime, uint64_t node_id,
+                              struct range_store *store) {
     rpc_node_client_set_store(runtime->nodes, node_id, store);
     router_set_near_node(runtime->router, node_id);
     router_runtime_ask_first_map(runtime);
     runtime->store = store;
+}
+
+void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
+                              struct range_store *store, struct storage_engine *engine) {
+    router_runtime_use_store(runtime, node_id, store);
     runtime->record_gc = router_record_gc_new(runtime->router, engine, TXN_REQUEST_WINDOW_MS);
     runtime->sweep_timer.fire = sweep_orphans;
     sweep_orphans(&runtime->sweep_timer);

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/containers/mailbox.h"
 #include "base/memory.h"
+#include "base/telemetry/process.h"
 #include "flotilla/v1/auth.pb-c.h"
 #include "rpc/security/login/login_service.h"
 #include "rpc/security/login/password.h"
@@ -58,6 +59,7 @@ static void check(struct job *job) {
 }
 
 static void *run(void *jobs) {
+    process_name_thread("passwords");
     while (!mailbox_closed(jobs)) {
         mailbox_wait(jobs, WAIT_US);
         for (struct mailbox_item *item = mailbox_drain_all(jobs), *next; item; item = next) {

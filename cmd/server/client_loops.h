@@ -1,0 +1,49 @@
+/* The loops on which a node or a router serves clients besides its first (--loop-threads).
+ *
+ * Each has a thread, a branch of the server, the service flotilla.v1.KeyValue, and a router with
+ * its own range map and connections. To the cluster it is one more router, so no request's state is
+ * shared between threads. All other services stay on the first loop.
+ *
+ * Threads: the first loop's. Each function waits until all loops have done what it says. */
+#ifndef FLOTILLA_CMD_CLIENT_LOOPS_H
+#define FLOTILLA_CMD_CLIENT_LOOPS_H
+
+#include "base/resources/budget.h"
+#include "rpc/grpc/server/server.h"
+#include "rpc/router/router_runtime.h"
+
+/* Entry of an option table whose struct has `uint64_t loop_threads`. */
+#define CLIENT_LOOPS_OPTION(type, rule)                                                           \
+    {                                                                                             \
+        "loop-threads", CONFIG_U64, offsetof(type, loop_threads), "0", "threads", 0, 64,          \
+            "number of threads that serve clients, each with a part of the connections; 0: " rule \
+    }
+
+/* Zeroed, it has no loops, and every function but client_loops_start does nothing. */
+struct client_loops {
+    struct client_loop *items;
+    uint32_t count;
+};
+
+/* How many loops the process has in all, with this value of the option. */
+uint32_t client_loops_threads(uint64_t option, enum budget_role role);
+/* Turns the process's bounds on requests in progress into those of one of `threads` routers. */
+void client_loops_divide(struct router_config *config, uint32_t threads);
+
+/* Starts `threads` - 1 loops. `loop`, `server` and `config` are those with which the first loop's
+ * router and service have been made; the server has not started yet. */
+void client_loops_start(struct client_loops *loops, uint32_t threads, struct rpc_loop *loop,
+                        struct rpc_server *server, const struct router_runtime_config *config);
+/* After rpc_server_free and range_store_free, and before the first loop is freed. */
+void client_loops_done(struct client_loops *loops);
+
+/* As placement_client_recall, with a line that the first loop's client has been given. */
+void client_loops_recall(struct client_loops *loops, struct slice line);
+/* As kv_service_refuse_streams. */
+void client_loops_refuse_streams(struct client_loops *loops, struct slice why);
+/* Beside a store, clients are refused until it is set. */
+void client_loops_set_store(struct client_loops *loops, uint64_t node_id,
+                            struct range_store *store);
+void client_loops_unset_store(struct client_loops *loops);
+
+#endif
