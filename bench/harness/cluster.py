@@ -30,6 +30,7 @@ import time
 
 BIN = os.environ.get("FLOTILLA_BIN", "")
 SECURE = os.environ.get("FLOTILLA_TEST_SECURE") == "1"  # TLS for every cluster that does not choose
+LOOPS = int(os.environ.get("FLOTILLA_TEST_LOOPS", 0))  # likewise; 0: as the machine has it
 SKIP = 77  # exit code of a test that cannot run here
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 TESTING = sys.argv[0].endswith("_test.py")
@@ -211,16 +212,19 @@ class Cluster:
     """placement, nodes, router. As a context: started on entry, killed and removed on exit; on an
     exception the tails of all logs are printed first. Without `schedulers` nothing is moved but by the
     test. With `secure` all speak TLS: the CA is in path("ca"), the certificates in certs(name).
-    `clock` has the options of every node's clock; its own options count more."""
+    `clock` has the options of every node's clock; its own options count more. `loops`: the loop
+    threads of nodes and router."""
 
     def __init__(self, nodes=3, ranges=8, replication=None, issuers=256, split_keys=None,
                  node_options=(), router_options=(), placement_options=(), directory=None,
-                 schedulers=False, members=1, secure=SECURE, clock=COARSE_CLOCK if TESTING else DEFAULT_CLOCK):
+                 schedulers=False, members=1, secure=SECURE, clock=COARSE_CLOCK if TESTING else DEFAULT_CLOCK,
+                 loops=LOOPS):
         need_binary()
         self.directory = directory or tempfile.mkdtemp(prefix="flotilla-test-")
         atexit.register(shutil.rmtree, self.directory, ignore_errors=True)
         self.secure = secure
         self.clock = clock
+        self.loop_options = ["--loop-threads", loops] if loops else []
         if secure:
             self.cert("create-ca")
             _client_certs.append(self.issue("root", "user:root"))
@@ -247,7 +251,7 @@ class Cluster:
         self.router_address = f"127.0.0.1:{port}"
         self.router = Process("router", self.directory, [
             "router", "--listen", self.router_address, "--placement", self.placement_address,
-            *self.tls_options("router", "router"), *router_options], port)
+            *self.tls_options("router", "router"), *self.loop_options, *router_options], port)
 
     def path(self, name):
         return os.path.join(self.directory, name)
@@ -277,7 +281,8 @@ class Cluster:
         return Process(f"node{number}", self.directory, [
             "node", "--data-dir", data_dir or self.path(f"node{number}"),
             "--listen", f"127.0.0.1:{port}", "--placement", self.placement_address,
-            *self.tls_options(f"node{number}", f"node:{name}"), *self.clock, *options], port, wrapper)
+            *self.tls_options(f"node{number}", f"node:{name}"), *self.clock, *self.loop_options,
+            *options], port, wrapper)
 
     def make_member(self, number):
         """One more member of placement, which joins those that are there."""
