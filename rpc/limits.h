@@ -29,12 +29,21 @@
 
 /* A server's own bounds, unless its configuration says otherwise; beyond: RESOURCE_EXHAUSTED. */
 #define RPC_SERVER_CALLS_DEFAULT 8192u                          /* unary calls being served */
-#define RPC_SERVER_STREAMS_DEFAULT 4096u                        /* streams open */
 #define RPC_SERVER_REQUEST_BYTES_DEFAULT (256u * 1024u * 1024u) /* of unary calls being served */
 #define RPC_SERVER_METHODS_MAX 64u
-/* All that the core may hold for a server's connections: half-received messages above all, which
- * are counted nowhere else. The core reads more slowly, then drops connections. */
-#define RPC_SERVER_MEMORY_BYTES_MAX (1024u * 1024u * 1024u)
+/* The clients' share of a server that is given none (base/resources/account.h). */
+#define RPC_SERVER_CLIENT_BYTES_DEFAULT (1024u * 1024u * 1024u)
+/* The core may hold as much as that share for a server's connections, and this at least: messages
+ * that are half received, above all. Beyond it the core reads more slowly, then drops connections.
+ */
+#define RPC_SERVER_CORE_BYTES_MIN (256u * 1024u * 1024u)
+/* What the core holds for a call whose answer is not read, beside the answer. */
+#define RPC_UNREAD_CALL_BYTES 12288u
+/* While others wait for memory, a client has this long to take a message (server_unread.c). */
+#define RPC_UNREAD_PATIENCE_US 2000000u
+/* Most answers wait for room. Should the others bring clients to so many times their share, users'
+ * calls are refused. */
+#define RPC_OVERDRAFT_FACTOR 2u
 /* A connection that says nothing is closed after this. */
 #define RPC_SERVER_HANDSHAKE_TIMEOUT_MS 10000
 /* A connection without calls is closed after this; channels connect again when they need one. */
@@ -50,13 +59,14 @@
 /* Arrivals that the core may report per method before the loop posts the next request for one. */
 #define RPC_SERVER_UNARY_ACCEPTS 16u
 #define RPC_SERVER_STREAM_ACCEPTS 2u
-/* Concurrent calls that one connection may have open (HTTP/2 setting; clients queue beyond). */
-#define RPC_SERVER_CALLS_PER_CONNECTION 4096
+/* Concurrent calls that one connection may have open beside as many streams as clients have places
+ * for (HTTP/2 setting; clients queue beyond). */
+#define RPC_SERVER_CALLS_PER_CONNECTION 4096u
 
 /* Of a server's calls, streams and request bytes, users leave this part to the cluster's own
  * processes. Anonymous callers leave as much again to users. */
 #define RPC_SERVER_RESERVE_DIVISOR 8u
-/* How often open calls and streams are checked again: certificate, token and role. */
+/* How often open calls and streams are checked again: certificate, token, role and reading. */
 #define RPC_REAUTHORIZE_INTERVAL_US 250000u
 /* Connections whose certificates a loop remembers, at a few KiB each. */
 #define RPC_TLS_SESSIONS_MAX 8192u
@@ -125,9 +135,8 @@
 
 _Static_assert(RPC_STREAM_QUEUE_BYTES_DEFAULT >= 2 * RPC_MESSAGE_BYTES_MAX,
                "a queue must take the largest message even while another one leaves");
-_Static_assert(RPC_SERVER_MEMORY_BYTES_MAX >=
-                   2 * RPC_SERVER_REQUEST_BYTES_DEFAULT + 4 * RPC_MESSAGE_BYTES_MAX,
-               "what the server admits must fit in what the core may hold");
+_Static_assert(RPC_SERVER_CORE_BYTES_MIN >= 16 * RPC_MESSAGE_BYTES_MAX,
+               "the core must be able to receive many of the largest messages at once");
 _Static_assert(RPC_RELAY_QUEUE_BYTES_MAX / 4 + RPC_MESSAGE_BYTES_MAX +
                        RPC_STREAM_MESSAGE_OVERHEAD_BYTES <=
                    RPC_RELAY_QUEUE_BYTES_MAX,

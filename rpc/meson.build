@@ -59,6 +59,7 @@ rpc_sources = files(
   'grpc/server/server.c',
   'grpc/server/server_admission.c',
   'grpc/server/server_call.c',
+  'grpc/server/server_disconnect.c',
   'grpc/server/server_drain.c',
   'grpc/server/server_stream.c',
   'grpc/server/server_unread.c',

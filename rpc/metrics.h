@@ -15,6 +15,8 @@
     X(rpc_server_streams_total, COUNTER, "streams", "streams accepted by the server")             \
     X(rpc_server_streams_open, GAUGE, "streams", "streams open at the server")                    \
     X(rpc_server_refused_total, COUNTER, "calls", "calls and streams refused by the server")      \
+    X(rpc_client_memory_bytes, GAUGE, "bytes", "memory that clients' calls and streams hold")     \
+    X(rpc_client_memory_limit_bytes, GAUGE, "bytes", "the clients' share of --memory")            \
     X(rpc_access_denied_total, COUNTER, "calls",                                                  \
       "calls refused by authentication or authorization")                                         \
     X(rpc_unauthenticated_closed_total, COUNTER, "connections",                                   \

@@ -4,13 +4,15 @@
  * 1. At most one SEND_MESSAGE and one RECV_MESSAGE are under way; all starts happen under the lock,
  *    because the core allows no two at once on a call.
  * 2. queued_bytes is the cost of all that waits or is under way, and stays within the bound unless
- *    a single message is larger than what is left of an empty queue.
+ *    a single message is larger than what is left of an empty queue. The account is charged
+ *    as much.
  * 3. When `pending` comes to 0 the call is over: the batch that reports the end (close_tag) is
  * under way from the first moment to the last.
  * 4. After `events` has become NULL nothing is reported; on_close is what makes it NULL. */
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/mutex.h"
+#include "base/resources/reached.h"
 #include "rpc/grpc/channel.h"
 #include "rpc/grpc/stream_internal.h"
 #include "rpc/metrics.h"
@@ -61,6 +63,7 @@ void rpc_stream_unref(struct rpc_stream *stream) {
     /* The core's reference goes last of the loop's, so nothing of the core is left here. */
     ASSERT(stream->call == NULL);
     ASSERT_CMP(stream->queue.count, ==, 0);
+    account_unref(stream->account);
     memory_free(stream->queue.slices);
     buf_done(&stream->local_text);
     (void)pthread_mutex_destroy(&stream->lock); /* Nobody holds it: cannot fail. */
@@ -109,6 +112,14 @@ void rpc_stream_start(struct rpc_stream *stream, const grpc_op *ops, size_t coun
 
 /* ---- sending ---- */
 
+static void set_queued_locked(struct rpc_stream *stream, size_t bytes) {
+    account_recharge(stream->account, rpc_stream_pool(stream), &stream->queued_bytes, bytes);
+}
+
+static bool is_behind(const struct rpc_stream *stream) {
+    return account_is_behind(stream->account, rpc_stream_pool(stream));
+}
+
 static void start_status_locked(struct rpc_stream *stream) {
     struct slice text = slice_from_buf(&stream->local_text);
     grpc_slice details = grpc_slice_from_copied_buffer((const char *)text.data, text.len);
@@ -154,6 +165,7 @@ static void start_send_locked(struct rpc_stream *stream) {
     for (size_t i = 0; i < count; i++)
         grpc_slice_unref(batch[i]); /* The buffer has its own references. */
     stream->sending = true;
+    if (stream->account) stream->sending_since_us = rpc_loop_now_us(stream->loop);
     stream->sending_bytes = bytes + count * RPC_STREAM_MESSAGE_OVERHEAD_BYTES;
     grpc_op op = {.op = GRPC_OP_SEND_MESSAGE};
     /* More is waiting: the core may keep this one back to write both with one call. */
@@ -190,12 +202,15 @@ enum status rpc_stream_send_slice(struct rpc_stream *stream, grpc_slice message)
         status = STATUS_BUSY;
     if (status == STATUS_OK) {
         queue_push(&stream->queue, message);
-        stream->queued_bytes += cost;
+        set_queued_locked(stream, stream->queued_bytes + cost);
         if (!stream->sending) start_send_locked(stream);
     }
     mutex_unlock(&stream->lock);
     if (status == STATUS_OK) return status;
-    if (status == STATUS_BUSY) metric_add(&metric_rpc_stream_queue_full_total, 1);
+    if (status == STATUS_BUSY) {
+        metric_add(&metric_rpc_stream_queue_full_total, 1);
+        limit_reached(LIMIT_STREAM_QUEUE);
+    }
     grpc_slice_unref(message);
     return status;
 }
@@ -211,11 +226,18 @@ size_t rpc_stream_queued_bytes(struct rpc_stream *stream) {
     return bytes;
 }
 
+uint64_t rpc_stream_sending_since_us(struct rpc_stream *stream) {
+    mutex_lock(&stream->lock);
+    uint64_t since_us = stream->sending_since_us;
+    mutex_unlock(&stream->lock);
+    return since_us;
+}
+
 /* Nothing that waits will be sent; what is under way still counts until it comes home. */
 static void stop_sending_locked(struct rpc_stream *stream) {
     stream->send_state = RPC_SEND_CLOSED;
     queue_drop(&stream->queue);
-    stream->queued_bytes = stream->sending_bytes;
+    set_queued_locked(stream, stream->sending_bytes);
 }
 
 static void start_receive_locked(struct rpc_stream *stream);
@@ -226,7 +248,8 @@ static void send_done(struct rpc_tag *tag, bool ok) {
     grpc_byte_buffer_destroy(stream->send_buffer);
     stream->send_buffer = NULL;
     stream->sending = false;
-    stream->queued_bytes -= stream->sending_bytes;
+    stream->sending_since_us = 0;
+    set_queued_locked(stream, stream->queued_bytes - stream->sending_bytes);
     stream->sending_bytes = 0;
     /* A failed write means that the call has failed; its end is reported by close_tag. */
     if (!ok) stop_sending_locked(stream);
@@ -235,7 +258,7 @@ static void send_done(struct rpc_tag *tag, bool ok) {
     else if (stream->send_state == RPC_SEND_DRAINING)
         finish_sending_locked(stream);
     bool drained = stream->queued_bytes < stream->options.queue_bytes_max / 4;
-    if (stream->held_back && drained) start_receive_locked(stream);
+    if (stream->held_back && drained && !is_behind(stream)) start_receive_locked(stream);
     mutex_unlock(&stream->lock);
     if (drained && stream->events && stream->events->on_drained)
         stream->events->on_drained(stream->ctx, stream);
@@ -306,7 +329,8 @@ static void deliver(struct rpc_stream *stream, struct slice message) {
 
 static void receive_next(struct rpc_stream *stream) {
     mutex_lock(&stream->lock);
-    if (stream->options.hold_back && stream->queued_bytes > stream->options.queue_bytes_max / 2)
+    if (stream->options.hold_back &&
+        (stream->queued_bytes > stream->options.queue_bytes_max / 2 || is_behind(stream)))
         stream->held_back = true;
     else
         start_receive_locked(stream);
@@ -371,6 +395,19 @@ static void close_with(struct rpc_stream *stream, enum rpc_code code, const char
             stream->call, code == RPC_OK ? GRPC_STATUS_CANCELLED : (grpc_status_code)code, text,
             NULL);
     }
+    mutex_unlock(&stream->lock);
+}
+
+void rpc_stream_cut(struct rpc_stream *stream, enum rpc_code code, const char *text) {
+    mutex_lock(&stream->lock);
+    if (!stream->closing) {
+        stream->closing = true;
+        stream->local_code = code;
+        buf_assign(&stream->local_text, slice_from_text(text));
+    }
+    stop_sending_locked(stream);
+    if (stream->call) /* Then it cannot fail. */
+        (void)grpc_call_cancel_with_status(stream->call, (grpc_status_code)code, text, NULL);
     mutex_unlock(&stream->lock);
 }
 
@@ -472,6 +509,10 @@ void rpc_stream_abandon(struct rpc_stream *stream, const char *why) {
 }
 
 /* ---- questions ---- */
+
+struct account *rpc_stream_account(const struct rpc_stream *stream) {
+    return stream->account;
+}
 
 const struct principal *rpc_stream_principal(const struct rpc_stream *stream) {
     return rpc_credentials_principal(&stream->credentials);

@@ -15,6 +15,7 @@
 #ifndef FLOTILLA_RPC_STREAM_H
 #define FLOTILLA_RPC_STREAM_H
 
+#include "base/resources/account.h"
 #include "rpc/grpc/status.h"
 #include "rpc/limits.h"
 #include "rpc/security/principal.h"
@@ -46,11 +47,15 @@ struct rpc_stream_events {
 struct rpc_stream_options {
     uint32_t message_bytes_max; /* of one that comes in; 0: RPC_MESSAGE_BYTES_MAX */
     bool merge;                 /* see above */
-    /* Stop receiving while more than half of queue_bytes_max waits to be sent, so that a peer that
-     * does not read its answers cannot ask for more. Only for request-reply streams: two peers that
-     * both hold back would wait for each other for ever. */
+    /* Stop receiving while more than half of queue_bytes_max waits to be sent, or the stream's
+     * account is behind, so that a peer that does not read its answers cannot ask for more. Only
+     * for request-reply streams: two peers that both hold back would wait for each other for ever.
+     */
     bool hold_back;
     size_t queue_bytes_max; /* 0: RPC_STREAM_QUEUE_BYTES_DEFAULT */
+    /* Server: which kind of place a client takes. What waits to be sent is charged to
+     * ACCOUNT_EVENTS for a watch, and otherwise to ACCOUNT_ANSWERS. */
+    enum account_place place;
 };
 
 /* Sends the parts, joined, as one message; copies them. Any thread.
@@ -81,6 +86,9 @@ void rpc_stream_half_close(struct rpc_stream *stream);
 
 struct rpc_stream *rpc_stream_ref(struct rpc_stream *stream);
 void rpc_stream_unref(struct rpc_stream *stream); /* NULL is fine; any thread */
+
+/* Server: what the stream is charged to. Borrowed; NULL: it is one between servers. Any thread. */
+struct account *rpc_stream_account(const struct rpc_stream *stream);
 
 /* Who the peer has proved to be; on a client's stream from on_open on. Constant: any thread. */
 const struct principal *rpc_stream_principal(const struct rpc_stream *stream);

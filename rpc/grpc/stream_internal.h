@@ -33,6 +33,7 @@ struct rpc_stream {
     struct rpc_credentials credentials; /* what it has proved; likewise */
     const char *path;                   /* server: the method's */
     enum rpc_role role;                 /* likewise */
+    struct account *account;            /* server: counted, or NULL; constant */
 
     pthread_mutex_t lock;
     /* ---- guarded by lock ---- */
@@ -45,8 +46,9 @@ struct rpc_stream {
     bool held_back; /* by options.hold_back */
     bool held;      /* by rpc_stream_hold */
     struct rpc_send_queue queue;
-    size_t queued_bytes;  /* in the queue and under way, with each message's overhead */
-    size_t sending_bytes; /* under way, likewise */
+    size_t queued_bytes;       /* in the queue and under way, with each message's overhead */
+    size_t sending_bytes;      /* under way, likewise */
+    uint64_t sending_since_us; /* with an account: when that began; 0: nothing is under way */
     grpc_byte_buffer *send_buffer;
     enum rpc_code local_code; /* of rpc_stream_close */
     struct buf local_text;
@@ -66,10 +68,11 @@ struct rpc_stream {
     grpc_metadata_array initial, trailing; /* client */
     uint64_t announced_certificate;        /* server: its digest, as the client was told */
     bool unauthorized;                     /* server: closed for that */
-    bool finished;                         /* close_tag has come */
-    bool opened;                           /* client: the peer has taken the call */
-    bool half_closed;                      /* the peer will send nothing more */
-    struct rpc_identity expected;          /* client, handshake: own identity */
+    uint64_t cut_us;              /* server: when it was ended for not reading; 0: it was not */
+    bool finished;                /* close_tag has come */
+    bool opened;                  /* client: the peer has taken the call */
+    bool half_closed;             /* the peer will send nothing more */
+    struct rpc_identity expected; /* client, handshake: own identity */
     bool expects_handshake;
     uint64_t expected_node;
 };
@@ -91,6 +94,12 @@ void rpc_stream_settled(struct rpc_stream *stream);
 /* The owner goes away: on_close now, with CANCELLED, and nothing after it. The client of a server's
  * stream hears UNAVAILABLE. */
 void rpc_stream_abandon(struct rpc_stream *stream, const char *why);
+/* Ends the call at once, also when it is closing already and its status waits to be sent. */
+void rpc_stream_cut(struct rpc_stream *stream, enum rpc_code code, const char *text);
+uint64_t rpc_stream_sending_since_us(struct rpc_stream *stream);
+static inline enum account_pool rpc_stream_pool(const struct rpc_stream *stream) {
+    return stream->options.place == ACCOUNT_WATCH ? ACCOUNT_EVENTS : ACCOUNT_ANSWERS;
+}
 /* The call is finished as far as the peer is concerned: nothing more is sent. */
 void rpc_stream_mark_finished(struct rpc_stream *stream);
 void rpc_stream_vclose(struct rpc_stream *stream, enum rpc_code code, const char *format,

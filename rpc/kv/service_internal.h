@@ -66,10 +66,6 @@ enum router_code kv_access_check_watch(const struct kv_caller *caller,
 /* txn_service.c: Transact and Status of flotilla.v1.KeyValue: a part of kv_service.h, with its
  * threads and its order at stop. */
 
-#define TXN_SERVICE_STREAMS_MAX 1024u
-/* What the open transactions hold, and their unread answers; beyond it none may read or write. */
-#define TXN_SERVICE_BYTES_MAX (256u << 20)
-
 struct txn_service;
 
 struct txn_service *txn_service_new(struct rpc_loop *loop, struct rpc_server *server,

@@ -32,7 +32,6 @@ struct txn_service {
     struct arena request_arena, reply_arena;
     bool ready;
     uint32_t count; /* of sessions */
-    size_t bytes;   /* that they are charged */
 };
 
 struct session {
@@ -46,16 +45,14 @@ struct session {
     struct rpc_timer renewal; /* runs from its first lock on */
     bool locks;
     kv_request_case read_case;
-    size_t bytes;
+    size_t bytes; /* charged to ACCOUNT_STATE */
 };
 
 /* ---- answers ---- */
 
 static void recharge(struct session *session) {
-    session->service->bytes -= session->bytes;
-    session->bytes = rpc_stream_queued_bytes(session->stream);
-    if (session->txn) session->bytes += router_txn_view(session->txn).memory_bytes;
-    session->service->bytes += session->bytes;
+    account_recharge(rpc_stream_account(session->stream), ACCOUNT_STATE, &session->bytes,
+                     session->txn ? router_txn_view(session->txn).memory_bytes : 0);
 }
 
 static Flotilla__V1__Outcome *write_outcome(struct arena *arena,
@@ -209,7 +206,7 @@ static void read_or_write(struct session *session, const Flotilla__V1__TransactR
 
 /* It is answered, now or later, unless `error` is written to. */
 static void take_step(struct session *session, const Flotilla__V1__TransactRequest *step,
-                      struct buf *error) {
+                      size_t step_bytes, struct buf *error) {
     if ((session->state == NEW) != (step->step_case == STEP(BEGIN))) {
         buf_printf(error, "begin must be the first step of a transaction, and only the first");
     } else if (step->step_case == STEP(BEGIN)) {
@@ -220,7 +217,8 @@ static void take_step(struct session *session, const Flotilla__V1__TransactReque
     } else if (step->step_case == STEP(ROLL_BACK_TO)) {
         router_txn_roll_back_to(session->txn, step->roll_back_to);
         answer(session, NULL, NULL);
-    } else if (session->service->bytes >= TXN_SERVICE_BYTES_MAX) {
+    } else if (!account_admits(rpc_stream_account(session->stream), ACCOUNT_STATE,
+                               session->bytes + step_bytes)) {
         end(session, ROUTER_TXN_UNAVAILABLE,
             SLICE_LITERAL("this router's open transactions hold too much memory; run the "
                           "transaction again under the same request id, after a pause or through "
@@ -242,7 +240,8 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
     arena_reset(arena);
     if (rpc_message_unpack_request(arena, &flotilla__v1__transact_request__descriptor, bytes,
                                    &error, &message) == STATUS_OK)
-        take_step(session, (const Flotilla__V1__TransactRequest *)(void *)message, &error);
+        take_step(session, (const Flotilla__V1__TransactRequest *)(void *)message, bytes.len,
+                  &error);
     if (error.len > 0) end(session, ROUTER_TXN_INVALID, slice_from_buf(&error));
     buf_done(&error);
 }
@@ -254,8 +253,8 @@ static void on_half_close(void *ctx, struct rpc_stream *stream) {
 
 static void on_drained(void *ctx, struct rpc_stream *stream) {
     struct session *session = ctx;
-    recharge(session);
-    if (session->state == OVER && session->bytes == 0) rpc_stream_close(stream, RPC_OK, "%s", "");
+    if (session->state == OVER && rpc_stream_queued_bytes(stream) == 0)
+        rpc_stream_close(stream, RPC_OK, "%s", "");
 }
 
 static void on_timer(struct rpc_timer *timer) {
@@ -274,7 +273,7 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     rpc_timer_stop(session->service->backend.loop, &session->renewal);
     router_txn_free(session->txn);
     session->service->count--;
-    session->service->bytes -= session->bytes;
+    account_release(rpc_stream_account(stream), ACCOUNT_STATE, session->bytes);
     memory_free(session);
 }
 
@@ -286,13 +285,6 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
     struct txn_service *service = ctx;
     if (!service->ready) {
         rpc_stream_refuse(stream, RPC_UNAVAILABLE, "%s", KV_NOT_READY);
-        return;
-    }
-    if (service->count >= TXN_SERVICE_STREAMS_MAX) {
-        rpc_stream_refuse(
-            stream, RPC_RESOURCE_EXHAUSTED,
-            "this router has %u open transactions; use another router, or retry after a pause",
-            TXN_SERVICE_STREAMS_MAX);
         return;
     }
     struct session *session = MEMORY_NEW(struct session);
@@ -348,7 +340,9 @@ struct txn_service *txn_service_new(struct rpc_loop *loop, struct rpc_server *se
         .backend = {loop, server, router},
         .ready = true,
         .methods = {{RPC_METHOD(KV_METHOD("Transact"), RPC_ROLE_USER), .open = on_open,
-                     .stream = {.queue_bytes_max = QUEUE_BYTES_MAX}},
+                     .stream = {.place = ACCOUNT_TRANSACTION,
+                                .hold_back = true,
+                                .queue_bytes_max = QUEUE_BYTES_MAX}},
                     {RPC_METHOD(KV_METHOD("Status"), RPC_ROLE_USER), .unary = on_status}}};
     rpc_server_add(server, service->methods, 2, service);
     return service;

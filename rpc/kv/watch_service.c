@@ -246,9 +246,9 @@ struct watch_service *watch_service_new(struct rpc_loop *loop, struct rpc_server
                                         struct router *router) {
     struct watch_service *service = MEMORY_NEW(struct watch_service);
     service->backend = (struct kv_backend){loop, server, router};
-    service->method =
-        (struct rpc_method){RPC_METHOD(KV_WATCH, RPC_ROLE_USER), .open = on_open,
-                            .stream = {.merge = true, .queue_bytes_max = 2 * QUEUE_BYTES_MAX}};
+    service->method = (struct rpc_method){
+        RPC_METHOD(KV_WATCH, RPC_ROLE_USER), .open = on_open,
+        .stream = {.place = ACCOUNT_WATCH, .merge = true, .queue_bytes_max = 2 * QUEUE_BYTES_MAX}};
     arena_init(&service->arena, 0);
     rpc_server_add(server, &service->method, 1, service);
     return service;

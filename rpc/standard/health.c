@@ -125,7 +125,9 @@ static const struct rpc_method health_methods[] = {
     {RPC_METHOD("/grpc.health.v1.Health/Check", RPC_ROLE_AUTHENTICATED), .unary = check,
      .during_drain = true, .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
     {RPC_METHOD("/grpc.health.v1.Health/Watch", RPC_ROLE_AUTHENTICATED), .open = watch,
-     .stream = {.queue_bytes_max = 65536, .message_bytes_max = RPC_SMALL_REQUEST_BYTES_MAX}},
+     .stream = {.place = ACCOUNT_WATCH,
+                .queue_bytes_max = 65536,
+                .message_bytes_max = RPC_SMALL_REQUEST_BYTES_MAX}},
 };
 
 struct rpc_health *rpc_health_new(struct rpc_server *server) {

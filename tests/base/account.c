@@ -5,7 +5,6 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "base/log.h"
 #include "base/resources/reached.h"
 #include "tests/base/log_capture.h"
 
@@ -121,6 +120,17 @@ Test(base_account, watches_have_places_of_their_own_and_a_user_its_part_of_them)
         account_unref(open[i]);
     cr_assert_eq(client_share_view(share).used_places, 0);
     client_share_unref(share);
+}
+
+Test(base_account, a_limit_is_counted_every_time_and_logged_once) {
+    static struct log_capture log;
+    log_capture_start(&log);
+    limit_reached_by(LIMIT_USER_STREAMS, SLICE_LITERAL("ada"));
+    limit_reached(LIMIT_USER_STREAMS);
+    const char *text = log_capture_read(&log);
+    cr_assert_not_null(strstr(text, "limit=user_streams user=ada count=1"));
+    cr_assert_null(strstr(text, "count=2"));
+    cr_assert_eq(limit_report(LIMIT_USER_STREAMS).count, 2);
 }
 
 static void *come_and_go(void *share) {

@@ -16,6 +16,7 @@
 #include "base/descriptors.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/replaced.h"
 #include "rpc/security/tls/tls_internal.h"
@@ -38,14 +39,15 @@ static void set_quota(grpc_arg *args, size_t *count, grpc_resource_quota *quota)
 /* Why each: SO_REUSEPORT would let a second server take the same port without an error; pings keep
  * silent connections honest both ways and must not be punished; tracing for channelz costs and
  * nobody reads it. */
-static grpc_server *new_core(const struct rpc_tls *tls) {
+static grpc_server *new_core(const struct rpc_tls *tls, const struct client_share *share) {
+    struct client_share_view clients = client_share_view(share);
     grpc_arg args[SERVER_ARGS_MAX];
     size_t count = 0;
     rpc_args_add_int(args, &count, GRPC_ARG_ALLOW_REUSEPORT, 0);
     rpc_args_add_int(args, &count, GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, (int)RPC_MESSAGE_BYTES_MAX);
     rpc_args_add_int(args, &count, GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, (int)RPC_MESSAGE_BYTES_MAX);
     rpc_args_add_int(args, &count, GRPC_ARG_MAX_CONCURRENT_STREAMS,
-                     RPC_SERVER_CALLS_PER_CONNECTION);
+                     (int)(clients.places + RPC_SERVER_CALLS_PER_CONNECTION));
     rpc_args_add_int(args, &count, GRPC_ARG_KEEPALIVE_TIME_MS, RPC_KEEPALIVE_TIME_MS);
     rpc_args_add_int(args, &count, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, RPC_SERVER_KEEPALIVE_TIMEOUT_MS);
     rpc_args_add_int(args, &count, GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
@@ -67,7 +69,7 @@ static grpc_server *new_core(const struct rpc_tls *tls) {
         rpc_args_add_int(args, &count, GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
     }
     grpc_resource_quota *quota = grpc_resource_quota_create("rpc_server");
-    grpc_resource_quota_resize(quota, RPC_SERVER_MEMORY_BYTES_MAX);
+    grpc_resource_quota_resize(quota, max_u64(clients.bytes, RPC_SERVER_CORE_BYTES_MIN));
     set_quota(args, &count, quota);
     ASSERT_CMP(count, <=, SERVER_ARGS_MAX);
     grpc_channel_args channel_args = {.num_args = count, .args = args};
@@ -86,7 +88,9 @@ static struct rpc_server *new_on_core(struct rpc_loop *loop, const struct rpc_se
     server->listen = memory_copy_text(config->listen);
     server->config.listen = server->listen;
     if (!server->config.calls_max) server->config.calls_max = RPC_SERVER_CALLS_DEFAULT;
-    if (!server->config.streams_max) server->config.streams_max = RPC_SERVER_STREAMS_DEFAULT;
+    client_share_ref(config->share);
+    if (!server->config.streams_max)
+        server->config.streams_max = 2 * (uint32_t)client_share_view(server->config.share).places;
     if (!server->config.request_bytes_max)
         server->config.request_bytes_max = RPC_SERVER_REQUEST_BYTES_DEFAULT;
     server->unknown.server = server;
@@ -103,7 +107,14 @@ static struct rpc_server *new_on_core(struct rpc_loop *loop, const struct rpc_se
 }
 
 struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server_config *config) {
-    return new_on_core(loop, config, new_core(rpc_loop_tls(loop)));
+    static const struct client_share_config fallback = {.bytes = RPC_SERVER_CLIENT_BYTES_DEFAULT,
+                                                        .user_percent = 100};
+    struct rpc_server_config filled = *config;
+    filled.share = config->share ? client_share_ref(config->share) : client_share_new(&fallback);
+    struct rpc_server *server =
+        new_on_core(loop, &filled, new_core(rpc_loop_tls(loop), filled.share));
+    client_share_unref(filled.share);
+    return server;
 }
 
 /* ---- branches ---- */
@@ -243,6 +254,7 @@ void rpc_server_free_when_idle(struct rpc_server *server) {
     struct rpc_loop *loop = server->loop;
     if (server->gone) *server->gone = true;
     access_policy_unref(server->authorizer.policy);
+    client_share_unref(server->config.share);
     memory_free(server->listen);
     memory_free(server);
     rpc_loop_release(loop);
@@ -319,6 +331,10 @@ uint16_t rpc_server_port(const struct rpc_server *server) {
     return server->port;
 }
 
+struct client_share *rpc_server_client_share(const struct rpc_server *server) {
+    return server->config.share;
+}
+
 const struct rpc_identity *rpc_server_identity(const struct rpc_server *server) {
     return &server->config.identity;
 }
@@ -355,7 +371,7 @@ static void shutdown_done(struct rpc_tag *tag, bool ok) {
 /* The core waits for its writes, and a peer that does not read decides how long those take. */
 static void disconnect_peers(struct rpc_timer *timer) {
     const struct rpc_server *server = CONTAINER_OF(timer, struct rpc_server, disconnect_timer);
-    if (server->started) rpc_server_disconnect_all(server->port);
+    if (server->started) rpc_server_disconnect(server->port, NULL);
 }
 
 static void abandon(struct rpc_server *server) {

@@ -47,9 +47,12 @@ static inline const char *rpc_method_path(const struct rpc_method *method) {
 struct rpc_server_config {
     const char *listen;           /* "127.0.0.1:7001", "[::1]:7001"; port 0: any free one */
     struct rpc_identity identity; /* rpc_server_set_identity can set it later */
-    uint32_t calls_max;           /* 0: RPC_SERVER_CALLS_DEFAULT, and so on */
-    uint32_t streams_max;
-    size_t request_bytes_max;
+    uint32_t calls_max;           /* 0: RPC_SERVER_CALLS_DEFAULT */
+    uint32_t streams_max;         /* peers' included; 0: twice the places of the share */
+    size_t request_bytes_max;     /* 0: RPC_SERVER_REQUEST_BYTES_DEFAULT */
+    /* What clients' calls and streams are charged to; the server takes a reference. NULL: a share
+     * of its own, of RPC_SERVER_CLIENT_BYTES_DEFAULT. */
+    struct client_share *share;
 };
 
 struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server_config *config);
@@ -71,6 +74,7 @@ enum status rpc_server_start(struct rpc_server *server, struct buf *error) MUST_
 /* Appends HOST:PORT: the host as given, the port that is bound. Started only. */
 void rpc_server_address(const struct rpc_server *server, struct buf *out);
 uint16_t rpc_server_port(const struct rpc_server *server); /* the bound one, after start */
+struct client_share *rpc_server_client_share(const struct rpc_server *server); /* borrowed */
 const struct rpc_identity *rpc_server_identity(const struct rpc_server *server);
 void rpc_server_set_identity(struct rpc_server *server, const struct rpc_identity *identity);
 
@@ -121,6 +125,8 @@ void rpc_server_set_token_verifier(struct rpc_server *server,
 
 /* All of these: before the call is answered. The principal is valid until then. */
 const struct principal *rpc_call_principal(const struct rpc_call *call);
+/* Borrowed; NULL: the method is not one for clients. */
+struct account *rpc_call_account(const struct rpc_call *call);
 /* Appends where the call came from: "ipv4:127.0.0.1:41234". Nothing once the server is gone. */
 void rpc_call_address(const struct rpc_call *call, struct buf *out);
 /* Record the event with the caller's address. `principal` NULL: the caller; `action` NULL: the

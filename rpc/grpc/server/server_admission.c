@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/resources/reached.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/security/tls/tls.h"
@@ -134,9 +135,8 @@ static enum rpc_code check_room(const struct rpc_server *server, const struct rp
         buf_printf(error, RPC_SERVER_STOPPING);
         return RPC_UNAVAILABLE;
     }
-    if (!server->unread_full ||
-        rpc_credentials_principal(&accept->credentials)->kind != PRINCIPAL_USER)
-        return RPC_OK;
+    if (!server->overdrawn || !rpc_server_is_client(accept)) return RPC_OK;
+    limit_reached(LIMIT_ANSWER_MEMORY);
     buf_printf(error, "busy: clients leave too many answers unread; retry after a pause");
     return RPC_RESOURCE_EXHAUSTED;
 }
@@ -166,6 +166,33 @@ void rpc_server_refuse_late(struct rpc_server *server, struct rpc_accept *accept
     rpc_server_refuse(server, accept, RPC_UNAVAILABLE, SLICE_LITERAL(RPC_SERVER_STOPPING));
 }
 
+/* ---- what an admitted call may take ---- */
+
+/* Plaintext proves nobody, so there the method tells. */
+bool rpc_server_is_client(const struct rpc_accept *accept) {
+    enum principal_kind kind = rpc_credentials_principal(&accept->credentials)->kind;
+    if (kind == PRINCIPAL_INSECURE) return rpc_server_drain_awaits(method_of(accept)->role);
+    return kind == PRINCIPAL_USER || kind == PRINCIPAL_ANONYMOUS;
+}
+
+size_t rpc_server_share(const struct rpc_accept *accept, size_t bound) {
+    size_t reserve = bound / RPC_SERVER_RESERVE_DIVISOR;
+    if (is_anonymous(accept)) return bound - 2 * reserve;
+    return rpc_server_is_client(accept) ? bound - reserve : bound;
+}
+
+/* What a node sends to routers is their clients' answers. */
+struct account *rpc_server_open_account(const struct rpc_server *server,
+                                        const struct rpc_accept *accept) {
+    const struct principal *principal = rpc_credentials_principal(&accept->credentials);
+    enum rpc_role role = method_of(accept)->role;
+    if (!rpc_server_is_client(accept) && role != RPC_ROLE_REQUESTER && role != RPC_ROLE_ROUTER)
+        return NULL;
+    bool limited = principal->kind == PRINCIPAL_USER && strcmp(principal->name, ACCESS_ROOT) != 0;
+    return account_open(server->config.share,
+                        limited ? slice_from_text(principal->name) : SLICE_EMPTY);
+}
+
 /* ---- the request of an admitted call ---- */
 
 struct awaited_request {
@@ -187,6 +214,7 @@ static void list_anonymous(struct rpc_server *server, struct awaited_request *aw
     struct awaited_request *oldest =
         CONTAINER_OF(server->anonymous.next, struct awaited_request, in_anonymous);
     unlist(server, oldest);
+    limit_reached(LIMIT_CALLS);
     /* Cannot fail for a call that is not over. */
     (void)grpc_call_cancel_with_status(oldest->accept.call, GRPC_STATUS_RESOURCE_EXHAUSTED,
                                        "busy: too many anonymous calls; retry after a pause", NULL);
@@ -233,22 +261,23 @@ void rpc_server_await_request(struct rpc_server *server, struct rpc_accept *acce
 
 static void sweep(struct rpc_timer *timer) {
     struct rpc_server *server = CONTAINER_OF(timer, struct rpc_server, sweep_timer);
-    rpc_server_reauthorize_calls(server);
-    rpc_server_reauthorize_streams(server);
     rpc_server_bound_unread(server);
-    if (server->unauthenticated && server->first == server)
-        rpc_unauthenticated_sweep(server->unauthenticated);
-    rpc_server_announce_renewal(server);
+    if (rpc_loop_tls(server->loop)) {
+        rpc_server_reauthorize_calls(server);
+        rpc_server_reauthorize_streams(server);
+        if (server->unauthenticated && server->first == server)
+            rpc_unauthenticated_sweep(server->unauthenticated);
+        rpc_server_announce_renewal(server);
+    }
     rpc_timer_start(server->loop, timer,
                     rpc_loop_now_us(server->loop) + RPC_REAUTHORIZE_INTERVAL_US);
 }
 
 void rpc_server_admission_start(struct rpc_server *server) {
     const struct rpc_tls *tls = rpc_loop_tls(server->loop);
-    if (!tls) return;
     if (server->first != server)
         server->unauthenticated = server->first->unauthenticated;
-    else if (!rpc_tls_accepts_plaintext(tls))
+    else if (tls && !rpc_tls_accepts_plaintext(tls))
         server->unauthenticated = rpc_unauthenticated_new(server->port);
     server->sweep_timer.fire = sweep;
     sweep(&server->sweep_timer);

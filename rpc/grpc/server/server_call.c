@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/resources/reached.h"
 #include "rpc/grpc/message.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/metrics.h"
@@ -21,6 +22,7 @@ struct rpc_call {
     enum rpc_role role; /* likewise */
     bool unauthorized;  /* cancelled for that; its handler has yet to answer */
     size_t request_bytes;
+    struct account *account; /* counted, or NULL */
     grpc_byte_buffer *response;
     struct rpc_unread_answer unread;
     int cancelled; /* written by the core */
@@ -53,9 +55,10 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
                     rpc_method_path(accept->method->method), bytes_max, bytes);
         return;
     }
-    size_t calls_max = rpc_server_share(&accept->credentials, server->config.calls_max);
-    size_t all_bytes_max = rpc_server_share(&accept->credentials, server->config.request_bytes_max);
+    size_t calls_max = rpc_server_share(accept, server->config.calls_max);
+    size_t all_bytes_max = rpc_server_share(accept, server->config.request_bytes_max);
     if (server->call_count >= calls_max || server->request_bytes + bytes > all_bytes_max) {
+        limit_reached(LIMIT_CALLS);
         refuse_text(server, accept, RPC_RESOURCE_EXHAUSTED,
                     "busy: %u calls of %zu bytes are being served, at most %zu of %zu bytes; "
                     "retry after a pause",
@@ -71,6 +74,7 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
     call->path = rpc_method_path(accept->method->method);
     call->role = accept->method->method->role;
     call->request_bytes = bytes;
+    call->account = rpc_server_open_account(server, accept);
     accept->call = NULL;
     list_push_back(&server->calls, &call->node);
     server->call_count++;
@@ -128,14 +132,18 @@ static void answered(struct rpc_tag *tag, bool ok) {
     grpc_byte_buffer_destroy(call->response);
     grpc_call_unref(call->call);
     rpc_loop_release(call->loop);
+    account_unref(call->account);
     memory_free(call);
 }
 
 static void list_unread(struct rpc_call *call, grpc_byte_buffer *response) {
     list_init(&call->unread.node);
-    if (!response || rpc_call_principal(call)->kind != PRINCIPAL_USER) return;
+    if (!call->account) return;
+    account_charge(call->account, ACCOUNT_ANSWERS,
+                   RPC_UNREAD_CALL_BYTES + (response ? grpc_byte_buffer_length(response) : 0));
     call->unread.call = call->call;
-    call->unread.bytes = grpc_byte_buffer_length(response);
+    call->unread.account = call->account;
+    call->unread.since_us = rpc_loop_now_us(call->loop);
     list_push_back(&call->server->unread, &call->unread.node);
 }
 
@@ -144,6 +152,7 @@ static void answer(struct rpc_call *call, grpc_byte_buffer *response, enum rpc_c
     ASSERT(rpc_loop_on_thread(call->loop));
     if (!call->server) {
         grpc_byte_buffer_destroy(response);
+        account_unref(call->account);
         memory_free(call);
         return;
     }
@@ -216,6 +225,10 @@ uint64_t rpc_call_timeout_us(const struct rpc_call *call) {
 
 const struct principal *rpc_call_principal(const struct rpc_call *call) {
     return rpc_credentials_principal(&call->credentials);
+}
+
+struct account *rpc_call_account(const struct rpc_call *call) {
+    return call->account;
 }
 
 void rpc_call_address(const struct rpc_call *call, struct buf *out) {

@@ -2,10 +2,6 @@
  *
  * It does not wait for what servers ask of each other. Those streams and polls never end by
  * themselves, clients' calls may need them, and their callers ask again elsewhere. */
-#include <arpa/inet.h>
-#include <dirent.h>
-#include <stdlib.h>
-
 #include "base/assert.h"
 #include "base/log.h"
 #include "rpc/grpc/server/server_internal.h"
@@ -62,23 +58,4 @@ void rpc_server_drain(struct rpc_server *server, uint64_t timeout_us, void (*don
     }
     rpc_server_each_branch(server, drain_branch, &timeout_us);
     rpc_timer_start(server->loop, &server->drain.timer, now_us);
-}
-
-static bool is_accepted_at(int fd, uint16_t port) {
-    struct sockaddr_in6 address = {0}; /* an IPv4 one has its port in the same place */
-    socklen_t peer_len = sizeof(address), local_len = sizeof(address);
-    return getpeername(fd, (struct sockaddr *)&address, &peer_len) == 0 &&
-           getsockname(fd, (struct sockaddr *)&address, &local_len) == 0 &&
-           (address.sin6_family == AF_INET || address.sin6_family == AF_INET6) &&
-           ntohs(address.sin6_port) == port;
-}
-
-void rpc_server_disconnect_all(uint16_t port) {
-    DIR *directory = opendir("/proc/self/fd");
-    if (!directory) return;
-    for (const struct dirent *entry; (entry = readdir(directory));) {
-        int fd = (int)strtol(entry->d_name, NULL, 10);
-        if (is_accepted_at(fd, port)) (void)shutdown(fd, SHUT_RDWR); /* Or it has just ended. */
-    }
-    (void)closedir(directory); /* It was only read. */
 }

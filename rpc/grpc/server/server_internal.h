@@ -3,6 +3,8 @@
 #ifndef FLOTILLA_RPC_SERVER_INTERNAL_H
 #define FLOTILLA_RPC_SERVER_INTERNAL_H
 
+#include "base/containers/arena.h"
+#include "base/containers/hashmap.h"
 #include "rpc/grpc/core.h"
 #include "rpc/grpc/cork.h"
 #include "rpc/grpc/log_throttle.h"
@@ -48,11 +50,13 @@ struct rpc_accept {
     struct rpc_handshake handshake;     /* likewise */
 };
 
-/* A unary answer to a user, until the core has sent it. */
+/* A unary answer to a client, until the core has sent it. */
 struct rpc_unread_answer {
     struct list_node node;
     grpc_call *call;
-    size_t bytes;
+    struct account *account;
+    uint64_t since_us;
+    uint64_t ended_us; /* when it was cancelled for being unread; 0: it was not */
 };
 
 struct rpc_server {
@@ -85,10 +89,10 @@ struct rpc_server {
     struct rpc_server_drain drain;
     /* ---- server_unread.c ---- */
     struct list_node unread;
-    bool unread_full; /* at the last sweep */
+    bool overdrawn; /* at the last sweep: RPC_OVERDRAFT_FACTOR */
     /* ---- server_admission.c ---- */
     struct rpc_authorizer authorizer;
-    struct rpc_timer sweep_timer;                /* runs with TLS only */
+    struct rpc_timer sweep_timer;
     struct rpc_unauthenticated *unauthenticated; /* the first's; NULL: plaintext is accepted */
     struct list_node anonymous;                  /* such calls, while their request is awaited */
     uint32_t anonymous_count;
@@ -114,12 +118,12 @@ bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept);
 void rpc_server_await_request(struct rpc_server *server, struct rpc_accept *accept);
 
 /* How much of one of the server's bounds may be in use when this caller is still served. */
-static inline size_t rpc_server_share(const struct rpc_credentials *credentials, size_t bound) {
-    enum principal_kind kind = rpc_credentials_principal(credentials)->kind;
-    size_t reserve = bound / RPC_SERVER_RESERVE_DIVISOR;
-    if (kind == PRINCIPAL_ANONYMOUS) return bound - 2 * reserve;
-    return kind == PRINCIPAL_USER ? bound - reserve : bound;
-}
+size_t rpc_server_share(const struct rpc_accept *accept, size_t bound);
+/* A new account for the call. NULL: it carries nothing that a client can make grow. */
+struct account *rpc_server_open_account(const struct rpc_server *server,
+                                        const struct rpc_accept *accept);
+/* Whether a client calls, rather than one of the cluster's own processes. */
+bool rpc_server_is_client(const struct rpc_accept *accept);
 
 void rpc_server_admission_start(struct rpc_server *server); /* once the port is bound */
 void rpc_server_admission_stop(struct rpc_server *server);
@@ -134,8 +138,9 @@ void rpc_server_abandon_calls(struct rpc_server *server);
 /* Whether a drain waits for the calls and streams of methods with this role. */
 bool rpc_server_drain_awaits(enum rpc_role role);
 uint32_t rpc_server_count_awaited_calls(const struct rpc_server *server);
-/* Shuts down the connections that this process has accepted at `port`; their descriptors stay the
- * core's. Without /proc it does nothing. Any thread. */
-void rpc_server_disconnect_all(uint16_t port);
+/* Shuts down the connections that this process has accepted at `port`: those from `peers`, as
+ * grpc_call_get_peer names them, or with NULL all. Their descriptors stay the core's. Without /proc
+ * it does nothing. Any thread. */
+void rpc_server_disconnect(uint16_t port, const struct bytesmap *peers);
 
 #endif

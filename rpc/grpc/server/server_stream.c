@@ -1,6 +1,7 @@
 /* Streams at the server: opening, refusals. */
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/resources/reached.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/metrics.h"
 #include "rpc/security/tls/tls.h"
@@ -53,6 +54,7 @@ static void stream_over(struct rpc_stream *stream) {
     struct rpc_server *server = stream->owner;
     list_remove(&stream->owner_node);
     server->stream_count--;
+    account_leave_place(stream->account);
     metric_add(&metric_rpc_server_streams_open, -1);
 }
 
@@ -67,19 +69,30 @@ static void metadata_done(struct rpc_tag *tag, bool ok) {
     rpc_stream_settled(CONTAINER_OF(tag, struct rpc_stream, open_tag));
 }
 
+static bool take_place(const struct rpc_server *server, const struct rpc_accept *accept,
+                       struct account *account, struct buf *error) {
+    if (server->stream_count < rpc_server_share(accept, server->config.streams_max))
+        return !rpc_server_is_client(accept) ||
+               account_take_place(account, accept->method->method->stream.place, error);
+    limit_reached(LIMIT_STREAMS);
+    buf_printf(error, "busy: %u streams are open, which is the limit; retry after a pause",
+               server->stream_count);
+    return false;
+}
+
 void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept) {
     const struct rpc_method *method = accept->method->method;
-    if (server->stream_count >=
-        rpc_server_share(&accept->credentials, server->config.streams_max)) {
-        struct buf text = {0};
-        buf_printf(&text, "busy: %u streams are open, which is the limit; retry after a pause",
-                   server->stream_count);
-        rpc_server_refuse(server, accept, RPC_RESOURCE_EXHAUSTED, slice_from_buf(&text));
-        buf_done(&text);
+    struct account *account = rpc_server_open_account(server, accept);
+    struct buf error = {0};
+    if (!take_place(server, accept, account, &error)) {
+        rpc_server_refuse(server, accept, RPC_RESOURCE_EXHAUSTED, slice_from_buf(&error));
+        buf_done(&error);
+        account_unref(account);
         return;
     }
     struct rpc_stream *stream = rpc_stream_new(server->loop, true, accept->call, &method->stream);
     accept->call = NULL;
+    stream->account = account;
     stream->handshake = accept->handshake;
     stream->credentials = accept->credentials;
     stream->path = rpc_method_path(method);

@@ -1,43 +1,80 @@
-/* The bound on answers that users leave unread. The core's memory quota does not count them, and a
+/* Clients that leave answers or events unread. The core's memory quota does not count those, and a
  * request of 30 bytes can ask for a megabyte.
  *
- * Cancelling frees nothing while the peer blocks its socket. So users get no new calls either until
- * the memory is back. */
+ * They are charged to the client's account until the core has sent them, and the account stops a
+ * slow client from getting more. Only while a pool is full, so that others wait for it, are the
+ * calls and streams ended that have not taken a message for RPC_UNREAD_PATIENCE_US.
+ *
+ * Cancelling frees nothing while the peer blocks its socket. If the memory is not back after the
+ * same time again, the connection is closed. */
+#include <grpc/support/alloc.h>
+
+#include "base/resources/reached.h"
 #include "rpc/grpc/server/server_internal.h"
+#include "rpc/metrics.h"
 
-#define UNREAD_PER_REQUEST_BYTE 2u /* times request_bytes_max: 512 MiB by default */
+#define UNREAD "the server is short of memory, and this client has stopped reading"
 
-struct tally {
-    size_t bytes, calls;
-    size_t share_bytes; /* a call that holds more is cancelled */
+struct sweep {
+    uint64_t now_us;
+    struct bytesmap blocked; /* peers whose connections are to be closed */
+    struct arena arena;      /* of that map's nodes */
 };
 
-static void visit(struct tally *tally, grpc_call *call, size_t bytes) {
-    tally->bytes += bytes;
-    tally->calls += bytes > 0;
-    if (bytes <= tally->share_bytes) return;
-    /* Not with the code of a refusal: a write has been done. This cannot fail. */
-    (void)grpc_call_cancel_with_status(call, GRPC_STATUS_CANCELLED,
-                                       "too many answers are unread; ask for less at once", NULL);
+static bool has_waited(const struct sweep *sweep, uint64_t since_us) {
+    return since_us > 0 && since_us + RPC_UNREAD_PATIENCE_US <= sweep->now_us;
 }
 
-static struct tally visit_all(struct rpc_server *server, size_t share_bytes) {
-    struct tally tally = {.share_bytes = share_bytes};
-    LIST_FOR_EACH (at, &server->unread) {
-        const struct rpc_unread_answer *answer = CONTAINER_OF(at, struct rpc_unread_answer, node);
-        visit(&tally, answer->call, answer->bytes);
-    }
-    LIST_FOR_EACH (at, &server->streams) {
-        struct rpc_stream *stream = CONTAINER_OF(at, struct rpc_stream, owner_node);
-        if (rpc_credentials_principal(&stream->credentials)->kind == PRINCIPAL_USER)
-            visit(&tally, stream->call, rpc_stream_queued_bytes(stream));
-    }
-    return tally;
+static void note_blocked(struct sweep *sweep, grpc_call *call) {
+    char *peer = grpc_call_get_peer(call);
+    if (!bytesmap_get(&sweep->blocked, slice_from_text(peer)))
+        bytesmap_put(&sweep->blocked, arena_alloc(&sweep->arena, sizeof(struct bytesmap_node)),
+                     arena_copy(&sweep->arena, slice_from_text(peer)));
+    gpr_free(peer);
+}
+
+static void visit_answer(struct sweep *sweep, struct rpc_unread_answer *answer) {
+    if (has_waited(sweep, answer->ended_us)) note_blocked(sweep, answer->call);
+    if (answer->ended_us > 0 || !has_waited(sweep, answer->since_us) ||
+        account_room(answer->account, ACCOUNT_ANSWERS) > 0)
+        return;
+    answer->ended_us = sweep->now_us;
+    limit_reached(LIMIT_UNREAD);
+    /* Not with the code of a refusal: a write has been done. This cannot fail. */
+    (void)grpc_call_cancel_with_status(answer->call, GRPC_STATUS_CANCELLED,
+                                       UNREAD "; ask for less at once", NULL);
+}
+
+/* Only the client knows how far it has read: its library drops what it has buffered. */
+static const char *farewell(const struct rpc_stream *stream) {
+    if (stream->options.place == ACCOUNT_WATCH)
+        return UNREAD "; watch again with `after` set to the last progress that it has read";
+    return UNREAD "; the outcome of what was under way is unknown";
+}
+
+static void visit_stream(struct sweep *sweep, struct rpc_stream *stream) {
+    if (!stream->account) return;
+    if (has_waited(sweep, stream->cut_us)) note_blocked(sweep, stream->call);
+    if (stream->cut_us > 0 || !has_waited(sweep, rpc_stream_sending_since_us(stream)) ||
+        account_room(stream->account, rpc_stream_pool(stream)) > 0)
+        return;
+    stream->cut_us = sweep->now_us;
+    limit_reached(LIMIT_UNREAD);
+    rpc_stream_cut(stream, RPC_RESOURCE_EXHAUSTED, farewell(stream));
 }
 
 void rpc_server_bound_unread(struct rpc_server *server) {
-    struct tally tally = visit_all(server, SIZE_MAX);
-    size_t bytes_max = UNREAD_PER_REQUEST_BYTE * (size_t)server->config.request_bytes_max;
-    server->unread_full = tally.bytes > bytes_max;
-    if (server->unread_full) (void)visit_all(server, bytes_max / tally.calls); /* The same tally. */
+    struct sweep sweep = {.now_us = rpc_loop_now_us(server->loop)};
+    LIST_FOR_EACH (at, &server->unread)
+        visit_answer(&sweep, CONTAINER_OF(at, struct rpc_unread_answer, node));
+    LIST_FOR_EACH (at, &server->streams)
+        visit_stream(&sweep, CONTAINER_OF(at, struct rpc_stream, owner_node));
+    if (sweep.blocked.count > 0) rpc_server_disconnect(server->port, &sweep.blocked);
+    bytesmap_done(&sweep.blocked);
+    arena_done(&sweep.arena);
+
+    struct client_share_view view = client_share_view(server->config.share);
+    server->overdrawn = view.used_bytes > RPC_OVERDRAFT_FACTOR * view.bytes;
+    metric_set(&metric_rpc_client_memory_bytes, (int64_t)view.used_bytes);
+    metric_set(&metric_rpc_client_memory_limit_bytes, (int64_t)view.bytes);
 }

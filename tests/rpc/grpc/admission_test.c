@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/log.h"
+#include "base/resources/reached.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/metrics.h"
 #include "rpc/security/authorize.h"
@@ -15,7 +16,6 @@
 
 #define HOUR_S 3600
 #define STREAMS_MAX 8
-#define REQUEST_BYTES_MAX (1u << 20)
 #define MONITORED "/test.Echo/Monitored"
 #define MONITORED_CALL "/test.Echo/MonitoredCall"
 
@@ -262,22 +262,49 @@ Test(rpc_admission, only_the_first_call_of_a_connection_parses_certificates) {
     cr_assert_eq(atomic_load(&metric_rpc_peer_certificates_parsed_total.value), 2);
 }
 
-/* Neither answer alone is above the bound. The loop does not turn, so nothing is read. */
-Test(rpc_admission, answers_that_users_leave_unread_are_bounded) {
-    static uint8_t large[REQUEST_BYTES_MAX / 2 * 3];
+/* The client's first receive is posted before it is held, and its window takes a little more. */
+static struct rpc_stream *open_and_stall(struct echo_answer *answer) {
+    static uint8_t large[4 * RPC_WINDOW_BYTES];
+    const struct rpc_open_options options = {.wait_for_ready = true};
+    struct rpc_stream *stream =
+        rpc_client_open(client, ECHO_STREAM, &options, &echo_client_events, answer);
+    ECHO_WAIT(loop, answer->opened);
+    rpc_stream_hold(stream, true);
+    for (int i = 0; i < 2; i++)
+        cr_assert_eq(rpc_stream_send(taken, slice_make(large, sizeof(large))), STATUS_OK);
+    return stream;
+}
+
+Test(rpc_admission, a_client_that_stops_reading_is_ended_only_when_memory_is_short) {
     start("router", "user:ada");
     const struct echo_answer *idle = open_stream(client, ECHO_STREAM, 0);
-    const struct echo_answer *stream = open_stream(client, ECHO_STREAM, 0);
-    (void)call_hanging();
-    server->config.request_bytes_max = REQUEST_BYTES_MAX;
-    rpc_timer_stop(loop, &server->sweep_timer);
-    rpc_call_reply(hanging, slice_make(large, sizeof(large)));
-    hanging = NULL;
-    cr_assert_eq(rpc_stream_send(taken, slice_make(large, sizeof(large))), STATUS_OK);
+    struct account *other = rpc_stream_account(taken);
+    struct echo_answer *stalled = &answers[answer_count++];
+    struct rpc_stream *stream = open_and_stall(stalled);
+    ECHO_WAIT(loop, stalled->messages == 1);
+    ECHO_WAIT(loop,
+              rpc_stream_sending_since_us(taken) + RPC_UNREAD_PATIENCE_US < rpc_loop_now_us(loop));
+    rpc_server_bound_unread(server);
+    cr_assert_eq(limit_report(LIMIT_UNREAD).count, 0);
+
+    account_charge(other, ACCOUNT_ANSWERS, account_room(other, ACCOUNT_ANSWERS));
+    ECHO_WAIT(loop, limit_report(LIMIT_UNREAD).count == 1);
+    ECHO_WAIT(loop, account_room(other, ACCOUNT_ANSWERS) > 0);
+    rpc_stream_hold(stream, false);
+    ECHO_WAIT(loop, stalled->closed);
+    cr_assert_eq(stalled->code, RPC_RESOURCE_EXHAUSTED, "%s", (const char *)stalled->text.data);
+    cr_assert_not(idle->closed);
+}
+
+Test(rpc_admission, users_are_refused_while_clients_hold_twice_their_share) {
+    start("router", "user:ada");
+    const struct echo_answer *idle = open_stream(client, ECHO_STREAM, 0);
+    struct account *account = rpc_stream_account(taken);
+    size_t bytes = RPC_OVERDRAFT_FACTOR * (size_t)RPC_SERVER_CLIENT_BYTES_DEFAULT;
+    account_charge(account, ACCOUNT_ANSWERS, bytes);
     rpc_server_bound_unread(server);
     cr_assert_eq(open_stream(client, ECHO_STREAM, 0)->code, RPC_RESOURCE_EXHAUSTED);
-    ECHO_WAIT(loop, stream->closed && list_empty(&server->unread));
-    cr_assert_eq(stream->code, RPC_CANCELLED);
+    account_release(account, ACCOUNT_ANSWERS, bytes);
     rpc_server_bound_unread(server);
     cr_assert(open_stream(client, ECHO_STREAM, 0)->opened && !idle->closed);
 }
