@@ -89,6 +89,10 @@ static bool has_bounds(const struct config_option *option) {
     return option->kind == CONFIG_U64 && (option->minimum != 0 || option->maximum != 0);
 }
 
+static bool allows_auto(const struct config_option *option) {
+    return option->default_text && strcmp(option->default_text, CONFIG_AUTO) == 0;
+}
+
 static bool is_text(enum config_kind kind) {
     return kind == CONFIG_TEXT || kind == CONFIG_LISTEN || kind == CONFIG_ADDRESS ||
            kind == CONFIG_ADDRESSES || kind == CONFIG_PATH || kind == CONFIG_WORDS ||
@@ -255,6 +259,10 @@ static const char *parse_quantity(const struct config_option *option, const char
 static const char *parse_whole(const struct config_option *option, const char *text,
                                uint64_t *ret_value) {
     bool too_large;
+    if (allows_auto(option) && strcmp(text, CONFIG_AUTO) == 0) {
+        *ret_value = 0;
+        return NULL;
+    }
     if (!parse_u64(text, ret_value, &too_large)) {
         const char *problem = parse_quantity(option, text, ret_value);
         if (problem) return problem;

@@ -11,6 +11,9 @@
 #include "base/slice.h"
 #include "base/status.h"
 
+/* As the default of a CONFIG_U64: the command chooses. The word may be given, and reads as 0. */
+#define CONFIG_AUTO "auto"
+
 enum config_kind {
     CONFIG_TEXT,   /* char *, owned by the target struct (memory_free) */
     CONFIG_U64,    /* uint64_t, with minimum and maximum; see `unit` */

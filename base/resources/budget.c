@@ -4,11 +4,11 @@
 #include "base/numbers.h"
 
 #define MIB (UINT64_C(1) << 20)
-/* A restart replays what the write buffers held, so larger ones would make it slow. */
-#define WRITE_BUFFER_BYTES_MAX (128 * MIB)
+/* A restart replays what the write buffers held, and a large memtable is slow to search. */
+#define WRITE_BUFFER_BYTES_MAX (64 * MIB)
 /* A small budget makes fewer workers, not workers with useless queues. */
 #define WORKER_QUEUE_BYTES_MIN (64 * MIB)
-#define WORKER_QUEUE_BYTES_MAX (512 * MIB)
+#define WORKER_QUEUE_BYTES_MAX (320 * MIB)
 /* All workers write to one log, which more of them do not make faster. */
 #define WORKERS_MAX 16u
 #define COMPACTION_THREADS_MAX 8u

@@ -3,8 +3,8 @@
  * | share           | of a node's budget              | of a router's |
  * |-----------------|---------------------------------|---------------|
  * | clients         | 1/4                             | 3/4           |
- * | workers' queues | 1/8, up to 512 MiB for a worker |               |
- * | write buffers   | 1/8, up to 256 MiB              |               |
+ * | workers' queues | 1/8, up to 320 MiB for a worker |               |
+ * | write buffers   | 1/8, up to 128 MiB              |               |
  * | rest            | 1/8                             | 1/4           |
  * | block cache     | what remains: 3/8 or more       |               |
  *

@@ -3,6 +3,8 @@
  * JSON, beside what admin_status.c says of every node:
  *   id, cluster_id (16 hex digits), state, serves_clients, placement_answered_ms_ago (null: never),
  *   disk_free_bytes, disk_bytes (null: not known),
+ *   budget:   {memory_bytes, block_cache_bytes, write_buffer_bytes, client_bytes, queue_bytes,
+ *              processors, workers, compaction_threads, loop_threads} (null: not known)
  *   peers:    [{id, address, heard (null: not known)}]
  *   replicas: [{range, replica, term, leads, leader_node (null: it knows none), commit_index,
  *               applied_index, followers_behind (null: it does not lead), data_bytes}] */
@@ -38,6 +40,19 @@ static void print_replica(const struct rpc_node_replica *replica, struct buf *ou
         buf_printf(out, "knows NO LEADER\n");
 }
 
+static void print_budget(const struct budget *budget, struct buf *out) {
+    if (budget->memory_bytes == 0) return;
+    buf_printf(out,
+               "  memory: %" PRIu64 " MiB; block cache %" PRIu64 ", write buffers %" PRIu64
+               ", clients %" PRIu64 ", queues %" PRIu64 "\n",
+               budget->memory_bytes >> 20, budget->block_cache_bytes >> 20,
+               budget->write_buffer_bytes >> 20, budget->client_bytes >> 20,
+               budget->queue_bytes >> 20);
+    buf_printf(out, "  processors: %u; workers %u, compaction threads %u, loop threads %u\n",
+               budget->processors, budget->workers, budget->compaction_threads,
+               budget->loop_threads);
+}
+
 void admin_print_node(const struct rpc_node_status *node, const char *address, struct buf *out) {
     uint32_t leads = 0;
     for (uint32_t i = 0; i < node->replica_count; i++)
@@ -56,6 +71,7 @@ void admin_print_node(const struct rpc_node_status *node, const char *address, s
                    node->disk_free_bytes / 1000000, node->disk_bytes / 1000000);
     else
         buf_printf(out, "  disk: not known\n");
+    print_budget(&node->budget, out);
     for (uint32_t i = 0; i < node->peer_count; i++)
         buf_printf(out, "  node %" PRIu64 " at %.*s: %s\n", node->peers[i].node_id,
                    (int)node->peers[i].address.len, (const char *)node->peers[i].address.data,
@@ -86,6 +102,23 @@ static void add_replica(cJSON *replicas, const struct rpc_node_replica *replica)
     json_add_u64(object, "data_bytes", replica->data_bytes);
 }
 
+static void add_budget(cJSON *node, const struct budget *budget) {
+    if (budget->memory_bytes == 0) {
+        json_add_null(node, "budget");
+        return;
+    }
+    cJSON *object = json_add_object(node, "budget");
+    json_add_u64(object, "memory_bytes", budget->memory_bytes);
+    json_add_u64(object, "block_cache_bytes", budget->block_cache_bytes);
+    json_add_u64(object, "write_buffer_bytes", budget->write_buffer_bytes);
+    json_add_u64(object, "client_bytes", budget->client_bytes);
+    json_add_u64(object, "queue_bytes", budget->queue_bytes);
+    json_add_u64(object, "processors", budget->processors);
+    json_add_u64(object, "workers", budget->workers);
+    json_add_u64(object, "compaction_threads", budget->compaction_threads);
+    json_add_u64(object, "loop_threads", budget->loop_threads);
+}
+
 void admin_add_node(cJSON *object, const struct rpc_node_status *node) {
     char cluster_id[24];
     snprintf(cluster_id, sizeof(cluster_id), "%016" PRIx64, node->cluster_id);
@@ -97,6 +130,7 @@ void admin_add_node(cJSON *object, const struct rpc_node_status *node) {
               node->placement_answered_ms);
     add_known(object, "disk_free_bytes", node->disk_bytes != 0, node->disk_free_bytes);
     add_known(object, "disk_bytes", node->disk_bytes != 0, node->disk_bytes);
+    add_budget(object, &node->budget);
     cJSON *peers = json_add_array(object, "peers"), *replicas = json_add_array(object, "replicas");
     for (uint32_t i = 0; i < node->peer_count; i++) {
         cJSON *peer = json_add_object(peers, NULL);

@@ -1,6 +1,7 @@
 #include "cmd/server/daemon.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -21,6 +22,30 @@
 #include "rpc/standard/services.h"
 
 static struct trace_file *trace_file;
+
+/* ---- memory ---- */
+
+void daemon_divide_budget(struct daemon *daemon, enum budget_role role) {
+    const struct machine machine = machine_read();
+    daemon->budget = budget_divide(role, &machine, daemon->options->memory_bytes);
+    if (daemon->budget.memory_bytes > machine.limit_bytes)
+        log_warn(
+            "budget_beyond_limit",
+            "memory_bytes=%" PRIu64 " limit_bytes=%" PRIu64
+            " advice=\"lower --memory or raise the limit, or the kernel may kill this process\"",
+            daemon->budget.memory_bytes, machine.limit_bytes);
+}
+
+static void log_budget(const struct budget *budget) {
+    if (budget->memory_bytes == 0) return;
+    log_info("budget",
+             "memory_bytes=%" PRIu64 " block_cache_bytes=%" PRIu64 " write_buffer_bytes=%" PRIu64
+             " client_bytes=%" PRIu64 " queue_bytes=%" PRIu64
+             " processors=%u workers=%u compaction_threads=%u loop_threads=%u",
+             budget->memory_bytes, budget->block_cache_bytes, budget->write_buffer_bytes,
+             budget->client_bytes, budget->queue_bytes, budget->processors, budget->workers,
+             budget->compaction_threads, budget->loop_threads);
+}
 
 /* ---- files ---- */
 
@@ -208,6 +233,7 @@ static enum status open_all(struct daemon *daemon, struct buf *error) {
     if (!status) status = security_apply_server(&daemon->common->security, role->principal, error);
     if (!status) status = role->open_directory(daemon, error);
     if (status) return status;
+    log_budget(&daemon->budget);
     const struct rpc_server_config config = {.listen = daemon->options->listen,
                                              .identity = daemon->identity};
     daemon->loop = security_loop_new();

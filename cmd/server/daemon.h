@@ -11,6 +11,7 @@
 #ifndef FLOTILLA_CMD_DAEMON_H
 #define FLOTILLA_CMD_DAEMON_H
 
+#include "base/resources/budget.h"
 #include "cmd/common.h"
 #include "cmd/server/security_past.h"
 #include "rpc/http/monitoring.h"
@@ -26,6 +27,7 @@ struct daemon_options {
     uint64_t audit_file_bytes, audit_files_kept;
     char *trace_file; /* of those who have DAEMON_TRACE_OPTIONS */
     uint64_t trace_file_bytes;
+    uint64_t memory_bytes; /* of those who have DAEMON_MEMORY_OPTION; 0: the default */
 };
 
 /* Entries of a server's option table: a number, and anything without a unit and bounds. */
@@ -58,6 +60,13 @@ struct daemon_options {
                       4096, UINT64_C(1) << 40,                                                     \
                       "size at which the trace file is rotated; three older files are kept")
 
+/* And for a server that divides a budget. */
+#define DAEMON_MEMORY_OPTION(type)                                                               \
+    DAEMON_OPTION(type, "memory", CONFIG_U64, memory_bytes, CONFIG_AUTO, "bytes",                \
+                  BUDGET_BYTES_MIN, BUDGET_BYTES_MAX,                                            \
+                  "memory for caches, buffers and queues; auto: a quarter of the machine's, or " \
+                  "half of the cgroup's limit if that is less")
+
 enum daemon_state {
     DAEMON_STARTING,
     DAEMON_SERVING,
@@ -76,6 +85,7 @@ struct daemon {
     char log_name[32];            /* how the log names the process, as "node=3"; set by the role */
     struct rpc_identity identity; /* of the server; set by `open_directory`, or zero */
     struct buf engine_path, address; /* both end with a zero byte */
+    struct budget budget;            /* of a node or a router; set by `prepare` */
     struct storage_engine *engine;
     struct rpc_loop *loop;
     struct signals *signals;
@@ -115,6 +125,8 @@ struct daemon_role {
 /* Runs the server and returns its exit code. Set `role`, `common` and `options`; zero the rest. */
 int daemon_main(struct daemon *daemon, const struct command_args *args);
 
+/* Sets `budget` from --memory and the machine. The role may then override parts of it. */
+void daemon_divide_budget(struct daemon *daemon, enum budget_role role);
 /* `config.directory` is the data directory, which is created when it is missing. */
 enum status daemon_open_engine(struct daemon *daemon, struct storage_rocksdb_config config,
                                struct buf *error) MUST_CHECK;

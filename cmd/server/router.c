@@ -49,6 +49,7 @@ static const struct config_option router_option_table[] = {
                UINT64_C(1) << 40,
                "most bytes of requests in progress, in equal parts for the loop threads; further "
                "ones are refused as busy"),
+    DAEMON_MEMORY_OPTION(struct router_options),
     DAEMON_OPTIONS(struct router_options),
     DAEMON_TRACE_OPTIONS(struct router_options),
     SECURITY_SERVER_OPTIONS(struct router_options),
@@ -98,7 +99,11 @@ static enum status keep_members(struct router_process *process, struct buf *erro
 }
 
 static enum status prepare(void *ctx, struct buf *error) {
+    struct router_process *process = ctx;
     router_metrics_register();
+    daemon_divide_budget(&process->daemon, BUDGET_ROUTER);
+    if (process->options.loop_threads)
+        process->daemon.budget.loop_threads = (uint32_t)process->options.loop_threads;
     return STATUS_OK;
 }
 
@@ -125,7 +130,7 @@ static enum status open_router(void *ctx, struct buf *error) {
         .unmapped = unmapped,
         .ctx = process,
     };
-    uint32_t threads = client_loops_threads(options->loop_threads, BUDGET_ROUTER);
+    uint32_t threads = process->daemon.budget.loop_threads;
     client_loops_divide(&config.router, threads);
     enum status status =
         router_runtime_new(process->daemon.loop, &config, error, &process->runtime);

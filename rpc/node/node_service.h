@@ -17,6 +17,7 @@
 #ifndef FLOTILLA_RPC_NODE_SERVICE_H
 #define FLOTILLA_RPC_NODE_SERVICE_H
 
+#include "base/resources/budget.h"
 #include "range/store.h"
 #include "rpc/grpc/client.h"
 #include "rpc/grpc/server/server.h"
@@ -41,6 +42,7 @@ struct rpc_node_facts {
     bool serves_clients;                  /* unless told not to */
     uint64_t placement_answered_us;       /* a heartbeat, on the loop's clock; 0: never */
     uint64_t disk_bytes, disk_free_bytes; /* 0: not known */
+    struct budget budget;
 };
 typedef void rpc_node_facts_fn(void *ctx, struct rpc_node_facts *ret_facts);
 /* Before the server starts; called on the loop thread, once per question. */

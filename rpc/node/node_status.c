@@ -93,7 +93,23 @@ static void add_peers(struct rpc_node *node, struct arena *arena,
     }
 }
 
-static void add_facts(const struct rpc_node *node, Flotilla__V1__StatusResponse *response) {
+static Flotilla__V1__NodeBudget *pack_budget(struct arena *arena, const struct budget *from) {
+    Flotilla__V1__NodeBudget *budget = arena_alloc(arena, sizeof(*budget));
+    flotilla__v1__node_budget__init(budget);
+    budget->memory_bytes = from->memory_bytes;
+    budget->block_cache_bytes = from->block_cache_bytes;
+    budget->write_buffer_bytes = from->write_buffer_bytes;
+    budget->client_bytes = from->client_bytes;
+    budget->queue_bytes = from->queue_bytes;
+    budget->processors = from->processors;
+    budget->workers = from->workers;
+    budget->compaction_threads = from->compaction_threads;
+    budget->loop_threads = from->loop_threads;
+    return budget;
+}
+
+static void add_facts(const struct rpc_node *node, struct arena *arena,
+                      Flotilla__V1__StatusResponse *response) {
     struct rpc_node_facts facts = {0};
     if (node->facts) node->facts(node->facts_ctx, &facts);
     response->state = (Flotilla__V1__NodeState)facts.state;
@@ -104,6 +120,7 @@ static void add_facts(const struct rpc_node *node, Flotilla__V1__StatusResponse 
             (rpc_loop_now_us(node->loop) - facts.placement_answered_us) / 1000;
     response->disk_bytes = facts.disk_bytes;
     response->disk_free_bytes = facts.disk_free_bytes;
+    response->budget = pack_budget(arena, &facts.budget);
 }
 
 static void add_other_protocol(const struct rpc_node *node, struct arena *arena,
@@ -145,7 +162,7 @@ void rpc_node_answer_status(void *ctx, struct rpc_call *call, struct slice reque
     if (asked) {
         response.cluster_id = node->identity.cluster_id;
         response.node_id = node->identity.node_id;
-        add_facts(node, &response);
+        add_facts(node, &answer.arena, &response);
         add_other_protocol(node, &answer.arena, &response);
         if (!asked->brief) answer_in_full(node, &answer, &response, &text);
         rpc_call_reply_message(call, &response.base);
@@ -213,6 +230,19 @@ static void read_waits(struct arena *arena, const Flotilla__V1__StatusResponse *
     node->lock_wait_count = (uint32_t)response->n_lock_waits;
 }
 
+static struct budget read_budget(const Flotilla__V1__NodeBudget *from) {
+    if (!from) return (struct budget){0};
+    return (struct budget){.memory_bytes = from->memory_bytes,
+                           .block_cache_bytes = from->block_cache_bytes,
+                           .write_buffer_bytes = from->write_buffer_bytes,
+                           .client_bytes = from->client_bytes,
+                           .queue_bytes = from->queue_bytes,
+                           .processors = from->processors,
+                           .workers = from->workers,
+                           .compaction_threads = from->compaction_threads,
+                           .loop_threads = from->loop_threads};
+}
+
 static void answered(void *ctx, const struct rpc_status *status, struct slice bytes) {
     struct question *question = ctx;
     struct rpc_status seen = *status;
@@ -231,7 +261,8 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
                 response->placement_answered ? response->placement_answered_ms : UINT64_MAX,
             .other_protocol = slice_from_text(response->other_protocol),
             .disk_bytes = response->disk_bytes,
-            .disk_free_bytes = response->disk_free_bytes};
+            .disk_free_bytes = response->disk_free_bytes,
+            .budget = read_budget(response->budget)};
         read_lists(&arena, response, &node);
         read_waits(&arena, response, &node);
     }

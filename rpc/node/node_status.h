@@ -34,6 +34,7 @@ struct rpc_node_status {
     const struct rpc_node_replica *replicas;
     uint32_t lock_wait_count; /* 0 when brief */
     const struct range_contention *lock_waits;
+    struct budget budget;        /* without rest_bytes; zero from a release that has none */
     struct slice other_protocol; /* a sentence on a peer that speaks one; empty: there is none */
 };
 

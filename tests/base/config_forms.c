@@ -14,7 +14,7 @@
 
 struct settings {
     char *dir, *json, *routers, *hosts, *labels, *age, *key, *mode;
-    uint64_t bytes, rate, ms, s, count;
+    uint64_t bytes, rate, ms, s, count, threads;
     double seconds;
     bool insecure;
 };
@@ -35,6 +35,7 @@ static const struct config_option options[] = {
     OPTION(ms, CONFIG_U64, "0", "ms", 0),
     OPTION(s, CONFIG_U64, "0", "s", 0),
     OPTION(count, CONFIG_U64, "0", "rows", 0),
+    {"threads", CONFIG_U64, offsetof(struct settings, threads), CONFIG_AUTO, "", 1, 8, ""},
     OPTION(seconds, CONFIG_DOUBLE, "0", "s", 0),
     OPTION(insecure, CONFIG_BOOL, "false", "", 0),
     OPTION(mode, CONFIG_CHOICE, "low", "low|normal|high", 0)};
@@ -91,6 +92,14 @@ Test(base_config_forms, quantities_are_converted_to_the_unit_of_the_option) {
     refuses("bytes: 250,000", "has a comma");
     refuses("count: 5s", "'5s' is not a whole number");
     refuses("age: 5", "'5' is not a duration");
+}
+
+Test(base_config_forms, auto_is_a_number_only_where_it_is_the_default) {
+    check("", NULL, STATUS_OK, "threads: 0");
+    check("threads: 3\n", NULL, STATUS_OK, "threads: 3");
+    check("threads: 3\n", "--threads=auto", STATUS_OK, "threads: 0");
+    check("", "--threads=0", STATUS_INVALID, "too small");
+    check("", "--count=auto", STATUS_INVALID, "auto");
 }
 
 Test(base_config_forms, a_wrong_word_is_named_with_its_source) {
