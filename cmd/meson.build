@@ -54,6 +54,7 @@ cmd_sources = files(
   'console/parameters.c',
   'console/views.c',
   'kv/delete.c',
+  'kv/delete_span.c',
   'kv/export.c',
   'kv/get.c',
   'kv/import.c',

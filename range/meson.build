@@ -74,6 +74,7 @@ range_sources = files(
   'requests/propose.c',
   'router/record_gc.c',
   'router/router.c',
+  'router/span_delete.c',
   'router/watch.c',
   'router/claims/lock_set.c',
   'router/coordinator/client.c',

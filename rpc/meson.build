@@ -69,6 +69,7 @@ rpc_sources = files(
   'kv/kv_messages.c',
   'kv/kv_request_ids.c',
   'kv/kv_service.c',
+  'kv/span_service.c',
   'kv/txn_service.c',
   'kv/watch_client.c',
   'kv/watch_service.c',

@@ -196,6 +196,22 @@ enum flotilla_code flotilla_write(struct flotilla *db, const struct flotilla_com
 enum flotilla_code flotilla_status(struct flotilla *db, struct flotilla_bytes request_id,
                                    struct flotilla_bytes anchor, uint32_t timeout_ms);
 
+struct flotilla_span_options {
+    size_t size;
+    uint32_t timeout_ms; /* of each portion; default: 10 s */
+    bool to_last_key;    /* allows an empty end or an empty prefix */
+    uint64_t as_of; /* keys written after this version are kept; default: after the call began */
+};
+
+/* Deletes the keys of an interval in key order, in portions of up to 1,000. Each portion is atomic;
+ * the whole is not. The report's version is the `as_of` that was used. After a failure some keys
+ * may be gone: call it again with that `as_of`, and from the report's key to save time.
+ * `ret_deleted`, which may be NULL, counts the keys that are known to be deleted, also then. */
+enum flotilla_code flotilla_delete_span(struct flotilla *db,
+                                        const struct flotilla_interval *interval,
+                                        const struct flotilla_span_options *options,
+                                        uint64_t *ret_deleted);
+
 /* A command holds copies, and belongs to no connection. flotilla_write checks its limits. */
 struct flotilla_command *flotilla_command_new(void);
 void flotilla_command_free(struct flotilla_command *command); /* NULL is fine */

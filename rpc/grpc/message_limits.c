@@ -67,6 +67,8 @@
     X(pipe_response, RPC_MESSAGE_BYTES_MAX, 4 * RPC_PIPE_ELEMENTS_MAX, 16 * RPC_PIPE_ELEMENTS_MAX) \
     X(delete_request, SMALL_BYTES, 0, SLACK)                                                       \
     X(scan_request, SMALL_BYTES, 0, SLACK)                                                         \
+    X(delete_span_request, SMALL_BYTES, 0, SLACK)                                                  \
+    X(delete_span_response, SMALL_BYTES, 0, SLACK)                                                 \
     X(batch_get_request, RPC_MESSAGE_BYTES_MAX, KEYS_ELEMENTS, KEYS_ELEMENTS + SLACK)              \
     X(get_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                               \
     X(put_response, SMALL_BYTES, 0, SLACK)                                                         \

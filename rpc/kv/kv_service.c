@@ -56,7 +56,7 @@ struct kv_service {
     struct arena request_arena, reply_arena; /* a reply may come while its request is submitted */
     struct unary_method unary[KV_METHOD_COUNT];
     struct rpc_method methods[KV_METHOD_COUNT];
-    struct rpc_method pipe_method;
+    struct rpc_method pipe_method, span_method;
     struct watch_service *watches;
     struct txn_service *transactions;
     struct list_node pipes;
@@ -227,6 +227,14 @@ static void on_unary(void *ctx, struct rpc_call *call, struct slice request_byte
     buf_done(&error);
 }
 
+static void on_delete_span(void *ctx, struct rpc_call *call, struct slice request_bytes) {
+    const struct kv_service *service = ctx;
+    if (service->ready)
+        kv_delete_span(&service->backend, call, request_bytes);
+    else
+        rpc_call_fail(call, RPC_UNAVAILABLE, "%s", NOT_READY);
+}
+
 /* ---- a pipe's requests ---- */
 
 static void pipe_refuse(struct kv_pipe *pipe, uint64_t id, enum router_code code,
@@ -342,6 +350,9 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
         (struct rpc_method){RPC_METHOD(KV_PIPE, RPC_ROLE_USER), .open = on_pipe_open,
                             .stream = {.merge = true, .hold_back = true}};
     rpc_server_add(server, &service->pipe_method, 1, service);
+    service->span_method = (struct rpc_method){RPC_METHOD(KV_METHOD("DeleteSpan"), RPC_ROLE_USER),
+                                               .unary = on_delete_span};
+    rpc_server_add(server, &service->span_method, 1, service);
     service->transactions = txn_service_new(loop, server, router);
     service->watches = watch_service_new(loop, server, router);
     rpc_loop_add_hook(loop, &service->hook);

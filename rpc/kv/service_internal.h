@@ -63,6 +63,9 @@ enum router_code kv_access_check_watch(const struct kv_caller *caller,
                                        const struct router_interval *intervals, uint32_t count,
                                        struct buf *error);
 
+/* span_service.c: answers a call of KeyValue.DeleteSpan, now or later. Threads: the loop thread. */
+void kv_delete_span(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
+
 /* txn_service.c: Transact and Status of flotilla.v1.KeyValue: a part of kv_service.h, with its
  * threads and its order at stop. */
 

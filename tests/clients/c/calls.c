@@ -77,6 +77,26 @@ Test(calls, a_key_is_read_now_stale_and_as_of_a_version) {
     cr_assert_str_eq(get("key", NULL), "(none)");
 }
 
+Test(calls, a_span_is_deleted_but_for_later_writes) {
+    const struct flotilla_interval span = {.start = T("span/"), .prefix = true};
+    struct flotilla_span_options options = {.size = sizeof(options)};
+    uint64_t deleted;
+    put("span/1", "old");
+    put("span/2", "old");
+    put("span0", "outside");
+    EXPECT(flotilla_delete_span(db, &(struct flotilla_interval){.start = T("span/")}, NULL, NULL),
+           FLOTILLA_INVALID);
+    OK(flotilla_delete_span(db, &span, NULL, &deleted));
+    cr_assert_eq(deleted, 2);
+    options.as_of = flotilla_last(db)->version;
+    put("span/2", "new");
+    OK(flotilla_delete_span(db, &span, &options, &deleted));
+    cr_assert_eq(deleted, 0);
+    cr_assert_str_eq(get("span/1", NULL), "(none)");
+    cr_assert_str_eq(get("span/2", NULL), "new");
+    cr_assert_str_eq(get("span0", NULL), "outside");
+}
+
 Test(calls, what_a_call_hands_out_may_be_passed_to_the_next) {
     struct flotilla_row row;
     put("pointer", "pointed at");

@@ -1,0 +1,118 @@
+/* KeyValue.DeleteSpan: sends the requests of range/router/span_delete.h in the caller's name, until
+ * the span is done or the call's time is nearly over. */
+#include "base/memory.h"
+#include "base/prng.h"
+#include "range/router/span_delete.h"
+#include "rpc/kv/kv_messages.h"
+#include "rpc/kv/kv_service.h"
+#include "rpc/kv/service_internal.h"
+
+#define TIMEOUT_US_DEFAULT 5000000u
+/* A server does not learn that a unary call was cancelled, so this bounds what goes on unwanted. */
+#define TIMEOUT_US_MAX 30000000u
+
+struct span_call {
+    struct kv_caller caller;
+    struct router_span_delete deletion;
+    uint64_t last_scan_us; /* no portion begins later, so that the last one has time to end */
+    uint64_t deadline_us;  /* a little before the caller's */
+    bool answered_once;    /* a request has succeeded */
+};
+
+static void span_call_free(struct span_call *call) {
+    router_span_delete_done(&call->deletion);
+    access_policy_unref(call->caller.policy);
+    memory_free(call);
+}
+
+static void answer(struct span_call *call) {
+    const struct router_span_delete *deletion = &call->deletion;
+    Flotilla__V1__DeleteSpanResponse response = FLOTILLA__V1__DELETE_SPAN_RESPONSE__INIT;
+    response.deleted = deletion->deleted;
+    response.portions = deletion->portions;
+    response.as_of = deletion->as_of;
+    response.more = !deletion->finished;
+    if (response.more) response.resume = rpc_bytes_from_slice(slice_from_buf(&deletion->start));
+    rpc_call_reply_message(call->caller.call, &response.base);
+    span_call_free(call);
+}
+
+static void fail(struct span_call *call, const struct router_reply *reply) {
+    struct arena arena = {0};
+    rpc_call_fail(call->caller.call, kv_code_from_router(reply->code), "%s",
+                  kv_printable(&arena, reply->text));
+    arena_done(&arena);
+    span_call_free(call);
+}
+
+static void on_reply(void *ctx, const struct router_reply *reply);
+
+static void go_on(struct span_call *call) {
+    if (call->deletion.finished) {
+        answer(call);
+        return;
+    }
+    struct router_request request = router_span_delete_next(&call->deletion);
+    bool scans = request.op == ROUTER_SCAN;
+    if (scans && call->answered_once &&
+        rpc_loop_now_us(call->caller.backend->loop) >= call->last_scan_us) {
+        answer(call);
+        return;
+    }
+    request.deadline_us = scans ? call->last_scan_us : call->deadline_us;
+    kv_access_submit(&call->caller, &request, on_reply, call);
+}
+
+/* A call that has deleted something says so, and where to go on. What has stopped it stops the next
+ * call too, unless it has passed by then. */
+static void on_reply(void *ctx, const struct router_reply *reply) {
+    struct span_call *call = ctx;
+    const struct router_reply taken = router_span_delete_take(&call->deletion, reply);
+    bool out_of_time =
+        taken.code == ROUTER_TIMEOUT && call->answered_once && call->deletion.portion.op_count == 0;
+    if (taken.code == ROUTER_OK) {
+        call->answered_once = true;
+        go_on(call);
+    } else if (call->deletion.portions > 0 || out_of_time) {
+        answer(call);
+    } else {
+        fail(call, &taken);
+    }
+}
+
+static void begin(const struct kv_backend *backend, struct rpc_call *rpc,
+                  const Flotilla__V1__DeleteSpanRequest *request) {
+    uint64_t timeout_us = rpc_call_timeout_us(rpc), now_us = rpc_loop_now_us(backend->loop);
+    if (timeout_us == UINT64_MAX) timeout_us = TIMEOUT_US_DEFAULT;
+    if (timeout_us > TIMEOUT_US_MAX) timeout_us = TIMEOUT_US_MAX;
+    struct span_call *call = MEMORY_NEW(struct span_call);
+    call->caller = kv_caller_of_call(backend, rpc);
+    access_policy_ref(call->caller.policy);
+    call->last_scan_us = now_us + timeout_us * 3 / 4;
+    call->deadline_us = now_us + timeout_us * 19 / 20;
+    const struct router_span_delete_config config = {
+        .start = rpc_slice_from_bytes(request->start),
+        .end = rpc_slice_from_bytes(request->end),
+        .as_of = request->as_of,
+        .nonce = {prng_seed_from_system(), prng_seed_from_system()}};
+    router_span_delete_init(&call->deletion, &config);
+    go_on(call);
+}
+
+void kv_delete_span(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes) {
+    struct arena arena = {0};
+    struct buf error = {0};
+    ProtobufCMessage *message = NULL;
+    if (rpc_message_unpack_request(&arena, &flotilla__v1__delete_span_request__descriptor, bytes,
+                                   &error, &message) == STATUS_OK) {
+        const Flotilla__V1__DeleteSpanRequest *request = (const void *)message;
+        if (request->end.len > 0 || request->to_last_key)
+            begin(backend, call, request);
+        else
+            buf_printf(&error,
+                       "the span has no end; to delete up to the last key, set to_last_key");
+    }
+    if (error.len > 0) rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%s", buf_text(&error));
+    buf_done(&error);
+    arena_done(&arena);
+}
