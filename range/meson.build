@@ -26,6 +26,7 @@ range_sources = files(
   'formats/snapshot.c',
   'formats/state.c',
   'formats/verdict.c',
+  'gc/expiry.c',
   'gc/forget.c',
   'gc/safe_point.c',
   'inbox/background.c',

@@ -111,6 +111,9 @@ struct range_store_config {
     /* Versions are kept for so long after they were superseded or deleted, and up to an eighth
      * more; 0: for ever. Of the ranges that this node leads. */
     uint64_t retention_ms;
+    /* Of the ranges that this node leads, too: request records bind for at least so long, and a
+     * dated attempt may lock keys for at least so long (txn/expiry.h). Both 0: none is proposed. */
+    uint64_t request_window_ms, attempt_life_ms;
     uint64_t snapshot_bytes_per_s; /* sent by this node, all ranges together */
     /* The replicas of each range that this node leads are compared within so long; 0: never. */
     uint64_t compare_period_ms;

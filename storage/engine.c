@@ -213,7 +213,6 @@ void storage_ingest_free(struct storage_ingest *ingest) {
 void storage_set_safe_point(struct storage_engine *engine, struct slice start, struct slice end,
                             struct storage_safe_point point) {
     ASSERT(end.len == 0 || slice_compare(start, end) < 0);
-    ASSERT_CMP(point.requests, <=, point.versions);
     engine->ops->set_safe_point(engine, start, end, point);
 }
 

@@ -158,6 +158,9 @@ struct storage_safe_point {
     /* Request records from before this commit timestamp bind nobody, neither rows of their own nor
      * notes. */
     uint64_t requests;
+    /* The ended record of a transaction is void if the date in its id is below `attempts`, or its
+     * own timestamp below `marks`. */
+    uint64_t attempts, marks;
 };
 /* For the user keys [start, end), empty end: no end; in place of what was said of them before. Not
  * kept on disk: nothing is dropped after an open until it is said again. */

@@ -39,7 +39,8 @@ static size_t piece_of(const struct storage_forget_map *map, struct slice key) {
 }
 
 static bool same_point(struct storage_safe_point a, struct storage_safe_point b) {
-    return a.versions == b.versions && a.requests == b.requests;
+    return a.versions == b.versions && a.requests == b.requests && a.attempts == b.attempts &&
+           a.marks == b.marks;
 }
 
 /* Makes `key` the beginning of a piece, and returns it. */
@@ -123,11 +124,11 @@ static bool drops_version(struct storage_forget_judge *judge, struct slice key,
 }
 
 static bool drops_record(struct storage_forget_judge *judge, struct slice key, struct slice value) {
-    struct slice encoded_key;
-    uint64_t commit_ts;
-    if (!mvcc_request_record(key, value, &encoded_key, &commit_ts)) return false;
-    find_point(judge, encoded_key);
-    return commit_ts < judge->point.requests;
+    struct mvcc_record record;
+    if (!mvcc_expiring_record(key, value, &record)) return false;
+    find_point(judge, record.encoded_key);
+    if (!record.is_mark) return record.commit_ts < judge->point.requests;
+    return record.commit_ts < judge->point.marks || record.date_ts < judge->point.attempts;
 }
 
 bool storage_forget_judge_drops(struct storage_forget_judge *judge, struct slice key,

@@ -8,7 +8,7 @@
  *   data   a version at or below the safe point, when a newer one of its key is there, too. Not one
  *          with a note that still binds. So the newest version of a key never goes, be it a
  *          deletion, and nobody who reads at or above the safe point misses anything.
- *   meta   request records that bind nobody any more.
+ *   meta   request records that bind nobody any more, and void marks of transactions.
  * A judge sees a part of the rows only (a compaction takes some tables of many): then it keeps what
  * it could not compare. */
 #ifndef FLOTILLA_STORAGE_FORGET_H

@@ -231,8 +231,26 @@ static size_t encoded_key_bytes(struct slice bytes) {
     return 0;
 }
 
-bool mvcc_request_record(struct slice meta_key, struct slice value, struct slice *ret_encoded_key,
-                         uint64_t *ret_commit_ts) {
+static const uint8_t dated_prefix[2] = {0xf1, 0x07};
+#define DATE_END 8u /* the offset behind the date in an id */
+
+void mvcc_date_transaction(uint8_t id[MVCC_TRANSACTION_ID_BYTES], uint64_t ts) {
+    uint64_t ms = ts >> MVCC_TS_COUNTER_BITS;
+    memcpy(id, dated_prefix, sizeof(dated_prefix));
+    for (size_t at = DATE_END; at > sizeof(dated_prefix); ms >>= 8)
+        id[--at] = (uint8_t)ms;
+}
+
+uint64_t mvcc_transaction_date(const uint8_t id[MVCC_TRANSACTION_ID_BYTES]) {
+    uint64_t ms = 0;
+    if (memcmp(id, dated_prefix, sizeof(dated_prefix)) != 0) return MVCC_TS_MAX;
+    for (size_t at = sizeof(dated_prefix); at < DATE_END; at++)
+        ms = ms << 8 | id[at];
+    return ms <= MVCC_TS_MAX >> MVCC_TS_COUNTER_BITS ? ms << MVCC_TS_COUNTER_BITS : MVCC_TS_MAX;
+}
+
+bool mvcc_expiring_record(struct slice meta_key, struct slice value,
+                          struct mvcc_record *ret_record) {
     if (meta_key.len == 0 || meta_key.data[0] != MVCC_META_USER_KEYED) return false;
     struct slice rest = slice_make(meta_key.data + 1, meta_key.len - 1);
     size_t key_bytes = encoded_key_bytes(rest);
@@ -242,9 +260,13 @@ bool mvcc_request_record(struct slice meta_key, struct slice value, struct slice
         return false;
     struct decoder in = decoder_make(value);
     (void)decode_u8(&in); /* every version begins alike */
-    *ret_commit_ts = decode_u64(&in);
-    if (tag == MVCC_TAG_TRANSACTION && decode_u8(&in) != MVCC_TRANSACTION_ENDED) return false;
-    *ret_encoded_key = slice_make(rest.data, key_bytes);
+    *ret_record = (struct mvcc_record){.encoded_key = slice_make(rest.data, key_bytes),
+                                       .commit_ts = decode_u64(&in),
+                                       .is_mark = tag == MVCC_TAG_TRANSACTION,
+                                       .date_ts = MVCC_TS_MAX};
+    if (ret_record->is_mark && decode_u8(&in) != MVCC_TRANSACTION_ENDED) return false;
+    if (ret_record->is_mark && rest.len - key_bytes > MVCC_TRANSACTION_ID_BYTES)
+        ret_record->date_ts = mvcc_transaction_date(rest.data + key_bytes + 1);
     return !in.failed;
 }
 

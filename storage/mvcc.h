@@ -39,6 +39,9 @@
  * follows: only one that has ended expires. */
 #define MVCC_TAG_TRANSACTION 't'
 #define MVCC_TRANSACTION_ENDED 3u
+/* The id that follows the tag is random, or dated:
+ *   0xf1 0x07 ‖ milliseconds of a timestamp (6 bytes, big-endian) ‖ 8 random bytes */
+#define MVCC_TRANSACTION_ID_BYTES 16u
 
 enum mvcc_kind { MVCC_PUT = 1, MVCC_DELETE = 2 };
 
@@ -61,8 +64,7 @@ void mvcc_put_noted(struct storage_batch *batch, struct slice user_key, uint64_t
 void mvcc_delete(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts);
 
 /* Of raw rows, for who rewrites tables (forget.h): the commit timestamp in a data key; whether a
- * data row has a note; whether a meta row is a request record, of which user key (encoded) and from
- * when. */
+ * data row has a note; whether a meta row expires, of which user key it is, and from when. */
 uint64_t mvcc_version_of(struct slice version_key);
 bool mvcc_row_has_note(struct slice row);
 bool mvcc_row_is_deletion(struct slice row);
@@ -70,8 +72,18 @@ struct slice mvcc_row_note(struct slice row); /* empty: none, or damaged */
 /* Turns the enc(user key) in `prefix` into a bound behind all rows of that key and before the next.
  */
 void mvcc_behind_key(struct buf *prefix);
-bool mvcc_request_record(struct slice meta_key, struct slice value, struct slice *ret_encoded_key,
-                         uint64_t *ret_commit_ts);
+struct mvcc_record {
+    struct slice encoded_key;
+    uint64_t commit_ts;
+    bool is_mark;     /* the ended record of a transaction, and not that of a request */
+    uint64_t date_ts; /* of a mark: mvcc_transaction_date */
+};
+bool mvcc_expiring_record(struct slice meta_key, struct slice value,
+                          struct mvcc_record *ret_record);
+
+/* The date in a transaction's id, in whole milliseconds. MVCC_TS_MAX: it has none. */
+void mvcc_date_transaction(uint8_t id[MVCC_TRANSACTION_ID_BYTES], uint64_t ts);
+uint64_t mvcc_transaction_date(const uint8_t id[MVCC_TRANSACTION_ID_BYTES]);
 
 struct mvcc_version {
     uint64_t commit_ts;

@@ -11,6 +11,7 @@
 #include "base/containers/arena.h"
 #include "storage/mvcc.h"
 #include "txn/command.h"
+#include "txn/expiry.h"
 
 struct txn_apply;
 struct txn_locks;
@@ -56,7 +57,8 @@ struct txn_observer {
 struct txn_span {
     struct slice start, end; /* empty end: no end */
     uint64_t safe_point;     /* deletions up to this commit timestamp may be forgotten (sweep.h) */
-    bool unlocked;           /* the caller knows that it has no locks: none is looked for */
+    struct txn_expiry expiry;
+    bool unlocked; /* the caller knows that it has no locks: none is looked for */
     const struct txn_observer *observer; /* NULL: none */
     void *observer_ctx;
 };

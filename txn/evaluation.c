@@ -244,7 +244,8 @@ static enum status take_live(const struct txn_evaluation *eval, struct slice byt
     if (bytes.len == 0) return STATUS_OK;
     enum status status = txn_request_record_decode(bytes, eval->arena, ret_record);
     if (status == STATUS_OK)
-        *ret_live = txn_request_record_live(ret_record, eval->command->commit_ts);
+        *ret_live = ret_record->commit_ts >=
+                    txn_expiry_after(eval->span->expiry, eval->command->commit_ts).requests;
     return status;
 }
 

@@ -29,9 +29,13 @@
 /* Time to live of a transaction after a prewrite or heartbeat, by commit timestamps. Part of what
  * PUSH means. It outlasts an election. */
 #define TXN_LOCK_TTL_MS 500u
-/* Request records are honoured for this long, by commit timestamps (so identically on every
- * replica). */
+/* Request records and marks are honoured for this long at most, by commit timestamps (so
+ * identically on every replica). A range's expiry may end them sooner (expiry.h). */
 #define TXN_REQUEST_WINDOW_MS (24u * 60u * 60u * 1000u)
+#define TXN_MARK_LIFE_MS (24u * 60u * 60u * 1000u)
+/* The prewrites of a dated attempt are accepted for at least this long, unless the window of
+ * request ids is very short. Only leaders look at it, when they propose an expiry. */
+#define TXN_ATTEMPT_LIFE_MS 60000u
 
 _Static_assert(TXN_COMMAND_PARTS_MAX + TXN_VALUE_BYTES_MAX / TXN_STEP_BYTES <=
                    TXN_COMMAND_STEPS_MAX,

@@ -4,6 +4,7 @@ txn_sources = files(
   'command_check.c',
   'evaluate.c',
   'evaluation.c',
+  'expiry.c',
   'newest_cache.c',
   'number.c',
   'outcome.c',

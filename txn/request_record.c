@@ -67,15 +67,3 @@ enum status txn_request_record_decode(struct slice bytes, struct arena *arena,
     *ret_record = record;
     return STATUS_OK;
 }
-
-bool txn_request_record_live(const struct txn_request_record *record, uint64_t commit_ts) {
-    uint64_t now_ms = commit_ts >> MVCC_TS_COUNTER_BITS;
-    uint64_t then_ms = record->commit_ts >> MVCC_TS_COUNTER_BITS;
-    return now_ms <= then_ms + TXN_REQUEST_WINDOW_MS;
-}
-
-uint64_t txn_request_records_end(uint64_t after) {
-    uint64_t now_ms = after >> MVCC_TS_COUNTER_BITS;
-    if (now_ms <= TXN_REQUEST_WINDOW_MS) return 0;
-    return (now_ms - TXN_REQUEST_WINDOW_MS) << MVCC_TS_COUNTER_BITS;
-}

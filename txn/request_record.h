@@ -44,11 +44,5 @@ enum status txn_request_record_from_note(struct slice encoded_key, struct slice 
 void txn_request_record_encode(struct buf *out, const struct txn_request_record *record);
 enum status txn_request_record_decode(struct slice bytes, struct arena *arena,
                                       struct txn_request_record *ret_record) MUST_CHECK;
-/* Whether the record still binds a command stamped with `commit_ts` (TXN_REQUEST_WINDOW_MS). Both
- * timestamps come from the log, so every replica gives the same answer. */
-bool txn_request_record_live(const struct txn_request_record *record, uint64_t commit_ts);
-/* Records from before the returned commit timestamp bind no command that is stamped behind `after`.
- */
-uint64_t txn_request_records_end(uint64_t after);
 
 #endif

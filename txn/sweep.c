@@ -130,7 +130,7 @@ enum status txn_sweep(struct storage_engine *engine, const struct txn_span *span
                                          slice_from_buf(&end)),
         .batch = batch,
         .safe_point = span->safe_point,
-        .records_end = txn_request_records_end(span->safe_point),
+        .records_end = txn_expiry_after(span->expiry, span->safe_point).requests,
         .sweep = ret_sweep,
     };
     ret_sweep->looked_at = ret_sweep->found = 0;
@@ -152,9 +152,4 @@ enum status txn_sweep(struct storage_engine *engine, const struct txn_span *span
     buf_done(&sweeper.prefix);
     buf_done(&sweeper.behind);
     return status;
-}
-
-struct storage_safe_point txn_safe_point(uint64_t safe_point) {
-    return (struct storage_safe_point){.versions = safe_point,
-                                       .requests = txn_request_records_end(safe_point)};
 }

@@ -26,7 +26,4 @@ void txn_sweep_done(struct txn_sweep *sweep);
 enum status txn_sweep(struct storage_engine *engine, const struct txn_span *span, uint32_t keys_max,
                       struct storage_batch *batch, struct txn_sweep *ret_sweep) MUST_CHECK;
 
-/* What the engine may forget below a safe point (storage_set_safe_point). */
-struct storage_safe_point txn_safe_point(uint64_t safe_point);
-
 #endif

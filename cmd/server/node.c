@@ -48,7 +48,7 @@ struct node_options {
     uint64_t workers, slow_ms, tick_ms, heartbeat_ms, election_timeout_ms, quiesce_ms, drain_ms;
     bool lease_reads, serve_clients, testing_short_retention;
     uint64_t lease_drift_ppm, log_entries_kept, log_bytes_kept, snapshot_bytes_per_s, split_bytes,
-        split_operations_per_s, retention_s;
+        split_operations_per_s, retention_s, request_window_s;
     uint64_t compare_period_s, compare_bytes_per_s;
     uint64_t block_cache_bytes, write_buffer_bytes, min_free_bytes, reserve_free_bytes;
 };
@@ -113,9 +113,13 @@ static const struct config_option node_option_table[] = {
     NODE_U64("retention-s", retention_s, "600", "s", 0, 100 * 365 * 86400ull,
              "how long to keep versions after they are replaced or deleted; 0: forever, otherwise "
              "at least 600, twice the longest transaction"),
+    NODE_U64("request-window-s", request_window_s, "86400", "s", 1, TXN_REQUEST_WINDOW_MS / 1000,
+             "how long the ranges that this node leads remember request ids; at least 1200. A "
+             "write that is retried later may be applied twice"),
     NODE_KIND(
         "testing-short-retention", CONFIG_BOOL, testing_short_retention, "false",
-        "for tests of garbage collection: allow any --retention-s; longer transactions then fail"),
+        "for tests of garbage collection: allow any --retention-s and --request-window-s; longer "
+        "transactions then fail, and later retries are applied again"),
     NODE_U64("split-bytes", split_bytes, "134217728", "bytes", 0, UINT64_C(1) << 40,
              "split a range that this node leads when it grows beyond this size; 0: never"),
     NODE_U64("split-operations-per-s", split_operations_per_s, "20000", "/s", 0, 1000000000,
@@ -239,6 +243,15 @@ static void fenced(void *ctx, struct slice text) {
     daemon_fail(&process->daemon);
 }
 
+/* Twice the longest time that a range works on a request. */
+#define REQUEST_WINDOW_S_MIN (2 * (RANGE_TIMEOUT_US_MAX / 1000000))
+
+/* It is also how often leaders look for what has expired, so it follows a short window. */
+static uint64_t attempt_life_ms(const struct node_options *options) {
+    uint64_t quarter_ms = options->request_window_s * 1000 / 4;
+    return quarter_ms < TXN_ATTEMPT_LIFE_MS ? quarter_ms : TXN_ATTEMPT_LIFE_MS;
+}
+
 static enum status open_store(struct node_process *process, struct buf *error) {
     const struct node_options *options = &process->options;
     struct range_store_config config = {
@@ -256,6 +269,8 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .split_bytes = options->split_bytes,
         .split_operations_per_s = options->split_operations_per_s,
         .retention_ms = options->retention_s * 1000,
+        .request_window_ms = options->request_window_s * 1000,
+        .attempt_life_ms = attempt_life_ms(options),
         .log_bytes_kept = options->log_bytes_kept,
         .snapshot_bytes_per_s = options->snapshot_bytes_per_s,
         .compare_period_ms = options->compare_period_s * 1000,
@@ -497,6 +512,14 @@ static enum status check_options(const struct node_options *options, struct buf 
                    options->retention_s, retention_s_min);
         return STATUS_INVALID;
     }
+    if (options->request_window_s < REQUEST_WINDOW_S_MIN && !options->testing_short_retention) {
+        buf_printf(
+            error,
+            "--request-window-s (%" PRIu64
+            ") must be at least %u, or a request that is still under way may be applied twice",
+            options->request_window_s, REQUEST_WINDOW_S_MIN);
+        return STATUS_INVALID;
+    }
     return advertise_check(options->daemon.listen, options->advertise, "this node", error);
 }
 
@@ -508,6 +531,10 @@ static enum status prepare(void *ctx, struct buf *error) {
     router_metrics_register();
     name_in_log(process);
     enum status status = check_options(&process->options, error);
+    if (status == STATUS_OK && process->options.request_window_s < TXN_REQUEST_WINDOW_MS / 1000)
+        log_warn("request_window_short",
+                 "seconds=%" PRIu64 " risk=\"a write that is retried later is applied again\"",
+                 process->options.request_window_s);
     return status ? status : obtain_certificate(&process->options, error);
 }
 

@@ -22,7 +22,6 @@
 #include "storage/engine_impl.h"
 #include "storage/forget.h"
 #include "storage/mvcc.h"
-#include "txn/sweep.h"
 
 /* Read at a time; then other work beside the turns comes first. */
 #define PORTION_BYTES (1u << 20)
@@ -347,7 +346,7 @@ void range_checksum_begin(struct range_replica *replica, uint64_t index,
     job->hash = hash_state(replica);
     storage_forget_map_init(&job->safe_point);
     storage_forget_map_set(&job->safe_point, SLICE_EMPTY, SLICE_EMPTY,
-                           txn_safe_point(replica->range_state.safe_point));
+                           range_state_forgettable(&replica->range_state));
     if (!keep(store->checksums, job))
         job_free(job);
     else if (!paced)

@@ -32,6 +32,7 @@ enum range_entry_kind {
     RANGE_ENTRY_CHECKSUM = 9,     /* checksum.c */
     RANGE_ENTRY_RAISE_EPOCH = 10, /* unsafe_recovery.c */
     RANGE_ENTRY_VERDICT = 11,     /* verdict.h */
+    RANGE_ENTRY_EXPIRY = 12,      /* expiry.c */
     RANGE_ENTRY_KIND_COUNT,
 };
 

@@ -5,12 +5,15 @@
 #define HAS_FREEZE 4u
 #define HAS_SWEPT 8u
 #define HAS_COMPARED 16u
+#define HAS_EXPIRY 32u
 
 static uint64_t mask_of(const struct range_state *state) {
     bool compared = state->compared.at_ms > 0 || state->compared.damaged_ms > 0;
+    bool expiry =
+        state->expiry.requests > 0 || state->expiry.attempts > 0 || state->expiry.marks > 0;
     return (state->safe_point > 0 ? HAS_SAFE_POINT : 0) | (state->merge.id > 0 ? HAS_MERGE : 0) |
            (state->freeze.left_id > 0 ? HAS_FREEZE : 0) | (state->swept > 0 ? HAS_SWEPT : 0) |
-           (compared ? HAS_COMPARED : 0);
+           (compared ? HAS_COMPARED : 0) | (expiry ? HAS_EXPIRY : 0);
 }
 
 bool range_state_is_empty(const struct range_state *state) {
@@ -18,8 +21,10 @@ bool range_state_is_empty(const struct range_state *state) {
 }
 
 struct range_state range_state_inherited(const struct range_state *state) {
-    return (struct range_state){
-        .safe_point = state->safe_point, .swept = state->swept, .compared = state->compared};
+    return (struct range_state){.safe_point = state->safe_point,
+                                .swept = state->swept,
+                                .expiry = state->expiry,
+                                .compared = state->compared};
 }
 
 void range_state_encode(struct buf *out, const struct range_state *state) {
@@ -44,6 +49,11 @@ void range_state_encode(struct buf *out, const struct range_state *state) {
         encode_varint(out, state->compared.at_ms);
         encode_varint(out, state->compared.damaged_ms);
         encode_varint(out, state->compared.unreadable_node);
+    }
+    if (mask & HAS_EXPIRY) {
+        encode_varint(out, state->expiry.requests);
+        encode_varint(out, state->expiry.attempts);
+        encode_varint(out, state->expiry.marks);
     }
 }
 
@@ -84,6 +94,11 @@ enum status range_state_decode(struct decoder *in, struct range_state *ret_state
     if (mask & HAS_FREEZE) sound = decode_freeze(in, &state.freeze) && sound;
     if (mask & HAS_SWEPT) state.swept = decode_u64(in);
     if (mask & HAS_COMPARED) sound = decode_compared(in, &state.compared) && sound;
+    if (mask & HAS_EXPIRY) {
+        state.expiry.requests = decode_varint(in);
+        state.expiry.attempts = decode_varint(in);
+        state.expiry.marks = decode_varint(in);
+    }
     sound = sound && state.swept <= state.safe_point;
     if (in->failed || !sound || mask == 0 || mask != mask_of(&state)) return STATUS_CORRUPTION;
     *ret_state = state;

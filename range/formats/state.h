@@ -12,6 +12,7 @@
  *             never frozen here
  *     bit 3   swept u64
  *     bit 4   compared (from RANGE_VERSION_FINALIZED on): at, damaged, unreadable node varints
+ *     bit 5   expiry (likewise): requests, attempts, marks varints
  *
  * A field that is zero has no bit and costs nothing; a state without any is not written at all. */
 #ifndef FLOTILLA_RANGE_STATE_H
@@ -22,6 +23,7 @@
 #include "raft/raft.h"
 #include "range/compared.h"
 #include "range/descriptor.h"
+#include "txn/expiry.h"
 
 /* The last merge that a range has begun with its right neighbour, unless it has absorbed it
  * (merge.c). */
@@ -46,6 +48,7 @@ struct range_state {
     /* No key that was deleted up to this commit timestamp is left. Never above the safe point. (Who
      * joins two ranges keeps the greater safe point and the lower one of these.) */
     uint64_t swept;
+    struct txn_expiry expiry; /* who joins two ranges keeps the greater bounds */
     struct range_merge merge;
     struct range_freeze freeze;
     struct range_compared compared;
@@ -54,6 +57,10 @@ struct range_state {
 /* Neither its span nor its replicas may change now. */
 static inline bool range_state_binds(const struct range_state *state) {
     return state->freeze.left_id != 0 || (state->merge.id != 0 && !state->merge.over);
+}
+/* What the engine may forget of the range's keys. */
+static inline struct storage_safe_point range_state_forgettable(const struct range_state *state) {
+    return txn_safe_point(state->safe_point, state->expiry);
 }
 /* What a right half that is split off inherits: what it concerns, too. */
 struct range_state range_state_inherited(const struct range_state *state);

@@ -30,6 +30,7 @@
 #define LOOKS_PER_TICK 8u
 /* So much written to a range that rests is worth a compaction. */
 #define RECLAIM_BYTES (8u << 20)
+#define RECLAIM_RECORDS_BYTES (64u << 10)
 
 static uint64_t retention_ts(const struct range_worker *worker) {
     return worker->store->config.retention_ms << MVCC_TS_COUNTER_BITS;
@@ -43,7 +44,10 @@ static uint64_t step_us(const struct range_worker *worker) {
 
 static void wait_for_sync(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
-    if (replica->range_state.safe_point <= replica->forgetting->engine_safe_point) return;
+    struct txn_expiry known = replica->forgetting->engine_expiry;
+    if (replica->range_state.safe_point <= replica->forgetting->engine_safe_point &&
+        !txn_expiry_raise(&known, replica->range_state.expiry))
+        return;
     /* It may have been durable with an older one. */
     list_remove(&replica->forgetting->in_publishing);
     if (list_empty(&worker->forgetting->unsynced))
@@ -57,15 +61,30 @@ void range_forget_synced(struct range_worker *worker) {
         list_push_back(&worker->forgetting->synced, node);
 }
 
+/* All its request records have expired, and no write comes to make the engine rewrite them. */
+static bool has_expired_records(const struct range_replica *replica) {
+    const struct range_descriptor *descriptor = &replica->descriptor;
+    if (replica->range_state.expiry.requests <= replica->applied.last_commit_ts) return false;
+    struct buf begin = {0}, end = {0};
+    mvcc_span_bounds(STORAGE_META, slice_from_buf(&descriptor->start),
+                     slice_from_buf(&descriptor->end), &begin, &end);
+    const struct storage_span span = {STORAGE_META, slice_from_buf(&begin), slice_from_buf(&end)};
+    uint64_t bytes = storage_approximate_bytes(replica->worker->store->engine, &span);
+    buf_done(&begin);
+    buf_done(&end);
+    return bytes >= RECLAIM_RECORDS_BYTES;
+}
+
 /* False: the engine has to do others first. */
 static bool reclaim(struct range_replica *replica) {
     const struct range_descriptor *descriptor = &replica->descriptor;
     bool rests = replica->applied.last_commit_ts <= replica->range_state.safe_point;
-    if (!rests || replica->forgetting->written_bytes < RECLAIM_BYTES) return true;
+    bool rewritten = rests && replica->forgetting->written_bytes >= RECLAIM_BYTES;
+    if (!rewritten && !has_expired_records(replica)) return true;
     if (storage_reclaim(replica->worker->store->engine, slice_from_buf(&descriptor->start),
                         slice_from_buf(&descriptor->end)) != STATUS_OK)
         return false;
-    replica->forgetting->written_bytes = 0;
+    if (rewritten) replica->forgetting->written_bytes = 0;
     return true;
 }
 
@@ -78,8 +97,10 @@ static void tell_engine(struct range_worker *worker) {
         if (range_checksums_read(worker->store->checksums, descriptor)) continue;
         uint64_t safe_point = replica->range_state.safe_point;
         storage_set_safe_point(worker->store->engine, slice_from_buf(&descriptor->start),
-                               slice_from_buf(&descriptor->end), txn_safe_point(safe_point));
+                               slice_from_buf(&descriptor->end),
+                               range_state_forgettable(&replica->range_state));
         replica->forgetting->engine_safe_point = safe_point;
+        replica->forgetting->engine_expiry = replica->range_state.expiry;
         if (reclaim(replica)) list_remove(node);
     }
 }
@@ -141,6 +162,7 @@ void range_forget_gained(struct range_replica *replica) {
     replica->forgetting->last_deletion_ts = UINT64_MAX;
     replica->forgetting->sweep_safe_point = 0;
     replica->forgetting->engine_safe_point = 0; /* to the engine, for the keys that came */
+    replica->forgetting->engine_expiry = (struct txn_expiry){0};
 }
 
 void range_forget_attach(struct range_replica *replica) {
@@ -311,4 +333,5 @@ void range_forget_tick(struct range_worker *worker) {
         worker->now_us >= forgetting->unsynced_since_us + SYNC_PATIENCE_US)
         worker->log_needs_sync = true; /* nothing else has come that is */
     look_after_some(worker);
+    range_expiry_tick(worker);
 }

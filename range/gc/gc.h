@@ -21,6 +21,13 @@ void range_forget_detach(struct range_replica *replica);
 void range_forget_synced(struct range_worker *worker);
 void range_forget_tick(struct range_worker *worker);
 
+/* ---- expiry.c ---- */
+
+/* struct range_entry_type */
+enum status range_expiry_check(struct slice body, struct buf *why) MUST_CHECK;
+void range_expiry_apply(struct range_replica *replica, const struct raft_entry *entry,
+                        struct slice body);
+
 /* ---- safe_point.c ---- */
 
 /* struct range_entry_type */

@@ -16,9 +16,11 @@ struct range_replica_forgetting {
     uint64_t last_deletion_ts; /* of the last deletion applied; UINT64_MAX: not known */
     struct buf sweep_next;     /* a search for deleted keys is under way, and goes on here */
     uint64_t sweep_safe_point; /* of that search; 0: none is */
-    struct list_node in_publishing; /* worker->forgetting->unsynced or .synced */
-    uint64_t engine_safe_point;     /* what the engine knows */
-    uint64_t written_bytes;         /* since it was asked to reclaim */
+    struct list_node in_publishing;  /* worker->forgetting->unsynced or .synced */
+    uint64_t engine_safe_point;      /* what the engine knows */
+    uint64_t written_bytes;          /* since it was asked to reclaim */
+    struct txn_expiry engine_expiry; /* what the engine knows */
+    uint64_t expiry_round;           /* the worker's, in which it last proposed one */
 };
 
 /* Of a worker. */
@@ -28,7 +30,12 @@ struct range_worker_forgetting {
     struct list_node unsynced; /* their safe points may be lost in a crash yet */
     struct list_node synced;   /* these are durable; the engine is to hear of them */
     uint64_t unsynced_since_us;
+    uint64_t expiry_round, expiry_us; /* expiry.c: the next round, and when it is due */
 };
+
+/* ---- expiry.c ---- */
+
+void range_expiry_tick(struct range_worker *worker);
 
 /* ---- safe_point.c ---- */
 

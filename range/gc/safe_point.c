@@ -86,8 +86,10 @@ static bool sweep(struct range_replica *replica, const struct raft_entry *entry,
     if (descriptor->end.len > 0 && slice_compare(slice_from_buf(&descriptor->end), limit) < 0)
         limit = slice_from_buf(&descriptor->end);
     struct txn_sweep result = {0};
-    struct txn_span span = {
-        .start = start, .end = limit, .safe_point = replica->range_state.safe_point};
+    struct txn_span span = {.start = start,
+                            .end = limit,
+                            .safe_point = replica->range_state.safe_point,
+                            .expiry = replica->range_state.expiry};
     enum status status = STATUS_OK;
     if (slice_compare(start, limit) < 0)
         status = txn_sweep(replica->worker->store->engine, &span, RANGE_SWEEP_APPLIED_MAX,

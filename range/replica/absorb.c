@@ -75,6 +75,7 @@ static void take_over(struct range_replica *left, struct range_replica *right) {
         max_u64(left->range_state.safe_point, right->range_state.safe_point);
     if (right->range_state.swept < left->range_state.swept)
         left->range_state.swept = right->range_state.swept;
+    (void)txn_expiry_raise(&left->range_state.expiry, right->range_state.expiry); /* saved below */
     range_forget_gained(left);
     range_compared_join(&left->range_state.compared, &right->range_state.compared);
     left->range_state.merge = (struct range_merge){0};

@@ -15,6 +15,7 @@ static const struct range_entry_type types[RANGE_ENTRY_KIND_COUNT] = {
     [RANGE_ENTRY_THAW] = {"thaw", range_freeze_check, NULL, range_thaw_apply},
     [RANGE_ENTRY_SAFE_POINT] = {"safe_point", range_safe_point_check, range_safe_point_alone,
                                 range_safe_point_apply},
+    [RANGE_ENTRY_EXPIRY] = {"expiry", range_expiry_check, NULL, range_expiry_apply},
     [RANGE_ENTRY_CHECKSUM] = {"checksum", range_checksum_check, range_checksum_alone,
                               range_compare_apply_checksum},
     [RANGE_ENTRY_VERDICT] = {"verdict", range_verdict_check, NULL, range_compare_apply_verdict},

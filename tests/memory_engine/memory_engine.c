@@ -172,7 +172,6 @@ uint64_t memory_engine_hash_above(struct storage_engine *base, const struct stor
     struct memory_engine *engine = checked(base);
     struct storage_forget_map everywhere;
     struct storage_forget_judge judge;
-    if (point.versions == 0) return memory_engine_hash(base, span);
     storage_forget_map_init(&everywhere);
     storage_forget_map_set(&everywhere, SLICE_EMPTY, SLICE_EMPTY, point);
     storage_forget_judge_init(&judge, &everywhere, span->family);

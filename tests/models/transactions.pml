@@ -17,6 +17,8 @@
  *   NEW_LEADER     range 1 gets another leader, once
  *   GIVES_UP       an owner, the coordinator that began an attempt, may roll it back at any time
  *   EARLY_RELEASE  an owner may release range 1 before the record says that it is committed
+ *   EXPIRES        a range may let attempt 0 expire at any time, and drops its mark from then on;
+ *                  the others are of a coordinator that gives them no date
  *   STAMPS         timestamps that are given out, at most
  *   REPEATS        messages that come twice, or again because the answer was lost
  * Each other name is a broken variant: it takes one rule away, and spin must find what happens. */
@@ -52,6 +54,7 @@ byte answer[ATTEMPTS * 2]; /* that its coordinator has, or may have at any time 
 byte lock[2]; /* attempt + 1; 0: free */
 byte lock_stamp[ATTEMPTS * 2];
 byte ended[2]; /* attempts that may lock nothing here any more, a bit each */
+bool expired[2]; /* attempt 0 may lock nothing here any more, and needs no mark for that */
 #define COMMITTED 1
 #define ABORTED 2
 byte outcome[ATTEMPTS], commit_stamp[ATTEMPTS]; /* the record, in range 0 */
@@ -120,6 +123,9 @@ inline check() {
 #endif
 #ifdef SHOW_COMMITTED_THOUGH_GIVEN_UP
     assert(!(gave_up[0] && told[0] == COMMITTED));
+#endif
+#ifdef SHOW_COMMITTED_THOUGH_EXPIRED
+    assert(!(expired[1] && lock[1] == 1 && outcome[0] == COMMITTED));
 #endif
 #ifdef SHOW_TOLD_BEFORE_ANYTHING_IS_DECIDED
     assert(!(told[0] == COMMITTED && outcome[0] == NOTHING));
@@ -198,12 +204,34 @@ inline refuse(a, r) {
 #define HOLDS(a, r) (lock[r] == a + 1 || (r == 1 && released_early[a]))
 #endif
 
+#ifdef EXPIRY_REFUSES_NOTHING
+#define EXPIRED(a, r) false
+#else
+#define EXPIRED(a, r) (a == 0 && expired[r])
+#endif
+
+/* A part that is locked says so, however old its attempt is. */
+#ifdef EXPIRY_REFUSES_THE_LOCKED
+#define SAYS_LOCKED(a, r) (HOLDS(a, r) && !EXPIRED(a, r))
+#else
+#define SAYS_LOCKED(a, r) HOLDS(a, r)
+#endif
+
+#ifdef MARK_GOES_BEFORE_THE_EXPIRY
+#define MAY_DROP_MARK(a, r) (a == 0)
+#elif defined(MARK_WITHOUT_A_DATE_GOES)
+#define MAY_DROP_MARK(a, r) expired[r]
+#else
+#define MAY_DROP_MARK(a, r) (a == 0 && expired[r])
+#endif
+
 inline apply_prewrite(a, r) {
     message[PART(a, r)] = OVER;
     if
-    :: HOLDS(a, r) -> answer[PART(a, r)] = LOCKED
-    :: !HOLDS(a, r) && ((ended[r] & BIT(a)) != 0 || (r == 0 && REQUEST_DONE(a)) ||
-                        lock[r] != 0 || !GUARD_HOLDS(a, r)) -> refuse(a, r)
+    :: SAYS_LOCKED(a, r) -> answer[PART(a, r)] = LOCKED
+    :: !SAYS_LOCKED(a, r) && ((ended[r] & BIT(a)) != 0 || EXPIRED(a, r) ||
+                              (r == 0 && REQUEST_DONE(a)) || lock[r] != 0 ||
+                              !GUARD_HOLDS(a, r)) -> refuse(a, r)
     :: else ->
            answer[PART(a, r)] = LOCKED;
            lock_stamp[PART(a, r)] = stamp[PART(a, r)];
@@ -349,6 +377,10 @@ inline part_steps(a, r) {
            release(a, r); check() }
     /* whoever met a lock and thinks that its owner is gone; the owner too, before it gives up */
     :: atomic { message[PART(a, r)] != NOT_SENT -> look_for_lock(a, r); check() }
+#ifdef EXPIRES
+    :: atomic { a == 0 && !expired[r] -> expired[r] = true }
+    :: atomic { (ended[r] & BIT(a)) != 0 && MAY_DROP_MARK(a, r) -> ended[r] = ended[r] & ~BIT(a) }
+#endif
     fi
 }
 

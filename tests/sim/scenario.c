@@ -374,6 +374,19 @@ static void choose_times(struct sim *sim, const struct scenario *scenario) {
     }
 }
 
+/* By the seed, and not by chance: seeds that found something stay what they were. */
+static void choose_expiry(struct sim *sim) {
+    struct sim_config *config = &sim->config;
+    uint64_t seed = sim->options.seed;
+    bool transacts = config->programs || config->transactions;
+    if (transacts && seed % 5 == 0) config->finalized_us = UINT64_MAX;
+    if (transacts && seed % 5 == 1) config->finalized_us = 1000000 + seed % 7 * 500000;
+    config->request_window_ms = TXN_REQUEST_WINDOW_MS;
+    config->attempt_life_ms = seed % 3 == 0 ? TXN_ATTEMPT_LIFE_MS : 100 + seed % 11 * 100;
+    /* Only without faults is every client sure to have its answer in time. */
+    if (config->programs && config->faultless && seed % 3 == 1) config->request_window_ms = 2000;
+}
+
 void sim_config_make(struct sim *sim) {
     const struct scenario *scenario = find(sim->options.scenario);
     struct sim_config *config = &sim->config;
@@ -427,6 +440,7 @@ void sim_config_make(struct sim *sim) {
             sim_chance(sim, 500) ? 23 : (uint32_t)prng_between(&sim->prng, 25, 100);
     if (scenario->transactions) choose_transactions(sim);
     if (scenario->programs) choose_programs(sim);
+    if (!speed) choose_expiry(sim);
     if (scenario->plans) choose_fates(sim);
     if (scenario->commands) choose_commands(sim);
     if (!scenario->members) return;

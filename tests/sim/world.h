@@ -335,7 +335,9 @@ struct sim_config {
     bool merges;             /* half of them are merges */
     uint64_t split_bytes;    /* as range_store_config */
     uint64_t split_operations_per_s;
-    uint64_t retention_ms;             /* likewise */
+    uint64_t retention_ms;                       /* likewise */
+    uint64_t request_window_ms, attempt_life_ms; /* likewise */
+    uint64_t finalized_us;             /* until then, nodes write the formats of the last release */
     uint32_t weights[SIM_FAULT_COUNT]; /* 0: never */
     uint64_t fault_pause_us;           /* between two faults, about */
     uint64_t while_max_us;             /* how long most faults last */

@@ -313,7 +313,8 @@ static void sweep(struct range_under_test *range, int first, int last) {
 static void forget(struct range_under_test *range, uint64_t safe_point, bool all) {
     range_end_round(range);
     range->span.safe_point = safe_point;
-    storage_set_safe_point(range->engine, SLICE_EMPTY, SLICE_EMPTY, txn_safe_point(safe_point));
+    storage_set_safe_point(range->engine, SLICE_EMPTY, SLICE_EMPTY,
+                           txn_safe_point(safe_point, range->span.expiry));
     if (all) cr_assert_eq(storage_reclaim(range->engine, SLICE_EMPTY, SLICE_EMPTY), STATUS_OK);
 }
 

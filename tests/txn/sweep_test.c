@@ -131,7 +131,7 @@ Test(txn_sweep, keeps_records_to_the_last_millisecond_of_their_window) {
     (void)run_op(&range, "", TXN_OP_DELETE, "a");
     range.next_ts = last_ms << MVCC_TS_COUNTER_BITS;
     range.span.safe_point = range.next_ts++;
-    cr_assert_leq(txn_safe_point(range.span.safe_point).requests, inserted);
+    cr_assert_leq(txn_safe_point(range.span.safe_point, range.span.expiry).requests, inserted);
     sweep(&range, 100, &result);
     cr_assert(run_op(&range, "id", TXN_OP_INSERT, "a").replayed);
     txn_sweep_done(&result);

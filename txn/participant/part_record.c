@@ -1,7 +1,6 @@
 /* The records of parts and heartbeats (their bytes: transaction.h), and what phases answer. */
 #include "txn/attempt.h"
 #include "txn/participant/phases.h"
-#include "txn/request_record.h"
 
 #define RECORD_FORMAT_VERSION 1u
 #define HEARTBEAT_SUFFIX 'h'
@@ -93,8 +92,9 @@ static enum status read_row(const struct txn_evaluation *eval, struct slice key,
     ret_record->detail = decode_fixed(&in, decoder_left(&in));
     if (in.failed) return STATUS_CORRUPTION;
     /* An expired mark may be dropped on one replica and still be there on another. */
+    struct txn_expiry expiry = txn_expiry_after(eval->span->expiry, eval->command->commit_ts);
     if (ret_record->state == ENDED &&
-        ret_record->ts < txn_request_records_end(eval->command->commit_ts))
+        (ret_record->ts < expiry.marks || txn_id_expired(&eval->command->part->id, expiry)))
         *ret_record = (struct part_record){0};
     return version == RECORD_FORMAT_VERSION ? STATUS_OK : STATUS_UNSUPPORTED;
 }

@@ -96,6 +96,10 @@ enum status txn_prewrite(struct txn_evaluation *eval) {
         txn_answer(eval, TXN_ENDED, 0);
         return STATUS_OK;
     }
+    if (txn_id_expired(&command->part->id, eval->span->expiry)) { /* its mark may be gone */
+        txn_answer(eval, TXN_ENDED, command->commit_ts); /* the next attempt gets a better date */
+        return STATUS_OK;
+    }
     bool replayed = false;
     if (command->request_id.len > 0) status = txn_evaluation_replay(eval, &replayed);
     if (status == STATUS_OK && replayed) txn_record_end(eval);

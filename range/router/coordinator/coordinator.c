@@ -3,6 +3,8 @@
 
 #include "range/router/coordinator/transaction.h"
 #include "range/router/metrics.h"
+#include "storage/mvcc.h"
+#include "txn/expiry.h"
 
 /* A queued write is woken when its turn has come; it looks by itself only so often. */
 #define LOOK_AGAIN_US 1000000u
@@ -65,18 +67,23 @@ static void refuse_too_many_pieces(struct router_call *call) {
     buf_done(&text);
 }
 
-static struct txn_id draw_id(struct prng *prng) {
+/* It is dated (txn/expiry.h) once the coordinator can estimate the oracle's time. */
+static struct txn_id draw_id(const struct router_coordinator *coordinator) {
+    struct prng *prng = &coordinator->router->prng;
     struct txn_id id;
     const uint64_t words[2] = {prng_next(prng), prng_next(prng)};
     _Static_assert(sizeof(words) == sizeof(id.bytes), "an id is two random words");
     memcpy(id.bytes, words, sizeof(words));
+    uint64_t since_ms = (coordinator->router->now_us - coordinator->heard_us) / 1000;
+    if (coordinator->heard_ts > 0)
+        txn_id_date(&id, coordinator->heard_ts + (since_ms << MVCC_TS_COUNTER_BITS));
     return id;
 }
 
 static void begin_transaction(struct coordinator_client *client) {
     struct router_call *call = client->call;
     struct router_part *part = router_call_part(call);
-    const struct txn_id id = draw_id(&call->router->prng);
+    const struct txn_id id = draw_id(client->coordinator);
     struct router_transaction *transaction =
         coordinator_new(client->coordinator, &id, COORDINATOR_OWNER);
     if (!coordinator_cut(transaction, call->command, &call->missing)) {

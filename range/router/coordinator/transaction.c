@@ -447,10 +447,17 @@ static void meet_lock(struct participant *participant, struct slice detail) {
     prewrite(participant);
 }
 
+static void hear_time(struct router_coordinator *coordinator, const struct txn_outcome *outcome) {
+    if (outcome->replayed || outcome->commit_ts <= coordinator->heard_ts) return;
+    coordinator->heard_ts = outcome->commit_ts;
+    coordinator->heard_us = coordinator->router->now_us;
+}
+
 static void on_prewritten(struct participant *participant, const struct router_reply *reply) {
     struct router_transaction *transaction = participant->transaction;
     const struct txn_outcome *outcome = reply->outcome;
     if (reply->code == ROUTER_UNKNOWN) return;
+    if (reply->code == ROUTER_OK) hear_time(transaction->coordinator, outcome);
     if (reply->code != ROUTER_OK) {
         /* This one was proposed nowhere. But LOCKED leaves no mark: a copy of the one before it may
          * have locked the participant, or may still do so. */

@@ -19,6 +19,7 @@ struct router_coordinator {
     struct list_node lingering;       /* transactions */
     struct router_alarm linger_alarm; /* when the first has waited long enough */
     uint64_t linger_suspended_until_us;
+    uint64_t heard_ts, heard_us; /* the newest timestamp of a prewrite, and when it came; 0: none */
 };
 
 /* Lives in the arena of its call, from when the write first spans ranges or claims keys. */

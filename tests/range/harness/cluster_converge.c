@@ -91,7 +91,8 @@ uint64_t cluster_hash(struct cluster *cluster, uint64_t node, uint64_t range_id)
     const struct range_replica *replica = find_replica(cluster, node, range_id);
     const struct range_descriptor *descriptor =
         replica ? &replica->descriptor : cluster_descriptor(cluster, range_id);
-    uint64_t hash = 0, safe_point = replica ? replica->range_state.safe_point : 0;
+    const struct range_state state = replica ? replica->range_state : (struct range_state){0};
+    uint64_t hash = 0;
     for (size_t i = 0; i < 3; i++) {
         struct buf begin = {0}, end = {0};
         mvcc_span_bounds(families[i], slice_from_buf(&descriptor->start),
@@ -99,7 +100,7 @@ uint64_t cluster_hash(struct cluster *cluster, uint64_t node, uint64_t range_id)
         struct storage_span span = {
             .family = families[i], .begin = slice_from_buf(&begin), .end = slice_from_buf(&end)};
         hash = hash * 31 + memory_engine_hash_above(cluster_engine(cluster, node), &span,
-                                                    txn_safe_point(safe_point));
+                                                    range_state_forgettable(&state));
         buf_done(&begin);
         buf_done(&end);
     }

@@ -141,6 +141,8 @@ void sim_node_open(struct sim_node *node) {
         .split_bytes = config->split_bytes,
         .split_operations_per_s = config->split_operations_per_s,
         .retention_ms = config->retention_ms,
+        .request_window_ms = config->request_window_ms,
+        .attempt_life_ms = config->attempt_life_ms,
         .log_bytes_kept = 32u << 20,
         .log_snapshot_entries = config->log_snapshot_entries,
         .log_compact_step = config->log_compact_step,

@@ -191,7 +191,9 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
     for (uint32_t i = 0; i < body->create_count; i++)
         range_store_create(node->store, &body->lists->creates[i].descriptor,
                            body->lists->creates[i].campaign);
-    range_store_set_version(node->store, body->range_version);
+    bool early = body->range_version > RANGE_VERSION_MAINTENANCE &&
+                 node->host.sim->now_us < node->host.sim->config.finalized_us;
+    range_store_set_version(node->store, early ? RANGE_VERSION_MAINTENANCE : body->range_version);
     if (body->all_current) range_store_all_current(node->store);
     range_store_give_ids(node->store, body->range_ids_first, body->range_ids_count);
     obey(node, body);

@@ -232,7 +232,7 @@ static void check_applied(struct sim *sim, struct sim_node *node,
 /* ---- content ---- */
 
 uint64_t sim_rules_content_hash(struct sim_node *node, const struct range_descriptor *descriptor,
-                                uint64_t safe_point) {
+                                const struct range_state *state) {
     static const enum storage_family families[] = {STORAGE_DATA, STORAGE_LOCK, STORAGE_META};
     uint64_t hash = 0;
     for (size_t i = 0; i < 3; i++) {
@@ -241,7 +241,7 @@ uint64_t sim_rules_content_hash(struct sim_node *node, const struct range_descri
                          slice_from_buf(&descriptor->end), &begin, &end);
         struct storage_span span = {families[i], slice_from_buf(&begin), slice_from_buf(&end)};
         hash = hash * 31 +
-               memory_engine_hash_above(node->host.engine, &span, txn_safe_point(safe_point));
+               memory_engine_hash_above(node->host.engine, &span, range_state_forgettable(state));
         buf_done(&begin);
         buf_done(&end);
     }
@@ -260,8 +260,7 @@ static void check_content(struct sim *sim, struct sim_node *node,
     uint64_t index = replica->applied.applied.index;
     uint64_t last_commit_ts = replica->applied.last_commit_ts; /* of the next entry, perhaps */
     uint64_t range_id = replica->descriptor.range_id;
-    uint64_t hash =
-        sim_rules_content_hash(node, &replica->descriptor, replica->range_state.safe_point);
+    uint64_t hash = sim_rules_content_hash(node, &replica->descriptor, &replica->range_state);
     struct content *content = &sim->rules->ranges[sim_range_slot(sim, range_id)]
                                    .contents[index / CONTENT_EVERY % CONTENTS_KEPT];
     if (content->index == index && content->last_commit_ts == last_commit_ts &&
@@ -613,12 +612,11 @@ void sim_rules_compare_content(struct sim *sim) {
     SIM_EACH_RANGE(sim, slot, range_id) {
         struct sim_node *leader = sim_rules_leader(sim, range_id);
         const struct range_replica *leading = sim_replica_on(leader, range_id);
-        uint64_t hash =
-            sim_rules_content_hash(leader, &leading->descriptor, leading->range_state.safe_point);
+        uint64_t hash = sim_rules_content_hash(leader, &leading->descriptor, &leading->range_state);
         for (uint32_t i = 0; i < sim->config.nodes; i++) {
             const struct range_replica *replica = sim_replica_on(&sim->nodes[i], range_id);
             if (!replica || sim_rules_content_hash(&sim->nodes[i], &replica->descriptor,
-                                                   replica->range_state.safe_point) == hash)
+                                                   &replica->range_state) == hash)
                 continue;
             sim_broken(sim, "replicas at one index have one content",
                        "range %" PRIu64 ": nodes %u and %u differ at the end", range_id,

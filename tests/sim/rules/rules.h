@@ -145,9 +145,9 @@ enum status sim_disk_state(const struct sim_host *host, uint64_t group, enum raf
                            struct buf *ret);
 /* Whether the node's disk holds this entry, or has gone beyond it by compaction or a snapshot. */
 bool sim_rules_on_disk(struct sim_node *node, uint64_t range_id, uint64_t index, uint64_t checksum);
-/* Without what may be forgotten below the safe point. */
+/* Without what may be forgotten in that state. */
 uint64_t sim_rules_content_hash(struct sim_node *node, const struct range_descriptor *descriptor,
-                                uint64_t safe_point);
+                                const struct range_state *state);
 
 /* ranges.c: the replica's span, when it has changed */
 void sim_rules_span(struct sim *sim, const struct sim_node *node,

@@ -180,7 +180,8 @@ bool sim_rules_nothing_left(struct sim_node *node, const struct range_descriptor
     enum status status =
         sim_disk_state(&node->host, descriptor->range_id, RAFT_LOG_HARD_STATE, &bytes);
     buf_done(&bytes);
-    return status == STATUS_NOT_FOUND && sim_rules_content_hash(node, descriptor, 0) == 0;
+    return status == STATUS_NOT_FOUND &&
+           sim_rules_content_hash(node, descriptor, &(struct range_state){0}) == 0;
 }
 
 static void check_core(struct sim *sim, const struct sim_node *node,
