@@ -17,6 +17,9 @@
 #define RANGE_EVENTS_MAX 10000u /* in one answer */
 /* As `after`: from here on. The range answers at once where that is. */
 #define RANGE_WATCH_FROM_NOW UINT64_MAX
+/* As `after`: all that the range remembers. At or below its safe point that is the newest version
+ * of each key that exists, and whichever others have not been dropped yet. */
+#define RANGE_WATCH_FROM_OLDEST 1u
 
 /* Every version up to `after` is known. A range that does not remember what is new tells it key by
  * key: until > 0, and those up to `until` are known, too, of the keys before `key`; of `key` itself

@@ -117,6 +117,22 @@ static bool take_change(void *ctx, const struct mvcc_change *change) {
     return add_event(ctx, change);
 }
 
+/* A watch of all that is remembered misses nothing that it needs, unless it has heard an old value
+ * of the key that it is at, and that key's deletion has been forgotten since. */
+static bool is_compacted(const struct look *look) {
+    struct range_worker *worker = look->replica->worker;
+    const struct range_watch_position *at = &look->at;
+    uint64_t safe_point = look->replica->range_state.safe_point;
+    if (at->after != RANGE_WATCH_FROM_OLDEST) return at->after < safe_point;
+    if (at->until == 0 || at->key_after <= at->after || at->key_after >= safe_point) return false;
+    struct mvcc_reader reader = {.engine = worker->store->engine};
+    struct mvcc_version version;
+    enum status status = mvcc_get(&reader, at->key, safe_point, &worker->scratch, &version);
+    if (status != STATUS_OK && status != STATUS_NOT_FOUND)
+        range_worker_fatal(worker, "read for a watch", range_replica_id(look->replica), status);
+    return status == STATUS_NOT_FOUND;
+}
+
 /* The next part of what happened above position.after and up to `until`. */
 static void scan(struct look *look, uint64_t until) {
     const struct range_worker *worker = look->replica->worker;
@@ -129,7 +145,7 @@ static void scan(struct look *look, uint64_t until) {
                                    .after = at->after,
                                    .until = until,
                                    .start_after = at->until > 0 ? at->key_after : 0};
-    if (at->after < look->replica->range_state.safe_point) {
+    if (is_compacted(look)) {
         answer_compacted(look);
         return;
     }
@@ -216,17 +232,15 @@ static bool look_in_order(struct look *look) {
                                           .most = EFFECTS_MAX};
     bool known = range_effects_find(replica, &replica->worker->arena, &search);
     look->steps += 1 + search.count + search.passed / EFFECTS_PER_STEP;
-    if (!known) {
-        look->at.after = pending->seen;
-        scan(look, look->closed);
-    } else if (search.count == 0) {
+    if (known && search.count == 0) {
         pending->seen = look->closed;
         return false;
-    } else if (search.found[0].commit_ts <= replica->range_state.safe_point) {
-        answer_compacted(look);
-    } else {
-        tell(look, search.found, search.count);
     }
+    look->at.after = pending->seen;
+    if (known && search.found[0].commit_ts > replica->range_state.safe_point)
+        tell(look, search.found, search.count);
+    else
+        scan(look, look->closed);
     return true;
 }
 

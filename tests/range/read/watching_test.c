@@ -118,6 +118,18 @@ Test(range_watching, what_lies_at_or_below_the_safe_point_is_compacted) {
     }
 }
 
+Test(range_watching, a_watch_from_the_oldest_hears_what_is_left_below_the_safe_point) {
+    solo_start();
+    put_letters("b", "1");
+    uint64_t forgotten = put_letters("c", "1"), last = put_letters("a", "1");
+    solo_safe_point(SOLO_LEFT, forgotten);
+    expect_events(watch_after(RANGE_WATCH_FROM_OLDEST, 0), "abc", last);
+    struct range_watch_position midway = {RANGE_WATCH_FROM_OLDEST, last, SLICE_LITERAL("c"), 2};
+    expect_events(watch_from(midway, 0), "c", last);
+    midway.key = SLICE_LITERAL("bb"); /* as if it had been swept since its version 2 was told */
+    cr_assert(watch_from(midway, 0)->watch->compacted);
+}
+
 Test(range_watching, an_answer_ends_between_commands) {
     solo.config.read_steps_max = 8; /* as many events, or the steps of two */
     solo_start();
