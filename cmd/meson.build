@@ -18,6 +18,7 @@ cmd_sources = files(
   'admin/admin_security.c',
   'admin/admin_split.c',
   'admin/admin_status.c',
+  'admin/admin_status_limits.c',
   'admin/admin_status_node.c',
   'admin/admin_unsafe_recover.c',
   'admin/admin_upgrade.c',

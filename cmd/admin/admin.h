@@ -42,6 +42,9 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
 void admin_print_node(const struct rpc_node_status *node, const char *address, struct buf *out);
 void admin_add_node(cJSON *object, const struct rpc_node_status *node);
 const char *admin_node_state(const struct rpc_node_status *node);
+/* admin_status_limits.c. A line is printed for each limit that was reached `within_ms`. */
+void admin_print_limits(const struct rpc_node_status *node, uint64_t within_ms, struct buf *out);
+void admin_add_limits(cJSON *object, const struct rpc_node_status *node);
 
 /* confirm.c: what cannot be undone is asked about first, unless the command was given --yes. */
 

@@ -27,6 +27,8 @@
 
 /* A node on the loop thread's way answers in milliseconds; a frozen one would take for ever. */
 #define ASK_TIMEOUT_US_MAX 1000000u
+/* The text on the whole cluster leaves out limits that were reached longer ago. */
+#define LIMITS_RECENT_MS 600000u
 
 struct status_options {
     struct common_options common;
@@ -121,7 +123,11 @@ static void node_answered(void *ctx, const struct rpc_status *status,
     admin_security_add(asked->command->json, slice_from_text(asked->address));
     asked->state = admin_node_state(node);
     if (node->state != RPC_NODE_SERVING) buf_printf(&asked->problem, "it is %s", asked->state);
-    if (!asked->command->options.node[0]) return;
+    admin_add_limits(asked->json, node);
+    if (!asked->command->options.node[0]) {
+        admin_print_limits(node, LIMITS_RECENT_MS, &asked->text);
+        return;
+    }
     admin_print_node(node, asked->address, &asked->text);
     admin_add_node(asked->json, node);
 }
@@ -274,6 +280,8 @@ static void print_with_answers(struct status_command *command) {
                        (const char *)asked->problem.data);
     }
     buf_printf(&out, "%u of %u nodes are serving\n", answering, command->count);
+    for (uint32_t i = 0; i < command->count; i++)
+        buf_append(&out, slice_from_buf(&command->nodes[i].text));
     admin_print_wrapped(&out);
     buf_done(&out);
 }

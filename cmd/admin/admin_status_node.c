@@ -72,6 +72,9 @@ void admin_print_node(const struct rpc_node_status *node, const char *address, s
     else
         buf_printf(out, "  disk: not known\n");
     print_budget(&node->budget, out);
+    if (node->budget.memory_bytes > 0)
+        buf_printf(out, "  clients hold %" PRIu64 " MiB\n", node->client_used_bytes >> 20);
+    admin_print_limits(node, UINT64_MAX, out);
     for (uint32_t i = 0; i < node->peer_count; i++)
         buf_printf(out, "  node %" PRIu64 " at %.*s: %s\n", node->peers[i].node_id,
                    (int)node->peers[i].address.len, (const char *)node->peers[i].address.data,

@@ -11,6 +11,7 @@
 
 #include "base/access/audit.h"
 #include "base/assert.h"
+#include "base/resources/reached.h"
 #include "base/telemetry/trace_file.h"
 #include "cmd/server/startup.h"
 #include "cmd/signals.h"
@@ -47,6 +48,14 @@ static void log_budget(const struct budget *budget) {
              budget->compaction_threads, budget->loop_threads);
 }
 
+/* NULL: the server has no budget, and few clients. */
+static struct client_share *new_client_share(const struct daemon *daemon) {
+    if (daemon->budget.memory_bytes == 0) return NULL;
+    return client_share_new(&(struct client_share_config){
+        .bytes = daemon->budget.client_bytes,
+        .user_percent = (uint32_t)daemon->options->user_share_percent});
+}
+
 /* ---- files ---- */
 
 static enum status open_audit_log(const struct daemon_options *options, struct buf *error) {
@@ -67,6 +76,7 @@ static enum status start(const struct daemon_options *options, struct buf *error
     umask(S_IRWXG | S_IRWXO);
     audit_metrics_register();
     http_metrics_register();
+    limit_metrics_register();
     return options->audit_log[0] ? open_audit_log(options, error) : STATUS_OK;
 }
 
@@ -235,10 +245,12 @@ static enum status open_all(struct daemon *daemon, struct buf *error) {
     if (status) return status;
     log_budget(&daemon->budget);
     const struct rpc_server_config config = {.listen = daemon->options->listen,
-                                             .identity = daemon->identity};
+                                             .identity = daemon->identity,
+                                             .share = new_client_share(daemon)};
     daemon->loop = security_loop_new();
     daemon->signals = signals_watch(daemon->loop, signal_caught, daemon);
     daemon->server = rpc_server_new(daemon->loop, &config);
+    client_share_unref(config.share);
     daemon->health = rpc_health_new(daemon->server);
     daemon->reflection = rpc_reflection_new(daemon->server);
     rpc_metrics_serve(daemon->server);

@@ -27,7 +27,8 @@ struct daemon_options {
     uint64_t audit_file_bytes, audit_files_kept;
     char *trace_file; /* of those who have DAEMON_TRACE_OPTIONS */
     uint64_t trace_file_bytes;
-    uint64_t memory_bytes; /* of those who have DAEMON_MEMORY_OPTION; 0: the default */
+    uint64_t memory_bytes;       /* of those who have DAEMON_MEMORY_OPTION; 0: the default */
+    uint64_t user_share_percent; /* likewise */
 };
 
 /* Entries of a server's option table: a number, and anything without a unit and bounds. */
@@ -61,11 +62,14 @@ struct daemon_options {
                       "size at which the trace file is rotated; three older files are kept")
 
 /* And for a server that divides a budget. */
-#define DAEMON_MEMORY_OPTION(type)                                                               \
-    DAEMON_OPTION(type, "memory", CONFIG_U64, memory_bytes, CONFIG_AUTO, "bytes",                \
-                  BUDGET_BYTES_MIN, BUDGET_BYTES_MAX,                                            \
-                  "memory for caches, buffers and queues; auto: a quarter of the machine's, or " \
-                  "half of the cgroup's limit if that is less")
+#define DAEMON_MEMORY_OPTION(type)                                                                \
+    DAEMON_OPTION(type, "memory", CONFIG_U64, memory_bytes, CONFIG_AUTO, "bytes",                 \
+                  BUDGET_BYTES_MIN, BUDGET_BYTES_MAX,                                             \
+                  "memory for caches, buffers and queues; auto: a quarter of the machine's, or "  \
+                  "half of the cgroup's limit if that is less"),                                  \
+        DAEMON_OPTION(                                                                            \
+            type, "user-share-percent", CONFIG_U64, user_share_percent, "100", "percent", 1, 100, \
+            "most of the clients' memory and streams that any one user but root may hold")
 
 enum daemon_state {
     DAEMON_STARTING,

@@ -123,6 +123,25 @@ static void add_facts(const struct rpc_node *node, struct arena *arena,
     response->budget = pack_budget(arena, &facts.budget);
 }
 
+static void add_limits(const struct rpc_node *node, struct arena *arena,
+                       Flotilla__V1__StatusResponse *response) {
+    response->client_used_bytes =
+        client_share_view(rpc_server_client_share(node->server)).used_bytes;
+    response->limits = ARENA_NEW_ARRAY(arena, Flotilla__V1__LimitReached *, LIMIT_COUNT);
+    for (enum limit limit = 0; limit < LIMIT_COUNT; limit++) {
+        struct limit_report report = limit_report(limit);
+        if (report.count == 0) continue;
+        Flotilla__V1__LimitReached *reached = arena_alloc(arena, sizeof(*reached));
+        flotilla__v1__limit_reached__init(reached);
+        reached->name = (char *)report.name; /* The texts are only read. */
+        reached->count = report.count;
+        reached->ago_ms = report.ago_ms;
+        reached->what = (char *)report.what;
+        reached->way_out = (char *)report.way_out;
+        response->limits[response->n_limits++] = reached;
+    }
+}
+
 static void add_other_protocol(const struct rpc_node *node, struct arena *arena,
                                Flotilla__V1__StatusResponse *response) {
     struct buf text = {0};
@@ -163,6 +182,7 @@ void rpc_node_answer_status(void *ctx, struct rpc_call *call, struct slice reque
         response.cluster_id = node->identity.cluster_id;
         response.node_id = node->identity.node_id;
         add_facts(node, &answer.arena, &response);
+        add_limits(node, &answer.arena, &response);
         add_other_protocol(node, &answer.arena, &response);
         if (!asked->brief) answer_in_full(node, &answer, &response, &text);
         rpc_call_reply_message(call, &response.base);
@@ -230,6 +250,22 @@ static void read_waits(struct arena *arena, const Flotilla__V1__StatusResponse *
     node->lock_wait_count = (uint32_t)response->n_lock_waits;
 }
 
+static void read_limits(struct arena *arena, const Flotilla__V1__StatusResponse *response,
+                        struct rpc_node_status *node) {
+    struct limit_report *limits = ARENA_NEW_ARRAY(arena, struct limit_report, response->n_limits);
+    for (size_t i = 0; i < response->n_limits; i++) {
+        const Flotilla__V1__LimitReached *from = response->limits[i];
+        limits[i] = (struct limit_report){.name = from->name,
+                                          .what = from->what,
+                                          .way_out = from->way_out,
+                                          .count = from->count,
+                                          .ago_ms = from->ago_ms};
+    }
+    node->limits = limits;
+    node->limit_count = (uint32_t)response->n_limits;
+    node->client_used_bytes = response->client_used_bytes;
+}
+
 static struct budget read_budget(const Flotilla__V1__NodeBudget *from) {
     if (!from) return (struct budget){0};
     return (struct budget){.memory_bytes = from->memory_bytes,
@@ -265,6 +301,7 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
             .budget = read_budget(response->budget)};
         read_lists(&arena, response, &node);
         read_waits(&arena, response, &node);
+        read_limits(&arena, response, &node);
     }
     question->done(question->ctx, &seen, response ? &node : NULL);
     arena_done(&arena);

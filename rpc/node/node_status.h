@@ -3,6 +3,7 @@
 #ifndef FLOTILLA_RPC_NODE_STATUS_H
 #define FLOTILLA_RPC_NODE_STATUS_H
 
+#include "base/resources/reached.h"
 #include "range/contention.h"
 #include "range/store.h"
 #include "rpc/grpc/client.h"
@@ -34,7 +35,10 @@ struct rpc_node_status {
     const struct rpc_node_replica *replicas;
     uint32_t lock_wait_count; /* 0 when brief */
     const struct range_contention *lock_waits;
-    struct budget budget;        /* without rest_bytes; zero from a release that has none */
+    struct budget budget;       /* without rest_bytes; zero from a release that has none */
+    uint64_t client_used_bytes; /* of the budget's client_bytes */
+    uint32_t limit_count;       /* of those that it has reached */
+    const struct limit_report *limits;
     struct slice other_protocol; /* a sentence on a peer that speaks one; empty: there is none */
 };
 

@@ -311,7 +311,7 @@ class Locks(unittest.TestCase):
 
 def main():
     global c, kv, store, example
-    with Cluster(nodes=1, split_keys="m") as c:
+    with Cluster(nodes=1, split_keys="m", router_options=["--memory", "1GiB"]) as c:
         kv, services = cluster.generated_client(c.directory)
         sys.dont_write_bytecode = True
         sys.path.insert(0, os.path.join(cluster.ROOT, "examples"))
