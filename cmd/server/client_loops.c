@@ -23,12 +23,6 @@ struct errand {
     struct range_store *store;
 };
 
-uint32_t client_loops_threads(uint64_t option, enum budget_role role) {
-    if (option > 0) return (uint32_t)option;
-    const struct machine machine = machine_read();
-    return budget_divide(role, &machine, 0).loop_threads;
-}
-
 static uint64_t part_of(uint64_t whole, uint64_t fallback, uint32_t threads) {
     uint64_t part = (whole ? whole : fallback) / threads;
     return part ? part : 1;

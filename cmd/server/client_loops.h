@@ -8,15 +8,16 @@
 #ifndef FLOTILLA_CMD_CLIENT_LOOPS_H
 #define FLOTILLA_CMD_CLIENT_LOOPS_H
 
-#include "base/resources/budget.h"
+#include "base/config/config.h"
 #include "rpc/grpc/server/server.h"
 #include "rpc/router/router_runtime.h"
 
 /* Entry of an option table whose struct has `uint64_t loop_threads`. */
-#define CLIENT_LOOPS_OPTION(type, rule)                                                           \
-    {                                                                                             \
-        "loop-threads", CONFIG_U64, offsetof(type, loop_threads), "0", "threads", 0, 64,          \
-            "number of threads that serve clients, each with a part of the connections; 0: " rule \
+#define CLIENT_LOOPS_OPTION(type, rule)                                                          \
+    {                                                                                            \
+        "loop-threads", CONFIG_U64, offsetof(type, loop_threads), CONFIG_AUTO, "threads", 1, 64, \
+            "number of threads that serve clients, each with a part of the connections; "        \
+            "auto: " rule                                                                        \
     }
 
 /* Zeroed, it has no loops, and every function but client_loops_start does nothing. */
@@ -25,8 +26,6 @@ struct client_loops {
     uint32_t count;
 };
 
-/* How many loops the process has in all, with this value of the option. */
-uint32_t client_loops_threads(uint64_t option, enum budget_role role);
 /* Turns the process's bounds on requests in progress into those of one of `threads` routers. */
 void client_loops_divide(struct router_config *config, uint32_t threads);
 

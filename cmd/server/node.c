@@ -15,6 +15,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/prng.h"
+#include "base/telemetry/process.h"
+#include "cmd/server/client_loops.h"
 #include "cmd/server/daemon.h"
 #include "cmd/server/disk_watch.h"
 #include "cmd/server/node_identity.h"
@@ -46,6 +48,7 @@ struct node_options {
     struct daemon_options daemon;
     char *data_dir, *advertise, *placement, *name, *labels, *join_token;
     uint64_t workers, slow_ms, tick_ms, heartbeat_ms, election_timeout_ms, quiesce_ms, drain_ms;
+    uint64_t loop_threads;
     bool lease_reads, serve_clients, testing_short_retention;
     uint64_t lease_drift_ppm, log_entries_kept, log_bytes_kept, snapshot_bytes_per_s, split_bytes,
         split_operations_per_s, retention_s, request_window_s;
@@ -82,6 +85,7 @@ static const struct config_option node_option_table[] = {
         "also act as a router: serve clients at the same address, for every range of the cluster"),
     NODE_U64("workers", workers, "1", "threads", 1, RANGE_WORKERS_MAX,
              "number of threads that run ranges; one per two processors is a good start"),
+    CLIENT_LOOPS_OPTION(struct node_options, "one for every four processors"),
     NODE_U64("tick-ms", tick_ms, "10", "ms", 1, 1000, "interval of Raft's clock ticks"),
     NODE_U64("heartbeat-ms", heartbeat_ms, "50", "ms", 1, 10000, "a leader's heartbeat"),
     NODE_U64(
@@ -163,6 +167,7 @@ struct node_process {
     struct placement_client *placement;
     struct router_runtime *router; /* for clients, and for orphan locks */
     struct kv_service *service;    /* NULL: clients are not served */
+    struct client_loops loops;
     struct policy_feed *policy;
     struct roster_file roster;
     struct range_oracle oracle;
@@ -215,11 +220,13 @@ static void leave(void *ctx) {
 /* ---- serving ---- */
 
 static void *run_worker(void *ctx) {
+    process_name_thread("worker");
     range_worker_run(ctx);
     return NULL;
 }
 
 static void *run_background(void *ctx) {
+    process_name_thread("background");
     range_store_run_background(ctx);
     return NULL;
 }
@@ -350,6 +357,7 @@ static void registered(void *ctx, enum status status, struct slice text,
     router_runtime_set_store(process->router, identity->node_id, process->store,
                              process->daemon.engine);
     if (process->service) kv_service_set_ready(process->service, true);
+    client_loops_set_store(&process->loops, identity->node_id, process->store);
     tell_ready(process);
 out:
     buf_done(&error);
@@ -419,6 +427,8 @@ static enum status open_router(struct node_process *process, struct buf *error) 
         .mapped = process->options.serve_clients ? range_map_came : NULL,
         .ctx = process,
     };
+    uint32_t threads = process->daemon.budget.loop_threads;
+    client_loops_divide(&config.router, threads);
     enum status status = router_runtime_new(process->daemon.loop, &config, error, &process->router);
     if (status != STATUS_OK || !process->options.serve_clients) return status;
     process->service = kv_service_new(process->daemon.loop, process->daemon.server,
@@ -426,6 +436,8 @@ static enum status open_router(struct node_process *process, struct buf *error) 
     /* The port is open while placement is asked who this is; the router is not asked before that
      * is known, nor before the store is there. */
     kv_service_set_ready(process->service, false);
+    client_loops_start(&process->loops, threads, process->daemon.loop, process->daemon.server,
+                       &config);
     return STATUS_OK;
 }
 
@@ -465,6 +477,7 @@ static enum status open_node(void *ctx, struct buf *error) {
     if (status != STATUS_OK) return status;
     roster_file_start(&process->roster, process->options.data_dir, process->placement,
                       process->policy);
+    client_loops_recall(&process->loops, slice_from_buf(&process->roster.line));
     if (advertise[0])
         buf_assign(&process->daemon.address, slice_make(advertise, strlen(advertise) + 1));
     process->oracle = placement_client_oracle(process->placement);
@@ -530,6 +543,10 @@ static enum status prepare(void *ctx, struct buf *error) {
     range_families_register();
     router_metrics_register();
     name_in_log(process);
+    daemon_divide_budget(&process->daemon, BUDGET_NODE);
+    if (process->options.loop_threads)
+        process->daemon.budget.loop_threads = (uint32_t)process->options.loop_threads;
+    if (!process->options.serve_clients) process->daemon.budget.loop_threads = 1;
     enum status status = check_options(&process->options, error);
     if (status == STATUS_OK && process->options.request_window_s < TXN_REQUEST_WINDOW_MS / 1000)
         log_warn("request_window_short",
@@ -564,6 +581,7 @@ static void close_node(void *ctx) {
     if (process->store) {
         rpc_node_stop(process->node);
         router_runtime_unset_store(process->router);
+        client_loops_unset_store(&process->loops);
         range_store_stop(process->store);
         for (uint32_t i = 0; i < process->worker_count; i++)
             ASSERT(pthread_join(process->workers[i], NULL) == 0);
@@ -579,6 +597,7 @@ static void release(void *ctx) {
     if (process->placement) placement_client_free(process->placement);
     roster_file_done(&process->roster);
     if (process->store) range_store_free(process->store);
+    client_loops_done(&process->loops);
     if (process->node) rpc_node_free(process->node);
     memory_free(process->workers);
 }
