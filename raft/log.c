@@ -294,6 +294,14 @@ enum status raft_core_log_slice(const struct raft_core_log *log, uint64_t first,
     return STATUS_OK;
 }
 
+bool raft_core_log_at_hand(const struct raft_core_log *log, uint64_t first, uint64_t last,
+                           size_t bytes_max, uint32_t count_max) {
+    if (first > log->ring_first || first > log->last.index || !log->storage.at_hand) return true;
+    if (log->snapshot || first < raft_core_log_first_index(log)) return true; /* nothing is read */
+    last = min_u64(min_u64(last, first + count_max - 1), log->ring_first - 1);
+    return log->storage.at_hand(log->storage.ctx, first, last, bytes_max ? bytes_max : SIZE_MAX);
+}
+
 /* ---- becoming durable ---- */
 
 bool raft_core_log_has_unstable(const struct raft_core_log *log) {
@@ -350,14 +358,25 @@ bool raft_core_log_has_committed(const struct raft_core_log *log) {
     return log->applying < appliable_last(log);
 }
 
+/* 0: there is no bound. */
+static size_t applying_budget(const struct raft_core_log *log) {
+    if (log->applying_bytes_max == 0) return 0;
+    ASSERT_CMP(log->applying_bytes, <, log->applying_bytes_max);
+    return log->applying_bytes_max - log->applying_bytes;
+}
+
+bool raft_core_log_committed_at_hand(struct raft_core_log *log) {
+    uint64_t first = log->applying + 1;
+    log->applying_paused = first < log->ring_first &&
+                           !raft_core_log_at_hand(log, first, appliable_last(log),
+                                                  applying_budget(log), RAFT_APPLY_ENTRIES_MAX);
+    return !log->applying_paused;
+}
+
 void raft_core_log_take_committed(struct raft_core_log *log, struct raft_entry_list *list) {
     if (!raft_core_log_has_committed(log)) return;
     uint64_t last = appliable_last(log);
-    size_t budget = 0;
-    if (log->applying_bytes_max) {
-        ASSERT_CMP(log->applying_bytes, <, log->applying_bytes_max);
-        budget = log->applying_bytes_max - log->applying_bytes;
-    }
+    size_t budget = applying_budget(log);
     uint32_t before = list->count;
     enum status status =
         raft_core_log_slice(log, log->applying + 1, last, budget, RAFT_APPLY_ENTRIES_MAX, list);

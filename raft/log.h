@@ -71,6 +71,9 @@ void raft_core_log_restore(struct raft_core_log *log, const struct raft_snapshot
 enum status raft_core_log_slice(const struct raft_core_log *log, uint64_t first, uint64_t last,
                                 size_t bytes_max, uint32_t count_max,
                                 struct raft_entry_list *list) MUST_CHECK;
+/* Whether that, and the term before `first`, can be had without waiting (raft_storage.at_hand). */
+bool raft_core_log_at_hand(const struct raft_core_log *log, uint64_t first, uint64_t last,
+                           size_t bytes_max, uint32_t count_max);
 
 bool raft_core_log_has_unstable(const struct raft_core_log *log);
 bool raft_core_log_has_next_unstable(const struct raft_core_log *log);
@@ -82,6 +85,8 @@ void raft_core_log_shrink(struct raft_core_log *log);
 
 /* Entries are applied when they are committed, and on this replica's disk. */
 bool raft_core_log_has_committed(const struct raft_core_log *log);
+/* False: the storage has yet to bring them, and handing out pauses. */
+bool raft_core_log_committed_at_hand(struct raft_core_log *log);
 void raft_core_log_take_committed(struct raft_core_log *log, struct raft_entry_list *list);
 void raft_core_log_applied_to(struct raft_core_log *log, uint64_t index, size_t bytes);
 /* Whether an entry that is committed but not applied changes the configuration. */

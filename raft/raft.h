@@ -142,6 +142,10 @@ struct raft_storage {
      * CORRUPTION, IO. */
     enum status (*entries)(void *ctx, uint64_t first, uint64_t last, size_t max_bytes,
                            struct raft_entry *ret_entries, uint32_t *ret_count);
+    /* Whether those entries, and the term of the one before them, can be had without waiting; with
+     * last < first, that term alone. Asked before entries are sent or handed out. After false the
+     * core does without them, and the owner calls raft_ask_again some time later. May be NULL. */
+    bool (*at_hand)(void *ctx, uint64_t first, uint64_t last, size_t max_bytes);
     /* A snapshot for a follower that is behind first_index; payload reference passes to the caller.
      * BUSY: not ready, ask again later. */
     enum status (*snapshot)(void *ctx, uint64_t to, struct raft_snapshot *ret_snapshot);
@@ -388,6 +392,8 @@ void raft_ready(struct raft *raft, struct raft_ready *ret_ready);
 void raft_append_done(struct raft *raft, const struct raft_append *append);
 /* Applied up to index; payload_bytes is what the entries held (apply_bytes_max accounting). */
 void raft_apply_done(struct raft *raft, uint64_t index, size_t payload_bytes);
+/* Entries that were not at hand (raft_storage) may be so now: the next ready work asks again. */
+void raft_ask_again(struct raft *raft);
 
 struct raft_progress_view {
     uint64_t id, match, next;

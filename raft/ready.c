@@ -218,6 +218,7 @@ static void show_append_work(struct raft *raft, struct raft_ready *ready) {
 
 static void show_apply_work(struct raft *raft, struct raft_ready *ready) {
     if (!raft_core_log_has_committed(&raft->log)) return;
+    if (!raft_core_log_committed_at_hand(&raft->log)) return;
     struct raft_apply_work *work = take_apply_work(raft);
     raft_core_log_take_committed(&raft->log, &work->entries);
     if (raft->applying_last) {
@@ -283,4 +284,9 @@ void raft_apply_done(struct raft *raft, uint64_t index, size_t payload_bytes) {
     raft->uncommitted_bytes -=
         payload_bytes < raft->uncommitted_bytes ? payload_bytes : raft->uncommitted_bytes;
     retire_apply_works(raft, index);
+}
+
+void raft_ask_again(struct raft *raft) {
+    raft_core_log_applied_to(&raft->log, raft->log.applied, 0); /* ends a pause */
+    if (raft->role == RAFT_LEADER && !raft_quiet(raft)) raft->appends_wanted = true;
 }

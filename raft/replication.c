@@ -117,6 +117,10 @@ static size_t append_bytes_max(const struct raft *raft, const struct raft_progre
 /* Sends what the follower lacks, within its window; an append without entries only `if_empty`. */
 bool raft_maybe_send_append(struct raft *raft, struct raft_progress *progress, bool if_empty) {
     if (raft_progress_paused(progress)) return false;
+    bool has_room = progress->state != RAFT_PROGRESS_REPLICATE || !window_full(raft, progress);
+    if (!raft_core_log_at_hand(&raft->log, progress->next, has_room ? raft->log.last.index : 0,
+                               append_bytes_max(raft, progress), RAFT_APPEND_ENTRIES_MAX))
+        return false;
     struct raft_log_id previous = {.index = progress->next - 1};
     if (raft_core_log_term(&raft->log, previous.index, &previous.term) != STATUS_OK) {
         return maybe_send_snapshot(raft, progress);
@@ -126,7 +130,7 @@ bool raft_maybe_send_append(struct raft *raft, struct raft_progress *progress, b
     struct raft_entry_list *list = &raft_outbox_filling(raft)->entries;
     uint32_t before = list->count;
     enum status status = STATUS_OK;
-    if (progress->state != RAFT_PROGRESS_REPLICATE || !window_full(raft, progress)) {
+    if (has_room) {
         status =
             raft_core_log_slice(&raft->log, progress->next, raft->log.last.index,
                                 append_bytes_max(raft, progress), RAFT_APPEND_ENTRIES_MAX, list);

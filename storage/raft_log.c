@@ -182,7 +182,7 @@ enum status raft_log_get(const struct raft_log *log, uint64_t index, struct buf 
     enum status status = check_position(log, index);
     if (status != STATUS_OK) return status;
     struct log_key key = log_key_make(log, index);
-    status = storage_get(log->engine, NULL, STORAGE_RAFT, log_key_slice(&key), ret_entry);
+    status = storage_get(log->engine, log->snapshot, STORAGE_RAFT, log_key_slice(&key), ret_entry);
     return status == STATUS_NOT_FOUND ? STATUS_CORRUPTION : status;
 }
 
@@ -194,7 +194,7 @@ enum status raft_log_read(const struct raft_log *log, uint64_t first, uint64_t l
     if (status != STATUS_OK) return status;
     struct log_key lower = log_key_make(log, first), upper = log_key_make(log, last + 1);
     struct storage_iterator *iterator = storage_iterator_new(
-        log->engine, NULL, STORAGE_RAFT, log_key_slice(&lower), log_key_slice(&upper));
+        log->engine, log->snapshot, STORAGE_RAFT, log_key_slice(&lower), log_key_slice(&upper));
     for (uint64_t expected = first; expected <= last; expected++) {
         uint64_t index = 0;
         if (expected == first)

@@ -28,6 +28,7 @@ enum raft_log_state {
 
 struct raft_log {
     struct storage_engine *engine;
+    struct storage_snapshot *snapshot; /* in a copy that another thread reads; NULL: latest */
     uint64_t group;
     uint64_t first_index; /* of the first entry that is there; last_index + 1 when empty */
     uint64_t last_index;  /* including what sits in a batch not yet written */

@@ -1,7 +1,11 @@
 #include "raft/host/host.h"
 
 #include "base/assert.h"
+#include "base/memory.h"
 #include "raft/message_codec.h"
+
+/* Of a stored entry, before its payload: the kind, and the term as a varint. */
+#define HEAD_BYTES_MAX 11u
 
 /* ---- life ---- */
 
@@ -67,24 +71,34 @@ static uint64_t last_index(void *ctx) {
     return ((const struct raft_host *)ctx)->log.last_index;
 }
 
-static enum status read_term(void *ctx, uint64_t index, uint64_t *ret_term) {
-    const struct raft_host *host = ctx;
-    if (index == host->truncated->index) {
-        *ret_term = host->truncated->term;
-        return STATUS_OK;
-    }
-    if (index == host->applied->index) {
-        *ret_term = host->applied->term;
-        return STATUS_OK;
-    }
+/* 0: only the entry itself tells. Terms never fall along a log. */
+static uint64_t known_term(const struct raft_host *host, uint64_t index) {
+    if (index == host->truncated->index) return host->truncated->term;
+    if (index == host->applied->index) return host->applied->term;
+    if (index < host->log.first_index) return 0;
+    if (index < host->applied->index && host->truncated->term == host->applied->term)
+        return host->applied->term;
+    return index == host->run.previous.index ? host->run.previous.term : 0;
+}
+
+static enum status read_stored_term(const struct raft_log *log, uint64_t index,
+                                    uint64_t *ret_term) {
     struct buf bytes = {0};
-    enum status status = raft_log_get(&host->log, index, &bytes);
+    enum status status = raft_log_get(log, index, &bytes);
     struct raft_entry entry = {0};
     if (status == STATUS_OK) status = raft_decode_entry(slice_from_buf(&bytes), index, &entry);
     buf_done(&bytes);
     if (status != STATUS_OK) return status;
     *ret_term = entry.id.term;
     payload_unref(entry.payload);
+    return STATUS_OK;
+}
+
+static enum status read_term(void *ctx, uint64_t index, uint64_t *ret_term) {
+    const struct raft_host *host = ctx;
+    uint64_t term = known_term(host, index);
+    if (term == 0 && index > 0) return read_stored_term(&host->log, index, ret_term);
+    *ret_term = term;
     return STATUS_OK;
 }
 
@@ -110,11 +124,11 @@ static bool read_entry(void *ctx, uint64_t index, struct slice bytes) {
     return true;
 }
 
-static enum status read_entries(void *ctx, uint64_t first, uint64_t last, size_t max_bytes,
-                                struct raft_entry *ret_entries, uint32_t *ret_count) {
-    const struct raft_host *host = ctx;
+static enum status read_stored(const struct raft_log *log, uint64_t first, uint64_t last,
+                               size_t max_bytes, struct raft_entry *ret_entries,
+                               uint32_t *ret_count) {
     struct entry_reader reader = {.entries = ret_entries, .bytes_max = max_bytes};
-    enum status status = raft_log_read(&host->log, first, last, read_entry, &reader);
+    enum status status = raft_log_read(log, first, last, read_entry, &reader);
     if (status == STATUS_OK) status = reader.status;
     if (status != STATUS_OK) {
         for (uint32_t i = 0; i < reader.count; i++)
@@ -122,6 +136,28 @@ static enum status read_entries(void *ctx, uint64_t first, uint64_t last, size_t
         return status;
     }
     *ret_count = reader.count;
+    return STATUS_OK;
+}
+
+static bool run_begins_at(const struct raft_host_run *run, uint64_t first) {
+    return run->count > 0 && run->previous.index + 1 == first;
+}
+
+static enum status read_entries(void *ctx, uint64_t first, uint64_t last, size_t max_bytes,
+                                struct raft_entry *ret_entries, uint32_t *ret_count) {
+    const struct raft_host *host = ctx;
+    if (!run_begins_at(&host->run, first))
+        return read_stored(&host->log, first, last, max_bytes, ret_entries, ret_count);
+    size_t bytes = 0;
+    uint32_t count = 0;
+    for (; count < host->run.count && first + count <= last; count++) {
+        const struct raft_entry *entry = &host->run.entries[count];
+        bytes += payload_slice(entry->payload).len;
+        if (count > 0 && bytes > max_bytes) break;
+        ret_entries[count] = *entry;
+        ret_entries[count].payload = payload_ref(entry->payload);
+    }
+    *ret_count = count;
     return STATUS_OK;
 }
 
@@ -136,6 +172,64 @@ struct raft_storage raft_host_storage(struct raft_host *host,
         .entries = read_entries,
         .snapshot = snapshot,
     };
+}
+
+/* ---- runs ---- */
+
+struct raft_host_run raft_host_run_make(const struct raft_host *host, uint64_t first, uint64_t last,
+                                        size_t max_bytes) {
+    return (struct raft_host_run){
+        .previous = {.term = known_term(host, first - 1), .index = first - 1},
+        .last = last,
+        .bytes_max = max_bytes};
+}
+
+static bool lacks_term(const struct raft_host_run *run) {
+    return run->previous.term == 0 && run->previous.index > 0;
+}
+
+/* Goes as far as read_entry: up to the first entry that does not fit. */
+static bool pass_entry(void *ctx, uint64_t index, struct slice bytes) {
+    struct raft_host_run *passed = ctx;
+    passed->bytes += bytes.len > HEAD_BYTES_MAX ? bytes.len - HEAD_BYTES_MAX : 0;
+    return passed->count++ == 0 || passed->bytes <= passed->bytes_max;
+}
+
+enum status raft_host_run_probe(const struct raft_host *host, const struct raft_host_run *run,
+                                struct storage_engine *cached) {
+    struct raft_log log = host->log;
+    struct raft_host_run passed = *run;
+    uint64_t first = run->previous.index + 1;
+    log.engine = cached;
+    enum status status = STATUS_OK;
+    if (lacks_term(run)) status = read_stored_term(&log, first - 1, &passed.previous.term);
+    if (status != STATUS_OK || run_begins_at(&host->run, first)) return status;
+    return raft_log_read(&log, first, run->last, pass_entry, &passed);
+}
+
+enum status raft_host_run_read(struct raft_host_run *run, const struct raft_log *log) {
+    uint64_t first = run->previous.index + 1;
+    enum status status = STATUS_OK;
+    if (lacks_term(run)) status = read_stored_term(log, first - 1, &run->previous.term);
+    if (status != STATUS_OK || first > run->last) return status;
+    run->entries = memory_alloc((run->last - first + 1) * sizeof(*run->entries));
+    status = read_stored(log, first, run->last, run->bytes_max, run->entries, &run->count);
+    for (uint32_t i = 0; i < run->count; i++)
+        run->bytes += payload_slice(run->entries[i].payload).len;
+    return status;
+}
+
+void raft_host_take_run(struct raft_host *host, struct raft_host_run *run) {
+    raft_host_run_done(&host->run);
+    host->run = *run;
+    *run = (struct raft_host_run){0};
+}
+
+void raft_host_run_done(struct raft_host_run *run) {
+    for (uint32_t i = 0; i < run->count; i++)
+        payload_unref(run->entries[i].payload);
+    memory_free(run->entries);
+    *run = (struct raft_host_run){0};
 }
 
 /* ---- writing ---- */
@@ -167,6 +261,7 @@ static bool conf_commit_unwritten(const struct raft_host *host,
 size_t raft_host_put_work(struct raft_host *host, struct storage_batch *batch,
                           const struct raft_ready *ready, struct buf *scratch) {
     const struct raft_hard_state *hard_state = &ready->hard_state;
+    if (host->run.previous.term > 0 || host->run.entries) raft_host_run_done(&host->run);
     size_t bytes = put_entries(host, batch, ready, scratch); /* they may hold the change */
     bool promised =
         hard_state->term != host->written.term || hard_state->vote != host->written.vote;

@@ -16,6 +16,15 @@
 #include "raft/raft.h"
 #include "storage/raft_log.h"
 
+/* A run of entries and the term before it, which another thread reads for the core. */
+struct raft_host_run {
+    struct raft_log_id previous; /* term 0: yet to be read */
+    uint64_t last;               /* that is wanted; up to `previous`: none is */
+    size_t bytes_max, bytes;     /* of the payloads */
+    struct raft_entry *entries;  /* owned */
+    uint32_t count;
+};
+
 struct raft_host {
     struct raft_log log;
     /* In the owner's apply state, as the engine holds it: the last entry that is applied, and the
@@ -23,6 +32,7 @@ struct raft_host {
     const struct raft_log_id *applied, *truncated;
     struct raft_hard_state written; /* on its way to the disk or there */
     uint64_t conf_entry;            /* index of the last entry that may change the configuration */
+    struct raft_host_run run;       /* answers the core until the next work is put */
 };
 
 /* Of a group that has nothing on disk yet. Both positions outlive the host. */
@@ -54,6 +64,18 @@ struct raft_hard_state raft_host_start(struct raft_host *host,
 struct raft_storage raft_host_storage(struct raft_host *host,
                                       enum status (*snapshot)(void *ctx, uint64_t to,
                                                               struct raft_snapshot *ret_snapshot));
+
+/* ---- for an owner that must not wait for the disk (raft_storage.at_hand) ---- */
+struct raft_host_run raft_host_run_make(const struct raft_host *host, uint64_t first, uint64_t last,
+                                        size_t max_bytes);
+/* OK: the host has that run, or `cached` has (storage/view.h). BUSY: neither has. */
+enum status raft_host_run_probe(const struct raft_host *host, const struct raft_host_run *run,
+                                struct storage_engine *cached) MUST_CHECK;
+/* From a copy of the log, on any thread. Errors as raft_log_read. */
+enum status raft_host_run_read(struct raft_host_run *run, const struct raft_log *log) MUST_CHECK;
+/* The entries must still be those of the log. Leaves `run` empty. */
+void raft_host_take_run(struct raft_host *host, struct raft_host_run *run);
+void raft_host_run_done(struct raft_host_run *run); /* also of host->run, when the core goes */
 
 /* Entries and hard state of a ready work. The log was restarted before if the work has a snapshot
  * (raft_log_reset). `scratch` is overwritten. Returns the bytes that the entries take in the log.

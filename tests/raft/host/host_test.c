@@ -3,6 +3,7 @@
 
 #include "raft/host/host.h"
 #include "raft/message_codec.h"
+#include "storage/view.h"
 #include "tests/memory_engine/memory_engine.h"
 
 #define GROUP 7u
@@ -208,5 +209,38 @@ Test(raft_host, reads_and_compacts_no_damaged_entry) {
     cr_assert_eq(raft_host_compact(&member.host, member.batch, 12, &member.truncated),
                  STATUS_CORRUPTION);
     cr_assert_eq(storage_batch_count(member.batch), 0);
+    member_done(&member);
+}
+
+/* A run that another thread has read answers the core, though the engine has cached nothing. */
+Test(raft_host, answers_from_a_run_until_the_next_work) {
+    struct member member;
+    struct raft_entry read[3];
+    uint32_t count = 0;
+    uint64_t term = 0;
+    member_init(&member);
+    struct raft_storage storage = raft_host_storage(&member.host, NULL);
+    for (uint64_t index = 11; index <= 14; index++)
+        put_entry(&member, index, RAFT_ENTRY_NORMAL, (struct raft_hard_state){index, 3, 10});
+    memory_engine_set_cache(member.engine, 1000, 0);
+    struct storage_engine *cached = storage_cache_only_new(member.engine);
+    struct raft_host_run run = raft_host_run_make(&member.host, 13, 14, 1000);
+    cr_assert_eq(raft_host_run_probe(&member.host, &run, cached), STATUS_BUSY);
+    cr_assert_eq(raft_host_run_read(&run, &member.host.log), STATUS_OK);
+    raft_host_take_run(&member.host, &run);
+
+    uint64_t disk_reads = memory_engine_disk_reads(member.engine, STORAGE_RAFT);
+    run = raft_host_run_make(&member.host, 13, 14, 1000);
+    cr_assert_eq(raft_host_run_probe(&member.host, &run, cached), STATUS_OK);
+    cr_assert_eq(storage.term(storage.ctx, 12, &term), STATUS_OK);
+    cr_assert_eq(storage.entries(storage.ctx, 13, 14, 1000, read, &count), STATUS_OK);
+    cr_assert(term == 12 && count == 2 && read[1].id.index == 14 && read[1].id.term == 14);
+    cr_assert_eq(memory_engine_disk_reads(member.engine, STORAGE_RAFT), disk_reads);
+    payload_unref(read[0].payload);
+    payload_unref(read[1].payload);
+
+    put_entry(&member, 14, RAFT_ENTRY_NORMAL, (struct raft_hard_state){15, 3, 10});
+    cr_assert_eq(raft_host_run_probe(&member.host, &run, cached), STATUS_BUSY, "14 was replaced");
+    storage_close(cached);
     member_done(&member);
 }
