@@ -23,9 +23,8 @@
  * each TXN_STEP_BYTES of its value, and for each add that it held back. */
 #define TXN_RELEASE_SHARE 10u
 /* Adds of one key that are open or held back (escrow.c); the next one waits. Part of what a command
- * means, too. Summing up so many of them is a step of a round. */
+ * means, too. */
 #define TXN_ESCROWS_MAX 2048u
-#define TXN_ESCROWS_PER_STEP 64u
 /* Time to live of a transaction after a prewrite or heartbeat, by commit timestamps. Part of what
  * PUSH means. It outlasts an election. */
 #define TXN_LOCK_TTL_MS 500u

@@ -14,6 +14,7 @@ txn_sources = files(
   'status_probe.c',
   'sweep.c',
   'locks/escrow.c',
+  'locks/lock_index.c',
   'locks/lock_rows.c',
   'locks/locks.c',
   'locks/wait_queue.c',

@@ -14,9 +14,6 @@
 
 #include "txn/locks/lock_rows.h"
 
-/* Sums of TXN_ESCROWS_MAX deltas need more than 64 bits. */
-__extension__ typedef __int128 wide_int;
-
 /* ---- which adds ---- */
 
 static int compare_keys(const void *a, const void *b) {
@@ -55,37 +52,12 @@ void txn_escrow_choose(struct txn_evaluation *eval) {
 
 /* ---- accepting ---- */
 
-/* The adds of a key. */
-struct sums {
-    uint32_t count;
-    wide_int committed; /* the newest version and all ADDED */
-    wide_int up, down;  /* of the open ones that are positive, and negative */
-    /* Invariant 1 holds while committed + up <= ceiling and committed + down >= floor. */
-    wide_int ceiling, floor;
-};
-
-static void sum_up(void *ctx, const struct txn_lock *lock) {
-    struct sums *sums = ctx;
-    sums->count++;
-    if (lock->kind == TXN_LOCK_ADDED) {
-        sums->committed += lock->delta;
-        return;
-    }
-    wide_int up = lock->delta > 0 ? lock->delta : 0, down = lock->delta - up;
-    sums->up += up;
-    sums->down += down;
-    if (lock->maximum - down < sums->ceiling) sums->ceiling = lock->maximum - down;
-    if (lock->minimum - up > sums->floor) sums->floor = lock->minimum - up;
-}
-
 enum txn_result txn_escrow_judge(const struct txn_evaluation *eval, const struct txn_op *op,
                                  int64_t *number) {
-    struct sums sums = {.committed = *number, .ceiling = INT64_MAX, .floor = INT64_MIN};
-    txn_locks_each(eval->apply->locks, op->key, sum_up, &sums);
-    eval->apply->round_steps += sums.count / TXN_ESCROWS_PER_STEP;
-    *number = (int64_t)sums.committed;
-    wide_int sum = sums.committed + op->delta;
-    wide_int least = sum + sums.down, most = sum + sums.up;
+    struct txn_adds sums = txn_locks_sum_adds(eval->apply->locks, op->key);
+    txn_wide_int committed = *number + sums.committed, sum = committed + op->delta;
+    txn_wide_int least = sum + sums.down, most = sum + sums.up;
+    *number = (int64_t)committed;
     if (least > op->maximum || most < op->minimum)
         return sum > INT64_MAX || sum < INT64_MIN ? TXN_REFUSED_OVERFLOW : TXN_REFUSED_BOUND;
     bool fits = least >= op->minimum && most <= op->maximum;

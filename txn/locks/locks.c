@@ -4,131 +4,149 @@
 #include <stdatomic.h>
 
 #include "base/assert.h"
+#include "base/containers/list.h"
 #include "base/memory.h"
 #include "base/mutex.h"
+#include "base/numbers.h"
 #include "storage/mvcc.h"
+#include "txn/locks/lock_index.h"
 
 #define ROW_FORMAT_VERSION 2u
 
+/* Each category of kinds has an index by key, so that a search never passes locks that do not
+ * matter to it. */
+enum lock_category { EXCLUSIVE, READS, ADDS, INTERVALS, CATEGORIES };
+
+/* The bytes that the lock's slices point to follow it. */
 struct entry {
     struct txn_lock lock;
-    struct slice reach; /* INTERVAL: the greatest end of this one and all before it */
-    uint8_t bytes[];    /* what the lock's slices point to */
-};
-
-/* A sorted array. */
-struct index {
-    int (*compare)(const struct txn_lock *a, const struct txn_lock *b);
-    struct entry **entries;
-    size_t count, cap;
+    struct txn_lock_node by_key, by_holder, by_request;
+    struct slice reach;     /* INTERVALS: the greatest end in the subtree of `by_key` */
+    struct txn_adds sums[]; /* ADDS: one, of that subtree */
 };
 
 struct txn_locks {
-    pthread_mutex_t mutex;
-    _Atomic uint64_t count;
-    struct index points, intervals; /* by key; every entry is owned by one of them */
-    struct index held;              /* all but ADDED ones, by transaction */
-    size_t reach_count;             /* intervals, from the first on, whose `reach` is up to date */
+    pthread_mutex_t mutex; /* held for one search or one change */
+    _Atomic uint64_t count, bytes;
+    struct tree by_key[CATEGORIES]; /* every entry is owned by one of them */
+    struct tree by_holder;          /* all but ADDED ones */
+    struct tree by_request;         /* those of single keys that name a request */
 };
 
-static int by_key(const struct txn_lock *a, const struct txn_lock *b) {
+static const uint64_t any_ts = UINT64_MAX;
+
+/* ---- orders ---- */
+
+static int compare_u64(uint64_t a, uint64_t b) {
+    return (a > b) - (a < b);
+}
+
+static int compare_locks(const struct txn_lock *a, const struct txn_lock *b) {
     int order = slice_compare(a->key, b->key);
     if (order != 0) return order;
-    if (a->ts != b->ts) return a->ts < b->ts ? -1 : 1;
-    if (a->kind != b->kind) return a->kind < b->kind ? -1 : 1;
-    return (a->locked_ts > b->locked_ts) - (a->locked_ts < b->locked_ts);
+    if (a->ts != b->ts) return compare_u64(a->ts, b->ts);
+    if (a->kind != b->kind) return compare_u64(a->kind, b->kind);
+    return compare_u64(a->locked_ts, b->locked_ts);
 }
 
-static int by_transaction(const struct txn_lock *a, const struct txn_lock *b) {
-    int order = memcmp(a->id.bytes, b->id.bytes, sizeof(a->id.bytes));
-    return order != 0 ? order : by_key(a, b);
+static const struct txn_lock *lock_of(const struct tree_node *node) {
+    return txn_lock_node_of(node)->lock;
 }
 
-struct txn_locks *txn_locks_new(void) {
-    struct txn_locks *locks = MEMORY_NEW(struct txn_locks);
-    locks->points.compare = locks->intervals.compare = by_key;
-    locks->held.compare = by_transaction;
-    ASSERT(pthread_mutex_init(&locks->mutex, NULL) == 0);
-    return locks;
+static int order_by_key(const struct tree_node *a, const struct tree_node *b) {
+    return compare_locks(lock_of(a), lock_of(b));
 }
 
-static void free_entries(struct index *index) {
-    for (size_t i = 0; i < index->count; i++)
-        memory_free(index->entries[i]);
-    memory_free(index->entries);
+static int order_by_holder(const struct tree_node *a, const struct tree_node *b) {
+    int order = memcmp(&lock_of(a)->id, &lock_of(b)->id, sizeof(struct txn_id));
+    return order != 0 ? order : order_by_key(a, b);
 }
 
-void txn_locks_free(struct txn_locks *locks) {
-    if (!locks) return;
-    free_entries(&locks->points);
-    free_entries(&locks->intervals);
-    memory_free(locks->held.entries);
-    ASSERT(pthread_mutex_destroy(&locks->mutex) == 0);
-    memory_free(locks);
+static int order_by_request(const struct tree_node *a, const struct tree_node *b) {
+    int order = compare_u64(lock_of(a)->request, lock_of(b)->request);
+    return order != 0 ? order : order_by_key(a, b);
 }
 
-uint64_t txn_locks_count(const struct txn_locks *locks) {
-    return atomic_load_explicit(&locks->count, memory_order_relaxed);
+/* The place behind all locks of the key. A lock that has nothing but the key is before them all. */
+static struct txn_lock behind_key(struct slice key) {
+    return (struct txn_lock){.key = key, .ts = UINT64_MAX, .kind = TXN_LOCK_ADDED + 1};
 }
 
-/* ---- indexes ---- */
-
-static const struct txn_lock *lock_at(const struct index *index, size_t at) {
-    return &index->entries[at]->lock;
+static bool is_below(const struct txn_lock *lock, struct slice end) {
+    return lock && (end.len == 0 || slice_compare(lock->key, end) < 0);
 }
 
-static size_t lower_bound(const struct index *index, const struct txn_lock *lock) {
-    size_t low = 0, high = index->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (index->compare(lock_at(index, middle), lock) < 0)
-            low = middle + 1;
-        else
-            high = middle;
+/* ---- summaries ---- */
+
+static struct entry *entry_of(const struct txn_lock *lock) {
+    return CONTAINER_OF(lock, struct entry, lock);
+}
+
+static void extend_reach(struct entry *entry, const struct tree_node *child) {
+    if (child && slice_compare(entry_of(lock_of(child))->reach, entry->reach) > 0)
+        entry->reach = entry_of(lock_of(child))->reach;
+}
+
+static void summarize_intervals(struct tree_node *node) {
+    struct entry *entry = entry_of(lock_of(node));
+    txn_lock_node_summarize(node);
+    entry->reach = entry->lock.end;
+    extend_reach(entry, node->left);
+    extend_reach(entry, node->right);
+}
+
+static const struct txn_adds no_adds = {.ceiling = INT64_MAX, .floor = INT64_MIN};
+
+static struct txn_adds sums_of(const struct txn_lock *lock) {
+    struct txn_adds sums = no_adds;
+    sums.count = 1;
+    if (lock->kind == TXN_LOCK_ADDED) {
+        sums.committed = lock->delta;
+        return sums;
     }
-    return low;
+    sums.up = lock->delta > 0 ? lock->delta : 0;
+    sums.down = lock->delta - sums.up;
+    sums.ceiling = lock->maximum - sums.down;
+    sums.floor = lock->minimum - sums.up;
+    return sums;
 }
 
-/* The first entry at or behind the key. */
-static size_t first_from(const struct index *index, struct slice key) {
-    return lower_bound(index, &(struct txn_lock){.key = key});
+static void add_sums(struct txn_adds *sums, const struct txn_adds *more) {
+    sums->count += more->count;
+    sums->committed += more->committed;
+    sums->up += more->up;
+    sums->down += more->down;
+    if (more->ceiling < sums->ceiling) sums->ceiling = more->ceiling;
+    if (more->floor > sums->floor) sums->floor = more->floor;
 }
 
-static size_t first_after(const struct index *index, struct slice key) {
-    return lower_bound(
-        index, &(struct txn_lock){.key = key, .ts = UINT64_MAX, .kind = TXN_LOCK_ADDED + 1});
-}
-
-static size_t first_behind(const struct index *index, struct slice end) {
-    return end.len > 0 ? first_from(index, end) : index->count;
-}
-
-static void insert(struct index *index, struct entry *entry) {
-    size_t at = lower_bound(index, &entry->lock);
-    ASSERT(at == index->count || index->compare(lock_at(index, at), &entry->lock) != 0);
-    MEMORY_RESERVE(index->entries, index->cap, index->count + 1);
-    memmove(&index->entries[at + 1], &index->entries[at],
-            (index->count++ - at) * sizeof(struct entry *));
-    index->entries[at] = entry;
-}
-
-static struct entry *extract(struct index *index, const struct txn_lock *lock) {
-    size_t at = lower_bound(index, lock);
-    ASSERT(at < index->count && index->compare(lock_at(index, at), lock) == 0);
-    struct entry *entry = index->entries[at];
-    memmove(&index->entries[at], &index->entries[at + 1],
-            (--index->count - at) * sizeof(struct entry *));
-    return entry;
+static void summarize_adds(struct tree_node *node) {
+    struct txn_adds *sums = entry_of(lock_of(node))->sums;
+    txn_lock_node_summarize(node);
+    *sums = sums_of(lock_of(node));
+    if (node->left) add_sums(sums, entry_of(lock_of(node->left))->sums);
+    if (node->right) add_sums(sums, entry_of(lock_of(node->right))->sums);
 }
 
 /* ---- changing ---- */
 
-/* The index that is about to gain or lose the lock. */
-static struct index *index_to_change(struct txn_locks *locks, const struct txn_lock *lock) {
-    if (lock->kind != TXN_LOCK_INTERVAL) return &locks->points;
-    size_t at = lower_bound(&locks->intervals, lock);
-    if (at < locks->reach_count) locks->reach_count = at;
-    return &locks->intervals;
+static enum lock_category category_of(enum txn_lock_kind kind) {
+    if (kind >= TXN_LOCK_ESCROW) return ADDS;
+    if (kind == TXN_LOCK_INTERVAL) return INTERVALS;
+    return kind == TXN_LOCK_READ ? READS : EXCLUSIVE;
+}
+
+static bool is_indexed_by_request(const struct txn_lock *lock) {
+    return lock->request != 0 && lock->kind != TXN_LOCK_INTERVAL;
+}
+
+static size_t head_bytes(enum txn_lock_kind kind) {
+    return sizeof(struct entry) + (category_of(kind) == ADDS ? sizeof(struct txn_adds) : 0);
+}
+
+static size_t entry_bytes(const struct txn_lock *lock) {
+    return head_bytes(lock->kind) + lock->key.len + lock->anchor.len + lock->part.len +
+           lock->end.len;
 }
 
 static struct slice keep(uint8_t **next, struct slice bytes) {
@@ -139,49 +157,116 @@ static struct slice keep(uint8_t **next, struct slice bytes) {
 }
 
 void txn_locks_add(struct txn_locks *locks, const struct txn_lock *lock) {
-    struct entry *entry = memory_alloc(sizeof(*entry) + lock->key.len + lock->anchor.len +
-                                       lock->part.len + lock->end.len);
-    uint8_t *next = entry->bytes;
+    struct entry *entry = memory_alloc(entry_bytes(lock));
+    uint8_t *next = (uint8_t *)entry + head_bytes(lock->kind);
     entry->lock = *lock;
     entry->lock.key = keep(&next, lock->key);
     entry->lock.anchor = keep(&next, lock->anchor);
     entry->lock.part = keep(&next, lock->part);
     entry->lock.end = keep(&next, lock->end);
     entry->lock.value = SLICE_EMPTY;
+    entry->by_key.lock = entry->by_holder.lock = entry->by_request.lock = &entry->lock;
     mutex_lock(&locks->mutex);
-    insert(index_to_change(locks, lock), entry);
-    if (lock->kind != TXN_LOCK_ADDED) insert(&locks->held, entry);
+    tree_insert(&locks->by_key[category_of(lock->kind)], &entry->by_key.node);
+    if (lock->kind != TXN_LOCK_ADDED) tree_insert(&locks->by_holder, &entry->by_holder.node);
+    if (is_indexed_by_request(lock)) tree_insert(&locks->by_request, &entry->by_request.node);
     atomic_fetch_add(&locks->count, 1);
+    atomic_fetch_add(&locks->bytes, entry_bytes(lock));
     mutex_unlock(&locks->mutex);
 }
 
-static void remove_entry(struct txn_locks *locks, const struct txn_lock *lock) {
-    struct entry *entry = extract(index_to_change(locks, lock), lock);
-    if (lock->kind != TXN_LOCK_ADDED) ASSERT(extract(&locks->held, &entry->lock) == entry);
+static void remove_entry(struct txn_locks *locks, struct entry *entry) {
+    const struct txn_lock *lock = &entry->lock;
+    tree_remove(&locks->by_key[category_of(lock->kind)], &entry->by_key.node);
+    if (lock->kind != TXN_LOCK_ADDED) tree_remove(&locks->by_holder, &entry->by_holder.node);
+    if (is_indexed_by_request(lock)) tree_remove(&locks->by_request, &entry->by_request.node);
     atomic_fetch_sub(&locks->count, 1);
+    atomic_fetch_sub(&locks->bytes, entry_bytes(lock));
     memory_free(entry);
+}
+
+static const struct txn_lock *first_from(const struct tree *index, const struct txn_lock *from) {
+    const struct txn_lock_node probe = {.lock = from};
+    const struct tree_node *node = tree_lower_bound(index, &probe.node);
+    return node ? lock_of(node) : NULL;
 }
 
 void txn_locks_remove(struct txn_locks *locks, const struct txn_lock *lock) {
     mutex_lock(&locks->mutex);
-    remove_entry(locks, lock);
+    const struct txn_lock *found = first_from(&locks->by_key[category_of(lock->kind)], lock);
+    ASSERT(found && compare_locks(found, lock) == 0);
+    remove_entry(locks, entry_of(found));
     mutex_unlock(&locks->mutex);
 }
 
-static void remove_span(struct txn_locks *locks, const struct index *index, struct slice start,
-                        struct slice end) {
-    size_t first = first_from(index, start);
-    for (size_t behind = first_behind(index, end); behind > first; behind--)
-        remove_entry(locks, lock_at(index, behind - 1));
+static void remove_span(struct txn_locks *locks, struct slice start, struct slice end) {
+    const struct txn_lock from = {.key = start};
+    for (int category = 0; category < CATEGORIES;) {
+        mutex_lock(&locks->mutex);
+        const struct txn_lock *lock = first_from(&locks->by_key[category], &from);
+        if (is_below(lock, end))
+            remove_entry(locks, entry_of(lock));
+        else
+            category++;
+        mutex_unlock(&locks->mutex);
+    }
 }
 
-/* ---- looking ---- */
+/* ---- the table ---- */
 
-static bool matters(const struct txn_lock *lock, const struct txn_lock_filter *filter) {
-    return (!filter->writes_only || lock->kind != TXN_LOCK_READ) &&
-           (!filter->but_adds || lock->kind < TXN_LOCK_ESCROW) &&
-           (filter->at == 0 || lock->ts <= filter->at) &&
-           (filter->request == 0 || lock->request == filter->request);
+struct txn_locks *txn_locks_new(void) {
+    struct txn_locks *locks = MEMORY_NEW(struct txn_locks);
+    const struct tree by_key = {.compare = order_by_key, .summarize = txn_lock_node_summarize};
+    for (int category = 0; category < CATEGORIES; category++)
+        locks->by_key[category] = by_key;
+    locks->by_key[ADDS].summarize = summarize_adds;
+    locks->by_key[INTERVALS].summarize = summarize_intervals;
+    locks->by_holder =
+        (struct tree){.compare = order_by_holder, .summarize = txn_lock_node_summarize};
+    locks->by_request = (struct tree){.compare = order_by_request};
+    ASSERT(pthread_mutex_init(&locks->mutex, NULL) == 0);
+    return locks;
+}
+
+void txn_locks_free(struct txn_locks *locks) {
+    if (!locks) return;
+    remove_span(locks, SLICE_EMPTY, SLICE_EMPTY);
+    ASSERT(pthread_mutex_destroy(&locks->mutex) == 0);
+    memory_free(locks);
+}
+
+uint64_t txn_locks_count(const struct txn_locks *locks) {
+    return atomic_load_explicit(&locks->count, memory_order_relaxed);
+}
+
+uint64_t txn_locks_bytes(const struct txn_locks *locks) {
+    return atomic_load_explicit(&locks->bytes, memory_order_relaxed);
+}
+
+/* An anchor that begins an interval has a lock of its own. */
+uint64_t txn_locks_bytes_of_prewrite(const struct txn_command *command) {
+    struct txn_lock lock = {.key = command->part->anchor,
+                            .kind = TXN_LOCK_READ,
+                            .anchor = command->part->anchor,
+                            .part = command->part->key};
+    uint64_t bytes = entry_bytes(&lock);
+    for (uint32_t i = 0; i < command->guard_count; i++) {
+        lock.key = command->guards[i].key;
+        bytes += entry_bytes(&lock) + command->guards[i].end.len;
+    }
+    for (uint32_t i = 0; i < command->op_count; i++) {
+        lock.key = command->ops[i].key;
+        lock.kind = command->ops[i].escrow ? TXN_LOCK_ESCROW : TXN_LOCK_PUT;
+        bytes += entry_bytes(&lock);
+    }
+    return bytes;
+}
+
+/* ---- looking by key ---- */
+
+static bool category_matters(enum lock_category category, const struct txn_lock_filter *filter) {
+    return category == EXCLUSIVE || (category == READS && !filter->writes_only) ||
+           (category == ADDS && !filter->but_adds);
 }
 
 /* Ends a search: releases the table, and says whether something was found. */
@@ -198,84 +283,147 @@ static bool hand_out(struct txn_locks *locks, const struct txn_lock *found, stru
     return found != NULL;
 }
 
-static const struct txn_lock *search(const struct index *points, size_t at, size_t behind,
-                                     const struct txn_lock_filter *filter) {
-    for (; at < behind; at++)
-        if (matters(lock_at(points, at), filter)) return lock_at(points, at);
-    return NULL;
+/* The first lock at or behind the key that matters. */
+static const struct txn_lock *search_from(const struct txn_locks *locks, struct slice key,
+                                          const struct txn_lock_filter *filter) {
+    const struct txn_lock from = {.key = key}, *first = NULL;
+    struct txn_lock_test test = txn_lock_test_since(filter->at > 0 ? &filter->at : &any_ts);
+    for (int category = 0; category < CATEGORIES; category++) {
+        if (!category_matters(category, filter)) continue;
+        const struct txn_lock *lock = txn_lock_index_first(&locks->by_key[category], &from, test);
+        if (lock && (!first || compare_locks(lock, first) < 0)) first = lock;
+    }
+    return first;
 }
 
-static const struct txn_lock *search_key(const struct index *points, struct slice key,
-                                         const struct txn_lock_filter *filter) {
-    size_t at = first_from(points, key);
-    if (at == points->count || !slice_equal(lock_at(points, at)->key, key)) return NULL;
-    return search(points, at, first_after(points, key), filter);
+/* The last lock below `end` that matters. */
+static const struct txn_lock *search_below(const struct txn_locks *locks, struct slice end,
+                                           const struct txn_lock_filter *filter) {
+    const struct txn_lock behind = {.key = end}, *last = NULL;
+    struct txn_lock_test test = txn_lock_test_since(filter->at > 0 ? &filter->at : &any_ts);
+    for (int category = 0; category < CATEGORIES; category++) {
+        if (!category_matters(category, filter)) continue;
+        const struct txn_lock *lock =
+            txn_lock_index_last(&locks->by_key[category], end.len > 0 ? &behind : NULL, test);
+        if (lock && (!last || compare_locks(lock, last) > 0)) last = lock;
+    }
+    return last;
 }
 
 bool txn_locks_first(struct txn_locks *locks, struct slice start, struct slice end,
                      const struct txn_lock_filter *filter, struct arena *arena,
                      struct txn_lock *ret_lock) {
-    const struct index *points = &locks->points;
+    ASSERT_CMP(filter->request, ==, 0);
     if (txn_locks_count(locks) == 0) return false;
     mutex_lock(&locks->mutex);
-    size_t first = first_from(points, start), behind = first_behind(points, end);
-    return hand_out(locks, search(points, first, behind, filter), arena, ret_lock);
+    const struct txn_lock *first = search_from(locks, start, filter);
+    return hand_out(locks, is_below(first, end) ? first : NULL, arena, ret_lock);
 }
 
 bool txn_locks_last(struct txn_locks *locks, struct slice start, struct slice end,
                     const struct txn_lock_filter *filter, struct arena *arena,
                     struct txn_lock *ret_lock) {
-    const struct index *points = &locks->points;
+    ASSERT_CMP(filter->request, ==, 0);
     if (txn_locks_count(locks) == 0) return false;
     mutex_lock(&locks->mutex);
-    size_t first = first_from(points, start), behind = first_behind(points, end);
-    while (behind > first && !matters(lock_at(points, behind - 1), filter))
-        behind--;
-    const struct txn_lock *found =
-        behind > first ? search_key(points, lock_at(points, behind - 1)->key, filter) : NULL;
-    return hand_out(locks, found, arena, ret_lock);
+    const struct txn_lock *last = search_below(locks, end, filter);
+    bool found = last && slice_compare(last->key, start) >= 0;
+    return hand_out(locks, found ? search_from(locks, last->key, filter) : NULL, arena, ret_lock);
+}
+
+/* It walks the locks that attempts of one request have on one key. */
+static const struct txn_lock *search_request(const struct txn_locks *locks, struct slice key,
+                                             const struct txn_lock_filter *filter) {
+    const struct txn_lock from = {.key = key, .request = filter->request};
+    const struct txn_lock_node probe = {.lock = &from};
+    const struct tree_node *node = tree_lower_bound(&locks->by_request, &probe.node);
+    for (; node; node = tree_next(node)) {
+        const struct txn_lock *lock = lock_of(node);
+        if (lock->request != filter->request || !slice_equal(lock->key, key)) break;
+        if (category_matters(category_of(lock->kind), filter) &&
+            (filter->at == 0 || lock->ts <= filter->at))
+            return lock;
+    }
+    return NULL;
 }
 
 bool txn_locks_find(struct txn_locks *locks, struct slice key, const struct txn_lock_filter *filter,
                     struct arena *arena, struct txn_lock *ret_lock) {
     if (txn_locks_count(locks) == 0) return false;
     mutex_lock(&locks->mutex);
-    return hand_out(locks, search_key(&locks->points, key, filter), arena, ret_lock);
+    const struct txn_lock *first =
+        filter->request != 0 ? search_request(locks, key, filter) : search_from(locks, key, filter);
+    return hand_out(locks, first && slice_equal(first->key, key) ? first : NULL, arena, ret_lock);
 }
 
-static void update_reach(struct txn_locks *locks, size_t count) {
-    struct entry **entries = locks->intervals.entries;
-    for (; locks->reach_count < count; locks->reach_count++) {
-        size_t at = locks->reach_count;
-        struct slice own = entries[at]->lock.end, before = at > 0 ? entries[at - 1]->reach : own;
-        entries[at]->reach = slice_compare(before, own) > 0 ? before : own;
-    }
+static bool ends_after(const struct txn_lock_node *node, bool subtree, const void *key) {
+    struct slice end = subtree ? entry_of(node->lock)->reach : node->lock->end;
+    return slice_compare(end, *(const struct slice *)key) > 0;
 }
 
 bool txn_locks_covering(struct txn_locks *locks, struct slice start, struct slice key, bool cut,
                         struct arena *arena, struct txn_lock *ret_lock) {
-    const struct index *intervals = &locks->intervals;
-    const struct txn_lock *found = NULL;
+    const struct txn_lock behind = cut ? (struct txn_lock){.key = key} : behind_key(key);
+    const struct txn_lock_test test = {.passes = ends_after, .ctx = &key};
     if (txn_locks_count(locks) == 0) return false;
     mutex_lock(&locks->mutex);
-    size_t first = first_from(intervals, start);
-    size_t behind = cut ? first_from(intervals, key) : first_after(intervals, key);
-    update_reach(locks, behind);
-    for (; behind > first && !found; behind--) {
-        const struct entry *entry = intervals->entries[behind - 1];
-        if (slice_compare(entry->reach, key) <= 0) break;
-        if (slice_compare(entry->lock.end, key) > 0) found = &entry->lock;
-    }
-    return hand_out(locks, found, arena, ret_lock);
+    const struct txn_lock *last = txn_lock_index_last(&locks->by_key[INTERVALS], &behind, test);
+    bool found = last && slice_compare(last->key, start) >= 0;
+    return hand_out(locks, found ? last : NULL, arena, ret_lock);
 }
+
+bool txn_locks_any_since(struct txn_locks *locks, struct slice start, struct slice end,
+                         uint64_t ts) {
+    const struct txn_lock from = {.key = start};
+    struct txn_lock_test test = txn_lock_test_since(&ts);
+    bool found = false;
+    if (ts == 0) return false;
+    mutex_lock(&locks->mutex);
+    for (int category = 0; category < CATEGORIES && !found; category++)
+        found = is_below(txn_lock_index_first(&locks->by_key[category], &from, test), end);
+    mutex_unlock(&locks->mutex);
+    return found;
+}
+
+static void fold_lowest(void *ctx, const struct txn_lock_node *node, bool subtree) {
+    uint64_t *lowest = ctx;
+    *lowest = min_u64(*lowest, subtree ? node->lowest_ts : node->lock->ts);
+}
+
+uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct slice end) {
+    const struct txn_lock from = {.key = start}, at_end = {.key = end};
+    const struct txn_lock *behind = end.len > 0 ? &at_end : NULL;
+    uint64_t lowest = UINT64_MAX;
+    if (txn_locks_count(locks) == 0) return lowest;
+    mutex_lock(&locks->mutex);
+    txn_lock_index_fold(&locks->by_key[EXCLUSIVE], &from, behind, fold_lowest, &lowest);
+    txn_lock_index_fold(&locks->by_key[ADDS], &from, behind, fold_lowest, &lowest);
+    mutex_unlock(&locks->mutex);
+    return lowest;
+}
+
+static void fold_sums(void *ctx, const struct txn_lock_node *node, bool subtree) {
+    const struct txn_adds more = subtree ? *entry_of(node->lock)->sums : sums_of(node->lock);
+    add_sums(ctx, &more);
+}
+
+struct txn_adds txn_locks_sum_adds(struct txn_locks *locks, struct slice key) {
+    const struct txn_lock from = {.key = key}, behind = behind_key(key);
+    struct txn_adds sums = no_adds;
+    mutex_lock(&locks->mutex);
+    txn_lock_index_fold(&locks->by_key[ADDS], &from, &behind, fold_sums, &sums);
+    mutex_unlock(&locks->mutex);
+    return sums;
+}
+
+/* ---- looking by holder ---- */
 
 bool txn_locks_first_of(struct txn_locks *locks, struct slice start, struct slice end,
                         const struct txn_id *id, struct arena *arena, struct txn_lock *ret_lock) {
+    const struct txn_lock from = {.id = *id, .key = start};
     mutex_lock(&locks->mutex);
-    size_t at = lower_bound(&locks->held, &(struct txn_lock){.id = *id, .key = start});
-    const struct txn_lock *next = at < locks->held.count ? lock_at(&locks->held, at) : NULL;
-    bool found =
-        next && txn_id_equal(&next->id, id) && (end.len == 0 || slice_compare(next->key, end) < 0);
+    const struct txn_lock *next = first_from(&locks->by_holder, &from);
+    bool found = is_below(next, end) && txn_id_equal(&next->id, id);
     return hand_out(locks, found ? next : NULL, arena, ret_lock);
 }
 
@@ -292,60 +440,28 @@ bool txn_locks_next_holder(struct txn_locks *locks, const struct txn_id *after,
     if (after) from.id = *after;
     if (after && !increment(&from.id)) return false;
     mutex_lock(&locks->mutex);
-    size_t at = lower_bound(&locks->held, &from);
-    bool found = at < locks->held.count;
-    if (found) *ret_id = lock_at(&locks->held, at)->id;
+    const struct txn_lock *next = first_from(&locks->by_holder, &from);
+    if (next) *ret_id = next->id;
     mutex_unlock(&locks->mutex);
-    return found;
+    return next != NULL;
 }
 
-void txn_locks_each(struct txn_locks *locks, struct slice key, txn_lock_fn *each, void *ctx) {
-    mutex_lock(&locks->mutex);
-    size_t behind = first_after(&locks->points, key);
-    for (size_t at = first_from(&locks->points, key); at < behind; at++)
-        each(ctx, lock_at(&locks->points, at));
-    mutex_unlock(&locks->mutex);
-}
-
+/* Each transaction that has a lock of that age anywhere takes one search or two. */
 void txn_locks_each_holder(struct txn_locks *locks, struct slice start, struct slice end,
                            uint64_t ts, txn_lock_fn *each, void *ctx) {
-    const struct txn_lock *last = NULL;
-    mutex_lock(&locks->mutex);
-    for (size_t at = 0; at < locks->held.count; at++) {
-        const struct txn_lock *lock = lock_at(&locks->held, at);
-        if (lock->ts > ts || (last && txn_id_equal(&last->id, &lock->id))) continue;
-        if (slice_compare(lock->key, start) < 0) continue;
-        if (end.len > 0 && slice_compare(lock->key, end) >= 0) continue;
-        each(ctx, lock);
-        last = lock;
+    struct txn_lock from = {.key = start};
+    for (bool more = true; more;) {
+        mutex_lock(&locks->mutex);
+        const struct txn_lock *lock =
+            txn_lock_index_first(&locks->by_holder, &from, txn_lock_test_since(&ts));
+        more = lock != NULL;
+        if (lock) from.id = lock->id;
+        if (lock && slice_compare(lock->key, start) >= 0) {
+            if (is_below(lock, end)) each(ctx, lock);
+            more = increment(&from.id);
+        }
+        mutex_unlock(&locks->mutex);
     }
-    mutex_unlock(&locks->mutex);
-}
-
-bool txn_locks_any_since(struct txn_locks *locks, struct slice start, struct slice end,
-                         uint64_t ts) {
-    const struct txn_lock_filter old = {.at = ts};
-    const struct index *points = &locks->points, *intervals = &locks->intervals;
-    if (ts == 0) return false;
-    mutex_lock(&locks->mutex);
-    bool found =
-        search(points, first_from(points, start), first_behind(points, end), &old) ||
-        search(intervals, first_from(intervals, start), first_behind(intervals, end), &old);
-    mutex_unlock(&locks->mutex);
-    return found;
-}
-
-uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct slice end) {
-    uint64_t lowest = UINT64_MAX;
-    if (txn_locks_count(locks) == 0) return lowest;
-    mutex_lock(&locks->mutex);
-    size_t behind = first_behind(&locks->points, end);
-    for (size_t at = first_from(&locks->points, start); at < behind; at++) {
-        const struct txn_lock *lock = lock_at(&locks->points, at);
-        if (lock->kind != TXN_LOCK_READ && lock->ts < lowest) lowest = lock->ts;
-    }
-    mutex_unlock(&locks->mutex);
-    return lowest;
 }
 
 /* ---- rows ---- */
@@ -453,10 +569,7 @@ enum status txn_locks_load(struct txn_locks *locks, struct storage_engine *engin
     struct storage_iterator *iterator = storage_iterator_new(
         engine, NULL, STORAGE_LOCK, slice_from_buf(&begin), slice_from_buf(&limit));
     enum status status = STATUS_OK;
-    mutex_lock(&locks->mutex);
-    remove_span(locks, &locks->points, start, end);
-    remove_span(locks, &locks->intervals, start, end);
-    mutex_unlock(&locks->mutex);
+    remove_span(locks, start, end);
     storage_iterator_seek_first(iterator);
     while (status == STATUS_OK && storage_iterator_valid(iterator)) {
         status = load_row(locks, iterator, &key);

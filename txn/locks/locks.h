@@ -15,6 +15,9 @@
  *
  * The locks of a key are in the order of `ts`: who asks hears of the lowest that matters.
  *
+ * A search or a change takes time in the logarithm of the number of locks (lock_index.h). The table
+ * refuses nothing, or replicas would differ: leaders keep it in size (range/locks/lock_room.c).
+ *
  * Threads: any; a key is locked and unlocked by the worker that has its range. */
 #ifndef FLOTILLA_TXN_LOCKS_H
 #define FLOTILLA_TXN_LOCKS_H
@@ -57,6 +60,9 @@ enum status txn_locks_load(struct txn_locks *locks, struct storage_engine *engin
                            struct slice start, struct slice end) MUST_CHECK;
 
 uint64_t txn_locks_count(const struct txn_locks *locks); /* cheap */
+uint64_t txn_locks_bytes(const struct txn_locks *locks); /* of memory; cheap */
+/* What the locks of a PREWRITE would add to that, at most. */
+uint64_t txn_locks_bytes_of_prewrite(const struct txn_command *command);
 
 /* Key, kind and timestamps tell a lock from all others. It must be absent, or present. */
 void txn_locks_add(struct txn_locks *locks, const struct txn_lock *lock);
@@ -67,7 +73,7 @@ struct txn_lock_filter {
     bool writes_only; /* READ ones do not */
     bool but_adds;    /* ESCROW and ADDED ones do not */
     uint64_t at;      /* only those that may commit at or below it; 0: all */
-    uint64_t request; /* of attempts of this request alone; 0: of all */
+    uint64_t request; /* txn_locks_find only: of attempts of this request alone; 0: of all */
 };
 
 /* The first one in [start, end) that matters; copied into the arena. False: there is none. */
@@ -91,10 +97,9 @@ bool txn_locks_first_of(struct txn_locks *locks, struct slice start, struct slic
 /* The first transaction that holds any, by id, behind `after`; NULL: of all. False: none. */
 bool txn_locks_next_holder(struct txn_locks *locks, const struct txn_id *after,
                            struct txn_id *ret_id);
-/* All locks of the key itself. The callback borrows each, and must not call the table. */
+/* One lock of each transaction that holds any in [start, end) since `ts` or before. The callback
+ * borrows each, and must not call the table. */
 typedef void txn_lock_fn(void *ctx, const struct txn_lock *lock);
-void txn_locks_each(struct txn_locks *locks, struct slice key, txn_lock_fn *each, void *ctx);
-/* Likewise one lock of each transaction that holds any in [start, end) since `ts` or before. */
 void txn_locks_each_holder(struct txn_locks *locks, struct slice start, struct slice end,
                            uint64_t ts, txn_lock_fn *each, void *ctx);
 /* Whether there is such a lock; it looks at those of the span alone. */
@@ -103,6 +108,21 @@ bool txn_locks_any_since(struct txn_locks *locks, struct slice start, struct sli
 /* The lowest timestamp at which anything of [start, end) may still commit; UINT64_MAX: nothing is
  * locked for writing there. */
 uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct slice end);
+
+/* Sums of many deltas need more than 64 bits. */
+__extension__ typedef __int128 txn_wide_int;
+
+/* The ESCROW and ADDED locks of a key. */
+struct txn_adds {
+    uint64_t count;
+    txn_wide_int committed; /* the deltas of the ADDED ones */
+    txn_wide_int up, down;  /* those of the open ones that are positive, and negative */
+    /* Every open add keeps its bounds while the key's value, with all that is committed, is at most
+     * ceiling - up and at least floor - down. */
+    txn_wide_int ceiling, floor;
+};
+
+struct txn_adds txn_locks_sum_adds(struct txn_locks *locks, struct slice key);
 
 /* ---- bytes ---- */
 void txn_lock_encode_row_key(struct buf *out, const struct txn_lock *lock);
