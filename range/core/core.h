@@ -19,6 +19,15 @@
 
 struct range_replica;
 
+/* What the disk pool reads for (disk/disk.h). */
+enum range_disk_purpose {
+    RANGE_DISK_APPLY, /* the rows that the next entries look at */
+    RANGE_DISK_LOG,   /* entries that the Raft core has to send or to hand out */
+    RANGE_DISK_SWEEP, /* the search for deleted keys */
+    RANGE_DISK_SPLIT, /* the search for a place to split */
+    RANGE_DISK_CLIENT,
+};
+
 enum range_life {
     RANGE_CREATING,   /* its records are being written, not yet durable; takes part in nothing */
     RANGE_ACTIVE,     /* has a Raft core */
@@ -44,7 +53,8 @@ static inline bool range_life_takes_part(enum range_life life) {
 struct range_store {
     struct range_store_config config;
     struct storage_engine *engine;
-    struct txn_locks *locks; /* of all its ranges */
+    struct storage_engine *cached; /* its view that never waits for the disk (storage/view.h) */
+    struct txn_locks *locks;       /* of all its ranges */
     struct range_transport transport;
     struct range_oracle oracle;
     const struct clock *clock;
@@ -63,6 +73,7 @@ struct range_store {
     struct range_ids *ids;
     struct range_fence *fence;
     struct range_background *background;       /* inbox/ */
+    struct range_disk_pool *disk;              /* disk/ */
     struct range_authorizer *authorizer;       /* requests/ */
     struct range_checksums *checksums;         /* compare/ */
     struct range_order_reports *order_reports; /* admin/ */
@@ -177,8 +188,9 @@ struct range_replica {
         struct range_apply_state state; /* what the engine will hold */
         bool record_changed;            /* the replica record goes with the round */
         bool removed;                   /* it has applied its own removal */
-        bool held;                      /* its next entry waits for a neighbour (absorb.c) */
-        bool broadcast_commit;          /* the followers are to hear of the round at once */
+        bool held;             /* its next entry waits for a neighbour (absorb.c), or the disk */
+        bool broadcast_commit; /* the followers are to hear of the round at once */
+        struct storage_fetched *fetched; /* rows for its next round (disk/fetch.c); or NULL */
     } apply;
 
     /* Leadership, followed by range_replica_follow_role. */
@@ -197,6 +209,8 @@ struct range_replica {
         uint32_t drain_offered; /* draining: the bit of the replica last asked to lead, by its place
                                  * in the descriptor; 0: none yet */
     } figures;
+
+    struct range_disk_read *disk_reads[RANGE_DISK_CLIENT]; /* under way, by purpose; or NULL */
 
     struct range_replica_applying *applying; /* apply/ */
     struct range_replica_commands *commands; /* requests/ */
