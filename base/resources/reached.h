@@ -46,6 +46,8 @@
       "check the network and the routers' load")                                                 \
     X(RANGE_REQUESTS, range_requests, "requests were refused because a range was busy",          \
       LIMIT_MORE_NODES)                                                                          \
+    X(DISK_READS, disk_reads, "reads were refused because too many waited for the disk",         \
+      "raise --memory or --disk-threads, or add nodes")                                          \
     X(RANGE_WATCHES, range_watches, "watches waited because a worker had too many",              \
       LIMIT_MORE_NODES)
 
