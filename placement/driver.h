@@ -121,6 +121,13 @@ struct placement_planning {
     uint64_t alarms_us[PLACEMENT_ALARMS]; /* since when (alarms.c); 0: it does not hold */
 };
 
+/* The member that the lead is about to go to (service/writers.c). */
+struct placement_following {
+    uint64_t member_id; /* 0: none */
+    uint64_t since_us;  /* it has been worth the move at every look since */
+    uint64_t next_us;   /* of the next look */
+};
+
 struct placement_driver {
     struct placement_config config; /* split_keys: not kept */
     struct buf split_keys;          /* as FORM carries them */
@@ -155,6 +162,7 @@ struct placement_driver {
     uint64_t confirm_us; /* when the others' clocks are looked at next */
     bool clock_refused;  /* and said */
     struct placement_membership membership;
+    struct placement_following following;
     struct placement_view view;
     struct placement_planning planning;
     struct placement_events events;

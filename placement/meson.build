@@ -29,6 +29,7 @@ placement_sources = files(
   'service/register.c',
   'service/status.c',
   'service/timestamps.c',
+  'service/writers.c',
   'state/backup.c',
   'state/birth.c',
   'state/cluster_version.c',

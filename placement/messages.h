@@ -141,12 +141,24 @@ struct placement_replica_report {
     const struct placement_descriptor *descriptor;
 };
 
+/* From a node to a member of placement. */
+struct placement_distance {
+    uint64_t member_id;
+    uint32_t round_trip_us; /* the shortest of late */
+};
+
+/* Voters, standbys and those on their way in or out; a node's further ones are ignored. */
+#define PLACEMENT_DISTANCES_MAX (2u * PLACEMENT_MEMBERS_MAX)
+
 struct placement_store_figures {
     uint64_t capacity_bytes, available_bytes; /* of the file system; capacity 0: not known */
     uint64_t data_bytes;                      /* of its replicas' rows, approximate */
     uint32_t replica_count, leader_count;
     uint32_t writes_per_s, reads_per_s; /* of the ranges that it leads, as in the reports */
     uint32_t sync_us; /* mean of its latest syncs of the log; 0: there were none */
+    /* Told only while it takes timestamps: how many, and how far the members are that answer it. */
+    uint32_t timestamps_per_s, distance_count;
+    struct placement_distance distances[PLACEMENT_DISTANCES_MAX];
 };
 
 /* ---- orders: what placement wants of a range, told to the node that leads it ---- */

@@ -93,6 +93,7 @@ rpc_sources = files(
   'placement/member_service.c',
   'placement/placement_client.c',
   'placement/placement_cursor.c',
+  'placement/placement_distances.c',
   'placement/placement_heartbeat.c',
   'placement/placement_members.c',
   'placement/placement_messages.c',

@@ -80,7 +80,8 @@ static const struct config_option transfer_options[] = {
 
 static const struct config_table transfer_table = {
     .command = "admin members transfer-leader",
-    .synopsis = "Transfers the leadership of placement to a member, and waits until it leads.",
+    .synopsis = "Transfers the leadership of placement to a member, and waits until it leads. It "
+                "stays there, wherever the writers are, until `admin settings set keep-lead 0`.",
     .examples = "  flotilla admin members transfer-leader --member 2\n",
     TABLE_OPTIONS(transfer_options),
 };
@@ -293,8 +294,7 @@ static bool is_led(const struct members_command *command) {
 static int change(struct members_command *command, void (*ask)(struct members_command *command),
                   bool (*done)(const struct members_command *command)) {
     for (bool asked = false;; asked = true) {
-        if (read_list(command) == STATUS_OK && command->serves && done(command) &&
-            (asked || ask == ask_to_transfer))
+        if (read_list(command) == STATUS_OK && command->serves && done(command) && asked)
             return print_list(command);
         ask(command);
         wait_answer(command);

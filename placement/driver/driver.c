@@ -245,6 +245,7 @@ static void begin_serving(struct placement_driver *driver) {
     for (uint32_t i = 0; i < driver->state.range_count; i++)
         placement_view_learn(&driver->view, &driver->state.ranges[i].descriptor);
     placement_driver_begin_planning(driver);
+    placement_driver_begin_following(driver);
     metric_set(&metric_placement_leading, 1);
     log_info("placement_leader", "member=%" PRIu64 " term=%" PRIu64 " cluster=%016" PRIx64,
              driver->config.member_id, driver->serving_term, driver->state.cluster_id);
@@ -349,6 +350,7 @@ bool placement_driver_turn(struct placement_driver *driver, uint64_t now_us) {
         form_or_bear(driver);
         placement_driver_note_synced(driver);
         placement_driver_follow_members(driver);
+        placement_driver_follow_writers(driver);
         placement_driver_follow_clock(driver);
         placement_driver_plan(driver);
         placement_driver_serve_timestamps(driver);

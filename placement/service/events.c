@@ -38,6 +38,11 @@ void placement_event_leader(struct placement_driver *driver, uint64_t member_id)
                    driver->config.member_id);
 }
 
+void placement_event_lead_moved(struct placement_driver *driver, struct slice reason) {
+    json_append_escaped(add(driver, (struct placement_event){.kind = "placement_lead_moved"}),
+                        reason);
+}
+
 void placement_event_operator(struct placement_driver *driver,
                               const struct plan_operator *operator_,
                               const struct plan_ended *ended) {

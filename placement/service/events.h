@@ -26,6 +26,7 @@ struct placement_events {
 void placement_events_done(struct placement_events *events);
 
 void placement_event_leader(struct placement_driver *driver, uint64_t member_id); /* 0: none */
+void placement_event_lead_moved(struct placement_driver *driver, struct slice reason);
 void placement_event_node_started(struct placement_driver *driver, uint64_t node_id);
 /* `ended` NULL: it has begun. */
 void placement_event_operator(struct placement_driver *driver,

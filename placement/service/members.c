@@ -152,6 +152,16 @@ static uint32_t look_at_all(const struct placement_driver *driver,
     return ids.count;
 }
 
+bool placement_driver_member_may_lead(const struct placement_driver *driver, uint64_t member_id) {
+    struct placement_member_look looks[RAFT_REPLICAS_MAX];
+    uint32_t count = look_at_all(driver, looks);
+    for (uint32_t i = 0; i < count; i++)
+        if (looks[i].member_id == member_id)
+            return looks[i].voter && looks[i].heard && looks[i].caught &&
+                   looks[i].fate == PLACEMENT_MEMBER_STAYS;
+    return false;
+}
+
 static enum status propose_member(struct placement_driver *driver,
                                   const struct placement_member_command *member,
                                   struct raft_log_id *ret_id) {
@@ -405,8 +415,9 @@ enum status placement_driver_transfer_lead(struct placement_driver *driver, uint
                    member_id);
     else if (!is_heard(driver, member_id, HEARD_US))
         buf_printf(&driver->text, "placement member %" PRIu64 " is silent", member_id);
-    else if (member_id == driver->config.member_id ||
-             raft_transfer_leader(driver->raft, member_id) == STATUS_OK)
+    else if (placement_driver_keep_lead(driver, member_id) == STATUS_OK &&
+             (member_id == driver->config.member_id ||
+              raft_transfer_leader(driver->raft, member_id) == STATUS_OK))
         status = STATUS_OK;
     else
         status = STATUS_UNAVAILABLE;

@@ -111,11 +111,23 @@ void placement_driver_hear_member(struct placement_driver *driver, uint64_t memb
 const struct placement_heard_clock *
 placement_driver_member_clock(const struct placement_driver *driver, uint64_t member_id);
 bool placement_driver_misses_member(const struct placement_driver *driver); /* one is silent */
+/* It votes, is heard, has the log, and is not on its way out. */
+bool placement_driver_member_may_lead(const struct placement_driver *driver, uint64_t member_id);
 /* Whether its frames are to be taken: members, and those that this one may not have heard of yet.
  */
 bool placement_driver_knows_member(const struct placement_driver *driver, uint64_t member_id);
 void placement_driver_answer_join(struct placement_driver *driver, struct raft_log_id applied,
                                   const struct placement_outcome *outcome);
 void placement_driver_fail_joins(struct placement_driver *driver, enum status status);
+
+/* writers.c: the lead follows the writers. Every write waits for a round trip between its range's
+ * leader and the leading member. Nodes report how many timestamps they take and how far each member
+ * is, and the lead goes to a member that has long promised a much shorter mean round trip. */
+
+void placement_driver_begin_following(struct placement_driver *driver);
+void placement_driver_follow_writers(struct placement_driver *driver);
+/* Records an operator's choice: the lead stays with that member. Fails as raft_propose does. */
+enum status placement_driver_keep_lead(struct placement_driver *driver,
+                                       uint64_t member_id) MUST_CHECK;
 
 #endif

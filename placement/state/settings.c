@@ -14,12 +14,14 @@ enum value_kind {
 struct setting {
     const char *key;
     enum value_kind kind;
-    size_t offset; /* in struct plan_settings; of a u32 for counts, of a u64 else */
+    size_t offset; /* in struct placement_settings; of a u32 for counts, of a u64 else */
     uint64_t minimum, maximum;
     const char *fallback, *help;
 };
 
-#define OF_PLAN(field) offsetof(struct plan_settings, field)
+#define OF_PLAN(field) offsetof(struct placement_settings, plan.field)
+#define OF_OWN(field) offsetof(struct placement_settings, field)
+#define FOLLOW_WRITERS_AFTER_MS 30000u
 #define LEVELS_DEFAULT "region,zone,rack,host"
 #define YEAR_MS (UINT64_C(365) * 86400 * 1000)
 
@@ -28,6 +30,10 @@ struct setting {
 static const struct setting table[] = {
     {"balance-interval", VALUE_DURATION, OF_PLAN(balance_interval_ms), 0, YEAR_MS, "4s",
      "balancing sends a node at most one replica per this interval; 0s: no limit"},
+    {"follow-writers-after", VALUE_DURATION, OF_OWN(follow_writers_after_ms), 0, YEAR_MS, "30s",
+     "placement's lead moves to a member that was nearer to the writers this long; 0s: never"},
+    {PLACEMENT_KEEP_LEAD_KEY, VALUE_COUNT, OF_OWN(keep_lead), 0, UINT32_MAX, "0",
+     "the member that keeps placement's lead, as `members transfer-leader` sets it; 0: none"},
     {"leaders-after", VALUE_DURATION, OF_PLAN(leaders_after_ms), 0, YEAR_MS, "30s",
      "a node gets no leaderships for this long after it starts, in case it stops again"},
     {"levels", VALUE_LEVELS, 0, 0, 0, LEVELS_DEFAULT,
@@ -135,7 +141,7 @@ static bool parse_levels(struct slice text, struct placement_settings *settings)
 
 static void take_value(const struct setting *setting, struct slice text,
                        struct placement_settings *settings) {
-    void *field = (char *)&settings->plan + setting->offset;
+    void *field = (char *)settings + setting->offset;
     uint64_t value;
     if (setting->kind == VALUE_LEVELS) {
         (void)parse_levels(text, settings);
@@ -153,7 +159,7 @@ static void take_value(const struct setting *setting, struct slice text,
 void placement_settings_read(const struct placement_option_set *options,
                              const struct placement_setting_defaults *defaults,
                              struct placement_settings *ret_settings) {
-    struct placement_settings settings = {0};
+    struct placement_settings settings = {.follow_writers_after_ms = FOLLOW_WRITERS_AFTER_MS};
     plan_settings_defaults(&settings.plan);
     if (defaults->merge_after_ms) settings.plan.merge_after_ms = defaults->merge_after_ms;
     if (defaults->balance_interval_ms)

@@ -7,8 +7,12 @@
 #include "placement/plan/plan.h"
 #include "placement/state/options.h"
 
+#define PLACEMENT_KEEP_LEAD_KEY "keep-lead"
+
 struct placement_settings {
     struct plan_settings plan;
+    uint64_t follow_writers_after_ms; /* 0: placement's lead does not follow them */
+    uint32_t keep_lead;               /* nor does it while this member leads; 0: none */
     uint32_t level_count;
     struct slice levels[PLAN_LEVELS_MAX]; /* keys of labels, the widest place first */
 };

@@ -9,6 +9,7 @@
 
 #include "base/containers/hashmap.h"
 #include "base/prng.h"
+#include "base/telemetry/round_trip.h"
 #include "placement/limits.h"
 #include "rpc/grpc/client.h"
 #include "rpc/placement/placement_client.h"
@@ -101,6 +102,21 @@ struct placement_oracle {
     uint64_t logged_us;
 };
 
+/* Of one address of a member. */
+struct placement_probe {
+    struct placement_client *client;
+    uint64_t sent_us;   /* 0: none is under way */
+    uint64_t member_id; /* who answered the last one; 0: nobody did */
+    struct round_trip trip;
+};
+
+struct placement_distances {
+    bool understood;     /* the cluster's version lets heartbeats tell them */
+    uint64_t timestamps; /* granted of late; it decays with each probe */
+    struct rpc_timer timer;
+    struct placement_probe probes[PLACEMENT_CLIENT_MEMBERS_MAX];
+};
+
 /* A data directory of placement that asks for its record (placement_client_join). */
 struct placement_joining {
     struct buf request; /* packed */
@@ -145,6 +161,7 @@ struct placement_client {
 
     struct placement_heartbeats heartbeats;
     struct placement_oracle oracle;
+    struct placement_distances distances;
     struct placement_joining joining;
 };
 
@@ -192,6 +209,12 @@ void placement_client_hear_leader(struct placement_client *client, struct placem
 /* The member at `asked` has refused, or has `failed` to answer: the cursor goes to the next. */
 void placement_client_move_on(struct placement_client *client, struct placement_cursor *cursor,
                               uint32_t asked, bool failed);
+
+/* placement_distances.c */
+void placement_distances_start(struct placement_client *client);
+void placement_distances_done(struct placement_client *client);
+void placement_distances_report(const struct placement_client *client, struct arena *arena,
+                                Flotilla__V1__HeartbeatRequest *request);
 
 /* placement_members.c, placement_heartbeat.c, placement_oracle.c */
 void placement_joining_init(struct placement_client *client);

@@ -245,6 +245,7 @@ static void send_heartbeat(struct placement_client *client, bool leaving) {
     request.reports = list.items;
     add_refusals(heartbeats->node.store, &list.arena, &request);
     add_disk(heartbeats, &request);
+    placement_distances_report(client, &list.arena, &request);
     heartbeats->in_flight = true;
     heartbeats->again = false;
     heartbeats->more = list.more;
@@ -323,6 +324,7 @@ static void follow_answer(struct placement_client *client,
     if (heartbeats->more && !heartbeats->left) heartbeats->again = true;
     follow_addresses(client, response);
     range_store_set_version(heartbeats->node.store, response->range_version);
+    client->distances.understood = response->range_version >= RANGE_VERSION_FINALIZED;
     if (response->all_current) range_store_all_current(heartbeats->node.store);
     range_store_give_ids(heartbeats->node.store, response->range_ids_first,
                          response->range_ids_count);
@@ -472,6 +474,7 @@ void placement_client_start_node(struct placement_client *client,
     heartbeats->node.data_directory = NULL;
     if (node->data_directory) heartbeats->data_directory = memory_copy_text(node->data_directory);
     heartbeats->want_complete = true;
+    placement_distances_start(client);
     send_heartbeat(client, false);
 }
 

@@ -21,6 +21,7 @@ static void node_done(struct placement_client *client) {
     rpc_timer_stop(client->loop, &client->register_timer);
     placement_heartbeats_done(client);
     placement_oracle_done(client);
+    placement_distances_done(client);
     memory_free(client->advertise);
     memory_free(client->version);
     memory_free(client->name);

@@ -150,7 +150,9 @@ static void on_grants(void *ctx, struct rpc_stream *stream, struct slice bytes) 
         }
         oracle->backoff = (struct placement_backoff){0};
         if (oracle->logged_us) note_return(client);
-        if (worker != PROBE) range_store_timestamps(store, worker, grant->first, grant->count);
+        if (worker == PROBE) continue;
+        client->distances.timestamps += grant->count;
+        range_store_timestamps(store, worker, grant->first, grant->count);
     }
     /* Once, however many workers' asks were refused: with as many of them as members, the next one
      * to be asked would be the same for ever. */

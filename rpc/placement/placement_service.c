@@ -203,6 +203,15 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
     rpc_call_reply_message(call, &response.base);
 }
 
+static void read_distances(const Flotilla__V1__HeartbeatRequest *message,
+                           struct placement_store_figures *figures) {
+    figures->timestamps_per_s = message->timestamps_per_s;
+    for (size_t i = 0; i < message->n_distances && i < PLACEMENT_DISTANCES_MAX; i++)
+        figures->distances[figures->distance_count++] =
+            (struct placement_distance){.member_id = message->distances[i]->member_id,
+                                        .round_trip_us = message->distances[i]->round_trip_us};
+}
+
 static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct placement_service *service = ctx;
     const Flotilla__V1__HeartbeatRequest *message =
@@ -247,6 +256,7 @@ static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes
         .certified = slice_from_text(rpc_call_principal(call)->name),
     };
     read_refusals(&service->arena, message, &request);
+    read_distances(message, &request.figures);
     struct placement_heartbeat_reply reply;
     placement_driver_heartbeat(service->driver, &request, now_us(service), &reply);
     if (reply.wrong_certificate) audit_wrong_certificate(call, reply.text);

@@ -14,6 +14,7 @@ test_sources = files(
   'driver/recovery_test.c',
   'driver/registration_test.c',
   'driver/upgrade_test.c',
+  'driver/writers_test.c',
   'harness/calls.c',
   'harness/group.c',
   'harness/same_state.c',

@@ -15,6 +15,9 @@ TestSuite(placement_lease, .init = setup, .fini = calls_end);
 static void fail_a_transfer(void) {
     struct slice text;
     uint64_t target = follower(0)->id;
+    /* The order to take over leaves at once only if the target lacks no entry. */
+    cr_assert_eq(placement_driver_keep_lead(driver, target), STATUS_OK);
+    group_settle(&group);
     group.cut[target] = true;
     cr_assert_eq(placement_driver_transfer_lead(driver, target, group.now_us, &text), STATUS_OK);
     cr_assert_not(placement_driver_may_answer(driver));
