@@ -49,6 +49,9 @@ struct range_session {
     /* Who has opened it; constant. Empty: a router, which is believed when it names a user. */
     struct slice user;
     bool of_server; /* its certificate is a router's or a node's: it may not administer ranges */
+    /* Whether so many replies wait to be taken that large ones are withheld. Called on worker
+     * threads. NULL: never. */
+    bool (*is_behind)(struct range_session *session);
 };
 
 /* Messages to other nodes. Losing a frame is allowed, reordering too; blocking is not. Called on

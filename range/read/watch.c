@@ -26,6 +26,9 @@
 /* Passing so many effects is a step. */
 #define EFFECTS_PER_STEP 32u
 
+/* However many watches are due, an answer may grow to this. */
+#define SHARE_BYTES_MIN (64u << 10)
+
 /* One watch that is looked at. */
 struct look {
     struct range_replica *replica;
@@ -111,10 +114,22 @@ static bool add_event(struct look *look, const struct mvcc_change *change) {
     return true;
 }
 
+/* The watches that are due together share the size of one answer. So a crowd that catches up takes
+ * little memory at its routers, where some of it may wait for clients that have stopped reading. */
+static bool has_its_share(const struct look *look) {
+    size_t together_bytes = 0;
+    if (look->bytes < SHARE_BYTES_MIN) return false;
+    LIST_FOR_EACH (link, &look->replica->watches->due) {
+        together_bytes += look->bytes;
+        if (together_bytes >= RANGE_REPLY_BYTES_MAX) return true;
+    }
+    return false;
+}
+
 /* ---- key by key ---- */
 
 static bool take_change(void *ctx, const struct mvcc_change *change) {
-    return add_event(ctx, change);
+    return !has_its_share(ctx) && add_event(ctx, change);
 }
 
 /* A watch of all that is remembered misses nothing that it needs, unless it has heard an old value
@@ -201,7 +216,7 @@ static void tell(struct look *look, const struct range_effect *effects, uint32_t
     for (uint32_t i = 0; i < count; i++) {
         bool begins = i > 0 && effects[i].commit_ts != effects[i - 1].commit_ts;
         if (begins) last_ts = effects[i - 1].commit_ts;
-        if (begins && look->steps >= steps_most) {
+        if (begins && (look->steps >= steps_most || has_its_share(look))) {
             next.after = last_ts;
             break;
         }

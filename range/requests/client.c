@@ -7,10 +7,14 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/resources/reached.h"
 #include "range/inbox/inbox.h"
 #include "range/metrics.h"
 
 #define FREE_PENDINGS_MAX 4096u
+/* A larger answer to a read is withheld from a session that is behind. */
+#define ALWAYS_SENT_BYTES 4096u
+#define KEPT_FRAME_BYTES_MAX (128u << 10)
 
 struct range_client *range_client_get(struct range_worker *worker, struct range_session *session) {
     uint64_t id = (uint64_t)(uintptr_t)session;
@@ -42,13 +46,32 @@ void range_client_put(struct range_worker *worker, struct range_client *client) 
 static void send_frame(struct range_client *client) {
     if (client->frame.len == 0) return;
     client->session->send(client->session, slice_from_buf(&client->frame));
+    /* A session with a watch keeps its client for long, and there may be thousands of those. */
+    if (client->frame.cap > KEPT_FRAME_BYTES_MAX) buf_done(&client->frame);
     buf_clear(&client->frame);
 }
 
+static bool withholds(struct range_session *session, const struct range_reply *reply,
+                      size_t bytes) {
+    bool reads =
+        reply->kind == RANGE_GET || reply->kind == RANGE_SCAN || reply->kind == RANGE_WATCH;
+    return bytes > ALWAYS_SENT_BYTES && reply->code == RANGE_REPLY_OK && reads &&
+           session->is_behind && session->is_behind(session);
+}
+
+/* A few bytes can ask for megabytes, and a worker reads faster than a router takes its replies. A
+ * read has changed nothing, so its answer can give way to BUSY without a pause (request.h). */
 void range_client_reply(struct range_worker *worker, struct range_client *client,
                         const struct range_reply *reply) {
     if (client->frame.len == 0) range_frame_begin(&client->frame);
+    size_t before = client->frame.len;
     range_reply_encode(&client->frame, reply);
+    if (withholds(client->session, reply, client->frame.len - before)) {
+        limit_reached(LIMIT_SESSION_REPLIES);
+        client->frame.len = before;
+        range_reply_encode(&client->frame, &(struct range_reply){.call_id = reply->call_id,
+                                                                 .code = RANGE_REPLY_BUSY});
+    }
     mark_dirty(worker, client);
     if (client->frame.len >= RANGE_FRAME_FLUSH_BYTES) send_frame(client);
 }

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/resources/reached.h"
 #include "rpc/limits.h"
 #include "rpc/link/frame.h"
 #include "rpc/metrics.h"
@@ -53,6 +54,10 @@ static void session_send(struct range_session *base, struct slice frame) {
                          RPC_MESSAGE_BYTES_MAX);
 }
 
+static bool session_is_behind(struct range_session *base) {
+    return account_is_behind(rpc_stream_account(session_of(base)->stream), ACCOUNT_ANSWERS);
+}
+
 static void session_message(void *ctx, struct rpc_stream *stream, struct slice message) {
     struct node_session *session = ctx;
     struct range_store *store = atomic_load(&session->node->store);
@@ -63,6 +68,7 @@ static void session_message(void *ctx, struct rpc_stream *stream, struct slice m
         status = range_store_requests(store, &session->base, frame);
         if (status != STATUS_BUSY) continue;
         metric_add(&metric_rpc_node_request_frames_refused_total, 1);
+        limit_reached(LIMIT_RANGE_REQUESTS);
         range_store_refuse_frame(&session->base, frame, RPC_NODE_RETRY_AFTER_US);
         status = STATUS_OK;
     }
@@ -110,8 +116,10 @@ void rpc_node_open_requests(void *ctx, struct rpc_stream *stream) {
     struct rpc_node *node = ctx;
     if (!rpc_node_serving(node, stream)) return;
     struct node_session *session = MEMORY_NEW(struct node_session);
-    session->base = (struct range_session){
-        .send = session_send, .retain = session_retain, .release = session_release};
+    session->base = (struct range_session){.send = session_send,
+                                           .retain = session_retain,
+                                           .release = session_release,
+                                           .is_behind = session_is_behind};
     const struct principal *principal = rpc_stream_principal(stream); /* lives as the stream does */
     if (principal->kind == PRINCIPAL_USER) session->base.user = slice_from_text(principal->name);
     session->base.of_server =

@@ -9,6 +9,8 @@
 
 /* Beyond this the gathering buffer is given back after use. */
 #define KEPT_BYTES_MAX (1u << 20)
+/* With so much gathered the session is behind. As much again may be on its way to the router. */
+#define GATHERED_BYTES_MAX (8u << 20)
 
 struct rpc_local_session {
     struct range_session base;
@@ -55,6 +57,14 @@ static void gather(struct range_session *base, struct slice frame) {
     rpc_loop_post(session->loop, &session->task);
 }
 
+static bool is_behind(struct range_session *base) {
+    struct rpc_local_session *session = session_of(base);
+    mutex_lock(&session->mutex);
+    bool behind = session->gathered.len >= GATHERED_BYTES_MAX;
+    mutex_unlock(&session->mutex);
+    return behind;
+}
+
 static void hand_over(struct rpc_task *task) {
     struct rpc_local_session *session = CONTAINER_OF(task, struct rpc_local_session, task);
     mutex_lock(&session->mutex);
@@ -79,7 +89,8 @@ struct rpc_local_session *rpc_local_session_new(struct rpc_loop *loop,
                                                 void (*deliver)(void *ctx, struct slice frame),
                                                 void *ctx) {
     struct rpc_local_session *session = MEMORY_NEW(struct rpc_local_session);
-    session->base = (struct range_session){.send = gather, .retain = retain, .release = release};
+    session->base = (struct range_session){
+        .send = gather, .retain = retain, .release = release, .is_behind = is_behind};
     atomic_init(&session->refs, 1);
     session->loop = loop;
     session->deliver = deliver;

@@ -416,3 +416,43 @@ Test(range_watching, a_watch_that_waits_moves_with_its_replica) {
     SOLO_EXPECT(watch, RANGE_REPLY_OK);
     cr_assert_eq(watch->watch->event_count, 1);
 }
+
+static bool always(struct range_session *session) {
+    return true;
+}
+
+Test(range_watching, large_answers_are_withheld_from_a_session_that_is_behind) {
+    solo_start();
+    uint64_t before = put_letters("a", "small");
+    put_letters("b", solo_text('x', 5000));
+    solo.session.is_behind = always;
+    const struct range_reply *withheld[] = {watch_after(before, 0), solo_ask(solo_scan("a", "f")),
+                                            solo_ask(solo_get("b", RANGE_READ_LINEARIZABLE))};
+    for (size_t i = 0; i < SOLO_COUNT(withheld); i++) {
+        SOLO_EXPECT(withheld[i], RANGE_REPLY_BUSY);
+        cr_assert_eq(withheld[i]->retry_after_us, 0);
+    }
+    cr_assert_str_eq(solo_value("a"), "small");
+    put_letters("c", "writes are answered");
+}
+
+Test(range_watching, watches_that_are_due_together_share_the_size_of_one_answer) {
+    solo_start();
+    uint64_t before = put_letters("e", "1");
+    const char *value = solo_text('x', 100000);
+    uint64_t first = put_letters("a", value);
+    uint64_t last = put_letters("b", value);
+    for (int by_key = 0; by_key < 2; by_key++) {
+        const struct range_reply *crowd[40];
+        for (size_t i = 0; i < SOLO_COUNT(crowd); i++)
+            crowd[i] = solo_send(solo_watch("a", "f", before));
+        solo_settle();
+        cr_assert_eq(crowd[0]->watch->event_count, 1);
+        if (by_key)
+            cr_assert(slice_equal(crowd[0]->watch->position.key, SLICE_LITERAL("b")));
+        else
+            cr_assert_eq(crowd[0]->watch->position.after, first);
+        expect_events(crowd[SOLO_COUNT(crowd) - 1], "ab", last);
+        range_effects_forget(solo_replica(SOLO_LEFT));
+    }
+}
