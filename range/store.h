@@ -78,6 +78,7 @@ struct range_oracle {
 struct range_store_config {
     uint64_t node_id;
     uint32_t workers;          /* 1..RANGE_WORKERS_MAX */
+    uint32_t disk_threads;     /* that call range_store_run_disk; 0: RANGE_DISK_THREADS_MIN */
     uint64_t tick_us;          /* 10,000 */
     uint32_t heartbeat_ticks;  /* 5: 50 ms */
     uint32_t election_ticks;   /* 15: time-out 150 to 300 ms */
@@ -171,7 +172,9 @@ void range_store_inline_end(struct range_store *store);
  * for a thread of its own. Without one no snapshot is ever sent or received. */
 /* The production loop, for one thread or for several; returns after range_store_stop. */
 void range_store_run_background(struct range_store *store);
-/* For who has no such thread: whether something waits; and one piece of it, false: nothing did. */
+/* Likewise for config.disk_threads threads, which read what the engine has not cached. */
+void range_store_run_disk(struct range_store *store);
+/* For who has no such threads: whether something waits; and one piece of it, false: nothing did. */
 bool range_store_has_work(struct range_store *store);
 bool range_store_work(struct range_store *store);
 
