@@ -49,6 +49,7 @@
 struct demo_options {
     struct common_options common;
     uint64_t seconds, nodes, ranges, issuers, clients, in_flight, rate, burst, limit, seed;
+    uint64_t memory_bytes;
     double zipf;
     bool kill_leader, grow, keep, secure;
     char *data_dir, *workload;
@@ -91,6 +92,7 @@ static const struct config_option demo_option_table[] = {
              "exposure limit of every issuer except the hottest, which never fills; 0: a limit "
              "that the popular ones reach during the run"),
     DEMO_U64("seed", seed, "1", "", 0, UINT64_MAX, "random seed for issuers and amounts"),
+    DEMO_MEMORY_OPTION(struct demo_options),
     COMMON_OPTIONS(struct demo_options),
 };
 
@@ -327,6 +329,7 @@ static enum status start_cluster(struct demo *demo) {
                                              .nodes = (uint32_t)demo->options.nodes,
                                              .split_keys = buf_text(&cuts),
                                              .secure = demo->options.secure,
+                                             .memory_bytes = demo->options.memory_bytes,
                                              .split_bytes = demo->options.grow ? GROW_BYTES : 0};
         status = demo_cluster_start(&demo->cluster, &config, &demo->error);
     }

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "base/prng.h"
 #include "cmd/security_options.h"
 #include "cmd/signals.h"
@@ -197,6 +198,7 @@ static enum status launch_node(struct demo_cluster *cluster, uint32_t index, str
                                text_of(&texts.data_dir), "--listen", text_of(&texts.listen),
                                "--ready-file", text_of(&texts.ready_file), "--placement",
                                text_of(&cluster->placement_address), "--drain-ms", "500",
+                               cluster->memory,
                                /* What is in memory alone counts for nothing yet. */
                                cluster->split_bytes ? "--write-buffer-bytes" : NULL, "2097152",
                                "--split-bytes", split_bytes, NULL};
@@ -227,6 +229,7 @@ static enum status start_router(struct demo_cluster *cluster, struct buf *error)
                                text_of(&texts.ready_file),
                                "--placement",
                                text_of(&cluster->placement_address),
+                               cluster->memory,
                                NULL};
     enum status status = child_start(&cluster->router, arguments, error);
     if (status == STATUS_OK)
@@ -245,6 +248,20 @@ static enum status set_up_security(const struct demo_cluster *cluster, struct bu
     return status;
 }
 
+static enum status divide_memory(struct demo_cluster *cluster, uint64_t bytes, struct buf *error) {
+    const struct machine machine = machine_read();
+    uint32_t servers = cluster->node_count + 1;
+    if (bytes > 0 && bytes < servers * BUDGET_BYTES_MIN) {
+        buf_printf(error, "--memory must be at least %" PRIu64 "MiB for %u servers",
+                   servers * BUDGET_BYTES_MIN >> 20, servers);
+        return STATUS_INVALID;
+    }
+    uint64_t part = (bytes > 0 ? bytes : budget_default_bytes(&machine)) / servers;
+    snprintf(cluster->memory, sizeof(cluster->memory), "--memory=%" PRIu64 "MiB",
+             max_u64(part, BUDGET_BYTES_MIN) >> 20);
+    return STATUS_OK;
+}
+
 enum status demo_cluster_start(struct demo_cluster *cluster,
                                const struct demo_cluster_config *config, struct buf *error) {
     ASSERT(config->nodes > 0 && config->nodes <= DEMO_NODES_MAX);
@@ -257,8 +274,10 @@ enum status demo_cluster_start(struct demo_cluster *cluster,
                                      .split_bytes = config->split_bytes,
                                      .secure = config->secure,
                                      .http = config->port != 0};
-    enum status status =
-        config->port ? take_ports(cluster, config->port, error) : choose_ports(cluster, error);
+    enum status status = divide_memory(cluster, config->memory_bytes, error);
+    if (status == STATUS_OK)
+        status =
+            config->port ? take_ports(cluster, config->port, error) : choose_ports(cluster, error);
     if (status == STATUS_OK) status = set_up_security(cluster, error);
     if (status != STATUS_OK) return status;
     append_text(&cluster->placement_address, "127.0.0.1:%u", cluster->placement_port);

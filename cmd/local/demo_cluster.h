@@ -3,6 +3,7 @@
 #ifndef FLOTILLA_CMD_DEMO_CLUSTER_H
 #define FLOTILLA_CMD_DEMO_CLUSTER_H
 
+#include "base/resources/budget.h"
 #include "base/slice.h"
 #include "base/status.h"
 #include "cmd/local/child.h"
@@ -23,16 +24,26 @@ struct demo_cluster {
     uint16_t placement_port, router_port;
     uint32_t node_count;
     uint64_t split_bytes;
+    char memory[32]; /* the argument that gives a node or the router its part */
     bool secure, http;
     struct demo_node nodes[DEMO_NODES_MAX];
     struct buf placement_address, router_address; /* NUL-terminated */
 };
+
+#define DEMO_MEMORY_OPTION(type)                                                               \
+    {                                                                                          \
+        "memory", CONFIG_U64, offsetof(type, memory_bytes), CONFIG_AUTO, "bytes",              \
+            BUDGET_BYTES_MIN, BUDGET_BYTES_MAX,                                                \
+            "memory that the nodes and the router share equally; auto: as much as one server " \
+            "would take"                                                                       \
+    }
 
 struct demo_cluster_config {
     const char *root; /* an empty directory, or that of an earlier life with as many nodes */
     uint32_t nodes;
     const char *split_keys; /* comma-separated; "": one range */
     uint64_t split_bytes;   /* of the nodes; 0: their default */
+    uint64_t memory_bytes;  /* of nodes and router together; 0: the default of one server */
     uint16_t port; /* of the router; placement has the next, nodes from + 101 on. 0: free ones */
     bool secure;   /* TLS everywhere (demo_certificates.c); this process becomes the user root */
 };

@@ -25,7 +25,7 @@
 
 struct dev_options {
     struct common_options common;
-    uint64_t nodes, port;
+    uint64_t nodes, port, memory_bytes;
     char *data_dir, *ready_file;
     bool keep, secure;
 };
@@ -48,6 +48,7 @@ static const struct config_option dev_option_table[] = {
     OPTION("keep", CONFIG_BOOL, keep, "false", "", 0, 0, "keep the temporary directory"),
     OPTION("ready-file", CONFIG_PATH, ready_file, "", "", 0, 0,
            "file to write the router's address to, once the cluster serves"),
+    DEMO_MEMORY_OPTION(struct dev_options),
     COMMON_OPTIONS(struct dev_options),
 };
 
@@ -122,6 +123,7 @@ static enum status start(struct dev_cluster *dev) {
     const struct demo_cluster_config config = {.root = cluster_root_path(&dev->root),
                                                .nodes = (uint32_t)dev->options.nodes,
                                                .split_keys = "",
+                                               .memory_bytes = dev->options.memory_bytes,
                                                .secure = dev->options.secure,
                                                .port = (uint16_t)dev->options.port};
     return demo_cluster_start(&dev->cluster, &config, &dev->error);

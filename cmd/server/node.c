@@ -53,6 +53,7 @@ struct node_options {
     uint64_t lease_drift_ppm, log_entries_kept, log_bytes_kept, snapshot_bytes_per_s, split_bytes,
         split_operations_per_s, retention_s, request_window_s;
     uint64_t compare_period_s, compare_bytes_per_s;
+    uint64_t compaction_threads;
     uint64_t block_cache_bytes, write_buffer_bytes, min_free_bytes, reserve_free_bytes;
 };
 
@@ -83,8 +84,11 @@ static const struct config_option node_option_table[] = {
     NODE_KIND(
         "serve-clients", CONFIG_BOOL, serve_clients, "true",
         "also act as a router: serve clients at the same address, for every range of the cluster"),
-    NODE_U64("workers", workers, "1", "threads", 1, RANGE_WORKERS_MAX,
-             "number of threads that run ranges; one per two processors is a good start"),
+    DAEMON_MEMORY_OPTION(struct node_options),
+    NODE_U64("workers", workers, CONFIG_AUTO, "threads", 1, RANGE_WORKERS_MAX,
+             "number of threads that run ranges; auto: one per two processors"),
+    NODE_U64("compaction-threads", compaction_threads, CONFIG_AUTO, "threads", 1, 64,
+             "number of threads that rewrite table files; auto: one per four processors"),
     CLIENT_LOOPS_OPTION(struct node_options, "one for every four processors"),
     NODE_U64("tick-ms", tick_ms, "10", "ms", 1, 1000, "interval of Raft's clock ticks"),
     NODE_U64("heartbeat-ms", heartbeat_ms, "50", "ms", 1, 10000, "a leader's heartbeat"),
@@ -128,10 +132,12 @@ static const struct config_option node_option_table[] = {
              "split a range that this node leads when it grows beyond this size; 0: never"),
     NODE_U64("split-operations-per-s", split_operations_per_s, "20000", "/s", 0, 1000000000,
              "split a range by load when it exceeds this rate for ten seconds; 0: never"),
-    NODE_U64("block-cache-bytes", block_cache_bytes, "67108864", "bytes", 1048576,
-             UINT64_C(1) << 40, "size of the storage engine's block cache"),
-    NODE_U64("write-buffer-bytes", write_buffer_bytes, "33554432", "bytes", 1048576,
-             UINT64_C(1) << 40, "memory for writes not yet in table files"),
+    NODE_U64(
+        "block-cache-bytes", block_cache_bytes, CONFIG_AUTO, "bytes", 1048576, UINT64_C(1) << 40,
+        "size of the storage engine's block cache; auto: what the other shares of --memory leave"),
+    NODE_U64(
+        "write-buffer-bytes", write_buffer_bytes, CONFIG_AUTO, "bytes", 1048576, UINT64_C(1) << 40,
+        "memory for writes not yet in table files; auto: a sixteenth of --memory, up to 64 MiB"),
     NODE_U64("min-free-bytes", min_free_bytes, "67108864", "bytes", 0, UINT64_C(1) << 50,
              "refuse to start with less free disk space than this"),
     NODE_U64("reserve-free-bytes", reserve_free_bytes, "1073741824", "bytes", 0, UINT64_C(1) << 50,
@@ -263,7 +269,7 @@ static enum status open_store(struct node_process *process, struct buf *error) {
     const struct node_options *options = &process->options;
     struct range_store_config config = {
         .node_id = process->identity.node_id,
-        .workers = (uint32_t)options->workers,
+        .workers = process->daemon.budget.workers,
         .slow_us = options->slow_ms * 1000,
         .tick_us = options->tick_ms * 1000,
         .heartbeat_ticks = (uint32_t)(options->heartbeat_ms / options->tick_ms),
@@ -394,8 +400,9 @@ static enum status open_directory(void *ctx, struct buf *error) {
     const struct node_options *options = &process->options;
     const struct storage_rocksdb_config config = {
         .directory = options->data_dir,
-        .block_cache_bytes = options->block_cache_bytes,
-        .write_buffer_bytes = options->write_buffer_bytes,
+        .block_cache_bytes = process->daemon.budget.block_cache_bytes,
+        .write_buffer_bytes = process->daemon.budget.write_buffer_bytes,
+        .compaction_threads = process->daemon.budget.compaction_threads,
         .min_free_bytes = options->min_free_bytes,
         .before_conversion = cold_upgrade_check_placement,
         .conversion_ctx = options->placement,
@@ -455,7 +462,8 @@ static void tell_facts(void *ctx, struct rpc_node_facts *ret_facts) {
                                          .placement_answered_us =
                                              placement_client_answered_us(process->placement),
                                          .disk_bytes = space.total_bytes,
-                                         .disk_free_bytes = space.free_bytes};
+                                         .disk_free_bytes = space.free_bytes,
+                                         .budget = process->daemon.budget};
 }
 
 static enum status open_node(void *ctx, struct buf *error) {
@@ -536,6 +544,20 @@ static enum status check_options(const struct node_options *options, struct buf 
     return advertise_check(options->daemon.listen, options->advertise, "this node", error);
 }
 
+/* An option that was given takes the place of its share, and leaves the others as they are. */
+static void choose_budget(struct node_process *process) {
+    const struct node_options *options = &process->options;
+    struct budget *budget = &process->daemon.budget;
+    daemon_divide_budget(&process->daemon, BUDGET_NODE);
+    if (options->block_cache_bytes) budget->block_cache_bytes = options->block_cache_bytes;
+    if (options->write_buffer_bytes) budget->write_buffer_bytes = options->write_buffer_bytes;
+    if (options->workers) budget->workers = (uint32_t)options->workers;
+    if (options->compaction_threads)
+        budget->compaction_threads = (uint32_t)options->compaction_threads;
+    if (options->loop_threads) budget->loop_threads = (uint32_t)options->loop_threads;
+    if (!options->serve_clients) budget->loop_threads = 1;
+}
+
 static enum status prepare(void *ctx, struct buf *error) {
     struct node_process *process = ctx;
     storage_metrics_register();
@@ -543,10 +565,7 @@ static enum status prepare(void *ctx, struct buf *error) {
     range_families_register();
     router_metrics_register();
     name_in_log(process);
-    daemon_divide_budget(&process->daemon, BUDGET_NODE);
-    if (process->options.loop_threads)
-        process->daemon.budget.loop_threads = (uint32_t)process->options.loop_threads;
-    if (!process->options.serve_clients) process->daemon.budget.loop_threads = 1;
+    choose_budget(process);
     enum status status = check_options(&process->options, error);
     if (status == STATUS_OK && process->options.request_window_s < TXN_REQUEST_WINDOW_MS / 1000)
         log_warn("request_window_short",
