@@ -111,6 +111,12 @@ struct storage_iterator *storage_iterator_new(struct storage_engine *engine,
     return engine->ops->iterator_new(engine, snapshot, family, lower, upper);
 }
 
+struct storage_iterator *storage_iterator_new_uncached(struct storage_engine *engine,
+                                                       const struct storage_span *span) {
+    if (engine->ops->iterator_new_uncached) return engine->ops->iterator_new_uncached(engine, span);
+    return storage_iterator_new(engine, NULL, span->family, span->begin, span->end);
+}
+
 void storage_iterator_free(struct storage_iterator *iterator) {
     if (iterator) iterator->ops->iterator_free(iterator);
 }
@@ -216,9 +222,9 @@ void storage_set_safe_point(struct storage_engine *engine, struct slice start, s
     engine->ops->set_safe_point(engine, start, end, point);
 }
 
-enum status storage_reclaim(struct storage_engine *engine, struct slice start, struct slice end) {
-    ASSERT(end.len == 0 || slice_compare(start, end) < 0);
-    return engine->ops->reclaim(engine, start, end);
+enum status storage_reclaim(struct storage_engine *engine, const struct storage_span *span) {
+    ASSERT(span->end.len == 0 || slice_compare(span->begin, span->end) < 0);
+    return engine->ops->reclaim(engine, span);
 }
 
 uint64_t storage_approximate_bytes(struct storage_engine *engine, const struct storage_span *span) {

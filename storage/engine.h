@@ -32,6 +32,11 @@ enum storage_family {
     STORAGE_FAMILY_COUNT,
 };
 
+struct storage_span {
+    enum storage_family family;
+    struct slice begin, end; /* [begin, end), empty end: no end */
+};
+
 enum storage_durability {
     STORAGE_BUFFERED, /* survives a crash of the process, not of the machine, until a later synced
                          write */
@@ -56,7 +61,7 @@ void storage_batch_delete(struct storage_batch *batch, enum storage_family famil
 /* [begin, end), empty end: no end. Costs a tombstone that every later read of the span has to look
  * at, and perhaps a table that is written early: for dropping ranges and snapshots, not for
  * everyday log compaction. What was deleted costs later reads of the span and beside it next to
- * nothing. */
+ * nothing, and its space comes back as by storage_reclaim. */
 void storage_batch_delete_range(struct storage_batch *batch, enum storage_family family,
                                 struct slice begin, struct slice end);
 size_t storage_batch_count(const struct storage_batch *batch);
@@ -94,6 +99,9 @@ struct storage_iterator *storage_iterator_new(struct storage_engine *engine,
                                               const struct storage_snapshot *snapshot,
                                               enum storage_family family, struct slice lower,
                                               struct slice upper);
+/* For reading much of the latest state once: it reads ahead, and leaves nothing in the cache. */
+struct storage_iterator *storage_iterator_new_uncached(struct storage_engine *engine,
+                                                       const struct storage_span *span);
 void storage_iterator_free(struct storage_iterator *iterator);
 void storage_iterator_seek_first(struct storage_iterator *iterator);
 void storage_iterator_seek_last(struct storage_iterator *iterator);
@@ -121,10 +129,7 @@ enum status storage_iterator_status(const struct storage_iterator *iterator) MUS
  * `batch`, and a reader of them may see one family replaced and the next not yet: the replica
  * serves nothing meanwhile. One that fails has the same two outcomes after a restart, and stops
  * further writes. */
-struct storage_span {
-    enum storage_family family;
-    struct slice begin, end; /* [begin, end), empty end: no end */
-};
+
 /* BUSY: too many are open (storage/limits.h). */
 enum status storage_ingest_new(struct storage_engine *engine,
                                struct storage_ingest **ret_ingest) MUST_CHECK;
@@ -166,14 +171,13 @@ struct storage_safe_point {
  * kept on disk: nothing is dropped after an open until it is said again. */
 void storage_set_safe_point(struct storage_engine *engine, struct slice start, struct slice end,
                             struct storage_safe_point point);
-/* Much of these user keys' content may go: the engine rewrites it soon, in the background. BUSY: so
- * much waits for that already; to be asked again later. */
-enum status storage_reclaim(struct storage_engine *engine, struct slice start,
-                            struct slice end) MUST_CHECK;
+/* Much of the span is deleted or may be forgotten: the engine rewrites it soon, in the background.
+ * BUSY: so much waits for that already; to be asked again later. */
+enum status storage_reclaim(struct storage_engine *engine,
+                            const struct storage_span *span) MUST_CHECK;
 
-/* Bytes that the keys of a span have, roughly (the real engine asks its files, corrects what they
- * say by how well the family is compressed, and leaves out what is only in memory yet); for split
- * decisions and heartbeats. */
+/* What the span takes on the disk, roughly: compressed, with what is deleted but still there, and
+ * without what is only in memory yet. It may read the disk, so no worker calls it. */
 uint64_t storage_approximate_bytes(struct storage_engine *engine, const struct storage_span *span);
 /* A sequence number that every synced write raises and that only grows, over restarts too: all
  * writes up to it survive a power cut. So an engine that opens below a number that it once reported

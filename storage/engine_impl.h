@@ -67,6 +67,9 @@ struct storage_ops {
                                              const struct storage_snapshot *snapshot,
                                              enum storage_family family, struct slice lower,
                                              struct slice upper);
+    /* NULL: it has no cache. */
+    struct storage_iterator *(*iterator_new_uncached)(struct storage_engine *engine,
+                                                      const struct storage_span *span);
     void (*iterator_free)(struct storage_iterator *iterator);
     void (*iterator_seek_first)(struct storage_iterator *iterator);
     void (*iterator_seek_last)(struct storage_iterator *iterator);
@@ -89,7 +92,7 @@ struct storage_ops {
 
     void (*set_safe_point)(struct storage_engine *engine, struct slice start, struct slice end,
                            struct storage_safe_point point);
-    enum status (*reclaim)(struct storage_engine *engine, struct slice start, struct slice end);
+    enum status (*reclaim)(struct storage_engine *engine, const struct storage_span *span);
     uint64_t (*approximate_bytes)(struct storage_engine *engine, const struct storage_span *span);
     uint64_t (*synced_sequence)(const struct storage_engine *engine);
 };

@@ -27,6 +27,7 @@ storage_rocksdb_sources = files(
   'rocksdb/rocksdb_options.c',
   'rocksdb/rocksdb_pace.c',
   'rocksdb/rocksdb_read.c',
+  'rocksdb/rocksdb_reclaim.c',
   'rocksdb/rocksdb_spans.c',
   'rocksdb/rocksdb_status.c',
   'rocksdb/rocksdb_synced.c',

@@ -18,6 +18,9 @@
     X(storage_ingested_bytes_total, COUNTER, "bytes", "bytes of keys and values ingested in bulk") \
     X(storage_compaction_paused_us_total, COUNTER, "us",                                           \
       "time that compactions were paused to spare the disk")                                       \
+    X(storage_reclaims_total, COUNTER, "spans", "spans compacted to give their space back")        \
+    X(storage_reclaims_skipped_total, COUNTER, "spans",                                            \
+      "deleted spans left to ordinary compactions, because too many were waiting")                 \
     X(storage_trash_bytes, GAUGE, "bytes",                                                         \
       "size of deleted files that are still being freed gradually")                                \
     X(storage_disk_free_bytes, GAUGE, "bytes", "free space on the disk of the data directory")     \

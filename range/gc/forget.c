@@ -81,9 +81,15 @@ static bool reclaim(struct range_replica *replica) {
     bool rests = replica->applied.last_commit_ts <= replica->range_state.safe_point;
     bool rewritten = rests && replica->forgetting->written_bytes >= RECLAIM_BYTES;
     if (!rewritten && !has_expired_records(replica)) return true;
-    if (storage_reclaim(replica->worker->store->engine, slice_from_buf(&descriptor->start),
-                        slice_from_buf(&descriptor->end)) != STATUS_OK)
-        return false;
+    enum storage_family family = rewritten ? STORAGE_DATA : STORAGE_META;
+    struct buf begin = {0}, end = {0};
+    mvcc_span_bounds(family, slice_from_buf(&descriptor->start), slice_from_buf(&descriptor->end),
+                     &begin, &end);
+    const struct storage_span span = {family, slice_from_buf(&begin), slice_from_buf(&end)};
+    enum status status = storage_reclaim(replica->worker->store->engine, &span);
+    buf_done(&begin);
+    buf_done(&end);
+    if (status != STATUS_OK) return false;
     if (rewritten) replica->forgetting->written_bytes = 0;
     return true;
 }

@@ -198,14 +198,14 @@ static enum status verify(struct storage_rocksdb *engine,
 
 static void release(struct storage_rocksdb *engine) {
     storage_rocksdb_pace_stop(&engine->pace);
-    storage_rocksdb_forgetting_done(engine);
+    storage_rocksdb_reclaiming_done(engine);
     for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
         if (engine->db) rocksdb_column_family_handle_destroy(engine->families[family]);
     if (engine->db) rocksdb_close(engine->db);
     storage_rocksdb_pace_done(&engine->pace);
     storage_rocksdb_synced_stop(engine);
     storage_rocksdb_free_options(engine);
-    storage_forget_map_done(&engine->forgetting.map); /* no compaction asks it any more */
+    storage_forget_map_done(&engine->forget_map); /* no compaction asks it any more */
     buf_done(&engine->failure_text);
     ASSERT(pthread_mutex_destroy(&engine->mutex) == 0);
     memory_free(engine->directory);
@@ -236,7 +236,8 @@ enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *con
     ASSERT(pthread_mutex_init(&engine->mutex, NULL) == 0);
     ASSERT(pthread_mutex_init(&engine->synced_record.mutex, NULL) == 0);
     engine->synced_record.fd = -1;
-    storage_rocksdb_forgetting_init(&engine->forgetting);
+    storage_forget_map_init(&engine->forget_map);
+    storage_rocksdb_reclaiming_init(&engine->reclaiming);
     storage_rocksdb_pace_init(&engine->pace);
     if (hook) engine->ingest_hook = *hook;
     storage_rocksdb_make_options(engine, config);
@@ -253,6 +254,7 @@ enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *con
         engine = NULL;
     }
     if (engine) storage_rocksdb_pace_start(engine);
+    if (engine) storage_rocksdb_reclaiming_start(engine);
     if (status == STATUS_OK) *ret_engine = engine ? &engine->base : NULL;
     return status;
 }
@@ -294,6 +296,7 @@ const struct storage_ops storage_rocksdb_ops = {
     .snapshot_free = storage_rocksdb_snapshot_free,
     .empty_cache = storage_rocksdb_empty_cache,
     .iterator_new = storage_rocksdb_iterator_new,
+    .iterator_new_uncached = storage_rocksdb_iterator_new_uncached,
     .iterator_free = storage_rocksdb_iterator_free,
     .iterator_seek_first = storage_rocksdb_iterator_seek_first,
     .iterator_seek_last = storage_rocksdb_iterator_seek_last,

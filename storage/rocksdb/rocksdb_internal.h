@@ -41,20 +41,24 @@ struct storage_rocksdb_synced {
     uint64_t sequence;      /* everything up to here is synced */
 };
 
-#define STORAGE_ROCKSDB_RECLAIMS_MAX 64u
+#define STORAGE_ROCKSDB_RECLAIMS_MAX 1024u
 
-/* User keys whose content is to be compacted; empty end: no end. */
+/* A span that is to be compacted; empty end: no end. */
 struct storage_rocksdb_reclaim {
-    struct buf start, end;
+    enum storage_family family;
+    struct buf begin, end;
+    bool asked; /* by storage_reclaim; otherwise it was deleted, and may be too small to bother */
 };
 
-/* What may be forgotten, and what is compacted for it (rocksdb_forget.c). */
-struct storage_rocksdb_forgetting {
-    struct storage_forget_map map; /* has a lock of its own; outlives the database */
-    pthread_mutex_t mutex;         /* of all below */
+/* The thread that gives space back (rocksdb_reclaim.c). */
+struct storage_rocksdb_reclaiming {
+    /* The thread's own: pace.written_bytes when it last tidied, and when that included a flush. */
+    uint64_t tidied_bytes, flushed_bytes;
+    pthread_t thread; /* valid when `running` */
+    bool running;
+    pthread_mutex_t mutex; /* of all below */
     pthread_cond_t changed;
-    pthread_t thread; /* valid when `running`; begun with the first request */
-    bool running, stopping;
+    bool stopping;
     size_t count; /* that wait */
     struct storage_rocksdb_reclaim spans[STORAGE_ROCKSDB_RECLAIMS_MAX];
 };
@@ -100,11 +104,10 @@ struct storage_rocksdb {
     _Atomic uint64_t synced_sequence; /* every write up to here is durable; only grows */
 
     struct storage_rocksdb_synced synced_record;
-    struct storage_rocksdb_forgetting forgetting;
+    struct storage_forget_map forget_map; /* has a lock of its own; outlives the database */
+    struct storage_rocksdb_reclaiming reclaiming;
     struct storage_rocksdb_pace pace;
 
-    _Atomic uint32_t size_questions; /* asked so far */
-    _Atomic uint32_t raw_percent;    /* of what the files of STORAGE_DATA take; 0: not known yet */
     _Atomic uint64_t next_ingest_id;
     _Atomic uint32_t open_ingests;
     struct storage_rocksdb_ingest_hook ingest_hook; /* unset in production */
@@ -212,6 +215,8 @@ void storage_rocksdb_pace_stop(
     struct storage_rocksdb_pace *pace); /* before the database is closed */
 void storage_rocksdb_pace_done(struct storage_rocksdb_pace *pace); /* after */
 uint32_t storage_rocksdb_pace_files(void); /* its share of descriptors_for_engine */
+/* Makes RocksDB look whether a compaction is due. */
+void storage_rocksdb_wake_compactions(struct storage_rocksdb *engine);
 /* A compaction has read so many bytes more. Waits while it is ahead of its rate. */
 void storage_rocksdb_pace_compact(struct storage_rocksdb_pace *pace,
                                   struct storage_rocksdb_bucket *bucket, size_t bytes);
@@ -226,6 +231,9 @@ uint64_t storage_rocksdb_property(struct storage_rocksdb *engine, unsigned famil
                                   const char *name);
 uint64_t storage_rocksdb_level0_tables(struct storage_rocksdb *engine, unsigned family);
 
+/* Writes out the memtables of a family. A failure stops all writes. */
+enum status storage_rocksdb_flush(struct storage_rocksdb *engine, unsigned family,
+                                  bool wait) MUST_CHECK;
 /* Before a batch is written that deletes a span of the family. */
 enum status storage_rocksdb_spans_prepare(struct storage_rocksdb *engine,
                                           enum storage_family family) MUST_CHECK;
@@ -235,15 +243,23 @@ enum status storage_rocksdb_spans_flush(struct storage_rocksdb *engine,
 
 /* ---- rocksdb_forget.c ---- */
 
-void storage_rocksdb_forgetting_init(struct storage_rocksdb_forgetting *forgetting);
-/* Before the database is closed. The map stays. */
-void storage_rocksdb_forgetting_done(struct storage_rocksdb *engine);
 /* Gives the options of a family their filter. */
 void storage_rocksdb_forget_configure(struct storage_rocksdb *engine, enum storage_family family);
 void storage_rocksdb_set_safe_point(struct storage_engine *engine, struct slice start,
                                     struct slice end, struct storage_safe_point point);
-enum status storage_rocksdb_reclaim(struct storage_engine *engine, struct slice start,
-                                    struct slice end) MUST_CHECK;
+
+/* ---- rocksdb_reclaim.c ---- */
+
+void storage_rocksdb_reclaiming_init(struct storage_rocksdb_reclaiming *reclaiming);
+void storage_rocksdb_reclaiming_start(struct storage_rocksdb *engine); /* the database is open */
+void storage_rocksdb_reclaiming_done(struct storage_rocksdb *engine);  /* before it is closed */
+enum status storage_rocksdb_reclaim(struct storage_engine *engine,
+                                    const struct storage_span *span) MUST_CHECK;
+/* A batch has deleted the span. */
+void storage_rocksdb_reclaim_deleted(struct storage_rocksdb *engine,
+                                     const struct storage_span *span);
+/* What the thread does at intervals. */
+void storage_rocksdb_tidy(struct storage_rocksdb *engine);
 
 /* ---- rocksdb_write.c, rocksdb_read.c: see storage/engine.h ---- */
 
@@ -286,6 +302,8 @@ struct storage_iterator *storage_rocksdb_iterator_new(struct storage_engine *eng
                                                       const struct storage_snapshot *snapshot,
                                                       enum storage_family family,
                                                       struct slice lower, struct slice upper);
+struct storage_iterator *storage_rocksdb_iterator_new_uncached(struct storage_engine *engine,
+                                                               const struct storage_span *span);
 void storage_rocksdb_iterator_free(struct storage_iterator *iterator);
 void storage_rocksdb_iterator_seek_first(struct storage_iterator *iterator);
 void storage_rocksdb_iterator_seek_last(struct storage_iterator *iterator);

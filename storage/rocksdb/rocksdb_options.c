@@ -10,6 +10,8 @@
 #define TABLE_BYTES_MAX (32 * MIB)
 #define TABLE_BYTES_MIN MIB
 #define BLOCK_BYTES 4096u
+#define SHARD_BYTES_MIN (16 * MIB)
+#define SHARD_BITS_MAX 6
 #define BLOOM_BITS_PER_KEY 10.0
 #define DELETIONS_WINDOW 4096
 #define DELETIONS_IN_WINDOW 2048
@@ -59,12 +61,15 @@ static void nothing_to_free(void *state) {}
 
 /* ---- families ---- */
 
-/* Few shards: RocksDB's own choice of 1 MiB each is smaller than the filter of one large table,
- * which is then read from the file again for every lookup. */
+/* Large shards: a table of an earlier release has its filter in one block, and a block that does
+ * not fit into its shard is read from the file again for every lookup. */
 static rocksdb_cache_t *make_block_cache(uint64_t bytes) {
+    int shard_bits = 0;
+    while (shard_bits < SHARD_BITS_MAX && bytes >> (shard_bits + 1) >= SHARD_BYTES_MIN)
+        shard_bits++;
     rocksdb_lru_cache_options_t *options = rocksdb_lru_cache_options_create();
     rocksdb_lru_cache_options_set_capacity(options, bytes);
-    rocksdb_lru_cache_options_set_num_shard_bits(options, bytes < 32 * MIB ? 0 : 2);
+    rocksdb_lru_cache_options_set_num_shard_bits(options, shard_bits);
     rocksdb_cache_t *cache = rocksdb_cache_create_lru_opts(options);
     rocksdb_lru_cache_options_destroy(options);
     return cache;
@@ -79,6 +84,12 @@ static rocksdb_block_based_table_options_t *make_table_options(rocksdb_cache_t *
     rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
     rocksdb_block_based_options_set_cache_index_and_filter_blocks_with_high_priority(table, 1);
     rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
+    /* Both come in blocks under a small top level, so a miss reads a block and not all of them. */
+    rocksdb_block_based_options_set_index_type(
+        table, rocksdb_block_based_table_index_type_two_level_index_search);
+    rocksdb_block_based_options_set_partition_filters(table, 1);
+    rocksdb_block_based_options_set_metadata_block_size(table, BLOCK_BYTES);
+    rocksdb_block_based_options_set_pin_top_level_index_and_filter(table, 1);
     return table;
 }
 
@@ -163,9 +174,8 @@ static void set_database_options(rocksdb_options_t *options, uint64_t buffer_byt
     rocksdb_options_set_create_if_missing(options, 1);
     rocksdb_options_set_create_missing_column_families(options, 1);
     rocksdb_options_set_paranoid_checks(options, 1);
-    /* One flush and one compaction at a time: the machines are small, and the workers come first.
-     * More threads would expose faults of RocksDB 7.8.3 (storage/patches/README.md). */
-    rocksdb_options_set_max_background_jobs(options, 2);
+    /* A second flush at a time would expose faults of RocksDB 7.8.3 (storage/patches/README.md). */
+    rocksdb_options_set_max_background_flushes(options, 1);
     /* A family that is seldom written must not keep old log files alive for ever. */
     rocksdb_options_set_max_total_wal_size(options, 2 * buffer_bytes);
     /* Written steadily, so that no sync has to carry out seconds of work at once. */
@@ -195,6 +205,8 @@ void storage_rocksdb_make_options(struct storage_rocksdb *engine,
                                                                      : BLOCK_CACHE_BYTES_DEFAULT);
     engine->options = rocksdb_options_create();
     set_database_options(engine->options, buffer_bytes);
+    rocksdb_options_set_max_background_compactions(
+        engine->options, config->compaction_threads ? (int)config->compaction_threads : 1);
     make_families(engine, buffer_bytes);
 
     engine->buffered = rocksdb_writeoptions_create();

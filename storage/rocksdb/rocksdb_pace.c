@@ -78,6 +78,21 @@ void storage_rocksdb_pace_compact(struct storage_rocksdb_pace *pace,
     }
 }
 
+/* A suggestion for a span without keys marks no table, but has the scores computed anew. */
+void storage_rocksdb_wake_compactions(struct storage_rocksdb *engine) {
+    struct buf nowhere = {0};
+    storage_rocksdb_key_behind_all(&nowhere);
+    buf_append_byte(&nowhere, 0);
+    const char *key = (const char *)nowhere.data;
+    for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++) {
+        char *error = NULL;
+        rocksdb_suggest_compact_range_cf(engine->db, engine->families[family], key, nowhere.len,
+                                         key, nowhere.len, &error);
+        ASSERT(!error); /* it does no I/O */
+    }
+    buf_done(&nowhere);
+}
+
 /* ---- the thread ---- */
 
 static bool has_backlog(struct storage_rocksdb *engine) {
@@ -115,8 +130,12 @@ static void *run(void *ctx) {
     struct storage_rocksdb_pace *pace = &engine->pace;
     struct storage_trash *trash = NULL;
     do {
-        bool room = has_room(engine);
-        atomic_store(&pace->limited, room && !has_backlog(engine));
+        bool room = has_room(engine), backlog = has_backlog(engine);
+        atomic_store(&pace->limited, room && !backlog);
+        /* Concurrent compactions can overlook what is left (storage/patches/README.md). */
+        if (backlog &&
+            storage_rocksdb_property(engine, STORAGE_DATA, "rocksdb.num-running-compactions") == 0)
+            storage_rocksdb_wake_compactions(engine);
         if (room && !trash)
             trash = storage_trash_new(engine->directory, storage_rocksdb_pace_files());
         if (room) continue;

@@ -1,6 +1,4 @@
 /* Reads, snapshots and iterators of the RocksDB engine. */
-#include <stdlib.h>
-
 #include "base/assert.h"
 #include "base/containers/list.h"
 #include "base/memory.h"
@@ -10,6 +8,8 @@
 /* RocksDB's kBlockCacheTier, and how the text of a read begins that it ends. */
 #define READ_TIER_CACHE_ONLY 1
 #define INCOMPLETE_TEXT "Result incomplete"
+#define DEADLINE_TEXT "Operation timed out: Deadline exceeded"
+#define READAHEAD_BYTES (256u << 10)
 
 struct storage_rocksdb_snapshot {
     struct storage_snapshot base;
@@ -40,9 +40,21 @@ static struct storage_rocksdb_iterator *iterator_of(const struct storage_iterato
     return CONTAINER_OF(iterator, struct storage_rocksdb_iterator, base);
 }
 
+/* RocksDB forgets the tier on its way to the partitions of an index, but not the deadline, which it
+ * looks at just before it reads a file. */
+static void set_cache_only(rocksdb_readoptions_t *options) {
+    rocksdb_readoptions_set_read_tier(options, READ_TIER_CACHE_ONLY);
+    rocksdb_readoptions_set_deadline(options, 1);
+}
+
+static bool is_cache_miss(const char *text) {
+    return strncmp(text, INCOMPLETE_TEXT, strlen(INCOMPLETE_TEXT)) == 0 ||
+           strncmp(text, DEADLINE_TEXT, strlen(DEADLINE_TEXT)) == 0;
+}
+
 /* A block that is not cached is no failure of the engine. */
 static enum status take_read_error(struct storage_rocksdb *engine, bool cache_only, char *text) {
-    if (!cache_only || !text || strncmp(text, INCOMPLETE_TEXT, strlen(INCOMPLETE_TEXT)) != 0)
+    if (!cache_only || !text || !is_cache_miss(text))
         return storage_rocksdb_take_error(engine, text);
     rocksdb_free(text);
     return STATUS_BUSY;
@@ -123,8 +135,8 @@ struct storage_snapshot *storage_rocksdb_snapshot_new(struct storage_engine *bas
 
 struct storage_snapshot *storage_rocksdb_snapshot_cache_only(struct storage_engine *base) {
     struct storage_rocksdb_snapshot *snapshot = snapshot_new(NULL);
-    rocksdb_readoptions_set_read_tier(snapshot->read, READ_TIER_CACHE_ONLY);
-    rocksdb_readoptions_set_read_tier(snapshot->version, READ_TIER_CACHE_ONLY);
+    set_cache_only(snapshot->read);
+    set_cache_only(snapshot->version);
     return &snapshot->base;
 }
 
@@ -150,10 +162,9 @@ void storage_rocksdb_empty_cache(struct storage_engine *base) {
     rocksdb_cache_set_capacity(cache, capacity_bytes);
 }
 
-struct storage_iterator *storage_rocksdb_iterator_new(struct storage_engine *base,
-                                                      const struct storage_snapshot *snapshot,
-                                                      enum storage_family family,
-                                                      struct slice lower, struct slice upper) {
+/* With its options, but without RocksDB's iterator. */
+static struct storage_rocksdb_iterator *iterator_prepare(struct storage_engine *base,
+                                                         struct slice lower, struct slice upper) {
     struct storage_rocksdb *engine = storage_rocksdb_of(base);
     struct storage_rocksdb_iterator *iterator = MEMORY_NEW(struct storage_rocksdb_iterator);
     iterator->base.ops = base->ops;
@@ -169,9 +180,29 @@ struct storage_iterator *storage_rocksdb_iterator_new(struct storage_engine *bas
     if (upper.len > 0)
         rocksdb_readoptions_set_iterate_upper_bound(
             iterator->options, (const char *)iterator->upper.data, iterator->upper.len);
+    return iterator;
+}
+
+struct storage_iterator *storage_rocksdb_iterator_new_uncached(struct storage_engine *base,
+                                                               const struct storage_span *span) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
+    struct storage_rocksdb_iterator *iterator = iterator_prepare(base, span->begin, span->end);
+    rocksdb_readoptions_set_fill_cache(iterator->options, 0);
+    rocksdb_readoptions_set_readahead_size(iterator->options, READAHEAD_BYTES);
+    iterator->native =
+        rocksdb_create_iterator_cf(engine->db, iterator->options, engine->families[span->family]);
+    return &iterator->base;
+}
+
+struct storage_iterator *storage_rocksdb_iterator_new(struct storage_engine *base,
+                                                      const struct storage_snapshot *snapshot,
+                                                      enum storage_family family,
+                                                      struct slice lower, struct slice upper) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
+    struct storage_rocksdb_iterator *iterator = iterator_prepare(base, lower, upper);
     iterator->cache_only = snapshot && snapshot->cache_only;
     if (iterator->cache_only)
-        rocksdb_readoptions_set_read_tier(iterator->options, READ_TIER_CACHE_ONLY);
+        set_cache_only(iterator->options);
     else if (snapshot)
         rocksdb_readoptions_set_snapshot(iterator->options, snapshot_of(snapshot)->native);
     if (snapshot && snapshot->uncached) rocksdb_readoptions_set_fill_cache(iterator->options, 0);
@@ -249,33 +280,6 @@ enum status storage_rocksdb_iterator_status(const struct storage_iterator *itera
 
 /* ---- sizes ---- */
 
-#define QUESTIONS_PER_LOOK 64u /* how often the ratio of compression is looked up */
-
-/* The number behind `name` in the properties of all files together; 0: it is not there. */
-static uint64_t number_behind(const char *text, const char *name) {
-    const char *at = strstr(text, name);
-    return at ? strtoull(at + strlen(name), NULL, 10) : 0;
-}
-
-static uint32_t look_up_raw_percent(const struct storage_rocksdb *engine) {
-    char *text = rocksdb_property_value_cf(engine->db, engine->families[STORAGE_DATA],
-                                           "rocksdb.aggregated-table-properties");
-    if (!text) return 100;
-    uint64_t raw = number_behind(text, "raw key size=") + number_behind(text, "raw value size=");
-    uint64_t files = number_behind(text, "data block size=");
-    rocksdb_free(text);
-    if (files == 0 || raw < files) return 100;
-    uint64_t percent = raw * 100 / files;
-    return percent < 100000 ? (uint32_t)percent : 100000;
-}
-
-static uint32_t raw_percent(struct storage_rocksdb *engine) {
-    if (atomic_fetch_add(&engine->size_questions, 1) % QUESTIONS_PER_LOOK == 0)
-        atomic_store(&engine->raw_percent, look_up_raw_percent(engine));
-    uint32_t percent = atomic_load(&engine->raw_percent);
-    return percent ? percent : 100; /* another thread is looking it up */
-}
-
 uint64_t storage_rocksdb_approximate_bytes(struct storage_engine *base,
                                            const struct storage_span *span) {
     struct storage_rocksdb *engine = storage_rocksdb_of(base);
@@ -294,5 +298,5 @@ uint64_t storage_rocksdb_approximate_bytes(struct storage_engine *base,
     buf_done(&behind_all);
     /* An estimate that cannot be made is remembered for the operator and counts as nothing. */
     if (storage_rocksdb_take_error(engine, error) != STATUS_OK) return 0;
-    return span->family == STORAGE_DATA ? bytes / 100 * raw_percent(engine) : bytes;
+    return bytes;
 }

@@ -43,7 +43,7 @@ static bool has_many_rows(struct storage_rocksdb *engine, enum storage_family fa
            HIDDEN_ROWS_MAX;
 }
 
-static enum status flush(struct storage_rocksdb *engine, enum storage_family family, bool wait) {
+enum status storage_rocksdb_flush(struct storage_rocksdb *engine, unsigned family, bool wait) {
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
     rocksdb_flushoptions_set_wait(options, wait);
     char *error = NULL;
@@ -55,10 +55,10 @@ static enum status flush(struct storage_rocksdb *engine, enum storage_family fam
 enum status storage_rocksdb_spans_prepare(struct storage_rocksdb *engine,
                                           enum storage_family family) {
     if (!has_many_rows(engine, family) || would_wait(engine, family)) return STATUS_OK;
-    return flush(engine, family, false);
+    return storage_rocksdb_flush(engine, family, false);
 }
 
 enum status storage_rocksdb_spans_flush(struct storage_rocksdb *engine,
                                         enum storage_family family) {
-    return has_many_rows(engine, family) ? flush(engine, family, true) : STATUS_OK;
+    return has_many_rows(engine, family) ? storage_rocksdb_flush(engine, family, true) : STATUS_OK;
 }

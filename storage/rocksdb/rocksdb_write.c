@@ -1,5 +1,6 @@
 /* Batches and writes of the RocksDB engine. */
 #include "base/clock.h"
+#include "base/codec.h"
 #include "base/containers/list.h"
 #include "base/memory.h"
 #include "storage/disk_space.h"
@@ -16,6 +17,7 @@ struct storage_rocksdb_batch {
     struct storage_rocksdb *engine;
     rocksdb_writebatch_t *native;
     uint32_t span_families; /* bit for each of which it deletes a span */
+    struct buf spans;       /* those spans: (family u8 ‖ begin ‖ end, length-prefixed)* */
 };
 
 static struct storage_rocksdb_batch *batch_of(const struct storage_batch *batch) {
@@ -33,12 +35,14 @@ struct storage_batch *storage_rocksdb_batch_new(struct storage_engine *engine) {
 void storage_rocksdb_batch_free(struct storage_batch *base) {
     struct storage_rocksdb_batch *batch = batch_of(base);
     rocksdb_writebatch_destroy(batch->native);
+    buf_done(&batch->spans);
     memory_free(batch);
 }
 
 void storage_rocksdb_batch_clear(struct storage_batch *batch) {
     rocksdb_writebatch_clear(batch_of(batch)->native);
     batch_of(batch)->span_families = 0;
+    buf_clear(&batch_of(batch)->spans);
 }
 
 void storage_rocksdb_batch_put(struct storage_batch *base, enum storage_family family,
@@ -67,6 +71,9 @@ void storage_rocksdb_batch_delete_range(struct storage_batch *base, enum storage
                                         struct slice begin, struct slice end) {
     struct storage_rocksdb_batch *batch = batch_of(base);
     struct buf behind_all = {0};
+    encode_u8(&batch->spans, (uint8_t)family);
+    encode_bytes(&batch->spans, begin);
+    encode_bytes(&batch->spans, end);
     if (end.len == 0) {
         storage_rocksdb_key_behind_all(&behind_all);
         end = slice_from_buf(&behind_all);
@@ -179,6 +186,18 @@ static enum status prepare_spans(struct storage_rocksdb *engine, uint32_t span_f
     return status;
 }
 
+static void reclaim_spans(const struct storage_rocksdb_batch *batch) {
+    for (struct decoder in = decoder_make(slice_from_buf(&batch->spans)); decoder_left(&in) > 0;) {
+        struct storage_span span = {.family = (enum storage_family)decode_u8(&in)};
+        span.begin = decode_bytes(&in);
+        span.end = decode_bytes(&in);
+        /* The Raft logs are compacted as a whole. */
+        if (span.family != STORAGE_RAFT &&
+            (span.end.len == 0 || slice_compare(span.begin, span.end) < 0))
+            storage_rocksdb_reclaim_deleted(batch->engine, &span);
+    }
+}
+
 enum status storage_rocksdb_write(struct storage_engine *base, struct storage_batch *base_batch,
                                   enum storage_durability durability) {
     struct storage_rocksdb *engine = storage_rocksdb_of(base);
@@ -187,5 +206,7 @@ enum status storage_rocksdb_write(struct storage_engine *base, struct storage_ba
         enum status status = prepare_spans(engine, batch->span_families);
         if (status != STATUS_OK) return status;
     }
-    return storage_rocksdb_write_native(engine, batch->native, durability);
+    enum status status = storage_rocksdb_write_native(engine, batch->native, durability);
+    if (status == STATUS_OK) reclaim_spans(batch);
+    return status;
 }

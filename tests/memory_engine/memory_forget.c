@@ -77,23 +77,12 @@ void memory_set_safe_point(struct storage_engine *base, struct slice start, stru
     memory_unlock(engine);
 }
 
-enum status memory_reclaim(struct storage_engine *base, struct slice start, struct slice end) {
+enum status memory_reclaim(struct storage_engine *base, const struct storage_span *span) {
     struct memory_engine *engine = memory_engine_of(base);
-    static const enum storage_family families[] = {STORAGE_DATA, STORAGE_META};
-    enum status status = STATUS_OK;
     memory_lock(engine);
-    for (size_t i = 0; i < 2; i++) {
-        if (engine->forgetting.open_iterators[families[i]] > 0) {
-            status = STATUS_BUSY;
-            continue;
-        }
-        struct buf from = {0}, to = {0};
-        mvcc_span_bounds(families[i], start, end, &from, &to);
-        (void)forget_rows(engine, families[i], slice_from_buf(&from), slice_from_buf(&to),
-                          SIZE_MAX); /* all of the span: nowhere to go on */
-        buf_done(&from);
-        buf_done(&to);
-    }
+    bool busy = engine->forgetting.open_iterators[span->family] > 0;
+    if (!busy) /* all of the span: nowhere to go on */
+        (void)forget_rows(engine, span->family, span->begin, span->end, SIZE_MAX);
     memory_unlock(engine);
-    return status;
+    return busy ? STATUS_BUSY : STATUS_OK;
 }

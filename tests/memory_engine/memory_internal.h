@@ -147,7 +147,7 @@ void memory_forgetting_done(struct memory_forgetting *forgetting);
 void memory_forget_now_and_then(struct memory_engine *engine);
 void memory_set_safe_point(struct storage_engine *base, struct slice start, struct slice end,
                            struct storage_safe_point point);
-enum status memory_reclaim(struct storage_engine *base, struct slice start, struct slice end);
+enum status memory_reclaim(struct storage_engine *base, const struct storage_span *span);
 
 /* memory_ingest.c */
 enum status memory_ingest_new(struct storage_engine *base, struct storage_ingest **ret_ingest);

@@ -23,9 +23,7 @@ static void note_safe_point(struct storage_engine *engine, struct slice start, s
     told.calls++;
 }
 
-static enum status note_reclaim(struct storage_engine *engine, struct slice start,
-                                struct slice end) {
-    cr_assert(slice_equal(start, SLICE_LITERAL("g")) && slice_equal(end, SLICE_LITERAL("p")));
+static enum status note_reclaim(struct storage_engine *engine, const struct storage_span *span) {
     told.reclaims++;
     return told.reclaim_status;
 }

@@ -53,7 +53,10 @@ static const char *versions_become(struct harness *harness, const char *expected
 }
 
 static void reclaim(struct harness *harness) {
-    cr_assert_eq(storage_reclaim(harness->engine, SLICE_EMPTY, SLICE_EMPTY), STATUS_OK);
+    cr_assert_eq(storage_reclaim(harness->engine, &(struct storage_span){.family = STORAGE_DATA}),
+                 STATUS_OK);
+    cr_assert_eq(storage_reclaim(harness->engine, &(struct storage_span){.family = STORAGE_META}),
+                 STATUS_OK);
 }
 
 /* Who reads at the safe point or above must find everything; nothing else is kept. The newest

@@ -299,9 +299,14 @@ Test(rocksdb_faults, open_installations_are_bounded_and_given_back) {
     }
 }
 
+static bool reclaims(const char *begin, const char *end) {
+    const struct storage_span span = {STORAGE_DATA, TEXT(begin), TEXT(end)};
+    return storage_reclaim(harness.engine, &span) == STATUS_OK;
+}
+
 /* The lock of the map holds the first compaction up, so that the others wait. */
 Test(rocksdb_faults, waiting_reclaims_are_bounded_and_none_is_lost) {
-    pthread_mutex_t *map = &storage_rocksdb_of(harness.engine)->forgetting.map.mutex;
+    pthread_mutex_t *map = &storage_rocksdb_of(harness.engine)->forget_map.mutex;
     const char *const keys[] = {"a", "x"};
     for (size_t i = 0; i < 2; i++) {
         storage_batch_clear(harness.batch);
@@ -313,9 +318,14 @@ Test(rocksdb_faults, waiting_reclaims_are_bounded_and_none_is_lost) {
     storage_set_safe_point(harness.engine, SLICE_EMPTY, SLICE_EMPTY,
                            (struct storage_safe_point){.versions = 2});
     cr_assert_eq(pthread_mutex_lock(map), 0);
-    unsigned taken = storage_reclaim(harness.engine, TEXT("a"), TEXT("b")) == STATUS_OK;
-    for (unsigned i = 0; i < 2 * STORAGE_ROCKSDB_RECLAIMS_MAX; i++)
-        taken += storage_reclaim(harness.engine, TEXT(i == 5 ? "x" : "y"), TEXT("z")) == STATUS_OK;
+    unsigned taken = reclaims("a", "b");
+    for (unsigned i = 0; i < 2 * STORAGE_ROCKSDB_RECLAIMS_MAX; i++) {
+        char begin[16], end[16];
+        snprintf(begin, sizeof(begin), "y%04u", i);
+        snprintf(end, sizeof(end), "y%04u+", i);
+        taken += reclaims(begin, end);
+    }
+    cr_assert(reclaims("x", "y0000"), "it joins one that waits");
     cr_assert_eq(pthread_mutex_unlock(map), 0);
     cr_assert(taken == STORAGE_ROCKSDB_RECLAIMS_MAX || taken == STORAGE_ROCKSDB_RECLAIMS_MAX + 1,
               "%u", taken);
@@ -328,18 +338,18 @@ Test(rocksdb_faults, waiting_reclaims_are_bounded_and_none_is_lost) {
     buf_done(&value);
 }
 
-/* Splits go by it. The rows compress to a fraction. */
-Test(rocksdb_faults, size_of_a_span_is_that_of_its_rows_before_compression) {
+/* Rows of this family are not compressed. */
+Test(rocksdb_faults, size_of_a_span_is_what_it_takes_on_the_disk) {
     static char value[1000];
     memset(value, 'v', sizeof(value) - 1);
     for (int i = 0; i < 4000; i++) {
         char key[32];
         snprintf(key, sizeof(key), "%04d.00000000", i);
-        put(&harness, STORAGE_DATA, key, value);
+        put(&harness, STORAGE_META, key, value);
     }
-    flush(STORAGE_DATA);
-    const struct storage_span head = {STORAGE_DATA, SLICE_EMPTY, TEXT("1")},
-                              tail = {STORAGE_DATA, TEXT("1"), SLICE_EMPTY},
+    flush(STORAGE_META);
+    const struct storage_span head = {STORAGE_META, SLICE_EMPTY, TEXT("1")},
+                              tail = {STORAGE_META, TEXT("1"), SLICE_EMPTY},
                               locks = {STORAGE_LOCK, SLICE_EMPTY, SLICE_EMPTY};
     cr_assert_float_eq((double)storage_approximate_bytes(harness.engine, &head), 1e6, 3e5);
     cr_assert_float_eq((double)storage_approximate_bytes(harness.engine, &tail), 3e6, 9e5);

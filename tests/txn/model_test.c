@@ -315,7 +315,12 @@ static void forget(struct range_under_test *range, uint64_t safe_point, bool all
     range->span.safe_point = safe_point;
     storage_set_safe_point(range->engine, SLICE_EMPTY, SLICE_EMPTY,
                            txn_safe_point(safe_point, range->span.expiry));
-    if (all) cr_assert_eq(storage_reclaim(range->engine, SLICE_EMPTY, SLICE_EMPTY), STATUS_OK);
+    if (all)
+        cr_assert_eq(storage_reclaim(range->engine, &(struct storage_span){.family = STORAGE_DATA}),
+                     STATUS_OK);
+    if (all)
+        cr_assert_eq(storage_reclaim(range->engine, &(struct storage_span){.family = STORAGE_META}),
+                     STATUS_OK);
 }
 
 static void advance(struct range_under_test *one, struct range_under_test *two, struct model *model,

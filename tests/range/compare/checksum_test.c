@@ -149,7 +149,12 @@ Test(range_checksum, what_one_replica_has_compacted_is_no_difference) {
     start(500, RANGE_VERSION_NEWEST);
     add(20);
     cluster_run_us(cluster, 4 * SECOND);
-    cr_assert_eq(storage_reclaim(cluster_engine(cluster, 1), SLICE_EMPTY, SLICE_EMPTY), STATUS_OK);
+    cr_assert_eq(
+        storage_reclaim(cluster_engine(cluster, 1), &(struct storage_span){.family = STORAGE_DATA}),
+        STATUS_OK);
+    cr_assert_eq(
+        storage_reclaim(cluster_engine(cluster, 1), &(struct storage_span){.family = STORAGE_META}),
+        STATUS_OK);
     /* An open iterator keeps this engine from dropping the old version. */
     struct storage_iterator *hold = storage_iterator_new(cluster_engine(cluster, 2), NULL,
                                                          STORAGE_DATA, SLICE_EMPTY, SLICE_EMPTY);
@@ -168,7 +173,12 @@ Test(range_checksum, a_slow_hash_loses_nothing_to_compaction) {
     add(5);
     cluster_run_us(cluster, 4 * SECOND);
     cr_assert_eq(result_of(1, 7).state, RANGE_CHECKSUM_RUNNING);
-    cr_assert_eq(storage_reclaim(cluster_engine(cluster, 1), SLICE_EMPTY, SLICE_EMPTY), STATUS_OK);
+    cr_assert_eq(
+        storage_reclaim(cluster_engine(cluster, 1), &(struct storage_span){.family = STORAGE_DATA}),
+        STATUS_OK);
+    cr_assert_eq(
+        storage_reclaim(cluster_engine(cluster, 1), &(struct storage_span){.family = STORAGE_META}),
+        STATUS_OK);
     cluster_hold_background(cluster, 1, false);
     add(1);
     cluster_run_us(cluster, SECOND);

@@ -231,7 +231,9 @@ Test(range_compare, damage_follows_its_keys_through_a_split_and_a_merge) {
 
 /* The engine refuses while a hash has an iterator open. */
 static void compact(uint64_t node) {
-    for (int i = 0; storage_reclaim(cluster_engine(cluster, node), SLICE_EMPTY, SLICE_EMPTY); i++) {
+    for (int i = 0; storage_reclaim(cluster_engine(cluster, node),
+                                    &(struct storage_span){.family = STORAGE_DATA});
+         i++) {
         cr_assert_lt(i, 1000);
         cluster_run_us(cluster, SECOND / 200);
     }

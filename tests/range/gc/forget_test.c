@@ -44,7 +44,10 @@ static size_t count_rows(struct cluster *cluster, uint64_t node) {
     struct storage_batch *empty = storage_batch_new(engine);
     cr_assert_eq(storage_write(engine, empty, STORAGE_SYNCED), STATUS_OK);
     storage_batch_free(empty);
-    cr_assert_eq(storage_reclaim(engine, SLICE_EMPTY, SLICE_EMPTY), STATUS_OK);
+    cr_assert_eq(storage_reclaim(engine, &(struct storage_span){.family = STORAGE_DATA}),
+                 STATUS_OK);
+    cr_assert_eq(storage_reclaim(engine, &(struct storage_span){.family = STORAGE_META}),
+                 STATUS_OK);
     struct storage_iterator *iterator =
         storage_iterator_new(engine, NULL, STORAGE_DATA, SLICE_EMPTY, SLICE_EMPTY);
     for (storage_iterator_seek_first(iterator); storage_iterator_valid(iterator);

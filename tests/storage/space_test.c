@@ -1,0 +1,152 @@
+/* The real engine's tables: their space comes back, and their partitions hide no row. */
+#include <glob.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/prng.h"
+#include "storage/mvcc.h"
+#include "storage/rocksdb/rocksdb_internal.h"
+#include "storage/view.h"
+#include "tests/storage/harness.h"
+
+#define MIB (UINT64_C(1) << 20)
+#define ROW_BYTES 65536u
+#define ROWS 128u
+
+static struct harness harness;
+
+static void set_up(void) {
+    harness_init(&harness, ENGINE_ROCKSDB);
+}
+
+static void tear_down(void) {
+    harness_done(&harness);
+}
+
+TestSuite(rocksdb_space, .init = set_up, .fini = tear_down, .timeout = 120);
+
+static void write_batch(void) {
+    cr_assert_eq(storage_write(harness.engine, harness.batch, STORAGE_BUFFERED), STATUS_OK);
+    storage_batch_clear(harness.batch);
+}
+
+static void flush(enum storage_family family) {
+    write_batch();
+    cr_assert_eq(storage_rocksdb_flush(storage_rocksdb_of(harness.engine), family, true),
+                 STATUS_OK);
+}
+
+static struct slice key_of(uint32_t number) {
+    static struct buf key;
+    buf_clear(&key);
+    buf_printf(&key, "row/%012u", number);
+    return slice_from_buf(&key);
+}
+
+/* 8 MiB that do not compress. */
+static void fill(enum storage_family family) {
+    static uint64_t value[ROW_BYTES / sizeof(uint64_t)];
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (uint32_t row = 0; row < ROWS; row++) {
+        for (size_t i = 0; i < sizeof(value) / sizeof(value[0]); i++)
+            value[i] = prng_next(&prng);
+        storage_batch_put(harness.batch, family, key_of(row), slice_make(value, sizeof(value)));
+    }
+    flush(family);
+}
+
+/* Of tables and write-ahead logs. */
+static uint64_t disk_bytes(void) {
+    struct buf pattern = {0};
+    glob_t found;
+    uint64_t bytes = 0;
+    buf_printf(&pattern, "%s/[0-9]*", storage_rocksdb_of(harness.engine)->directory);
+    cr_assert_eq(glob(buf_text(&pattern), 0, NULL, &found), 0);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        struct stat file;
+        if (stat(found.gl_pathv[i], &file) == 0) bytes += (uint64_t)file.st_size;
+    }
+    globfree(&found);
+    buf_done(&pattern);
+    return bytes;
+}
+
+/* The suite's time-out ends the wait. */
+static void await_empty_disk(void) {
+    while (disk_bytes() > MIB)
+        usleep(10000);
+}
+
+Test(rocksdb_space, tidying_frees_deleted_logs_and_locks_also_after_a_restart) {
+    for (unsigned restart = 0; restart < 2; restart++) {
+        fill(STORAGE_RAFT);
+        fill(STORAGE_LOCK);
+        put(&harness, STORAGE_META, "identity", "holds the oldest write-ahead log");
+        for (uint32_t row = 0; row < ROWS; row++) {
+            storage_batch_delete(harness.batch, STORAGE_RAFT, key_of(row));
+            storage_batch_delete(harness.batch, STORAGE_LOCK, key_of(row));
+        }
+        write_batch();
+        if (restart) harness_reopen(&harness);
+        cr_assert_gt(disk_bytes(), 16 * MIB);
+        storage_rocksdb_tidy(storage_rocksdb_of(harness.engine));
+        await_empty_disk();
+        cr_assert_not_null(get(&harness, NULL, STORAGE_META, "identity"));
+    }
+}
+
+Test(rocksdb_space, a_deleted_span_is_compacted_unasked) {
+    fill(STORAGE_DATA);
+    fill(STORAGE_META);
+    harness_reopen(&harness);
+    cr_assert_gt(disk_bytes(), 16 * MIB);
+    storage_batch_delete_range(harness.batch, STORAGE_DATA, TEXT("row/"), TEXT("row0"));
+    storage_batch_delete_range(harness.batch, STORAGE_META, TEXT("row/"), SLICE_EMPTY);
+    write_batch();
+    await_empty_disk();
+}
+
+/* Enough keys for a dozen partitions of the filter, so that versions lie across their borders. */
+enum { KEYS = 40000, VERSIONS = 3 };
+
+static void fill_versions(void) {
+    for (uint32_t key = 0; key < KEYS; key++)
+        for (uint64_t version = 1; version <= VERSIONS; version++)
+            mvcc_put(harness.batch, key_of(key), 2 * version, key_of(key));
+    flush(STORAGE_DATA);
+}
+
+Test(rocksdb_space, every_version_is_found_through_the_partitions) {
+    const struct mvcc_reader reader = {.engine = harness.engine};
+    struct mvcc_version found;
+    struct buf value = {0};
+    uint32_t wrong = 0;
+    fill_versions();
+    for (uint32_t key = 0; key < KEYS; key++)
+        for (uint64_t version = 1; version <= VERSIONS; version++)
+            wrong += mvcc_get(&reader, key_of(key), 2 * version + 1, &value, &found) != STATUS_OK ||
+                     found.commit_ts != 2 * version;
+    cr_assert_eq(wrong, 0);
+    buf_done(&value);
+}
+
+Test(rocksdb_space, a_miss_reads_a_few_blocks_and_a_cache_only_view_reads_none) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(harness.engine);
+    struct mvcc_reader reader = {.engine = storage_cache_only_new(harness.engine)};
+    struct mvcc_version found;
+    struct buf value = {0};
+    fill_versions();
+    /* Out of level 0, whose partitions stay in the cache. */
+    rocksdb_compact_range_cf(engine->db, engine->families[STORAGE_DATA], NULL, 0, NULL, 0);
+    storage_empty_cache(harness.engine);
+    uint64_t before = rocksdb_cache_get_usage(engine->block_cache);
+    cr_assert_eq(mvcc_get(&reader, key_of(KEYS / 2), MVCC_TS_MAX, &value, &found), STATUS_BUSY);
+    cr_assert_eq(rocksdb_cache_get_usage(engine->block_cache), before);
+    storage_close(reader.engine);
+    reader.engine = harness.engine;
+    cr_assert_eq(mvcc_get(&reader, key_of(KEYS / 2), MVCC_TS_MAX, &value, &found), STATUS_OK);
+    cr_assert_gt(rocksdb_cache_get_usage(engine->block_cache), before);
+    cr_assert_lt(rocksdb_cache_get_usage(engine->block_cache), before + 20000);
+    buf_done(&value);
+}
