@@ -4,11 +4,15 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/mutex.h"
 #include "rpc/link/handshake.h"
 
 /* A link that is refused dials again every two seconds, so a peer that stays is met again. */
 #define RECENT_US 10000000u
 #define DIGITS_MAX 9u /* so many always fit into 32 bits */
+
+/* Over the meetings of all loops, which are rare. */
+static pthread_mutex_t meetings_lock = PTHREAD_MUTEX_INITIALIZER;
 
 /* Takes `prefix` and the number behind it off the text. 0: the text does not begin so. */
 static uint32_t take_number(struct slice *text, struct slice prefix) {
@@ -33,9 +37,11 @@ uint32_t rpc_protocol_of_refusal(const struct rpc_status *status) {
 void rpc_protocol_note(struct rpc_loop *loop, struct rpc_protocol_meeting *meeting,
                        uint32_t protocol, const char *address) {
     if (protocol == 0 || protocol == RPC_PROTOCOL_VERSION) return;
+    mutex_lock(&meetings_lock);
     meeting->protocol = protocol;
     meeting->at_us = rpc_loop_now_us(loop);
     (void)snprintf(meeting->address, sizeof(meeting->address), "%s", address); /* may be cut */
+    mutex_unlock(&meetings_lock);
 }
 
 void rpc_protocol_print(uint32_t protocol, struct buf *out) {
@@ -45,9 +51,12 @@ void rpc_protocol_print(uint32_t protocol, struct buf *out) {
 
 static bool explain(struct rpc_loop *loop, const struct rpc_protocol_meeting *meeting,
                     const char *who, struct buf *out) {
-    if (!meeting->protocol || rpc_loop_now_us(loop) - meeting->at_us > RECENT_US) return false;
-    buf_printf(out, "%s%s %s", out->len ? "; " : "", who, meeting->address);
-    rpc_protocol_print(meeting->protocol, out);
+    mutex_lock(&meetings_lock);
+    const struct rpc_protocol_meeting last = *meeting;
+    mutex_unlock(&meetings_lock);
+    if (!last.protocol || rpc_loop_now_us(loop) - last.at_us > RECENT_US) return false;
+    buf_printf(out, "%s%s %s", out->len ? "; " : "", who, last.address);
+    rpc_protocol_print(last.protocol, out);
     return true;
 }
 

@@ -1,7 +1,7 @@
 /* Peers that speak another internal protocol (rpc/link/handshake.h). Nothing can be done with them,
  * so a loop remembers the last one that it has met, for clients and for status to be told.
  *
- * Threads: the loop thread. */
+ * Threads: any. */
 #ifndef FLOTILLA_RPC_OTHER_PROTOCOL_H
 #define FLOTILLA_RPC_OTHER_PROTOCOL_H
 

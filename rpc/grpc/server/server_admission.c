@@ -94,8 +94,9 @@ static enum rpc_code check_caller(struct rpc_server *server, struct rpc_accept *
 /* Not each one: any user could fill the disk. */
 static void note_protocol(struct rpc_server *server, const struct rpc_accept *accept) {
     char *peer = grpc_call_get_peer(accept->call);
-    rpc_protocol_note(server->loop, &rpc_loop_other_protocols(server->loop)->caller,
-                      accept->handshake.protocol, peer);
+    struct rpc_loop *first = server->first->loop; /* It is the one that is asked for a status. */
+    rpc_protocol_note(first, &rpc_loop_other_protocols(first)->caller, accept->handshake.protocol,
+                      peer);
     gpr_free(peer);
 }
 

@@ -57,12 +57,14 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
     }
     size_t calls_max = rpc_server_share(accept, server->config.calls_max);
     size_t all_bytes_max = rpc_server_share(accept, server->config.request_bytes_max);
-    if (server->call_count >= calls_max || server->request_bytes + bytes > all_bytes_max) {
+    uint32_t call_count = atomic_load(&server->first->call_count);
+    size_t all_bytes = atomic_load(&server->first->request_bytes);
+    if (call_count >= calls_max || all_bytes + bytes > all_bytes_max) {
         limit_reached(LIMIT_CALLS);
         refuse_text(server, accept, RPC_RESOURCE_EXHAUSTED,
                     "busy: %u calls of %zu bytes are being served, at most %zu of %zu bytes; "
                     "retry after a pause",
-                    server->call_count, server->request_bytes, calls_max, all_bytes_max);
+                    call_count, all_bytes, calls_max, all_bytes_max);
         return;
     }
     struct rpc_call *call = MEMORY_NEW(struct rpc_call);
@@ -77,8 +79,8 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
     call->account = rpc_server_open_account(server, accept);
     accept->call = NULL;
     list_push_back(&server->calls, &call->node);
-    server->call_count++;
-    server->request_bytes += bytes;
+    atomic_fetch_add(&server->first->call_count, 1);
+    atomic_fetch_add(&server->first->request_bytes, bytes);
     rpc_loop_hold(server->loop);
     metric_add(&metric_rpc_server_calls_total, 1);
     metric_add(&metric_rpc_server_calls_open, 1);
@@ -92,8 +94,8 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
 static void unlink_call(struct rpc_call *call) {
     ASSERT(call->server); /* each call leaves once */
     list_remove(&call->node);
-    call->server->call_count--;
-    call->server->request_bytes -= call->request_bytes;
+    atomic_fetch_sub(&call->server->first->call_count, 1);
+    atomic_fetch_sub(&call->server->first->request_bytes, call->request_bytes);
     call->server = NULL;
     metric_add(&metric_rpc_server_calls_open, -1);
 }

@@ -84,8 +84,9 @@ struct rpc_server {
     struct list_node calls;            /* unary calls to be answered */
     struct list_node answered;         /* unary calls whose answer the core has yet to send */
     struct list_node streams;          /* open */
-    uint32_t call_count, stream_count;
-    size_t request_bytes; /* of `calls` */
+    /* Only the first's are used, for all loops. Each loop may pass a bound by one arrival. */
+    _Atomic uint32_t call_count, stream_count;
+    _Atomic size_t request_bytes; /* of `calls` */
     struct rpc_server_drain drain;
     /* ---- server_unread.c ---- */
     struct list_node unread;

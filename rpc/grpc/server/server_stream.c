@@ -53,7 +53,7 @@ void rpc_server_refuse(struct rpc_server *server, struct rpc_accept *accept, enu
 static void stream_over(struct rpc_stream *stream) {
     struct rpc_server *server = stream->owner;
     list_remove(&stream->owner_node);
-    server->stream_count--;
+    atomic_fetch_sub(&server->first->stream_count, 1);
     account_leave_place(stream->account);
     metric_add(&metric_rpc_server_streams_open, -1);
 }
@@ -71,12 +71,13 @@ static void metadata_done(struct rpc_tag *tag, bool ok) {
 
 static bool take_place(const struct rpc_server *server, const struct rpc_accept *accept,
                        struct account *account, struct buf *error) {
-    if (server->stream_count < rpc_server_share(accept, server->config.streams_max))
+    uint32_t stream_count = atomic_load(&server->first->stream_count);
+    if (stream_count < rpc_server_share(accept, server->config.streams_max))
         return !rpc_server_is_client(accept) ||
                account_take_place(account, accept->method->method->stream.place, error);
     limit_reached(LIMIT_STREAMS);
     buf_printf(error, "busy: %u streams are open, which is the limit; retry after a pause",
-               server->stream_count);
+               stream_count);
     return false;
 }
 
@@ -131,7 +132,7 @@ void rpc_stream_accept(struct rpc_stream *stream, const struct rpc_stream_events
     stream->ctx = ctx;
     stream->on_over = stream_over;
     list_push_back(&server->streams, &stream->owner_node);
-    server->stream_count++;
+    atomic_fetch_add(&server->first->stream_count, 1);
     metric_add(&metric_rpc_server_streams_total, 1);
     metric_add(&metric_rpc_server_streams_open, 1);
     grpc_op close_op = {.op = GRPC_OP_RECV_CLOSE_ON_SERVER};

@@ -142,6 +142,21 @@ Test(rpc_branch, every_call_of_a_crowd_is_answered) {
     ECHO_WAIT(loop, answers == calls);
 }
 
+Test(rpc_branch, the_bound_on_calls_is_that_of_all_loops_together) {
+    struct echo_answer held[2] = {0};
+    serve(2);
+    hold(1, &held[0]);
+    hold(2, &held[1]);
+    for (uint32_t i = 0; i < LOOPS; i++)
+        cr_assert_eq(call(clients[i], WHERE), RPC_RESOURCE_EXHAUSTED);
+    for (uint32_t i = 0; i < 2; i++) {
+        rpc_loop_call_and_wait(sides[i + 1].loop, release, &sides[i + 1]);
+        ECHO_WAIT(loop, held[i].done);
+        echo_answer_done(&held[i]);
+        cr_assert_eq(call(clients[0], WHERE), RPC_OK);
+    }
+}
+
 static void note_drained(void *ctx) {
     drained = true;
 }
