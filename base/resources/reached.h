@@ -48,6 +48,8 @@
       LIMIT_MORE_NODES)                                                                          \
     X(DISK_READS, disk_reads, "reads were refused because too many waited for the disk",         \
       "raise --memory or --disk-threads, or add nodes")                                          \
+    X(LOCK_MEMORY, lock_memory, "transactions waited for memory for their locks",                \
+      "raise --memory, or run fewer or smaller transactions at a time")                          \
     X(RANGE_WATCHES, range_watches, "watches waited because a worker had too many",              \
       LIMIT_MORE_NODES)
 
