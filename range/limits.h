@@ -123,6 +123,11 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 #define RANGE_EFFECTS_BYTES (4u << 20)      /* remembered effects, per worker (effects.c) */
 #define RANGE_WATCH_CLOSING_US_MAX 1000000u /* for the answer to one whose time is over */
 #define RANGE_WATCHES_MAX 16384u            /* that wait, per worker */
+/* Closing timestamps for them (read/closing.c): questions in the requests that wait at a worker,
+ * those that a turn looks at, and how long a request waits for the oracle and the followers. */
+#define RANGE_CLOSING_QUESTIONS_MAX (4 * RANGE_WATCHES_MAX)
+#define RANGE_CLOSING_TURN_QUESTIONS 4096u
+#define RANGE_CLOSING_US_MAX 500000u
 
 /* ---- turns ---- */
 #define RANGE_LATE_TICKS_MAX 3u   /* delivered after a pause, however long it was */

@@ -41,6 +41,9 @@
     X(range_reads_leased_total, COUNTER, "requests", "reads served under a lease")                 \
     X(range_reads_stale_total, COUNTER, "requests", "stale reads served by any replica")           \
     X(range_splits_for_load_total, COUNTER, "splits", "splits of ranges because of their load")    \
+    X(range_closings_total, COUNTER, "requests", "requests to close a timestamp for watches")      \
+    X(range_closings_unproven_total, COUNTER, "watches",                                           \
+      "watches whose range was woken because no majority confirmed its leader in time")            \
     X(range_watch_events_total, COUNTER, "events", "events sent to watches")                       \
     X(range_apply_latency_us, HISTOGRAM, "us",                                                     \
       "duration of one apply round, including the engine write")                                   \

@@ -14,6 +14,7 @@
  *   SPLIT     key, to the end of the call
  *   MERGE     likewise
  *   WATCH     flags u8 (bit 0 previous values) ‖ position (watch_message.h) ‖ start ‖ end
+ *   CLOSE     see close_message.h; the range id only selects a worker, and the epoch is ignored
  *
  * and of replies, by code:
  *
@@ -32,6 +33,7 @@
  *     SPLIT                 descriptor of the left half ‖ descriptor of the right half
  *     WATCH                 flags u8 (bit 0 compacted) ‖ position ‖ count varint ‖ events
  *     MERGE                 descriptor
+ *     CLOSE                 see close_message.h
  *   NOT_LEADER            leader_node varint ‖ present u8 ‖ descriptor when present is 1
  *   STALE_EPOCH           count u8 (0 to 2) ‖ descriptors: of the range, and of the half that was
  *                         split off
@@ -151,6 +153,9 @@ void range_request_encode(struct buf *frame, const struct range_request *request
     case RANGE_MERGE:
         buf_append(frame, request->split_key);
         break;
+    case RANGE_CLOSE:
+        range_close_request_encode(frame, request->close);
+        break;
     case RANGE_WATCH:
         encode_u8(frame, request->watch->previous_values ? WATCH_PREVIOUS_VALUES : 0);
         range_watch_position_encode(frame, &request->watch->position);
@@ -218,6 +223,9 @@ static void encode_result(struct buf *frame, const struct range_reply *reply) {
     case RANGE_SPLIT:
         range_descriptor_encode(frame, reply->descriptor);
         range_descriptor_encode(frame, reply->sibling);
+        break;
+    case RANGE_CLOSE:
+        range_close_reply_encode(frame, reply->close);
         break;
     case RANGE_WATCH:
         encode_u8(frame, reply->watch->compacted ? WATCH_COMPACTED : 0);
@@ -411,6 +419,9 @@ enum status range_request_decode(struct slice call, struct arena *arena,
     case RANGE_MERGE:
         request->split_key = decode_fixed(&in, decoder_left(&in));
         break;
+    case RANGE_CLOSE:
+        request->close = range_close_request_decode(&in, arena);
+        break;
     case RANGE_WATCH:
         decode_watch(&in, arena, request);
         break;
@@ -514,6 +525,9 @@ static enum status decode_result(struct decoder *in, struct arena *arena,
         reply->descriptor = storage;
         if (range_descriptor_decode(in, storage) != STATUS_OK) return STATUS_CORRUPTION;
         return decode_sibling(in, arena, reply);
+    case RANGE_CLOSE:
+        reply->close = range_close_reply_decode(in, arena);
+        return STATUS_OK;
     case RANGE_WATCH:
         decode_watch_reply(in, arena, reply);
         return STATUS_OK;

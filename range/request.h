@@ -13,6 +13,7 @@
 #define FLOTILLA_RANGE_REQUEST_H
 
 #include "range/claim.h"
+#include "range/close_message.h"
 #include "range/descriptor.h"
 #include "range/watch_message.h"
 #include "txn/command.h"
@@ -42,6 +43,7 @@ enum range_request_kind {
     RANGE_SPLIT = 7,           /* admin */
     RANGE_MERGE = 8,           /* admin: with the right neighbour */
     RANGE_WATCH = 9,           /* what became of an interval (watch_message.h) */
+    RANGE_CLOSE = 10,          /* up to when nothing did (close_message.h); cluster version 5 */
 };
 
 /* One change of a range's replicas, named by the node. */
@@ -103,6 +105,7 @@ struct range_request {
     union {
         const struct range_watch_question *watch; /* WATCH; decoded: in the arena */
         const struct range_claim *claim;          /* GET, likewise; NULL: it reads */
+        const struct range_close_request *close;  /* CLOSE, likewise */
     };
 };
 
@@ -162,6 +165,7 @@ struct range_reply {
          * only. Decoded: in the arena, never to be freed. */
         const struct range_descriptor *sibling;
         const struct range_watch_answer *watch; /* WATCH; decoded: in the arena */
+        const struct range_close_reply *close;  /* CLOSE, likewise */
     };
     uint32_t retry_after_us; /* BUSY */
     union {

@@ -33,7 +33,7 @@ range_order="formats core apply node inbox requests stats snapshot peers locks r
     split_merge admin replica repair worker"
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
-declare -A orders=([range/router]="claims core coordinator . interactive"
+declare -A orders=([range/router]="claims core coordinator watching . interactive"
     [placement]="plan state oracle view service . report driver")
 SOURCES_PER_FOLDER_MAX=32
 

@@ -12,7 +12,7 @@
 ENDS_WITH(struct flotilla_config, password);
 ENDS_WITH(struct flotilla_read_options, at);
 ENDS_WITH(struct flotilla_write_options, request_id);
-ENDS_WITH(struct flotilla_watch_options, after);
+ENDS_WITH(struct flotilla_watch_options, ordered);
 ENDS_WITH(struct flotilla_span_options, as_of);
 ENDS_WITH(struct flotilla_txn_options, at);
 

@@ -247,6 +247,7 @@ struct flotilla_watch_options {
     uint32_t timeout_ms;  /* then it ends with DEADLINE; default: never */
     bool previous_values; /* events have them */
     uint64_t after;       /* what happened since this version; default: from now on */
+    uint64_t ordered; /* if true, all events come by version, then by key: in whole transactions */
 };
 
 struct flotilla_event {
@@ -255,15 +256,17 @@ struct flotilla_event {
     bool deleted;
     uint64_t previous_version; /* 0: the key had none */
     struct flotilla_bytes previous_value;
+    bool ends_transaction; /* of an ordered watch: no further event has this version */
 };
 
 /* Borrows an event. False: the watch ends with OK. */
 typedef bool flotilla_event_fn(void *ctx, const struct flotilla_event *event);
 
 /* Of each key every version comes once and in order, also over lost connections. Between keys there
- * is no order. A watch after the report's version misses nothing, but may repeat events. COMPACTED:
- * read the keys at FLOTILLA_AT_NOW, and watch after that version. Do the same when the report's
- * version is 0: a watch from now on has ended before all its ranges had said when that was.
+ * is no order, unless the watch is `ordered`. A watch after the report's version misses nothing,
+ * but may repeat events; an ordered one repeats only those of a transaction that had not ended.
+ * COMPACTED: read the keys at FLOTILLA_AT_NOW, and watch after that version. Do the same when the
+ * report's version is 0: a watch from now on has ended before it had learned when that was.
  * DENIED: a permission is missing, or the certificate or the login holds no more. */
 enum flotilla_code flotilla_watch(struct flotilla *db, const struct flotilla_interval *interval,
                                   const struct flotilla_watch_options *options,

@@ -27,15 +27,22 @@ static void end(struct watch *watch, enum flotilla_code code, struct slice why) 
     buf_assign(&watch->text, why);
 }
 
-static void on_event(void *ctx, const struct range_event *event) {
+static void on_event_in_order(void *ctx, const struct range_event *event, bool is_last) {
     struct watch *watch = ctx;
     const struct flotilla_event told = {.key = library_bytes(event->key),
                                         .value = library_bytes(event->value),
                                         .version = event->version,
                                         .deleted = event->deleted,
                                         .previous_version = event->previous_version,
-                                        .previous_value = library_bytes(event->previous_value)};
-    if (!watch->over && !watch->each(watch->ctx, &told)) end(watch, FLOTILLA_OK, SLICE_EMPTY);
+                                        .previous_value = library_bytes(event->previous_value),
+                                        .ends_transaction = is_last};
+    if (watch->over) return;
+    if (is_last) watch->progress = event->version;
+    if (!watch->each(watch->ctx, &told)) end(watch, FLOTILLA_OK, SLICE_EMPTY);
+}
+
+static void on_event(void *ctx, const struct range_event *event) {
+    on_event_in_order(ctx, event, false);
 }
 
 /* Not after the end: the events that came with it have not been told. */
@@ -80,11 +87,13 @@ static void on_lost(void *ctx, enum rpc_failover_verdict verdict, struct slice w
 }
 
 static void watch_at_router(struct watch *watch) {
-    static const struct watch_client_events events = {.changed = on_event,
-                                                      .progress = on_progress,
-                                                      .over = on_over,
-                                                      .denied = on_denied,
-                                                      .lost = on_lost};
+    const struct watch_client_events events = {
+        .changed = on_event,
+        .changed_in_order = watch->options.ordered ? on_event_in_order : NULL,
+        .progress = on_progress,
+        .over = on_over,
+        .denied = on_denied,
+        .lost = on_lost};
     struct watch_client *client =
         watch_client_new(watch->db->loop, watch->db->route.addresses, &watch->interval, 1,
                          after_of(watch), watch->options.previous_values, &events, watch);
@@ -100,6 +109,16 @@ static bool on_events(void *ctx, const struct range_event *events, uint32_t coun
     return true;
 }
 
+static bool on_committed(void *ctx, const struct range_event *events, uint32_t count,
+                         uint64_t progress) {
+    for (uint32_t i = 0; i < count; i++)
+        on_event_in_order(ctx, &events[i],
+                          i + 1 < count ? events[i + 1].version != events[i].version
+                                        : progress > 0);
+    on_progress(ctx, progress);
+    return true;
+}
+
 static void on_wake_at(void *ctx, uint64_t at_us) {
     struct watch *watch = ctx;
     rpc_timer_start(watch->db->loop, &watch->timer, at_us);
@@ -112,6 +131,7 @@ static void on_timer(struct rpc_timer *timer) {
 
 static void watch_by_itself(struct watch *watch, struct router *router) {
     static const struct router_watch_events events = {.changed = on_events,
+                                                      .committed = on_committed,
                                                       .progress = on_progress,
                                                       .over = on_over,
                                                       .denied = on_denied,
@@ -119,6 +139,7 @@ static void watch_by_itself(struct watch *watch, struct router *router) {
     watch->timer.fire = on_timer;
     watch->own = router_watch_new(router, &watch->interval, 1, after_of(watch),
                                   watch->options.previous_values, &events, watch);
+    if (watch->options.ordered) router_watch_set_ordered(watch->own, 0);
     on_wake_at(watch, 0);
     await_end(watch);
     router_watch_free(watch->own);

@@ -11,7 +11,7 @@ struct watch_options {
     struct kv_options kv;
     struct config_list prefixes;
     uint64_t after, limit;
-    bool previous;
+    bool previous, ordered;
 };
 
 #define OPTION(...) OPTION_OF(struct watch_options, __VA_ARGS__)
@@ -24,6 +24,8 @@ static const struct config_option watch_option_table[] = {
     OPTION("limit", CONFIG_U64, limit, "0", "events", 0, UINT64_MAX,
            "exit after this many events; 0: no limit"),
     OPTION("previous", CONFIG_BOOL, previous, "false", "", 0, 0, "also print the previous value"),
+    OPTION("ordered", CONFIG_BOOL, ordered, "false", "", 0, 0,
+           "print the changes to all keys in commit order; --limit then finishes a transaction"),
     KV_OPTIONS(struct watch_options),
 };
 
@@ -33,11 +35,13 @@ static const struct config_table watch_table = {
         "Prints changes to the given keys, or to all keys, until it is interrupted. Each line has "
         "the version, put or delete, the key and the value, separated by tabs and escaped as by "
         "`flotilla scan`. Every version of a key arrives once and in order, even across failures; "
-        "different keys are not ordered. Exit codes: 0 --limit was reached or it was interrupted, "
+        "different keys are ordered only with --ordered. "
+        "Exit codes: 0 --limit was reached or it was interrupted, "
         "1 the changes since --after are no longer retained, 2 usage error, 3 --router could not "
         "be reached at the start, 5 permission denied.",
     .examples = "  flotilla watch issuer/MUNI-77/exposure\n"
                 "  flotilla watch --prefix issuer/ --previous --json\n"
+                "  flotilla watch --prefix account/ --ordered\n"
                 "  flotilla watch --after 467139245670400000 --limit 10\n",
     TABLE_OPTIONS(watch_option_table),
     .operands = "[KEY...]",
@@ -52,6 +56,7 @@ struct watch {
     struct router_interval *intervals;
     uint32_t count;
     uint64_t events;
+    bool done; /* it prints nothing more */
     int exit_code;
 };
 
@@ -88,10 +93,10 @@ static void append_line(const struct watch *watch, const struct range_event *eve
     kv_append_word(out, event->previous_value, hex);
 }
 
-static void on_changed(void *ctx, const struct range_event *event) {
+static void print_event(void *ctx, const struct range_event *event, bool may_be_last) {
     struct watch *watch = ctx;
     struct buf out = {0};
-    if (watch->options->limit > 0 && watch->events >= watch->options->limit) return;
+    if (watch->done) return;
     if (watch->options->kv.json)
         append_json(watch, event, &out);
     else
@@ -99,7 +104,13 @@ static void on_changed(void *ctx, const struct range_event *event) {
     buf_append_byte(&out, '\n');
     watch->events++;
     bool taken = kv_print_take(watch->session, &out);
-    if (!taken || watch->events == watch->options->limit) kv_answered(watch->session);
+    uint64_t limit = watch->options->limit;
+    watch->done = !taken || (may_be_last && limit > 0 && watch->events >= limit);
+    if (watch->done) kv_answered(watch->session);
+}
+
+static void on_changed(void *ctx, const struct range_event *event) {
+    print_event(ctx, event, true);
 }
 
 /* Where to go on after an interruption. */
@@ -157,11 +168,13 @@ static bool choose_intervals(struct watch *watch) {
 }
 
 static int follow(struct watch *watch) {
-    static const struct watch_client_events events = {.changed = on_changed,
-                                                      .progress = on_progress,
-                                                      .over = on_over,
-                                                      .denied = on_denied,
-                                                      .lost = on_lost};
+    const struct watch_client_events events = {.changed = on_changed,
+                                               .changed_in_order =
+                                                   watch->options->ordered ? print_event : NULL,
+                                               .progress = on_progress,
+                                               .over = on_over,
+                                               .denied = on_denied,
+                                               .lost = on_lost};
     const struct watch_options *options = watch->options;
     int probed = kv_probe_router("watch", options->kv.router);
     if (probed != CMD_OK) return probed;

@@ -2,11 +2,13 @@
 
 #include "base/assert.h"
 #include "raft/message_codec.h"
+#include "range/formats/probe.h"
 #include "range/formats/verdict.h"
 #include "range/limits.h"
 
 #define REMOVED_KIND 0u
 #define ANSWER_KIND 255u
+#define PROBE_MARK 0u /* where a beat has its incarnation, which is not 0 */
 
 /* The length comes before what it measures, so it is written as a hole and filled afterwards. */
 static size_t message_begin(struct buf *frame, uint64_t range_id) {
@@ -43,6 +45,13 @@ void range_raft_frame_add_beat(struct buf *frame, const struct range_beat *beat)
     encode_varint(frame, beat->incarnation);
     encode_varint(frame, beat->worker);
     encode_varint(frame, beat->workers);
+    message_end(frame, hole);
+}
+
+void range_raft_frame_add_probe(struct buf *frame, const struct range_probe *probe) {
+    size_t hole = message_begin(frame, 0);
+    encode_u8(frame, PROBE_MARK);
+    range_probe_encode(frame, probe);
     message_end(frame, hole);
 }
 
@@ -86,12 +95,12 @@ enum status range_raft_frame_decode_removed(struct slice message,
 }
 
 void range_raft_frame_copy(struct buf *frame, const struct range_raft_envelope *envelope) {
-    if (envelope->range_id == 0) {
+    if (envelope->range_id == 0 && !envelope->probe) {
         range_raft_frame_add_beat(frame, &envelope->beat);
         return;
     }
     size_t hole = message_begin(frame, envelope->range_id);
-    encode_varint(frame, envelope->conf_version);
+    encode_varint(frame, envelope->probe ? PROBE_MARK : envelope->conf_version);
     buf_append(frame, envelope->message);
     message_end(frame, hole);
 }
@@ -128,13 +137,22 @@ static bool decode_message(struct decoder *in, struct range_raft_envelope *envel
     return true;
 }
 
+static bool decode_beat_or_probe(struct decoder *in, struct range_raft_envelope *envelope) {
+    struct decoder ahead = *in;
+    if (decode_u8(&ahead) != PROBE_MARK) return decode_beat(in, &envelope->beat);
+    envelope->probe = true;
+    envelope->message = decode_fixed(&ahead, decoder_left(&ahead));
+    struct range_probe probe;
+    return range_probe_decode(envelope->message, &probe) == STATUS_OK;
+}
+
 bool range_raft_frame_next(struct decoder *messages, struct range_raft_envelope *ret_envelope) {
     if (messages->failed || decoder_left(messages) == 0) return false;
     uint32_t len = decode_u32(messages);
     struct decoder body = decoder_make(decode_fixed(messages, len));
     struct range_raft_envelope envelope = {.range_id = decode_varint(&body)};
     bool good = !messages->failed && !body.failed &&
-                (envelope.range_id == 0 ? decode_beat(&body, &envelope.beat)
+                (envelope.range_id == 0 ? decode_beat_or_probe(&body, &envelope)
                                         : decode_message(&body, &envelope));
     if (!good) {
         messages->failed = true;

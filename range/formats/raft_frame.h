@@ -5,6 +5,7 @@
  *            | length u32 (of what follows) ‖ range id varint ‖ conf_version varint ‖ removed
  *            | length u32 (of what follows) ‖ range id varint ‖ 0 varint ‖ 255 u8 ‖ answer
  *            | length u32 (of what follows) ‖ 0 varint ‖ beat
+ *            | length u32 (of what follows) ‖ 0 varint ‖ 0 u8 ‖ probe (range/formats/probe.h)
  *   removed := 0 u8 (no kind of Raft message) ‖ replica id varint ‖ committed index varint, term
  *              varint ‖ descriptor
  *   beat    := incarnation varint ‖ worker varint ‖ workers varint
@@ -25,6 +26,7 @@
 #define RANGE_RAFT_FRAME_VERSION 1u
 
 struct range_answer;
+struct range_probe;
 
 struct range_beat {
     uint64_t incarnation;     /* of the sending store: another one after each start; not 0 */
@@ -32,11 +34,12 @@ struct range_beat {
 };
 
 struct range_raft_envelope {
-    uint64_t range_id; /* 0: a beat */
+    uint64_t range_id; /* 0: a beat or a probe, which concern every worker */
     uint64_t conf_version;
     struct slice message; /* encoded; borrows from the frame */
     bool removed;         /* message is a range_removed_notice */
     bool answer;          /* message is a range_answer, behind its kind */
+    bool probe;           /* message is a range_probe */
     struct range_beat beat;
 };
 
@@ -51,6 +54,7 @@ void range_raft_frame_begin(struct buf *frame);
 void range_raft_frame_add(struct buf *frame, uint64_t range_id, uint64_t conf_version,
                           const struct raft_message *message);
 void range_raft_frame_add_beat(struct buf *frame, const struct range_beat *beat);
+void range_raft_frame_add_probe(struct buf *frame, const struct range_probe *probe);
 void range_raft_frame_add_removed(struct buf *frame, uint64_t range_id,
                                   const struct range_removed_notice *notice);
 void range_raft_frame_add_answer(struct buf *frame, uint64_t range_id,

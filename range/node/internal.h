@@ -45,8 +45,6 @@ struct range_owners {
     uint32_t worker_count;
 };
 
-uint32_t range_owners_get(struct range_owners *owners, uint64_t range_id);
-
 static inline struct range_worker *range_store_owner(struct range_store *store, uint64_t range_id) {
     return store->workers[range_owners_get(store->owners, range_id)];
 }

@@ -59,6 +59,7 @@ void range_neighbour_let_in(struct range_worker *worker);
 void range_owners_init(struct range_owners *owners, uint32_t worker_count);
 void range_owners_done(struct range_owners *owners);
 
+uint32_t range_owners_get(struct range_owners *owners, uint64_t range_id);
 /* Its messages go there, too, from now on. */
 void range_owners_set(struct range_owners *owners, uint64_t range_id, uint32_t worker);
 

@@ -98,6 +98,14 @@ void range_outbox_add_answer(struct range_worker *worker, uint64_t node_id, uint
     range_raft_frame_add_answer(&peer->frame, range_id, answer);
 }
 
+void range_outbox_add_probe(struct range_worker *worker, uint64_t node_id,
+                            const struct range_probe *probe) {
+    struct range_peer *peer = range_outbox_peer(worker, node_id);
+    open_frame(worker, peer);
+    range_raft_frame_add_probe(&peer->frame, probe);
+    if (peer->frame.len >= RANGE_FRAME_FLUSH_BYTES) send_frame(worker, peer);
+}
+
 void range_outbox_add_beat(struct range_worker *worker, struct range_peer *peer,
                            const struct range_beat *beat) {
     open_frame(worker, peer);

@@ -7,6 +7,7 @@
 struct range_answer;
 struct range_beat;
 struct range_pending;
+struct range_probe;
 struct range_removed_notice;
 
 /* ---- liveness.c ---- */
@@ -40,6 +41,8 @@ void range_outbox_add_removed(struct range_worker *worker, uint64_t node_id, uin
                               const struct range_removed_notice *notice);
 void range_outbox_add_answer(struct range_worker *worker, uint64_t node_id, uint64_t range_id,
                              const struct range_answer *answer);
+void range_outbox_add_probe(struct range_worker *worker, uint64_t node_id,
+                            const struct range_probe *probe);
 void range_outbox_free(struct range_worker *worker);
 
 /* ---- transfer.c ---- */

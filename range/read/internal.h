@@ -18,6 +18,17 @@ uint64_t range_closed_ts_of(const struct range_replica *replica,
 bool range_closed_ts_obstacle(const struct range_replica *replica,
                               const struct range_request *request, struct txn_lock *ret_lock);
 
+/* ---- closing.c ---- */
+
+/* Of a worker. */
+struct range_closings {
+    struct list_node timed;   /* requests that wait for the oracle, or for their turn */
+    struct list_node probing; /* requests that wait for other nodes */
+    struct idmap by_number;   /* all of them */
+    uint64_t total;           /* requests so far */
+    uint32_t question_count;  /* in those that wait */
+};
+
 /* ---- effects.c ---- */
 
 /* Of a worker. */
@@ -102,6 +113,7 @@ struct range_replica_watches {
     struct list_node asleep; /* until something happens to its keys; also in `index` */
     struct list_node ahead;  /* its position is of a replica that has applied more */
     struct tree index;       /* struct range_sleeper (watch_index.c) */
+    struct idmap by_call;    /* the same, by their sessions and call ids */
     uint64_t sleepers_total;
     struct list_node in_changed; /* worker->watches->changed */
 };
@@ -110,6 +122,7 @@ struct range_replica_watches {
 struct range_worker_watches {
     struct list_node changed; /* replicas whose watches are to be looked at */
     uint64_t steps;           /* made for them in this turn */
+    struct range_closings closings;
 };
 
 void range_watch_closed(struct range_pending *pending); /* its index is applied */
@@ -121,6 +134,15 @@ void range_watch_index_init(struct range_replica_watches *watches);
  * that is below the range's last command. */
 void range_watch_sleep(struct range_pending *pending, const struct range_request *request,
                        bool behind_lock);
+/* NULL: that request of the session is not asleep here. */
+struct range_pending *range_watch_find_asleep(const struct range_replica *replica,
+                                              const struct range_session *session,
+                                              uint64_t call_id);
+/* These three are for a watch that is asleep. The router of one that is closed by rounds learns its
+ * progress from them (closing.c), so the watch's deadline need not wake the range. */
+bool range_watch_is_behind_lock(const struct range_pending *pending);
+bool range_watch_is_closed_by_rounds(const struct range_pending *pending);
+void range_watch_set_closed_by_rounds(struct range_pending *pending, bool closed);
 /* The command that is being applied changes the key or its locks: the key's watches become due. */
 void range_watch_wake_key(struct range_replica *replica, struct slice key);
 

@@ -6,6 +6,21 @@
 
 struct range_client;
 struct range_pending;
+struct range_probe;
+
+/* ---- closing.c ---- */
+
+/* Takes a CLOSE request, and answers it by the deadline. */
+void range_closing_begin(struct range_worker *worker, struct range_client *client,
+                         const struct range_request *request, uint64_t deadline_us);
+/* In every turn, after range_watch_serve. */
+void range_closing_serve(struct range_worker *worker);
+void range_closing_hear(struct range_worker *worker, uint64_t from_node,
+                        const struct range_probe *message);
+void range_closing_tick(struct range_worker *worker);
+void range_closing_init(struct range_worker *worker);
+/* Answers every request with what is known so far. */
+void range_closing_stop(struct range_worker *worker);
 struct txn_span;
 
 /* ---- effects.c ---- */

@@ -361,11 +361,12 @@ void range_watch_serve(struct range_worker *worker) {
 /* ---- closing ---- */
 
 /* From here on it is a read at a timestamp of now: when that is served, nothing below it is to come
- * (read_at.c). */
+ * (read_at.c). That wakes the range, so it is spared a watch whose router has a better way. */
 void range_watch_expire(struct range_pending *pending) {
     struct range_replica *replica = pending->replica;
+    bool by_rounds = pending->sleeper && range_watch_is_closed_by_rounds(pending);
     if (pending->sleeper) range_watch_wake(pending, replica->applied.last_commit_ts);
-    if (!range_replica_may_propose(replica)) {
+    if (by_rounds || !range_replica_may_propose(replica)) {
         struct look look = begin_look(pending);
         if (begins_in_past(&look))
             answer_seen(&look, 0);
@@ -434,4 +435,5 @@ void range_watch_attach(struct range_replica *replica) {
 void range_watch_detach(struct range_replica *replica) {
     range_watch_refuse_all(replica, RANGE_REPLY_NOT_LEADER);
     list_remove(&replica->watches->in_changed);
+    idmap_done(&replica->watches->by_call);
 }

@@ -14,12 +14,14 @@
 #include "range/requests/requests.h"
 
 struct range_sleeper {
-    struct tree_node node; /* in replica->watches->index, by start, then by number */
+    struct tree_node node;     /* in replica->watches->index, by start, then by number */
+    struct idmap_node by_call; /* in replica->watches->by_call, unless another one has its id */
     struct range_pending *pending;
     uint64_t number;         /* of its replica's sleepers so far */
     struct slice start, end; /* in `bytes`; empty end: no end */
     struct slice reach;      /* the greatest end in its subtree */
     bool behind_lock;        /* a lock holds the closed timestamp of its keys back */
+    bool closed_by_rounds;
     uint8_t bytes[];
 };
 
@@ -63,6 +65,10 @@ static struct range_sleeper *find_covering(const struct tree *index, struct slic
     return NULL;
 }
 
+static uint64_t id_of_call(const struct range_session *session, uint64_t call_id) {
+    return (uint64_t)(uintptr_t)session * UINT64_C(0x9e3779b97f4a7c15) + call_id;
+}
+
 void range_watch_index_init(struct range_replica_watches *watches) {
     watches->index = (struct tree){.compare = compare, .summarize = summarize};
     list_init(&watches->asleep);
@@ -81,6 +87,8 @@ void range_watch_sleep(struct range_pending *pending, const struct range_request
     if (start.len > 0) memcpy(sleeper->bytes, start.data, start.len);
     if (end.len > 0) memcpy(sleeper->bytes + start.len, end.data, end.len);
     tree_insert(&watches->index, &sleeper->node);
+    uint64_t id = id_of_call(pending->client->session, pending->call_id);
+    if (!idmap_get(&watches->by_call, id)) idmap_put(&watches->by_call, &sleeper->by_call, id);
     pending->sleeper = sleeper;
     list_remove(&pending->link);
     list_push_back(&watches->asleep, &pending->link);
@@ -91,10 +99,33 @@ void range_watch_wake(struct range_pending *pending, uint64_t unchanged_ts) {
     struct range_sleeper *sleeper = pending->sleeper;
     if (!sleeper->behind_lock && pending->seen < unchanged_ts) pending->seen = unchanged_ts;
     tree_remove(&watches->index, &sleeper->node);
+    if (idmap_get(&watches->by_call, sleeper->by_call.id) == &sleeper->by_call)
+        idmap_remove(&watches->by_call, sleeper->by_call.id);
     memory_free(sleeper);
     pending->sleeper = NULL;
     list_remove(&pending->link);
     list_push_back(&watches->due, &pending->link);
+}
+
+struct range_pending *range_watch_find_asleep(const struct range_replica *replica,
+                                              const struct range_session *session,
+                                              uint64_t call_id) {
+    struct idmap_node *node = idmap_get(&replica->watches->by_call, id_of_call(session, call_id));
+    if (!node) return NULL;
+    struct range_pending *pending = CONTAINER_OF(node, struct range_sleeper, by_call)->pending;
+    return pending->client->session == session ? pending : NULL;
+}
+
+bool range_watch_is_behind_lock(const struct range_pending *pending) {
+    return pending->sleeper->behind_lock;
+}
+
+bool range_watch_is_closed_by_rounds(const struct range_pending *pending) {
+    return pending->sleeper->closed_by_rounds;
+}
+
+void range_watch_set_closed_by_rounds(struct range_pending *pending, bool closed) {
+    pending->sleeper->closed_by_rounds = closed;
 }
 
 /* On keys without locks, the command at hand writes and locks at its own timestamp. */

@@ -92,6 +92,7 @@ static bool permits(struct range_permission_check *check, struct range_worker *w
     case RANGE_CHANGE_REPLICAS: /* it goes past placement's rules, and uses other nodes' disks */
         return permits_everywhere(check, ACCESS_ADMIN);
     case RANGE_DESCRIBE:
+    case RANGE_CLOSE: /* it speaks of watches that were permitted */
         return permits_direct(check, request);
     }
     return false;
@@ -105,6 +106,7 @@ static const struct {
     [RANGE_SCAN] = {"range scan", false},
     [RANGE_WRITE] = {"range write", false},
     [RANGE_WATCH] = {"range watch", false},
+    [RANGE_CLOSE] = {"range close", false},
     [RANGE_DESCRIBE] = {"range describe", false},
     [RANGE_TRANSFER] = {"range transfer", true},
     [RANGE_CHANGE_REPLICAS] = {"range change-replicas", true},

@@ -65,13 +65,28 @@
 
 /* A range says after so long, at first, that nothing has happened to the keys of a watch, and up to
  * when; each time that is so the next time is twice as long, up to the maximum. It wakes a range
- * that rests. The router waits a little longer. */
+ * that rests, unless rounds have closed the watch; with rounds, a question always waits for the
+ * maximum. The router waits a little longer. */
 #define ROUTER_WATCH_WAIT_US_MIN 1000000u
 #define ROUTER_WATCH_WAIT_US_MAX 16000000u
 #define ROUTER_WATCH_MARGIN_US 3000000u
 /* After a failure it asks again after so long at most. */
 #define ROUTER_WATCH_PAUSE_US_MAX 500000u
 #define ROUTER_WATCH_PROGRESS_US 50000u /* how often it tells its progress, at most */
+/* Rounds (watching/rounds.c) that events wait for begin at least so far apart. */
+#define ROUTER_WATCH_ROUND_US_MIN 1000u
+/* An idle watch has a round so often. If the costs of the router's watches and of their pieces add
+ * up to more, that sum is the pause, up to the maximum. */
+#define ROUTER_WATCH_IDLE_US 100000u
+#define ROUTER_WATCH_IDLE_US_MAX 10000000u
+#define ROUTER_WATCH_COST_US 1000u
+#define ROUTER_WATCH_PIECE_COST_US 2u
+/* Events that an ordered watch holds back, and those of one transaction beyond that. */
+#define ROUTER_WATCH_BACKLOG_BYTES_DEFAULT (32u << 20)
+#define ROUTER_WATCH_TRANSACTION_BYTES_MAX (64u << 20)
+
+_Static_assert(ROUTER_WATCH_IDLE_US_MAX < ROUTER_WATCH_WAIT_US_MAX,
+               "a round speaks of every question before its time is over");
 
 /* Keys of one GET request to one range. */
 #define ROUTER_GET_BYTES_MAX (1u << 20)

@@ -86,8 +86,10 @@ bool router_drain(struct router *router, uint64_t now_us) {
     bool outermost = router_enter(router, now_us);
     router_coordinator_drain(router->coordinator);
     router_leave(router, outermost);
-    LIST_FOR_EACH (link, &router->calls) /* the question of a watch that has ended holds nothing */
-        if (CONTAINER_OF(link, struct router_call, in_router)->op != ROUTER_WATCH) return false;
+    LIST_FOR_EACH (link, &router->calls) { /* what watches ask holds nothing */
+        enum router_op op = CONTAINER_OF(link, struct router_call, in_router)->op;
+        if (op != ROUTER_WATCH && op != ROUTER_CLOSE) return false;
+    }
     return router_coordinator_idle(router->coordinator);
 }
 

@@ -71,6 +71,7 @@ enum router_op {
     ROUTER_SPLIT, /* the range that holds the given key, before it */
     ROUTER_MERGE, /* the range that begins at the given key, with the one before it */
     ROUTER_WATCH, /* of range/router/watch.h alone */
+    ROUTER_CLOSE, /* likewise; to the given node */
 };
 
 /* A client's request. Slices are copied by router_submit. */
@@ -96,7 +97,7 @@ struct router_request {
     const struct txn_command *command; /* WRITE */
     enum txn_priority priority;        /* WRITE over several ranges */
     uint64_t range_id;                 /* operators */
-    uint64_t to_node;                  /* TRANSFER */
+    uint64_t to_node;                  /* TRANSFER, CLOSE */
     /* CHANGE_REPLICAS: one step, for the descriptor of this epoch and no other. BUSY: it was not
      * made; the descriptor has changed, or the range is not ready for it. UNKNOWN: DESCRIBE tells.
      */
@@ -105,6 +106,7 @@ struct router_request {
     const struct range_replica_change *changes;
     struct slice split_key;                   /* SPLIT, MERGE */
     const struct range_watch_question *watch; /* WATCH */
+    const struct range_close_request *close;  /* CLOSE */
 };
 
 /* Valid during the callback. */
@@ -131,6 +133,7 @@ struct router_reply {
     const struct range_replicas *replicas;  /* DESCRIBE, OK */
     const struct range_descriptor *right;   /* SPLIT, MERGE, OK: the range that has the key now */
     const struct range_watch_answer *watch; /* WATCH, OK */
+    const struct range_close_reply *close;  /* CLOSE, OK */
 };
 typedef void router_done_fn(void *ctx, const struct router_reply *reply);
 

@@ -3,7 +3,8 @@
  * it was when the answer comes from another leader, another half, or a range that has merged.
  *
  * Per key, the versions come in their order, none twice and none left out. Between keys of
- * different ranges there is no order; `progress` tells up to where everything was told.
+ * different ranges there is no order; `progress` tells up to where everything was told. An
+ * *ordered* watch tells all events by version, then by key, and so each transaction as a whole.
  *
  * One owner thread, that of the router, which must outlive the watch. */
 #ifndef FLOTILLA_RANGE_ROUTER_WATCH_H
@@ -27,9 +28,18 @@ struct router_watch_events {
     /* Of some range, in order; valid during the call. False: there is no room; the same comes once
      * more, when the watch is not held. */
     bool (*changed)(void *ctx, const struct range_event *events, uint32_t count);
+    /* For an ordered watch, in place of `changed`: whole transactions, and the progress that they
+     * complete. Only a transaction beyond RANGE_REPLY_BYTES_MAX comes in parts; each part but the
+     * last comes alone, with a progress of 0. False: as for `changed`. */
+    bool (*committed)(void *ctx, const struct range_event *events, uint32_t count,
+                      uint64_t progress);
+    /* An ordered watch holds back this many bytes of events. Returns how many it may hold. It drops
+     * the newest ones to comply, and fetches them again later; but it keeps the batch that is being
+     * told, and one more transaction. Freeing the watch frees them unreported. May be NULL. */
+    size_t (*holds)(void *ctx, size_t bytes);
     /* All events up to this version were told, and none at or below it will come: a watch that
-     * begins there continues this one. It only grows. The first time it comes, 0 perhaps, every
-     * range is watched. */
+     * begins there continues this one. It only grows, and is never below the start. A watch from
+     * now tells its start first. */
     void (*progress)(void *ctx, uint64_t version);
     /* It is over; nothing more comes. `compacted` > 0: what happened after the position is
      * forgotten up to this version at least; read the keys, and watch from there. */
@@ -40,14 +50,17 @@ struct router_watch_events {
     void (*wake_at)(void *ctx, uint64_t at_us);
 };
 
-/* From the version `after` on, or RANGE_WATCH_FROM_NOW. The intervals are copied. It begins with
- * the first turn. */
+/* From the version `after` on, or RANGE_WATCH_FROM_NOW: from one new timestamp of the oracle. The
+ * intervals are copied. It begins with the first turn. */
 struct router_watch *router_watch_new(struct router *router,
                                       const struct router_interval *intervals, uint32_t count,
                                       uint64_t after, bool previous_values,
                                       const struct router_watch_events *events, void *ctx);
 /* As router_request.user; borrowed until the watch is freed. Before the first turn. */
 void router_watch_set_user(struct router_watch *watch, struct slice user);
+/* Makes it an ordered watch, before the first turn. It holds back at most so many bytes of events;
+ * 0: ROUTER_WATCH_BACKLOG_BYTES_DEFAULT. A longer history is caught up with in several passes. */
+void router_watch_set_ordered(struct router_watch *watch, size_t backlog_bytes_max);
 /* No event comes any more. Not from within one. */
 void router_watch_free(struct router_watch *watch);
 /* Asks whoever is to be asked, and tells the progress. Not from within an event. */
@@ -55,5 +68,8 @@ void router_watch_turn(struct router_watch *watch, uint64_t now_us);
 /* While it is held nobody is asked: what happens meanwhile is caught up with later. A turn is due
  * when it is held no more. */
 void router_watch_hold(struct router_watch *watch, bool held);
+/* Asks for progress up to `version` at once, however many watches the router has. The oracle must
+ * have issued that timestamp. */
+void router_watch_hurry(struct router_watch *watch, uint64_t version);
 
 #endif

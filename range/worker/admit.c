@@ -317,6 +317,15 @@ static void admit_watch(const struct admission *call) {
     range_watch_enqueue(pending);
 }
 
+/* It is the worker's business, not one range's. INVALID is what a node of an older program says. */
+static void admit_close(const struct admission *call) {
+    if (range_store_version(call->worker->store) >= RANGE_VERSION_FINALIZED)
+        range_closing_begin(call->worker, call->client, &call->request, deadline_of(call));
+    else
+        range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_INVALID,
+                          SLICE_LITERAL("closing a timestamp needs cluster version 5"));
+}
+
 static void admit_transfer(struct admission *call) {
     const struct range_replica_ref *to =
         range_descriptor_on_node(&call->replica->descriptor, call->request.to_node);
@@ -424,6 +433,10 @@ static void admit_call(struct admission *call) {
         return;
     }
     if (!range_authorize(call->worker, call->client, &call->request)) return;
+    if (call->request.kind == RANGE_CLOSE) {
+        admit_close(call);
+        return;
+    }
     call->replica = range_worker_find(call->worker, call->request.range_id);
     if (!call->replica) {
         if (pass_on(call)) return;

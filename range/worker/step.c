@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "raft/message_codec.h"
 #include "raft/peer.h"
+#include "range/formats/probe.h"
 #include "range/formats/raft_frame.h"
 #include "range/formats/verdict.h"
 #include "range/metrics.h"
@@ -161,6 +162,18 @@ static uint32_t next_batch(const struct range_worker *worker, struct decoder *me
     return count;
 }
 
+static void step_for_all_ranges(struct range_worker *worker, uint64_t from_node,
+                                const struct range_raft_envelope *envelope) {
+    if (!envelope->probe) {
+        range_liveness_beat(worker, from_node, &envelope->beat);
+        return;
+    }
+    struct range_probe probe;
+    enum status status = range_probe_decode(envelope->message, &probe);
+    ASSERT(status == STATUS_OK); /* checked on arrival */
+    range_closing_hear(worker, from_node, &probe);
+}
+
 void range_step_frame(struct range_worker *worker, uint64_t from_node, struct slice frame) {
     struct decoder messages;
     if (range_raft_frame_open(frame, &messages) != STATUS_OK) return; /* checked on arrival */
@@ -171,7 +184,7 @@ void range_step_frame(struct range_worker *worker, uint64_t from_node, struct sl
     while (fate != REFUSED && (count = next_batch(worker, &messages, envelopes)) > 0) {
         for (uint32_t i = 0; i < count && fate != REFUSED; i++) {
             if (envelopes[i].range_id == 0) {
-                range_liveness_beat(worker, from_node, &envelopes[i].beat);
+                step_for_all_ranges(worker, from_node, &envelopes[i]);
                 continue;
             }
             fate = step_envelope(worker, from_node, &envelopes[i]);

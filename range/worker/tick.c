@@ -112,6 +112,7 @@ void range_tick(struct range_worker *worker) {
         tick_ranges(worker, i == 0 ? missed : 0);
     }
     expire_requests(worker);
+    range_closing_tick(worker);
     range_lock_wait_tick(worker);
     look_at_load(worker);
     range_snapshot_expire_receives(worker);

@@ -85,6 +85,7 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
     for (size_t i = 0; i < sizeof(heads) / sizeof(heads[0]); i++)
         list_init(heads[i]);
     worker->report->sampled = &worker->all;
+    range_closing_init(worker);
     range_positions_init(&worker->applying->positions);
     range_worker_activity_init(worker->activity);
     worker->log_batch = storage_batch_new(store->engine);
@@ -111,6 +112,7 @@ static void drop_mailbox(struct range_worker *worker) {
 void range_worker_free(struct range_worker *worker) {
     if (!worker) return;
     drop_mailbox(worker);
+    range_closing_stop(worker);
     LIST_FOR_EACH_SAFE (node, &worker->all)
         range_replica_free(CONTAINER_OF(node, struct range_replica, in_all));
     range_early_free(worker);
@@ -150,6 +152,7 @@ static void stop(struct range_worker *worker) {
     struct slice text = SLICE_LITERAL("this node is shutting down");
     worker->stopped = true;
     mailbox_close(worker->mailbox);
+    range_closing_stop(worker);
     struct heap_node *first;
     while ((first = heap_min(&worker->clients->deadlines)) != NULL) {
         struct range_pending *pending = CONTAINER_OF(first, struct range_pending, deadline);
@@ -288,6 +291,7 @@ static void finish(struct range_worker *worker) {
     }
     range_read_serve(worker);
     range_watch_serve(worker);
+    range_closing_serve(worker);
     range_snapshot_drop_unneeded(worker);
     range_snapshot_pump(worker);
     range_propose_ask(worker);

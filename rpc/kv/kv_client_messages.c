@@ -167,6 +167,7 @@ void kv_request_to_proto(struct arena *arena, const struct router_request *reque
     case ROUTER_SPLIT:
     case ROUTER_MERGE:
     case ROUTER_WATCH:
+    case ROUTER_CLOSE:
         ASSERT(!"not part of the public API");
     }
 }

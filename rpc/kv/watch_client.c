@@ -57,7 +57,9 @@ static bool remember(struct watch_client *client, struct slice key, uint64_t ver
     return true;
 }
 
-static void hear(struct watch_client *client, const Flotilla__V1__Event *message) {
+static void hear(struct watch_client *client, const Flotilla__V1__WatchResponse *response,
+                 size_t index) {
+    const Flotilla__V1__Event *message = response->events[index];
     struct range_event event = {.key = rpc_slice_from_bytes(message->key),
                                 .version = message->version,
                                 .deleted = message->deleted,
@@ -66,7 +68,14 @@ static void hear(struct watch_client *client, const Flotilla__V1__Event *message
                                 .previous_value = rpc_slice_from_bytes(message->previous_value)};
     /* Before the first progress, a new call "from now" would miss what follows this event. */
     if (event.version <= client->after) client->after = event.version - 1;
-    if (remember(client, event.key, event.version)) client->events->changed(client->ctx, &event);
+    if (!remember(client, event.key, event.version)) return;
+    bool is_last = index + 1 < response->n_events
+                       ? response->events[index + 1]->version != event.version
+                       : response->progress >= event.version;
+    if (client->events->changed_in_order)
+        client->events->changed_in_order(client->ctx, &event, is_last);
+    else
+        client->events->changed(client->ctx, &event);
 }
 
 static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes) {
@@ -83,7 +92,7 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
     const Flotilla__V1__WatchResponse *response = (const void *)message;
     client->pause_us = REDIAL_US_MIN;
     for (size_t i = 0; i < response->n_events; i++)
-        hear(client, response->events[i]);
+        hear(client, response, i);
     if (response->progress > 0) {
         client->after = response->progress;
         forget_up_to(client, response->progress);
@@ -158,6 +167,7 @@ static void pack_request(struct watch_client *client, const struct router_interv
                          uint32_t count, bool previous_values) {
     Flotilla__V1__WatchRequest request = FLOTILLA__V1__WATCH_REQUEST__INIT;
     request.previous_values = previous_values;
+    request.ordered = client->events->changed_in_order != NULL;
     request.n_intervals = count;
     request.intervals = ARENA_NEW_ARRAY(&client->arena, Flotilla__V1__Interval *, count);
     for (uint32_t i = 0; i < count; i++) {

@@ -12,6 +12,9 @@ struct watch_client;
 
 struct watch_client_events {
     void (*changed)(void *ctx, const struct range_event *event);
+    /* Not NULL: the watch is ordered, and this takes the place of `changed`. `is_last`: of its
+     * transaction, so that a watch after its version continues this one. */
+    void (*changed_in_order)(void *ctx, const struct range_event *event, bool is_last);
     void (*progress)(void *ctx, uint64_t version);
     /* Nothing more comes. As router_watch_events.over; or the server refused, and why. */
     void (*over)(void *ctx, uint64_t compacted, struct slice why);

@@ -1,5 +1,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "range/router/watch.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
@@ -24,6 +25,7 @@ struct watcher {
     struct rpc_stream *stream;  /* open as long as this lives */
     struct router_watch *watch; /* NULL: the client has not said what it wants */
     struct rpc_timer timer;     /* of the watch's next turn */
+    size_t held_back_bytes;     /* charged for the events that an ordered watch holds back */
     /* ---- permissions ---- */
     struct kv_caller caller;
     struct arena arena; /* of the intervals */
@@ -53,18 +55,32 @@ static Flotilla__V1__Event *write_event(struct arena *arena, const struct range_
     return message;
 }
 
-static bool on_changed(void *ctx, const struct range_event *events, uint32_t count) {
+static bool on_committed(void *ctx, const struct range_event *events, uint32_t count,
+                         uint64_t progress) {
     struct watcher *watcher = ctx;
     struct arena *arena = &watcher->service->arena;
     Flotilla__V1__WatchResponse response = FLOTILLA__V1__WATCH_RESPONSE__INIT;
     if (rpc_stream_queued_bytes(watcher->stream) >= QUEUE_BYTES_MAX / 2) return false;
     arena_reset(arena);
+    response.progress = progress;
     response.n_events = count;
     response.events = ARENA_NEW_ARRAY(arena, Flotilla__V1__Event *, count);
     for (uint32_t i = 0; i < count; i++)
         response.events[i] = write_event(arena, &events[i]);
     send(watcher, &response);
     return true;
+}
+
+static bool on_changed(void *ctx, const struct range_event *events, uint32_t count) {
+    return on_committed(ctx, events, count, 0);
+}
+
+/* It may take a quarter of the room that others have left, so a crowd never fills the pool. */
+static size_t on_holds(void *ctx, size_t bytes) {
+    struct watcher *watcher = ctx;
+    struct account *account = rpc_stream_account(watcher->stream);
+    account_recharge(account, ACCOUNT_STATE, &watcher->held_back_bytes, bytes);
+    return max_u64(account_room(account, ACCOUNT_STATE) / 4 + bytes / 4, ACCOUNT_SMALL_BYTES);
 }
 
 static void on_progress(void *ctx, uint64_t version) {
@@ -158,6 +174,8 @@ static void keep_intervals(struct watcher *watcher, const Flotilla__V1__WatchReq
 
 static void begin(struct watcher *watcher, const Flotilla__V1__WatchRequest *request) {
     static const struct router_watch_events events = {.changed = on_changed,
+                                                      .committed = on_committed,
+                                                      .holds = on_holds,
                                                       .progress = on_progress,
                                                       .over = on_over,
                                                       .denied = on_denied,
@@ -176,6 +194,7 @@ static void begin(struct watcher *watcher, const Flotilla__V1__WatchRequest *req
                          request->after > 0 ? request->after : RANGE_WATCH_FROM_NOW,
                          request->previous_values, &events, watcher);
     router_watch_set_user(watcher->watch, watcher->caller.user);
+    if (request->ordered) router_watch_set_ordered(watcher->watch, 0);
     router_watch_turn(watcher->watch, rpc_loop_now_us(service->backend.loop));
 }
 
@@ -211,6 +230,7 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     rpc_timer_stop(watcher->service->backend.loop, &watcher->timer);
     rpc_timer_stop(watcher->service->backend.loop, &watcher->policy_timer);
     router_watch_free(watcher->watch);
+    account_release(rpc_stream_account(stream), ACCOUNT_STATE, watcher->held_back_bytes);
     access_policy_unref(watcher->policy);
     arena_done(&watcher->arena);
     watcher->service->count--;

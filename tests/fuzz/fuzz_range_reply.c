@@ -33,6 +33,7 @@ static void feed_router(struct slice frame) {
     struct txn_command command = {.op_count = 1, .ops = &op};
     struct range_replica_change change = {RANGE_REMOVE, 2};
     struct range_watch_question watch = {.position.after = 1};
+    struct range_close_request close = {0, 1, &(struct range_close_question){1, 8}};
     struct router_request requests[] = {
         {.op = ROUTER_GET, .key_count = 2, .keys = keys},
         {.op = ROUTER_SCAN},
@@ -43,6 +44,7 @@ static void feed_router(struct slice frame) {
         {.op = ROUTER_SCAN, .read_mode = RANGE_READ_STALE},
         {.op = ROUTER_WATCH, .watch = &watch},
         {.op = ROUTER_SPLIT, .split_key = keys[1]},
+        {.op = ROUTER_CLOSE, .to_node = 1, .close = &close},
     };
     uint32_t answered = 0, count = sizeof(requests) / sizeof(requests[0]);
     router_set_ranges(router, &range, 1, 1);

@@ -37,7 +37,8 @@ enum range_request_kind router_request_kind(enum router_op op) {
                                                     [ROUTER_DESCRIBE] = RANGE_DESCRIBE,
                                                     [ROUTER_SPLIT] = RANGE_SPLIT,
                                                     [ROUTER_MERGE] = RANGE_MERGE,
-                                                    [ROUTER_WATCH] = RANGE_WATCH};
+                                                    [ROUTER_WATCH] = RANGE_WATCH,
+                                                    [ROUTER_CLOSE] = RANGE_CLOSE};
     return kinds[op];
 }
 
@@ -63,6 +64,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
     /* Whoever is looked for is to answer at once, not when something happens. */
     if (call->op == ROUTER_WATCH)
         request.timeout_us = route->searching ? 1 : router_watch_wait_us(call);
+    if (call->op == ROUTER_CLOSE) request.close = call->close;
     if (call->op == ROUTER_GET) {
         request.key_count = part->last - part->first;
         request.keys = keys_in_order(part);
@@ -93,7 +95,8 @@ void router_part_send(struct router_part *part, struct route *route, uint64_t no
     part->range_id = route->descriptor.range_id;
     part->sent = route->descriptor.epoch;
     if (!route->searching) part->obstacle = OBSTACLE_NONE;
-    bool waits = part->call->op == ROUTER_WATCH && !route->searching; /* to be answered late */
+    bool waits = part->call->op == ROUTER_CLOSE || /* its deadline is all the patience with it */
+                 (part->call->op == ROUTER_WATCH && !route->searching); /* to be answered late */
     if (!router_part_stale(part) && !waits) router_silence_sent(router, route, node_id);
     list_push_back(&node->framed, &part->link);
     router_overload_send(part, route);

@@ -7,7 +7,7 @@
 /* It names the range, not keys. */
 static inline bool router_call_by_range(const struct router_call *call) {
     return call->op == ROUTER_TRANSFER || call->op == ROUTER_CHANGE_REPLICAS ||
-           call->op == ROUTER_DESCRIBE;
+           call->op == ROUTER_DESCRIBE || call->op == ROUTER_CLOSE;
 }
 
 static inline bool router_call_changes(const struct router_call *call) {

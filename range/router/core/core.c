@@ -115,6 +115,8 @@ static bool call_begin(struct router_call *call, const struct router_request *re
         return router_split_begin(call, request);
     case ROUTER_WATCH:
         return router_watch_begin(call, request);
+    case ROUTER_CLOSE:
+        return router_close_begin(call, request);
     case ROUTER_TRANSFER:
     case ROUTER_DESCRIBE:
         call->range_id = request->range_id;

@@ -34,6 +34,12 @@ void router_watch_fill(const struct router_call *call, struct range_request *req
 enum status router_watch_reply(struct router_part *part,
                                const struct range_reply *reply) MUST_CHECK;
 
+bool router_close_begin(struct router_call *call, const struct router_request *request);
+void router_close_dispatch(struct router_part *part, struct route *route);
+/* Takes refusals, too. */
+enum status router_close_reply(struct router_part *part,
+                               const struct range_reply *reply) MUST_CHECK;
+
 bool router_change_begin(struct router_call *call, const struct router_request *request);
 /* A change that this attempt did not make: the call ends, BUSY or UNKNOWN. */
 void router_change_refused(struct router_part *part, struct slice why);

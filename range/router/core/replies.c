@@ -46,6 +46,8 @@ static enum status on_ok(struct router_part *part, const struct range_reply *rep
         return router_merge_reply(part, reply);
     case ROUTER_WATCH:
         return router_watch_reply(part, reply);
+    case ROUTER_CLOSE: /* it does not come here */
+        break;
     }
     return STATUS_CORRUPTION;
 }
@@ -219,6 +221,7 @@ enum status router_on_reply(struct router *router, uint64_t node_id,
     }
     struct router_part *part = CONTAINER_OF(attempt, struct router_part, attempt);
     if (part->node_id != node_id || part->state != PART_SENT) return STATUS_CORRUPTION;
+    if (part->call->op == ROUTER_CLOSE) return router_close_reply(part, reply);
     if (router_part_stale(part) && refuses_to_serve(reply->code)) {
         router_stale_refused(part, reply);
         return STATUS_OK;

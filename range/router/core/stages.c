@@ -75,7 +75,7 @@ static void trace(const struct router_call *call, enum router_code code) {
                                       [ROUTER_WATCH] = "watch"};
     struct router *router = call->router;
     uint64_t total_us = router->now_us - call->begun_us;
-    if (call->op == ROUTER_WATCH) return; /* it is there to wait */
+    if (call->op == ROUTER_WATCH || call->op == ROUTER_CLOSE) return; /* nobody's request */
     if (router->config.slow_us == 0 || total_us < router->config.slow_us || !may_trace(router))
         return;
     bool sent = call->first_sent_us != 0;

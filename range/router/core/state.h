@@ -205,12 +205,13 @@ struct router_call {
     bool has_request_id;  /* or is a step: it may come twice */
     /* ---- operators ---- */
     uint64_t range_id;
-    uint64_t to_node;         /* TRANSFER */
+    uint64_t to_node;         /* TRANSFER, CLOSE */
     struct range_epoch epoch; /* CHANGE_REPLICAS */
     uint32_t change_count;
     struct range_replica_change *changes;
     /* ---- WATCH: [start, piece_end) of [start, end) ---- */
     struct range_watch_question *watch;
+    struct range_close_request *close; /* CLOSE */
 };
 
 /* An attempt whose call was over before it was answered. */
@@ -259,6 +260,12 @@ struct router {
     struct router_stage_run stage_run;
     uint64_t trace_second_us;
     uint32_t traced, untraced; /* in that second */
+    /* ---- of range/router/watching/; the core does not use it ---- */
+    struct {
+        uint64_t watch_count, piece_count;
+        bool closes;       /* the last node that answered a CLOSE has taken it */
+        uint64_t retry_us; /* one has not: no round begins before */
+    } watching;
     /* ---- of range/router/router.c; the core uses neither ---- */
     struct router_coordinator *coordinator;
     bool entered; /* an entry point is under way */

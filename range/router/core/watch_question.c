@@ -31,7 +31,10 @@ struct range_watch_position router_position_within(const struct range_watch_posi
     return within;
 }
 
+/* While a question for a part of the interval waits, nobody would watch the rest. */
 uint64_t router_watch_wait_us(const struct router_call *call) {
+    bool from_now = call->watch->position.after == RANGE_WATCH_FROM_NOW; /* it never waits */
+    if (!from_now && !slice_equal(call->piece_end, call->end)) return 1;
     uint64_t now_us = call->router->now_us, deadline_us = call->deadline.node.key;
     return deadline_us > now_us + ROUTER_WATCH_MARGIN_US
                ? deadline_us - now_us - ROUTER_WATCH_MARGIN_US

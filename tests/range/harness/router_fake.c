@@ -320,6 +320,9 @@ static void serve_as_leader(struct fake *fake, struct fake_range *range,
     case RANGE_MERGE:
         cr_assert_fail("the fake neither splits nor merges ranges");
         break;
+    case RANGE_CLOSE: /* as a node of cluster version 4 */
+        reply->code = RANGE_REPLY_INVALID;
+        break;
     case RANGE_WATCH:
         watch_keys(fake, request, reply);
         break;

@@ -103,7 +103,8 @@ static void take_raft(void *ctx, uint64_t node, struct slice frame) {
     struct solo_peer *peer = &solo.peers[node];
     peer->frames++;
     while (range_raft_frame_next(&messages, &envelope)) {
-        peer->beats += envelope.range_id == 0;
+        if (envelope.probe) peer->probe = arena_copy(&solo.arena, envelope.message);
+        peer->beats += envelope.range_id == 0 && !envelope.probe;
         if (envelope.range_id == 0) continue;
         if (envelope.removed) {
             take_notice(node, &envelope);

@@ -31,6 +31,7 @@ struct solo_peer {
     uint32_t frames, beats, got[RAFT_MSG_FORGET_LEADER + 1]; /* so far */
     struct raft_message last;                                /* without its entries */
     struct buf answers;                                      /* a frame yet to be delivered */
+    struct slice probe; /* the last probe or answer to one that it got; it answers none */
 };
 
 /* A Raft message without its entries, or (kind 0) a notice of removal. */

@@ -46,7 +46,7 @@ static void turn(void) {
     wire_step();
 }
 
-/* Each two letters of `bounds` are an interval. */
+/* Each two letters of `bounds` are an interval. Rounds are left to router_ordered_test.c. */
 static void begin(const char *bounds, uint64_t after) {
     static const struct router_watch_events events = {
         .changed = on_changed, .progress = on_progress, .over = on_over, .wake_at = on_wake_at};
@@ -55,6 +55,7 @@ static void begin(const char *bounds, uint64_t after) {
     for (; *bounds; bounds += 2)
         intervals[count++] =
             (struct router_interval){wire_bytes(bounds[0], 1), wire_bytes(bounds[1], 1)};
+    wire.router->watching.retry_us = UINT64_MAX;
     owner.watch = router_watch_new(wire.router, intervals, count, after, true, &events, NULL);
     turn();
 }
@@ -82,12 +83,14 @@ static struct sent *take_question(const char *bounds, struct range_watch_positio
 
 Test(router_positions, an_interval_is_cut_where_ranges_end) {
     begin("hx", 10);
-    give_event(ASKED("hp", .after = 10), 20);
+    struct sent *left = ASKED("hp", .after = 10), *right = ASKED("px", .after = 10);
+    give_event(left, 20);
     ASKED("hp", .after = 20);
     cr_assert(owner.due_us <= wire.now_us);
     turn();
     cr_assert_eq(owner.progress, 10);
-    give_event(ASKED("px", .after = 10), 30);
+    give_event(right, 30);
+    wire_pass(ROUTER_WATCH_PROGRESS_US);
     turn();
     cr_assert_eq(owner.progress, 20);
     cr_assert_eq(owner.events, 2);
@@ -108,7 +111,9 @@ Test(router_positions, a_split_divides_a_position_among_the_halves) {
         turn();
         REPLY(take_question("bf", cases[i][0]), STALE_EPOCH,
               .descriptor = wire_range(1, "", "d", 6), .sibling = wire_range(4, "d", "g", 6));
-        give_event(take_question("bd", cases[i][1]), 30);
+        struct sent *left = take_question("bd", cases[i][1]);
+        cr_assert_eq(left->request.timeout_us, 1); /* the right half is not watched meanwhile */
+        give_event(left, 30);
         ASKED("bd", .after = 30);
         cr_assert(owner.due_us <= wire.now_us);
         turn();
@@ -151,20 +156,30 @@ Test(router_positions, a_quiet_range_is_asked_ever_less_often_until_something_ha
     cr_assert_eq(TAKE(1)->request.timeout_us, 1000 * MS);
 }
 
-Test(router_positions, progress_waits_for_every_piece_and_is_told_when_it_grows) {
+Test(router_positions, now_is_one_timestamp_for_all_pieces_and_the_first_progress) {
     begin("bfhk", RANGE_WATCH_FROM_NOW);
+    struct sent *read = TAKE(1);
+    NOTHING_SENT();
+    cr_assert(read->request.kind == RANGE_SCAN && read->request.at == RANGE_AT_NOW);
+    wire_ok(read);
+    turn();
+    cr_assert(owner.reports == 1 && owner.progress == wire.as_of);
+    ASKED("bf", .after = wire.as_of);
+    ASKED("hk", .after = wire.as_of);
+}
+
+Test(router_positions, progress_waits_for_every_piece_and_is_told_when_it_grows) {
+    begin("bfhk", 10);
     struct sent *left = TAKE(1), *right = TAKE(1);
+    cr_assert_eq(owner.reports, 0);
     give_event(left, 50);
     TAKE(1);
     turn();
-    cr_assert_eq(owner.reports, 0);
-    ANSWER(right, .position.after = 0);
-    cr_assert(owner.due_us <= wire.now_us);
-    turn();
-    cr_assert_eq(owner.reports, 1);
+    cr_assert(owner.reports == 1 && owner.progress == 10);
     for (int i = 0; i < 2; i++) {
-        ANSWER(TAKE(1), .position.after = 30);
+        ANSWER(i == 0 ? right : TAKE(1), .position.after = 30);
         cr_assert_eq(owner.due_us, wire.now_us + ROUTER_WATCH_PROGRESS_US);
+        wire_pass(ROUTER_WATCH_PROGRESS_US);
         turn();
         cr_assert(owner.reports == 2 && owner.progress == 30);
     }
@@ -246,8 +261,10 @@ Test(router_positions, answers_for_a_freed_watch_are_dropped) {
 
 Test(router_positions, a_piece_is_cut_once_and_keeps_its_position_while_held) {
     begin("bk", 10);
-    give_event(TAKE(1), 20);
+    struct sent *left = TAKE(1), *right = TAKE(1);
+    give_event(left, 20);
     router_watch_hold(owner.watch, true);
+    ANSWER(right, .position.after = 10);
     ANSWER(TAKE(1), .position = {20, 30, S("c"), 25});
     router_watch_hold(owner.watch, false);
     turn();

@@ -53,8 +53,10 @@ static void on_denied(void *ctx, struct slice why) {
     *(bool *)ctx = true;
 }
 
+static void on_wake_at(void *ctx, uint64_t at_us) {}
+
 Test(router_users, a_denial_ends_a_watch) {
-    const struct router_watch_events events = {.denied = on_denied};
+    const struct router_watch_events events = {.denied = on_denied, .wake_at = on_wake_at};
     const struct router_interval interval = {S("a"), S("b")};
     bool denied = false;
     struct router_watch *watch =

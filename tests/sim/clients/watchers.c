@@ -1,16 +1,22 @@
 /* Clients that watch keys, one at each router. Each remembers all that it was told, and goes on
  * from there when its router's process ends; now and then it does not read for a while.
  *
- *   the versions of a key are told in order, none twice, none left out: each event names the
- * version before it, with its value no event comes at or below the progress that was told in the
- * end everything was told */
+ *   - The versions of a key are told in order, none twice, none left out: each event names the
+ *     version before it, with its value.
+ *   - No event comes at or below the progress that was told, and progress never falls.
+ *   - An ordered watch tells all events by version and key, and transactions whole.
+ *   - In the end everything was told, and progress keeps up while the ranges are quiet. */
 #include <inttypes.h>
 
+#include "base/numbers.h"
 #include "range/router/watch.h"
 #include "storage/mvcc.h"
 #include "tests/sim/rules/rules.h"
 
 #define HELD_US_MAX 2000000u
+#define BACKLOG_BYTES_SMALL 8000u /* a few dozen events */
+/* Without rounds, progress trails by up to 16 s. */
+#define KEEPS_UP_US 1000000u
 
 struct told {
     uint64_t version;
@@ -31,10 +37,13 @@ struct sim_watcher {
     struct buf start, end;
     uint64_t began;    /* what is older need not have been told */
     uint64_t progress; /* told last */
+    uint64_t goal;     /* that the progress is to pass in the end */
     struct bytesmap keys;
     uint64_t held_until_us; /* it does not read; 0: it does */
     uint64_t due_us;        /* of the watch's next turn, by the router's clock */
     bool over;
+    bool ordered;
+    size_t backlog_bytes_max;
     uint64_t events;
 };
 
@@ -92,7 +101,6 @@ static void hear(struct sim_watcher *watcher, const struct range_event *event) {
 
 static bool on_changed(void *ctx, const struct range_event *events, uint32_t count) {
     struct sim_watcher *watcher = ctx;
-    if (watcher->began == RANGE_WATCH_FROM_NOW || watcher->over) return true;
     if (watcher->sim->hurting && sim_chance(watcher->sim, 50)) {
         watcher->held_until_us =
             watcher->sim->now_us + prng_below(&watcher->sim->prng, HELD_US_MAX);
@@ -118,16 +126,35 @@ static void forget(struct sim_watcher *watcher) {
     }
 }
 
-/* "Now" is another moment for each range. So whoever wants to know of every version behind one
- * begins once more, there. */
+/* The first progress of a watch from now says when that was. */
 static void on_progress(void *ctx, uint64_t version) {
     struct sim_watcher *watcher = ctx;
-    if (watcher->over) return;
+    if (version < watcher->progress)
+        sim_broken(watcher->sim, "progress of a watch is final",
+                   "it falls from %" PRIu64 " to %" PRIu64, watcher->progress, version);
     watcher->progress = version;
-    if (watcher->began != RANGE_WATCH_FROM_NOW) return;
-    forget(watcher);
-    watcher->began = version;
-    watcher->over = true;
+    if (watcher->began == RANGE_WATCH_FROM_NOW) watcher->began = version;
+}
+
+/* Each batch lies above the progress of the one before, so their order needs no check here. */
+static bool on_committed(void *ctx, const struct range_event *events, uint32_t count,
+                         uint64_t progress) {
+    struct sim_watcher *watcher = ctx;
+    for (uint32_t i = 1; i < count; i++) {
+        const struct range_event *before = &events[i - 1], *event = &events[i];
+        if (event->version < before->version ||
+            (event->version == before->version && slice_compare(event->key, before->key) <= 0))
+            sim_broken(watcher->sim, "an ordered watch tells by version and key",
+                       "%.*s at %" PRIu64 " comes behind %.*s at %" PRIu64, (int)event->key.len,
+                       (const char *)event->key.data, event->version, (int)before->key.len,
+                       (const char *)before->key.data, before->version);
+    }
+    if (progress < events[count - 1].version) /* none here is too large for a message */
+        sim_broken(watcher->sim, "an ordered watch tells transactions whole",
+                   "a batch ends within the one of version %" PRIu64, events[count - 1].version);
+    if (!on_changed(ctx, events, count)) return false;
+    on_progress(ctx, progress);
+    return true;
 }
 
 /* It would read the keys now; here it trusts them, and goes on. */
@@ -140,8 +167,11 @@ static void on_over(void *ctx, uint64_t compacted, struct slice why) {
     watcher->over = true; /* and begun anew with the next turn */
 }
 
-static const struct router_watch_events events = {
-    .changed = on_changed, .progress = on_progress, .over = on_over, .wake_at = on_wake_at};
+static const struct router_watch_events events = {.changed = on_changed,
+                                                  .committed = on_committed,
+                                                  .progress = on_progress,
+                                                  .over = on_over,
+                                                  .wake_at = on_wake_at};
 
 /* ---- life ---- */
 
@@ -163,6 +193,9 @@ void sim_watcher_start(struct sim_router *router) {
         watcher->sim = sim;
         choose_keys(watcher);
         if (sim_chance(sim, 500)) watcher->began = RANGE_WATCH_FROM_NOW;
+        watcher->ordered = sim_chance(sim, 600);
+        if (sim_chance(sim, 500))
+            watcher->backlog_bytes_max = 1 + prng_below(&sim->prng, BACKLOG_BYTES_SMALL);
     }
     uint64_t after = watcher->progress > 0 ? watcher->progress : watcher->began;
     struct router_interval interval = {slice_from_buf(&watcher->start),
@@ -170,6 +203,7 @@ void sim_watcher_start(struct sim_router *router) {
     watcher->due_us = 0;
     watcher->held_until_us = 0;
     watcher->watch = router_watch_new(router->router, &interval, 1, after, true, &events, watcher);
+    if (watcher->ordered) router_watch_set_ordered(watcher->watch, watcher->backlog_bytes_max);
     for (const struct bytesmap_node *node = bytesmap_next(&watcher->keys, NULL); node;
          node = bytesmap_next(&watcher->keys, node)) {
         struct told_key *known = CONTAINER_OF((struct bytesmap_node *)node, struct told_key, node);
@@ -266,7 +300,49 @@ bool sim_watchers_heard_all(struct sim *sim) {
     return true;
 }
 
+/* The newest timestamp that a node has been given; 0 unless all nodes close by rounds. */
+static uint64_t newest_closable(struct sim *sim) {
+    uint64_t newest = 0;
+    for (uint32_t i = 0; i < sim->config.nodes; i++) {
+        struct range_store *store = sim->nodes[i].store;
+        if (!store) continue;
+        if (range_store_version(store) < RANGE_VERSION_FINALIZED) return 0;
+        for (uint32_t worker = 0; worker < sim->config.workers; worker++)
+            newest = max_u64(newest, range_store_worker(store, worker)->oracle.newest_ts);
+    }
+    return newest;
+}
+
+static void set_goals(struct sim *sim) {
+    for (uint32_t i = 0; i < SIM_ROUTERS; i++)
+        sim->routers[i].watcher->goal = newest_closable(sim);
+}
+
+static bool goals_are_passed(struct sim *sim) {
+    for (uint32_t i = 0; i < SIM_ROUTERS; i++)
+        if (sim->routers[i].watcher->progress <= sim->routers[i].watcher->goal) return false;
+    return true;
+}
+
+/* The first goal takes time: a question that a fault has swallowed lasts until its deadline. */
+static void check_idle_watches(struct sim *sim) {
+    if (!sim->config.watchers || newest_closable(sim) == 0) return;
+    set_goals(sim);
+    sim_run_until(sim, goals_are_passed, "progress of a watch keeps up");
+    if (sim->config.quiesce_ticks > 0)
+        sim_run_until(sim, sim_rules_quiet, "watched ranges go quiet");
+    for (int i = 0; i < 3; i++) {
+        set_goals(sim);
+        sim_run_us(sim, KEEPS_UP_US);
+        if (!goals_are_passed(sim))
+            sim_broken(sim, "progress of a watch keeps up",
+                       "it has not passed %" PRIu64 " within a second",
+                       sim->routers[0].watcher->goal);
+    }
+}
+
 void sim_watchers_finish(struct sim *sim) {
+    check_idle_watches(sim);
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
         struct sim_watcher *watcher = sim->routers[i].watcher;
         if (watcher) sim->life.watched += watcher->events;

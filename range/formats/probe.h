@@ -1,0 +1,36 @@
+/* A leader's node asks another node whether its replicas are still in the leaders' terms
+ * (range/read/closing.c). Both messages travel in frames of Raft messages (raft_frame.h).
+ *
+ *   probe   := 0 u8 ‖ id ‖ count varint ‖ (range id varint ‖ replica id varint ‖ term varint)*
+ *   vouches := 1 u8 ‖ id ‖ count varint ‖ (count + 7) / 8 bytes: bit i % 8 of byte i / 8 is set for
+ *              each replica i of the probe that has been in no higher term
+ *   id      := worker varint ‖ number varint ‖ timestamp varint */
+#ifndef FLOTILLA_RANGE_PROBE_H
+#define FLOTILLA_RANGE_PROBE_H
+
+#include "base/codec.h"
+#include "base/status.h"
+
+/* The oracle gives a timestamp to one run of one worker, so no two probes to a node share an id. */
+struct range_probe_id {
+    uint64_t worker, number, ts;
+};
+
+struct range_probed {
+    uint64_t range_id, replica_id, term;
+};
+
+struct range_probe {
+    bool is_answer;
+    struct range_probe_id id;
+    uint32_t count;
+    struct slice items; /* range_probed_encode of each; in an answer, their bits */
+};
+
+void range_probe_encode(struct buf *out, const struct range_probe *probe);
+/* CORRUPTION. `items` borrows from `bytes`, and holds exactly `count` of them. */
+enum status range_probe_decode(struct slice bytes, struct range_probe *ret_probe) MUST_CHECK;
+void range_probed_encode(struct buf *out, const struct range_probed *probed);
+struct range_probed range_probed_decode(struct decoder *in);
+
+#endif

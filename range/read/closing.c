@@ -1,0 +1,320 @@
+/* Closes a timestamp for the watches of many ranges at once (close_message.h), without a log entry,
+ * a lease or a clock, and without waking a range. tests/models/closing.pml checks these rules.
+ *
+ * The worker takes a timestamp T that the oracle has given to it. A watch that is asleep and not
+ * behind a lock has been told every version that is applied. None at or below T can follow if:
+ *
+ *  C1  The leader has applied its whole log, with an entry of its own term. The commands that this
+ *      worker has stamped are in that log, and later ones get timestamps above T (propose.c).
+ *  C2  The range holds the keys and is not frozen. A split or a freeze refuses the watch, and the
+ *      next holder of the keys stamps its commands later.
+ *  C3  After T was issued, a majority of the voters had been in no higher term. So a later leader
+ *      is elected later, and asks the oracle later.
+ *
+ * For C3 the worker sends one probe to each other node, which lists the replicas there. Every
+ * worker of that node compares the terms of its own, and vouches for them by one bit each. Neither
+ * side steps a Raft core.
+ *
+ * A range that fails C1 is being written to, so the timestamp of its last command serves instead. A
+ * range without a majority in time may have another leader: its watch goes on as a read, which
+ * wakes the range and finds that out. */
+#include "range/read/internal.h"
+
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "range/formats/probe.h"
+#include "range/metrics.h"
+#include "range/node/node.h"
+#include "range/peers/peers.h"
+#include "range/requests/requests.h"
+
+#define VOUCHED UINT32_MAX
+
+/* The probe to one node. */
+struct probe {
+    uint64_t node_id;
+    struct buf items;
+    uint32_t *questions; /* the index of each item's question; VOUCHED once it has counted */
+    uint32_t count, cap;
+};
+
+struct question {
+    struct range_close_question name;
+    uint32_t missing; /* so many voters have yet to vouch */
+};
+
+/* One CLOSE request. */
+struct closing {
+    struct list_node link;         /* closings->timed, then closings->probing */
+    struct idmap_node by_number;   /* closings->by_number */
+    struct range_session *session; /* retained */
+    uint64_t call_id, deadline_us;
+    uint64_t answer; /* of the oracle, which it waits for; 0: none */
+    uint64_t ts;     /* 0 until its ranges are looked at */
+    uint32_t count, unproven;
+    struct question *questions;
+    struct range_close_result *results;
+    struct probe *probes;
+    uint32_t probe_count, probe_cap;
+};
+
+static struct range_closings *closings_of(const struct range_worker *worker) {
+    return &worker->watches->closings;
+}
+
+static struct closing *closing_of(struct list_node *link) {
+    return CONTAINER_OF(link, struct closing, link);
+}
+
+static void finish(struct range_worker *worker, struct closing *closing) {
+    struct range_closings *closings = closings_of(worker);
+    const struct range_close_reply results = {closing->count, closing->results};
+    struct range_client *client = range_client_get(worker, closing->session);
+    range_client_reply(worker, client,
+                       &(struct range_reply){.call_id = closing->call_id,
+                                             .code = RANGE_REPLY_OK,
+                                             .kind = RANGE_CLOSE,
+                                             .close = &results});
+    range_client_put(worker, client);
+    closing->session->release(closing->session);
+    list_remove(&closing->link);
+    idmap_remove(&closings->by_number, closing->by_number.id);
+    closings->question_count -= closing->count;
+    for (uint32_t i = 0; i < closing->probe_count; i++) {
+        buf_done(&closing->probes[i].items);
+        memory_free(closing->probes[i].questions);
+    }
+    memory_free(closing->probes);
+    memory_free(closing->questions);
+    memory_free(closing->results);
+    memory_free(closing);
+}
+
+void range_closing_begin(struct range_worker *worker, struct range_client *client,
+                         const struct range_request *request, uint64_t deadline_us) {
+    struct range_closings *closings = closings_of(worker);
+    const struct range_close_request *close = request->close;
+    if (closings->question_count + close->count > RANGE_CLOSING_QUESTIONS_MAX) {
+        range_refuse(worker, client, request->call_id, RANGE_REPLY_BUSY);
+        return;
+    }
+    struct closing *closing = MEMORY_NEW(struct closing);
+    closing->session = client->session;
+    closing->session->retain(closing->session);
+    closing->call_id = request->call_id;
+    closing->deadline_us = min_u64(deadline_us, worker->now_us + RANGE_CLOSING_US_MAX);
+    closing->count = close->count;
+    closing->questions = memory_zalloc(close->count * sizeof(*closing->questions));
+    closing->results = memory_zalloc(close->count * sizeof(*closing->results));
+    for (uint32_t i = 0; i < close->count; i++) {
+        closing->questions[i].name = close->questions[i];
+        closing->results[i].worker = worker->index;
+    }
+    closings->question_count += close->count;
+    idmap_put(&closings->by_number, &closing->by_number, ++closings->total);
+    metric_add(&metric_range_closings_total, 1);
+    if (close->least > 0 && close->least <= worker->oracle.newest_ts) {
+        list_push_front(&closings->timed, &closing->link);
+        return;
+    }
+    closing->answer = worker->oracle.asked + 1;
+    worker->oracle.time_wanted = true;
+    list_push_back(&closings->timed, &closing->link);
+}
+
+/* ---- the leader looks at its ranges ---- */
+
+static struct probe *probe_to(struct closing *closing, uint64_t node_id) {
+    for (uint32_t i = 0; i < closing->probe_count; i++)
+        if (closing->probes[i].node_id == node_id) return &closing->probes[i];
+    MEMORY_RESERVE(closing->probes, closing->probe_cap, closing->probe_count + 1);
+    closing->probes[closing->probe_count] = (struct probe){.node_id = node_id};
+    return &closing->probes[closing->probe_count++];
+}
+
+/* Returns how many of the other voters have to vouch. */
+static uint32_t probe_voters(struct closing *closing, uint32_t index,
+                             const struct range_replica *replica) {
+    const struct range_descriptor *descriptor = &replica->descriptor;
+    uint32_t voters = 0, own = 0;
+    for (uint32_t i = 0; i < descriptor->replica_count; i++) {
+        const struct range_replica_ref *ref = &descriptor->replicas[i];
+        if (ref->role != RANGE_VOTER) continue;
+        voters++;
+        if (ref->replica_id == replica->replica_id) {
+            own = 1;
+            continue;
+        }
+        struct probe *probe = probe_to(closing, ref->node_id);
+        range_probed_encode(
+            &probe->items,
+            &(struct range_probed){descriptor->range_id, ref->replica_id, replica->lead_term});
+        MEMORY_RESERVE(probe->questions, probe->cap, probe->count + 1);
+        probe->questions[probe->count++] = index;
+    }
+    return voters / 2 + 1 - own;
+}
+
+/* C1 and C2. A joint configuration is left by an entry, so such a range is not at rest either. */
+static bool is_at_rest(const struct range_replica *replica) {
+    return replica->life == RANGE_ACTIVE && range_replica_may_propose(replica) &&
+           replica->applied.applied.index == raft_last_id(replica->raft).index &&
+           !replica->descriptor.joint && replica->range_state.freeze.left_id == 0;
+}
+
+static struct range_pending *find_watch(const struct range_worker *worker,
+                                        const struct closing *closing, uint32_t index) {
+    const struct range_close_question *name = &closing->questions[index].name;
+    const struct range_replica *replica = range_worker_find(worker, name->range_id);
+    return replica ? range_watch_find_asleep(replica, closing->session, name->call_id) : NULL;
+}
+
+static void look_at(struct range_worker *worker, struct closing *closing, uint32_t index) {
+    struct question *question = &closing->questions[index];
+    struct range_close_result *result = &closing->results[index];
+    struct range_pending *watch = find_watch(worker, closing, index);
+    if (!watch) {
+        result->worker = range_owners_get(worker->store->owners, question->name.range_id);
+        result->elsewhere = result->worker != worker->index;
+        return;
+    }
+    const struct range_replica *replica = watch->replica;
+    uint64_t last = replica->applied.last_commit_ts;
+    if (range_watch_is_behind_lock(watch)) {
+        result->closed = min_u64(watch->seen, last);
+        return;
+    }
+    result->closed = last;
+    range_watch_set_closed_by_rounds(watch, watch->seen <= max_u64(last, closing->ts));
+    if (closing->ts <= last || !is_at_rest(replica)) return;
+    question->missing = probe_voters(closing, index, replica);
+    if (question->missing > 0)
+        closing->unproven++;
+    else
+        result->closed = closing->ts;
+}
+
+static void look_at_all(struct range_worker *worker, struct closing *closing) {
+    closing->ts = worker->oracle.newest_ts;
+    for (uint32_t i = 0; i < closing->count; i++)
+        look_at(worker, closing, i);
+    if (closing->unproven == 0) {
+        finish(worker, closing);
+        return;
+    }
+    list_remove(&closing->link);
+    list_push_back(&closings_of(worker)->probing, &closing->link);
+    for (uint32_t i = 0; i < closing->probe_count; i++) {
+        const struct probe *probe = &closing->probes[i];
+        range_outbox_add_probe(
+            worker, probe->node_id,
+            &(struct range_probe){.id = {worker->index, closing->by_number.id, closing->ts},
+                                  .count = probe->count,
+                                  .items = slice_from_buf(&probe->items)});
+    }
+}
+
+/* What a turn has no steps for is left to the next one, which a tick brings at the latest. */
+void range_closing_serve(struct range_worker *worker) {
+    uint32_t questions = 0;
+    LIST_FOR_EACH_SAFE (link, &closings_of(worker)->timed) {
+        struct closing *closing = closing_of(link);
+        if (closing->answer > worker->oracle.answered) return; /* they came in order */
+        if (questions >= RANGE_CLOSING_TURN_QUESTIONS) return;
+        questions += closing->count;
+        look_at_all(worker, closing);
+    }
+}
+
+/* ---- probes and their answers ---- */
+
+/* A replica's term is durable before it votes in it, so this holds over restarts. */
+static void answer_probe(struct range_worker *worker, uint64_t from_node,
+                         const struct range_probe *probe) {
+    uint8_t bits[(RANGE_CLOSE_QUESTIONS_MAX + 7) / 8] = {0};
+    struct decoder items = decoder_make(probe->items);
+    bool any = false;
+    for (uint32_t i = 0; i < probe->count; i++) {
+        struct range_probed probed = range_probed_decode(&items);
+        const struct range_replica *replica = range_worker_find(worker, probed.range_id);
+        if (!replica || replica->replica_id != probed.replica_id) continue;
+        if (raft_term(replica->raft) > probed.term) continue;
+        bits[i / 8] |= (uint8_t)(1U << i % 8);
+        any = true;
+    }
+    if (!any) return;
+    range_outbox_add_probe(
+        worker, from_node,
+        &(struct range_probe){.is_answer = true,
+                              .id = probe->id,
+                              .count = probe->count,
+                              .items = slice_make(bits, (probe->count + 7) / 8)});
+}
+
+static void count_vouches(struct closing *closing, struct probe *probe, struct slice bits) {
+    for (uint32_t i = 0; i < probe->count; i++) {
+        uint32_t index = probe->questions[i];
+        if (index == VOUCHED || !(bits.data[i / 8] & (1U << i % 8))) continue;
+        probe->questions[i] = VOUCHED;
+        struct question *question = &closing->questions[index];
+        if (question->missing == 0 || --question->missing > 0) continue;
+        closing->results[index].closed = closing->ts;
+        closing->unproven--;
+    }
+}
+
+void range_closing_hear(struct range_worker *worker, uint64_t from_node,
+                        const struct range_probe *message) {
+    if (!message->is_answer) {
+        answer_probe(worker, from_node, message);
+        return;
+    }
+    struct idmap_node *node = idmap_get(&closings_of(worker)->by_number, message->id.number);
+    struct closing *closing = node ? CONTAINER_OF(node, struct closing, by_number) : NULL;
+    if (!closing || message->id.worker != worker->index || message->id.ts != closing->ts) return;
+    for (uint32_t i = 0; i < closing->probe_count; i++) {
+        struct probe *probe = &closing->probes[i];
+        if (probe->node_id != from_node || probe->count != message->count) continue;
+        count_vouches(closing, probe, message->items);
+        if (closing->unproven == 0) finish(worker, closing);
+        return;
+    }
+}
+
+/* ---- time ---- */
+
+static void give_up(struct range_worker *worker, struct closing *closing) {
+    for (uint32_t i = 0; i < closing->count; i++) {
+        if (closing->questions[i].missing == 0) continue;
+        metric_add(&metric_range_closings_unproven_total, 1);
+        struct range_pending *watch = find_watch(worker, closing, i);
+        if (!watch) continue;
+        range_watch_set_closed_by_rounds(watch, false);
+        range_watch_expire(watch);
+    }
+    finish(worker, closing);
+}
+
+void range_closing_tick(struct range_worker *worker) {
+    struct range_closings *closings = closings_of(worker);
+    LIST_FOR_EACH_SAFE (link, &closings->timed)
+        if (closing_of(link)->deadline_us <= worker->now_us) finish(worker, closing_of(link));
+    LIST_FOR_EACH_SAFE (link, &closings->probing)
+        if (closing_of(link)->deadline_us <= worker->now_us) give_up(worker, closing_of(link));
+}
+
+/* ---- with the life of the worker ---- */
+
+void range_closing_init(struct range_worker *worker) {
+    list_init(&closings_of(worker)->timed);
+    list_init(&closings_of(worker)->probing);
+}
+
+void range_closing_stop(struct range_worker *worker) {
+    struct range_closings *closings = closings_of(worker);
+    LIST_FOR_EACH_SAFE (link, &closings->timed)
+        finish(worker, closing_of(link));
+    LIST_FOR_EACH_SAFE (link, &closings->probing)
+        finish(worker, closing_of(link));
+    idmap_done(&closings->by_number);
+}

@@ -1,0 +1,283 @@
+/* The questions of a watch's pieces, and their answers. */
+#include "range/router/watching/watching.h"
+
+static struct watch_piece *piece_new(struct router_watch *watch, struct slice start,
+                                     struct slice end,
+                                     const struct range_watch_position *position) {
+    struct watch_piece *piece = MEMORY_NEW(struct watch_piece);
+    piece->watch = watch;
+    piece->start = buf_from_slice(start);
+    piece->end = buf_from_slice(end);
+    piece->key = buf_from_slice(position->key);
+    piece->position = *position;
+    piece->position.key = slice_from_buf(&piece->key);
+    piece->wait_us = ROUTER_WATCH_WAIT_US_MIN;
+    list_push_back(&watch->pieces, &piece->link);
+    watch->router->watching.piece_count++;
+    return piece;
+}
+
+void router_pieces_add(struct router_watch *watch, const struct router_interval *interval,
+                       uint64_t after) {
+    struct range_watch_position position = {.after = after};
+    (void)piece_new(watch, interval->start, interval->end, &position); /* it is in the list */
+}
+
+/* The range answers it some time, and that answer finds nothing. */
+static void withdraw_question(struct watch_piece *piece) {
+    struct router_call *question = piece->question;
+    piece->question = NULL;
+    if (question) router_call_fail(question, ROUTER_UNAVAILABLE, SLICE_EMPTY);
+}
+
+void router_pieces_free(struct router_watch *watch) {
+    LIST_FOR_EACH_SAFE (link, &watch->pieces) {
+        struct watch_piece *piece = watch_piece_of(link);
+        withdraw_question(piece);
+        list_remove(&piece->link);
+        buf_done(&piece->start);
+        buf_done(&piece->end);
+        buf_done(&piece->key);
+        memory_free(piece);
+        watch->router->watching.piece_count--;
+    }
+}
+
+uint64_t router_pieces_frontier(const struct router_watch *watch) {
+    uint64_t least = UINT64_MAX;
+    LIST_FOR_EACH (link, &watch->pieces) {
+        const struct watch_piece *piece = CONTAINER_OF(link, struct watch_piece, link);
+        if (piece->position.after < least) least = piece->position.after;
+    }
+    return least;
+}
+
+/* ---- positions ---- */
+
+/* The part of a position that lies between two versions. */
+static struct range_watch_position clamp(struct range_watch_position position, uint64_t least,
+                                         uint64_t most) {
+    if (position.after < least) position.after = least;
+    if (position.after > most) position.after = most;
+    if (position.until > most) position.until = most;
+    if (position.until <= position.after)
+        return (struct range_watch_position){.after = position.after};
+    if (position.key_after < position.after) position.key_after = position.after;
+    if (position.key_after > position.until) position.key_after = position.until;
+    return position;
+}
+
+/* A round may have brought the piece further than the range's answer says. */
+static void go_to(struct watch_piece *piece, const struct range_watch_position *position) {
+    struct range_watch_position next =
+        clamp(*position, piece->position.after, piece->watch->horizon);
+    buf_assign(&piece->key, next.key);
+    piece->position = next;
+    piece->position.key = slice_from_buf(&piece->key);
+    watch_moved(piece->watch);
+}
+
+void router_piece_close(struct watch_piece *piece, uint64_t closed) {
+    if (closed < piece->position.after) return;
+    go_to(piece, &(struct range_watch_position){.after = closed});
+    piece->question->watch->position = piece->position; /* for an attempt at another leader */
+}
+
+/* What lies from `at` on stays where it was, as a piece of its own. */
+static void cut(struct watch_piece *piece, struct slice at) {
+    struct slice end = slice_from_buf(&piece->end);
+    struct range_watch_position position = router_position_within(&piece->position, at, end);
+    piece_new(piece->watch, at, end, &position)->worker = piece->worker;
+    buf_assign(&piece->end, at);
+    watch_wake_at(piece->watch, 0);
+}
+
+/* ---- the backlog of an ordered watch ---- */
+
+static void end(struct router_watch *watch, uint64_t compacted, struct slice why) {
+    watch->over = true;
+    watch->events->over(watch->ctx, compacted, why);
+}
+
+static void lower_horizon(struct router_watch *watch, uint64_t horizon) {
+    watch->horizon = horizon;
+    LIST_FOR_EACH (link, &watch->pieces) {
+        struct watch_piece *piece = watch_piece_of(link);
+        if (piece->position.after <= horizon && piece->position.until <= horizon) continue;
+        withdraw_question(piece);
+        piece->position = clamp(piece->position, 0, horizon);
+    }
+    watch_wake_at(watch, 0);
+}
+
+static size_t report_backlog(const struct router_watch *watch) {
+    const struct router_watch_events *events = watch->events;
+    size_t room = events->holds ? events->holds(watch->ctx, watch->backlog.bytes) : SIZE_MAX;
+    return room < watch->backlog_bytes_max ? room : watch->backlog_bytes_max;
+}
+
+/* Half of the room is made free, so that the next events do not cause the same work again. */
+void router_pieces_fit_backlog(struct router_watch *watch) {
+    size_t room = report_backlog(watch), oldest_bytes = 0;
+    if (watch->backlog.bytes <= room) return;
+    uint64_t horizon = router_held_trim(&watch->backlog, room / 2, &oldest_bytes);
+    if (horizon < watch->horizon) lower_horizon(watch, horizon);
+    (void)report_backlog(watch); /* what is left cannot be dropped */
+    if (oldest_bytes > ROUTER_WATCH_TRANSACTION_BYTES_MAX)
+        end(watch, 0,
+            SLICE_LITERAL("the events of one transaction take more than 64 MiB, which an ordered "
+                          "watch cannot hold; watch without previous values, or fewer keys"));
+}
+
+/* ---- answers ---- */
+
+/* False: the client has no room for the events. */
+static bool take_events(struct router_watch *watch, const struct range_watch_answer *answer) {
+    if (!watch->ordered && answer->event_count > 0 &&
+        !watch->events->changed(watch->ctx, answer->events, answer->event_count))
+        return false;
+    for (uint32_t i = 0; i < answer->event_count; i++) {
+        const struct range_event *event = &answer->events[i];
+        if (event->version > watch->horizon) continue;
+        if (event->version > watch->rounds.wanted) watch->rounds.wanted = event->version;
+        if (watch->ordered) router_held_add(&watch->backlog, event);
+    }
+    return true;
+}
+
+static void ask(struct watch_piece *piece);
+
+static void on_answer(struct watch_piece *piece, const struct router_reply *reply) {
+    const struct range_watch_answer *answer = reply->watch;
+    struct router_watch *watch = piece->watch;
+    piece->wait_us *= 2;
+    if (piece->wait_us > ROUTER_WATCH_WAIT_US_MAX) piece->wait_us = ROUTER_WATCH_WAIT_US_MAX;
+    if (answer->event_count > 0 || watch->ordered) piece->wait_us = ROUTER_WATCH_WAIT_US_MIN;
+    if (!slice_equal(reply->resume, slice_from_buf(&piece->end))) cut(piece, reply->resume);
+    if (answer->compacted && answer->position.after > piece->position.after) {
+        end(watch, answer->position.after,
+            SLICE_LITERAL("the changes since that version are no longer retained"));
+        return;
+    }
+    if (answer->compacted) { /* rounds have passed what is forgotten since it was asked */
+        watch_wake_at(watch, watch->router->now_us + ROUTER_WATCH_PROGRESS_US);
+        return;
+    }
+    if (take_events(watch, answer))
+        go_to(piece, &answer->position);
+    else
+        watch->held = true;
+    if (watch->ordered && answer->event_count > 0) router_pieces_fit_backlog(watch);
+    ask(piece);
+}
+
+/* One timestamp of the oracle is "now" for every piece. */
+static void on_now(struct router_watch *watch, uint64_t now) {
+    LIST_FOR_EACH (link, &watch->pieces)
+        watch_piece_of(link)->position.after = now;
+    watch_moved(watch);
+}
+
+static void on_failure(struct watch_piece *piece, const struct router_reply *reply) {
+    struct router_watch *watch = piece->watch;
+    struct router *router = watch->router;
+    if (reply->code == ROUTER_INVALID) {
+        end(watch, 0, reply->text);
+        return;
+    }
+    if (reply->code == ROUTER_DENIED && watch->events->denied) {
+        watch->over = true;
+        watch->events->denied(watch->ctx, reply->text);
+        return;
+    }
+    /* A timeout only means that there were no events. */
+    if (reply->code != ROUTER_TIMEOUT)
+        piece->retry_us =
+            router->now_us + router_backoff_us(router, router->config.backoff_min_us,
+                                               ROUTER_WATCH_PAUSE_US_MAX, piece->failures++);
+    watch_wake_at(watch, piece->retry_us);
+}
+
+static void answered(void *ctx, const struct router_reply *reply) {
+    struct watch_piece *piece = ctx;
+    bool withdrawn = !piece->question;
+    piece->question = NULL;
+    if (withdrawn || piece->watch->over) return;
+    if (reply->code != ROUTER_OK) {
+        on_failure(piece, reply);
+        return;
+    }
+    piece->failures = 0;
+    piece->retry_us = 0;
+    if (piece->position.after == RANGE_WATCH_FROM_NOW)
+        on_now(piece->watch, reply->as_of);
+    else
+        on_answer(piece, reply);
+}
+
+/* ---- questions ---- */
+
+static void submit(struct watch_piece *piece, struct router_request *request) {
+    request->user = piece->watch->user;
+    request->start = slice_from_buf(&piece->start);
+    piece->question =
+        router_call_start(piece->watch->router, request, CALL_CLIENT, 0, answered, piece);
+    if (!piece->question) /* the router is full, or closing */
+        on_failure(piece, &(struct router_reply){.code = ROUTER_BUSY});
+}
+
+/* A snapshot of the piece's first key names a new timestamp, in clusters of every version. */
+static void ask_for_now(struct watch_piece *piece) {
+    struct buf behind = buf_from_slice(slice_from_buf(&piece->start));
+    buf_append_byte(&behind, 0);
+    submit(piece,
+           &(struct router_request){
+               .op = ROUTER_SCAN,
+               .read_mode = RANGE_READ_AT,
+               .at = RANGE_AT_NOW,
+               .end = slice_from_buf(behind.len <= TXN_BOUND_BYTES_MAX ? &behind : &piece->end),
+               .keys_only = true,
+               .row_limit = 1});
+    buf_done(&behind);
+}
+
+/* Otherwise each range's answer would reveal only the next range. */
+static void cut_by_cache(struct watch_piece *piece) {
+    const struct route *route =
+        route_cache_find(&piece->watch->router->cache, slice_from_buf(&piece->start));
+    if (route && !range_descriptor_covers(&route->descriptor, slice_from_buf(&piece->start),
+                                          slice_from_buf(&piece->end)))
+        cut(piece, slice_from_buf(&route->descriptor.end));
+}
+
+static void ask(struct watch_piece *piece) {
+    const struct router_watch *watch = piece->watch;
+    const struct router *router = watch->router;
+    if (watch->held || watch->over || piece->position.after >= watch->horizon) return;
+    cut_by_cache(piece);
+    struct range_watch_question question = {.position = piece->position,
+                                            .previous_values = watch->previous_values};
+    /* A start that lies in the future is refused when the wait is over. */
+    uint64_t wait_us =
+        router->watching.closes && watch->begun ? ROUTER_WATCH_WAIT_US_MAX : piece->wait_us;
+    submit(piece, &(struct router_request){.op = ROUTER_WATCH,
+                                           .deadline_us =
+                                               router->now_us + wait_us + ROUTER_WATCH_MARGIN_US,
+                                           .end = slice_from_buf(&piece->end),
+                                           .watch = &question});
+}
+
+void router_pieces_ask(struct router_watch *watch) {
+    /* Pieces that come into being meanwhile are at the end. */
+    LIST_FOR_EACH (link, &watch->pieces) {
+        struct watch_piece *piece = watch_piece_of(link);
+        bool from_now = piece->position.after == RANGE_WATCH_FROM_NOW;
+        if (!piece->question && piece->retry_us > watch->router->now_us)
+            watch_wake_at(watch, piece->retry_us);
+        else if (!piece->question && from_now)
+            ask_for_now(piece);
+        else if (!piece->question)
+            ask(piece);
+        if (from_now) return; /* the first piece asks for all */
+    }
+}

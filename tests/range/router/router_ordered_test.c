@@ -1,0 +1,219 @@
+/* Ordered watches and rounds in the router: what is held back, for how long, and in what room. */
+#include "range/router/watch.h"
+#include "tests/range/harness/router_wire.h"
+
+#define MIB (1U << 20)
+
+static struct owner {
+    struct router_watch *watch;
+    uint64_t due_us, progress;
+    struct buf told; /* key and version of each event, and <progress> behind each batch */
+    size_t held_bytes, room_bytes;
+    bool full, over;
+} owner;
+
+static void stop(void) {
+    router_watch_free(owner.watch);
+    buf_done(&owner.told);
+    wire_done();
+}
+
+TestSuite(router_ordered, .init = wire_start, .fini = stop);
+
+static bool on_committed(void *ctx, const struct range_event *events, uint32_t count,
+                         uint64_t progress) {
+    if (owner.full) return false;
+    for (uint32_t i = 0; i < count; i++)
+        buf_printf(&owner.told, "%c%lu ", events[i].key.data[0], events[i].version);
+    buf_printf(&owner.told, "<%lu> ", progress);
+    if (progress > 0) owner.progress = progress;
+    return true;
+}
+
+static size_t on_holds(void *ctx, size_t bytes) {
+    owner.held_bytes = bytes;
+    return owner.room_bytes;
+}
+
+static void on_progress(void *ctx, uint64_t version) {
+    cr_assert_gt(version, owner.progress);
+    owner.progress = version;
+}
+
+static void on_over(void *ctx, uint64_t compacted, struct slice why) {
+    cr_assert(compacted == 0 && why.len > 0);
+    owner.over = true;
+}
+
+static void on_wake_at(void *ctx, uint64_t at_us) {
+    owner.due_us = at_us;
+}
+
+static void run_turns(void) {
+    while (owner.due_us <= wire.now_us) {
+        owner.due_us = UINT64_MAX;
+        router_watch_turn(owner.watch, wire.now_us);
+        wire_step();
+    }
+}
+
+static void pass(uint64_t us) {
+    run_turns();
+    wire_pass(us);
+    run_turns();
+}
+
+static const struct router_watch_events events = {.committed = on_committed,
+                                                  .holds = on_holds,
+                                                  .progress = on_progress,
+                                                  .over = on_over,
+                                                  .wake_at = on_wake_at};
+
+/* Of the keys from "b" to `end`, after version 10. */
+static void begin(const char *end) {
+    owner.room_bytes = SIZE_MAX;
+    owner.watch = router_watch_new(wire.router, &(struct router_interval){S("b"), S(end)}, 1, 10,
+                                   false, &events, NULL);
+    router_watch_set_ordered(owner.watch, 0);
+    run_turns();
+}
+
+/* Each two characters of `list` are an event: its key, and the last digit of a version 1x. */
+static void answer(const struct sent *sent, const char *list, uint64_t after, size_t value_bytes) {
+    struct range_event told[8];
+    uint32_t count = 0;
+    for (; *list; list += 2)
+        told[count++] = (struct range_event){.key = wire_bytes(list[0], 1),
+                                             .version = 10 + (uint64_t)(list[1] - '0'),
+                                             .value = wire_bytes('v', value_bytes)};
+    const struct range_watch_answer watch = {
+        .position.after = after, .events = told, .event_count = count};
+    REPLY(sent, OK, .kind = RANGE_WATCH, .watch = &watch);
+    run_turns();
+}
+
+static void close_all(const struct sent *sent, struct range_close_result result) {
+    const struct range_close_result results[] = {result, result, result};
+    cr_assert_eq(sent->request.kind, RANGE_CLOSE);
+    const struct range_close_reply reply = {sent->request.close->count, results};
+    REPLY(sent, OK, .kind = RANGE_CLOSE, .close = &reply);
+    run_turns();
+}
+
+static void expect_told(const char *expected) {
+    cr_assert(slice_equal(slice_from_buf(&owner.told), S(expected)), "%.*s", (int)owner.told.len,
+              (const char *)owner.told.data);
+    buf_clear(&owner.told);
+}
+
+Test(router_ordered, events_wait_for_the_other_ranges_which_one_request_closes) {
+    begin("x");
+    struct sent *left = TAKE(1), *middle = TAKE(1), *right = TAKE(1);
+    answer(left, "c5b5c2", 15, 1);
+    TAKE(1);
+    expect_told("");
+    pass(ROUTER_WATCH_ROUND_US_MIN);
+    struct sent *close = TAKE(1);
+    const struct range_close_request *request = close->request.close;
+    cr_assert(request->least == 15 && request->count == 2);
+    cr_assert_eq(request->questions[0].call_id, middle->request.call_id);
+    cr_assert_eq(request->questions[1].call_id, right->request.call_id);
+    close_all(close, (struct range_close_result){.closed = 14});
+    expect_told("c12 <14> ");
+    answer(right, "q5", 16, 1);
+    answer(middle, "", 17, 1);
+    expect_told("b15 c15 q15 <15> ");
+    cr_assert_eq(owner.held_bytes, 0);
+}
+
+Test(router_ordered, only_a_transaction_beyond_a_message_is_cut) {
+    begin("k");
+    struct sent *left = TAKE(1), *right = TAKE(1);
+    answer(left, "b1b2", 12, MIB);
+    answer(TAKE(1), "c3d3", 19, MIB);
+    owner.full = true;
+    answer(right, "h2h3", 19, MIB);
+    owner.full = false;
+    router_watch_hold(owner.watch, false);
+    run_turns();
+    expect_told("b11 <11> b12 h12 <12> c13 d13 <0> h13 <19> ");
+}
+
+Test(router_ordered, what_has_no_room_is_fetched_again) {
+    begin("k");
+    owner.room_bytes = 5000;
+    struct sent *left = TAKE(1), *right = TAKE(1);
+    answer(left, "b1b2b3c2c4c5", 19, 1000);
+    cr_assert_leq(owner.held_bytes, 2500);
+    NOTHING_SENT();
+    answer(right, "h1h3", 19, 1);
+    expect_told("b11 h11 <11> ");
+    left = TAKE(1);
+    right = TAKE(1);
+    cr_assert(left->request.watch->position.after == 11 &&
+              right->request.watch->position.after == 11);
+    answer(left, "b2c2b3", 13, 1000);
+    answer(right, "h3", 19, 1);
+    expect_told("b12 c12 b13 h13 <13> ");
+}
+
+Test(router_ordered, a_transaction_beyond_all_bounds_ends_the_watch) {
+    begin("k");
+    struct sent *left = TAKE(1);
+    TAKE(1);
+    for (size_t bytes = 0; bytes < ROUTER_WATCH_TRANSACTION_BYTES_MAX; bytes += 2 * (size_t)MIB) {
+        cr_assert(!owner.over);
+        if (bytes > 0) left = TAKE(1);
+        answer(left, "b5c5", 10, MIB);
+    }
+    cr_assert(owner.over);
+}
+
+Test(router_ordered, ranges_of_another_worker_get_a_request_of_their_own) {
+    begin("k");
+    TAKE(1);
+    TAKE(1);
+    pass(ROUTER_WATCH_IDLE_US);
+    const struct range_close_result results[] = {{.closed = 20}, {.worker = 1, .elsewhere = true}};
+    REPLY(TAKE(1), OK, .kind = RANGE_CLOSE, .close = &(struct range_close_reply){2, results});
+    run_turns();
+    close_all(TAKE(1), (struct range_close_result){.closed = 21});
+    close_all(TAKE(1), (struct range_close_result){.closed = 22, .worker = 1});
+    pass(ROUTER_WATCH_PROGRESS_US);
+    cr_assert_eq(owner.progress, 21);
+}
+
+Test(router_ordered, idle_watches_share_a_budget_unless_they_are_hurried) {
+    begin("c");
+    TAKE(1);
+    wire.router->watching.watch_count += 5000;
+    pass(ROUTER_WATCH_IDLE_US);
+    close_all(TAKE(1), (struct range_close_result){.closed = 20});
+    pass(3000 * MS);
+    NOTHING_SENT();
+    router_watch_hurry(owner.watch, 30);
+    run_turns();
+    close_all(TAKE(1), (struct range_close_result){.closed = 30});
+    cr_assert_eq(owner.progress, 30);
+}
+
+Test(router_ordered, a_silent_node_has_its_questions_asked_elsewhere) {
+    begin("c");
+    TAKE(1);
+    pass(ROUTER_WATCH_IDLE_US);
+    cr_assert_eq(TAKE(1)->request.kind, RANGE_CLOSE);
+    pass(2 * (uint64_t)ROUTER_ATTEMPT_TIMEOUT_US_DEFAULT);
+    cr_assert_eq(TAKE(2)->request.kind, RANGE_WATCH);
+}
+
+Test(router_ordered, an_older_cluster_gets_short_questions_instead_of_rounds) {
+    begin("c");
+    struct sent *question = TAKE(1);
+    pass(ROUTER_WATCH_IDLE_US);
+    REPLY(TAKE(1), INVALID);
+    pass(ROUTER_WATCH_WAIT_US_MIN / 2);
+    NOTHING_SENT();
+    answer(question, "", 20, 0);
+    cr_assert_eq(TAKE(1)->request.timeout_us, ROUTER_WATCH_WAIT_US_MIN);
+    cr_assert_eq(owner.progress, 20);
+}
