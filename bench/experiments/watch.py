@@ -1,0 +1,279 @@
+#!/usr/bin/python3
+"""What watches cost, and how soon they hear: one table of medians of interleaved rounds, against
+the targets. Exit code 1 when one is missed. Called by ./dev bench watch."""
+
+import argparse
+import contextlib
+import dataclasses
+import json
+import os
+import signal
+import statistics
+import sys
+import tempfile
+import time
+from typing import Any, Callable, Iterator
+
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
+sys.path[:0] = [os.path.join(ROOT, "bench", "harness"), os.path.join(ROOT, "bench", "compare")]
+
+import cluster  # noqa: E402
+import measure  # noqa: E402
+import systems  # noqa: E402
+
+VALUE_BYTES = 256
+PAUSE_S = 0.005  # between an event and the next put
+TRANSACTIONS_PER_S = 50
+LOAD_KEYS = 100_000  # of `flotilla bench put`, which names them kv/000000000 and so on
+WATCHES_PER_CONNECTION = 1000
+IDLE_COST_MAX = 1.2
+PROGRESS_LAG_MS_MAX = 200.0
+STREAM_S_MAX = 1800  # no stream outlives this, so a lost event ends the run
+
+
+@dataclasses.dataclass
+class Row:
+    name: str  # in the JSON
+    what: str
+    measured: str
+    figures: dict[str, float]
+    target: str = ""
+    met: bool | None = None  # None: the row only informs
+
+
+def field(number: int, content: bytes) -> bytes:
+    """A protobuf field of bytes, or of a message."""
+    length, rest = b"", len(content)
+    while rest > 127:
+        length += bytes([rest & 127 | 128])
+        rest >>= 7
+    return bytes([number << 3 | 2]) + length + bytes([rest]) + content
+
+
+class Client:
+    """One connection, which sends and receives encoded messages. Both systems are measured by this
+    same code. Their puts have the key in field 1 and the value in field 2."""
+
+    def __init__(self, port: int, put_method: str):
+        self.channel = cluster.grpc_channel(f"127.0.0.1:{port}",
+                                            [("grpc.use_local_subchannel_pool", 1)])
+        self.put = self.channel.unary_unary(put_method)
+
+    def close(self) -> None:
+        self.channel.close()
+
+    def put_to_event_ms(self, stream: Any, keys: list[bytes], count: int) -> float:
+        """The median time from sending a put until the stream has its value."""
+        delays = []
+        for i in range(count):
+            value = os.urandom(VALUE_BYTES)
+            request = field(1, keys[i % len(keys)]) + field(2, value)
+            began = time.perf_counter()
+            put = self.put.future(request, timeout=30)
+            while value not in next(stream):
+                pass
+            delays.append((time.perf_counter() - began) * 1000)
+            put.result()
+            time.sleep(PAUSE_S)
+        return statistics.median(delays)
+
+
+class EtcdClient(Client):
+    def __init__(self, port: int):
+        super().__init__(port, "/etcdserverpb.KV/Put")
+
+    def watch(self, start: bytes, end: bytes) -> Any:
+        """Its first message says that it has begun."""
+        create = field(1, field(1, start) + field(2, end))
+        method = self.channel.stream_stream("/etcdserverpb.Watch/Watch")
+        return method(iter([create]), timeout=STREAM_S_MAX)
+
+
+class FlotillaClient(Client):
+    def __init__(self, port: int, messages: Any):
+        super().__init__(port, "/flotilla.v1.KeyValue/Put")
+        self.kv = messages
+
+    def watch(self, start: bytes, end: bytes, **options: bool) -> Any:
+        """Its first message says that it has begun."""
+        request = self.kv.WatchRequest(intervals=[self.kv.Interval(start=start, end=end)],
+                                       **options)
+        method = self.channel.unary_stream("/flotilla.v1.KeyValue/Watch")
+        return method(request.SerializeToString(), timeout=STREAM_S_MAX)
+
+    def write(self, operations: list[Any]) -> int:
+        """Returns the version."""
+        request = self.kv.WriteRequest(request_id=os.urandom(16), operations=operations)
+        method = self.channel.unary_unary("/flotilla.v1.KeyValue/Write")
+        answer = self.kv.WriteResponse.FromString(method(request.SerializeToString(), timeout=30))
+        assert answer.version, answer
+        return int(answer.version)
+
+    def fill(self, keys: list[bytes]) -> None:
+        for first in range(0, len(keys), 1000):
+            self.write([self.kv.Operation(key=key, put=os.urandom(VALUE_BYTES))
+                        for key in keys[first:first + 1000]])
+
+
+class Run:
+    def __init__(self, options: argparse.Namespace, directory: str):
+        self.options, self.directory = options, directory
+        self.rounds = range(options.rounds)
+        self.kv = cluster.generated_client(directory)[0]
+        self.started = 0
+
+    @contextlib.contextmanager
+    def system(self, kind: Any, cuts: str = "") -> Iterator[Any]:
+        self.started += 1
+        directory = os.path.join(self.directory, f"{kind.name}-{self.started}")
+        with contextlib.closing(kind(directory, cuts)) as system:
+            yield system.start()
+
+    def client(self, port: int) -> "contextlib.closing[FlotillaClient]":
+        return contextlib.closing(FlotillaClient(port, self.kv))
+
+
+def begun(stream: Any) -> Any:
+    next(stream)
+    return stream
+
+
+def note(text: str) -> None:
+    print(text, file=sys.stderr, flush=True)
+
+
+@contextlib.contextmanager
+def transactions(system: Any) -> Iterator[None]:
+    """Writes of two keys, one in each range, none of them watched."""
+    load = system.cluster.bench("put", "--keys", LOAD_KEYS, "--pair-distance", LOAD_KEYS // 2,
+                                "--random-values", "--rate", TRANSACTIONS_PER_S, "--clients", 1,
+                                "--duration-s", STREAM_S_MAX, "--no-verify")
+    try:
+        system.cluster.wait_written(50_000)
+        yield
+        assert load.running(), load.tail()
+    finally:
+        load.kill()
+
+
+def put_to_event(run: Run) -> list[Row]:
+    """Each client talks to the leader. Flotilla's watch covers many keys, in a range that takes
+    part in transactions; etcd has nothing else to do."""
+    keys = [b"a/%09d" % i for i in range(run.options.watched_keys)]
+    pairs = []
+    with contextlib.ExitStack() as stack:
+        etcd = stack.enter_context(run.system(systems.Etcd))
+        own = stack.enter_context(
+            run.system(systems.Flotilla, systems.cuts("put", 2, keys=LOAD_KEYS)))
+        etcd_port = etcd.client_ports()[etcd.members.index(etcd.leader())]
+        etcd_client = stack.enter_context(contextlib.closing(EtcdClient(etcd_port)))
+        client = stack.enter_context(run.client(own.leader("a/").port))
+        client.fill(keys)
+        etcd_stream = begun(etcd_client.watch(b"a/", b"a0"))
+        stream = begun(client.watch(b"a/", b"a0"))
+        for _ in run.rounds:
+            etcd_ms = etcd_client.put_to_event_ms(etcd_stream, keys[:1], run.options.puts)
+            with transactions(own):
+                own_ms = client.put_to_event_ms(stream, keys[:1], run.options.puts)
+            note(f"put to event: {own_ms:.2f} ms, etcd {etcd_ms:.2f} ms")
+            pairs.append((own_ms, etcd_ms))
+    own_ms, etcd_ms, ratio = medians(pairs)
+    return [Row("put_to_event", "put to event, beside transactions, against etcd's on a quiet key",
+                f"{ratio:.2f} ({own_ms:.2f} ms against {etcd_ms:.2f})",
+                {"ratio": ratio, "ms": own_ms, "etcd_ms": etcd_ms}, "at most 1", ratio <= 1)]
+
+
+def medians(pairs: list[tuple[float, float]]) -> tuple[float, float, float]:
+    """Of the first figures, of the second ones, and of their ratios."""
+    return (statistics.median(a for a, _ in pairs), statistics.median(b for _, b in pairs),
+            statistics.median(a / b for a, b in pairs))
+
+
+def open_idle_watches(run: Run, system: Any, stack: contextlib.ExitStack) -> list[Any]:
+    """Each is a stream of its own, on a key that lies between those of the load. They are spread
+    over the nodes and the router."""
+    ports = [*system.client_ports(), system.cluster.router.port]
+    count, streams = run.options.idle_watches, list[Any]()
+    for number, first in enumerate(range(0, count, WATCHES_PER_CONNECTION)):
+        client = stack.enter_context(run.client(ports[number % len(ports)]))
+        keys = [b"kv/%09d+" % (i * LOAD_KEYS // count)
+                for i in range(first, min(first + WATCHES_PER_CONNECTION, count))]
+        opened = [client.watch(key, key + b"\0") for key in keys]
+        streams += map(begun, opened)
+    return streams
+
+
+def put_cost_us(run: Run, system: Any) -> float:
+    """Processor time of all servers for one pipelined put."""
+    options = ["--keys", LOAD_KEYS, "--random-values", "--no-verify", "--no-spread", "--clients", 4,
+               "--in-flight", 256, "--warm-up-s", 1, "--duration-s", run.options.seconds]
+    figures = measure.run_load(system, "put", options, run.options.seconds + 60)
+    return float(figures["server_cpu_us"])
+
+
+def idle_watches(run: Run) -> list[Row]:
+    """Two clusters of one range take turns, so that the watches stay open and grow old."""
+    pairs = []
+    with contextlib.ExitStack() as stack:
+        watched = stack.enter_context(run.system(systems.Flotilla))
+        plain = stack.enter_context(run.system(systems.Flotilla))
+        streams = open_idle_watches(run, watched, stack)
+        for _ in run.rounds:
+            none_us = put_cost_us(run, plain)
+            with_us = put_cost_us(run, watched)
+            note(f"a put: {with_us:.1f} us with idle watches, {none_us:.1f} us with none")
+            pairs.append((with_us, none_us))
+        ended = sum(not stream.is_active() for stream in streams)
+        assert ended == 0, f"{ended} watches ended during the run"
+    with_us, none_us, ratio = medians(pairs)
+    return [Row("idle_watches", f"a put's cost with {len(streams):,} idle watches against none",
+                f"{ratio:.2f} ({with_us:.1f} µs against {none_us:.1f})",
+                {"ratio": ratio, "us": with_us, "none_us": none_us}, f"at most {IDLE_COST_MAX}",
+                ratio <= IDLE_COST_MAX)]
+
+
+GROUPS: dict[str, Callable[[Run], list[Row]]] = {"event": put_to_event, "idle": idle_watches}
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="./dev bench watch", description=__doc__,
+                                     formatter_class=argparse.ArgumentDefaultsHelpFormatter)
+    parser.add_argument("--groups", nargs="+", choices=GROUPS, default=list(GROUPS), help="of rows")
+    parser.add_argument("--rounds", type=int, default=3, help="of each measurement")
+    parser.add_argument("--puts", type=int, default=200, help="whose events are timed in a round")
+    parser.add_argument("--watched-keys", type=int, default=100_000, help="beside transactions")
+    parser.add_argument("--idle-watches", type=int, default=10_000, help="beside the load")
+    parser.add_argument("--seconds", type=int, default=16,
+                        help="of the load in a round; an idle watch is renewed once in 16")
+    parser.add_argument("--directory", default=os.path.join(ROOT, "build"), help="for the data")
+    options = parser.parse_args()
+    for name, value in vars(options).items():
+        if isinstance(value, int) and value < 1:
+            parser.error(f"--{name.replace('_', '-')} must be at least 1")
+    if not systems.on_disk(options.directory):
+        parser.error(f"{options.directory} lies in memory, where fsync costs nothing; "
+                     "give --directory on a disk")
+    return options
+
+
+def main() -> int:
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"  # children run other programs at once
+    options = parse_options()
+    with tempfile.TemporaryDirectory(prefix="watch-", dir=options.directory) as directory:
+        run = Run(options, directory)
+        rows = [row for name in options.groups for row in GROUPS[name](run)]
+    print("| | measured | target | |\n|---|---|---|---|")
+    for row in rows:
+        verdict = {True: "met", False: "MISSED", None: ""}[row.met]
+        print(f"| {row.what} | {row.measured} | {row.target} | {verdict} |")
+    met = all(row.met is not False for row in rows)
+    figures = {row.name: {name: round(value, 3) for name, value in row.figures.items()}
+               for row in rows}
+    print(json.dumps({**figures, "met": met}))
+    return 0 if met else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
