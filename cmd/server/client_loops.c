@@ -10,7 +10,7 @@
 
 struct client_loop {
     struct rpc_loop *loop;
-    struct router_runtime *runtime;
+    struct router_runtime *runtime; /* NULL, as is `service`, in a node that serves only routers */
     struct kv_service *service;
     struct login_tokens *tokens; /* NULL without TLS */
 };
@@ -50,22 +50,27 @@ static struct router_runtime *new_router(struct rpc_loop *loop,
     return runtime;
 }
 
-void client_loops_start(struct client_loops *loops, uint32_t threads, struct rpc_loop *loop,
-                        struct rpc_server *server, const struct router_runtime_config *config) {
+static void open_loop(struct client_loop *client, const struct client_loops_first *first) {
+    struct rpc_tls *tls = rpc_tls_follow(rpc_loop_tls(first->loop));
+    client->loop = rpc_loop_new();
+    rpc_loop_take_tls(client->loop, tls);
+    struct rpc_server *branch = rpc_server_new_branch(first->server, client->loop);
+    if (tls) client->tokens = login_tokens_new(branch);
+    if (first->node) rpc_node_serve_requests(first->node, client->loop, branch);
+    if (!first->router) return;
+    client->runtime = new_router(client->loop, first->router);
+    client->service = kv_service_new(client->loop, branch, router_runtime_router(client->runtime));
+    kv_service_set_ready(client->service, !first->router->beside_store);
+}
+
+void client_loops_start(struct client_loops *loops, uint32_t threads,
+                        const struct client_loops_first *first) {
     if (threads <= 1) return;
     loops->count = threads - 1;
     loops->items = memory_zalloc(loops->count * sizeof(*loops->items));
     for (uint32_t i = 0; i < loops->count; i++) {
-        struct client_loop *client = &loops->items[i];
-        client->loop = rpc_loop_new();
-        rpc_loop_take_tls(client->loop, rpc_tls_follow(rpc_loop_tls(loop)));
-        struct rpc_server *branch = rpc_server_new_branch(server, client->loop);
-        if (rpc_loop_tls(loop)) client->tokens = login_tokens_new(branch);
-        client->runtime = new_router(client->loop, config);
-        client->service =
-            kv_service_new(client->loop, branch, router_runtime_router(client->runtime));
-        kv_service_set_ready(client->service, !config->beside_store);
-        rpc_loop_spawn(client->loop, i + 1);
+        open_loop(&loops->items[i], first);
+        rpc_loop_spawn(loops->items[i].loop, i + 1);
     }
 }
 
@@ -82,12 +87,12 @@ void client_loops_done(struct client_loops *loops) {
     *loops = (struct client_loops){0};
 }
 
-/* ---- errands ---- */
+/* ---- errands for the routers ---- */
 
 static void tell_all(struct client_loops *loops, void (*run)(void *errand), struct errand errand) {
     for (uint32_t i = 0; i < loops->count; i++) {
         errand.client = &loops->items[i];
-        rpc_loop_call_and_wait(errand.client->loop, run, &errand);
+        if (errand.client->runtime) rpc_loop_call_and_wait(errand.client->loop, run, &errand);
     }
 }
 

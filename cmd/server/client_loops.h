@@ -2,7 +2,8 @@
  *
  * Each has a thread, a branch of the server, the service flotilla.v1.KeyValue, and a router with
  * its own range map and connections. To the cluster it is one more router, so no request's state is
- * shared between threads. All other services stay on the first loop.
+ * shared between threads. In a node it also takes other routers' requests. All other services stay
+ * on the first loop.
  *
  * Threads: the first loop's. Each function waits until all loops have done what it says. */
 #ifndef FLOTILLA_CMD_CLIENT_LOOPS_H
@@ -10,6 +11,7 @@
 
 #include "base/config/config.h"
 #include "rpc/grpc/server/server.h"
+#include "rpc/node/node_service.h"
 #include "rpc/router/router_runtime.h"
 
 /* Entry of an option table whose struct has `uint64_t loop_threads`. */
@@ -29,10 +31,17 @@ struct client_loops {
 /* Turns the process's bounds on requests in progress into those of one of `threads` routers. */
 void client_loops_divide(struct router_config *config, uint32_t threads);
 
-/* Starts `threads` - 1 loops. `loop`, `server` and `config` are those with which the first loop's
- * router and service have been made; the server has not started yet. */
-void client_loops_start(struct client_loops *loops, uint32_t threads, struct rpc_loop *loop,
-                        struct rpc_server *server, const struct router_runtime_config *config);
+/* What the first loop has. Its server has not started yet. */
+struct client_loops_first {
+    struct rpc_loop *loop;
+    struct rpc_server *server;
+    const struct router_runtime_config *router; /* NULL: it does not serve flotilla.v1.KeyValue */
+    struct rpc_node *node;                      /* NULL in a router */
+};
+
+/* Starts `threads` - 1 loops. */
+void client_loops_start(struct client_loops *loops, uint32_t threads,
+                        const struct client_loops_first *first);
 /* After rpc_server_free and range_store_free, and before the first loop is freed. */
 void client_loops_done(struct client_loops *loops);
 

@@ -435,16 +435,21 @@ static enum status open_router(struct node_process *process, struct buf *error) 
         .ctx = process,
     };
     uint32_t threads = process->daemon.budget.loop_threads;
-    client_loops_divide(&config.router, threads);
+    if (process->options.serve_clients) client_loops_divide(&config.router, threads);
     enum status status = router_runtime_new(process->daemon.loop, &config, error, &process->router);
-    if (status != STATUS_OK || !process->options.serve_clients) return status;
-    process->service = kv_service_new(process->daemon.loop, process->daemon.server,
-                                      router_runtime_router(process->router));
-    /* The port is open while placement is asked who this is; the router is not asked before that
-     * is known, nor before the store is there. */
-    kv_service_set_ready(process->service, false);
-    client_loops_start(&process->loops, threads, process->daemon.loop, process->daemon.server,
-                       &config);
+    if (status != STATUS_OK) return status;
+    if (process->options.serve_clients) {
+        process->service = kv_service_new(process->daemon.loop, process->daemon.server,
+                                          router_runtime_router(process->router));
+        /* The port is open while placement is asked who this is; the router is not asked before
+         * that is known, nor before the store is there. */
+        kv_service_set_ready(process->service, false);
+    }
+    const struct client_loops_first first = {.loop = process->daemon.loop,
+                                             .server = process->daemon.server,
+                                             .router = process->service ? &config : NULL,
+                                             .node = process->node};
+    client_loops_start(&process->loops, threads, &first);
     return STATUS_OK;
 }
 
@@ -555,7 +560,6 @@ static void choose_budget(struct node_process *process) {
     if (options->compaction_threads)
         budget->compaction_threads = (uint32_t)options->compaction_threads;
     if (options->loop_threads) budget->loop_threads = (uint32_t)options->loop_threads;
-    if (!options->serve_clients) budget->loop_threads = 1;
 }
 
 static enum status prepare(void *ctx, struct buf *error) {

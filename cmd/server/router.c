@@ -141,8 +141,9 @@ static enum status open_router(void *ctx, struct buf *error) {
     if (status != STATUS_OK) return status;
     process->service = kv_service_new(process->daemon.loop, process->daemon.server,
                                       router_runtime_router(process->runtime));
-    client_loops_start(&process->loops, threads, process->daemon.loop, process->daemon.server,
-                       &config);
+    const struct client_loops_first first = {
+        .loop = process->daemon.loop, .server = process->daemon.server, .router = &config};
+    client_loops_start(&process->loops, threads, &first);
     client_loops_recall(&process->loops, slice_from_buf(&process->roster.line));
     return daemon_listen(&process->daemon, error);
 }

@@ -30,24 +30,30 @@ struct rpc_node {
     rpc_node_facts_fn *facts; /* NULL: none */
     void *facts_ctx;
     struct rpc_peers peers;
-    struct list_node sessions; /* struct node_session, open; loop thread */
-    struct list_node relays;   /* struct node_relay; loop thread */
+    struct list_node doors;  /* struct node_door (node_sessions.c), one for each loop */
+    struct list_node relays; /* struct node_relay; loop thread */
     uint32_t relay_count;
     struct rpc_node_told told;
 };
 
 void rpc_node_peers_init(struct rpc_node *node);
 void rpc_node_answer_status(void *ctx, struct rpc_call *call, struct slice request);
-rpc_open_fn rpc_node_open_raft, rpc_node_open_snapshot, rpc_node_open_requests, rpc_node_open_relay;
-void rpc_node_sessions_stop(struct rpc_node *node);
+rpc_open_fn rpc_node_open_raft, rpc_node_open_snapshot, rpc_node_open_relay;
+/* Tells every loop of `store`, `identity` and `stopped`; a stop closes its sessions. */
+void rpc_node_sessions_follow(struct rpc_node *node);
+void rpc_node_sessions_done(struct rpc_node *node);
 void rpc_node_relays_stop(struct rpc_node *node);
+
+static inline void rpc_node_refuse(struct rpc_stream *stream, uint64_t node_id, bool stopped) {
+    rpc_stream_refuse(stream, RPC_UNAVAILABLE,
+                      stopped ? "node %lu is shutting down" : "node %lu is starting up",
+                      (unsigned long)node_id);
+}
 
 /* False (and the stream refused): not started yet, or stopped. */
 static inline bool rpc_node_serving(struct rpc_node *node, struct rpc_stream *stream) {
     if (atomic_load(&node->store)) return true;
-    rpc_stream_refuse(stream, RPC_UNAVAILABLE,
-                      node->stopped ? "node %lu is shutting down" : "node %lu is starting up",
-                      (unsigned long)node->identity.node_id);
+    rpc_node_refuse(stream, node->identity.node_id, node->stopped);
     return false;
 }
 

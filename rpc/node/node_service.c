@@ -37,8 +37,6 @@ static const struct rpc_method node_methods[] = {
      .handshake = true, .stream = {.merge = true}},
     {RPC_METHOD("/flotilla.v1.Node/Snapshot", RPC_ROLE_NODE), .open = rpc_node_open_snapshot,
      .handshake = true, .stream = {.merge = true}},
-    {RPC_METHOD("/flotilla.v1.Node/Requests", RPC_ROLE_REQUESTER), .open = rpc_node_open_requests,
-     .handshake = true, .stream = {.merge = true, .hold_back = true}},
     {RPC_METHOD("/flotilla.v1.Node/Relay", RPC_ROLE_ROUTER), .open = rpc_node_open_relay,
      .handshake = true,
      .stream = {.hold_back = true, .queue_bytes_max = RPC_RELAY_QUEUE_BYTES_MAX}},
@@ -52,17 +50,18 @@ struct rpc_node *rpc_node_new(struct rpc_loop *loop, struct rpc_server *server) 
     node->server = server;
     node->transport = (struct range_transport){
         .ctx = node, .send_raft = send_raft, .send_snapshot = send_snapshot, .refuse = refuse};
-    list_init(&node->sessions);
+    list_init(&node->doors);
     list_init(&node->relays);
     rpc_node_peers_init(node);
     rpc_server_add(server, node_methods, sizeof(node_methods) / sizeof(node_methods[0]), node);
+    rpc_node_serve_requests(node, loop, server);
     return node;
 }
 
 void rpc_node_free(struct rpc_node *node) {
     if (!node) return;
-    ASSERT(atomic_load(&node->store) == NULL && list_empty(&node->sessions));
-    ASSERT(list_empty(&node->relays));
+    ASSERT(atomic_load(&node->store) == NULL && list_empty(&node->relays));
+    rpc_node_sessions_done(node);
     rpc_peers_done(&node->peers);
     memory_free(node);
 }
@@ -84,6 +83,8 @@ void rpc_node_start(struct rpc_node *node, struct range_store *store,
     rpc_loop_add_idle_hook(node->loop, &node->hook);
     node->policy_hook.end_of_turn = pass_on_policy;
     rpc_loop_add_hook(node->loop, &node->policy_hook);
+    pass_on_policy(&node->policy_hook); /* Other loops do not wait for the end of this turn. */
+    rpc_node_sessions_follow(node);
     rpc_peers_start(&node->peers, identity);
 }
 
@@ -97,7 +98,7 @@ void rpc_node_stop(struct rpc_node *node) {
         range_store_inline_end(store);
     }
     rpc_peers_stop(&node->peers);
-    rpc_node_sessions_stop(node);
+    rpc_node_sessions_follow(node);
     rpc_node_relays_stop(node);
 }
 

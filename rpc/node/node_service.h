@@ -28,6 +28,10 @@ struct rpc_node;
  * refused with UNAVAILABLE. */
 struct rpc_node *rpc_node_new(struct rpc_loop *loop, struct rpc_server *server);
 void rpc_node_free(struct rpc_node *node); /* after rpc_node_stop and range_store_free */
+/* Routers' requests are served on this branch of the server, too. Before that starts. The loop must
+ * be there until rpc_node_stop and range_store_free have returned. */
+void rpc_node_serve_requests(struct rpc_node *node, struct rpc_loop *loop,
+                             struct rpc_server *server);
 
 /* Valid for the node's life. Sending before start, or to a node without an address, drops. */
 const struct range_transport *rpc_node_transport(struct rpc_node *node);

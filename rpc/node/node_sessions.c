@@ -1,5 +1,5 @@
 /* Sessions: the request streams of routers. A session outlives its stream as long as a worker has
- * answers for it, which then go nowhere. */
+ * answers for it, which then go nowhere. Each loop of the node has its own sessions. */
 #include <inttypes.h>
 
 #include "base/assert.h"
@@ -13,12 +13,23 @@
 
 #define DRAIN_POLL_US 20000u
 
+/* Where sessions come in on one loop. It has copies, since the node belongs to the first loop. */
+struct node_door {
+    const struct rpc_node *node; /* read only while the first loop waits */
+    struct list_node in_node;
+    struct rpc_loop *loop;
+    struct range_store *store; /* NULL before start and after stop */
+    uint64_t node_id;
+    bool stopped;
+    struct list_node sessions; /* open */
+};
+
 struct node_session {
     struct range_session base;
     _Atomic uint32_t refs; /* one is the stream's, dropped by its on_close */
-    struct rpc_node *node;
+    struct node_door *door;
     struct rpc_stream *stream; /* counted */
-    struct list_node node_link;
+    struct list_node in_door;
     struct rpc_timer drain_timer; /* from the half-close on */
 };
 
@@ -60,7 +71,7 @@ static bool session_is_behind(struct range_session *base) {
 
 static void session_message(void *ctx, struct rpc_stream *stream, struct slice message) {
     struct node_session *session = ctx;
-    struct range_store *store = atomic_load(&session->node->store);
+    struct range_store *store = session->door->store;
     struct decoder in;
     struct slice frame;
     enum status status = rpc_frame_open(message, &in) ? STATUS_OK : STATUS_CORRUPTION;
@@ -76,16 +87,16 @@ static void session_message(void *ctx, struct rpc_stream *stream, struct slice m
         rpc_stream_close(stream, RPC_INVALID_ARGUMENT,
                          "node %" PRIu64 " cannot read that request frame; is the router of "
                          "another version?",
-                         session->node->identity.node_id);
+                         session->door->node_id);
     else if (!store || status != STATUS_OK)
         rpc_stream_close(stream, RPC_UNAVAILABLE, "node %" PRIu64 " is shutting down",
-                         session->node->identity.node_id);
+                         session->door->node_id);
 }
 
 /* Workers hold references for as long as they owe answers. */
 static void close_when_drained(struct rpc_timer *timer) {
     struct node_session *session = CONTAINER_OF(timer, struct node_session, drain_timer);
-    struct rpc_loop *loop = session->node->loop;
+    struct rpc_loop *loop = session->door->loop;
     if (atomic_load(&session->refs) == 1)
         rpc_stream_close(session->stream, RPC_OK, "%s", "");
     else
@@ -100,8 +111,8 @@ static void session_half_closed(void *ctx, struct rpc_stream *stream) {
 
 static void session_closed(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct node_session *session = ctx;
-    rpc_timer_stop(session->node->loop, &session->drain_timer);
-    list_remove(&session->node_link);
+    rpc_timer_stop(session->door->loop, &session->drain_timer);
+    list_remove(&session->in_door);
     metric_add(&metric_rpc_node_sessions_open, -1);
     log_debug("rpc_node_session_closed", "code=%s reason=\"%.*s\"", rpc_code_name(status->code),
               (int)status->text.len, (const char *)status->text.data);
@@ -112,9 +123,12 @@ static const struct rpc_stream_events session_events = {.on_message = session_me
                                                         .on_half_close = session_half_closed,
                                                         .on_close = session_closed};
 
-void rpc_node_open_requests(void *ctx, struct rpc_stream *stream) {
-    struct rpc_node *node = ctx;
-    if (!rpc_node_serving(node, stream)) return;
+static void open_session(void *ctx, struct rpc_stream *stream) {
+    struct node_door *door = ctx;
+    if (!door->store) {
+        rpc_node_refuse(stream, door->node_id, door->stopped);
+        return;
+    }
     struct node_session *session = MEMORY_NEW(struct node_session);
     session->base = (struct range_session){.send = session_send,
                                            .retain = session_retain,
@@ -125,17 +139,52 @@ void rpc_node_open_requests(void *ctx, struct rpc_stream *stream) {
     session->base.of_server =
         principal->kind == PRINCIPAL_ROUTER || principal->kind == PRINCIPAL_NODE;
     atomic_init(&session->refs, 1);
-    session->node = node;
+    session->door = door;
     session->stream = rpc_stream_ref(stream);
-    list_push_back(&node->sessions, &session->node_link);
+    list_push_back(&door->sessions, &session->in_door);
     metric_add(&metric_rpc_node_sessions_open, 1);
     rpc_stream_accept(stream, &session_events, session);
 }
 
-void rpc_node_sessions_stop(struct rpc_node *node) {
-    LIST_FOR_EACH (at, &node->sessions) {
-        struct node_session *session = CONTAINER_OF(at, struct node_session, node_link);
+/* ---- doors ---- */
+
+void rpc_node_serve_requests(struct rpc_node *node, struct rpc_loop *loop,
+                             struct rpc_server *server) {
+    static const struct rpc_method method = {
+        RPC_METHOD("/flotilla.v1.Node/Requests", RPC_ROLE_REQUESTER), .open = open_session,
+        .handshake = true, .stream = {.merge = true, .hold_back = true}};
+    struct node_door *door = MEMORY_NEW(struct node_door);
+    door->node = node;
+    door->loop = loop;
+    list_init(&door->sessions);
+    list_push_back(&node->doors, &door->in_node);
+    rpc_server_add(server, &method, 1, door);
+}
+
+static void follow(void *ctx) {
+    struct node_door *door = ctx;
+    door->store = atomic_load(&door->node->store);
+    door->node_id = door->node->identity.node_id;
+    door->stopped = door->node->stopped;
+    if (!door->stopped) return;
+    LIST_FOR_EACH (at, &door->sessions) {
+        struct node_session *session = CONTAINER_OF(at, struct node_session, in_door);
         rpc_stream_close(session->stream, RPC_UNAVAILABLE, "node %" PRIu64 " is shutting down",
-                         node->identity.node_id);
+                         door->node_id);
+    }
+}
+
+void rpc_node_sessions_follow(struct rpc_node *node) {
+    LIST_FOR_EACH (at, &node->doors) {
+        struct node_door *door = CONTAINER_OF(at, struct node_door, in_node);
+        rpc_loop_call_and_wait(door->loop, follow, door);
+    }
+}
+
+void rpc_node_sessions_done(struct rpc_node *node) {
+    for (struct list_node *at; (at = list_pop_front(&node->doors));) {
+        struct node_door *door = CONTAINER_OF(at, struct node_door, in_node);
+        ASSERT(list_empty(&door->sessions));
+        memory_free(door);
     }
 }
