@@ -56,6 +56,12 @@ Compares multi-range writes with single-range writes and with etcd, and measures
 orphan locks, each against its target. Takes five minutes. Exit code 1 when one is missed.
 The same as ./dev bench compare --transactions.
 
+./dev bench watch [--groups NAME...] [--rounds N] [--puts N] [--idle-watches N] [--seconds S]
+
+Measures watches, each figure against its target: the time from a put to its event beside
+transactions, next to etcd's; and the processor time of a put beside 10,000 idle watches. Takes a
+few minutes, and ends with one line of JSON. Exit code 1 when a target is missed.
+
 ./dev bench slow-follower [--pairs N] [--seconds S] [--clients LIST] [--delay-ms D]
 
 Makes the disk of one of three nodes alternately slow and fast (strace delays its syncs) under puts,
@@ -125,6 +131,7 @@ run_experiment() { # the name of one in bench/experiments/, options...
     [[ $1 != slow-follower ]] || packages=$packages_slow
     [[ $1 != transactions ]] || packages=$packages_compare
     [[ $1 != split && $1 != merge && $1 != grow && $1 != queue ]] || packages=$packages_split
+    [[ $1 != watch ]] || packages="$packages_split etcd-server"
     [[ $1 != placement ]] || packages=$packages_placement
     shift
     [[ ${1:-} != --help ]] || exec "$program" --help
