@@ -103,6 +103,9 @@
     X(range_merges_rolled_back_total, COUNTER, "ranges",                                           \
       "merges rolled back by this node's replicas")                                                \
     X(range_migrations_total, COUNTER, "ranges", "replicas moved to another worker of this node")  \
+    X(range_disk_read_us, HISTOGRAM, "us",                                                         \
+      "time from a miss of the block cache until the worker has the result")                       \
+    X(range_disk_reads_waiting, GAUGE, "reads", "reads that the disk threads have yet to finish")  \
     X(range_keys_swept_total, COUNTER, "keys",                                                     \
       "deleted keys garbage-collected by this node's replicas")                                    \
     X(range_comparisons_total, COUNTER, "ranges", "replica comparisons completed on this node")    \
