@@ -103,6 +103,45 @@ void range_read_follow(struct range_replica *replica);
 /* It had an index before it waited for a lock. */
 void range_read_again(struct range_pending *pending);
 
+/* ---- rows.c ---- */
+
+struct range_get {
+    const struct slice *keys;
+    uint32_t key_count;
+    uint64_t at; /* it sees versions up to this commit timestamp */
+};
+
+struct range_scan {
+    struct slice start, end; /* within the range; empty end: no end */
+    uint64_t at, steps_max;
+    uint32_t row_limit, byte_limit;
+    bool reverse, keys_only;
+    bool clipped; /* a lock has ended the span early, so there is more behind it */
+};
+
+/* These fill `reply` with rows and send it, in this turn or a later one. They return how many keys
+ * are read, and whether the scan is: 0 and false mean that the client was told BUSY. */
+uint32_t range_rows_get(struct range_replica *replica, struct range_client *client,
+                        struct range_reply *reply, const struct range_get *get);
+bool range_rows_scan(struct range_replica *replica, struct range_client *client,
+                     const struct range_reply *reply, const struct range_scan *scan);
+
+/* ---- watch_events.c ---- */
+
+struct range_watch_question {
+    struct slice start, end;
+    bool previous_values;
+    struct range_watch_position at; /* behind which it is told */
+    uint64_t until;                 /* and up to which commit timestamp */
+    uint64_t safe_point;
+    const struct range_effect *effects; /* all that lie between them, in order; none: it scans */
+    uint32_t effect_count;
+};
+
+/* Answers the watch, in this turn or a later one, and frees it. Returns this turn's steps. */
+uint64_t range_watch_tell(struct range_pending *pending,
+                          const struct range_watch_question *question);
+
 /* ---- watch.c ---- */
 
 /* Of a replica. */
