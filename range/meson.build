@@ -74,6 +74,7 @@ range_sources = files(
   'requests/admin.c',
   'requests/authorize.c',
   'requests/client.c',
+  'requests/gather.c',
   'requests/overload.c',
   'requests/propose.c',
   'router/record_gc.c',

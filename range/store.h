@@ -68,8 +68,10 @@ struct range_transport {
     void (*refuse)(void *ctx, uint64_t from_node);
 };
 
-/* Timestamps from placement. At most one request per worker is under way; the answer comes
- * through range_store_timestamps. The implementation retries until it has one or is shut down. */
+/* Timestamps from placement. Up to RANGE_ORACLE_ASKS_MAX requests per worker are under way. Their
+ * answers come through range_store_timestamps, in the order of the requests, and each lies above
+ * the one before. The implementation retries until it has an answer or is shut down. */
+#define RANGE_ORACLE_ASKS_MAX 32u
 struct range_oracle {
     void *ctx;
     void (*request)(void *ctx, uint32_t worker, uint32_t count);
@@ -99,8 +101,9 @@ struct range_store_config {
                                     * may be (RANGE_APPLY_ROUND_COMMANDS). Tests apply fewer. */
     uint32_t log_work_min;         /* work that a range's log is always given; 0: as much as pays
                                     * (RANGE_LOG_WORK_MIN). Tests keep it shallow. */
-    uint32_t effects_bytes;        /* 0: RANGE_EFFECTS_BYTES */
-    uint32_t read_steps_max; /* of one read; 0: RANGE_READ_STEPS_MAX. Tests cut reads short. */
+    uint32_t overlap_step_us; /* 0: RANGE_OVERLAP_STEP_US. Tests overlap rounds sooner, or never. */
+    uint32_t effects_bytes;   /* 0: RANGE_EFFECTS_BYTES */
+    uint32_t read_steps_max;  /* of one read; 0: RANGE_READ_STEPS_MAX. Tests cut reads short. */
     /* Of one command; 0: TXN_COMMAND_STEPS_MAX. Part of what commands mean, so the same on every
      * node for ever. Tests refuse sooner. */
     uint32_t command_steps_max;

@@ -218,7 +218,7 @@ void range_pending_move(struct range_pending *pending, struct range_worker *to) 
         to->clients->lock_wait_bytes += wait_bytes(pending);
     }
     take_own_frame(pending);
-    pending->covered = false; /* what the former worker asked the oracle for is not for it */
+    pending->first_ask = pending->last_ask = 0; /* the former worker's asks are not for it */
     pending->turn = 0;
 }
 

@@ -3,6 +3,7 @@
 #define FLOTILLA_RANGE_REQUESTS_INTERNAL_H
 
 #include "base/pace.h"
+#include "base/telemetry/round_trip.h"
 #include "range/requests/requests.h"
 
 /* ---- client.c ---- */
@@ -45,6 +46,20 @@ struct range_authorizer {
     struct access_policy *policy; /* counted, under the lock; NULL: none is known yet */
 };
 
+/* ---- gather.c ---- */
+
+struct range_distance {
+    uint64_t node_id; /* 0: unused */
+    struct round_trip trip;
+};
+
+/* Whether the replica's waiting commands go on waiting, for an entry that more of them share. */
+bool range_gather_for_entry(const struct range_replica *replica);
+/* Of a worker that has an ask under way: whether it may have one more; and if so, whether the
+ * `waiting` commands that would share it go on waiting all the same. */
+bool range_gather_asks_overlap(const struct range_worker *worker);
+bool range_gather_for_ask(const struct range_worker *worker, uint32_t waiting);
+
 /* ---- overload.c ---- */
 
 /* Of a replica, and of all replicas of a worker together. */
@@ -81,11 +96,22 @@ struct range_replica_commands {
     uint64_t last_proposed_ts; /* of the present leadership; 0: none */
 };
 
+struct range_ask {
+    uint64_t asked_us;
+    uint32_t count; /* of timestamps */
+};
+
 /* Of a worker: what it asks the oracle for. */
 struct range_worker_commands {
-    struct list_node waiting; /* replicas with commands that wait */
-    bool oracle_asked;
-    uint64_t oracle_asked_us;
+    struct list_node waiting;                     /* replicas with commands that wait */
+    struct range_ask asks[RANGE_ORACLE_ASKS_MAX]; /* those under way, by number */
+    struct round_trip oracle_trip;
+    struct range_distance nodes[RANGE_DISTANCES]; /* by node id; one may displace another */
 };
+
+/* Asks are numbered from 1, as worker->oracle counts them. */
+static inline struct range_ask *range_ask_of(const struct range_worker *worker, uint64_t number) {
+    return &worker->commands->asks[number % RANGE_ORACLE_ASKS_MAX];
+}
 
 #endif

@@ -1,16 +1,13 @@
-/* Commands on their way into the log: they gather, wait for a timestamp, then share entries.
- *
- * Gathering. An entry costs every replica a row, and the group a round of messages, whatever it
- * holds. So commands that come while one of their range is on its way wait for those that come
- * after them, within the bounds of RANGE_GATHER_*; a range that is idle proposes at once.
+/* Commands on their way into the log: they gather (gather.c), wait for a timestamp, then share
+ * entries.
  *
  * Timestamps. A command's commit timestamp must be above every timestamp that anybody may have seen
  * before the command arrived, so it is asked for after the arrival: an answer serves only the
- * commands that were waiting when it was requested (`covered`), never those that came later.
+ * commands that were waiting when it was asked for (`first_ask`), never those that came later.
  *
  * Within a range, commit timestamps grow in log order:
- *   - one leadership: one request is under way per worker, answers are used in order, the worker
- *     remembers the last one it used for the range;
+ *   - one leadership: the answers to a worker's asks come and are used in order, commands take them
+ *     in order of arrival, and the worker remembers the last timestamp that it used for the range;
  *   - over a change of leadership: a leader asks only after it has applied an entry of its own term
  *     (range_replica_may_propose). Every entry before that one was stamped from timestamps given
  *     out earlier, and the oracle only grows. Commands that waited under an earlier leadership of
@@ -31,6 +28,7 @@ void range_propose_enqueue(struct range_pending *pending) {
     struct range_replica *replica = pending->replica;
     ASSERT(replica->leads);
     ASSERT(pending->state == RANGE_PENDING_WAITING);
+    ASSERT_CMP(pending->first_ask, ==, 0);
     list_push_back(&replica->commands->waiting, &pending->link);
     if (replica->commands->waiting_count == 0)
         list_push_back(&replica->worker->commands->waiting, &replica->commands->in_waiting);
@@ -42,8 +40,10 @@ void range_propose_enqueue(struct range_pending *pending) {
 }
 
 bool range_propose_oracle_late(const struct range_worker *worker, struct buf *why) {
-    uint64_t waited_us = worker->now_us - worker->commands->oracle_asked_us;
-    if (!worker->commands->oracle_asked || waited_us < RANGE_TIMESTAMP_PATIENCE_US) return false;
+    if (worker->oracle.answered == worker->oracle.asked) return false;
+    uint64_t waited_us =
+        worker->now_us - range_ask_of(worker, worker->oracle.answered + 1)->asked_us;
+    if (waited_us < RANGE_TIMESTAMP_PATIENCE_US) return false;
     buf_printf(why, "no timestamp from placement for %" PRIu64 " ms; is it running?",
                waited_us / 1000);
     return true;
@@ -51,7 +51,7 @@ bool range_propose_oracle_late(const struct range_worker *worker, struct buf *wh
 
 /* Commands are not left to their deadlines while placement is away: whoever sent them hears soon,
  * and for certain, that nothing was proposed and why, and may try again as long as it likes. The
- * request to the oracle stays under way. */
+ * asks stay under way. */
 static void refuse_when_late(struct range_worker *worker) {
     struct buf text = {0};
     if (list_empty(&worker->commands->waiting) || !range_propose_oracle_late(worker, &text)) return;
@@ -66,52 +66,57 @@ static void refuse_when_late(struct range_worker *worker) {
     buf_done(&text);
 }
 
-static bool gathers(const struct range_replica *replica) {
-    if (range_overload_log_room(replica) == 0) return true;
-    if (list_empty(&replica->commands->proposed)) return false;
-    if (replica->commands->waiting_count >= RANGE_GATHER_COMMANDS_MAX) return false;
+/* Counts the commands that lack an ask under way, of those that the log has room for by now: the
+ * others' turn comes with another ask. Unless `ask` is 0, it becomes their ask. */
+static uint32_t count_for_replica(struct range_replica *replica, uint64_t ask) {
     const struct range_worker *worker = replica->worker;
-    uint64_t oldest_us = range_pending_of(replica->commands->proposed.next)->since_us;
-    uint64_t patience_us = RANGE_GATHER_TURNS * worker->turn_us;
-    if (patience_us < RANGE_GATHER_US_MAX) patience_us = RANGE_GATHER_US_MAX;
-    return worker->now_us < oldest_us + patience_us;
-}
-
-/* Those that the log has room for by now; the others' turn comes with another request. */
-static uint32_t cover(struct range_replica *replica) {
     uint64_t work = 0, room = range_overload_log_room(replica);
     uint32_t count = 0;
     LIST_FOR_EACH (link, &replica->commands->waiting) {
         struct range_pending *pending = range_pending_of(link);
         if (work >= room) break;
-        pending->covered = true;
-        pending->asked_us = replica->worker->now_us;
         work += range_overload_work(pending);
+        if (pending->last_ask > worker->oracle.answered) continue;
         count++;
+        if (ask == 0) continue;
+        if (pending->first_ask == 0) pending->first_ask = ask;
+        pending->last_ask = ask;
+        pending->asked_us = worker->now_us;
     }
     return count;
 }
 
-/* One request under way per worker serves all commands that wait together. */
-void range_propose_ask(struct range_worker *worker) {
-    if (worker->commands->oracle_asked) {
-        refuse_when_late(worker);
-        return;
-    }
+static uint32_t count_for_worker(struct range_worker *worker, uint64_t ask) {
     uint32_t count = 0;
     LIST_FOR_EACH (node, &worker->commands->waiting) {
         struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_commands, in_waiting);
-        if (!range_replica_may_propose(replica) || gathers(replica)) continue;
-        count += cover(replica);
+        if (range_replica_may_propose(replica) && !range_gather_for_entry(replica))
+            count += count_for_replica(replica, ask);
     }
-    if (count == 0 && worker->oracle.time_wanted) count = 1; /* for nobody else */
+    return count == 0 && worker->oracle.time_wanted ? 1 : count; /* 1: for no command */
+}
+
+/* One ask serves all commands that wait together. */
+void range_propose_ask(struct range_worker *worker) {
+    if (worker->oracle.answered < worker->oracle.asked) {
+        refuse_when_late(worker);
+        if (!range_gather_asks_overlap(worker)) return;
+        if (range_gather_for_ask(worker, count_for_worker(worker, 0))) return;
+    }
+    uint32_t count = count_for_worker(worker, worker->oracle.asked + 1);
     if (count == 0) return;
     worker->oracle.time_wanted = false;
     worker->oracle.asked++;
-    worker->commands->oracle_asked = true;
-    worker->commands->oracle_asked_us = worker->now_us;
+    *range_ask_of(worker, worker->oracle.asked) =
+        (struct range_ask){.asked_us = worker->now_us, .count = count};
     const struct range_oracle *oracle = &worker->store->oracle;
     oracle->request(oracle->ctx, worker->index, count);
+}
+
+/* Whether the newest answer was asked for after the command had come. */
+static bool is_covered(const struct range_pending *pending) {
+    return pending->first_ask != 0 &&
+           pending->first_ask <= pending->replica->worker->oracle.answered;
 }
 
 /* How many of the first covered commands share the next entry. Those that would be late in the log
@@ -122,7 +127,7 @@ static uint32_t entry_share(struct range_replica *replica, uint32_t timestamps) 
     uint64_t work = 0, room = range_overload_log_room(replica);
     LIST_FOR_EACH_SAFE (link, &replica->commands->waiting) {
         struct range_pending *pending = range_pending_of(link);
-        if (!pending->covered || count == timestamps || count == RANGE_ENTRY_COMMANDS_MAX) break;
+        if (!is_covered(pending) || count == timestamps || count == RANGE_ENTRY_COMMANDS_MAX) break;
         if (work >= room) break;
         if (range_overload_late(pending)) {
             range_overload_refuse_pending(pending);
@@ -205,7 +210,7 @@ static bool oracle_went_back(const struct range_replica *replica, uint64_t first
 static void refuse_covered(struct range_replica *replica, struct slice text) {
     LIST_FOR_EACH_SAFE (link, &replica->commands->waiting) {
         struct range_pending *pending = range_pending_of(link);
-        if (pending->covered) range_pending_refuse_text(pending, RANGE_REPLY_UNAVAILABLE, text);
+        if (is_covered(pending)) range_pending_refuse_text(pending, RANGE_REPLY_UNAVAILABLE, text);
     }
 }
 
@@ -237,12 +242,12 @@ static void refuse_all_waiting(struct range_worker *worker) {
 }
 
 bool range_propose_timestamps(struct range_worker *worker, uint64_t first, uint32_t count) {
-    if (!worker->commands->oracle_asked)
+    if (worker->oracle.answered == worker->oracle.asked)
         return false; /* an answer nobody asked for is not to be trusted */
-    worker->commands->oracle_asked = false;
     worker->oracle.answered++;
-    metric_observe(&metric_range_timestamp_latency_us,
-                   worker->now_us - worker->commands->oracle_asked_us);
+    uint64_t asked_us = range_ask_of(worker, worker->oracle.answered)->asked_us;
+    round_trip_note(&worker->commands->oracle_trip, asked_us, worker->now_us);
+    metric_observe(&metric_range_timestamp_latency_us, worker->now_us - asked_us);
     if (count == 0) {
         refuse_all_waiting(worker);
         return false;

@@ -46,7 +46,6 @@ struct range_pending {
     struct slice bytes; /* a command: encoded; a read, a watch: the whole call */
     uint64_t call_id;
     enum range_pending_state state;
-    bool covered;        /* WAITING: the timestamp request under way counts it */
     bool has_request_id; /* a command: asking again settles an unknown outcome */
     bool quorum;         /* READ: a ReadIndex whatever the lease says */
     uint32_t position;   /* PROPOSED: which command of its entry */
@@ -54,7 +53,9 @@ struct range_pending {
     struct raft_log_id id; /* PROPOSED, CHANGE, ADMIN */
     uint64_t arrived_us;   /* a command: when its frame came in */
     uint64_t admitted_us;  /* a command: the time of the turn that took it out of the mailbox */
-    uint64_t asked_us;     /* covered, PROPOSED: when its timestamp was asked for */
+    uint64_t first_ask;    /* WAITING: number of the first ask of the oracle for it; 0: none */
+    uint64_t last_ask;     /* WAITING: of the last; an answer may leave commands over */
+    uint64_t asked_us;     /* with an ask, PROPOSED: when its timestamp was asked for */
     uint64_t since_us;     /* PROPOSED, LOCKED: when */
     uint64_t turn;         /* PROPOSED: number of the turn (stages.c) */
     uint64_t index;        /* READ, in reads.indexed: what must be applied */
@@ -155,6 +156,12 @@ bool range_authorize(struct range_worker *worker, struct range_client *client,
                      const struct range_request *request);
 /* A lock names keys of its whole transaction. So only those see it who may recover transactions. */
 bool range_may_see_locks(struct range_worker *worker, const struct range_client *client);
+
+/* ---- gather.c ---- */
+
+/* A message came from that node. Responses tell how far away it is. */
+void range_gather_hear(struct range_worker *worker, uint64_t from_node,
+                       const struct raft_message *message);
 
 /* ---- overload.c ---- */
 

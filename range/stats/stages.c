@@ -225,7 +225,7 @@ static void trace(struct range_worker *worker, const struct range_stage_run *run
 
 static const char *waits_for(const struct range_pending *pending) {
     if (pending->state == RANGE_PENDING_PROPOSED) return "quorum";
-    return pending->covered ? "timestamp" : "entry";
+    return pending->first_ask != 0 ? "timestamp" : "entry";
 }
 
 static void emit_expired(const struct range_pending *pending, const struct stage_times *times) {
@@ -251,7 +251,7 @@ void range_stages_expired(const struct range_pending *pending) {
     if (!proposed && pending->state != RANGE_PENDING_WAITING) return;
     uint64_t total_us = between(pending->arrived_us, worker->now_us);
     if (!is_slow(worker, total_us) || !may_trace(worker->stages, worker->now_us)) return;
-    uint64_t asked_us = proposed || pending->covered ? pending->asked_us : worker->now_us;
+    uint64_t asked_us = proposed || pending->first_ask != 0 ? pending->asked_us : worker->now_us;
     uint64_t proposed_us = proposed ? pending->since_us : worker->now_us;
     const struct stage_times times = {
         .mailbox_us = between(pending->arrived_us, pending->admitted_us),

@@ -13,12 +13,13 @@ static uint32_t list_count(const struct list_node *head) {
 
 static size_t check_commands(const struct range_replica *replica) {
     size_t bytes = 0;
-    bool covered = true;
+    uint64_t ask_before = 0;
     LIST_FOR_EACH (node, &replica->commands->waiting) {
         const struct range_pending *pending = range_pending_of(node);
         ASSERT(pending->state == RANGE_PENDING_WAITING && pending->replica == replica);
-        ASSERT(covered || !pending->covered); /* the covered ones come first */
-        covered = pending->covered;
+        uint64_t ask = pending->first_ask != 0 ? pending->first_ask : UINT64_MAX;
+        ASSERT_CMP(ask, >=, ask_before); /* an answer serves those at the front */
+        ask_before = ask;
         bytes += pending->bytes.len;
     }
     const struct range_pending *before = NULL;

@@ -72,6 +72,7 @@ static enum fate step_message(struct range_replica *replica, uint64_t from_node,
     range_stray_complaint(replica, from_node, message);
     range_replica_touch(replica);
     range_stages_acknowledged(replica, message);
+    range_gather_hear(replica->worker, from_node, message);
     enum status status = raft_step(replica->raft, message);
     if (status == STATUS_CORRUPTION) stop_without_log(replica, from_node);
     range_replica_follow_role(replica);

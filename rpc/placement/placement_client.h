@@ -126,8 +126,8 @@ void placement_client_leave(struct placement_client *client, uint32_t timeout_ms
 
 /* ---- timestamps ---- */
 /* For range_store_open; answers reach the store given to placement_client_start_node. Requests may
- * come from any worker thread; those that come together share one message. The request of a worker
- * is asked again until it is answered. */
+ * come from any worker thread; those that come together share one message. Each is asked again
+ * until it is answered. */
 struct range_oracle placement_client_oracle(struct placement_client *client);
 
 /* ---- range map (routers) and status ---- */

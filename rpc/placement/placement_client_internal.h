@@ -71,10 +71,16 @@ struct placement_heartbeats {
     void *leave_ctx;
 };
 
-/* One worker's request for timestamps. */
+/* One request for timestamps. */
 struct placement_ask {
-    uint32_t count;  /* 0: none outstanding */
+    uint32_t count;
     uint64_t number; /* grows with each sending; answers to older ones are ignored */
+};
+
+/* Those of one worker that are outstanding: a ring, the oldest first. */
+struct placement_asks {
+    struct placement_ask items[RANGE_ORACLE_ASKS_MAX];
+    uint32_t first, count;
 };
 
 /* Which member is asked for one purpose. One may answer heartbeats and still keep timestamps. */
@@ -87,7 +93,7 @@ struct placement_cursor {
 struct placement_oracle {
     struct placement_cursor cursor; /* of the loop's thread */
     pthread_mutex_t mutex;          /* guards asks, number and stream: workers ask directly */
-    struct placement_ask asks[PLACEMENT_CLIENT_WORKERS_MAX + 1]; /* and the probe */
+    struct placement_asks asks[PLACEMENT_CLIENT_WORKERS_MAX + 1]; /* and the probe */
     uint64_t number;
     struct rpc_stream *stream; /* NULL: down */
     uint32_t member;           /* whom it leads to */

@@ -1,10 +1,10 @@
 /* Timestamps for a node's workers: one stream to the leading member, kept up.
  *
  * A worker's ask goes out on the worker's own thread: no detour over the loop. Asks that meet a
- * busy stream are joined by it into one message (rpc/grpc/stream.h, "merging"). Each worker has at
- * most one ask outstanding; when the stream breaks, or the member refuses, it is asked again under
- * a new number, and an answer to the old number is ignored: it was for timestamps that nobody used.
- */
+ * busy stream are joined by it into one message (rpc/grpc/stream.h, "merging"). A member grants the
+ * asks of a stream in order, and only the grant for a worker's oldest ask is taken, so a worker's
+ * timestamps grow. When the stream breaks, or the member refuses, all asks are sent again under new
+ * numbers, and a grant for an old number is ignored: it was for timestamps that nobody used. */
 
 #include "base/assert.h"
 #include "base/log.h"
@@ -23,10 +23,13 @@
 #define PROBE PLACEMENT_CLIENT_WORKERS_MAX /* in the place of a worker */
 _Static_assert(PROBE < 1u << WORKER_BITS, "the worker fits in the id");
 
+static struct placement_ask *ask_at(struct placement_asks *asks, uint32_t place) {
+    return &asks->items[(asks->first + place) % RANGE_ORACLE_ASKS_MAX];
+}
+
 /* The mutex is held. A stream that takes nothing is about to close, and everything is asked again
  * on the next one. */
-static void send_ask(struct placement_oracle *oracle, uint32_t worker) {
-    struct placement_ask *ask = &oracle->asks[worker];
+static void send_ask(struct placement_oracle *oracle, uint32_t worker, struct placement_ask *ask) {
     if (!oracle->stream) return;
     ask->number = ++oracle->number;
     Flotilla__V1__TimestampAsk message = FLOTILLA__V1__TIMESTAMP_ASK__INIT;
@@ -40,17 +43,23 @@ static void send_ask(struct placement_oracle *oracle, uint32_t worker) {
         rpc_stream_close(oracle->stream, RPC_CANCELLED, "the stream accepts no more requests");
 }
 
+/* The mutex is held. */
+static void add_ask(struct placement_oracle *oracle, uint32_t worker, uint32_t count) {
+    struct placement_asks *asks = &oracle->asks[worker];
+    ASSERT_CMP(asks->count, <, RANGE_ORACLE_ASKS_MAX);
+    struct placement_ask *ask = ask_at(asks, asks->count++);
+    *ask = (struct placement_ask){.count = count};
+    send_ask(oracle, worker, ask);
+}
+
 /* Any thread. */
 static void request_timestamps(void *ctx, uint32_t worker, uint32_t count) {
     struct placement_oracle *oracle = &((struct placement_client *)ctx)->oracle;
     ASSERT_CMP(worker, <, PLACEMENT_CLIENT_WORKERS_MAX);
     ASSERT_CMP(count, >, 0);
     mutex_lock(&oracle->mutex);
-    ASSERT_CMP(oracle->asks[worker].count, ==, 0);
     /* The store asks again for what did not fit. */
-    oracle->asks[worker].count =
-        count < PLACEMENT_TIMESTAMPS_MAX ? count : PLACEMENT_TIMESTAMPS_MAX;
-    send_ask(oracle, worker);
+    add_ask(oracle, worker, count < PLACEMENT_TIMESTAMPS_MAX ? count : PLACEMENT_TIMESTAMPS_MAX);
     mutex_unlock(&oracle->mutex);
 }
 
@@ -69,18 +78,22 @@ static void ask_later(struct placement_client *client) {
                     rpc_loop_now_us(client->loop) + placement_backoff_us(client, &oracle->backoff));
 }
 
-/* Whether this grant is the worker's ask's; takes the ask off when it is what was asked for. */
+/* Whether this grant is for the worker's oldest ask, which it ends if it is what was asked for. */
 static bool take_ask(struct placement_oracle *oracle, uint32_t worker, uint64_t number,
                      const Flotilla__V1__TimestampGrant *grant, bool *ret_sound) {
     bool current = false;
     if (worker > PROBE) return false;
     mutex_lock(&oracle->mutex);
-    struct placement_ask *ask = &oracle->asks[worker];
-    if (ask->count && ask->number == number) {
+    struct placement_asks *asks = &oracle->asks[worker];
+    const struct placement_ask *ask = ask_at(asks, 0);
+    if (asks->count > 0 && ask->number == number) {
         current = true;
         *ret_sound = grant->count == ask->count && grant->first != 0 &&
                      grant->first <= UINT64_MAX - grant->count;
-        if (*ret_sound) ask->count = 0;
+        if (*ret_sound) {
+            asks->first = (asks->first + 1) % RANGE_ORACLE_ASKS_MAX;
+            asks->count--;
+        }
     }
     mutex_unlock(&oracle->mutex);
     return current;
@@ -182,7 +195,8 @@ static void ask_all(struct placement_client *client) {
     struct placement_oracle *oracle = &client->oracle;
     mutex_lock(&oracle->mutex);
     for (uint32_t worker = 0; worker <= PROBE; worker++) {
-        if (oracle->asks[worker].count) send_ask(oracle, worker);
+        for (uint32_t i = 0; i < oracle->asks[worker].count; i++)
+            send_ask(oracle, worker, ask_at(&oracle->asks[worker], i));
     }
     mutex_unlock(&oracle->mutex);
 }
@@ -230,8 +244,8 @@ static bool has_old_ask(struct placement_oracle *oracle, uint64_t now_us) {
     uint64_t oldest = UINT64_MAX;
     mutex_lock(&oracle->mutex);
     for (uint32_t worker = 0; worker <= PROBE; worker++) {
-        const struct placement_ask *ask = &oracle->asks[worker];
-        if (ask->count && ask->number < oldest) oldest = ask->number;
+        const struct placement_ask *ask = ask_at(&oracle->asks[worker], 0);
+        if (oracle->asks[worker].count > 0 && ask->number < oldest) oldest = ask->number;
     }
     bool old = oracle->stream && oldest <= oracle->seen_number;
     if (!old) {
@@ -248,10 +262,8 @@ static bool has_old_ask(struct placement_oracle *oracle, uint64_t now_us) {
 static void probe(struct placement_client *client) {
     struct placement_oracle *oracle = &client->oracle;
     mutex_lock(&oracle->mutex);
-    if (placement_client_choices(client) > 1 && oracle->asks[PROBE].count == 0) {
-        oracle->asks[PROBE].count = 1;
-        send_ask(oracle, PROBE);
-    }
+    if (placement_client_choices(client) > 1 && oracle->asks[PROBE].count == 0)
+        add_ask(oracle, PROBE, 1);
     mutex_unlock(&oracle->mutex);
 }
 

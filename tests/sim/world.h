@@ -189,9 +189,17 @@ struct sim_driver {
 };
 
 struct sim_ask {
-    uint32_t count; /* 0: none outstanding */
+    uint32_t count;
     uint64_t number, retry_us;
     uint32_t member; /* who was asked */
+    uint64_t first;  /* of its grant, which waits for those before it; 0: none has come */
+};
+
+/* Those of one worker that are outstanding, the oldest first. */
+struct sim_asks {
+    struct sim_ask items[RANGE_ORACLE_ASKS_MAX];
+    uint32_t count;
+    uint64_t last_ts; /* that the worker was given */
 };
 
 struct sim_session;
@@ -247,7 +255,7 @@ struct sim_node {
     uint32_t member;          /* of placement, that gets registrations and heartbeats */
     uint32_t oracle_member;   /* and that is asked for timestamps */
     uint64_t last_number;
-    struct sim_ask asks[SIM_WORKERS_MAX];
+    struct sim_asks asks[SIM_WORKERS_MAX];
     struct sim_reports reports;
 };
 

@@ -494,6 +494,7 @@ void cluster_start(struct cluster *cluster, uint64_t id) {
                                               .log_bytes_kept = config->log_bytes_kept,
                                               .log_compact_step = config->log_compact_step,
                                               .apply_round_commands = config->apply_round_commands,
+                                              .overlap_step_us = config->overlap_step_us,
                                               .log_work_min = config->log_work_min,
                                               .turn_clients_bytes = config->turn_clients_bytes,
                                               .position_row_max = config->position_row_max,

@@ -35,6 +35,7 @@ struct cluster_config {
     uint32_t log_compact_step, apply_round_commands, read_steps_max; /* as range_store_config */
     uint32_t log_work_min, log_snapshot_entries, catch_up_bytes;     /* likewise */
     uint32_t turn_clients_bytes, position_row_max;                   /* likewise */
+    uint32_t overlap_step_us;                                        /* likewise */
     uint64_t slow_us;                                                /* as range_store_config */
     uint64_t retention_ms; /* likewise; not 0: timestamps of the oracle follow the time */
     uint64_t compare_period_ms, compare_bytes_per_s; /* likewise; they need a retention */

@@ -65,9 +65,8 @@ static void check_flushed(const struct range_worker *worker) {
 }
 
 static void check_oracle(const struct range_worker *worker) {
-    const struct range_worker_commands *commands = worker->commands;
-    ASSERT_CMP(worker->oracle.asked - worker->oracle.answered, ==, commands->oracle_asked ? 1 : 0);
-    ASSERT(commands->oracle_asked || !worker->oracle.time_wanted);
+    ASSERT_CMP(worker->oracle.asked - worker->oracle.answered, <=, RANGE_ORACLE_ASKS_MAX);
+    ASSERT(worker->oracle.answered < worker->oracle.asked || !worker->oracle.time_wanted);
     LIST_FOR_EACH (node, &worker->reads->timed) {
         const struct range_pending *pending = range_pending_of(node);
         ASSERT(pending->replica->worker == worker && pending->replica->leads);

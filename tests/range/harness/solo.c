@@ -143,17 +143,19 @@ void solo_init(void) {
     log_set_level(LOG_NONE);
     memset(&solo, 0, offsetof(struct solo, sent));
     call_count = 0;
-    solo.config = (struct range_store_config){.node_id = 1,
-                                              .workers = 1,
-                                              .tick_us = SOLO_TICK_US,
-                                              .heartbeat_ticks = 5,
-                                              .election_ticks = 15,
-                                              .lease_drift_ppm = 10000,
-                                              .lease_reads = true,
-                                              .log_entries_kept = 10000,
-                                              .log_bytes_kept = 64u << 20,
-                                              .snapshot_bytes_per_s = 100u << 20,
-                                              .seed = 1};
+    solo.config = (struct range_store_config){
+        .node_id = 1,
+        .workers = 1,
+        .overlap_step_us = UINT32_MAX, /* its oracle takes one ask at a time */
+        .tick_us = SOLO_TICK_US,
+        .heartbeat_ticks = 5,
+        .election_ticks = 15,
+        .lease_drift_ppm = 10000,
+        .lease_reads = true,
+        .log_entries_kept = 10000,
+        .log_bytes_kept = 64u << 20,
+        .snapshot_bytes_per_s = 100u << 20,
+        .seed = 1};
     solo.engine = memory_engine_new();
     solo.session = (struct range_session){take_replies, retain, release};
     solo.now_us = 100 * SOLO_SECOND_US;

@@ -1,8 +1,9 @@
-/* Commands that come while an entry of their range is on its way share the next one. */
+/* Commands that come while a round of their range is on its way share the next one, unless the way
+ * is long. */
 #include <criterion/criterion.h>
 
 #include "base/log.h"
-#include "range/limits.h"
+#include "range/core/core.h"
 #include "range/metrics.h"
 #include "tests/range/harness/cluster.h"
 
@@ -24,19 +25,24 @@ struct load {
     int64_t entries_before;
 };
 
-/* Messages take `delay_us`, so that an entry is on its way for twice that; disks take no time, the
- * workers' turns `work_us`. */
-static void begin_working(struct load *load, uint64_t delay_us, uint64_t work_us) {
-    struct cluster_config config = cluster_config_default(7);
-    config.delay_min_us = config.delay_max_us = delay_us;
-    config.work_us = work_us;
-    load->cluster = cluster_new(&config);
+static void begin_with(struct load *load, const struct cluster_config *config) {
+    load->cluster = cluster_new(config);
     load->leader = cluster_wait_leader(load->cluster, 1);
     cr_assert_neq(load->leader, 0);
     cluster_run_us(load->cluster, SECOND / 2);
     load->command = cluster_add(cluster_key(1, "sum"), 1, SLICE_EMPTY);
     load->count = 0;
     load->entries_before = metric_range_entries_proposed_total.value;
+}
+
+/* Messages take `delay_us`, so that an entry is on its way for twice that, which counts as nearby;
+ * disks take no time, the workers' turns `work_us`. */
+static void begin_working(struct load *load, uint64_t delay_us, uint64_t work_us) {
+    struct cluster_config config = cluster_config_default(7);
+    config.delay_min_us = config.delay_max_us = delay_us;
+    config.work_us = work_us;
+    config.overlap_step_us = UINT32_MAX;
+    begin_with(load, &config);
 }
 
 static void begin(struct load *load, uint64_t delay_us) {
@@ -134,5 +140,62 @@ Test(range_gather, longer_when_turns_are_long) {
     cluster_run_us(load.cluster, 30000); /* as above, where it was proposed by now */
     cr_assert_eq(entries(&load), 1);
     cr_assert(!load.calls[0]->done);
+    end(&load);
+}
+
+/* ---- between zones ---- */
+
+/* One command has gone before, so that the leader knows how far the oracle is. */
+static void begin_apart(struct load *load, uint64_t delay_us, uint64_t oracle_us) {
+    struct cluster_config config = cluster_config_default(7);
+    config.delay_min_us = config.delay_max_us = delay_us;
+    config.oracle_us = oracle_us;
+    begin_with(load, &config);
+    send_and_run(load, 50000);
+    load->entries_before = metric_range_entries_proposed_total.value;
+}
+
+/* Each of them takes as long as a lone one: from the client and back, the oracle, the quorum. */
+Test(range_gather, not_behind_the_network) {
+    const struct {
+        uint64_t delay_us, oracle_us;
+    } cases[] = {{2500, 100}, {2500, 5000}, {50, 5000}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct load load;
+        begin_apart(&load, cases[i].delay_us, cases[i].oracle_us);
+        for (int j = 0; j < 7; j++)
+            send_and_run(&load, 600);
+        send_and_run(&load, 4 * cases[i].delay_us + cases[i].oracle_us + 500);
+        cr_assert(load.calls[8]->done, "case %zu", i);
+        cr_assert_eq(entries(&load), 8, "case %zu", i);
+        end(&load);
+    }
+}
+
+/* However long the way is, many commands still share their rounds. */
+Test(range_gather, a_long_way_has_a_few_rounds_on_it) {
+    struct load load;
+    begin_apart(&load, 2500, 5000);
+    const struct range_worker *worker =
+        range_store_worker(cluster_store(load.cluster, load.leader), 0);
+    int64_t asks = (int64_t)worker->oracle.asked;
+    for (uint32_t i = 1; i < COMMANDS; i++)
+        send_and_run(&load, 200);
+    cluster_run_us(load.cluster, 50000);
+    asks = (int64_t)worker->oracle.asked - asks;
+    cr_assert(asks > COMMANDS / 8 && asks < COMMANDS / 2, "%d asks", (int)asks);
+    cr_assert_leq(entries(&load), asks);
+    end(&load);
+}
+
+/* A round that is slow for its work, not for the network, is still worth sharing. */
+Test(range_gather, behind_a_slow_quorum_nearby) {
+    struct load load;
+    begin_apart(&load, 100, 100);
+    for (uint64_t node = 1; node <= 3; node++)
+        if (node != load.leader) cluster_slow(load.cluster, node, 8000);
+    for (int i = 0; i < 8; i++)
+        send_and_run(&load, 600);
+    cr_assert_leq(entries(&load), 2, "the followers are late from their next turn on");
     end(&load);
 }

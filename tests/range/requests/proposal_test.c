@@ -343,7 +343,7 @@ Test(range_proposal, all_who_wait_go_along_to_another_worker) {
     solo_migrate(SOLO_LEFT);
     for (size_t i = 0; i < SOLO_COUNT(replies); i++)
         SOLO_EXPECT(replies[i], SOLO_WAITS);
-    cr_assert(!range_pending_of(solo_replica(SOLO_LEFT)->commands->waiting.next)->covered);
+    cr_assert_eq(range_pending_of(solo_replica(SOLO_LEFT)->commands->waiting.next)->first_ask, 0);
     cr_assert_eq(range_pending_of(solo_replica(SOLO_LEFT)->worker->reads->timed.next)->answer,
                  solo_replica(SOLO_LEFT)->worker->oracle.asked + 1);
     solo_resume();

@@ -118,6 +118,7 @@ static void set_up(void) {
     static struct range_oracle oracle = {.request = ask};
     struct range_store_config config = {.node_id = 1,
                                         .workers = WORKERS,
+                                        .overlap_step_us = UINT32_MAX, /* one ask at a time */
                                         .tick_us = TICK_US,
                                         .heartbeat_ticks = 5,
                                         .election_ticks = 15,

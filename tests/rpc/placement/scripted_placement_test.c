@@ -252,6 +252,22 @@ Test(rpc_scripted_placement, a_grant_for_an_earlier_ask_is_ignored) {
     cr_assert_eq(fake_store_answers(&store, 0), 1);
 }
 
+/* A worker uses its answers in order, so each must lie above the one before: the grant for a later
+ * ask is worthless once an earlier one has to be asked again. */
+Test(rpc_scripted_placement, a_workers_asks_are_answered_in_order) {
+    ask(0, 4);
+    ask(0, 2);
+    WAIT(ask_count == 2);
+    send_grant(ask_ids[1], 100, 2);
+    refuse_asks(ask_ids, 1, "");
+    WAIT(ask_count == 4);
+    cr_assert_eq(fake_store_answers(&store, 0), 0);
+    send_grant(ask_ids[2], 200, 4);
+    send_grant(ask_ids[3], 204, 2);
+    WAIT(fake_store_answers(&store, 0) == 2);
+    cr_assert(store.first[0] == 204 && store.count[0] == 2);
+}
+
 /* Three workers' asks are refused together by one of three members: the next member is asked, not
  * the same one again. */
 Test(rpc_scripted_placement, refusals_of_one_member_lead_to_the_next) {

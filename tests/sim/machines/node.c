@@ -130,6 +130,7 @@ void sim_node_open(struct sim_node *node) {
     struct range_store_config store_config = {
         .node_id = node->node_id,
         .workers = config->workers,
+        .overlap_step_us = config->delay_min_us % 2 == 0 ? 0 : 20, /* as if far apart */
         .tick_us = SIM_TICK_US,
         .heartbeat_ticks = 5,
         .election_ticks = 15,

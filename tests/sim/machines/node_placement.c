@@ -78,9 +78,9 @@ static void send_heartbeat(struct sim_node *node) {
     node->next_heartbeat_us = node->beat_us + BEAT_PATIENCE_US;
 }
 
-static void send_ask(struct sim_node *node, uint32_t worker) {
-    struct sim_ask *ask = &node->asks[worker];
+static void send_ask(struct sim_node *node, uint32_t worker, struct sim_ask *ask) {
     struct sim_body *body = sim_body_new();
+    ask->first = 0;
     ask->number = ++node->last_number;
     ask->retry_us = node->host.sim->now_us + RETRY_US;
     ask->member = node->oracle_member;
@@ -93,9 +93,16 @@ static void send_ask(struct sim_node *node, uint32_t worker) {
 
 static void request_timestamps(void *ctx, uint32_t worker, uint32_t count) {
     struct sim_node *node = ctx;
-    ASSERT_CMP(node->asks[worker].count, ==, 0); /* one at a time: range/store.h */
-    node->asks[worker].count = count < PLACEMENT_TIMESTAMPS_MAX ? count : PLACEMENT_TIMESTAMPS_MAX;
-    send_ask(node, worker);
+    struct sim_asks *asks = &node->asks[worker];
+    ASSERT_CMP(asks->count, <, RANGE_ORACLE_ASKS_MAX); /* range/store.h */
+    struct sim_ask *ask = &asks->items[asks->count++];
+    ask->count = count < PLACEMENT_TIMESTAMPS_MAX ? count : PLACEMENT_TIMESTAMPS_MAX;
+    send_ask(node, worker, ask);
+}
+
+static void send_asks(struct sim_node *node, uint32_t worker) {
+    for (uint32_t i = 0; i < node->asks[worker].count; i++)
+        send_ask(node, worker, &node->asks[worker].items[i]);
 }
 
 struct range_oracle sim_node_oracle(struct sim_node *node) {
@@ -107,10 +114,11 @@ struct range_oracle sim_node_oracle(struct sim_node *node) {
 static void ask_again(struct sim_node *node) {
     struct sim *sim = node->host.sim;
     for (uint32_t i = 0; i < sim->config.workers; i++) {
-        if (node->asks[i].count == 0 || node->asks[i].retry_us > sim->now_us) continue;
-        if (node->asks[i].member == node->oracle_member)
+        const struct sim_ask *oldest = &node->asks[i].items[0];
+        if (node->asks[i].count == 0 || oldest->retry_us > sim->now_us) continue;
+        if (oldest->member == node->oracle_member)
             node->oracle_member = sim_next_member(sim, node->oracle_member);
-        send_ask(node, i);
+        send_asks(node, i);
     }
 }
 
@@ -200,14 +208,31 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
     if (sim_reports_answered(node, body)) send_heartbeat(node);
 }
 
+/* The real client has a stream. Here messages overtake each other, so grants are put in order, and
+ * an ask that has overtaken an earlier one is sent again. */
+static void hand_over_grants(struct sim_node *node, uint32_t worker) {
+    struct sim_asks *asks = &node->asks[worker];
+    while (asks->count > 0 && asks->items[0].first != 0) {
+        struct sim_ask oldest = asks->items[0];
+        if (oldest.first <= asks->last_ts) {
+            send_asks(node, worker);
+            return;
+        }
+        asks->count--;
+        memmove(asks->items, asks->items + 1, asks->count * sizeof(asks->items[0]));
+        asks->last_ts = oldest.first + oldest.count - 1;
+        range_store_timestamps(node->store, worker, oldest.first, oldest.count);
+    }
+}
+
 static void granted(struct sim_node *node, const struct sim_message *message) {
     const struct sim_body *body = message->body;
-    struct sim_ask *ask = &node->asks[body->worker];
+    struct sim_asks *asks = &node->asks[body->worker];
     if (!node->store || message->to_incarnation != node->host.incarnation) return;
-    if (ask->count == 0 || ask->number != body->number) return; /* for an ask given up */
-    if (body->status != STATUS_OK) return;                      /* asked again by ask_again */
-    ask->count = 0;
-    range_store_timestamps(node->store, body->worker, body->first, (uint32_t)body->count);
+    if (body->status != STATUS_OK) return; /* asked again by ask_again */
+    for (uint32_t i = 0; i < asks->count; i++)
+        if (asks->items[i].number == body->number) asks->items[i].first = body->first;
+    hand_over_grants(node, body->worker);
 }
 
 void sim_node_placement_receive(struct sim_node *node, struct sim_message *message) {

@@ -1,0 +1,99 @@
+/* When commands wait for those that come after them.
+ *
+ * A command makes two rounds: to the oracle, and to its quorum. A round costs much the same however
+ * many commands share it. Where it takes only the time of its work, one is under way at a time, and
+ * the commands that come meanwhile share the next. Time in the network is no work, and waiting for
+ * it saves nothing. So a way that is long has room for further rounds (`overlap`), and one begins
+ * when it carries its share of the commands or the last one has had its share of the time.
+ *
+ * Nothing here needs a timer: commands wait only behind a round, whose end brings a turn. */
+#include "range/requests/internal.h"
+
+/* A way, and the rounds that are on it. */
+struct way {
+    uint64_t round_trip_us;
+    uint64_t commands; /* in those rounds */
+    uint64_t newest_age_us;
+};
+
+static uint64_t overlap(const struct range_worker *worker, uint64_t round_trip_us) {
+    uint32_t step_us = worker->store->config.overlap_step_us;
+    uint64_t steps = round_trip_us / (step_us > 0 ? step_us : RANGE_OVERLAP_STEP_US);
+    if (steps > RANGE_OVERLAP_MAX) return RANGE_OVERLAP_MAX;
+    return steps > 0 ? steps - 1 : 0;
+}
+
+static bool has_room(const struct range_worker *worker, const struct way *way, uint64_t waiting) {
+    uint64_t rounds = overlap(worker, way->round_trip_us);
+    return rounds > 0 &&
+           (waiting * rounds >= way->commands || way->newest_age_us * rounds >= way->round_trip_us);
+}
+
+/* ---- the way to a quorum ---- */
+
+void range_gather_hear(struct range_worker *worker, uint64_t from_node,
+                       const struct raft_message *message) {
+    bool echoes =
+        message->kind == RAFT_MSG_HEARTBEAT_RESPONSE || message->kind == RAFT_MSG_APPEND_RESPONSE;
+    if (!echoes || message->sent_us == 0 || message->sent_us > worker->now_us) return;
+    struct range_distance *distance = &worker->commands->nodes[from_node % RANGE_DISTANCES];
+    if (distance->node_id != from_node) *distance = (struct range_distance){.node_id = from_node};
+    round_trip_note(&distance->trip, message->sent_us, worker->now_us);
+}
+
+/* A node that has not answered yet helps no quorum. */
+static uint64_t node_round_trip_us(const struct range_worker *worker, uint64_t node_id) {
+    const struct range_distance *distance = &worker->commands->nodes[node_id % RANGE_DISTANCES];
+    if (node_id == worker->store->config.node_id) return 0;
+    return distance->node_id == node_id ? distance->trip.least_us : UINT64_MAX;
+}
+
+/* To the farthest voter of the nearest majority; 0: not known. */
+static uint64_t quorum_round_trip_us(const struct range_replica *replica) {
+    const struct range_descriptor *descriptor = &replica->descriptor;
+    uint64_t sorted[RANGE_REPLICAS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < descriptor->replica_count; i++) {
+        if (!range_replica_stays_voter(&descriptor->replicas[i])) continue;
+        uint64_t trip_us = node_round_trip_us(replica->worker, descriptor->replicas[i].node_id);
+        uint32_t at = count++;
+        for (; at > 0 && sorted[at - 1] > trip_us; at--)
+            sorted[at] = sorted[at - 1];
+        sorted[at] = trip_us;
+    }
+    return count > 0 && sorted[count / 2] != UINT64_MAX ? sorted[count / 2] : 0;
+}
+
+bool range_gather_for_entry(const struct range_replica *replica) {
+    const struct range_worker *worker = replica->worker;
+    const struct range_replica_commands *commands = replica->commands;
+    if (range_overload_log_room(replica) == 0) return true;
+    if (list_empty(&commands->proposed)) return false;
+    if (commands->waiting_count >= RANGE_GATHER_COMMANDS_MAX) return false;
+    uint64_t oldest_us = range_pending_of(commands->proposed.next)->since_us;
+    uint64_t patience_us = RANGE_GATHER_TURNS * worker->turn_us;
+    if (patience_us < RANGE_GATHER_US_MAX) patience_us = RANGE_GATHER_US_MAX;
+    if (worker->now_us >= oldest_us + patience_us) return false;
+    uint64_t newest_us = range_pending_of(commands->proposed.prev)->since_us;
+    const struct way way = {.round_trip_us = quorum_round_trip_us(replica),
+                            .commands = commands->pending_count - commands->waiting_count,
+                            .newest_age_us =
+                                worker->now_us > newest_us ? worker->now_us - newest_us : 0};
+    return !has_room(worker, &way, commands->waiting_count);
+}
+
+/* ---- the way to the oracle ---- */
+
+bool range_gather_asks_overlap(const struct range_worker *worker) {
+    return worker->oracle.asked - worker->oracle.answered < RANGE_ORACLE_ASKS_MAX &&
+           overlap(worker, worker->commands->oracle_trip.least_us) > 0;
+}
+
+bool range_gather_for_ask(const struct range_worker *worker, uint32_t waiting) {
+    uint64_t newest_us = range_ask_of(worker, worker->oracle.asked)->asked_us;
+    struct way way = {.round_trip_us = worker->commands->oracle_trip.least_us,
+                      .newest_age_us = worker->now_us - newest_us};
+    for (uint64_t number = worker->oracle.answered + 1; number <= worker->oracle.asked; number++)
+        way.commands += range_ask_of(worker, number)->count;
+    return !has_room(worker, &way, waiting);
+}
