@@ -7,6 +7,7 @@ import contextlib
 import dataclasses
 import json
 import os
+import random
 import signal
 import statistics
 import sys
@@ -29,6 +30,8 @@ LOAD_KEYS = 100_000  # of `flotilla bench put`, which names them kv/000000000 an
 WATCHES_PER_CONNECTION = 1000
 IDLE_COST_MAX = 1.2
 PROGRESS_LAG_MS_MAX = 200.0
+PROGRESS_SAMPLES = 20  # in a round
+QUIET_S = 1.0  # after which an idle range has gone quiet
 STREAM_S_MAX = 1800  # no stream outlives this, so a lost event ends the run
 
 
@@ -63,12 +66,12 @@ class Client:
     def close(self) -> None:
         self.channel.close()
 
-    def put_to_event_ms(self, stream: Any, keys: list[bytes], count: int) -> float:
+    def put_to_event_ms(self, stream: Any, key: bytes, count: int) -> float:
         """The median time from sending a put until the stream has its value."""
         delays = []
-        for i in range(count):
+        for _ in range(count):
             value = os.urandom(VALUE_BYTES)
-            request = field(1, keys[i % len(keys)]) + field(2, value)
+            request = field(1, key) + field(2, value)
             began = time.perf_counter()
             put = self.put.future(request, timeout=30)
             while value not in next(stream):
@@ -109,6 +112,21 @@ class FlotillaClient(Client):
         answer = self.kv.WriteResponse.FromString(method(request.SerializeToString(), timeout=30))
         assert answer.version, answer
         return int(answer.version)
+
+    def now(self, key: bytes) -> int:
+        """A new timestamp of the oracle, by a snapshot read of the key."""
+        request = self.kv.GetRequest(key=key, mode=self.kv.READ_MODE_SNAPSHOT)
+        method = self.channel.unary_unary("/flotilla.v1.KeyValue/Get")
+        answer = self.kv.GetResponse.FromString(method(request.SerializeToString(), timeout=30))
+        return int(answer.as_of)
+
+    def progress_lag_ms(self, stream: Any, unwatched_key: bytes) -> float:
+        """From a moment of chance until the stream's progress has reached that moment."""
+        time.sleep(random.uniform(0, PROGRESS_LAG_MS_MAX / 1000))
+        now, began = self.now(unwatched_key), time.perf_counter()
+        while self.kv.WatchResponse.FromString(next(stream)).progress < now:
+            pass
+        return (time.perf_counter() - began) * 1000
 
     def fill(self, keys: list[bytes]) -> None:
         for first in range(0, len(keys), 1000):
@@ -173,9 +191,9 @@ def put_to_event(run: Run) -> list[Row]:
         etcd_stream = begun(etcd_client.watch(b"a/", b"a0"))
         stream = begun(client.watch(b"a/", b"a0"))
         for _ in run.rounds:
-            etcd_ms = etcd_client.put_to_event_ms(etcd_stream, keys[:1], run.options.puts)
+            etcd_ms = etcd_client.put_to_event_ms(etcd_stream, keys[0], run.options.puts)
             with transactions(own):
-                own_ms = client.put_to_event_ms(stream, keys[:1], run.options.puts)
+                own_ms = client.put_to_event_ms(stream, keys[0], run.options.puts)
             note(f"put to event: {own_ms:.2f} ms, etcd {etcd_ms:.2f} ms")
             pairs.append((own_ms, etcd_ms))
     own_ms, etcd_ms, ratio = medians(pairs)
@@ -233,7 +251,56 @@ def idle_watches(run: Run) -> list[Row]:
                 ratio <= IDLE_COST_MAX)]
 
 
-GROUPS: dict[str, Callable[[Run], list[Row]]] = {"event": put_to_event, "idle": idle_watches}
+@contextlib.contextmanager
+def idle_ranges(run: Run, count: int) -> Iterator[FlotillaClient]:
+    """A cluster with so many ranges in [o/, p), and one behind them."""
+    cuts = ",".join([*(f"o/{i:05}" for i in range(1, count)), "p"])
+    with run.system(systems.Flotilla, cuts) as system:
+        with run.client(system.leader("o/").port) as client:
+            time.sleep(QUIET_S)
+            yield client
+
+
+def ordered(run: Run) -> list[Row]:
+    """The puts go to the first range. An ordered watch must hear from all the others before it
+    tells of one; a plain watch of the same keys need not."""
+    rows = []
+    for count in run.options.ranges:
+        pairs = []
+        with idle_ranges(run, count) as client:
+            for _ in run.rounds:
+                delays = []
+                for options in ({"ordered": True}, {}):
+                    stream = begun(client.watch(b"o/", b"p", **options))
+                    delays.append(client.put_to_event_ms(stream, b"o/", run.options.puts))
+                    stream.cancel()
+                note(f"{count} ranges: {delays[0]:.2f} ms ordered, {delays[1]:.2f} ms plain")
+                pairs.append((delays[0], delays[1]))
+        ordered_ms, plain_ms, ratio = medians(pairs)
+        rows.append(Row(f"ordered_{count}",
+                        f"put to event, ordered against plain; ranges watched: {count}",
+                        f"{ratio:.2f} ({ordered_ms:.2f} ms against {plain_ms:.2f})",
+                        {"ratio": ratio, "ms": ordered_ms, "plain_ms": plain_ms}))
+    return rows
+
+
+def progress(run: Run) -> list[Row]:
+    count, longest = max(run.options.ranges), []
+    with idle_ranges(run, count) as client:
+        stream = begun(client.watch(b"o/", b"p"))
+        time.sleep(QUIET_S)
+        for _ in run.rounds:
+            longest.append(max(client.progress_lag_ms(stream, b"p")
+                               for _ in range(PROGRESS_SAMPLES)))
+            note(f"progress trails by {longest[-1]:.0f} ms at most")
+    lag_ms = statistics.median(longest)
+    return [Row("progress", f"lag of progress over {count} idle ranges, the longest of a round",
+                f"{lag_ms:.0f} ms", {"ms": lag_ms}, f"at most {PROGRESS_LAG_MS_MAX:.0f} ms",
+                lag_ms <= PROGRESS_LAG_MS_MAX)]
+
+
+GROUPS: dict[str, Callable[[Run], list[Row]]] = {
+    "event": put_to_event, "idle": idle_watches, "progress": progress, "ordered": ordered}
 
 
 def parse_options() -> argparse.Namespace:
@@ -244,12 +311,15 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--puts", type=int, default=200, help="whose events are timed in a round")
     parser.add_argument("--watched-keys", type=int, default=100_000, help="beside transactions")
     parser.add_argument("--idle-watches", type=int, default=10_000, help="beside the load")
+    parser.add_argument("--ranges", type=int, nargs="+", default=[1, 16, 256],
+                        help="of ordered watches; progress is measured over the most")
     parser.add_argument("--seconds", type=int, default=16,
                         help="of the load in a round; an idle watch is renewed once in 16")
     parser.add_argument("--directory", default=os.path.join(ROOT, "build"), help="for the data")
     options = parser.parse_args()
     for name, value in vars(options).items():
-        if isinstance(value, int) and value < 1:
+        numbers = value if isinstance(value, list) else [value]
+        if any(isinstance(number, int) and number < 1 for number in numbers):
             parser.error(f"--{name.replace('_', '-')} must be at least 1")
     if not systems.on_disk(options.directory):
         parser.error(f"{options.directory} lies in memory, where fsync costs nothing; "

@@ -94,9 +94,9 @@ void range_watch_sleep(struct range_pending *pending, const struct range_request
     list_push_back(&watches->asleep, &pending->link);
 }
 
-void range_watch_wake(struct range_pending *pending, uint64_t unchanged_ts) {
+static void wake(struct range_sleeper *sleeper, uint64_t unchanged_ts) {
+    struct range_pending *pending = sleeper->pending;
     struct range_replica_watches *watches = pending->replica->watches;
-    struct range_sleeper *sleeper = pending->sleeper;
     if (!sleeper->behind_lock && pending->seen < unchanged_ts) pending->seen = unchanged_ts;
     tree_remove(&watches->index, &sleeper->node);
     if (idmap_get(&watches->by_call, sleeper->by_call.id) == &sleeper->by_call)
@@ -105,6 +105,10 @@ void range_watch_wake(struct range_pending *pending, uint64_t unchanged_ts) {
     pending->sleeper = NULL;
     list_remove(&pending->link);
     list_push_back(&watches->due, &pending->link);
+}
+
+void range_watch_wake(struct range_pending *pending, uint64_t unchanged_ts) {
+    wake(pending->sleeper, unchanged_ts);
 }
 
 struct range_pending *range_watch_find_asleep(const struct range_replica *replica,
@@ -130,7 +134,7 @@ void range_watch_set_closed_by_rounds(struct range_pending *pending, bool closed
 
 /* On keys without locks, the command at hand writes and locks at its own timestamp. */
 void range_watch_wake_key(struct range_replica *replica, struct slice key) {
-    const struct range_sleeper *sleeper;
+    struct range_sleeper *sleeper;
     while ((sleeper = find_covering(&replica->watches->index, key)) != NULL)
-        range_watch_wake(sleeper->pending, replica->apply.state.last_commit_ts - 1);
+        wake(sleeper, replica->apply.state.last_commit_ts - 1);
 }

@@ -1,6 +1,8 @@
 /* The entry points of a watch, and what it tells its owner. watching/ has its parts. */
 #include "range/router/watch.h"
 
+#include <stdlib.h>
+
 #include "range/router/entry.h"
 #include "range/router/watching/watching.h"
 
@@ -10,6 +12,31 @@ const char *router_interval_problem(const struct router_interval *interval) {
     if (interval->end.len > 0 && slice_compare(interval->start, interval->end) >= 0)
         return "an interval's end must come after its start";
     return NULL;
+}
+
+static int compare_starts(const void *a, const void *b) {
+    const struct router_interval *left = a, *right = b;
+    return slice_compare(left->start, right->start);
+}
+
+/* Intervals that overlap become one, so that no event is told twice. */
+static void add_intervals(struct router_watch *watch, const struct router_interval *intervals,
+                          uint32_t count, uint64_t after) {
+    if (count == 0) return;
+    struct router_interval *sorted = memory_alloc(count * sizeof(*sorted));
+    memcpy(sorted, intervals, count * sizeof(*sorted));
+    qsort(sorted, count, sizeof(*sorted), compare_starts);
+    struct router_interval joined = sorted[0];
+    for (uint32_t i = 1; i < count && joined.end.len > 0; i++) {
+        if (slice_compare(sorted[i].start, joined.end) >= 0) {
+            router_pieces_add(watch, &joined, after);
+            joined = sorted[i];
+        } else if (sorted[i].end.len == 0 || slice_compare(sorted[i].end, joined.end) > 0) {
+            joined.end = sorted[i].end;
+        }
+    }
+    router_pieces_add(watch, &joined, after);
+    memory_free(sorted);
 }
 
 struct router_watch *router_watch_new(struct router *router,
@@ -25,8 +52,7 @@ struct router_watch *router_watch_new(struct router *router,
     watch->horizon = UINT64_MAX;
     list_init(&watch->pieces);
     list_init(&watch->rounds.calls);
-    for (uint32_t i = 0; i < count; i++)
-        router_pieces_add(watch, &intervals[i], after);
+    add_intervals(watch, intervals, count, after);
     router->watching.watch_count++;
     return watch;
 }

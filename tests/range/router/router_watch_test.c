@@ -115,3 +115,36 @@ Test(router_watch, tells_every_version_once_while_ranges_are_split) {
         fake_done(&fake);
     }
 }
+
+#define INTERVALS 5U
+
+/* on_changed fails at an event that comes twice. */
+Test(router_watch, intervals_that_overlap_tell_each_of_their_keys_once) {
+    static const char letters[] = "abcdefghijklmnopqrstuvwxyz";
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct fake fake;
+        struct answer answers[KEYS];
+        struct router_interval intervals[INTERVALS];
+        bool watched[KEYS] = {false};
+        fake_start_warm(&fake, 1);
+        prng_init(&fake.prng, seed);
+        for (uint32_t i = 0; i < INTERVALS; i++) {
+            uint64_t start = prng_below(&fake.prng, KEYS);
+            uint64_t end = start + prng_between(&fake.prng, 1, 8);
+            intervals[i].start = slice_make(&letters[start], 1);
+            intervals[i].end = end < KEYS ? slice_make(&letters[end], 1) : SLICE_EMPTY;
+            for (uint64_t key = start; key < end && key < KEYS; key++)
+                watched[key] = true;
+        }
+        struct watcher watcher = {.fake = &fake};
+        watcher.watch =
+            router_watch_new(fake.router, intervals, INTERVALS, 0, false, &events, &watcher);
+        for (uint32_t key = 0; key < KEYS; key++)
+            fake_put(&fake, (const char[]){letters[key], 0}, "value", NULL, &answers[key]);
+        run_for(&watcher, FAKE_SECOND / 4);
+        for (uint32_t key = 0; key < KEYS; key++)
+            cr_assert_eq(watcher.told[key] > 0, watched[key], "seed %lu", (unsigned long)seed);
+        router_watch_free(watcher.watch);
+        fake_done(&fake);
+    }
+}
