@@ -113,6 +113,7 @@ struct range_store_config {
     uint32_t snapshot_chunk_bytes, snapshots_max;
     /* A range that does more for long is split where that is cut in two; 0: none is. */
     uint64_t split_operations_per_s;
+    uint64_t lock_bytes_max;     /* memory for locks of transactions; 0: no bound */
     uint64_t tombstone_pause_us; /* 0: RANGE_TOMBSTONE_PAUSE_US */
     uint64_t split_bytes;        /* a range that holds more is split; 0: none is */
     /* Versions are kept for so long after they were superseded or deleted, and up to an eighth
