@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "bench/limits.h"
 
 #define KEY_DIGITS 9
@@ -41,11 +42,13 @@ void key_value_init(struct key_value *workload, const struct key_value_config *c
     prng_init(&workload->prng, config->seed);
     zipf_init(&workload->zipf, config->keys, config->zipf_exponent);
     workload->scatter_factor = scatter_factor(config->keys);
+    arena_init(&workload->batch, 0);
     workload->written = memory_zalloc(config->keys / 8 + 1);
 }
 
 void key_value_done(struct key_value *workload) {
     memory_free(workload->written);
+    arena_done(&workload->batch);
     buf_done(&workload->key);
     buf_done(&workload->second_key);
     buf_done(&workload->values[0]);
@@ -312,9 +315,49 @@ struct bench_workload key_value_workload(struct key_value *workload) {
                                    .decided = decided};
 }
 
+/* ---- a preload in batches: the subject of an operation is its first key ---- */
+
+static uint32_t batch_keys(const struct key_value *workload, const struct bench_op *op) {
+    return (uint32_t)min_u64(workload->config.preload_batch, workload->config.keys - op->subject);
+}
+
+static bool next_batch(void *ctx, struct bench_op *op) {
+    struct key_value *workload = ctx;
+    if (!next_of_preload(workload, op)) return false;
+    workload->preload_next = op->subject + batch_keys(workload, op);
+    return true;
+}
+
+static void request_batch(void *ctx, const struct bench_op *op,
+                          struct router_request *ret_request) {
+    struct key_value *workload = ctx;
+    uint32_t count = batch_keys(workload, op);
+    arena_reset(&workload->batch);
+    struct txn_op *writes = ARENA_NEW_ARRAY(&workload->batch, struct txn_op, count);
+    for (uint32_t i = 0; i < count; i++) {
+        request(workload, &(struct bench_op){.subject = op->subject + i, .entry = op->entry},
+                ret_request);
+        writes[i] =
+            (struct txn_op){.kind = TXN_OP_PUT,
+                            .key = arena_copy(&workload->batch, workload->writes[0].key),
+                            .value = arena_copy(&workload->batch, workload->writes[0].value)};
+    }
+    workload->command.op_count = count;
+    workload->command.ops = writes;
+}
+
+static void batch_decided(void *ctx, const struct bench_op *op, enum bench_outcome outcome) {
+    for (uint32_t i = 0; outcome == BENCH_DONE && i < batch_keys(ctx, op); i++)
+        mark_written(ctx, op->subject + i);
+}
+
 struct bench_workload key_value_preload(struct key_value *workload) {
     struct bench_workload preload = key_value_workload(workload);
     preload.next = next_of_preload;
+    if (workload->config.preload_batch <= 1) return preload;
+    preload.next = next_batch;
+    preload.request = request_batch;
+    preload.decided = batch_decided;
     return preload;
 }
 

@@ -22,6 +22,7 @@ struct key_value_config {
     uint32_t keys;
     uint32_t value_bytes;
     uint32_t value_bytes_most; /* sizes are drawn from value_bytes to this; 0: all are equal */
+    uint32_t preload_batch;    /* keys in one write of the preload; 0: one */
     bool random_values;        /* they do not compress */
     enum key_distribution distribution;
     double zipf_exponent;   /* ZIPF */
@@ -50,6 +51,7 @@ struct key_value {
     struct txn_guard guards[2];
     struct txn_op writes[2];
     struct txn_command command;
+    struct arena batch; /* its operations, if it is a batch of the preload */
 };
 
 /* The object must not move afterwards: requests point into it. */

@@ -62,6 +62,14 @@ Measures watches, each figure against its target: the time from a put to its eve
 transactions, next to etcd's; and the processor time of a put beside 10,000 idle watches. Takes a
 few minutes, and ends with one line of JSON. Exit code 1 when a target is missed.
 
+./dev bench size [--groups NAME...] [--keys N] [--rounds N] [--seconds S] [--limit-mib N]
+
+Loads 10 million keys once, and measures against targets: gets and puts beside a store of a tenth of
+that; gets when every disk read takes 1 ms; and both with each node's memory limited to a quarter of
+the data. That limit is a new cgroup below the benchmark's own; where none may be made, the row says
+SKIPPED. Takes about ten minutes and 15 GB of disk, and ends with one line of JSON. Exit code 1 when
+a target is missed.
+
 ./dev bench slow-follower [--pairs N] [--seconds S] [--clients LIST] [--delay-ms D]
 
 Makes the disk of one of three nodes alternately slow and fast (strace delays its syncs) under puts,

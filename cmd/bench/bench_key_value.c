@@ -10,7 +10,7 @@
 struct key_value_options {
     struct common_options common;
     struct load_options load;
-    uint64_t keys, value_bytes, read_percent, scan_rows, pair_distance;
+    uint64_t keys, value_bytes, read_percent, scan_rows, pair_distance, preload_batch;
     char *distribution;
     double zipf;
     bool random_values, preload, request_ids, stale_reads, snapshot_reads, read_modify_write;
@@ -43,6 +43,8 @@ struct key_value_options {
                    "else backs off and retries (not for etcd)"),                                   \
             OPTION("preload", CONFIG_BOOL, preload, default_preload, "", 0, 0,                     \
                    "write every key once before the run"),                                         \
+            OPTION("preload-batch", CONFIG_U64, preload_batch, "1", "keys", 1, 128,                \
+                   "keys in each write of the preload (not for etcd)"),                            \
             OPTION("request-ids", CONFIG_BOOL, request_ids, "false", "", 0, 0,                     \
                    "give writes a request id; without one, a retried put may be applied twice"),   \
             OPTION("stale-reads", CONFIG_BOOL, stale_reads, "false", "", 0, 0,                     \
@@ -108,9 +110,10 @@ static enum status preload(struct load_run *run, struct key_value *workload, str
     struct bench_workload writes = key_value_preload(workload);
     struct bench_load *load = load_run_once(run, &config, &writes, error);
     const struct bench_totals *totals = bench_load_totals(load);
-    bool complete = totals->done == workload->config.keys;
+    uint64_t written = totals->done * workload->config.preload_batch;
+    bool complete = written >= workload->config.keys;
     if (!complete && error->len == 0)
-        buf_printf(error, "only %" PRIu64 " of %" PRIu32 " keys could be written", totals->done,
+        buf_printf(error, "only %" PRIu64 " of %" PRIu32 " keys could be written", written,
                    workload->config.keys);
     bench_load_free(load);
     return complete ? STATUS_OK : STATUS_UNAVAILABLE;
@@ -190,6 +193,7 @@ static int run_key_value(const struct config_table *table, const char *unit,
     key_value_init(&workload,
                    &(struct key_value_config){.keys = (uint32_t)options->keys,
                                               .value_bytes = (uint32_t)options->value_bytes,
+                                              .preload_batch = (uint32_t)options->preload_batch,
                                               .random_values = options->random_values,
                                               .distribution = distribution,
                                               .zipf_exponent = options->zipf,

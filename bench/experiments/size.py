@@ -1,0 +1,266 @@
+#!/usr/bin/python3
+"""What much data costs: beside little data, beyond memory, and on a slow disk. One table of medians
+of interleaved rounds, against the targets. Exit code 1 when one is missed. Called by ./dev bench
+size."""
+
+import argparse
+import contextlib
+import dataclasses
+import json
+import os
+import re
+import signal
+import statistics
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from typing import Any
+
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
+sys.path.insert(0, os.path.join(ROOT, "bench", "harness"))
+
+import cluster  # noqa: E402
+import memory_limit  # noqa: E402
+from slow_reads import SlowReads  # noqa: E402
+
+MIB = 1 << 20
+VALUE_BYTES = 256
+ROW_BYTES = VALUE_BYTES + len("kv/000000000")
+PIPELINED = ["--clients", 8, "--in-flight", 128]
+RATIO_MIN = 0.6
+SLOW_DISK_GAIN_MIN = 10
+# After so many puts for each key, new rows have reached every level of a freshly loaded engine.
+STEADY_PUTS_PER_KEY = 1 / 6
+SLOW_DISK_CACHE_PART = 32  # of the data, so that nearly every get misses
+REPORT_S = 2  # until placement has heard of a new term
+PATIENCE_S = 1800
+
+
+@dataclasses.dataclass
+class Row:
+    name: str  # in the JSON
+    what: str
+    measured: str
+    figures: dict[str, float]
+    target: str
+    met: bool | None  # None: it was skipped
+
+
+class Store:
+    """Three nodes with default options, and `keys` keys. Placement moves nothing, so each new term
+    of a range is an election."""
+
+    def __init__(self, directory: str, keys: int) -> None:
+        os.mkdir(directory)
+        self.cluster = cluster.Cluster(nodes=3, ranges=1, directory=directory)
+        self.keys = keys
+        self.runs = 0
+
+    def bench(self, workload: str, *options: Any) -> tuple[float, str]:
+        """The rate of one run through the nodes, and its log."""
+        self.runs += 1
+        addresses = ",".join(f"127.0.0.1:{node.port}" for node in self.cluster.nodes)
+        load = cluster.Process(f"load{self.runs}", self.cluster.directory, [
+            "bench", workload, "--router", addresses, "--keys", self.keys, "--seed", self.runs,
+            "--value-bytes", VALUE_BYTES, "--random-values", "--no-progress", *options]).launch()
+        try:
+            figures = self.cluster.finish_bench(load, PATIENCE_S)
+        finally:
+            if load.running():
+                load.kill()
+        return float(figures[f"{workload}s_per_s"]), load.log()
+
+    def rate(self, workload: str, seconds: int, load: list[Any]) -> float:
+        return self.bench(workload, "--no-preload", "--no-verify", "--warm-up-s", 1,
+                          "--duration-s", seconds, *load)[0]
+
+    def wait_settled(self) -> None:
+        """Until flushes, compactions and splits have ended."""
+        def state() -> tuple[int, int]:
+            return sum(node.written_bytes() for node in self.cluster.nodes), len(self.terms())
+
+        def settled() -> bool:
+            written, ranges = state()
+            time.sleep(2)
+            written_later, ranges_later = state()
+            return written_later - written < MIB and ranges_later == ranges
+        cluster.wait_until("the nodes rest", settled, PATIENCE_S)
+
+    def load(self) -> None:
+        """Writes all keys, and reads them once: that checks them, and fills the caches."""
+        began = time.monotonic()
+        self.bench("get", "--preload-batch", 128, "--clients", 1, "--timeout-ms", 20000,
+                   "--count", 1, "--no-verify")
+        self.wait_settled()
+        log = self.bench("get", "--no-preload", "--count", 1)[1]
+        if f"verified {self.keys} keys" not in log:
+            raise AssertionError(f"not all keys are there:\n{log}")
+        print(f"{self.keys:,} keys in {len(self.terms())} ranges, after "
+              f"{time.monotonic() - began:.0f} s", file=sys.stderr)
+
+    def terms(self) -> dict[int, int]:
+        return {span["id"]: span["leader_term"] for span in self.cluster.wait_led()["ranges"]}
+
+    def elections_since(self, before: dict[int, int]) -> int:
+        time.sleep(REPORT_S)
+        return sum(term - before.get(span, term) for span, term in self.terms().items())
+
+    def freeze(self) -> None:
+        """Its compactions wait for its next turn, instead of disturbing the other store's."""
+        for process in self.cluster.processes():
+            process.pause()
+
+    def thaw(self) -> None:
+        for process in self.cluster.processes():
+            process.resume()
+        self.cluster.wait_led()
+
+    @contextlib.contextmanager
+    def restarted(self, wrappers: list[list[str]], *options: Any) -> Iterator[None]:
+        """Within the block the nodes run behind these wrappers, and begin with nothing cached."""
+        self.kill_nodes()
+        try:
+            for node, wrapper in zip(self.cluster.nodes, wrappers):
+                memory_limit.drop_cached(self.cluster.path(node.name))
+                node.wrapper = wrapper
+                node.launch(options)
+            for node in self.cluster.nodes:
+                node.wait_ready(PATIENCE_S)
+            self.rate("get", REPORT_S, PIPELINED)  # every range has elected its leader
+            yield
+        finally:
+            self.kill_nodes()
+
+    def kill_nodes(self) -> None:
+        for node in self.cluster.nodes:
+            if node.child is not None:
+                node.kill()
+
+
+def compare(workload: str, small: Store, large: Store, options: argparse.Namespace) -> Row:
+    """Both stores are frozen before and after."""
+    rates: dict[Store, list[float]] = {small: [], large: []}
+    seconds = options.seconds * (3 if workload == "put" else 1)  # compactions come in waves
+    for number in range(options.rounds):
+        for store in (small, large) if number % 2 == 0 else (large, small):
+            store.thaw()
+            if workload == "put" and number == 0:
+                store.bench("put", "--no-verify", "--duration-s", 0, *PIPELINED,
+                            "--count", int(store.keys * STEADY_PUTS_PER_KEY) + 1)
+            rates[store].append(store.rate(workload, seconds, PIPELINED))
+            store.freeze()
+    ratio = statistics.median(many / few for few, many in zip(rates[small], rates[large]))
+    few, many = statistics.median(rates[small]), statistics.median(rates[large])
+    return Row(f"{workload}s", f"{workload}s at {large.keys:,} keys against {small.keys:,}",
+               f"{ratio:.2f} ({many:,.0f}/s against {few:,.0f}/s)",
+               {"ratio": ratio, "large_per_s": many, "small_per_s": few},
+               f"at least {RATIO_MIN}", ratio >= RATIO_MIN)
+
+
+def beyond_memory(store: Store, options: argparse.Namespace) -> Row:
+    limit = options.limit_mib * MIB or store.keys * ROW_BYTES // 4
+    what = f"each node limited to {limit // MIB} MiB, page cache included"
+    with contextlib.ExitStack() as stack:
+        try:
+            wrappers = [stack.enter_context(memory_limit.limited(node.name, limit))
+                        for node in store.cluster.nodes]
+        except memory_limit.Refused as refusal:
+            print(f"SKIPPED: {what}: {refusal}", file=sys.stderr)
+            return Row("beyond_memory", what, f"not measured: {refusal}", {}, "no election", None)
+        stack.enter_context(store.restarted(wrappers))
+        budget = int(re.findall(r"memory_bytes=(\d+)", store.cluster.nodes[0].log())[-1])
+        before = store.terms()
+        gets, puts = (store.rate(workload, 3 * options.seconds, PIPELINED)
+                      for workload in ("get", "put"))
+        elections = store.elections_since(before)
+        ended = sum(not node.running() for node in store.cluster.nodes)
+    return Row("beyond_memory", what,
+               f"{gets:,.0f} gets/s, {puts:,.0f} puts/s with a budget of {budget // MIB} MiB; "
+               f"{elections} elections, {ended} nodes ended",
+               {"gets_per_s": gets, "puts_per_s": puts, "elections": elections, "ended": ended},
+               "no election", elections == 0 and ended == 0)
+
+
+def slow_disk(store: Store, options: argparse.Namespace) -> Row:
+    disk = SlowReads(store.cluster.directory, delay_us=1000)
+    wrapper = ["env", *(f"{name}={value}" for name, value in disk.environment.items())]
+    cache_bytes = max(MIB, store.keys * ROW_BYTES // SLOW_DISK_CACHE_PART)
+    with store.restarted([wrapper] * len(store.cluster.nodes), "--block-cache-bytes", cache_bytes):
+        before = store.terms()
+        with disk.slow() as delayed:
+            pairs = [[store.rate("get", options.seconds, ["--clients", 1, "--in-flight", in_flight])
+                      for in_flight in (1, 256)] for _ in range(options.rounds)]
+        elections = store.elections_since(before)
+    if not delayed:
+        raise AssertionError("no read of a node was delayed")
+    gain = statistics.median(many / one for one, many in pairs)
+    one, many = (statistics.median(rates) for rates in zip(*pairs))
+    return Row("slow_disk", "gets with reads delayed by 1 ms, 256 in flight against 1",
+               f"{gain:.1f} times ({many:,.0f}/s against {one:,.0f}/s); {elections} elections",
+               {"ratio": gain, "many_per_s": many, "one_per_s": one, "elections": elections},
+               f"at least {SLOW_DISK_GAIN_MIN} times; no election",
+               gain >= SLOW_DISK_GAIN_MIN and elections == 0)
+
+
+def measure(directory: str, options: argparse.Namespace) -> Iterator[Row]:
+    large = Store(os.path.join(directory, "large"), options.keys)
+    with large.cluster:
+        large.load()
+        if "ratio" in options.groups:
+            large.freeze()
+            small = Store(os.path.join(directory, "small"), options.keys // 10)
+            with small.cluster:
+                small.load()
+                small.freeze()
+                yield compare("get", small, large, options)
+                yield compare("put", small, large, options)
+            large.thaw()
+            large.wait_settled()
+        if "slow-disk" in options.groups:
+            yield slow_disk(large, options)
+        if "memory" in options.groups:
+            yield beyond_memory(large, options)
+
+
+def parse_options() -> argparse.Namespace:
+    groups = ["ratio", "slow-disk", "memory"]
+    parser = argparse.ArgumentParser(prog="./dev bench size", description=__doc__)
+    parser.add_argument("--groups", nargs="+", choices=groups, default=groups)
+    parser.add_argument("--keys", type=int, default=10_000_000,
+                        help="of the large store; the small one has a tenth")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=int, default=4,
+                        help="of one run of gets; runs of puts take three times as long")
+    parser.add_argument("--limit-mib", type=int, default=0,
+                        help="memory of each node; 0: a quarter of the data")
+    parser.add_argument("--directory", help="for the data, which takes 1.5 kB for each key")
+    options = parser.parse_args()
+    if options.keys < 10 or options.rounds < 1 or options.seconds < 1 or options.limit_mib < 0:
+        parser.error("give at least 10 keys, 1 round and 1 second, and no negative limit")
+    return options
+
+
+def main() -> int:
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    options = parse_options()
+    rows = []
+    with tempfile.TemporaryDirectory(prefix="size-", dir=options.directory) as directory:
+        for row in measure(directory, options):
+            print(f"{row.what}: {row.measured}", file=sys.stderr)
+            rows.append(row)
+    print("| | measured | target | |\n|---|---|---|---|")
+    for row in rows:
+        verdict = {True: "met", False: "MISSED", None: "SKIPPED"}[row.met]
+        print(f"| {row.what} | {row.measured} | {row.target} | {verdict} |")
+    met = all(row.met is not False for row in rows)
+    figures = {row.name: {name: round(value, 3) for name, value in row.figures.items()}
+               for row in rows if row.met is not None}
+    skipped = [row.name for row in rows if row.met is None]
+    print(json.dumps({**figures, "skipped": skipped, "met": met}))
+    return 0 if met else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
