@@ -12,5 +12,6 @@ endif
 if not sanitized
   test('compare', find_program('compare_test.py'), suite: 'program')
   test('experiments', find_program('experiments_test.py'), suite: 'program')
+  test('soak', find_program('soak_test.py'), suite: 'program')
   test('bench_imports', find_program('imports_test.py'), suite: 'program')
 endif

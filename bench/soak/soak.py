@@ -1,0 +1,212 @@
+#!/usr/bin/python3
+"""Runs everything at once on three nodes, of which one is killed every few minutes, while the live
+data stays constant. Verifies the data, and fails if any figure drifts in the second half."""
+
+import argparse
+import json
+import os
+import pathlib
+import random
+import signal
+import sys
+import threading
+import time
+import traceback
+from typing import Any, Callable
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "bench" / "harness"))
+
+import cluster  # noqa: E402
+import trend  # noqa: E402
+from client import Client, say  # noqa: E402
+from loads import LOADS, SPLIT_KEYS, Task  # noqa: E402
+from watchers import StalledWatcher, Watcher  # noqa: E402
+
+DRIFT_MAX = 0.2
+RETENTION_S = 30
+REQUEST_WINDOW_S = 60
+DOWN_S = 5
+SAMPLES_MIN = 24
+# Small, so that caches fill and ranges split within the first minutes.
+NODE_OPTIONS = ["--memory", "256MiB", "--split-bytes", "4MiB", "--retention-s", RETENTION_S,
+                "--testing-short-retention", "--request-window-s", REQUEST_WINDOW_S]
+SETTINGS = {"merge-after": "20s", "merge-below": "2MiB", "leaders-after": "10s"}
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="./dev bench soak", description=__doc__)
+    parser.add_argument("--minutes", type=float, default=30, help="default 30")
+    parser.add_argument("--kill-every-s", type=float, default=180, help="default 180")
+    parser.add_argument("--pace", type=float, default=1,
+                        help="multiplies the rate of all loads, about 300 a second; default 1")
+    parser.add_argument("--out", default=str(ROOT / "build" / "benchmarks"),
+                        help="where soak.svg and soak.json go; default build/benchmarks")
+    arguments = parser.parse_args()
+    if min(arguments.minutes, arguments.pace) <= 0 or arguments.kill_every_s <= DOWN_S:
+        parser.error(f"--minutes and --pace must be above 0, and --kill-every-s above {DOWN_S}")
+    return arguments
+
+
+def resident_mib(process: Any) -> float:
+    pages = int(pathlib.Path(f"/proc/{process.child.pid}/statm").read_text().split()[1])
+    return pages * os.sysconf("SC_PAGE_SIZE") / (1 << 20)
+
+
+def processor_s(process: Any) -> float:
+    fields = pathlib.Path(f"/proc/{process.child.pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def disk_mib(directory: str) -> float:
+    total = 0
+    for folder, _, names in os.walk(directory):
+        for name in names:
+            try:
+                total += os.stat(os.path.join(folder, name)).st_size
+            except FileNotFoundError:
+                continue  # the engine has deleted it meanwhile
+    return total / (1 << 20)
+
+
+class Soak:
+    def __init__(self, servers: Any, client: Client, arguments: argparse.Namespace) -> None:
+        self.servers, self.client, self.arguments = servers, client, arguments
+        self.over = threading.Event()
+        self.failures: list[str] = []
+        self.samples: list[trend.Sample] = []
+        self.kills_s: list[float] = []
+        self.processes_lock = threading.Lock()
+        self.processor_s: dict[int, float] = {}
+        self.began = time.monotonic()
+
+    def thread(self, work: Callable[..., None], *arguments: Any) -> threading.Thread:
+        def guarded() -> None:
+            try:
+                work(*arguments)
+            except Exception as error:
+                traceback.print_exc()
+                self.failures.append(repr(error))
+                self.over.set()
+        started = threading.Thread(target=guarded, daemon=True)
+        started.start()
+        return started
+
+    def repeat(self, task: Task) -> None:
+        """One step at a time. A task that has fallen behind makes up for a second at most."""
+        due = time.monotonic()
+        while True:
+            due = max(due + random.uniform(0.5, 1.5) / (task.per_s * self.arguments.pace),
+                      time.monotonic() - 1)
+            if self.over.wait(max(0, due - time.monotonic())):
+                return
+            began = time.monotonic()
+            task.step()
+            self.client.tally.count(task.name, time.monotonic() - began)
+
+    def kill_nodes(self, stalled: StalledWatcher) -> None:
+        """The first node is spared, since a restart would hide a leak."""
+        stalled.replace()
+        while not self.over.wait(self.arguments.kill_every_s - DOWN_S):
+            node = self.servers.nodes[1 + len(self.kills_s) % 2]
+            self.kills_s.append(time.monotonic() - self.began)
+            with self.processes_lock:
+                node.kill()
+            self.over.wait(DOWN_S)
+            with self.processes_lock:
+                node.launch()
+            node.wait_ready(60)
+            stalled.replace()
+
+    def processor_s_since(self) -> float:
+        with self.processes_lock:
+            running = [each for each in self.servers.processes() if each.child]
+            if ended := [each.name for each in running if not each.running()]:
+                raise RuntimeError(f"{ended[0]} has ended by itself")
+            before, self.processor_s = self.processor_s, {
+                each.child.pid: processor_s(each) for each in running}
+        return sum(used - before.get(pid, 0) for pid, used in self.processor_s.items())
+
+    def sample(self) -> None:
+        servers, now_s = self.servers, time.monotonic() - self.began
+        latencies_ms = sorted(self.client.tally.take_latencies_ms())
+        elapsed_s = now_s - (self.samples[-1]["s"] if self.samples else 0)
+        sample = {
+            "s": now_s, "per_s": len(latencies_ms) / elapsed_s,
+            "p99_ms": latencies_ms[len(latencies_ms) * 99 // 100] if latencies_ms
+            else 1000 * elapsed_s,
+            "processor_us": 1e6 * self.processor_s_since() / max(len(latencies_ms), 1),
+            "memory_mib": sum(map(resident_mib,
+                                  (servers.nodes[0], servers.router, servers.placement))),
+            "disk_mib": sum(disk_mib(servers.path(node.name)) for node in servers.nodes),
+            "ranges": len(self.client.insist("admin status", servers.status)["ranges"])}
+        if int(now_s / 60) > int((now_s - elapsed_s) / 60):
+            say("  ".join(f"{name} {value:.0f}" for name, value in sample.items()))
+        self.samples.append(sample)
+
+    def run(self) -> None:
+        client, duration_s = self.client, 60 * self.arguments.minutes
+        start = client.must_write(client.kv.Operation(key=b"soak", put=b"begun"))
+        loads = [make(client) for make in LOADS]
+        watchers = [Watcher(client, b"account/", start, ordered=True),
+                    Watcher(client, b"issuer/MUNI-77/exposure", start, ordered=False)]
+        stalled = StalledWatcher(client, b"log/")
+        for watcher in watchers:
+            self.thread(watcher.follow)
+        threads = [self.thread(self.repeat, task) for load in loads for task in load.tasks()]
+        threads.append(self.thread(self.kill_nodes, stalled))
+        while (time.monotonic() - self.began < duration_s
+               and not self.over.wait(min(10, duration_s / SAMPLES_MIN))):
+            self.sample()
+        self.over.set()
+        for thread in threads:
+            thread.join()
+        stalled.stop()
+        # A task that has failed leaves its ledger undecided.
+        if not self.failures:
+            end = client.must_write(client.kv.Operation(key=b"soak", put=b"ended"))
+            for load in loads:
+                load.verify()
+            for watcher in watchers:
+                watcher.verify(end)
+        for watcher in watchers:
+            watcher.stop()
+            client.tally.done["events"] += watcher.events
+
+    def report(self) -> bool:
+        tally, out = self.client.tally, pathlib.Path(self.arguments.out)
+        figures = trend.second_half(self.samples) if len(self.samples) >= 4 else {}
+        for name, figure in figures.items():
+            say(f"{trend.SERIES[name]:52}{figure['median']:10}  drift {figure['drift']:+.1%}")
+        flat = bool(figures) and all(abs(each["drift"]) < DRIFT_MAX for each in figures.values())
+        result = {"minutes": self.arguments.minutes, "kills": len(self.kills_s), **tally.findings,
+                  "flat": flat, "second_half": figures, "done": tally.done,
+                  "failures": self.failures}
+        out.mkdir(parents=True, exist_ok=True)
+        (out / "soak.json").write_text(json.dumps({**result, "samples": self.samples}) + "\n")
+        if figures:
+            trend.draw(self.samples, self.kills_s, str(out / "soak.svg"))
+            say(f"drawn in {out / 'soak.svg'}")
+        print(json.dumps(result))
+        return flat and not self.failures and not any(tally.findings.values())
+
+
+def main() -> int:
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    arguments = parse_arguments()
+    with cluster.Cluster(nodes=3, split_keys=SPLIT_KEYS, schedulers=True,
+                         node_options=NODE_OPTIONS) as servers:
+        for name, value in SETTINGS.items():
+            servers.admin("settings", "set", name, value)
+        kv, services = cluster.generated_client(servers.directory)
+        with cluster.grpc_channel(servers.router_address) as channel:
+            client = Client(kv, services.KeyValueStub(channel), REQUEST_WINDOW_S / 2)
+            soak = Soak(servers, client, arguments)
+            soak.run()
+        if soak.failures:
+            servers.print_tails()
+        return 0 if soak.report() else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,82 @@
+#!/usr/bin/python3
+"""The soak's judges: each kind of wrong data, and a drift, is shown to them."""
+
+import contextlib
+import io
+import pathlib
+import random
+import sys
+import types
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "bench" / "soak"))
+
+import client  # noqa: E402
+import loads  # noqa: E402
+import trend  # noqa: E402
+import watchers  # noqa: E402
+
+
+class Store:
+    """Stands for a client of a cluster that holds these rows."""
+
+    def __init__(self, rows):
+        self.stored, self.tally = rows, client.Tally()
+
+    def rows(self, prefix):
+        return {key: value for key, value in self.stored.items() if key.startswith(prefix)}
+
+    def found(self):
+        return {kind for kind, count in self.tally.findings.items() if count}
+
+
+def response(*events, progress=0):
+    fields = ("key", "version", "previous_version", "value")
+    return types.SimpleNamespace(compacted=0, progress=progress, events=[
+        types.SimpleNamespace(**dict(zip(fields, event))) for event in events])
+
+
+class Judges(unittest.TestCase):
+    def setUp(self):
+        self.enterContext(contextlib.redirect_stderr(io.StringIO()))
+
+    def test_reservations(self):
+        limit, key = loads.Reservations.LIMIT, b"issuer/MUNI-77/reservation/0/00000000-%012d"
+        for exposure, amounts, acknowledged, expected in (
+                (7, [7], [7], set()), (0, [], [7], {"lost"}), (0, [7], [7], {"lost"}),
+                (14, [7], [7], {"doubled"}), (7, [7], [], {"doubled"}),
+                (limit + 1, [limit + 1], [limit + 1], {"overbooked"})):
+            store = Store({b"issuer/MUNI-77/exposure": b"%d" % exposure,
+                           **{key % 1: b"%d" % amount for amount in amounts}})
+            load = loads.Reservations(store)
+            journal = load.journals[0][1]
+            for amount in acknowledged:
+                journal.acknowledge(journal.next_key(), b"%d" % amount)
+            load.verify()
+            self.assertEqual(store.found(), expected, (exposure, amounts, acknowledged))
+
+    def test_half_a_transfer(self):
+        store = Store({loads.Transfers.ACCOUNTS[0]: b"-5"})
+        loads.Transfers(store).audit()
+        self.assertEqual(store.found(), {"lost"})
+
+    def test_ordered_events(self):
+        first = [(b"a", 2, 0, b"-1"), (b"b", 2, 0, b"1")]
+        for events, expected in (([*first, (b"a", 3, 2, b"0")], set()),
+                                 ([first[0], (b"a", 3, 2, b"0")], {"lost"}),
+                                 ([*first, (b"a", 4, 3, b"-1")], {"lost"}),
+                                 ([(b"c", 3, 0, b"0"), *first], {"wrong"})):
+            store = Store({})
+            watchers.Watcher(store, b"", 1, ordered=True).take(response(*events))
+            self.assertEqual(store.found(), expected, events)
+
+    def test_a_trend_is_a_drift_and_spikes_are_none(self):
+        chance, times = random.Random(1), list(range(180))
+        noisy = [100 + chance.uniform(-10, 10) + 5000 * (at % 18 == 17) for at in times]
+        self.assertLess(abs(trend.drift(times, noisy)), 0.05)
+        self.assertGreater(trend.drift(times, [v + at / 6 for at, v in zip(times, noisy)]), 0.2)
+        self.assertLess(trend.drift(times, [v - at / 6 for at, v in zip(times, noisy)]), -0.2)
+
+
+if __name__ == "__main__":
+    unittest.main()
