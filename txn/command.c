@@ -32,6 +32,7 @@
  *                      varint ‖ their keys (bytes of all) ‖ count of results varint ‖ whose (bytes)
  *     CHECK, FORGET    nothing
  *     HEARTBEAT        nothing
+ *     HEARTBEATS       count of further transactions varint ‖ (id ‖ anchor, as bytes)* (bytes)
  *     PUSH             alive_ts varint ‖ expired u8
  *     FINISH           fingerprint u64 ‖ commit timestamp varint ‖ inserts u8 ‖ outcome (varint
  *                      length, bytes)
@@ -121,6 +122,10 @@ static void encode_part(struct buf *out, const struct txn_part *part) {
     case TXN_CHECK:
     case TXN_FORGET:
     case TXN_HEARTBEAT:
+        return;
+    case TXN_HEARTBEATS:
+        encode_varint(out, part->other_count);
+        encode_bytes(out, part->others);
         return;
     case TXN_PUSH:
         encode_varint(out, part->alive_ts);
@@ -255,6 +260,19 @@ static void decode_finish(struct decoder *in, struct txn_part *part) {
     if (inserts > 1 || !sound || !is_at_anchor(part)) in->failed = true;
 }
 
+static void decode_heartbeats(struct decoder *in, struct txn_part *part) {
+    uint64_t count = decode_varint(in);
+    part->others = decode_bytes(in);
+    part->other_count = (uint32_t)count;
+    struct decoder list = decoder_make(part->others);
+    if (count == 0 || count >= TXN_HEARTBEATS_MAX) in->failed = true;
+    for (uint64_t i = 0; i < count && !in->failed; i++) {
+        size_t len = decode_bytes(&list).len;
+        in->failed = len <= sizeof(part->id) || len > sizeof(part->id) + TXN_KEY_BYTES_MAX;
+    }
+    if (!decoder_finished(&list)) in->failed = true;
+}
+
 static void decode_push(struct decoder *in, struct txn_part *part) {
     part->alive_ts = decode_varint(in);
     uint8_t expired = decode_u8(in);
@@ -277,6 +295,9 @@ static void decode_part(struct decoder *in, struct txn_part *part) {
     case TXN_CHECK:
     case TXN_FORGET:
     case TXN_HEARTBEAT:
+        return;
+    case TXN_HEARTBEATS:
+        decode_heartbeats(in, part);
         return;
     case TXN_PUSH:
         decode_push(in, part);

@@ -61,6 +61,8 @@ enum txn_phase {
     /* Since cluster version 4: */
     TXN_HEARTBEAT, /* at the anchor: the coordinator is alive */
     TXN_PUSH,      /* at the anchor: CHECK, unless the coordinator is alive */
+    /* Since cluster version 5: */
+    TXN_HEARTBEATS, /* HEARTBEAT, also of the `others` whose anchors lie in the range */
 };
 
 /* Of one attempt of a transaction; chosen at random. */
@@ -82,6 +84,7 @@ struct txn_part {
     uint32_t number_count; /* results of the whole */
     struct slice numbers;  /* which part has each of them, as varints: 0 the anchor's, 1 the first
                               of the others */
+    /* HEARTBEATS has `other_count` further transactions in `others`, each its id ‖ its anchor. */
     /* ---- FINISH, RELEASE ---- */
     bool budgeted;        /* format version 4: it removes only so many locks (TXN_RELEASE_SHARE) */
     uint64_t commit_ts;   /* of the transaction; 0: it is rolled back */
@@ -98,7 +101,9 @@ struct txn_command {
         request_id; /* empty: not idempotent. Chosen by the client, unique per intended write. */
     uint64_t commit_ts; /* set by the range leader when it proposes; 0 before */
     bool unbounded;     /* decoded from format version 1, which knew no TXN_COMMAND_STEPS_MAX */
-    bool marks_plain;   /* its record says if it is no attempt's (attempt.h); set by the leader */
+    /* Set by the leader from cluster version 5 on. Its record says if it is no attempt's
+     * (attempt.h), and a part of a transaction leaves fewer rows (participant/transaction.h). */
+    bool marks_plain;
     uint32_t guard_count, op_count;
     struct txn_guard *guards;    /* in the arena when decoded; slices borrow from the input */
     struct txn_op *ops;          /* at least one, unless guards alone are asked for */

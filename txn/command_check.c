@@ -142,6 +142,8 @@ static uint64_t part_bytes(const struct txn_part *part) {
                  varint_bytes(part->number_count) + bytes_bytes(part->numbers);
     if (part->phase == TXN_FINISH)
         bytes += 8 + varint_bytes(part->commit_ts) + 1 + bytes_bytes(part->outcome);
+    if (part->phase == TXN_HEARTBEATS)
+        bytes += varint_bytes(part->other_count) + bytes_bytes(part->others);
     if (part->phase == TXN_PUSH) bytes += varint_bytes(part->alive_ts) + 1;
     if (part->phase == TXN_RELEASE)
         bytes += varint_bytes(part->commit_ts) + bytes_bytes(part->from);

@@ -54,6 +54,8 @@ void txn_apply_free(struct txn_apply *apply) {
     buf_done(&apply->part_value);
     buf_done(&apply->lock_key);
     buf_done(&apply->lock_row);
+    buf_done(&apply->part_row);
+    bytesmap_done(&apply->part_rows);
     memory_free(apply->lock_changes);
     memory_free(apply);
 }
@@ -69,25 +71,14 @@ void txn_apply_begin(struct txn_apply *apply, struct storage_batch *batch) {
 void txn_apply_end(struct txn_apply *apply) {
     ASSERT(apply->batch);
     ASSERT_CMP(apply->lock_change_count, ==, 0); /* txn_apply_flush */
+    ASSERT(!apply->changed_part_rows);
+    if (apply->part_rows.count > 0) bytesmap_clear(&apply->part_rows);
     txn_overlay_reset(&apply->overlay);
     apply->batch = NULL;
 }
 
 void txn_apply_forget(struct txn_apply *apply) {
     txn_overlay_clear_caches(&apply->overlay);
-}
-
-/* Puts the request record into the row of the anchor, when this is the birth of that key. */
-static void stage_record(struct txn_evaluation *eval) {
-    struct txn_apply *apply = eval->apply;
-    struct txn_overlay_key *anchor =
-        txn_overlay_key(&apply->overlay, txn_command_anchor(eval->command));
-    if (!txn_overlay_is_birth(anchor)) return;
-    struct txn_request_record record = txn_evaluation_record(eval);
-    buf_clear(&apply->note);
-    txn_request_record_encode_note(&apply->note, eval->command->request_id, &record);
-    txn_overlay_stage_note(anchor, slice_from_buf(&apply->note));
-    eval->record_staged = true;
 }
 
 /* Adds beside open escrows: committed now, versions later. */
@@ -109,7 +100,7 @@ static enum status decide(struct txn_evaluation *eval) {
         outcome->commit_ts = eval->command->commit_ts;
         if (eval->escrows) hold_back(eval);
         if (txn_is_idempotent(eval->command) && txn_command_inserts(eval->command))
-            stage_record(eval);
+            txn_evaluation_stage_record(eval);
         txn_overlay_commit(&apply->overlay, apply->batch, outcome->commit_ts);
     } else {
         txn_evaluation_drop(eval);
@@ -119,12 +110,6 @@ static enum status decide(struct txn_evaluation *eval) {
 
 static bool has_locks(const struct txn_apply *apply) {
     return apply->locks && txn_locks_count(apply->locks) > 0;
-}
-
-static bool anchor_within(const struct txn_command *command, const struct txn_span *span) {
-    struct slice anchor = txn_command_anchor(command);
-    return slice_compare(anchor, span->start) >= 0 &&
-           (span->end.len == 0 || slice_compare(anchor, span->end) < 0);
 }
 
 /* The record is looked up before the other keys are checked: a command that was done before a split
@@ -145,7 +130,7 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
     apply->overlay.observer = span->observer;
     apply->overlay.observer_ctx = span->observer_ctx;
 
-    if (!anchor_within(command, span)) {
+    if (!txn_span_contains(span, txn_command_anchor(command))) {
         outcome.result = TXN_REFUSED_WRONG_RANGE;
         goto out;
     }

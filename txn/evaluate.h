@@ -41,10 +41,6 @@ void txn_apply_end(struct txn_apply *apply);
  * rounds remember counts any more. Within a round: before it has had a command for those keys. */
 void txn_apply_forget(struct txn_apply *apply);
 
-/* Within a round: the range that begins at `start` is split at `key`. Each half gets its share of
- * the intervals that are locked across it. */
-void txn_apply_split(struct txn_apply *apply, struct slice start, struct slice key);
-
 /* Hears what a command changes for readers, while it is evaluated. Keys are borrowed. */
 struct txn_observer {
     /* The key has got a version. That of a transaction is older than the command that writes it. */
@@ -62,6 +58,17 @@ struct txn_span {
     const struct txn_observer *observer; /* NULL: none */
     void *observer_ctx;
 };
+
+static inline bool txn_span_contains(const struct txn_span *span, struct slice key) {
+    return slice_compare(key, span->start) >= 0 &&
+           (span->end.len == 0 || slice_compare(key, span->end) < 0);
+}
+
+/* Within a round: the range with these bounds is split at `key`. Afterwards every lock is in a row
+ * of its own key, and each half has its share of the intervals that were locked across the cut. A
+ * failure is as that of txn_evaluate. */
+enum status txn_apply_split(struct txn_apply *apply, const struct txn_span *span,
+                            struct slice key) MUST_CHECK;
 
 /* Evaluates one command, adds its effects and its request record to the batch. `encoded` is what
  * was decoded into `command` (for the fingerprint). Numbers of the outcome live in `arena`. Any

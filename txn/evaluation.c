@@ -293,6 +293,18 @@ enum status txn_evaluation_replay(struct txn_evaluation *eval, bool *ret_found) 
     return STATUS_OK;
 }
 
+void txn_evaluation_stage_record(struct txn_evaluation *eval) {
+    struct txn_apply *apply = eval->apply;
+    struct txn_overlay_key *anchor =
+        txn_overlay_key(&apply->overlay, txn_command_anchor(eval->command));
+    if (!txn_overlay_is_birth(anchor)) return;
+    struct txn_request_record record = txn_evaluation_record(eval);
+    buf_clear(&apply->note);
+    txn_request_record_encode_note(&apply->note, eval->command->request_id, &record);
+    txn_overlay_stage_note(anchor, slice_from_buf(&apply->note));
+    eval->record_staged = true;
+}
+
 void txn_evaluation_remember(struct txn_evaluation *eval, bool plain) {
     struct txn_apply *apply = eval->apply;
     struct txn_request_record record = txn_evaluation_record(eval);

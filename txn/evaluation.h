@@ -20,6 +20,10 @@ struct txn_apply {
     /* Those that the batch has not heard of yet: */
     struct txn_lock_change *lock_changes;
     size_t lock_change_count, lock_change_cap;
+    struct txn_part_row *changed_part_rows;
+    struct bytesmap part_rows;    /* that the round knows (locks/part_rows.h) */
+    struct txn_part_row *packing; /* takes the locks of the prewrite at hand; NULL: none does */
+    struct buf part_row;          /* part_rows.c */
 };
 
 /* The command at hand and its verdict so far. `result` other than DONE ends the evaluation. */
@@ -32,6 +36,7 @@ struct txn_evaluation {
     uint64_t fingerprint;    /* of a command with a request id */
     uint64_t steps;          /* spent so far */
     struct slice unreleased; /* the first lock that the budget has left; empty: none */
+    uint64_t noted_ts;       /* FINISH: its record goes into the anchor's version of this time */
     bool record_staged;      /* its record goes with the anchor's row */
     bool *escrows; /* by operation: it is judged by escrow.c and not staged; NULL: none is */
 };
@@ -41,7 +46,8 @@ static inline bool txn_is_idempotent(const struct txn_command *command) {
 }
 
 static inline struct txn_request_record txn_evaluation_record(const struct txn_evaluation *eval) {
-    return (struct txn_request_record){.commit_ts = eval->command->commit_ts,
+    return (struct txn_request_record){.commit_ts = eval->noted_ts > 0 ? eval->noted_ts
+                                                                       : eval->command->commit_ts,
                                        .fingerprint = eval->fingerprint,
                                        .outcome = *eval->outcome};
 }
@@ -50,6 +56,8 @@ static inline struct txn_request_record txn_evaluation_record(const struct txn_e
 enum status txn_evaluation_replay(struct txn_evaluation *eval, bool *ret_found) MUST_CHECK;
 /* Writes the record of the request id with eval->outcome. Its key is that of the last replay. */
 void txn_evaluation_remember(struct txn_evaluation *eval, bool plain);
+/* Stages that record as the note of the anchor, if this is the birth of that key. */
+void txn_evaluation_stage_record(struct txn_evaluation *eval);
 /* Guards and operations: what they write is staged in the overlay unless the outcome is a refusal.
  */
 enum status txn_evaluation_stage(struct txn_evaluation *eval) MUST_CHECK;

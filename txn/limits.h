@@ -28,6 +28,7 @@
 /* Time to live of a transaction after a prewrite or heartbeat, by commit timestamps. Part of what
  * PUSH means. It outlasts an election. */
 #define TXN_LOCK_TTL_MS 500u
+#define TXN_HEARTBEATS_MAX 1024u /* transactions of one command */
 /* Request records and marks are honoured for this long at most, by commit timestamps (so
  * identically on every replica). A range's expiry may end them sooner (expiry.h). */
 #define TXN_REQUEST_WINDOW_MS (24u * 60u * 60u * 1000u)

@@ -17,6 +17,7 @@ txn_sources = files(
   'locks/lock_index.c',
   'locks/lock_rows.c',
   'locks/locks.c',
+  'locks/part_rows.c',
   'locks/wait_queue.c',
   'participant/check.c',
   'participant/finish.c',

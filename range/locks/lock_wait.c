@@ -16,6 +16,7 @@
 #include "range/requests/requests.h"
 #include "range/stats/stats.h"
 #include "storage/mvcc.h"
+#include "txn/evaluate.h"
 
 /* Prewrites that are let go on at a time: each takes the lock that it waited for, most likely. */
 #define PREWRITES_PER_LOOK 16u
@@ -29,6 +30,14 @@ uint64_t range_closed_ts(const struct range_replica *replica) {
     uint64_t lowest = txn_locks_lowest(locks, slice_from_buf(&replica->descriptor.start),
                                        slice_from_buf(&replica->descriptor.end));
     return lowest <= last ? lowest - 1 : last;
+}
+
+void range_lock_split(struct range_replica *replica, struct slice key) {
+    const struct txn_span span = {.start = slice_from_buf(&replica->descriptor.start),
+                                  .end = slice_from_buf(&replica->descriptor.end)};
+    enum status status = txn_apply_split(replica->worker->apply.txn, &span, key);
+    if (status != STATUS_OK)
+        range_worker_fatal(replica->worker, "read of the locks", range_replica_id(replica), status);
 }
 
 void range_lock_reload(struct range_worker *worker, const struct range_descriptor *descriptor) {

@@ -28,6 +28,8 @@ void range_lock_wait_tick(struct range_worker *worker);
 /* The leader or the span changes: locks for update go, too. */
 void range_lock_wait_refuse_all(struct range_replica *replica, enum range_reply_code code);
 
+/* In an apply round, before the descriptor changes: the range is cut at `key`. */
+void range_lock_split(struct range_replica *replica, struct slice key);
 /* The rows of the span were replaced otherwise than by commands. */
 void range_lock_reload(struct range_worker *worker, const struct range_descriptor *descriptor);
 

@@ -9,7 +9,6 @@
 #include "range/replica/replica.h"
 #include "range/requests/requests.h"
 #include "range/split_merge/split_merge.h"
-#include "txn/evaluate.h"
 
 struct raise {
     uint64_t floor, rest_id;
@@ -44,7 +43,7 @@ bool range_raise_epoch_alone(struct slice body) {
 
 /* The range ends at `key`; `right` gets what it had from there on. */
 static void cut(struct range_replica *replica, struct slice key, struct range_descriptor *right) {
-    txn_apply_split(replica->worker->apply.txn, slice_from_buf(&replica->descriptor.start), key);
+    range_lock_split(replica, key);
     range_descriptor_copy(right, &replica->descriptor);
     buf_assign(&right->start, key);
     buf_assign(&replica->descriptor.end, key);

@@ -5,7 +5,6 @@
 
 #include "base/log.h"
 #include "range/metrics.h"
-#include "txn/evaluate.h"
 
 static bool fits(const struct range_replica *replica, const struct range_split *split) {
     const struct range_descriptor *descriptor = &replica->descriptor;
@@ -47,8 +46,7 @@ void range_split_apply(struct range_replica *replica, const struct raft_entry *e
         return;
     }
     struct range_descriptor right = {0};
-    txn_apply_split(replica->worker->apply.txn, slice_from_buf(&replica->descriptor.start),
-                    split.key);
+    range_lock_split(replica, split.key);
     make_halves(&replica->descriptor, &right, &split);
     range_merge_forget(replica);
     replica->apply.record_changed = true;

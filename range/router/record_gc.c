@@ -8,6 +8,10 @@
  *      So no write of those transactions is still locked.
  *   4. Each record gets its FORGET, and expires from then on.
  *
+ * A pass reads `lock`, which holds only what is open. Before cluster version 5 the open records
+ * lie in `meta`, among all that expire. So passes read that too, until one has found none there
+ * after the upgrade.
+ *
  * One request is under way at a time. Other replicas' nodes may do the same, which does no harm. */
 #include "range/router/record_gc.h"
 
@@ -31,7 +35,10 @@ struct router_record_gc {
     struct storage_engine *engine;
     uint64_t age_ts;
     uint64_t next_pass_us;
-    struct buf cursor; /* empty: between two passes */
+    struct buf lock_cursor, meta_cursor; /* both empty: between two passes */
+    bool finalized;                      /* no new open record comes into `meta` */
+    bool meta_wanted;                    /* the next pass reads it */
+    uint64_t found;                      /* open records, ever */
     /* ---- the batch ---- */
     struct arena arena;
     struct candidate *batch;
@@ -115,22 +122,42 @@ static void on_now(void *ctx, const struct router_reply *reply) {
 
 static void gather(void *ctx, const struct txn_open_record *record) {
     struct router_record_gc *gc = ctx;
+    gc->found++;
+    if (record->undecided) return;
     struct candidate *candidate = arena_alloc(&gc->arena, sizeof(*candidate));
     *candidate = (struct candidate){.record = *record, .next = gc->batch};
     candidate->record.key = arena_copy(&gc->arena, record->key);
     gc->batch = candidate;
 }
 
-void router_record_gc_tick(struct router_record_gc *gc, uint64_t now_us) {
-    if (gc->asking || now_us < gc->next_pass_us) return;
+static bool is_in_pass(const struct router_record_gc *gc) {
+    return gc->lock_cursor.len > 0 || gc->meta_cursor.len > 0;
+}
+
+static void scan(struct router_record_gc *gc, enum storage_family family, struct buf *cursor) {
     enum status status =
-        txn_open_records_scan(gc->engine, &gc->cursor, ROUTER_RECORD_GC_ROWS, gather, gc);
+        txn_open_records_scan(gc->engine, family, cursor, ROUTER_RECORD_GC_ROWS, gather, gc);
     if (status != STATUS_OK)
         fatal("the scan of transaction records failed: %s (%s); the process stops because nothing "
               "may be assumed about the disk any more",
               status_text(status), status_name(status));
-    if (gc->cursor.len == 0) gc->next_pass_us = now_us + ROUTER_RECORD_GC_PAUSE_US;
-    if (!gc->batch || (gc->cursor.len > 0 && gc->arena.used_bytes < BATCH_BYTES)) return;
+}
+
+static void scan_some(struct router_record_gc *gc) {
+    bool begins = !is_in_pass(gc);
+    bool reads_meta = begins ? gc->meta_wanted : gc->meta_cursor.len > 0;
+    if (begins || gc->lock_cursor.len > 0) scan(gc, STORAGE_LOCK, &gc->lock_cursor);
+    if (begins) gc->meta_wanted = !gc->finalized;
+    uint64_t found = gc->found;
+    if (reads_meta) scan(gc, STORAGE_META, &gc->meta_cursor);
+    if (gc->found > found) gc->meta_wanted = true;
+}
+
+void router_record_gc_tick(struct router_record_gc *gc, uint64_t now_us) {
+    if (gc->asking || now_us < gc->next_pass_us) return;
+    scan_some(gc);
+    if (!is_in_pass(gc)) gc->next_pass_us = now_us + ROUTER_RECORD_GC_PAUSE_US;
+    if (!gc->batch || (is_in_pass(gc) && gc->arena.used_bytes < BATCH_BYTES)) return;
     const struct router_request request = {.op = ROUTER_GET,
                                            .read_mode = RANGE_READ_AT,
                                            .at = RANGE_AT_NOW,
@@ -140,8 +167,12 @@ void router_record_gc_tick(struct router_record_gc *gc, uint64_t now_us) {
     router_submit(gc->router, &request, now_us, on_now, gc);
 }
 
+void router_record_gc_set_finalized(struct router_record_gc *gc) {
+    gc->finalized = true;
+}
+
 bool router_record_gc_busy(const struct router_record_gc *gc) {
-    return gc->asking || gc->cursor.len > 0;
+    return gc->asking || is_in_pass(gc);
 }
 
 struct router_record_gc *router_record_gc_new(struct router *router, struct storage_engine *engine,
@@ -149,6 +180,7 @@ struct router_record_gc *router_record_gc_new(struct router *router, struct stor
     struct router_record_gc *gc = MEMORY_NEW(struct router_record_gc);
     gc->router = router;
     gc->engine = engine;
+    gc->meta_wanted = true;
     gc->age_ts = age_ms << MVCC_TS_COUNTER_BITS;
     arena_init(&gc->arena, 0);
     return gc;
@@ -158,7 +190,8 @@ void router_record_gc_free(struct router_record_gc *gc) {
     if (!gc) return;
     ASSERT(!gc->asking);
     arena_done(&gc->arena);
-    buf_done(&gc->cursor);
+    buf_done(&gc->lock_cursor);
+    buf_done(&gc->meta_cursor);
     buf_done(&gc->unproven);
     memory_free(gc);
 }

@@ -6,7 +6,7 @@
 #include "range/router/router.h"
 #include "storage/engine.h"
 
-#define ROUTER_RECORD_GC_ROWS 1000u                    /* that one tick looks at */
+#define ROUTER_RECORD_GC_ROWS 1000u                    /* that a tick reads per family */
 #define ROUTER_RECORD_GC_PAUSE_US UINT64_C(3600000000) /* between two passes over the engine */
 
 struct router_record_gc;
@@ -19,6 +19,8 @@ struct router_record_gc *router_record_gc_new(struct router *router, struct stor
 void router_record_gc_free(struct router_record_gc *gc);
 /* About once a second. What fails is left to the next pass. */
 void router_record_gc_tick(struct router_record_gc *gc, uint64_t now_us);
+/* The cluster has version 5, so new records are where they are cheap to find. */
+void router_record_gc_set_finalized(struct router_record_gc *gc);
 bool router_record_gc_busy(const struct router_record_gc *gc); /* a pass is under way */
 
 #endif

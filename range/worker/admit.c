@@ -163,12 +163,16 @@ static bool check_disk(const struct admission *call) {
 
 /* INVALID, as a node of an older program says: routers then do without (coordinator/recovery.c). */
 static bool check_part(const struct admission *call, const struct txn_part *part) {
-    if ((part->phase < TXN_HEARTBEAT && !part->budgeted) ||
-        range_store_version(call->worker->store) >= RANGE_VERSION_MAINTENANCE)
-        return true;
-    range_refuse_text(
-        call->worker, call->client, call->request.call_id, RANGE_REPLY_INVALID,
-        SLICE_LITERAL("this step of a transaction needs cluster version 4; upgrade all nodes"));
+    uint32_t needed = RANGE_VERSION_FIRST;
+    if (part->phase >= TXN_HEARTBEAT || part->budgeted) needed = RANGE_VERSION_MAINTENANCE;
+    if (part->phase == TXN_HEARTBEATS) needed = RANGE_VERSION_FINALIZED;
+    if (range_store_version(call->worker->store) >= needed) return true;
+    struct buf text = {0};
+    buf_printf(&text, "this step of a transaction needs cluster version %u; upgrade all nodes",
+               needed);
+    range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_INVALID,
+                      slice_from_buf(&text));
+    buf_done(&text);
     return false;
 }
 

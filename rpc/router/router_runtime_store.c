@@ -10,6 +10,8 @@ static void sweep_orphans(struct rpc_timer *timer) {
     range_orphans_sweep(runtime->store, &runtime->sweep, &locks);
     router_resolve_locks(runtime->router, slice_from_buf(&locks), now_us);
     buf_done(&locks);
+    if (range_store_version(runtime->store) >= RANGE_VERSION_FINALIZED)
+        router_record_gc_set_finalized(runtime->record_gc);
     if (runtime->mapped) router_record_gc_tick(runtime->record_gc, now_us);
     rpc_timer_start(runtime->loop, timer, now_us + RANGE_ORPHAN_SWEEP_US);
 }

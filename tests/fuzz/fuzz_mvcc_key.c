@@ -10,20 +10,19 @@ static void on_record(void *ctx, const struct txn_open_record *record) {
     ASSERT_CMP(record->key.len + sizeof(record->id), <, row_key->len);
 }
 
-/* The input as a row of `meta`: its first byte says where the key ends. */
-static void scan_as_record(struct slice input) {
+/* The input as a row of `meta` or `lock`: its first byte says where the key ends. */
+static void scan_as_record(struct slice input, enum storage_family family) {
     struct decoder in = decoder_make(input);
     struct slice suffix = decode_fixed(&in, decode_u8(&in));
-    if (in.failed) return;
+    if (in.failed || (family == STORAGE_LOCK && suffix.len == 0)) return;
     struct storage_engine *engine = memory_engine_new();
     struct storage_batch *batch = storage_batch_new(engine);
     struct buf key = {0}, cursor = {0};
-    encode_u8(&key, MVCC_META_USER_KEYED);
+    if (family == STORAGE_META) encode_u8(&key, MVCC_META_USER_KEYED);
     buf_append(&key, suffix);
-    storage_batch_put(batch, STORAGE_META, slice_from_buf(&key),
-                      decode_fixed(&in, decoder_left(&in)));
+    storage_batch_put(batch, family, slice_from_buf(&key), decode_fixed(&in, decoder_left(&in)));
     ASSERT(storage_write(engine, batch, STORAGE_BUFFERED) == STATUS_OK);
-    enum status status = txn_open_records_scan(engine, &cursor, 1, on_record, &key);
+    enum status status = txn_open_records_scan(engine, family, &cursor, 1, on_record, &key);
     ASSERT((status == STATUS_OK || status == STATUS_CORRUPTION) && cursor.len == 0);
     buf_done(&key);
     buf_done(&cursor);
@@ -52,6 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     buf_done(&user_key);
     buf_done(&encoded);
     buf_done(&decoded);
-    scan_as_record(input);
+    scan_as_record(input, STORAGE_META);
+    scan_as_record(input, STORAGE_LOCK);
     return 0;
 }

@@ -101,6 +101,19 @@ Test(txn_formats, parts_of_every_phase_are_read_back) {
     }
 }
 
+Test(txn_formats, heartbeats_name_an_id_and_an_anchor_each) {
+    struct txn_part part = sound_part(TXN_HEARTBEATS);
+    cr_assert_eq(round_trip((struct txn_command){.part = &part}), STATUS_CORRUPTION, "no ids");
+    part.others = text("\x11-sixteen--bytes-x\x12-sixteen--bytes-yz");
+    for (part.other_count = 0; part.other_count <= 3; part.other_count++)
+        cr_assert_eq(round_trip((struct txn_command){.part = &part}),
+                     part.other_count == 2 ? STATUS_OK : STATUS_CORRUPTION);
+    part.other_count = 2;
+    cr_assert_eq(round_trip((struct txn_command){.part = &part}), STATUS_OK);
+    cr_assert(slice_equal(decoded.part->others, part.others));
+    expect_whole_only(read_command);
+}
+
 Test(txn_formats, parts_that_no_router_sends_are_refused) {
     struct txn_part parts[14];
     for (size_t i = 0; i < COUNT(parts); i++)
@@ -114,7 +127,7 @@ Test(txn_formats, parts_that_no_router_sends_are_refused) {
     parts[6].numbers = text("\1\3");
     parts[7].number_count = 1;
     parts[8].number_count = 3;
-    parts[9].phase = TXN_PUSH + 1;
+    parts[9].phase = TXN_HEARTBEATS + 1;
     parts[10].key = text("b");
     parts[11].outcome = text("\1");
     parts[12].outcome = slice_from_buf(&other);

@@ -492,13 +492,14 @@ static void build_every_access(void) {
 
 /* A replica that went on after a failed read would fork history. */
 static void run_phases_with_fault(enum status fault) {
-    for (unsigned variant = 0; variant < 2 * (TXN_PUSH + 1); variant++) {
-        enum txn_phase phase = variant / 2;
+    for (unsigned variant = 0; variant < 4 * (TXN_PUSH + 1); variant++) {
+        enum txn_phase phase = variant / 4;
         enum status status = fault;
         for (uint64_t countdown = 0; status != STATUS_OK; countdown++) {
             start_over();
             put("c", "1");
             build_every_access();
+            build.command.marks_plain = variant / 2 % 2;
             if (phase == 0) build.command.part = NULL;
             if (phase > TXN_PREWRITE) {
                 uint64_t ts = run().commit_ts;
@@ -624,6 +625,7 @@ Test(txn_phases, clean_up_reads_nothing_and_leaves_nothing_cached) {
     build_delete(&build, "c");
     build_put(&build, "c", "2");
     build_guard(&build, TXN_GUARD_ABSENT, "d");
+    build.command.marks_plain = true;
     uint64_t ts = range_run(&range, &build).commit_ts;
     memory_engine_fail(range.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
     for (enum txn_phase phase = TXN_FINISH; phase <= TXN_FORGET; phase++) {
@@ -632,6 +634,7 @@ Test(txn_phases, clean_up_reads_nothing_and_leaves_nothing_cached) {
         part.commit_ts = ts;
         cr_assert_eq(evaluate(), STATUS_OK);
     }
+    range_end_round(&range);
     cr_assert_eq(range.apply->overlay.open_locks.rows.count, 0);
     cr_assert_eq(range.apply->overlay.open_records.rows.count, 0);
 }

@@ -10,6 +10,7 @@
 #include "base/numbers.h"
 #include "storage/mvcc.h"
 #include "txn/locks/lock_index.h"
+#include "txn/locks/part_rows.h"
 
 #define ROW_FORMAT_VERSION 2u
 
@@ -550,16 +551,30 @@ enum status txn_lock_decode_next(struct decoder *in, struct txn_lock *ret_lock) 
     return STATUS_OK;
 }
 
-static enum status load_row(struct txn_locks *locks, const struct storage_iterator *iterator,
-                            struct buf *key) {
-    struct slice encoded_key = storage_iterator_key(iterator);
+static enum status load_lock(struct txn_locks *locks, struct txn_lock_row row, struct buf *key) {
     struct txn_lock lock;
-    enum status status = mvcc_decode_key(&encoded_key, key);
-    if (status == STATUS_OK) status = txn_lock_decode_row(storage_iterator_value(iterator), &lock);
+    enum status status = mvcc_decode_key(&row.key, key);
+    if (status == STATUS_OK) status = txn_lock_decode_row(row.value, &lock);
     if (status != STATUS_OK) return status;
     lock.key = slice_from_buf(key);
     txn_locks_add(locks, &lock);
     return STATUS_OK;
+}
+
+static enum status load_row(struct txn_locks *locks, const struct storage_iterator *iterator,
+                            struct buf *key) {
+    const struct txn_lock_row row = {storage_iterator_key(iterator),
+                                     storage_iterator_value(iterator)};
+    struct slice suffix = row.key;
+    struct txn_part_row part_row;
+    struct txn_id id;
+    enum status status = mvcc_decode_key(&suffix, key);
+    if (status != STATUS_OK) return status;
+    if (!txn_part_row_decode_id(suffix, &id)) return load_lock(locks, row, key);
+    status = txn_part_row_decode(row.value, &part_row);
+    for (uint32_t i = 0; status == STATUS_OK && i < part_row.lock_count; i++)
+        status = load_lock(locks, part_row.locks[i], key);
+    return status;
 }
 
 enum status txn_locks_load(struct txn_locks *locks, struct storage_engine *engine,

@@ -1,10 +1,11 @@
 /* The locks of transactions over several ranges: which keys of a node are locked, by whom.
  *
- * Every lock is a row of the `lock` family, written with the entry that makes it; this table has
- * all rows of the node, without their values, so that nobody has to read the engine to hear that
- * there is none. It belongs to keys, not to ranges: merges and moves between workers change nothing
- * here, and a split only cuts intervals (txn_apply_split). Who replaces the rows of a span
- * otherwise than by commands loads it anew.
+ * Every lock is a row of the `lock` family, or lies as one inside the row of its part
+ * (part_rows.h). It is written with the entry that makes it. This table has all locks of the node,
+ * without their values, so that nobody has to read the engine to hear that there is none. It
+ * belongs to keys, not to ranges: merges and moves between workers change nothing here, and a split
+ * only cuts intervals (txn_apply_split). Who replaces the rows of a span otherwise than by commands
+ * loads it anew.
  *
  *   row    key    enc(user key) ‖ locked_ts u64 ‖ kind u8
  *          value  version u8 (2) ‖ kind u8 ‖ ts u64 ‖ locked_ts u64 ‖ transaction id (16) ‖

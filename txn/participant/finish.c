@@ -2,12 +2,10 @@
 #include "txn/attempt.h"
 #include "txn/participant/phases.h"
 
-/* Writes what the retries of the request shall hear. */
-static enum status remember(struct txn_evaluation *eval, bool plain) {
+/* What the retries of the request shall hear. */
+static enum status take_outcome(struct txn_evaluation *eval) {
     struct decoder in = decoder_make(eval->command->part->outcome);
-    enum status status = txn_outcome_decode(&in, eval->arena, eval->outcome);
-    if (status == STATUS_OK) txn_evaluation_remember(eval, plain);
-    return status;
+    return txn_outcome_decode(&in, eval->arena, eval->outcome);
 }
 
 /* A refusal is told only once it is kept: an earlier attempt that is late must not be done after
@@ -19,8 +17,10 @@ static enum status keep_refusal(struct txn_evaluation *eval, bool *ret_kept) {
     if (status != STATUS_OK || replayed) return status;
     if (txn_evaluation_meet_attempt(eval)) return STATUS_OK;
     *ret_kept = true;
+    status = take_outcome(eval);
     /* Only the coordinator tells of a refusal, and it adds the ANCHOR guard of an attempt. */
-    return remember(eval, txn_marks_record_plain(eval->command));
+    if (status == STATUS_OK) txn_evaluation_remember(eval, txn_marks_record_plain(eval->command));
+    return status;
 }
 
 static enum status roll_back(struct txn_evaluation *eval, enum part_state state) {
@@ -35,22 +35,36 @@ static enum status roll_back(struct txn_evaluation *eval, enum part_state state)
     return status;
 }
 
+/* The record of an insert becomes the note of the anchor's first version, as in one range. It
+ * bears that version's timestamp, by which the engine judges a note. */
+static enum status want_note(struct txn_evaluation *eval) {
+    const struct txn_part *part = eval->command->part;
+    struct txn_overlay *overlay = &eval->apply->overlay;
+    if (!eval->command->marks_plain || !part->inserts) return STATUS_OK;
+    eval->noted_ts = part->commit_ts;
+    return txn_overlay_load(overlay, txn_overlay_key(overlay, part->anchor));
+}
+
 /* A router that recovers a transaction does not know whether it is an attempt. Its prewrite did. */
-static enum status remember_commit(struct txn_evaluation *eval, struct slice prewritten_bytes) {
+static enum status commit_request(struct txn_evaluation *eval, struct slice prewritten_bytes) {
+    const struct txn_part *part = eval->command->part;
     struct txn_prewritten prewritten;
     bool replayed = false;
     enum status status = txn_prewritten_decode(prewritten_bytes, eval->arena, &prewritten);
+    /* Before the locks go: an anchor without versions has no note to be searched for. */
     if (status == STATUS_OK) status = txn_evaluation_replay(eval, &replayed);
-    return status == STATUS_OK && !replayed ? remember(eval, prewritten.plain) : status;
+    if (status == STATUS_OK && !replayed) status = take_outcome(eval);
+    if (status == STATUS_OK && !replayed) status = want_note(eval);
+    if (status == STATUS_OK) status = txn_remove_locks(eval, part->commit_ts);
+    if (status == STATUS_OK && !replayed) txn_evaluation_remember(eval, prewritten.plain);
+    return status;
 }
 
 static enum status commit(struct txn_evaluation *eval, const struct part_record *record) {
     const struct txn_part *part = eval->command->part;
-    enum status status = STATUS_OK;
-    /* Before the locks go: an anchor without versions has no note to be searched for. */
-    if (eval->command->request_id.len > 0 && part->outcome.len > 0)
-        status = remember_commit(eval, record->detail);
-    if (status == STATUS_OK) status = txn_remove_locks(eval, part->commit_ts);
+    enum status status = eval->command->request_id.len > 0 && part->outcome.len > 0
+                             ? commit_request(eval, record->detail)
+                             : txn_remove_locks(eval, part->commit_ts);
     if (status != STATUS_OK) return status;
     txn_record_write(eval, COMMITTED, part->commit_ts, SLICE_EMPTY);
     txn_answer(eval, TXN_COMMITTED, part->commit_ts);

@@ -13,38 +13,43 @@ static bool names_other_parts(struct decoder *in) {
     return prewritten.other_count > 0;
 }
 
-static enum status visit_row(const struct storage_iterator *rows, struct buf *user_key,
-                             txn_open_record_fn *found, void *ctx) {
-    struct slice key = storage_iterator_key(rows), rest = slice_make(key.data + 1, key.len - 1);
+static enum status visit_row(const struct storage_iterator *rows, enum storage_family family,
+                             struct buf *user_key, txn_open_record_fn *found, void *ctx) {
+    struct slice key = storage_iterator_key(rows);
+    struct txn_part_row row = {.record = storage_iterator_value(rows)};
     struct txn_open_record record;
-    enum status status = mvcc_decode_key(&rest, user_key);
-    if (status != STATUS_OK) return status;
-    if (rest.len != 1 + sizeof(record.id.bytes) || rest.data[0] != MVCC_TAG_TRANSACTION)
-        return STATUS_OK;
-    struct decoder in = decoder_make(storage_iterator_value(rows));
+    if (family == STORAGE_META) key = slice_make(key.data + 1, key.len - 1);
+    enum status status = mvcc_decode_key(&key, user_key);
+    if (status != STATUS_OK || !txn_part_row_decode_id(key, &record.id)) return status;
+    if (family == STORAGE_LOCK) {
+        status = txn_part_row_decode(storage_iterator_value(rows), &row);
+        if (status != STATUS_OK) return STATUS_CORRUPTION;
+        if (row.record.len == 0) return STATUS_OK;
+    }
+    struct decoder in = decoder_make(row.record);
     (void)decode_u8(&in); /* every version begins alike */
     record.ts = decode_u64(&in);
     uint8_t state = decode_u8(&in);
     if (state == ENDED) return STATUS_OK;
-    if (state == PREWRITTEN && names_other_parts(&in)) return STATUS_OK;
+    record.undecided = state == PREWRITTEN && names_other_parts(&in);
     if (in.failed) return STATUS_CORRUPTION;
     record.key = slice_from_buf(user_key);
-    memcpy(record.id.bytes, rest.data + 1, sizeof(record.id.bytes));
     found(ctx, &record);
     return STATUS_OK;
 }
 
-enum status txn_open_records_scan(struct storage_engine *engine, struct buf *cursor,
-                                  uint32_t rows_max, txn_open_record_fn *found, void *ctx) {
+enum status txn_open_records_scan(struct storage_engine *engine, enum storage_family family,
+                                  struct buf *cursor, uint32_t rows_max, txn_open_record_fn *found,
+                                  void *ctx) {
     struct buf begin = {0}, end = {0}, user_key = {0};
-    mvcc_span_bounds(STORAGE_META, SLICE_EMPTY, SLICE_EMPTY, &begin, &end);
+    mvcc_span_bounds(family, SLICE_EMPTY, SLICE_EMPTY, &begin, &end);
     struct storage_iterator *rows = storage_iterator_new(
-        engine, NULL, STORAGE_META, slice_from_buf(cursor->len > 0 ? cursor : &begin),
+        engine, NULL, family, slice_from_buf(cursor->len > 0 ? cursor : &begin),
         slice_from_buf(&end));
     enum status status = STATUS_OK;
     storage_iterator_seek_first(rows);
     for (; rows_max > 0 && status == STATUS_OK && storage_iterator_valid(rows); rows_max--) {
-        status = visit_row(rows, &user_key, found, ctx);
+        status = visit_row(rows, family, &user_key, found, ctx);
         storage_iterator_next(rows);
     }
     if (status == STATUS_OK) status = storage_iterator_status(rows);

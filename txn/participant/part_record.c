@@ -1,4 +1,5 @@
 /* The records of parts and heartbeats (their bytes: transaction.h), and what phases answer. */
+#include "base/assert.h"
 #include "txn/attempt.h"
 #include "txn/participant/phases.h"
 
@@ -67,9 +68,7 @@ static struct slice record_key(const struct txn_evaluation *eval) {
     struct buf *key = &eval->apply->part_key;
     buf_clear(key);
     encode_u8(key, MVCC_META_USER_KEYED);
-    mvcc_encode_key(key, part->key);
-    encode_u8(key, MVCC_TAG_TRANSACTION);
-    buf_append(key, slice_make(part->id.bytes, sizeof(part->id.bytes)));
+    txn_part_row_encode_key(key, part->key, &part->id);
     return slice_from_buf(key);
 }
 
@@ -79,12 +78,10 @@ static struct slice heartbeat_key(const struct txn_evaluation *eval) {
     return slice_from_buf(&eval->apply->part_key);
 }
 
-static enum status read_row(const struct txn_evaluation *eval, struct slice key,
-                            struct part_record *ret_record) {
-    struct slice bytes;
+static enum status decode_record(const struct txn_evaluation *eval, struct slice bytes,
+                                 struct part_record *ret_record) {
     *ret_record = (struct part_record){0};
-    enum status status = txn_overlay_read_part(&eval->apply->overlay, key, &bytes);
-    if (status != STATUS_OK || bytes.len == 0) return status;
+    if (bytes.len == 0) return STATUS_OK;
     struct decoder in = decoder_make(bytes);
     uint8_t version = decode_u8(&in);
     ret_record->ts = decode_u64(&in);
@@ -99,27 +96,57 @@ static enum status read_row(const struct txn_evaluation *eval, struct slice key,
     return version == RECORD_FORMAT_VERSION ? STATUS_OK : STATUS_UNSUPPORTED;
 }
 
-enum status txn_record_read(const struct txn_evaluation *eval, struct part_record *ret_record) {
-    return read_row(eval, record_key(eval), ret_record);
+static enum status read_row(const struct txn_evaluation *eval, struct slice key,
+                            struct part_record *ret_record) {
+    struct slice bytes;
+    enum status status = txn_overlay_read_part(&eval->apply->overlay, key, &bytes);
+    return status == STATUS_OK ? decode_record(eval, bytes, ret_record) : status;
 }
 
-static void write_row(const struct txn_evaluation *eval, struct slice key,
-                      struct part_record record) {
-    struct txn_apply *apply = eval->apply;
+enum status txn_record_read(const struct txn_evaluation *eval, struct part_record *ret_record) {
+    const struct txn_part *part = eval->command->part;
+    struct txn_part_row *row;
+    enum status status = txn_part_row_load(eval->apply, part->key, &part->id, &row);
+    if (status != STATUS_OK) return status;
+    return row->record.len > 0 ? decode_record(eval, row->record, ret_record)
+                               : read_row(eval, record_key(eval), ret_record);
+}
+
+struct txn_part_row *txn_record_row(const struct txn_evaluation *eval) {
+    const struct txn_part *part = eval->command->part;
+    struct txn_part_row *row = txn_part_row_find(eval->apply, part->key, &part->id);
+    ASSERT(row);
+    return row;
+}
+
+static struct slice encode_record(struct txn_apply *apply, struct part_record record) {
     struct buf *value = &apply->part_value;
     buf_clear(value);
     encode_u8(value, RECORD_FORMAT_VERSION);
     encode_u64(value, record.ts);
     encode_u8(value, (uint8_t)record.state);
     buf_append(value, record.detail);
-    const struct txn_part *part = eval->command->part;
-    bool open = record.state != ENDED && slice_equal(part->key, part->anchor);
-    txn_overlay_write_part(&apply->overlay, apply->batch, key, slice_from_buf(value), open);
+    return slice_from_buf(value);
 }
 
+static void write_row(const struct txn_evaluation *eval, struct slice key,
+                      struct part_record record) {
+    struct txn_apply *apply = eval->apply;
+    const struct txn_part *part = eval->command->part;
+    bool open = record.state != ENDED && slice_equal(part->key, part->anchor);
+    txn_overlay_write_part(&apply->overlay, apply->batch, key, encode_record(apply, record), open);
+}
+
+/* An open record stays in the family in which its prewrite has put it. */
 void txn_record_write(const struct txn_evaluation *eval, enum part_state state, uint64_t ts,
                       struct slice detail) {
-    write_row(eval, record_key(eval), (struct part_record){state, ts, detail});
+    const struct part_record record = {state, ts, detail};
+    struct txn_part_row *row = txn_record_row(eval);
+    bool in_row = state == PREWRITTEN ? eval->command->marks_plain : row->record.len > 0;
+    if (in_row)
+        txn_part_row_set_record(eval->apply, row,
+                                state == ENDED ? SLICE_EMPTY : encode_record(eval->apply, record));
+    if (!in_row || state == ENDED) write_row(eval, record_key(eval), record);
 }
 
 /* From now on the attempt locks nothing here, whatever is still on its way. */
@@ -140,10 +167,29 @@ void txn_answer_span(const struct txn_evaluation *eval) {
     buf_done(&detail);
 }
 
+static void beat(const struct txn_evaluation *eval, const struct txn_part *part) {
+    struct txn_command command = *eval->command;
+    struct txn_evaluation one = *eval;
+    command.part = part;
+    one.command = &command;
+    write_row(&one, heartbeat_key(&one),
+              (struct part_record){.state = ENDED, .ts = command.commit_ts});
+}
+
 enum status txn_heartbeat(struct txn_evaluation *eval) {
-    uint64_t now_ts = eval->command->commit_ts;
-    write_row(eval, heartbeat_key(eval), (struct part_record){.state = ENDED, .ts = now_ts});
-    txn_answer(eval, TXN_DONE, now_ts);
+    const struct txn_part *part = eval->command->part;
+    struct decoder others = decoder_make(part->others);
+    uint32_t count = part->phase == TXN_HEARTBEATS ? part->other_count : 0;
+    beat(eval, part);
+    for (uint32_t i = 0; i < count; i++) {
+        struct slice bytes = decode_bytes(&others);
+        struct txn_part other = {
+            .key = slice_make(bytes.data + sizeof(other.id), bytes.len - sizeof(other.id))};
+        memcpy(other.id.bytes, bytes.data, sizeof(other.id));
+        if (txn_span_contains(eval->span, other.key)) beat(eval, &other);
+    }
+    eval->apply->round_steps += count;
+    txn_answer(eval, TXN_DONE, eval->command->commit_ts);
     return STATUS_OK;
 }
 

@@ -4,6 +4,7 @@
 #define FLOTILLA_TXN_PHASES_H
 
 #include "txn/evaluation.h"
+#include "txn/locks/part_rows.h"
 #include "txn/participant/transaction.h"
 
 enum part_state { NO_RECORD = 0, PREWRITTEN = 1, COMMITTED = 2, ENDED = MVCC_TRANSACTION_ENDED };
@@ -30,6 +31,8 @@ enum status txn_record_read(const struct txn_evaluation *eval,
                             struct part_record *ret_record) MUST_CHECK;
 enum status txn_heartbeat_read(const struct txn_evaluation *eval,
                                struct part_record *ret_record) MUST_CHECK;
+/* These three need the part's row to be known, as it is after txn_record_read. */
+struct txn_part_row *txn_record_row(const struct txn_evaluation *eval);
 void txn_record_write(const struct txn_evaluation *eval, enum part_state state, uint64_t ts,
                       struct slice detail);
 void txn_record_end(const struct txn_evaluation *eval);

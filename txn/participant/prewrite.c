@@ -62,9 +62,20 @@ static void lock_guards(const struct txn_evaluation *eval) {
     lock_intervals(eval, sorted);
 }
 
+/* A row is rewritten when a lock leaves it, so a large part keeps its locks apart. One guard may
+ * take two locks (lock_points). */
+static struct txn_part_row *row_for_locks(const struct txn_evaluation *eval) {
+    const struct txn_command *command = eval->command;
+    struct txn_part_row *row = txn_record_row(eval);
+    bool small = command->guard_count + command->op_count < TXN_PART_ROW_LOCKS_MAX &&
+                 txn_command_encoded_bytes(command) <= TXN_PART_ROW_COMMAND_BYTES_MAX;
+    return command->marks_plain && small && row->lock_count == 0 ? row : NULL;
+}
+
 /* What the command has staged is locked with its new value, and what it only looked at as it is. */
 static void lock_keys(struct txn_evaluation *eval) {
     struct txn_overlay *overlay = &eval->apply->overlay;
+    eval->apply->packing = row_for_locks(eval);
     for (struct txn_overlay_key *key = overlay->staged_first; key; key = key->next_staged) {
         bool puts = key->staged_kind == MVCC_PUT;
         struct txn_lock lock =
@@ -74,6 +85,7 @@ static void lock_keys(struct txn_evaluation *eval) {
     }
     txn_escrow_take(eval, make_lock(eval, TXN_LOCK_ESCROW, SLICE_EMPTY));
     lock_guards(eval);
+    eval->apply->packing = NULL;
     txn_overlay_drop(overlay);
 }
 

@@ -3,8 +3,9 @@
 #include "txn/locks/lock_rows.h"
 #include "txn/participant/phases.h"
 
-static enum status write_version(struct txn_apply *apply, struct txn_lock *lock,
+static enum status write_version(struct txn_evaluation *eval, struct txn_lock *lock,
                                  uint64_t commit_ts) {
+    struct txn_apply *apply = eval->apply;
     struct txn_overlay *overlay = &apply->overlay;
     struct txn_overlay_key *key = txn_overlay_key(overlay, lock->key);
     bool puts = lock->kind == TXN_LOCK_PUT;
@@ -12,15 +13,19 @@ static enum status write_version(struct txn_apply *apply, struct txn_lock *lock,
     enum status status = puts ? txn_lock_read_value(apply, lock) : txn_overlay_load(overlay, key);
     if (status != STATUS_OK) return status;
     txn_overlay_stage(overlay, key, puts ? MVCC_PUT : MVCC_DELETE, lock->value);
+    if (eval->noted_ts > 0 && slice_equal(lock->key, eval->command->part->anchor))
+        txn_evaluation_stage_record(eval);
     txn_overlay_commit(overlay, apply->batch, commit_ts);
     return STATUS_OK;
 }
 
 static enum status remove_lock(struct txn_evaluation *eval, struct txn_lock *lock,
                                uint64_t commit_ts) {
+    enum status status = txn_lock_locate(eval->apply, eval->span, lock);
+    if (status != STATUS_OK) return status;
     if (lock->kind == TXN_LOCK_ESCROW) return txn_escrow_end(eval, *lock, commit_ts);
     bool writes = commit_ts > 0 && lock->kind < TXN_LOCK_READ;
-    enum status status = writes ? write_version(eval->apply, lock, commit_ts) : STATUS_OK;
+    if (writes) status = write_version(eval, lock, commit_ts);
     txn_lock_delete(eval->apply, lock);
     return status;
 }
@@ -66,14 +71,15 @@ enum status txn_remove_locks(struct txn_evaluation *eval, uint64_t commit_ts) {
 
 enum status txn_release(struct txn_evaluation *eval) {
     const struct txn_part *part = eval->command->part;
-    struct slice end_key = eval->span->end;
     enum status status = txn_remove_locks(eval, part->commit_ts);
     if (status != STATUS_OK) return status;
     /* The record at the anchor is FINISH's and FORGET's. */
-    bool has_record = !slice_equal(part->key, part->anchor) &&
-                      slice_compare(part->key, eval->span->start) >= 0 &&
-                      (end_key.len == 0 || slice_compare(part->key, end_key) < 0);
-    if (has_record) txn_record_end(eval);
+    if (!slice_equal(part->key, part->anchor) && txn_span_contains(eval->span, part->key)) {
+        struct txn_part_row *row;
+        status = txn_part_row_load(eval->apply, part->key, &part->id, &row);
+        if (status != STATUS_OK) return status;
+        txn_record_end(eval);
+    }
     txn_answer(eval, TXN_DONE, part->commit_ts);
     txn_answer_span(eval);
     return STATUS_OK;

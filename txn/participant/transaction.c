@@ -27,6 +27,7 @@ enum status txn_transaction_evaluate(struct txn_evaluation *eval) {
     case TXN_FORGET:
         return txn_forget(eval);
     case TXN_HEARTBEAT:
+    case TXN_HEARTBEATS:
         return txn_heartbeat(eval);
     case TXN_PUSH:
         return txn_push(eval);

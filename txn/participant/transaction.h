@@ -16,6 +16,7 @@
  *   FORGET    at the anchor's range, when all locks are gone. Since cluster version 4 it also ends
  *             the record of any other part whose locks are gone.
  *   HEARTBEAT at the anchor's range, before its prewrite too: renews the time to live.
+ *             HEARTBEATS does so for many transactions, and skips anchors outside the range.
  *   PUSH      at the anchor's range, by who has met a lock: ALIVE while the transaction is
  *             undecided and has time to live, else as CHECK.
  *
@@ -25,8 +26,12 @@
  *   value  version u8 (1) ‖ timestamp u64 ‖ state u8 ‖ by state:
  *     PREWRITTEN  that of its locks; then struct txn_prewritten as bytes
  *     COMMITTED   that of the commit: until FORGET, in the anchor's range alone
- *     ENDED       that of the end: a message that is late finds that nothing is to be locked. It
- *                 goes as request records do
+ *     ENDED       that of the end: a message that is late finds that nothing is to be locked. This
+ *                 mark expires (txn/expiry.h)
+ *
+ * A prewrite that was logged from cluster version 5 on keeps the same value in the `lock` family
+ * until it ends, and a small part has its locks in that row too (txn/locks/part_rows.h). FINISH
+ * then writes the request record of an insert as a note (txn/request_record.h).
  *
  * The last heartbeat is a row of its own: the key of the anchor's record ‖ 'h'. Its value is that
  * of ENDED, so it expires likewise. */

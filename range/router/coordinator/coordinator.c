@@ -34,6 +34,7 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
 void router_coordinator_free(struct router_coordinator *coordinator) {
     ASSERT(router_coordinator_idle(coordinator));
     bytesmap_done(&coordinator->transactions);
+    idmap_done(&coordinator->heartbeats);
     txn_wait_table_done(&coordinator->key_waits.table);
     memory_free(coordinator);
 }

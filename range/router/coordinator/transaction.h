@@ -19,6 +19,8 @@ struct router_coordinator {
     struct list_node lingering;       /* transactions */
     struct router_alarm linger_alarm; /* when the first has waited long enough */
     uint64_t linger_suspended_until_us;
+    struct idmap heartbeats;        /* struct router_heartbeat, by range */
+    uint64_t beats_singly_until_us; /* a range has refused a batch of heartbeats */
     uint64_t heard_ts, heard_us; /* the newest timestamp of a prewrite, and when it came; 0: none */
 };
 
@@ -88,6 +90,8 @@ struct router_transaction {
     /* ---- of an owner ---- */
     struct coordinator_client *client;  /* NULL: it was answered */
     struct router_heartbeat *heartbeat; /* NULL: it was stopped, with the client at the latest */
+    struct list_node in_heartbeat;
+    uint64_t begun_us;
     struct router_alarm stall_alarm;
     struct slice user; /* of its prewrites; the other steps must not depend on a permission */
     /* ---- of a recoverer ---- */

@@ -224,7 +224,9 @@ static void run_command(struct fake *fake, const struct fake_range *range,
     txn_command_stamp(encoded.data, encoded.len, fake->next_ts++);
     txn_command_set_budgeted(encoded.data);
     cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &fake->arena, &command), STATUS_OK);
-    if (fake->lacks_heartbeats && command.part && command.part->phase >= TXN_HEARTBEAT) {
+    enum txn_phase phase = command.part ? command.part->phase : TXN_PREWRITE;
+    if ((fake->lacks_heartbeats && phase >= TXN_HEARTBEAT) ||
+        (fake->lacks_heartbeat_batches && phase == TXN_HEARTBEATS)) {
         reply->code = RANGE_REPLY_INVALID;
         buf_done(&encoded);
         return;
@@ -518,7 +520,9 @@ void fake_split(struct fake *fake, struct slice key) {
     struct fake_range *right =
         add_range(fake, key, slice_from_buf(&left->descriptor.end), left->leader);
     txn_apply_begin(fake->apply, fake->batch);
-    txn_apply_split(fake->apply, slice_from_buf(&left->descriptor.start), key);
+    const struct txn_span span = {.start = slice_from_buf(&left->descriptor.start),
+                                  .end = slice_from_buf(&left->descriptor.end)};
+    cr_assert_eq(txn_apply_split(fake->apply, &span, key), STATUS_OK);
     txn_apply_flush(fake->apply);
     cr_assert_eq(storage_write(fake->engine, fake->batch, STORAGE_BUFFERED), STATUS_OK);
     storage_batch_clear(fake->batch);

@@ -68,8 +68,9 @@ struct fake {
     struct storage_engine *engine;
     struct storage_batch *batch;
     struct txn_apply *apply;
-    bool lacks_heartbeats; /* as nodes before cluster version 4 */
-    bool names_orphans;    /* LOCKED names all transactions of the range */
+    bool lacks_heartbeats;        /* as nodes before cluster version 4 */
+    bool lacks_heartbeat_batches; /* as nodes before version 5 */
+    bool names_orphans;           /* LOCKED names all transactions of the range */
     struct txn_locks *locks;
     struct arena arena; /* reset per request */
     uint64_t next_ts, next_range_id;

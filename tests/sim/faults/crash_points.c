@@ -336,7 +336,8 @@ static bool is_lost(const struct sim *sim, const struct stall *stall,
     struct txn_command command = {0};
     if (asks && request.kind == RANGE_WRITE)
         ASSERT(txn_command_decode(request.command, &arena, &command) == STATUS_OK);
-    bool heartbeat = command.part && command.part->phase == TXN_HEARTBEAT;
+    bool heartbeat = command.part && (command.part->phase == TXN_HEARTBEAT ||
+                                      command.part->phase == TXN_HEARTBEATS);
     range_descriptor_done(&descriptor);
     arena_done(&arena);
     const struct idmap_node *attempt = idmap_get(&sim->routers[COORDINATOR].router->attempts,

@@ -4,6 +4,7 @@
 #include "storage/mvcc.h"
 #include "tests/sim/rules/rules.h"
 #include "txn/locks/locks.h"
+#include "txn/locks/part_rows.h"
 
 bool sim_rules_routers_rest(struct sim *sim) {
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
@@ -24,14 +25,35 @@ static struct storage_iterator *rows_of(const struct sim_node *node, enum storag
     return rows;
 }
 
+/* The row of a part may hold a record, locks, or both (txn/locks/part_rows.h). */
+struct held {
+    bool locks, records;
+};
+
+static struct held held_by(const struct sim_node *node) {
+    struct storage_iterator *rows = rows_of(node, STORAGE_LOCK);
+    struct buf user_key = {0};
+    struct held held = {0};
+    for (; storage_iterator_valid(rows); storage_iterator_next(rows)) {
+        struct slice rest = storage_iterator_key(rows);
+        struct txn_part_row row = {.lock_count = 1};
+        struct txn_id id;
+        ASSERT(mvcc_decode_key(&rest, &user_key) == STATUS_OK);
+        if (txn_part_row_decode_id(rest, &id))
+            ASSERT(txn_part_row_decode(storage_iterator_value(rows), &row) == STATUS_OK);
+        held.locks |= row.lock_count > 0;
+        held.records |= row.record.len > 0;
+    }
+    buf_done(&user_key);
+    storage_iterator_free(rows);
+    return held;
+}
+
 bool sim_rules_unlocked(struct sim *sim) {
     for (const struct sim_node *node = sim->nodes; node < sim->nodes + sim->config.nodes; node++) {
         if (node->fate != SIM_LIVES) continue;
         if (!node->store || txn_locks_count(node->store->locks) > 0) return false;
-        struct storage_iterator *rows = rows_of(node, STORAGE_LOCK);
-        bool locked = storage_iterator_valid(rows);
-        storage_iterator_free(rows);
-        if (locked) return false;
+        if (held_by(node).locks) return false;
     }
     return true;
 }
@@ -40,7 +62,7 @@ bool sim_rules_unlocked(struct sim *sim) {
 static bool has_open_record(const struct sim_node *node) {
     struct storage_iterator *rows = rows_of(node, STORAGE_META);
     struct buf user_key = {0};
-    bool open = false;
+    bool open = held_by(node).records;
     for (; !open && storage_iterator_valid(rows); storage_iterator_next(rows)) {
         struct slice key = storage_iterator_key(rows), rest = slice_make(key.data + 1, key.len - 1);
         ASSERT(mvcc_decode_key(&rest, &user_key) == STATUS_OK);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "range/router/limits.h"
 #include "range/router/record_gc.h"
 #include "storage/mvcc.h"
 #include "tests/range/harness/router_fake.h"
@@ -12,15 +13,17 @@
 
 static struct fake fake;
 static struct answer answer;
-static uint32_t evaluated[TXN_PUSH + 1]; /* by phase */
-static uint64_t last_age;                /* of a prewrite */
+static uint32_t evaluated[TXN_HEARTBEATS + 1]; /* by phase */
+static struct txn_id last_id;                  /* of a prewrite */
+static uint64_t last_age;                      /* of a prewrite */
 
 static void observe(void *ctx, const struct txn_command *command,
                     const struct txn_outcome *outcome) {
     (void)ctx;
     (void)outcome;
     if (!command->part) return;
-    if (command->part->phase <= TXN_PUSH) evaluated[command->part->phase]++;
+    evaluated[command->part->phase]++;
+    if (command->part->phase == TXN_PREWRITE) last_id = command->part->id;
     if (command->part->phase == TXN_PREWRITE) last_age = command->part->age;
 }
 
@@ -128,6 +131,46 @@ Test(router_locks, slow_coordinator_keeps_its_locks_alive) {
     run(FAKE_SECOND);
     cr_assert(slow.times == 1 && slow.code == ROUTER_OK);
     cr_assert_eq(router_next_us(fake.router), UINT64_MAX, "heartbeats have ended");
+}
+
+Test(router_locks, transactions_of_one_range_share_their_heartbeats) {
+    static struct answer slow[3];
+    fake_freeze(&fake, 2);
+    add("aq", TXN_PRIORITY_NORMAL, &slow[0]);
+    add("br", TXN_PRIORITY_NORMAL, &slow[1]);
+    run(MOMENT_US);
+    add("cs", TXN_PRIORITY_NORMAL, &slow[2]);
+    run(TTL_US);
+    cr_assert_eq(evaluated[TXN_HEARTBEAT], 0);
+    cr_assert(evaluated[TXN_HEARTBEATS] >= 3 && evaluated[TXN_HEARTBEATS] <= 4);
+    fake_thaw(&fake, 2);
+    run(FAKE_SECOND);
+    for (size_t i = 0; i < 3; i++)
+        cr_assert(slow[i].code == ROUTER_OK && slow[i].outcome.result == TXN_DONE);
+    cr_assert_eq(router_next_us(fake.router), UINT64_MAX, "heartbeats have ended");
+}
+
+Test(router_locks, heartbeats_go_singly_to_a_cluster_that_refuses_a_batch) {
+    static struct answer slow[2];
+    fake.lacks_heartbeat_batches = true;
+    fake_freeze(&fake, 2);
+    add("aq", TXN_PRIORITY_NORMAL, &slow[0]);
+    add("br", TXN_PRIORITY_NORMAL, &slow[1]);
+    run(ROUTER_HEARTBEAT_US + MOMENT_US);
+    cr_assert_eq(evaluated[TXN_HEARTBEAT], 2);
+    run(ROUTER_HEARTBEAT_US);
+    cr_assert_eq(evaluated[TXN_HEARTBEAT], 4);
+}
+
+Test(router_locks, attempts_are_dated_once_the_oracles_time_is_known) {
+    fake.next_ts = UINT64_C(7000) << MVCC_TS_COUNTER_BITS;
+    add("aq", TXN_PRIORITY_NORMAL, &answer);
+    expect_end(TXN_DONE);
+    cr_assert_eq(mvcc_transaction_date(last_id.bytes), MVCC_TS_MAX);
+    add("aq", TXN_PRIORITY_NORMAL, &answer); /* nearly a second later */
+    expect_end(TXN_DONE);
+    uint64_t date_ms = mvcc_transaction_date(last_id.bytes) >> MVCC_TS_COUNTER_BITS;
+    cr_assert(date_ms > 7900 && date_ms <= 8000);
 }
 
 Test(router_locks, recovery_waits_until_heartbeats_end) {
