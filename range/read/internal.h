@@ -128,7 +128,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
 
 /* ---- watch_events.c ---- */
 
-struct range_watch_question {
+struct range_watch_task {
     struct slice start, end;
     bool previous_values;
     struct range_watch_position at; /* behind which it is told */
@@ -139,8 +139,7 @@ struct range_watch_question {
 };
 
 /* Answers the watch, in this turn or a later one, and frees it. Returns this turn's steps. */
-uint64_t range_watch_tell(struct range_pending *pending,
-                          const struct range_watch_question *question);
+uint64_t range_watch_tell(struct range_pending *pending, const struct range_watch_task *question);
 
 /* ---- watch.c ---- */
 
