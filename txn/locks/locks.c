@@ -244,6 +244,15 @@ uint64_t txn_locks_bytes(const struct txn_locks *locks) {
     return atomic_load_explicit(&locks->bytes, memory_order_relaxed);
 }
 
+void txn_locks_reserve(struct txn_locks *locks, uint64_t bytes) {
+    atomic_fetch_add(&locks->bytes, bytes);
+}
+
+void txn_locks_unreserve(struct txn_locks *locks, uint64_t bytes) {
+    uint64_t before = atomic_fetch_sub(&locks->bytes, bytes);
+    ASSERT_CMP(before, >=, bytes);
+}
+
 /* An anchor that begins an interval has a lock of its own. */
 uint64_t txn_locks_bytes_of_prewrite(const struct txn_command *command) {
     struct txn_lock lock = {.key = command->part->anchor,
