@@ -293,6 +293,7 @@ void range_pending_free(struct range_pending *pending) {
         uncount_command(pending);
     if (pending->state == RANGE_PENDING_WATCH) worker->clients->watch_count--;
     if (pending->lock) range_pending_end_wait(pending);
+    if (pending->lock_bytes > 0) txn_locks_unreserve(worker->store->locks, pending->lock_bytes);
     list_remove(&pending->link);
     heap_remove(&worker->clients->deadlines, &pending->deadline);
     range_pending_release_frame(pending);
