@@ -119,6 +119,8 @@ void range_lock_wait_command(struct range_pending *pending, struct slice command
         again->arrived_us = pending->arrived_us;
         again->admitted_us = pending->admitted_us;
         again->has_request_id = pending->has_request_id;
+        again->lock_bytes = pending->lock_bytes;
+        pending->lock_bytes = 0;
         wait(again, detail);
     }
     range_stages_answered(pending);
