@@ -167,7 +167,9 @@ struct range_reply {
         const struct range_watch_answer *watch; /* WATCH; decoded: in the arena */
         const struct range_close_reply *close;  /* CLOSE, likewise */
     };
-    uint32_t retry_after_us; /* BUSY */
+    /* BUSY. 0, of a read or a watch: the range is not overloaded, but the answer was withheld
+     * because the router has not taken the earlier ones. */
+    uint32_t retry_after_us;
     union {
         struct slice text;   /* INVALID, UNAVAILABLE, LOCKED, DENIED */
         struct slice resume; /* OK, SCAN, more: what remains begins at this key (reverse: ends

@@ -72,6 +72,7 @@ rpc_sources = files(
   'kv/span_service.c',
   'kv/txn_service.c',
   'kv/watch_client.c',
+  'kv/watch_line.c',
   'kv/watch_service.c',
   'link/connection.c',
   'link/failover.c',

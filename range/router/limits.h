@@ -94,6 +94,8 @@ _Static_assert(ROUTER_WATCH_IDLE_US_MAX < ROUTER_WATCH_WAIT_US_MAX,
 #define ROUTER_FRAME_BYTES (1u << 20)
 /* Rows of one answer to a client, counted as range/request.h does. */
 #define ROUTER_REPLY_BYTES_MAX RANGE_REPLY_BYTES_MAX
+/* The page of a scan does not shrink below this for lack of memory (room.c). */
+#define ROUTER_PAGE_BYTES_MIN (64u << 10)
 /* Lines about single slow calls that are logged. */
 #define ROUTER_TRACES_PER_S 10u
 /* Finished calls whose memory is kept for new ones. */

@@ -11,6 +11,7 @@
 #include "range/request.h"
 #include "txn/locks/priority.h"
 
+struct account;
 struct router;
 
 /* What a router lacks of the range map. */
@@ -79,6 +80,10 @@ struct router_request {
     enum router_op op;
     struct slice user;    /* whose permissions the nodes check; empty: the router asks for itself */
     uint64_t deadline_us; /* on the router's clock; 0: now + default */
+    /* What the call and its answer are charged to (base/resources/account.h); the call takes a
+     * reference. Without room a request is BUSY, a page shrinks, and an answer waits. NULL: none.
+     */
+    struct account *account;
     enum range_read_mode read_mode;
     /* LINEARIZABLE: each range is read at its own instant. Without it, a SCAN, and a GET
      * that needs several answers, are read as by READ_AT with RANGE_AT_NOW. */

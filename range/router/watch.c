@@ -134,6 +134,10 @@ void router_watch_turn(struct router_watch *watch, uint64_t now_us) {
     router_leave(watch->router, outermost);
 }
 
+uint32_t router_watch_piece_count(const struct router_watch *watch) {
+    return watch->piece_count;
+}
+
 void router_watch_hold(struct router_watch *watch, bool held) {
     if (watch->held && !held) watch_wake_at(watch, 0);
     watch->held = held;

@@ -37,6 +37,9 @@ struct router_watch_events {
      * the newest ones to comply, and fetches them again later; but it keeps the batch that is being
      * told, and one more transaction. Freeing the watch frees them unreported. May be NULL. */
     size_t (*holds)(void *ctx, size_t bytes);
+    /* Whether an ordered watch may take these events from a range. False: as for `changed`. May be
+     * NULL. */
+    bool (*may_hold)(void *ctx, const struct range_event *events, uint32_t count);
     /* All events up to this version were told, and none at or below it will come: a watch that
      * begins there continues this one. It only grows, and is never below the start. A watch from
      * now tells its start first. */
@@ -65,6 +68,8 @@ void router_watch_set_ordered(struct router_watch *watch, size_t backlog_bytes_m
 void router_watch_free(struct router_watch *watch);
 /* Asks whoever is to be asked, and tells the progress. Not from within an event. */
 void router_watch_turn(struct router_watch *watch, uint64_t now_us);
+/* Its intervals, as far as they have been cut at the bounds of ranges. Each takes memory. */
+uint32_t router_watch_piece_count(const struct router_watch *watch);
 /* While it is held nobody is asked: what happens meanwhile is caught up with later. A turn is due
  * when it is held no more. */
 void router_watch_hold(struct router_watch *watch, bool held);

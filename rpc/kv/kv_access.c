@@ -84,7 +84,10 @@ void kv_access_submit(const struct kv_caller *caller, const struct router_reques
             return;
         }
     }
-    kv_request_ids_submit(caller, request, done, ctx);
+    struct router_request charged = *request;
+    charged.account =
+        caller->call ? rpc_call_account(caller->call) : rpc_stream_account(caller->stream);
+    kv_request_ids_submit(caller, &charged, done, ctx);
 }
 
 static void port_submit(void *ctx, const struct router_request *request, router_done_fn *done,

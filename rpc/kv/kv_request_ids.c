@@ -175,6 +175,7 @@ static void on_looked_up(void *ctx, const struct router_reply *reply) {
     } else { /* The record tells a repetition from another write with that id. */
         submit(lookup->caller.backend, &lookup->request, lookup->done, lookup->ctx);
     }
+    account_unref(lookup->request.account);
     arena_done(&lookup->arena);
     memory_free(lookup);
 }
@@ -193,6 +194,7 @@ static void look_up_plaintext_id(const struct kv_caller *caller, struct router_r
     const struct txn_command *command = request.command;
     struct plaintext_lookup *lookup = MEMORY_NEW(struct plaintext_lookup);
     *lookup = (struct plaintext_lookup){.request = request, .done = done, .ctx = ctx};
+    account_ref(request.account);
     arena_init(&lookup->arena, LOOKUP_BLOCK_BYTES);
     lookup->request.user = arena_copy(&lookup->arena, caller->user);
     lookup->caller = (struct kv_caller){.backend = caller->backend, .user = lookup->request.user};

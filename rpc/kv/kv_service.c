@@ -19,6 +19,8 @@
 #define TIMEOUT_US_MAX 600000000u
 /* A pipe's replies leave early when they have grown to this. */
 #define PIPE_FLUSH_BYTES (512u * 1024u)
+/* A pipe gives a larger buffer back after use, because no account is charged for it. */
+#define PIPE_KEPT_BYTES_MAX (64u * 1024u)
 #define SPARE_MAX 4096u
 #define NOT_READY KV_NOT_READY "; this attempt changed nothing"
 
@@ -119,6 +121,7 @@ static void pipe_flush(struct kv_pipe *pipe) {
             rpc_stream_close(pipe->stream, RPC_RESOURCE_EXHAUSTED,
                              "the client does not read its replies");
     }
+    if (pipe->out.cap > PIPE_KEPT_BYTES_MAX) buf_done(&pipe->out);
     buf_clear(&pipe->out);
     if (pipe->stream && pipe->half_closed && pipe->outstanding == 0)
         rpc_stream_close(pipe->stream, RPC_OK, "%s", "");

@@ -5,9 +5,13 @@
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/service_internal.h"
+#include "rpc/kv/watch_line.h"
 
-/* Events wait here for a client, and no more are taken. One answer of a range comes on top. */
-#define QUEUE_BYTES_MAX (8u << 20)
+/* The client's account stops it long before; this is for one answer of a range on top. */
+#define QUEUE_BYTES_MAX (2 * ACCOUNT_BACKLOG_BYTES_MAX)
+/* What a piece of a watch takes with its question, and how often an interval's bounds are kept. */
+#define PIECE_BYTES 2048u
+#define BOUND_COPIES 4u
 /* So often a user's watch looks for a new policy. */
 #define POLICY_INTERVAL_US 250000u
 #define INTERVALS_BLOCK_BYTES 256u
@@ -18,6 +22,7 @@ struct watch_service {
     struct arena arena;
     const char *refusal; /* of new watches; NULL: none */
     uint32_t count;
+    struct watch_line line;
 };
 
 struct watcher {
@@ -26,6 +31,8 @@ struct watcher {
     struct router_watch *watch; /* NULL: the client has not said what it wants */
     struct rpc_timer timer;     /* of the watch's next turn */
     size_t held_back_bytes;     /* charged for the events that an ordered watch holds back */
+    size_t state_bytes;         /* charged for its intervals and pieces */
+    struct watch_ticket ticket;
     /* ---- permissions ---- */
     struct kv_caller caller;
     struct arena arena; /* of the intervals */
@@ -55,12 +62,10 @@ static Flotilla__V1__Event *write_event(struct arena *arena, const struct range_
     return message;
 }
 
-static bool on_committed(void *ctx, const struct range_event *events, uint32_t count,
-                         uint64_t progress) {
-    struct watcher *watcher = ctx;
+static void send_events(struct watcher *watcher, const struct range_event *events, uint32_t count,
+                        uint64_t progress) {
     struct arena *arena = &watcher->service->arena;
     Flotilla__V1__WatchResponse response = FLOTILLA__V1__WATCH_RESPONSE__INIT;
-    if (rpc_stream_queued_bytes(watcher->stream) >= QUEUE_BYTES_MAX / 2) return false;
     arena_reset(arena);
     response.progress = progress;
     response.n_events = count;
@@ -68,19 +73,50 @@ static bool on_committed(void *ctx, const struct range_event *events, uint32_t c
     for (uint32_t i = 0; i < count; i++)
         response.events[i] = write_event(arena, &events[i]);
     send(watcher, &response);
-    return true;
+}
+
+static bool admits(struct watcher *watcher, const struct range_event *events, uint32_t count) {
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < count; i++)
+        bytes += range_event_bytes(&events[i]);
+    return watch_ticket_admits(&watcher->ticket, bytes);
 }
 
 static bool on_changed(void *ctx, const struct range_event *events, uint32_t count) {
-    return on_committed(ctx, events, count, 0);
+    if (!admits(ctx, events, count)) return false;
+    send_events(ctx, events, count, 0);
+    return true;
 }
 
-/* It may take a quarter of the room that others have left, so a crowd never fills the pool. */
+/* A watch that is charged for a backlog does not wait for room: it may need these events to get rid
+ * of that backlog, and on_holds bounds it. */
+static bool on_may_hold(void *ctx, const struct range_event *events, uint32_t count) {
+    struct watcher *watcher = ctx;
+    return watcher->held_back_bytes > 0 || admits(watcher, events, count);
+}
+
+/* It may take a quarter of the room that others have left. A small backlog is not charged, because
+ * watches that have one do wait for room, and must not be the ones that fill the pool. */
 static size_t on_holds(void *ctx, size_t bytes) {
     struct watcher *watcher = ctx;
     struct account *account = rpc_stream_account(watcher->stream);
-    account_recharge(account, ACCOUNT_STATE, &watcher->held_back_bytes, bytes);
-    return max_u64(account_room(account, ACCOUNT_STATE) / 4 + bytes / 4, ACCOUNT_SMALL_BYTES);
+    account_recharge(account, ACCOUNT_EVENTS, &watcher->held_back_bytes,
+                     bytes > ACCOUNT_SMALL_BYTES ? bytes : 0);
+    return max_u64(account_room(account, ACCOUNT_EVENTS) / 4 + bytes / 4, ACCOUNT_SMALL_BYTES);
+}
+
+/* The events only move from the backlog to the stream. */
+static bool on_committed(void *ctx, const struct range_event *events, uint32_t count,
+                         uint64_t progress) {
+    struct watcher *watcher = ctx;
+    if (watch_ticket_is_behind(&watcher->ticket)) return false;
+    send_events(watcher, events, count, progress);
+    return true;
+}
+
+static void on_resume(struct watch_ticket *ticket) {
+    const struct watcher *watcher = CONTAINER_OF(ticket, struct watcher, ticket);
+    if (watcher->watch) router_watch_hold(watcher->watch, false);
 }
 
 static void on_progress(void *ctx, uint64_t version) {
@@ -107,9 +143,31 @@ static void on_wake_at(void *ctx, uint64_t at_us) {
     rpc_timer_start(watcher->service->backend.loop, &watcher->timer, at_us);
 }
 
+/* One piece with short bounds is part of what a stream costs. A watch asks as for a large amount,
+ * and so leaves room for small transactions. False: the stream is closed. */
+static bool charge_pieces(struct watcher *watcher) {
+    struct account *account = rpc_stream_account(watcher->stream);
+    size_t bytes = (size_t)(router_watch_piece_count(watcher->watch) - 1) * PIECE_BYTES;
+    if (watcher->arena.used_bytes > INTERVALS_BLOCK_BYTES)
+        bytes += BOUND_COPIES * watcher->arena.used_bytes;
+    if (bytes > watcher->state_bytes &&
+        !account_admits(account, ACCOUNT_STATE, bytes + ACCOUNT_SMALL_BYTES)) {
+        rpc_stream_close(watcher->stream, RPC_RESOURCE_EXHAUSTED,
+                         "busy: this router has no memory for a watch of so many intervals and "
+                         "ranges; watch fewer, or use another router");
+        return false;
+    }
+    account_recharge(account, ACCOUNT_STATE, &watcher->state_bytes, bytes);
+    return true;
+}
+
+static void take_turn(struct watcher *watcher) {
+    if (charge_pieces(watcher))
+        router_watch_turn(watcher->watch, rpc_loop_now_us(watcher->service->backend.loop));
+}
+
 static void on_timer(struct rpc_timer *timer) {
-    struct watcher *watcher = CONTAINER_OF(timer, struct watcher, timer);
-    router_watch_turn(watcher->watch, rpc_loop_now_us(watcher->service->backend.loop));
+    take_turn(CONTAINER_OF(timer, struct watcher, timer));
 }
 
 /* ---- permissions ---- */
@@ -175,6 +233,7 @@ static void keep_intervals(struct watcher *watcher, const Flotilla__V1__WatchReq
 static void begin(struct watcher *watcher, const Flotilla__V1__WatchRequest *request) {
     static const struct router_watch_events events = {.changed = on_changed,
                                                       .committed = on_committed,
+                                                      .may_hold = on_may_hold,
                                                       .holds = on_holds,
                                                       .progress = on_progress,
                                                       .over = on_over,
@@ -195,7 +254,7 @@ static void begin(struct watcher *watcher, const Flotilla__V1__WatchRequest *req
                          request->previous_values, &events, watcher);
     router_watch_set_user(watcher->watch, watcher->caller.user);
     if (request->ordered) router_watch_set_ordered(watcher->watch, 0);
-    router_watch_turn(watcher->watch, rpc_loop_now_us(service->backend.loop));
+    take_turn(watcher);
 }
 
 static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes) {
@@ -221,8 +280,8 @@ static void on_half_close(void *ctx, struct rpc_stream *stream) {
 }
 
 static void on_drained(void *ctx, struct rpc_stream *stream) {
-    const struct watcher *watcher = ctx;
-    if (watcher->watch) router_watch_hold(watcher->watch, false);
+    struct watcher *watcher = ctx;
+    watch_ticket_drained(&watcher->ticket);
 }
 
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
@@ -230,6 +289,7 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     rpc_timer_stop(watcher->service->backend.loop, &watcher->timer);
     rpc_timer_stop(watcher->service->backend.loop, &watcher->policy_timer);
     router_watch_free(watcher->watch);
+    watch_ticket_done(&watcher->ticket);
     account_release(rpc_stream_account(stream), ACCOUNT_STATE, watcher->held_back_bytes);
     access_policy_unref(watcher->policy);
     arena_done(&watcher->arena);
@@ -256,6 +316,7 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
     watcher->caller = kv_caller_of_stream(&service->backend, stream);
     watcher->policy_timer.fire = on_policy_timer;
     arena_init(&watcher->arena, INTERVALS_BLOCK_BYTES);
+    watch_ticket_init(&watcher->ticket, &service->line, stream, on_resume);
     service->count++;
     rpc_stream_accept(stream, &stream_events, watcher);
 }
@@ -268,8 +329,9 @@ struct watch_service *watch_service_new(struct rpc_loop *loop, struct rpc_server
     service->backend = (struct kv_backend){loop, server, router};
     service->method = (struct rpc_method){
         RPC_METHOD(KV_WATCH, RPC_ROLE_USER), .open = on_open,
-        .stream = {.place = ACCOUNT_WATCH, .merge = true, .queue_bytes_max = 2 * QUEUE_BYTES_MAX}};
+        .stream = {.place = ACCOUNT_WATCH, .merge = true, .queue_bytes_max = QUEUE_BYTES_MAX}};
     arena_init(&service->arena, 0);
+    watch_line_init(&service->line, loop);
     rpc_server_add(server, &service->method, 1, service);
     return service;
 }
@@ -280,6 +342,7 @@ void watch_service_refuse(struct watch_service *service, const char *why) {
 
 void watch_service_free(struct watch_service *service) {
     ASSERT_CMP(service->count, ==, 0); /* the server was freed first */
+    watch_line_done(&service->line);
     arena_done(&service->arena);
     memory_free(service);
 }

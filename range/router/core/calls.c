@@ -96,6 +96,8 @@ void router_call_finish(struct router_call *call, const struct router_reply *rep
     router_timer_clear(router, &call->deadline);
     list_remove(&call->in_router);
     router->outstanding--;
+    router->questions -= call->op == ROUTER_WATCH;
+    router_room_end(call);
     router->outstanding_bytes -= call->charged_bytes;
     struct router_reply told = *reply;
     if (call->op == ROUTER_WRITE) told.anchor = call->anchor;
@@ -204,6 +206,12 @@ static enum router_code describe_obstacle(const struct router_part *part, struct
                             : "placement has not answered; is `flotilla placement` running at the "
                               "address that the router was given?");
         return ROUTER_UNAVAILABLE;
+    }
+    if (part->obstacle == OBSTACLE_MEMORY && part->state == PART_PAUSED) {
+        buf_printf(out,
+                   "there was no memory for the answer; read the earlier ones, ask for less at "
+                   "once, or retry after a pause");
+        return ROUTER_BUSY;
     }
     if (!route) {
         buf_printf(out, "the deadline passed");

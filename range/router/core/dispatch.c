@@ -23,6 +23,7 @@ struct route *router_part_route(struct router_part *part) {
 
 void router_part_dispatch(struct router_part *part, struct route *route) {
     struct router *router = part->call->router;
+    if (!router_room_to_ask(part)) return;
     if (part->call->op == ROUTER_GET) router_get_fit(part, route);
     if (part->call->op == ROUTER_SCAN) router_scan_fit(part, route);
     if (part->call->op == ROUTER_SPLIT && !router_split_fit(part, route)) return;

@@ -56,6 +56,15 @@ bool router_merge_fit(struct router_part *part, const struct route *route);
 enum status router_merge_reply(struct router_part *part,
                                const struct range_reply *reply) MUST_CHECK;
 
+/* ---- room.c: a call's memory ---- */
+/* After `begin`. False: the call was refused, and is answered. */
+bool router_room_begin(struct router_call *call, struct account *account);
+void router_room_end(struct router_call *call);
+/* False from these two: the part pauses, and will ask again. */
+bool router_room_to_ask(struct router_part *part);
+bool router_room_for_rows(struct router_part *part, const struct range_reply *reply);
+void router_room_wait(struct router_part *part); /* pauses it so */
+
 /* ---- stale.c: reads that any replica may answer ---- */
 void router_stale_dispatch(struct router_part *part, struct route *route);
 /* By a replica that cannot serve the range as it was asked for. */

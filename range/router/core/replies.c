@@ -18,14 +18,15 @@ static void hear_leader(const struct router_part *part) {
 static enum status on_ok(struct router_part *part, const struct range_reply *reply) {
     struct router_call *call = part->call;
     if (reply->dated != router_part_dated(part)) return STATUS_CORRUPTION;
-    if (reply->dated) router_stale_answered(part, reply->as_of);
+    if (reply->kind != router_request_kind(call->op)) return STATUS_CORRUPTION;
     hear_leader(part);
+    if (!router_room_for_rows(part, reply)) return STATUS_OK;
+    if (reply->dated) router_stale_answered(part, reply->as_of);
     if (call->at == RANGE_AT_NOW) {
         call->at = reply->as_of;
         if (call->op == ROUTER_GET) router_get_release(call);
     }
     router_overload_served(part);
-    if (reply->kind != router_request_kind(call->op)) return STATUS_CORRUPTION;
     switch (call->op) {
     case ROUTER_GET:
         return router_get_reply(part, reply);
@@ -129,6 +130,11 @@ static void on_busy(struct router_part *part, const struct range_reply *reply) {
     if (call->op == ROUTER_CHANGE_REPLICAS) {
         router_change_refused(part, SLICE_LITERAL("another change of the range's replicas is under "
                                                   "way, or the learner has not caught up yet"));
+        return;
+    }
+    if (reply->retry_after_us == 0 && (call->op == ROUTER_GET || call->op == ROUTER_SCAN)) {
+        hear_leader(part);
+        router_room_wait(part); /* the node has withheld its answer (range/request.h) */
         return;
     }
     call->retry_after_us = reply->retry_after_us;

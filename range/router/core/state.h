@@ -115,6 +115,7 @@ enum part_obstacle {
     OBSTACLE_NO_LEADER,
     OBSTACLE_NO_REPLICA, /* stale reads: none of those asked so far serves the range */
     OBSTACLE_BUSY,
+    OBSTACLE_MEMORY, /* no room for its rows, here or at the node (room.c) */
 };
 
 struct router_part {
@@ -156,6 +157,14 @@ enum call_service {
     CALL_URGENT_STEP,
 };
 
+/* What a call has of its client's account (room.c). */
+struct router_room {
+    struct account *account; /* counted; NULL: it has none */
+    size_t request_bytes;    /* charged to ACCOUNT_REQUESTS */
+    size_t reserved_bytes;   /* charged to ACCOUNT_FETCHES */
+    size_t needed_bytes;     /* by rows that were dropped; reserved before they are asked again */
+};
+
 struct router_call {
     struct router *router;
     struct list_node in_router;
@@ -172,6 +181,7 @@ struct router_call {
     uint64_t max_age_ms; /* READ_STALE; 0: any */
     struct arena arena;  /* everything that the call owns */
     size_t charged_bytes;
+    struct router_room room;
     uint32_t retry_after_us; /* last said by a node that was BUSY */
     /* ---- for stages and traces ---- */
     uint64_t begun_us, first_sent_us, last_sent_us; /* sent: 0 before */
@@ -242,6 +252,7 @@ struct router {
     struct list_node searching;               /* routes */
     struct list_node unflushed;               /* nodes with a frame */
     size_t outstanding, outstanding_bytes;
+    size_t questions; /* the outstanding calls that are of watches */
     struct list_node spare_calls;
     struct list_node spare_parts;
     size_t spare_call_count, spare_part_count;

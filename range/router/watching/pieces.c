@@ -13,6 +13,7 @@ static struct watch_piece *piece_new(struct router_watch *watch, struct slice st
     piece->position.key = slice_from_buf(&piece->key);
     piece->wait_us = ROUTER_WATCH_WAIT_US_MIN;
     list_push_back(&watch->pieces, &piece->link);
+    watch->piece_count++;
     watch->router->watching.piece_count++;
     return piece;
 }
@@ -133,8 +134,9 @@ void router_pieces_fit_backlog(struct router_watch *watch) {
 
 /* False: the client has no room for the events. */
 static bool take_events(struct router_watch *watch, const struct range_watch_answer *answer) {
-    if (!watch->ordered && answer->event_count > 0 &&
-        !watch->events->changed(watch->ctx, answer->events, answer->event_count))
+    bool (*take)(void *, const struct range_event *, uint32_t) =
+        watch->ordered ? watch->events->may_hold : watch->events->changed;
+    if (take && answer->event_count > 0 && !take(watch->ctx, answer->events, answer->event_count))
         return false;
     for (uint32_t i = 0; i < answer->event_count; i++) {
         const struct range_event *event = &answer->events[i];

@@ -41,6 +41,7 @@ struct watch_rounds {
 
 struct router_watch {
     struct router *router;
+    uint32_t piece_count;
     struct list_node pieces;
     bool previous_values;
     struct slice user;
