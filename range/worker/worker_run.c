@@ -64,7 +64,6 @@ static bool worth_running_inline(const struct range_worker *worker) {
 }
 
 static void run_inline(struct range_worker *worker) {
-    if (atomic_load(&worker->queued) == 0) return;
     /* Held by its own thread, which looks into the mailbox before it sleeps. */
     if (pthread_mutex_trylock(&worker->turn_lock) != 0) return;
     uint32_t turns = 0;
@@ -80,9 +79,19 @@ static void run_inline(struct range_worker *worker) {
     if (more) mailbox_kick(worker->mailbox);
 }
 
+/* Several workers with work are left to their threads: this one would sync for each in turn. */
 void range_store_run_inline(struct range_store *store) {
+    uint32_t with_work = 0;
     for (uint32_t i = 0; i < store->worker_count; i++)
-        run_inline(store->workers[i]);
+        with_work += atomic_load(&store->workers[i]->queued) > 0;
+    for (uint32_t i = 0; i < store->worker_count; i++) {
+        struct range_worker *worker = store->workers[i];
+        if (atomic_load(&worker->queued) == 0) continue;
+        if (with_work > 1)
+            mailbox_kick(worker->mailbox);
+        else
+            run_inline(worker);
+    }
 }
 
 void range_store_inline_begin(struct range_store *store) {
