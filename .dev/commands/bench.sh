@@ -118,6 +118,12 @@ Measures placement, each figure against its bound: timestamps, leader transfer, 
 replica that moves, two added nodes, and placement's leader killed, frozen and cut off. Ends with
 one line of JSON; exit code 1 when a bound is missed.
 
+./dev bench threads [--loads NAME...] [--rounds N] [--seconds S] [--keys N] [--in-flight N]
+
+Measures processor time per thread and operation for puts and gets, with one loop thread and one
+worker and with the defaults of 16 processors, and derives the rate at which each kind of thread
+would saturate there. Exit code 1 when the first loop has more than half of all loops' time.
+
 ./dev bench queue [--rounds N] [--rows N] [--overwrites N] [--retention-s S]
 
 Measures the cost of old versions: scans a queue that was filled and emptied a hundred times and one

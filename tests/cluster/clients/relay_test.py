@@ -74,7 +74,8 @@ class Relay(unittest.TestCase):
 def main():
     global c, proxies
     # Who leads shall stay the same, also on a busy machine: elections are no matter of this test.
-    c = Cluster(nodes=3, ranges=2, node_options=("--election-timeout-ms", 3000, "--heartbeat-ms", 300))
+    # It counts relays, of which each loop has its own.
+    c = Cluster(nodes=3, ranges=2, loops=1, node_options=("--election-timeout-ms", 3000, "--heartbeat-ms", 300))
     proxies = []
     for node in c.nodes:
         proxies.append(Proxy(free_port(), node.port))
