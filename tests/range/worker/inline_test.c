@@ -293,6 +293,20 @@ Test(range_neighbour, overloaded_worker_lets_another_one_in) {
     cr_assert_eq(pthread_join(thread, NULL), 0);
 }
 
+/* Else one thread would do the work of all workers, and wait for their syncs one after another. */
+Test(range_turn, work_for_several_workers_is_left_to_their_threads) {
+    bare_bed();
+    range_store_drain(bed.store); /* It goes to every worker. */
+    range_store_run_inline(bed.store);
+    struct range_worker *first = range_store_worker(bed.store, 0);
+    struct range_worker *second = range_store_worker(bed.store, 1);
+    cr_assert(!first->draining && !second->draining);
+    cr_assert_not(range_worker_turn(first, first->now_us));
+    range_store_run_inline(bed.store);
+    cr_assert(second->draining, "the only one with work is served by the caller");
+    bare_end();
+}
+
 /* ---- a process that is stopped in the middle of a turn ---- */
 
 struct stop {
