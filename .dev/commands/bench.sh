@@ -70,6 +70,12 @@ the data. That limit is a new cgroup below the benchmark's own; where none may b
 SKIPPED. Takes about ten minutes and 15 GB of disk, and ends with one line of JSON. Exit code 1 when
 a target is missed.
 
+./dev bench stalled-clients [--watchers N] [--scans N] [--memory-mib N] [--router] [--tls]
+
+Measures a server's resident memory while thousands of watchers have stopped reading and hundreds of
+scans run at once. Exit code 1 above 1.25 times --memory, or when another client loses anything.
+./dev bench watch includes it.
+
 ./dev bench slow-follower [--pairs N] [--seconds S] [--clients LIST] [--delay-ms D]
 
 Makes the disk of one of three nodes alternately slow and fast (strace delays its syncs) under puts,

@@ -21,6 +21,7 @@ sys.path[:0] = [os.path.join(ROOT, "bench", "harness"), os.path.join(ROOT, "benc
 
 import cluster  # noqa: E402
 import measure  # noqa: E402
+import stalled_clients  # noqa: E402
 import systems  # noqa: E402
 
 VALUE_BYTES = 256
@@ -299,7 +300,18 @@ def progress(run: Run) -> list[Row]:
                 lag_ms <= PROGRESS_LAG_MS_MAX)]
 
 
+def stalled(run: Run) -> list[Row]:
+    setting = stalled_clients.Setting(watchers=run.options.stalled_watchers,
+                                      scans=run.options.scans)
+    figures = stalled_clients.measure(setting, run.directory)
+    return [Row("stalled_clients",
+                f"resident memory with {setting.watchers:,} stalled watchers and {setting.scans} "
+                "scans, --memory 1GiB", stalled_clients.describe(figures),
+                dataclasses.asdict(figures), f"under {figures.limit_mib:.0f} MiB", figures.met)]
+
+
 GROUPS: dict[str, Callable[[Run], list[Row]]] = {
+    "stalled": stalled, 
     "event": put_to_event, "idle": idle_watches, "progress": progress, "ordered": ordered}
 
 
@@ -313,6 +325,8 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--idle-watches", type=int, default=10_000, help="beside the load")
     parser.add_argument("--ranges", type=int, nargs="+", default=[1, 16, 256],
                         help="of ordered watches; progress is measured over the most")
+    parser.add_argument("--stalled-watchers", type=int, default=4000, help="that do not read")
+    parser.add_argument("--scans", type=int, default=600, help="at once, beside those")
     parser.add_argument("--seconds", type=int, default=16,
                         help="of the load in a round; an idle watch is renewed once in 16")
     parser.add_argument("--directory", default=os.path.join(ROOT, "build"), help="for the data")
