@@ -231,6 +231,34 @@ Test(calls, a_watch_tells_each_version_and_goes_on_behind_its_report) {
     cr_assert(strcmp(told, "bcc") == 0 || strcmp(told, "bbcc") == 0, "%s", told);
 }
 
+static bool until_second_end(void *ctx, const struct flotilla_event *event) {
+    strncat(ctx, event->value.data, event->value.len);
+    if (event->ends_transaction) strncat(ctx, ";", 2);
+    return strchr(ctx, ';') == strrchr(ctx, ';');
+}
+
+Test(calls, an_ordered_watch_tells_whole_transactions_and_repeats_none) {
+    const struct flotilla_interval interval = {.start = T("ordered/"), .prefix = true};
+    struct flotilla_watch_options options = {.size = sizeof(options),
+                                             .timeout_ms = 30000,
+                                             .after = put("ordered/c", "0"),
+                                             .ordered = true};
+    put("ordered/c", "1");
+    struct flotilla_command *command = flotilla_command_new();
+    flotilla_command_put(command, T("ordered/b"), T("3"));
+    flotilla_command_put(command, T("ordered/a"), T("2"));
+    OK(write_take(command, ""));
+    put("ordered/b", "4");
+    put("ordered/a", "5");
+    const char *expected[] = {"1;23;", "4;5;"};
+    for (int i = 0; i < 2; i++) {
+        char told[16] = "";
+        OK(flotilla_watch(db, &interval, &options, until_second_end, told));
+        cr_assert_str_eq(told, expected[i]);
+        options.after = flotilla_last(db)->version;
+    }
+}
+
 Test(calls, a_watch_with_too_long_a_bound_is_invalid) {
     static const char bound[5000];
     const struct flotilla_interval interval = {.start = {bound, sizeof(bound)}};

@@ -17,6 +17,7 @@
 #define BACKLOG_BYTES_SMALL 8000u /* a few dozen events */
 /* Without rounds, progress trails by up to 16 s. */
 #define KEEPS_UP_US 1000000u
+#define QUIET_US 400000u
 
 struct told {
     uint64_t version;
@@ -324,13 +325,22 @@ static bool goals_are_passed(struct sim *sim) {
     return true;
 }
 
+/* For several rounds. A range may still wake by itself, to raise its safe point for example. */
+static bool ranges_stay_quiet(struct sim *sim) {
+    for (uint64_t us = 0; us < QUIET_US; us += QUIET_US / 20) {
+        if (!sim_rules_quiet(sim)) return false;
+        sim_run_us(sim, QUIET_US / 20);
+    }
+    return true;
+}
+
 /* The first goal takes time: a question that a fault has swallowed lasts until its deadline. */
 static void check_idle_watches(struct sim *sim) {
     if (!sim->config.watchers || newest_closable(sim) == 0) return;
     set_goals(sim);
     sim_run_until(sim, goals_are_passed, "progress of a watch keeps up");
     if (sim->config.quiesce_ticks > 0)
-        sim_run_until(sim, sim_rules_quiet, "watched ranges go quiet");
+        sim_run_until(sim, ranges_stay_quiet, "watched ranges stay quiet");
     for (int i = 0; i < 3; i++) {
         set_goals(sim);
         sim_run_us(sim, KEEPS_UP_US);
