@@ -431,7 +431,8 @@ void sim_config_make(struct sim *sim) {
     config->faultless = scenario->faults == 0;
     if (!speed && !scenario->commands && !(config->programs && config->faultless))
         choose_limits(sim, scenario);
-    config->watchers = !speed && sim->options.seed % 4 < 2; /* with quiet ranges and without */
+    /* Beside an old node, without quiet ranges, and with them. */
+    config->watchers = !speed && sim->options.seed % 4 < 3;
     config->bank = !speed && !config->leases_fail && sim->options.seed % 8 < 4;
     /* Clients cannot know which deleted keys still count. */
     if (scenario->forgets) config->command_steps_max = 0;
