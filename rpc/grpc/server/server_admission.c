@@ -12,10 +12,6 @@
 #include "rpc/link/other_protocol.h"
 #include "rpc/security/tls/tls.h"
 
-/* Which methods there are is not told to anonymous callers. */
-static const struct rpc_method unknown_method = {
-    RPC_METHOD("unknown method", RPC_ROLE_AUTHENTICATED)};
-
 struct rpc_authorizer *rpc_server_authorizer(struct rpc_server *server) {
     return &server->authorizer;
 }
@@ -43,14 +39,10 @@ void rpc_server_set_token_verifier(struct rpc_server *server,
 
 /* ---- at arrival ---- */
 
-static const struct rpc_method *method_of(const struct rpc_accept *accept) {
-    return accept->method->method ? accept->method->method : &unknown_method;
-}
-
 static enum rpc_code read_token(const struct rpc_server *server, struct rpc_accept *accept,
                                 struct buf *error) {
     /* Who logs in again may still send the token that has ended. */
-    if (method_of(accept)->role == RPC_ROLE_ANYONE) return RPC_OK;
+    if (rpc_server_method_of(accept)->role == RPC_ROLE_ANYONE) return RPC_OK;
     for (size_t i = 0; i < accept->metadata.count; i++) {
         const grpc_metadata *item = &accept->metadata.metadata[i];
         if (slice_equal(rpc_slice_view(&item->key), SLICE_LITERAL("authorization")))
@@ -58,10 +50,6 @@ static enum rpc_code read_token(const struct rpc_server *server, struct rpc_acce
                                     &accept->credentials.token);
     }
     return RPC_OK;
-}
-
-static bool is_anonymous(const struct rpc_accept *accept) {
-    return rpc_credentials_principal(&accept->credentials)->kind == PRINCIPAL_ANONYMOUS;
 }
 
 static void note_authenticated(struct rpc_server *server, struct rpc_tls_session *session,
@@ -85,8 +73,9 @@ static enum rpc_code check_caller(struct rpc_server *server, struct rpc_accept *
     if (session) credentials->certificate = session->certificate;
     enum rpc_code code = read_token(server, accept, error);
     if (code != RPC_OK) return code;
-    code = rpc_authorize(&server->authorizer, credentials, method_of(accept)->role, error);
-    if (session && code != RPC_UNAUTHENTICATED && !is_anonymous(accept))
+    code =
+        rpc_authorize(&server->authorizer, credentials, rpc_server_method_of(accept)->role, error);
+    if (session && code != RPC_UNAUTHENTICATED && !rpc_server_is_anonymous(accept))
         note_authenticated(server, session, accept->call);
     return code;
 }
@@ -106,13 +95,14 @@ static void log_refused_handshake(struct rpc_server *server, const struct rpc_ac
         return;
     char *peer = grpc_call_get_peer(accept->call);
     log_warn("rpc_handshake_refused", "method=%s peer=%s reason=\"%.*s\"",
-             rpc_method_path(method_of(accept)), peer, (int)error->len, (const char *)error->data);
+             rpc_method_path(rpc_server_method_of(accept)), peer, (int)error->len,
+             (const char *)error->data);
     gpr_free(peer);
 }
 
 static enum rpc_code check_handshake(struct rpc_server *server, struct rpc_accept *accept,
                                      struct buf *error) {
-    const struct rpc_method *method = method_of(accept);
+    const struct rpc_method *method = rpc_server_method_of(accept);
     rpc_handshake_read(&accept->metadata, &accept->handshake);
     if (!method->handshake) return RPC_OK;
     enum status status =
@@ -132,7 +122,7 @@ static enum rpc_code check_handshake(struct rpc_server *server, struct rpc_accep
 
 static enum rpc_code check_room(const struct rpc_server *server, const struct rpc_accept *accept,
                                 struct buf *error) {
-    if (server->drain.done && !method_of(accept)->during_drain) {
+    if (server->drain.done && !rpc_server_method_of(accept)->during_drain) {
         buf_printf(error, RPC_SERVER_STOPPING);
         return RPC_UNAVAILABLE;
     }
@@ -147,7 +137,7 @@ static bool conclude(struct rpc_server *server, struct rpc_accept *accept, enum 
                      struct buf *error) {
     if (code == RPC_UNAUTHENTICATED || code == RPC_PERMISSION_DENIED)
         rpc_audit(&server->authorizer, accept->call, &accept->credentials,
-                  rpc_method_path(method_of(accept)),
+                  rpc_method_path(rpc_server_method_of(accept)),
                   &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(error)});
     if (code != RPC_OK) rpc_server_refuse(server, accept, code, slice_from_buf(error));
     buf_done(error);
@@ -165,33 +155,6 @@ bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept) {
 /* A branch is freed while connections are still open, where dropping a call would say CANCELLED. */
 void rpc_server_refuse_late(struct rpc_server *server, struct rpc_accept *accept) {
     rpc_server_refuse(server, accept, RPC_UNAVAILABLE, SLICE_LITERAL(RPC_SERVER_STOPPING));
-}
-
-/* ---- what an admitted call may take ---- */
-
-/* Plaintext proves nobody, so there the method tells. */
-bool rpc_server_is_client(const struct rpc_accept *accept) {
-    enum principal_kind kind = rpc_credentials_principal(&accept->credentials)->kind;
-    if (kind == PRINCIPAL_INSECURE) return rpc_server_drain_awaits(method_of(accept)->role);
-    return kind == PRINCIPAL_USER || kind == PRINCIPAL_ANONYMOUS;
-}
-
-size_t rpc_server_share(const struct rpc_accept *accept, size_t bound) {
-    size_t reserve = bound / RPC_SERVER_RESERVE_DIVISOR;
-    if (is_anonymous(accept)) return bound - 2 * reserve;
-    return rpc_server_is_client(accept) ? bound - reserve : bound;
-}
-
-/* What a node sends to routers is their clients' answers. */
-struct account *rpc_server_open_account(const struct rpc_server *server,
-                                        const struct rpc_accept *accept) {
-    const struct principal *principal = rpc_credentials_principal(&accept->credentials);
-    enum rpc_role role = method_of(accept)->role;
-    if (!rpc_server_is_client(accept) && role != RPC_ROLE_REQUESTER && role != RPC_ROLE_ROUTER)
-        return NULL;
-    bool limited = principal->kind == PRINCIPAL_USER && strcmp(principal->name, ACCESS_ROOT) != 0;
-    return account_open(server->config.share,
-                        limited ? slice_from_text(principal->name) : SLICE_EMPTY);
 }
 
 /* ---- the request of an admitted call ---- */
@@ -230,7 +193,7 @@ static void request_done(struct rpc_tag *tag, bool ok) {
         /* Again: the caller decides how much later its request comes. */
         struct buf error = {0};
         enum rpc_code code = rpc_authorize(&server->authorizer, &accept->credentials,
-                                           method_of(accept)->role, &error);
+                                           rpc_server_method_of(accept)->role, &error);
         if (code == RPC_OK) code = check_room(server, accept, &error);
         if (conclude(server, accept, code, &error)) rpc_server_take_unary(server, accept);
     } else if (ok) {
@@ -251,7 +214,7 @@ void rpc_server_await_request(struct rpc_server *server, struct rpc_accept *acce
     grpc_metadata_array_init(&awaited->accept.metadata);
     accept->call = NULL;
     list_init(&awaited->in_anonymous);
-    if (is_anonymous(accept)) list_anonymous(server, awaited);
+    if (rpc_server_is_anonymous(accept)) list_anonymous(server, awaited);
     server->accepts_open++;
     grpc_op op = {.op = GRPC_OP_RECV_MESSAGE};
     op.data.recv_message.recv_message = &awaited->accept.payload;

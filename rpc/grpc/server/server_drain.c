@@ -8,11 +8,6 @@
 
 #define POLL_US 2000u
 
-bool rpc_server_drain_awaits(enum rpc_role role) {
-    return role == RPC_ROLE_ANYONE || role == RPC_ROLE_AUTHENTICATED || role == RPC_ROLE_USER ||
-           role == RPC_ROLE_MONITOR || role == RPC_ROLE_ADMIN;
-}
-
 static uint32_t count_awaited_streams(const struct rpc_server *server) {
     uint32_t count = 0;
     LIST_FOR_EACH (at, &server->streams)

@@ -1,5 +1,6 @@
 /* What the server's files share: server.c (life, arrivals), server_call.c (unary calls),
- * server_stream.c (streams and refusals), server_admission.c (who is let in), server_drain.c. */
+ * server_stream.c (streams and refusals), server_admission.c (who is let in), server_drain.c,
+ * server_share.c (what a caller may take), server_branch.c (further loops). */
 #ifndef FLOTILLA_RPC_SERVER_INTERNAL_H
 #define FLOTILLA_RPC_SERVER_INTERNAL_H
 
@@ -118,6 +119,9 @@ bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept);
 /* Reads the request of a unary call; rpc_server_take_unary follows. */
 void rpc_server_await_request(struct rpc_server *server, struct rpc_accept *accept);
 
+/* Never NULL: unknown methods have one that stands for them all. */
+const struct rpc_method *rpc_server_method_of(const struct rpc_accept *accept);
+bool rpc_server_is_anonymous(const struct rpc_accept *accept);
 /* How much of one of the server's bounds may be in use when this caller is still served. */
 size_t rpc_server_share(const struct rpc_accept *accept, size_t bound);
 /* A new account for the call. NULL: it carries nothing that a client can make grow. */
