@@ -45,7 +45,7 @@ static const struct config_option txn_option_table[] = {
            "read and print keys and values in hexadecimal"),
     CLIENT_ROUTER_OPTION(offsetof(struct txn_options, router)),
     OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 3600000,
-           "time limit for each statement"),
+           "time limit for each request to the cluster; a wait for a lock has only --deadline-ms"),
     OPTION("deadline-ms", CONFIG_U64, deadline_ms, "300000", "ms", 1, 300000,
            "time limit for the whole transaction"),
     SECURITY_OPTIONS(offsetof(struct txn_options, common.security)),

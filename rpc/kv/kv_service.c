@@ -191,9 +191,10 @@ static void submit(const struct kv_caller *caller, struct router_request *reques
     kv_access_submit(caller, request, on_done, pending);
 }
 
-static uint64_t unary_timeout_us(const struct rpc_call *call) {
+uint64_t kv_call_timeout_us(const struct rpc_call *call) {
     uint64_t timeout_us = rpc_call_timeout_us(call);
     if (timeout_us == UINT64_MAX) return 0;
+    if (timeout_us > TIMEOUT_US_MAX + ANSWER_MARGIN_US_MAX) return TIMEOUT_US_MAX;
     uint64_t margin_us = timeout_us / ANSWER_MARGIN_DIVISOR;
     if (margin_us > ANSWER_MARGIN_US_MAX) margin_us = ANSWER_MARGIN_US_MAX;
     return timeout_us > margin_us + 1 ? timeout_us - margin_us : 1;
@@ -223,7 +224,7 @@ static void on_unary(void *ctx, struct rpc_call *call, struct slice request_byte
         pending->call = call;
         pending->request_case = unary->method->request_case;
         const struct kv_caller caller = kv_caller_of_call(&service->backend, call);
-        submit(&caller, &request, unary_timeout_us(call), pending);
+        submit(&caller, &request, kv_call_timeout_us(call), pending);
     } else {
         rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%s", buf_text(&error));
     }

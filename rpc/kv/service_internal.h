@@ -47,6 +47,9 @@ void kv_request_ids_submit(const struct kv_caller *caller, const struct router_r
  *
  * Threads: the loop thread. */
 
+/* The router's time for a unary call, a little less than the caller's. 0: it has no deadline. */
+uint64_t kv_call_timeout_us(const struct rpc_call *call);
+
 /* Of methods with RPC_ROLE_USER. */
 struct kv_caller kv_caller_of_call(const struct kv_backend *backend, struct rpc_call *call);
 struct kv_caller kv_caller_of_stream(const struct kv_backend *backend, struct rpc_stream *stream);

@@ -261,6 +261,9 @@ static void on_timer(struct rpc_timer *timer) {
     struct session *session = CONTAINER_OF(timer, struct session, timer);
     if (session->state == OVER)
         rpc_stream_close(session->stream, RPC_CANCELLED, "the client does not read its answers");
+    else if (session->state == NEW)
+        end(session, ROUTER_TXN_DEADLINE,
+            SLICE_LITERAL("no begin came within 30 seconds; open a stream when it is needed"));
     else
         end(session, ROUTER_TXN_DEADLINE,
             SLICE_LITERAL(
@@ -325,8 +328,10 @@ static void on_status(void *ctx, struct rpc_call *call, struct slice bytes) {
         *caller = kv_caller_of_call(&service->backend, call);
         access_policy_ref(caller->policy);
         const struct router_port port = kv_access_port(caller);
+        uint64_t timeout_us = kv_call_timeout_us(call);
+        uint64_t deadline_us = timeout_us > 0 ? port.now_us(port.ctx) + timeout_us : 0;
         router_txn_status(&port, rpc_slice_from_bytes(request->request_id),
-                          rpc_slice_from_bytes(request->anchor), 0, on_settled, caller);
+                          rpc_slice_from_bytes(request->anchor), deadline_us, on_settled, caller);
     }
     buf_done(&error);
 }

@@ -1,12 +1,13 @@
 #!/usr/bin/python3
 """Interactive transactions as users meet them: the stream, both examples, and `flotilla txn`."""
 
-# Takes about 35 s.
+# Takes about 45 s.
 
 import contextlib
 import os
 import re
 import shlex
+import signal
 import subprocess
 import sys
 import unittest
@@ -97,6 +98,17 @@ class Stream(unittest.TestCase):
     def test_an_idle_one_ends_at_its_deadline(self):
         with example.Transaction(store, timeout_us=50000) as txn:
             self.assertEqual([a.outcome.state for a in txn.answers], [kv.Outcome.DEADLINE])
+
+    def test_status_has_the_time_that_its_caller_gives_it(self):
+        node = c.nodes[0]
+        node.pause()
+        try:
+            status = store.Status.future(kv.OutcomeRequest(request_id=b"patient"), timeout=120)
+            with self.assertRaises(example.grpc.RpcError):  # after the router's default time
+                store.Get(kv.GetRequest(key=b"patient"))
+        finally:
+            node.resume()
+        self.assertEqual(status.result().state, kv.Outcome.ABORTED)
 
     def test_memory_and_number_are_bounded(self):
         large = kv.WriteRequest(operations=[{"key": b"k", "put": bytes(1 << 20)}] * 9)
@@ -249,12 +261,25 @@ class Locks(unittest.TestCase):
     def lock_later(self, key):
         return self.pool.submit(example.run, store, lambda txn: txn.get(key, for_update=True))
 
-    def shell_with_lock(self, key):
-        process = shell()
+    def shell_with_lock(self, key, *options):
+        process = shell(*options)
         self.addCleanup(process.kill)
         print("lock", key, file=process.stdin, flush=True)
         self.assertEqual(process.stdout.readline(), key + "\n")
         return process
+
+    def test_of_silent_holders_end(self):
+        """Each stays connected: two are idle beyond their deadlines, and one is frozen."""
+        idle = self.shell_with_lock("idle", "--deadline-ms", "2000")
+        frozen = self.shell_with_lock("frozen")
+        frozen.send_signal(signal.SIGSTOP)
+        with example.Transaction(store, timeout_us=2000000) as txn:
+            txn.get(b"silent", for_update=True)
+            waiters = [self.lock_later(key) for key in (b"idle", b"frozen", b"silent")]
+            self.assertEqual([w.result() for w in waiters], [(None, 1)] * 3)
+        frozen.send_signal(signal.SIGCONT)
+        self.assertEqual(finish(idle, "put idle 1\ncommit\n")[0], 3)
+        finish(frozen)
 
     def test_are_held_while_their_holders_live(self):
         """Longer than their time to live: by a router, and by the library."""
