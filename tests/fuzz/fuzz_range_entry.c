@@ -2,6 +2,7 @@
  */
 #include "base/assert.h"
 #include "range/formats/entry.h"
+#include "range/gc/gc.h"
 #include "range/limits.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -11,6 +12,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     enum range_entry_kind kind;
     struct slice body;
     if (range_entry_open(slice_make(data, size), &kind, &body) != STATUS_OK) return 0;
+    if (kind == RANGE_ENTRY_EXPIRY) {
+        struct buf why = {0};
+        ASSERT((range_expiry_check(body, &why) == STATUS_OK) == (body.len == 3 * sizeof(uint64_t)));
+        buf_done(&why);
+    }
     if (kind != RANGE_ENTRY_COMMANDS || range_entry_decode(body, &entry) != STATUS_OK) return 0;
     ASSERT_CMP(entry.count, >, 0);
     ASSERT_CMP(entry.count, <=, RANGE_ENTRY_COMMANDS_MAX);

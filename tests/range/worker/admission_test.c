@@ -249,6 +249,13 @@ Test(range_admission, new_commands_wait_for_their_cluster_version) {
     SOLO_EXPECT(solo_ask(heartbeat), RANGE_REPLY_OK);
     anchor.key = SLICE_LITERAL("c");
     solo_write(solo_command(attempt));
+    part.phase = TXN_HEARTBEATS;
+    part.other_count = 1;
+    part.others = SLICE_LITERAL("\x11-sixteen--bytes-b");
+    heartbeat = solo_command((struct txn_command){.part = &part});
+    expect_invalid(heartbeat, "cluster version 5");
+    range_store_set_version(solo.store, RANGE_VERSION_FINALIZED);
+    SOLO_EXPECT(solo_ask(heartbeat), RANGE_REPLY_OK);
 }
 
 Test(range_admission, keys_and_bounds_of_reads_are_checked_in_every_mode) {

@@ -260,6 +260,23 @@ Test(router_locks, record_of_a_dead_router_ends_after_a_day) {
     router_record_gc_free(gc);
 }
 
+Test(router_locks, passes_stop_reading_marks_once_no_old_record_is_among_them) {
+    struct txn_part check = leave_commit();
+    resolve();
+    for (uint32_t i = 0; i < ROUTER_RECORD_GC_ROWS; i++)
+        send_part((struct txn_part){.phase = TXN_CHECK, .id = {{(uint8_t)i, (uint8_t)(i >> 8)}}},
+                  "A", MOMENT_US);
+    struct router_record_gc *gc =
+        router_record_gc_new(fake.router, fake.engine, TXN_REQUEST_WINDOW_MS);
+    router_record_gc_set_finalized(gc);
+    cr_assert_eq(collect(gc, check, 2), TXN_COMMITTED);
+    fake.next_ts += DAY_TS;
+    cr_assert_eq(collect(gc, check, 2), TXN_ENDED);
+    cr_assert_eq(collect(gc, check, 2), TXN_ENDED, "this pass finds none");
+    cr_assert_eq(collect(gc, check, 1), TXN_ENDED);
+    router_record_gc_free(gc);
+}
+
 Test(router_locks, record_outlives_every_lock_however_old) {
     struct txn_part check = leave_commit();
     struct router_record_gc *gc =
