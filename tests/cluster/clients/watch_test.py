@@ -38,7 +38,7 @@ class Watch(unittest.TestCase):
         self.assertEqual({key: int(version) for key, (version, _) in last.items()}, versions)
 
     def test_tells_every_version_once(self):
-        with Cluster(nodes=3, ranges=2, split_keys="k10") as c:
+        with Cluster(nodes=3, ranges=2, split_keys="k10", loops=3) as c:
             self.kv, services = cluster.generated_client(c.directory)
             self.store = services.KeyValueStub(self.enterContext(cluster.grpc_channel(
                 c.router_address, [("grpc.max_reconnect_backoff_ms", 200)])))
