@@ -290,7 +290,7 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     rpc_timer_stop(watcher->service->backend.loop, &watcher->policy_timer);
     router_watch_free(watcher->watch);
     watch_ticket_done(&watcher->ticket);
-    account_release(rpc_stream_account(stream), ACCOUNT_STATE, watcher->held_back_bytes);
+    account_release(rpc_stream_account(stream), ACCOUNT_EVENTS, watcher->held_back_bytes);
     access_policy_unref(watcher->policy);
     arena_done(&watcher->arena);
     watcher->service->count--;
