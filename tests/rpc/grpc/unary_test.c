@@ -275,9 +275,10 @@ Test(rpc_unary, too_many_calls_are_refused) {
 /* What a call held of the bound on bytes is given back when it is answered, refused or not: else a
  * server is busy for ever after the first few hundred megabytes. */
 Test(rpc_unary, request_bytes_are_given_back) {
+    /* With TLS the caller is a node, which may use the reserve too. */
+    size_t reserve_bytes = suite_is_secure() ? 0 : 3000 / (RPC_SERVER_RESERVE_DIVISOR - 1);
     struct rpc_server_config config = {.listen = "127.0.0.1:0",
-                                       .request_bytes_max = 3000 * RPC_SERVER_RESERVE_DIVISOR /
-                                                            (RPC_SERVER_RESERVE_DIVISOR - 1)};
+                                       .request_bytes_max = 3000 + reserve_bytes};
     struct echo_server *small = echo_server_new(&config);
     struct rpc_client *patient = rpc_client_new(loop, small->address);
     uint8_t bytes[2000] = {0};
