@@ -11,6 +11,10 @@
 
 #include "range/router/watching/watching.h"
 
+/* Each round ends in a message to a client. So that a crowd of idle watches takes little from
+ * writers, those beyond what the shortest pause pays for count so many times. */
+#define CROWD_FACTOR 4U
+
 /* A question that waits at a node. */
 struct member {
     struct watch_piece *piece;
@@ -148,8 +152,10 @@ static void begin_round(struct router_watch *watch, uint64_t least) {
 /* ---- when ---- */
 
 static uint64_t next_idle_us(const struct router *router) {
-    uint64_t pause_us = router->watching.watch_count * ROUTER_WATCH_COST_US +
-                        router->watching.piece_count * ROUTER_WATCH_PIECE_COST_US;
+    uint64_t pause_us = router->watching.watch_count * ROUTER_WATCH_COST_US;
+    if (pause_us > ROUTER_WATCH_IDLE_US)
+        pause_us += (CROWD_FACTOR - 1) * (pause_us - ROUTER_WATCH_IDLE_US);
+    pause_us += router->watching.piece_count * ROUTER_WATCH_PIECE_COST_US;
     if (pause_us < ROUTER_WATCH_IDLE_US) pause_us = ROUTER_WATCH_IDLE_US;
     if (pause_us > ROUTER_WATCH_IDLE_US_MAX) pause_us = ROUTER_WATCH_IDLE_US_MAX;
     return (router->now_us + pause_us) / ROUTER_WATCH_IDLE_US * ROUTER_WATCH_IDLE_US;
