@@ -59,8 +59,9 @@ The same as ./dev bench compare --transactions.
 ./dev bench watch [--groups NAME...] [--rounds N] [--puts N] [--idle-watches N] [--seconds S]
 
 Measures watches, each figure against its target: the time from a put to its event beside
-transactions, next to etcd's; and the processor time of a put beside 10,000 idle watches. Takes a
-few minutes, and ends with one line of JSON. Exit code 1 when a target is missed.
+transactions, next to etcd's; the processor time of a put beside 10,000 idle watches; the lag of
+progress over idle ranges; ordered watches over 1, 16 and 256 ranges; and the memory of stalled
+clients. Takes a few minutes, and ends with one line of JSON. Exit code 1 when a target is missed.
 
 ./dev bench size [--groups NAME...] [--keys N] [--rounds N] [--seconds S] [--limit-mib N]
 

@@ -311,6 +311,29 @@ Test(range_watching, transactions_are_told_in_order_of_time_up_to_the_lowest_loc
     expect_events(watch_after(first, 0), "dcba", solo.next_ts - 1);
 }
 
+Test(range_watching, adds_that_an_escrow_held_back_are_effects_of_their_own_times) {
+    struct txn_op add = {
+        .kind = TXN_OP_ADD, .key = SLICE_LITERAL("c"), .delta = 1, .maximum = 9, .escrow = true};
+    struct txn_part part = {.phase = TXN_PREWRITE, .anchor = SLICE_LITERAL("zz"), .key = add.key};
+    struct range_effect newest[9];
+    solo_start();
+    uint64_t first = put_letters("e", "1");
+    uint64_t open =
+        solo_write(solo_command((struct txn_command){.op_count = 1, .ops = &add, .part = &part}));
+    put_letters("b", "1");
+    solo_write(solo_command((struct txn_command){.op_count = 1, .ops = &add}));
+    put_letters("a", "1");
+    const struct range_reply *reply = watch_after(first, 0);
+    SOLO_EXPECT(reply, SOLO_WAITS);
+    part.phase = TXN_RELEASE;
+    part.from = add.key;
+    part.commit_ts = open;
+    solo_write(solo_command((struct txn_command){.part = &part}));
+    expect_events(reply, "cbca", solo.next_ts - 1);
+    /* Splits by load take their samples from here. */
+    cr_assert_eq(range_effects_newest(solo_replica(SOLO_LEFT), newest, 9), 5);
+}
+
 Test(range_watching, a_lock_that_is_rolled_back_lets_the_events_above_it_go) {
     solo_start();
     const struct range_reply *reply = watch_after(put_letters("a", "1"), 0);
