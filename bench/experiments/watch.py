@@ -311,7 +311,7 @@ def stalled(run: Run) -> list[Row]:
 
 
 GROUPS: dict[str, Callable[[Run], list[Row]]] = {
-    "stalled": stalled, 
+    "stalled": stalled,
     "event": put_to_event, "idle": idle_watches, "progress": progress, "ordered": ordered}
 
 
