@@ -9,6 +9,8 @@
  * 3. When `pending` comes to 0 the call is over: the batch that reports the end (close_tag) is
  * under way from the first moment to the last.
  * 4. After `events` has become NULL nothing is reported; on_close is what makes it NULL. */
+#include <grpc/support/alloc.h>
+
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/mutex.h"
@@ -64,6 +66,7 @@ void rpc_stream_unref(struct rpc_stream *stream) {
     ASSERT(stream->call == NULL);
     ASSERT_CMP(stream->queue.count, ==, 0);
     account_unref(stream->account);
+    gpr_free(stream->peer);
     memory_free(stream->queue.slices);
     buf_done(&stream->local_text);
     (void)pthread_mutex_destroy(&stream->lock); /* Nobody holds it: cannot fail. */

@@ -34,6 +34,7 @@ struct rpc_stream {
     const char *path;                   /* server: the method's */
     enum rpc_role role;                 /* likewise */
     struct account *account;            /* server: counted, or NULL; constant */
+    char *peer; /* with an account; owned, since a cancelled call forgets it */
 
     pthread_mutex_t lock;
     /* ---- guarded by lock ---- */

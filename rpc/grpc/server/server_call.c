@@ -131,6 +131,7 @@ static void answered(struct rpc_tag *tag, bool ok) {
     struct rpc_call *call = CONTAINER_OF(tag, struct rpc_call, tag);
     list_remove(&call->node);
     list_remove(&call->unread.node);
+    gpr_free(call->unread.peer);
     grpc_byte_buffer_destroy(call->response);
     grpc_call_unref(call->call);
     rpc_loop_release(call->loop);
@@ -141,8 +142,9 @@ static void answered(struct rpc_tag *tag, bool ok) {
 static void list_unread(struct rpc_call *call, grpc_byte_buffer *response) {
     list_init(&call->unread.node);
     if (!call->account) return;
-    account_charge(call->account, ACCOUNT_ANSWERS,
-                   RPC_UNREAD_CALL_BYTES + (response ? grpc_byte_buffer_length(response) : 0));
+    size_t bytes = response ? grpc_byte_buffer_length(response) : 0;
+    account_charge(call->account, ACCOUNT_ANSWERS, RPC_UNREAD_CALL_BYTES + bytes);
+    if (bytes > ACCOUNT_SMALL_BYTES) call->unread.peer = grpc_call_get_peer(call->call);
     call->unread.call = call->call;
     call->unread.account = call->account;
     call->unread.since_us = rpc_loop_now_us(call->loop);

@@ -56,6 +56,7 @@ struct rpc_unread_answer {
     struct list_node node;
     grpc_call *call;
     struct account *account;
+    char *peer; /* owned, since a cancelled call forgets it; NULL: not asked for yet */
     uint64_t since_us;
     uint64_t ended_us; /* when it was cancelled for being unread; 0: it was not */
 };

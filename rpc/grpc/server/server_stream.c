@@ -94,6 +94,7 @@ void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept
     struct rpc_stream *stream = rpc_stream_new(server->loop, true, accept->call, &method->stream);
     accept->call = NULL;
     stream->account = account;
+    if (account) stream->peer = grpc_call_get_peer(stream->call);
     stream->handshake = accept->handshake;
     stream->credentials = accept->credentials;
     stream->path = rpc_method_path(method);

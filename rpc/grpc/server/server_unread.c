@@ -7,8 +7,6 @@
  *
  * Cancelling frees nothing while the peer blocks its socket. If the memory is not back after the
  * same time again, the connection is closed. */
-#include <grpc/support/alloc.h>
-
 #include "base/resources/reached.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/metrics.h"
@@ -25,20 +23,19 @@ static bool has_waited(const struct sweep *sweep, uint64_t since_us) {
     return since_us > 0 && since_us + RPC_UNREAD_PATIENCE_US <= sweep->now_us;
 }
 
-static void note_blocked(struct sweep *sweep, grpc_call *call) {
-    char *peer = grpc_call_get_peer(call);
-    if (!bytesmap_get(&sweep->blocked, slice_from_text(peer)))
-        bytesmap_put(&sweep->blocked, arena_alloc(&sweep->arena, sizeof(struct bytesmap_node)),
-                     arena_copy(&sweep->arena, slice_from_text(peer)));
-    gpr_free(peer);
+static void note_blocked(struct sweep *sweep, const char *peer) {
+    if (bytesmap_get(&sweep->blocked, slice_from_text(peer))) return;
+    bytesmap_put(&sweep->blocked, arena_alloc(&sweep->arena, sizeof(struct bytesmap_node)),
+                 slice_from_text(peer));
 }
 
 static void visit_answer(struct sweep *sweep, struct rpc_unread_answer *answer) {
-    if (has_waited(sweep, answer->ended_us)) note_blocked(sweep, answer->call);
+    if (has_waited(sweep, answer->ended_us)) note_blocked(sweep, answer->peer);
     if (answer->ended_us > 0 || !has_waited(sweep, answer->since_us) ||
         account_room(answer->account, ACCOUNT_ANSWERS) > 0)
         return;
     answer->ended_us = sweep->now_us;
+    if (!answer->peer) answer->peer = grpc_call_get_peer(answer->call);
     limit_reached(LIMIT_UNREAD);
     /* Not with the code of a refusal: a write has been done. This cannot fail. */
     (void)grpc_call_cancel_with_status(answer->call, GRPC_STATUS_CANCELLED,
@@ -54,7 +51,7 @@ static const char *farewell(const struct rpc_stream *stream) {
 
 static void visit_stream(struct sweep *sweep, struct rpc_stream *stream) {
     if (!stream->account) return;
-    if (has_waited(sweep, stream->cut_us)) note_blocked(sweep, stream->call);
+    if (has_waited(sweep, stream->cut_us)) note_blocked(sweep, stream->peer);
     if (stream->cut_us > 0 || !has_waited(sweep, rpc_stream_sending_since_us(stream)) ||
         account_room(stream->account, rpc_stream_pool(stream)) > 0)
         return;

@@ -296,6 +296,18 @@ Test(rpc_admission, a_client_that_stops_reading_is_ended_only_when_memory_is_sho
     cr_assert_not(idle->closed);
 }
 
+/* The loop does not turn in between, so the stream stays as behind a blocked socket. */
+Test(rpc_admission, a_connection_is_closed_when_cancelling_has_freed_nothing) {
+    start("router", "user:ada");
+    const struct echo_answer *neighbour = open_stream(client, ECHO_STREAM, 0);
+    (void)open_stream(client, ECHO_STREAM, 0);
+    rpc_stream_cut(taken, RPC_RESOURCE_EXHAUSTED, "unread");
+    taken->cut_us = rpc_loop_now_us(loop) - RPC_UNREAD_PATIENCE_US;
+    rpc_server_bound_unread(server);
+    ECHO_WAIT(loop, neighbour->closed);
+    cr_assert_eq(neighbour->code, RPC_UNAVAILABLE);
+}
+
 Test(rpc_admission, users_are_refused_while_clients_hold_twice_their_share) {
     start("router", "user:ada");
     const struct echo_answer *idle = open_stream(client, ECHO_STREAM, 0);

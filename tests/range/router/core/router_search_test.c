@@ -140,7 +140,7 @@ Test(router_search, every_refusal_of_the_probe_moves_the_search_on_at_once) {
         struct sent *probe = begin_search();
         wire_get("b");
         NOTHING_SENT();
-        wire_reply(probe, (struct range_reply){.code = code});
+        wire_reply(probe, (struct range_reply){.code = code, .retry_after_us = 5000});
         SAME(TAKE(3)->request.keys[0], "b");
         NOTHING_SENT();
     }
