@@ -47,7 +47,7 @@ void txn_apply_flush(struct txn_apply *apply) {
     apply->lock_change_count = 0;
 }
 
-static struct slice row_key(struct txn_apply *apply, const struct txn_lock *lock) {
+struct slice txn_lock_row_key(struct txn_apply *apply, const struct txn_lock *lock) {
     buf_clear(&apply->lock_key);
     txn_lock_encode_row_key(&apply->lock_key, lock);
     return slice_from_buf(&apply->lock_key);
@@ -67,7 +67,7 @@ static void put_own_row(struct txn_apply *apply, enum txn_lock_kind kind, struct
 void txn_lock_put(struct txn_apply *apply, const struct txn_lock *lock) {
     buf_clear(&apply->lock_row);
     txn_lock_encode_row(&apply->lock_row, lock);
-    struct slice key = row_key(apply, lock), row = slice_from_buf(&apply->lock_row);
+    struct slice key = txn_lock_row_key(apply, lock), row = slice_from_buf(&apply->lock_row);
     if (apply->packing)
         txn_part_row_add_lock(apply, apply->packing, (struct txn_lock_row){key, row});
     else
@@ -92,7 +92,7 @@ static struct txn_lock_row *find_packed(struct txn_apply *apply, const struct tx
 }
 
 void txn_lock_delete(struct txn_apply *apply, const struct txn_lock *lock) {
-    struct slice key = row_key(apply, lock);
+    struct slice key = txn_lock_row_key(apply, lock);
     struct txn_part_row *part_row = NULL;
     struct txn_lock_row *packed = find_packed(apply, lock, key, &part_row);
     if (packed) {
@@ -108,7 +108,7 @@ void txn_lock_delete(struct txn_apply *apply, const struct txn_lock *lock) {
 
 enum status txn_lock_read_value(struct txn_apply *apply, struct txn_lock *lock) {
     struct txn_part_row *part_row = NULL;
-    struct slice key = row_key(apply, lock);
+    struct slice key = txn_lock_row_key(apply, lock);
     const struct txn_lock_row *packed = find_packed(apply, lock, key, &part_row);
     struct slice row = packed ? packed->value : SLICE_EMPTY;
     struct txn_lock stored;

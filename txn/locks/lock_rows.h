@@ -5,6 +5,8 @@
 
 #include "txn/evaluation.h"
 
+/* Valid until the next call of this file. */
+struct slice txn_lock_row_key(struct txn_apply *apply, const struct txn_lock *lock);
 /* It gets a row of its own, unless apply->packing takes it. */
 void txn_lock_put(struct txn_apply *apply, const struct txn_lock *lock);
 /* Before a lock of the span is deleted or read, unless it is ADDED: it may be in its part's row. */

@@ -63,7 +63,7 @@ enum status txn_answered_span_decode(struct slice bytes, struct slice *ret_start
     return decoder_finished(&in) ? STATUS_OK : STATUS_CORRUPTION;
 }
 
-static struct slice record_key(const struct txn_evaluation *eval) {
+struct slice txn_record_key(const struct txn_evaluation *eval) {
     const struct txn_part *part = eval->command->part;
     struct buf *key = &eval->apply->part_key;
     buf_clear(key);
@@ -72,8 +72,8 @@ static struct slice record_key(const struct txn_evaluation *eval) {
     return slice_from_buf(key);
 }
 
-static struct slice heartbeat_key(const struct txn_evaluation *eval) {
-    (void)record_key(eval); /* it is in part_key */
+struct slice txn_heartbeat_key(const struct txn_evaluation *eval) {
+    (void)txn_record_key(eval); /* it is in part_key */
     encode_u8(&eval->apply->part_key, HEARTBEAT_SUFFIX);
     return slice_from_buf(&eval->apply->part_key);
 }
@@ -109,7 +109,7 @@ enum status txn_record_read(const struct txn_evaluation *eval, struct part_recor
     enum status status = txn_part_row_load(eval->apply, part->key, &part->id, &row);
     if (status != STATUS_OK) return status;
     return row->record.len > 0 ? decode_record(eval, row->record, ret_record)
-                               : read_row(eval, record_key(eval), ret_record);
+                               : read_row(eval, txn_record_key(eval), ret_record);
 }
 
 struct txn_part_row *txn_record_row(const struct txn_evaluation *eval) {
@@ -146,7 +146,7 @@ void txn_record_write(const struct txn_evaluation *eval, enum part_state state, 
     if (in_row)
         txn_part_row_set_record(eval->apply, row,
                                 state == ENDED ? SLICE_EMPTY : encode_record(eval->apply, record));
-    if (!in_row || state == ENDED) write_row(eval, record_key(eval), record);
+    if (!in_row || state == ENDED) write_row(eval, txn_record_key(eval), record);
 }
 
 /* From now on the attempt locks nothing here, whatever is still on its way. */
@@ -172,7 +172,7 @@ static void beat(const struct txn_evaluation *eval, const struct txn_part *part)
     struct txn_evaluation one = *eval;
     command.part = part;
     one.command = &command;
-    write_row(&one, heartbeat_key(&one),
+    write_row(&one, txn_heartbeat_key(&one),
               (struct part_record){.state = ENDED, .ts = command.commit_ts});
 }
 
@@ -194,5 +194,5 @@ enum status txn_heartbeat(struct txn_evaluation *eval) {
 }
 
 enum status txn_heartbeat_read(const struct txn_evaluation *eval, struct part_record *ret_record) {
-    return read_row(eval, heartbeat_key(eval), ret_record);
+    return read_row(eval, txn_heartbeat_key(eval), ret_record);
 }

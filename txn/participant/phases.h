@@ -6,6 +6,7 @@
 #include "txn/evaluation.h"
 #include "txn/locks/part_rows.h"
 #include "txn/participant/transaction.h"
+#include "txn/wants.h"
 
 enum part_state { NO_RECORD = 0, PREWRITTEN = 1, COMMITTED = 2, ENDED = MVCC_TRANSACTION_ENDED };
 
@@ -26,7 +27,20 @@ enum status txn_forget(struct txn_evaluation *eval) MUST_CHECK;
 /* ---- release.c ---- */
 enum status txn_remove_locks(struct txn_evaluation *eval, uint64_t commit_ts) MUST_CHECK;
 
+/* ---- part_wants.c ---- */
+struct txn_wants {
+    const struct txn_evaluation *eval; /* without an outcome */
+    txn_want_fn *each;
+    void *ctx;
+    bool are_read; /* `each` makes every want known to the round */
+};
+/* Its records, and what its locks need to become versions. False: no more are asked for. */
+bool txn_part_wants(const struct txn_wants *wants);
+
 /* ---- part_record.c: of the command's own part ---- */
+/* Keys of `meta`, valid until the next call of this file. */
+struct slice txn_record_key(const struct txn_evaluation *eval);
+struct slice txn_heartbeat_key(const struct txn_evaluation *eval);
 enum status txn_record_read(const struct txn_evaluation *eval,
                             struct part_record *ret_record) MUST_CHECK;
 enum status txn_heartbeat_read(const struct txn_evaluation *eval,

@@ -1,0 +1,178 @@
+#include "txn/wants.h"
+
+#include "txn/participant/phases.h"
+
+/* The work of preparing, in steps: a key that is looked up, a key of an interval, and each
+ * TXN_STEP_BYTES of a value. A command that takes more than the most is left to other threads. */
+#define LOOKUP_STEPS 16U
+#define INTERVAL_KEY_STEPS MVCC_SEEK_STEPS
+#define PREPARE_STEPS_MAX 16384U
+
+/* ---- which ---- */
+
+static bool want(const struct txn_wants *wants, enum txn_want_kind kind, struct slice key) {
+    return wants->each(wants->ctx, &(struct txn_want){.kind = kind, .key = key});
+}
+
+/* As txn_evaluation_replay. */
+static bool want_request_record(const struct txn_wants *wants) {
+    const struct txn_command *command = wants->eval->command;
+    struct buf *key = &wants->eval->apply->record_key;
+    buf_clear(key);
+    txn_request_record_key(key, command);
+    if (!want(wants, TXN_WANT_RECORD, slice_from_buf(key))) return false;
+    return !txn_command_inserts(command) || want(wants, TXN_WANT_NOTE, txn_command_anchor(command));
+}
+
+/* As txn_evaluation_stage. Most commands are one put, which reads nothing. */
+static void want_keys(const struct txn_wants *wants) {
+    const struct txn_command *command = wants->eval->command;
+    if (command->guard_count == 0 && command->op_count == 1 && command->ops[0].kind == TXN_OP_PUT)
+        return;
+    const struct txn_span *span = wants->eval->span;
+    if (!txn_command_within(command, span->start, span->end)) return;
+    for (uint32_t i = 0; i < command->guard_count; i++) {
+        const struct txn_guard *guard = &command->guards[i];
+        struct txn_want wanted = {.kind = guard->end.len > 0 ? TXN_WANT_INTERVAL : TXN_WANT_NEWEST,
+                                  .key = guard->key,
+                                  .end = guard->end,
+                                  .version = guard->version};
+        if (!wants->each(wants->ctx, &wanted)) return;
+    }
+    for (uint32_t i = 0; i < command->op_count; i++) {
+        const struct txn_op *op = &command->ops[i];
+        if (op->kind != TXN_OP_PUT && !want(wants, TXN_WANT_NEWEST, op->key)) return;
+    }
+}
+
+static void want_all(const struct txn_wants *wants) {
+    const struct txn_command *command = wants->eval->command;
+    if (!txn_span_contains(wants->eval->span, txn_command_anchor(command))) return;
+    if (command->part && !txn_part_wants(wants)) return;
+    if (txn_is_idempotent(command) && !want_request_record(wants)) return;
+    if (!command->part || command->part->phase == TXN_PREWRITE) want_keys(wants);
+}
+
+void txn_each_want(struct txn_apply *apply, const struct txn_span *span,
+                   const struct txn_command *command, struct arena *arena, txn_want_fn *each,
+                   void *ctx) {
+    struct txn_evaluation eval = {.apply = apply, .span = span, .command = command, .arena = arena};
+    want_all(&(struct txn_wants){.eval = &eval, .each = each, .ctx = ctx});
+}
+
+/* ---- reading ---- */
+
+struct walk {
+    uint64_t version;
+    uint64_t key_steps, steps, steps_max;
+};
+
+static bool pass_key(void *ctx, struct slice user_key, const struct mvcc_version *newest) {
+    struct walk *walk = ctx;
+    walk->steps += walk->key_steps + newest->value.len / TXN_STEP_BYTES;
+    return newest->commit_ts <= walk->version && walk->steps <= walk->steps_max;
+}
+
+enum status txn_want_read(struct storage_engine *engine, const struct txn_want *want) {
+    struct mvcc_reader reader = {.engine = engine};
+    struct walk walk = {
+        .version = want->version, .key_steps = 1, .steps_max = TXN_COMMAND_STEPS_MAX};
+    struct mvcc_version version;
+    struct buf value = {0};
+    size_t row_bytes;
+    enum status status;
+    if (want->kind == TXN_WANT_INTERVAL)
+        status = mvcc_each_newest(&reader, want->key, want->end, pass_key, &walk);
+    else if (want->kind == TXN_WANT_NEWEST || want->kind == TXN_WANT_NOTE)
+        status = mvcc_get(&reader, want->key, MVCC_TS_MAX, &value, &version);
+    else
+        status =
+            storage_get(engine, NULL, want->kind == TXN_WANT_LOCK ? STORAGE_LOCK : STORAGE_META,
+                        want->key, &value);
+    if (status == STATUS_OK && want->kind == TXN_WANT_NOTE)
+        status = mvcc_oldest_note(&reader, want->key, &value, &row_bytes);
+    buf_done(&value);
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
+/* ---- preparing ---- */
+
+struct preparation {
+    struct txn_overlay *overlay;
+    uint32_t seeks_before;
+    uint64_t steps; /* beside the overlay's own seeks */
+    enum status status;
+};
+
+static enum status prepare_key(struct preparation *preparation, const struct txn_want *want) {
+    struct txn_overlay *overlay = preparation->overlay;
+    struct txn_overlay_key *key = txn_overlay_key(overlay, want->key);
+    bool known = key->known;
+    enum status status = txn_overlay_load(overlay, key);
+    if (status != STATUS_OK) return status;
+    if (!known) preparation->steps += key->newest.value.len / TXN_STEP_BYTES;
+    if (want->kind != TXN_WANT_NOTE || key->newest.commit_ts == 0) return STATUS_OK;
+    size_t row_bytes = 0;
+    status = mvcc_oldest_note(&overlay->reader, want->key, &overlay->scratch, &row_bytes);
+    preparation->steps += row_bytes / TXN_STEP_BYTES;
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
+static enum status prepare_interval(struct preparation *preparation, const struct txn_want *want) {
+    struct walk walk = {.version = want->version,
+                        .key_steps = INTERVAL_KEY_STEPS,
+                        .steps = preparation->steps + LOOKUP_STEPS,
+                        .steps_max = PREPARE_STEPS_MAX};
+    enum status status =
+        mvcc_each_newest(&preparation->overlay->reader, want->key, want->end, pass_key, &walk);
+    preparation->steps = walk.steps;
+    return status;
+}
+
+static enum status prepare_row(struct preparation *preparation, const struct txn_want *want) {
+    struct slice row = SLICE_EMPTY;
+    enum status status;
+    if (want->kind == TXN_WANT_RECORD)
+        status = txn_overlay_read_record(preparation->overlay, want->key, &row);
+    else if (want->kind == TXN_WANT_PART)
+        status = txn_overlay_read_part(preparation->overlay, want->key, &row);
+    else
+        status = txn_overlay_read_lock(preparation->overlay, want->key, &row);
+    preparation->steps += row.len / TXN_STEP_BYTES;
+    return status;
+}
+
+static bool prepare_want(void *ctx, const struct txn_want *want) {
+    struct preparation *preparation = ctx;
+    if (want->kind == TXN_WANT_NEWEST || want->kind == TXN_WANT_NOTE)
+        preparation->status = prepare_key(preparation, want);
+    else if (want->kind == TXN_WANT_INTERVAL)
+        preparation->status = prepare_interval(preparation, want);
+    else
+        preparation->status = prepare_row(preparation, want);
+    uint64_t seeks = preparation->overlay->round_seeks - preparation->seeks_before;
+    if (preparation->status == STATUS_OK &&
+        seeks * LOOKUP_STEPS + preparation->steps > PREPARE_STEPS_MAX)
+        preparation->status = STATUS_BUSY;
+    return preparation->status == STATUS_OK;
+}
+
+enum status txn_apply_prepare(struct txn_apply *apply, struct storage_engine *view,
+                              const struct txn_span *span, const struct txn_command *command,
+                              struct arena *arena) {
+    struct txn_overlay *overlay = &apply->overlay;
+    struct storage_engine *engine = overlay->reader.engine;
+    struct preparation preparation = {.overlay = overlay, .seeks_before = overlay->round_seeks};
+    struct txn_evaluation eval = {.apply = apply, .span = span, .command = command, .arena = arena};
+    overlay->reader.engine = view;
+    want_all(&(struct txn_wants){
+        .eval = &eval, .each = prepare_want, .ctx = &preparation, .are_read = true});
+    overlay->reader.engine = engine;
+    /* The evaluation may refuse before it comes to these rows, and the round has read them. */
+    overlay->round_seeks += (uint32_t)(preparation.steps / LOOKUP_STEPS);
+    return preparation.status;
+}
+
+void txn_apply_read_from(struct txn_apply *apply, struct storage_engine *engine) {
+    apply->overlay.reader.engine = engine;
+}
