@@ -124,6 +124,19 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 #define RANGE_SCAN_SHARE_US 100000u
 #define RANGE_GET_STEPS 2u /* of a key that is looked up */
 
+/* ---- the disk pool (disk/pool.c), per store ---- */
+#define RANGE_DISK_THREADS_MIN 2u /* one of them is not for clients */
+#define RANGE_DISK_THREADS_MAX 256u
+/* Clients' reads are refused while so many are under way, while their keys take so many bytes, or
+ * while one has waited so long for a thread. */
+#define RANGE_DISK_READS_MAX 4096u
+#define RANGE_DISK_BYTES_MAX (8u << 20)
+#define RANGE_DISK_QUEUE_US_MAX 250000u
+/* Results that wait for their workers' next turns. */
+#define RANGE_DISK_FINISHED_BYTES_MAX (16u << 20)
+/* Rows that are kept for one replica's next round: more than one command may look at. */
+#define RANGE_FETCH_BYTES_MAX (32u << 20)
+
 /* ---- watches ---- */
 #define RANGE_EFFECTS_BYTES (4u << 20)      /* remembered effects, per worker (effects.c) */
 #define RANGE_WATCH_CLOSING_US_MAX 1000000u /* for the answer to one whose time is over */

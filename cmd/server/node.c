@@ -47,6 +47,7 @@ struct node_options {
     struct common_options common;
     struct daemon_options daemon;
     char *data_dir, *advertise, *placement, *name, *labels, *join_token;
+    uint64_t disk_threads;
     uint64_t workers, slow_ms, tick_ms, heartbeat_ms, election_timeout_ms, quiesce_ms, drain_ms;
     uint64_t loop_threads;
     bool lease_reads, serve_clients, testing_short_retention;
@@ -90,6 +91,10 @@ static const struct config_option node_option_table[] = {
     NODE_U64("compaction-threads", compaction_threads, CONFIG_AUTO, "threads", 1, 64,
              "number of threads that rewrite table files; auto: one per four processors"),
     CLIENT_LOOPS_OPTION(struct node_options, "one for every four processors"),
+    NODE_U64("disk-threads", disk_threads, "32", "threads", RANGE_DISK_THREADS_MIN,
+             RANGE_DISK_THREADS_MAX,
+             "threads that read what is not in the block cache; as many reads wait for the disk at "
+             "once"),
     NODE_U64("tick-ms", tick_ms, "10", "ms", 1, 1000, "interval of Raft's clock ticks"),
     NODE_U64("heartbeat-ms", heartbeat_ms, "50", "ms", 1, 10000, "a leader's heartbeat"),
     NODE_U64(
@@ -179,6 +184,7 @@ struct node_process {
     struct range_oracle oracle;
     struct range_store *store;
     pthread_t *workers;
+    pthread_t disk_threads[RANGE_DISK_THREADS_MAX];
     pthread_t background; /* range_store_run_background */
     uint32_t worker_count;
     struct disk_watch disk;
@@ -237,6 +243,12 @@ static void *run_background(void *ctx) {
     return NULL;
 }
 
+static void *run_disk(void *ctx) {
+    process_name_thread("disk");
+    range_store_run_disk(ctx);
+    return NULL;
+}
+
 static void address_known(void *ctx, const struct placement_node_address *node) {
     struct node_process *process = ctx;
     struct buf text = {0};
@@ -270,6 +282,7 @@ static enum status open_store(struct node_process *process, struct buf *error) {
     struct range_store_config config = {
         .node_id = process->identity.node_id,
         .workers = process->daemon.budget.workers,
+        .disk_threads = (uint32_t)options->disk_threads,
         .slow_us = options->slow_ms * 1000,
         .tick_us = options->tick_ms * 1000,
         .heartbeat_ticks = (uint32_t)(options->heartbeat_ms / options->tick_ms),
@@ -302,6 +315,9 @@ static void start_workers(struct node_process *process) {
         if (pthread_create(&process->workers[i], NULL, run_worker, worker) != 0)
             fatal("cannot start worker thread %u; raise the limit on threads (ulimit -u)", i);
     }
+    for (uint32_t i = 0; i < process->options.disk_threads; i++)
+        if (pthread_create(&process->disk_threads[i], NULL, run_disk, process->store) != 0)
+            fatal("cannot start disk thread %u; raise the limit on threads (ulimit -u)", i);
     if (pthread_create(&process->background, NULL, run_background, process->store) != 0)
         fatal("cannot start the thread for snapshots; raise the limit on threads (ulimit -u)");
 }
@@ -608,6 +624,8 @@ static void close_node(void *ctx) {
         range_store_stop(process->store);
         for (uint32_t i = 0; i < process->worker_count; i++)
             ASSERT(pthread_join(process->workers[i], NULL) == 0);
+        for (uint32_t i = 0; process->worker_count > 0 && i < process->options.disk_threads; i++)
+            ASSERT(pthread_join(process->disk_threads[i], NULL) == 0);
         if (process->worker_count > 0) ASSERT(pthread_join(process->background, NULL) == 0);
     }
     policy_feed_free(process->policy);

@@ -45,7 +45,7 @@ void range_apply_resume(struct range_worker *worker);
 /* A snapshot contains what waits to be applied. The core has its configuration already, so that a
  * change of an older one could not be applied any more. */
 void range_apply_skip(struct range_replica *replica);
-/* Of a replica that waits for a neighbour: the others go on meanwhile. */
+/* Of a replica that waits for a neighbour or the disk: the others go on meanwhile. */
 void range_apply_hold(struct range_worker *worker, struct range_apply_job *job);
 
 /* Nothing of it is under way in its worker, in memory or on its way to the disk: whoever holds the

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "storage/view.h"
 
 static void grow_jobs(struct range_apply_job **jobs, uint32_t count, uint32_t *cap) {
     if (count <= *cap) return;
@@ -26,18 +27,29 @@ void range_apply_hold(struct range_worker *worker, struct range_apply_job *job) 
     job->count = 0;
 }
 
+static bool waits_for_disk(const struct range_apply_job *job) {
+    return job->replica->disk_reads[RANGE_DISK_APPLY] != NULL;
+}
+
 void range_apply_resume(struct range_worker *worker) {
     struct range_worker_applying *apply = worker->applying;
-    uint32_t held = apply->held_count;
-    if (held == 0) return;
-    grow_jobs(&apply->jobs, apply->job_count + held, &apply->job_cap);
-    memmove(apply->jobs + held, apply->jobs, apply->job_count * sizeof(*apply->jobs));
-    for (uint32_t i = 0; i < held; i++) {
-        apply->jobs[i] = apply->held_jobs[i]; /* older than what has come since */
-        apply->jobs[i].replica->apply.held = false;
+    uint32_t resumed = 0, kept = 0;
+    for (uint32_t i = 0; i < apply->held_count; i++)
+        resumed += waits_for_disk(&apply->held_jobs[i]) ? 0 : 1;
+    if (resumed == 0) return;
+    grow_jobs(&apply->jobs, apply->job_count + resumed, &apply->job_cap);
+    memmove(apply->jobs + resumed, apply->jobs, apply->job_count * sizeof(*apply->jobs));
+    for (uint32_t i = 0; i < apply->held_count; i++) {
+        struct range_apply_job job = apply->held_jobs[i];
+        if (waits_for_disk(&job)) {
+            apply->held_jobs[kept++] = job;
+        } else {
+            apply->jobs[i - kept] = job; /* older than what has come since */
+            job.replica->apply.held = false;
+        }
     }
-    apply->job_count += held;
-    apply->held_count = 0;
+    apply->job_count += resumed;
+    apply->held_count = kept;
 }
 
 static uint32_t drop_jobs(struct range_apply_job *jobs, uint32_t count,
@@ -54,6 +66,9 @@ void range_apply_detach(struct range_replica *replica) {
     apply->job_count = drop_jobs(apply->jobs, apply->job_count, replica);
     apply->held_count = drop_jobs(apply->held_jobs, apply->held_count, replica);
     replica->apply.held = false;
+    replica->disk_reads[RANGE_DISK_APPLY] = NULL;
+    storage_fetched_free(replica->apply.fetched);
+    replica->apply.fetched = NULL;
 }
 
 bool range_apply_waits(const struct range_replica *replica) {

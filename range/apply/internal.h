@@ -44,6 +44,7 @@ struct range_replica_applying {
     struct range_replica *replica;
     size_t bytes;              /* payload bytes of the round, for raft_apply_done */
     uint32_t entry_commands;   /* applied ones of the entry behind state.applied */
+    bool lacks_rows;           /* the round holds it at a command whose rows are not cached */
     struct list_node in_round; /* worker->applying->round */
     struct list_node in_slot;  /* positions.c: its newest state is only there */
 };

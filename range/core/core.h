@@ -24,7 +24,6 @@ enum range_disk_purpose {
     RANGE_DISK_APPLY, /* the rows that the next entries look at */
     RANGE_DISK_LOG,   /* entries that the Raft core has to send or to hand out */
     RANGE_DISK_SWEEP, /* the search for deleted keys */
-    RANGE_DISK_SPLIT, /* the search for a place to split */
     RANGE_DISK_CLIENT,
 };
 

@@ -16,6 +16,7 @@
 #include "range/gc/internal.h"
 
 #include "range/compare/compare.h"
+#include "range/disk/disk.h"
 #include "range/limits.h"
 #include "range/locks/locks.h"
 #include "range/snapshot/snapshot.h"
@@ -48,6 +49,7 @@ static void wait_for_sync(struct range_replica *replica) {
     if (replica->range_state.safe_point <= replica->forgetting->engine_safe_point &&
         !txn_expiry_raise(&known, replica->range_state.expiry))
         return;
+    replica->forgetting->disk_ticket = range_disk_ticket(worker->store->disk);
     /* It may have been durable with an older one. */
     list_remove(&replica->forgetting->in_publishing);
     if (list_empty(&worker->forgetting->unsynced))
@@ -100,6 +102,8 @@ static void tell_engine(struct range_worker *worker) {
             RANGE_REPLICA_OF(node, range_replica_forgetting, in_publishing);
         const struct range_descriptor *descriptor = &replica->descriptor;
         if (range_snapshot_reads(worker, descriptor)) continue;
+        if (!range_disk_done_before(worker->store->disk, replica->forgetting->disk_ticket))
+            continue;
         if (range_checksums_read(worker->store->checksums, descriptor)) continue;
         uint64_t safe_point = replica->range_state.safe_point;
         storage_set_safe_point(worker->store->engine, slice_from_buf(&descriptor->start),
@@ -247,35 +251,32 @@ static bool raise(struct range_replica *replica) {
     return true;
 }
 
+/* A result from the disk may come when the search is over, or when the range takes nothing. */
+static void take_found(struct range_replica *replica, const struct txn_sweep *found) {
+    struct range_replica_forgetting *forgetting = replica->forgetting;
+    if (forgetting->sweep_safe_point == 0 || !range_replica_may_propose(replica)) return;
+    buf_assign(&forgetting->sweep_next, slice_from_buf(&found->next));
+    struct range_safe_point change = {.swept =
+                                          found->next.len == 0 ? forgetting->sweep_safe_point : 0};
+    if (found->found > 0) {
+        change.first = slice_from_buf(&found->first);
+        change.last = slice_from_buf(&found->last);
+    }
+    if (found->next.len == 0) forgetting->sweep_safe_point = 0;
+    /* Refused: what was found is still there, so the search begins anew. */
+    if ((found->found > 0 || change.swept > 0) && !propose(replica, &change))
+        forgetting->sweep_safe_point = 0;
+}
+
 /* A part of the range, from where the search stands. */
 static void search(struct range_replica *replica) {
-    struct range_replica_forgetting *forgetting = replica->forgetting;
     const struct range_descriptor *descriptor = &replica->descriptor;
-    struct slice start = slice_from_buf(&forgetting->sweep_next);
-    struct slice end = slice_from_buf(&descriptor->end);
-    if (slice_compare(start, slice_from_buf(&descriptor->start)) < 0)
-        start = slice_from_buf(&descriptor->start);
-    struct txn_sweep found = {0};
-    struct txn_span span = {.start = start, .end = end, .safe_point = forgetting->sweep_safe_point};
-    enum status status = STATUS_OK;
-    if (end.len == 0 || slice_compare(start, end) < 0)
-        status = txn_sweep(replica->worker->store->engine, &span, RANGE_SWEEP_SEARCHED_MAX, NULL,
-                           &found);
-    if (status != STATUS_OK)
-        range_worker_fatal(replica->worker, "search for deleted keys", range_replica_id(replica),
-                           status);
-    buf_assign(&forgetting->sweep_next, slice_from_buf(&found.next));
-    struct range_safe_point change = {.swept =
-                                          found.next.len == 0 ? forgetting->sweep_safe_point : 0};
-    if (found.found > 0) {
-        change.first = slice_from_buf(&found.first);
-        change.last = slice_from_buf(&found.last);
-    }
-    if (found.next.len == 0) forgetting->sweep_safe_point = 0;
-    /* Refused: what was found is still there, so the search begins anew. */
-    if ((found.found > 0 || change.swept > 0) && !propose(replica, &change))
-        forgetting->sweep_safe_point = 0;
-    txn_sweep_done(&found);
+    struct txn_span span = {.start = slice_from_buf(&replica->forgetting->sweep_next),
+                            .end = slice_from_buf(&descriptor->end),
+                            .safe_point = replica->forgetting->sweep_safe_point};
+    if (slice_compare(span.start, slice_from_buf(&descriptor->start)) < 0)
+        span.start = slice_from_buf(&descriptor->start);
+    range_search_deleted(replica, &span, take_found);
 }
 
 static bool begin_search(struct range_replica *replica) {
@@ -295,7 +296,8 @@ static bool look_after(struct range_replica *replica) {
     if (!range_replica_may_propose(replica) ||
         range_store_version(worker->store) < RANGE_VERSION_LIVING) {
         enter_busy(replica, RETRY_US);
-    } else if (forgetting->proposed_index > replica->applied.applied.index) {
+    } else if (forgetting->proposed_index > replica->applied.applied.index ||
+               replica->disk_reads[RANGE_DISK_SWEEP]) {
         enter_busy(replica, 0);
     } else if (forgetting->sweep_safe_point > 0 || begin_search(replica)) {
         search(replica);

@@ -3,19 +3,21 @@
 #define FLOTILLA_RANGE_GC_INTERNAL_H
 
 #include "range/gc/gc.h"
+#include "txn/sweep.h"
 
 /* ---- forget.c ---- */
 
 /* Of a replica. */
 struct range_replica_forgetting {
     struct range_replica *replica;
-    struct list_node in_due;   /* worker->forgetting->due or .busy: leads, has history to forget */
-    uint64_t due_us;           /* when it is looked after again */
-    uint64_t since_ts;         /* it has none from before */
-    uint64_t proposed_index;   /* of the last entry about it; it is waited for */
-    uint64_t last_deletion_ts; /* of the last deletion applied; UINT64_MAX: not known */
-    struct buf sweep_next;     /* a search for deleted keys is under way, and goes on here */
-    uint64_t sweep_safe_point; /* of that search; 0: none is */
+    struct list_node in_due; /* worker->forgetting->due or .busy: leads, has history to forget */
+    uint64_t due_us;         /* when it is looked after again */
+    uint64_t disk_ticket;    /* disk reads before this one may need what is below the safe point */
+    uint64_t since_ts;       /* it has none from before */
+    uint64_t proposed_index; /* of the last entry about it; it is waited for */
+    uint64_t last_deletion_ts;       /* of the last deletion applied; UINT64_MAX: not known */
+    struct buf sweep_next;           /* a search for deleted keys is under way, and goes on here */
+    uint64_t sweep_safe_point;       /* of that search; 0: none is */
     struct list_node in_publishing;  /* worker->forgetting->unsynced or .synced */
     uint64_t engine_safe_point;      /* what the engine knows */
     uint64_t written_bytes;          /* since it was asked to reclaim */
@@ -48,5 +50,13 @@ struct range_safe_point {
 enum status range_safe_point_propose(struct range_replica *replica,
                                      const struct range_safe_point *change,
                                      struct raft_log_id *ret_id) MUST_CHECK;
+
+/* ---- search.c ---- */
+
+typedef void range_search_fn(struct range_replica *replica, const struct txn_sweep *found);
+/* Looks at the first keys of the span. `take` is called at once, or in a later turn unless the
+ * replica gives its disk read up. */
+void range_search_deleted(struct range_replica *replica, const struct txn_span *span,
+                          range_search_fn *take);
 
 #endif

@@ -7,9 +7,11 @@
  * range's and its safe point allows. `swept`: the leader found no others up to there. */
 #include "range/gc/internal.h"
 
+#include "base/numbers.h"
+#include "range/disk/disk.h"
 #include "range/metrics.h"
 #include "range/requests/requests.h"
-#include "txn/sweep.h"
+#include "storage/view.h"
 
 enum status range_safe_point_propose(struct range_replica *replica,
                                      const struct range_safe_point *change,
@@ -74,33 +76,56 @@ static void raise_swept(struct range_replica *replica, uint64_t swept) {
     replica->apply.record_changed = true;
 }
 
-/* False: so many keys have come between the first and the last one that some are left. */
-static bool sweep(struct range_replica *replica, const struct raft_entry *entry,
-                  const struct range_safe_point *change) {
+/* Where the entry sweeps. The span borrows `behind`. */
+static struct txn_span swept_span(const struct range_replica *replica,
+                                  const struct range_safe_point *change, struct buf *behind) {
     const struct range_descriptor *descriptor = &replica->descriptor;
-    struct slice start = slice_from_buf(&descriptor->start), limit;
-    struct buf behind = buf_from_slice(change->last);
-    buf_append_byte(&behind, 0); /* the smallest key behind the last one */
-    limit = slice_from_buf(&behind);
-    if (slice_compare(start, change->first) < 0) start = change->first;
-    if (descriptor->end.len > 0 && slice_compare(slice_from_buf(&descriptor->end), limit) < 0)
-        limit = slice_from_buf(&descriptor->end);
-    struct txn_sweep result = {0};
-    struct txn_span span = {.start = start,
-                            .end = limit,
-                            .safe_point = replica->range_state.safe_point,
+    buf_assign(behind, change->last);
+    buf_append_byte(behind, 0); /* the smallest key behind the last one */
+    struct txn_span span = {.start = slice_from_buf(&descriptor->start),
+                            .end = slice_from_buf(behind),
+                            .safe_point =
+                                max_u64(replica->range_state.safe_point, change->safe_point),
                             .expiry = replica->range_state.expiry};
-    enum status status = STATUS_OK;
-    if (slice_compare(start, limit) < 0)
-        status = txn_sweep(replica->worker->store->engine, &span, RANGE_SWEEP_APPLIED_MAX,
-                           replica->worker->apply.batch, &result);
-    if (status != STATUS_OK)
-        range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
-    metric_add(&metric_range_keys_swept_total, result.found);
-    bool all = result.next.len == 0;
+    if (slice_compare(span.start, change->first) < 0) span.start = change->first;
+    if (descriptor->end.len > 0 && slice_compare(slice_from_buf(&descriptor->end), span.end) < 0)
+        span.end = slice_from_buf(&descriptor->end);
+    return span;
+}
+
+/* The same reads as the sweep, without its effects. */
+static enum status rehearse(const struct range_store *store, struct storage_engine *view,
+                            const struct txn_want *want) {
+    struct txn_span span = {.start = want->key, .end = want->end, .safe_point = want->version};
+    struct storage_batch *batch = storage_batch_new(store->engine);
+    struct txn_sweep result = {0};
+    enum status status = txn_sweep(view, &span, RANGE_SWEEP_APPLIED_MAX, batch, &result);
     txn_sweep_done(&result);
-    buf_done(&behind);
-    return all;
+    storage_batch_free(batch);
+    return status;
+}
+
+/* BUSY: the disk pool fetches its rows. TOO_LARGE: so many keys have come between the first and the
+ * last one that some are left. */
+static enum status sweep(struct range_replica *replica, const struct txn_span *span) {
+    const struct range_store *store = replica->worker->store;
+    struct storage_fetched *fetched = replica->apply.fetched;
+    struct txn_want want = {TXN_WANT_INTERVAL, span->start, span->end, span->safe_point};
+    if (slice_compare(span->start, span->end) >= 0) return STATUS_OK;
+    enum status status = fetched ? STATUS_OK : rehearse(store, store->cached, &want);
+    if (status == STATUS_BUSY) {
+        struct range_fetch *fetch = range_fetch_new(store, rehearse);
+        (void)range_fetch_add(fetch, &want); /* the only one */
+        range_fetch_submit(replica, fetch);
+    }
+    if (status != STATUS_OK) return status;
+    struct txn_sweep result = {0};
+    status = txn_sweep(fetched ? storage_fetched_player(fetched, store->engine) : store->engine,
+                       span, RANGE_SWEEP_APPLIED_MAX, replica->worker->apply.batch, &result);
+    metric_add(&metric_range_keys_swept_total, result.found);
+    if (status == STATUS_OK && result.next.len > 0) status = STATUS_TOO_LARGE;
+    txn_sweep_done(&result);
+    return status;
 }
 
 void range_safe_point_apply(struct range_replica *replica, const struct raft_entry *entry,
@@ -109,8 +134,18 @@ void range_safe_point_apply(struct range_replica *replica, const struct raft_ent
     enum status status = decode(body, &change);
     if (status != STATUS_OK)
         range_apply_fail(replica, entry, "its safe point: %s", status_text(status));
+    if (change.first.len > 0) {
+        struct buf behind = {0};
+        struct txn_span span = swept_span(replica, &change, &behind);
+        status = sweep(replica, &span);
+        buf_done(&behind);
+    }
+    replica->apply.held = status == STATUS_BUSY;
+    if (replica->apply.held) return;
+    if (status != STATUS_OK && status != STATUS_TOO_LARGE)
+        range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
     raise_safe_point(replica, change.safe_point);
-    if (change.first.len == 0 || sweep(replica, entry, &change))
+    if (status == STATUS_OK)
         raise_swept(replica, change.swept);
     else
         replica->forgetting->sweep_safe_point = 0; /* the leader's search begins anew */

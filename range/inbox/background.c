@@ -61,14 +61,14 @@ static void run(struct range_job *job) {
     range_inbox_job(job->worker, job);
 }
 
-bool range_store_has_work(struct range_store *store) {
+bool range_background_has_job(struct range_store *store) {
     mutex_lock(&store->background->lock);
     bool has = !list_empty(&store->background->jobs);
     mutex_unlock(&store->background->lock);
     return has;
 }
 
-bool range_store_work(struct range_store *store) {
+bool range_background_run_job(struct range_store *store) {
     mutex_lock(&store->background->lock);
     struct list_node *first = list_pop_front(&store->background->jobs);
     mutex_unlock(&store->background->lock);

@@ -369,7 +369,7 @@ void range_inbox_pass_on_envelope(struct range_worker *to, uint64_t from_node,
     mailbox_kick(to->mailbox);
 }
 
-void range_store_stop(struct range_store *store) {
+void range_inbox_stop(struct range_store *store) {
     range_background_stop(store->background);
     push_control_to_all(store, RANGE_ITEM_STOP, 0);
 }

@@ -75,6 +75,11 @@ struct range_item *range_item_of_call(struct slice call);
 /* Of RANGE_ITEM_ORDER; its key borrows from the item. */
 struct range_order range_item_order(const struct range_item *item);
 
+/* From the thread that has run it. Lost when the worker stops. */
+void range_inbox_job(struct range_worker *worker, struct range_job *job);
+/* The workers and the background threads stop. */
+void range_inbox_stop(struct range_store *store);
+
 /* ---- background.c ---- */
 
 struct range_job {
@@ -94,6 +99,9 @@ void range_background_submit(struct range_worker *worker, struct range_job *job,
                              void (*done)(struct range_job *job));
 /* The worker's turn has found that the job has run. */
 void range_background_finish(struct range_job *job);
+/* Whether a job waits; and running one on the caller's thread, false: none did. */
+bool range_background_has_job(struct range_store *store);
+bool range_background_run_job(struct range_store *store);
 /* Before a job is freed: it is not busy, or the store is closed and nobody runs anything. */
 void range_background_forget(struct range_job *job);
 

@@ -13,9 +13,6 @@ static inline struct range_item *range_item_of(struct mailbox_item *link) {
     return (struct range_item *)(void *)((char *)link - offsetof(struct range_item, link));
 }
 
-/* From the thread that has run it. Lost when the worker stops. */
-void range_inbox_job(struct range_worker *worker, struct range_job *job);
-
 /* ---- background.c ---- */
 
 /* Of a store: the jobs that wait, in the order in which they came. */

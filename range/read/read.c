@@ -58,11 +58,9 @@ static struct range_reply reply_to(const struct range_replica *replica,
                                 .as_of = as_of(replica, request)};
 }
 
-static void answer(struct range_replica *replica, struct range_client *client,
-                   const struct range_reply *reply) {
+static void count_answer(struct range_replica *replica) {
     replica->figures.reads_total++;
     metric_add(&metric_range_reads_total, 1);
-    range_client_reply(replica->worker, client, reply);
 }
 
 static void count_read(struct range_replica *replica, struct slice key) {
@@ -80,78 +78,15 @@ static uint64_t read_ts(const struct range_replica *replica, const struct range_
     return closed < replica->applied.last_commit_ts ? closed : MVCC_TS_MAX;
 }
 
-/* Ends early when the reply is full or the read's steps are spent; the router asks for the rest of
- * the keys. */
 static void serve_get(struct range_replica *replica, struct range_client *client,
                       const struct range_request *request) {
-    struct range_worker *worker = replica->worker;
-    struct mvcc_reader reader = {.engine = worker->store->engine};
-    struct range_row *rows = ARENA_NEW_ARRAY(&worker->arena, struct range_row, request->key_count);
-    uint64_t steps = 0, steps_max = range_read_steps_max(worker), at = read_ts(replica, request);
-    size_t bytes = 0;
-    uint32_t count = 0;
-    while (count < request->key_count && bytes < RANGE_REPLY_BYTES_MAX && steps < steps_max) {
-        struct slice key = request->keys[count];
-        struct range_row *row = &rows[count++];
-        struct mvcc_version version;
-        *row = (struct range_row){0};
-        enum status status = mvcc_get(&reader, key, at, &worker->scratch, &version);
-        if (status != STATUS_OK && status != STATUS_NOT_FOUND)
-            range_worker_fatal(worker, "read", range_replica_id(replica), status);
-        bytes += RANGE_ROW_BYTES;
-        steps += RANGE_GET_STEPS;
-        count_read(replica, key);
-        if (status == STATUS_NOT_FOUND || version.kind == MVCC_DELETE) continue;
-        row->version = version.commit_ts;
-        /* The scratch holds one value; a single one needs no copy. */
-        row->value =
-            request->key_count == 1 ? version.value : arena_copy(&worker->arena, version.value);
-        bytes += version.value.len;
-        steps += version.value.len / MVCC_STEP_BYTES;
-    }
-    worker->reads->steps += steps < steps_max ? steps : steps_max;
     struct range_reply reply = reply_to(replica, request);
-    reply.rows = rows;
-    reply.row_count = count;
-    answer(replica, client, &reply);
-}
-
-struct scan {
-    struct arena *arena;
-    struct range_row *rows;
-    uint32_t count, cap, row_limit;
-    size_t bytes, byte_limit;
-    bool keys_only, reverse;
-    bool full;           /* a row would have passed a limit: the proof that there is more */
-    struct slice resume; /* full: where to go on */
-};
-
-static void scan_grow(struct scan *scan) {
-    uint32_t cap = scan->cap ? scan->cap * 2 : 32;
-    struct range_row *rows = ARENA_NEW_ARRAY(scan->arena, struct range_row, cap);
-    if (scan->count > 0) memcpy(rows, scan->rows, scan->count * sizeof(*rows));
-    scan->rows = rows;
-    scan->cap = cap;
-}
-
-static bool scan_row(void *ctx, struct slice key, uint64_t commit_ts, struct slice value) {
-    struct scan *scan = ctx;
-    if (scan->keys_only) value = SLICE_EMPTY;
-    size_t bytes = RANGE_ROW_BYTES + key.len + value.len;
-    bool fits = scan->count < scan->row_limit &&
-                (scan->count == 0 || scan->bytes + bytes <= scan->byte_limit);
-    if (!fits) {
-        scan->full = true;
-        scan->resume =
-            scan->reverse ? scan->rows[scan->count - 1].key : arena_copy(scan->arena, key);
-        return false;
-    }
-    if (scan->count == scan->cap) scan_grow(scan);
-    scan->rows[scan->count++] = (struct range_row){.key = arena_copy(scan->arena, key),
-                                                   .value = arena_copy(scan->arena, value),
-                                                   .version = commit_ts};
-    scan->bytes += bytes;
-    return true;
+    struct range_get get = {
+        .keys = request->keys, .key_count = request->key_count, .at = read_ts(replica, request)};
+    uint32_t count = range_rows_get(replica, client, &reply, &get);
+    for (uint32_t i = 0; i < count; i++)
+        count_read(replica, request->keys[i]);
+    if (count > 0) count_answer(replica);
 }
 
 /* The part of [start, end) that lies in the range; false when there is none. */
@@ -230,36 +165,26 @@ static uint64_t scan_steps_max(struct range_worker *worker, const struct range_r
 
 static void serve_scan(struct range_replica *replica, struct range_client *client,
                        const struct range_request *request) {
-    struct range_worker *worker = replica->worker;
-    struct mvcc_reader reader = {.engine = worker->store->engine};
-    struct scan scan = {.arena = &worker->arena,
-                        .row_limit = limit_or_max(request->row_limit, RANGE_SCAN_ROWS_MAX),
-                        .byte_limit = limit_or_max(request->byte_limit, RANGE_REPLY_BYTES_MAX),
-                        .keys_only = request->keys_only,
-                        .reverse = request->reverse};
-    struct slice start = request->start, end = request->end;
-    uint64_t steps_max = scan_steps_max(worker, request);
-    struct mvcc_pace pace = {.steps_left = steps_max};
-    struct slice behind = SLICE_EMPTY; /* where a lock has ended it */
-    count_read(replica, start);
-    if (clamp_span(&replica->descriptor, &start, &end)) {
-        struct txn_lock lock;
-        if (clip_at_lock(replica, request, &start, &end, &lock))
-            behind = request->reverse ? start : end;
-        enum status status = mvcc_scan(&reader, start, end, read_ts(replica, request),
-                                       request->reverse, scan_row, &scan, &pace);
-        if (status != STATUS_OK)
-            range_worker_fatal(worker, "scan", range_replica_id(replica), status);
-    }
-    worker->reads->steps += steps_max - pace.steps_left;
     struct range_reply reply = reply_to(replica, request);
-    reply.rows = scan.rows;
-    reply.row_count = scan.count;
-    reply.resume = scan.full ? scan.resume : slice_from_buf(&pace.resume);
-    if (reply.resume.len == 0) reply.resume = behind;
-    reply.more = reply.resume.len > 0;
-    answer(replica, client, &reply);
-    buf_done(&pace.resume);
+    struct range_scan scan = {
+        .start = request->start,
+        .end = request->end,
+        .at = read_ts(replica, request),
+        .steps_max = scan_steps_max(replica->worker, request),
+        .row_limit = limit_or_max(request->row_limit, RANGE_SCAN_ROWS_MAX),
+        .byte_limit = limit_or_max(request->byte_limit, RANGE_REPLY_BYTES_MAX),
+        .reverse = request->reverse,
+        .keys_only = request->keys_only,
+    };
+    struct txn_lock lock;
+    count_read(replica, scan.start);
+    if (clamp_span(&replica->descriptor, &scan.start, &scan.end)) {
+        scan.clipped = clip_at_lock(replica, request, &scan.start, &scan.end, &lock);
+        if (!range_rows_scan(replica, client, &reply, &scan)) return;
+    } else {
+        range_client_reply(replica->worker, client, &reply);
+    }
+    count_answer(replica);
 }
 
 /* What it would see may be gone, here or on the replica that is asked next. */

@@ -17,17 +17,12 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "range/locks/locks.h"
-#include "range/metrics.h"
 #include "range/requests/requests.h"
-#include "storage/mvcc.h"
 
 /* Effects of its own keys that one look sorts; more of them are cheaper to scan for. */
 #define EFFECTS_MAX 16384u
 /* Passing so many effects is a step. */
 #define EFFECTS_PER_STEP 32u
-
-/* However many watches are due, an answer may grow to this. */
-#define SHARE_BYTES_MIN (64u << 10)
 
 /* One watch that is looked at. */
 struct look {
@@ -36,9 +31,6 @@ struct look {
     struct range_request request;
     struct range_watch_position at; /* where it goes on */
     uint64_t closed;                /* the closed timestamp of its keys */
-    struct range_event *events;
-    uint32_t count, cap;
-    size_t bytes;
     uint64_t steps;
 };
 
@@ -66,171 +58,29 @@ void range_watch_enqueue(struct range_pending *pending) {
 
 /* ---- answers ---- */
 
-static void answer(const struct look *look, const struct range_watch_position *position,
-                   bool compacted) {
-    struct range_watch_answer watch = {.position = *position,
-                                       .compacted = compacted,
-                                       .event_count = look->count,
-                                       .events = look->events};
+/* An answer without events. */
+static void answer(const struct look *look, const struct range_watch_position *position) {
+    struct range_watch_answer watch = {.position = *position};
     struct range_reply reply = {.call_id = look->pending->call_id,
                                 .code = RANGE_REPLY_OK,
                                 .kind = RANGE_WATCH,
                                 .watch = &watch};
     range_client_reply(look->replica->worker, look->pending->client, &reply);
-    metric_add(&metric_range_watch_events_total, look->count);
     range_pending_free(look->pending);
 }
 
-static void answer_compacted(struct look *look) {
-    struct range_watch_position position = {.after = look->replica->range_state.safe_point};
-    look->count = 0;
-    answer(look, &position, true);
-}
-
-/* False: the answer has no room for it. */
-static bool add_event(struct look *look, const struct mvcc_change *change) {
-    struct arena *arena = &look->replica->worker->arena;
-    struct range_event event = {.key = change->key,
-                                .version = change->version.commit_ts,
-                                .deleted = change->version.kind == MVCC_DELETE,
-                                .value = change->version.value,
-                                .previous_version = change->before.commit_ts};
-    if (look->request.watch->previous_values) event.previous_value = change->before.value;
-    size_t bytes = range_event_bytes(&event);
-    uint64_t events_max =
-        range_limit(look->replica->worker->store->config.read_steps_max, RANGE_EVENTS_MAX);
-    if (look->count == events_max || look->bytes + bytes > RANGE_REPLY_BYTES_MAX) return false;
-    if (look->count == look->cap) {
-        look->cap = look->cap ? look->cap * 2 : 16;
-        struct range_event *grown = ARENA_NEW_ARRAY(arena, struct range_event, look->cap);
-        if (look->count > 0) memcpy(grown, look->events, look->count * sizeof(*grown));
-        look->events = grown;
-    }
-    event.key = arena_copy(arena, event.key);
-    event.value = arena_copy(arena, event.value);
-    event.previous_value = arena_copy(arena, event.previous_value);
-    look->events[look->count++] = event;
-    look->bytes += bytes;
-    return true;
-}
-
-/* The watches that are due together share the size of one answer. So a crowd that catches up takes
- * little memory at its routers, where some of it may wait for clients that have stopped reading. */
-static bool has_its_share(const struct look *look) {
-    size_t together_bytes = 0;
-    if (look->bytes < SHARE_BYTES_MIN) return false;
-    LIST_FOR_EACH (link, &look->replica->watches->due) {
-        together_bytes += look->bytes;
-        if (together_bytes >= RANGE_REPLY_BYTES_MAX) return true;
-    }
-    return false;
-}
-
-/* ---- key by key ---- */
-
-static bool take_change(void *ctx, const struct mvcc_change *change) {
-    return !has_its_share(ctx) && add_event(ctx, change);
-}
-
-/* A watch of all that is remembered misses nothing that it needs, unless it has heard an old value
- * of the key that it is at, and that key's deletion has been forgotten since. */
-static bool is_compacted(const struct look *look) {
-    struct range_worker *worker = look->replica->worker;
-    const struct range_watch_position *at = &look->at;
-    uint64_t safe_point = look->replica->range_state.safe_point;
-    if (at->after != RANGE_WATCH_FROM_OLDEST) return at->after < safe_point;
-    if (at->until == 0 || at->key_after <= at->after || at->key_after >= safe_point) return false;
-    struct mvcc_reader reader = {.engine = worker->store->engine};
-    struct mvcc_version version;
-    enum status status = mvcc_get(&reader, at->key, safe_point, &worker->scratch, &version);
-    if (status != STATUS_OK && status != STATUS_NOT_FOUND)
-        range_worker_fatal(worker, "read for a watch", range_replica_id(look->replica), status);
-    return status == STATUS_NOT_FOUND;
-}
-
-/* The next part of what happened above position.after and up to `until`. */
-static void scan(struct look *look, uint64_t until) {
-    const struct range_worker *worker = look->replica->worker;
-    const struct range_watch_position *at = &look->at;
-    struct mvcc_reader reader = {.engine = worker->store->engine};
-    uint64_t steps_max = range_read_steps_max(worker);
-    struct mvcc_pace pace = {.steps_left = steps_max};
-    struct mvcc_history history = {.start = at->until > 0 ? at->key : look->request.start,
-                                   .end = look->request.end,
-                                   .after = at->after,
-                                   .until = until,
-                                   .start_after = at->until > 0 ? at->key_after : 0};
-    if (is_compacted(look)) {
-        answer_compacted(look);
-        return;
-    }
-    look->count = 0;
-    look->bytes = 0;
-    enum status status = mvcc_each_change(&reader, &history, take_change, look, &pace);
-    if (status != STATUS_OK)
-        range_worker_fatal(worker, "scan for a watch", range_replica_id(look->replica), status);
-    look->steps += steps_max - pace.steps_left;
-    struct range_watch_position next = {.after = until};
-    if (pace.resume.len > 0)
-        next = (struct range_watch_position){.after = at->after,
-                                             .until = until,
-                                             .key = slice_from_buf(&pace.resume),
-                                             .key_after = history.start_after};
-    answer(look, &next, false);
-    buf_done(&pace.resume);
-}
-
-/* ---- in order of time ---- */
-
-/* The effect lies above the safe point, so its version is there. False: the answer is full. */
-static bool add_effect(struct look *look, const struct range_effect *effect) {
-    const struct range_worker *worker = look->replica->worker;
-    struct mvcc_reader reader = {.engine = worker->store->engine};
-    struct buf value = {0}, before = {0};
-    struct mvcc_change change = {.key = effect->key};
-    enum status status = mvcc_get(&reader, effect->key, effect->commit_ts, &value, &change.version);
-    if (status == STATUS_NOT_FOUND ||
-        (status == STATUS_OK && change.version.commit_ts != effect->commit_ts))
-        status = STATUS_CORRUPTION;
-    if (status == STATUS_OK)
-        status = mvcc_get(&reader, effect->key, effect->commit_ts - 1, &before, &change.before);
-    if (status != STATUS_OK && status != STATUS_NOT_FOUND)
-        range_worker_fatal(worker, "read for a watch", range_replica_id(look->replica), status);
-    look->steps += 2 * RANGE_GET_STEPS + (value.len + before.len) / MVCC_STEP_BYTES;
-    bool taken = add_event(look, &change);
-    buf_done(&value);
-    buf_done(&before);
-    return taken;
-}
-
-static void drop_events_of(struct look *look, uint64_t version) {
-    while (look->count > 0 && look->events[look->count - 1].version == version)
-        look->count--;
-}
-
-/* Answers with whole commits; one that is too large for that is told key by key. */
-static void tell(struct look *look, const struct range_effect *effects, uint32_t count) {
-    uint64_t steps_most = look->steps + range_read_steps_max(look->replica->worker);
-    struct range_watch_position next = {.after = look->closed};
-    uint64_t last_ts = look->pending->seen; /* the last commit that is in the answer */
-    for (uint32_t i = 0; i < count; i++) {
-        bool begins = i > 0 && effects[i].commit_ts != effects[i - 1].commit_ts;
-        if (begins) last_ts = effects[i - 1].commit_ts;
-        if (begins && (look->steps >= steps_most || has_its_share(look))) {
-            next.after = last_ts;
-            break;
-        }
-        if (add_effect(look, &effects[i])) continue;
-        drop_events_of(look, effects[i].commit_ts);
-        if (look->count == 0) {
-            look->at.after = last_ts;
-            scan(look, effects[i].commit_ts);
-            return;
-        }
-        next.after = last_ts;
-        break;
-    }
-    answer(look, &next, false);
+/* Answers with what happened up to `until`: by these effects, or by a scan if there are none. */
+static void tell(struct look *look, uint64_t until, const struct range_effect *effects,
+                 uint32_t count) {
+    struct range_watch_task task = {.start = look->request.start,
+                                    .end = look->request.end,
+                                    .previous_values = look->request.watch->previous_values,
+                                    .at = look->at,
+                                    .until = until,
+                                    .safe_point = look->replica->range_state.safe_point,
+                                    .effects = effects,
+                                    .effect_count = count};
+    look->steps += range_watch_tell(look->pending, &task);
 }
 
 /* ---- looking ---- */
@@ -253,9 +103,9 @@ static bool look_in_order(struct look *look) {
     }
     look->at.after = pending->seen;
     if (known && search.found[0].commit_ts > replica->range_state.safe_point)
-        tell(look, search.found, search.count);
+        tell(look, look->closed, search.found, search.count);
     else
-        scan(look, look->closed);
+        tell(look, look->closed, NULL, 0);
     return true;
 }
 
@@ -281,13 +131,13 @@ static bool look_at(struct look *look) {
     }
     if (look->at.after == RANGE_WATCH_FROM_NOW) {
         struct range_watch_position now = {.after = look->closed};
-        answer(look, &now, false);
+        answer(look, &now);
         return true;
     }
     pending->seen = max_u64(pending->seen, look->at.after);
     if (look->at.until == 0) return look_in_order(look);
     if (look->at.until > look->closed) return false;
-    scan(look, look->at.until);
+    tell(look, look->at.until, NULL, 0);
     return true;
 }
 
@@ -296,7 +146,7 @@ static void answer_seen(const struct look *look, uint64_t closed) {
     struct range_watch_position position = look->at;
     if (position.until == 0)
         position.after = max_u64(position.after, max_u64(look->pending->seen, closed));
-    answer(look, &position, false);
+    answer(look, &position);
 }
 
 /* Whether the watch begins at a timestamp that the oracle is known to have given out. Any other

@@ -30,6 +30,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "range/disk/disk.h"
 #include "range/metrics.h"
 #include "range/node/internal.h"
 
@@ -133,6 +134,8 @@ static void detach_parts(struct range_replica *replica) {
     range_merge_detach(replica);
     range_work_detach(replica);
     range_apply_detach(replica);
+    memset(replica->disk_reads, 0, sizeof(replica->disk_reads)); /* it gives them up */
+    raft_host_run_done(&replica->host.run);
     range_snapshot_abort_sends(replica);
     range_snapshot_drop_receive(replica);
     range_status_detach(replica);
@@ -227,6 +230,7 @@ void range_replica_activate(struct range_replica *replica, const struct raft_har
     ASSERT(!replica->raft);
     struct raft_config config = raft_config_of(replica, bound);
     struct raft_storage storage = raft_host_storage(&replica->host, cut_snapshot);
+    storage.at_hand = range_disk_log_at_hand;
     struct raft_hard_state initial = raft_host_start(&replica->host, hard_state);
     replica->applying->entry_commands = RANGE_ENTRY_APPLIED_UNKNOWN;
     replica->raft =

@@ -11,6 +11,9 @@
  * entry before as the applied one, and the timestamp of the last command. Timestamps grow along the
  * log: after a restart, or a snapshot of such a moment, that one tells where to go on.
  *
+ * A round does not wait for the disk. A command whose rows are not cached ends its replica's part
+ * of the round in the same way, before any of it has happened (look_ahead.c).
+ *
  * Clients are answered from the round. Their frames leave at the end of the turn, or before its
  * write when they grow large (client.c): either way the outcome is durable, because a quorum has
  * the entry on disk, and visible to reads, because this worker serves them after the write. */
@@ -105,13 +108,18 @@ static void note_write(struct range_replica *replica, const struct txn_command *
                               command->ops[range_activity_pick(activity, command->op_count)].key);
 }
 
-/* `span` NULL: it has changed since the entry was proposed. */
-static void apply_command(struct range_replica *replica, const struct raft_entry *entry,
+/* `span` NULL: it has changed since the entry was proposed. False: the command has to wait for the
+ * disk, and nothing has happened. */
+static bool apply_command(struct range_replica *replica, const struct raft_entry *entry,
                           struct slice encoded, struct txn_span *span, struct txn_outcome *ret) {
     struct range_worker *worker = replica->worker;
     struct txn_command command;
     enum status status = txn_command_decode(encoded, &worker->arena, &command);
     if (status != STATUS_OK) fail_to_decode(replica, entry, "a command", status);
+    if (span) status = range_look_ahead_prepare(replica, span, &command);
+    if (status == STATUS_BUSY) return false;
+    if (status != STATUS_OK)
+        range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
     note_write(replica, &command);
     /* propose.c says why. A repetition here would give one key two versions of one timestamp. */
     if (command.commit_ts <= replica->apply.state.last_commit_ts)
@@ -122,12 +130,13 @@ static void apply_command(struct range_replica *replica, const struct raft_entry
     replica->apply.state.last_commit_ts = command.commit_ts;
     if (!span) {
         *ret = (struct txn_outcome){.result = TXN_REFUSED_WRONG_RANGE};
-        return;
+        return true;
     }
     if (command.part) span->unlocked = false;
     status = txn_evaluate(worker->apply.txn, span, encoded, &command, &worker->arena, ret);
     if (status != STATUS_OK)
         range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
+    return true;
 }
 
 static bool round_is_full(const struct range_worker *worker) {
@@ -160,7 +169,7 @@ static uint32_t pass_applied(const struct range_replica *replica, struct range_e
     return applied;
 }
 
-/* False: the round is full, and there are more. */
+/* False: there are more, and the round is full or the replica is held. */
 static bool apply_commands(struct range_replica *replica, const struct raft_entry *entry,
                            struct slice body) {
     struct range_worker *worker = replica->worker;
@@ -176,7 +185,10 @@ static bool apply_commands(struct range_replica *replica, const struct raft_entr
         struct txn_outcome outcome = {0};
         struct slice command = range_entry_next(&commands);
         arena_reset(&worker->arena);
-        apply_command(replica, entry, command, span_changed ? NULL : &span, &outcome);
+        if (!apply_command(replica, entry, command, span_changed ? NULL : &span, &outcome)) {
+            replica->apply.held = replica->applying->lacks_rows = true;
+            break;
+        }
         range_overload_apply(replica, entry, command.len);
         struct range_pending *pending = waiting_for(replica, entry->id, i);
         if (pending && span_changed)
@@ -306,16 +318,24 @@ static void finish_change(struct range_replica *replica) {
     range_compare_follow(replica);
 }
 
+static void fetch_rows(struct range_replica *replica) {
+    struct txn_span span = span_of(replica);
+    replica->applying->lacks_rows = false;
+    range_look_ahead_fetch(replica, &span);
+}
+
 /* The batch is in the engine: what it holds is the replica's state now. */
 static void finish_round(struct range_worker *worker) {
     struct list_node *node;
     while ((node = list_pop_front(&worker->applying->round)) != NULL) {
         struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_applying, in_round);
+        range_look_ahead_end_round(replica);
         replica->applied = replica->apply.state;
         range_watch_changed(replica);
         range_lock_wait_look(replica);
         range_replica_touch(replica);
         raft_apply_done(replica->raft, replica->applied.applied.index, replica->applying->bytes);
+        if (replica->applying->lacks_rows) fetch_rows(replica);
         if (replica->apply.record_changed) finish_change(replica);
     }
 }

@@ -34,8 +34,8 @@ bool range_migration_begin(struct range_worker *worker, uint64_t range_id, uint3
 /* ---- whether it can go ---- */
 
 static bool may_go(const struct range_replica *replica) {
-    return range_replica_is_idle(replica) && !replica->snapshots->receive &&
-           range_snapshot_lowest_index(replica) == UINT64_MAX &&
+    return range_replica_is_idle(replica) && !range_disk_reads_for(replica) &&
+           !replica->snapshots->receive && range_snapshot_lowest_index(replica) == UINT64_MAX &&
            !range_snapshot_reads(replica->worker, &replica->descriptor) &&
            list_empty(&replica->merges->in_merging) && list_empty(&replica->merges->requests) &&
            range_owners_settled(replica->worker->store->owners, range_replica_id(replica));

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "range/store.h"
 #include "storage/engine_impl.h"
+#include "storage/view.h"
 
 static enum status check_config(const struct range_store_config *config, struct buf *error) {
     const char *wrong = NULL;
@@ -49,6 +50,9 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     struct range_store *store = allocate();
     store->config = *config;
     store->engine = engine;
+    store->cached = storage_cache_only_new(engine);
+    store->disk =
+        range_disk_pool_new(config->disk_threads ? config->disk_threads : RANGE_DISK_THREADS_MIN);
     store->locks = txn_locks_new();
     store->transport = *transport;
     store->oracle = *oracle;
@@ -79,6 +83,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
 
 void range_store_free(struct range_store *store) {
     if (!store) return;
+    range_disk_pool_free(store->disk);
     range_checksums_done(store->checksums); /* its jobs refer to the workers */
     for (uint32_t i = 0; i < store->worker_count; i++)
         range_worker_free(store->workers[i]);
@@ -89,8 +94,25 @@ void range_store_free(struct range_store *store) {
     range_orders_done(store->order_reports);
     range_background_done(store->background);
     txn_locks_free(store->locks);
+    storage_close(store->cached);
     ASSERT(pthread_mutex_destroy(&store->migrating) == 0);
     memory_free(store); /* the first member of the whole */
+}
+
+void range_store_stop(struct range_store *store) {
+    range_disk_pool_stop(store->disk);
+    range_inbox_stop(store);
+}
+
+bool range_store_has_work(struct range_store *store) {
+    return range_disk_has_part(store->disk) || range_background_has_job(store);
+}
+
+bool range_store_work(struct range_store *store) {
+    struct range_disk_part part;
+    if (!range_disk_take_part(store->disk, &part)) return range_background_run_job(store);
+    range_disk_run_part(store->disk, part);
+    return true;
 }
 
 uint32_t range_store_worker_count(const struct range_store *store) {

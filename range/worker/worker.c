@@ -299,6 +299,7 @@ static void finish(struct range_worker *worker) {
     range_status_flush(worker);
     range_clients_flush(worker);
     range_stages_flush(worker);
+    range_disk_flush(worker);
     if (worker->store->worker_count > 1) range_migration_follow(worker);
 }
 
@@ -342,6 +343,7 @@ bool range_worker_turn(struct range_worker *worker, uint64_t now_us) {
     /* Reads that need nothing of this turn do not wait for its disk write. */
     range_read_serve(worker);
     range_clients_flush(worker);
+    range_disk_flush(worker);
     range_stages_sent(worker);
     worker->syncing = true;
     pause_work(worker);

@@ -20,6 +20,7 @@
 #include "range/admin/internal.h"
 #include "range/apply/internal.h"
 #include "range/compare/internal.h"
+#include "range/disk/disk.h"
 #include "range/gc/internal.h"
 #include "range/inbox/internal.h"
 #include "range/locks/internal.h"
@@ -85,6 +86,16 @@ struct range_entry_type {
 
 /* NULL: commands, or a kind that this program does not know. */
 const struct range_entry_type *range_entry_type(enum range_entry_kind kind);
+
+/* ---- look_ahead.c ---- */
+
+/* Before each command that is evaluated. BUSY: it has to wait for range_look_ahead_fetch. */
+enum status range_look_ahead_prepare(struct range_replica *replica, const struct txn_span *span,
+                                     const struct txn_command *command) MUST_CHECK;
+/* The round is written, and replica->applied is yet to follow. */
+void range_look_ahead_end_round(struct range_replica *replica);
+/* After the round in which the replica was held for its next command. */
+void range_look_ahead_fetch(struct range_replica *replica, const struct txn_span *span);
 
 /* ---- migration.c ---- */
 

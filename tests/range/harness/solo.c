@@ -273,6 +273,9 @@ static void deliver_frame(uint64_t node, struct buf *frame) {
 }
 
 void solo_deliver(void) {
+    struct range_disk_part part;
+    while (!solo.disk_held && range_disk_take_part(solo.store->disk, &part))
+        range_disk_run_part(solo.store->disk, part);
     for (uint64_t node = 2; node <= SOLO_NODES && !solo.peers_held; node++)
         if (solo.peers[node].answers.len > 0) deliver_frame(node, &solo.peers[node].answers);
     uint64_t now_ts = solo.now_us / 1000 << MVCC_TS_COUNTER_BITS;

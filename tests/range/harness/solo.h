@@ -55,6 +55,7 @@ struct solo {
     bool silent[SOLO_NODES + 1]; /* by node: it answers nothing; at first, those above 3 */
     bool peers_held;             /* their answers wait */
     bool oracle_held;
+    bool disk_held;                                /* the disk pool reads nothing */
     bool background_held;                          /* script_run leaves that work undone */
     uint32_t timestamps_wanted[RANGE_WORKERS_MAX]; /* by worker */
     uint64_t next_ts;                              /* or that of the time, if it is greater */
@@ -81,7 +82,7 @@ struct range_status solo_status(uint64_t range_id); /* without its descriptor */
 /* ---- driving ---- */
 void solo_turn(void); /* one of each worker, with its sync */
 void solo_turn_of(struct range_worker *worker);
-void solo_deliver(void); /* what peers and oracle have to say, into the mailboxes */
+void solo_deliver(void); /* what peers, oracle and disk have to say, into the mailboxes */
 void solo_settle(void);  /* both, until nothing more happens; time stands still */
 void solo_run_us(uint64_t us);
 void solo_resume(void);                        /* nothing is held or ignored any more; settles */

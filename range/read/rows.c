@@ -1,0 +1,241 @@
+/* The rows of a get or a scan that may be served now (read.c decides that). What the engine has in
+ * memory is answered at once; any other read goes to the disk pool (slow_read.c). */
+#include "range/read/slow_read.h"
+
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "range/requests/requests.h"
+
+/* Of a get, in one part of a disk read. */
+#define PART_KEYS 4U
+
+/* ---- reading, on any thread ---- */
+
+/* The row's value is borrowed from `value`. */
+static enum status get_row(const struct mvcc_reader *reader, struct slice key, uint64_t at,
+                           struct buf *value, struct range_row *ret_row) {
+    struct mvcc_version version;
+    enum status status = mvcc_get(reader, key, at, value, &version);
+    *ret_row = (struct range_row){0};
+    if (status == STATUS_OK && version.kind == MVCC_PUT)
+        *ret_row = (struct range_row){.version = version.commit_ts, .value = version.value};
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
+/* A get ends early when its reply is full or its steps are spent. The router asks for the rest. */
+struct tally {
+    uint64_t steps;
+    size_t bytes;
+};
+
+static bool has_room(const struct tally *tally, uint64_t steps_max) {
+    return tally->bytes < RANGE_REPLY_BYTES_MAX && tally->steps < steps_max;
+}
+
+static void count_row(struct tally *tally, const struct range_row *row) {
+    tally->bytes += RANGE_ROW_BYTES + row->value.len;
+    tally->steps += RANGE_GET_STEPS + row->value.len / MVCC_STEP_BYTES;
+}
+
+struct page {
+    const struct range_scan *scan;
+    struct arena *arena;
+    struct range_reply *reply; /* `resume`: a row did not fit, the proof that there is more */
+    uint32_t cap;
+    size_t bytes;
+};
+
+static void grow_page(struct page *page) {
+    struct range_reply *reply = page->reply;
+    page->cap = page->cap ? page->cap * 2 : 32;
+    struct range_row *rows = ARENA_NEW_ARRAY(page->arena, struct range_row, page->cap);
+    if (reply->row_count > 0) memcpy(rows, reply->rows, reply->row_count * sizeof(*rows));
+    reply->rows = rows;
+}
+
+static bool add_row(void *ctx, struct slice key, uint64_t commit_ts, struct slice value) {
+    struct page *page = ctx;
+    const struct range_scan *scan = page->scan;
+    struct range_reply *reply = page->reply;
+    uint32_t count = reply->row_count;
+    if (scan->keys_only) value = SLICE_EMPTY;
+    size_t bytes = RANGE_ROW_BYTES + key.len + value.len;
+    if (count == scan->row_limit || (count > 0 && page->bytes + bytes > scan->byte_limit)) {
+        reply->resume = scan->reverse ? reply->rows[count - 1].key : arena_copy(page->arena, key);
+        return false;
+    }
+    if (count == page->cap) grow_page(page);
+    reply->rows[reply->row_count++] = (struct range_row){.key = arena_copy(page->arena, key),
+                                                         .value = arena_copy(page->arena, value),
+                                                         .version = commit_ts};
+    page->bytes += bytes;
+    return true;
+}
+
+/* Fills the reply, from the arena. */
+static enum status scan_page(const struct mvcc_reader *reader, const struct range_scan *scan,
+                             struct arena *arena, struct range_reply *reply, uint64_t *ret_steps) {
+    struct page page = {.scan = scan, .arena = arena, .reply = reply};
+    struct mvcc_pace pace = {.steps_left = scan->steps_max};
+    enum status status =
+        mvcc_scan(reader, scan->start, scan->end, scan->at, scan->reverse, add_row, &page, &pace);
+    if (pace.resume.len > 0) reply->resume = arena_copy(arena, slice_from_buf(&pace.resume));
+    if (reply->resume.len == 0 && scan->clipped)
+        reply->resume = scan->reverse ? scan->start : scan->end;
+    reply->more = reply->resume.len > 0;
+    *ret_steps = scan->steps_max - pace.steps_left;
+    buf_done(&pace.resume);
+    return status;
+}
+
+/* ---- in the disk pool ---- */
+
+struct wanted_key {
+    struct slice key;
+    bool is_read;
+    struct range_row row;
+    struct buf value;
+};
+
+struct slow_get {
+    struct range_slow_read read;
+    uint64_t at;
+    struct wanted_key *keys;
+    uint32_t key_count;
+    _Atomic size_t value_bytes;
+};
+
+/* The first key is read in any case, so that the get makes progress. */
+static void run_get(struct range_disk_read *base, uint32_t part) {
+    struct slow_get *get = CONTAINER_OF(base, struct slow_get, read.base);
+    uint32_t first = part * PART_KEYS;
+    for (uint32_t i = first; i < first + PART_KEYS && i < get->key_count; i++) {
+        struct wanted_key *key = &get->keys[i];
+        if (i > 0 && atomic_load(&get->value_bytes) >= RANGE_REPLY_BYTES_MAX) return;
+        enum status status = get_row(&get->read.reader, key->key, get->at, &key->value, &key->row);
+        range_slow_read_require(&get->read, "read", status);
+        key->is_read = true;
+        atomic_fetch_add(&get->value_bytes, key->value.len);
+        atomic_fetch_add(&base->bytes, key->value.len);
+    }
+}
+
+static void send_get(struct range_disk_read *base, struct range_replica *replica) {
+    struct slow_get *get = CONTAINER_OF(base, struct slow_get, read.base);
+    struct range_reply *reply = &get->read.reply;
+    struct tally tally = {0};
+    reply->rows = ARENA_NEW_ARRAY(&get->read.arena, struct range_row, get->key_count);
+    for (uint32_t i = 0; i < get->key_count && get->keys[i].is_read; i++) {
+        if (!has_room(&tally, range_read_steps_max(base->job.worker))) break;
+        reply->rows[reply->row_count++] = get->keys[i].row;
+        count_row(&tally, &get->keys[i].row);
+    }
+    range_slow_read_reply(base, replica);
+}
+
+static void free_get(struct range_disk_read *base) {
+    struct slow_get *get = CONTAINER_OF(base, struct slow_get, read.base);
+    for (uint32_t i = 0; i < get->key_count; i++)
+        buf_done(&get->keys[i].value);
+    range_slow_read_done(&get->read);
+    memory_free(get);
+}
+
+/* Returns how many of the keys it will read. */
+static uint32_t get_from_disk(struct range_replica *replica, struct range_client *client,
+                              const struct range_reply *reply, const struct range_get *asked) {
+    static const struct range_disk_read_type type = {run_get, send_get, free_get};
+    if (!range_slow_read_admit(replica->worker, client, reply->call_id)) return 0;
+    uint64_t fitting = (range_read_steps_max(replica->worker) - 1) / RANGE_GET_STEPS + 1;
+    uint32_t count = (uint32_t)min_u64(asked->key_count, fitting);
+    struct slow_get *get = MEMORY_NEW(struct slow_get);
+    struct arena *arena = &get->read.arena;
+    arena_init(arena, RANGE_SLOW_READ_BLOCK_BYTES);
+    get->read.base.type = &type;
+    get->read.base.parts = (count + PART_KEYS - 1) / PART_KEYS;
+    get->read.reply = *reply;
+    get->at = asked->at;
+    get->key_count = count;
+    get->keys = ARENA_NEW_ARRAY(arena, struct wanted_key, count);
+    for (uint32_t i = 0; i < count; i++)
+        get->keys[i] = (struct wanted_key){.key = arena_copy(arena, asked->keys[i])};
+    range_slow_read_submit(&get->read, replica, client);
+    return count;
+}
+
+struct slow_scan {
+    struct range_slow_read read;
+    struct range_scan scan;
+};
+
+static void run_scan(struct range_disk_read *base, uint32_t part) {
+    struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
+    struct range_slow_read *read = &slow->read;
+    uint64_t steps;
+    enum status status = scan_page(&read->reader, &slow->scan, &read->arena, &read->reply, &steps);
+    range_slow_read_require(read, "scan", status);
+    atomic_store(&base->bytes, read->arena.used_bytes);
+}
+
+static void free_scan(struct range_disk_read *base) {
+    struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
+    range_slow_read_done(&slow->read);
+    memory_free(slow);
+}
+
+static bool scan_from_disk(struct range_replica *replica, struct range_client *client,
+                           const struct range_reply *reply, const struct range_scan *scan) {
+    static const struct range_disk_read_type type = {run_scan, range_slow_read_reply, free_scan};
+    if (!range_slow_read_admit(replica->worker, client, reply->call_id)) return false;
+    struct slow_scan *slow = MEMORY_NEW(struct slow_scan);
+    arena_init(&slow->read.arena, RANGE_SLOW_READ_BLOCK_BYTES);
+    slow->read.base.type = &type;
+    slow->read.base.parts = 1;
+    slow->read.reply = *reply;
+    slow->scan = *scan;
+    slow->scan.start = arena_copy(&slow->read.arena, scan->start);
+    slow->scan.end = arena_copy(&slow->read.arena, scan->end);
+    range_slow_read_submit(&slow->read, replica, client);
+    return true;
+}
+
+/* ---- on the worker ---- */
+
+uint32_t range_rows_get(struct range_replica *replica, struct range_client *client,
+                        struct range_reply *reply, const struct range_get *get) {
+    struct range_worker *worker = replica->worker;
+    struct mvcc_reader reader = {.engine = worker->store->cached};
+    struct range_row *rows = ARENA_NEW_ARRAY(&worker->arena, struct range_row, get->key_count);
+    uint64_t steps_max = range_read_steps_max(worker);
+    struct tally tally = {0};
+    enum status status = STATUS_OK;
+    uint32_t count = 0;
+    while (status == STATUS_OK && count < get->key_count && has_room(&tally, steps_max)) {
+        struct range_row *row = &rows[count];
+        status = get_row(&reader, get->keys[count++], get->at, &worker->scratch, row);
+        /* The scratch holds one value; a single one needs no copy. */
+        if (get->key_count > 1) row->value = arena_copy(&worker->arena, row->value);
+        count_row(&tally, row);
+    }
+    worker->reads->steps += min_u64(tally.steps, steps_max);
+    if (status == STATUS_BUSY) return get_from_disk(replica, client, reply, get);
+    if (status != STATUS_OK) range_worker_fatal(worker, "read", range_replica_id(replica), status);
+    reply->rows = rows;
+    reply->row_count = count;
+    range_client_reply(worker, client, reply);
+    return count;
+}
+
+bool range_rows_scan(struct range_replica *replica, struct range_client *client,
+                     const struct range_reply *reply, const struct range_scan *scan) {
+    struct range_worker *worker = replica->worker;
+    struct mvcc_reader reader = {.engine = worker->store->cached};
+    struct range_reply filled = *reply;
+    uint64_t steps;
+    enum status status = scan_page(&reader, scan, &worker->arena, &filled, &steps);
+    worker->reads->steps += steps;
+    if (status == STATUS_BUSY) return scan_from_disk(replica, client, reply, scan);
+    if (status != STATUS_OK) range_worker_fatal(worker, "scan", range_replica_id(replica), status);
+    range_client_reply(worker, client, &filled);
+    return true;
+}

@@ -1,0 +1,34 @@
+/* What gets, scans and watches share when they need the disk (slow_read.c). Folder-private. */
+#ifndef FLOTILLA_RANGE_READ_SLOW_READ_H
+#define FLOTILLA_RANGE_READ_SLOW_READ_H
+
+#include "range/disk/disk.h"
+#include "range/read/internal.h"
+#include "storage/mvcc.h"
+
+/* Of its arena. Thousands may wait, and most have one short key. */
+#define RANGE_SLOW_READ_BLOCK_BYTES 1008U
+
+/* The owner sets `base`, `reply` and `arena`. */
+struct range_slow_read {
+    struct range_disk_read base;
+    struct range_reply reply;
+    struct arena arena; /* of the question, and of the reply */
+    struct range_session *session;
+    struct storage_snapshot *snapshot;
+    struct mvcc_reader reader; /* of the snapshot */
+};
+
+/* False: the pool has no room, and the client has been told BUSY. */
+bool range_slow_read_admit(struct range_worker *worker, struct range_client *client,
+                           uint64_t call_id);
+void range_slow_read_submit(struct range_slow_read *read, struct range_replica *replica,
+                            const struct range_client *client);
+/* Any status but OK ends the process. */
+void range_slow_read_require(const struct range_slow_read *read, const char *operation,
+                             enum status status);
+/* Sends `reply`; a range_disk_read_type.done. */
+void range_slow_read_reply(struct range_disk_read *base, struct range_replica *replica);
+void range_slow_read_done(struct range_slow_read *read);
+
+#endif
