@@ -26,6 +26,7 @@ sim_sources = files(
   'faults/operator_machines.c',
   'machines/addresses.c',
   'machines/disk.c',
+  'machines/disk_threads.c',
   'machines/host.c',
   'machines/member.c',
   'machines/network.c',

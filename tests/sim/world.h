@@ -230,6 +230,15 @@ struct sim_reports {
     bool complete, describes; /* the round under way */
 };
 
+#define SIM_DISK_THREADS 4u
+
+struct sim_disk_thread {
+    struct sim_node *node;
+    struct range_disk_read *read; /* NULL: it is idle */
+    uint32_t part;
+    struct sim_timer timer; /* when it runs that part */
+};
+
 struct sim_node {
     struct sim_host host;
     enum sim_fate fate;
@@ -246,6 +255,7 @@ struct sim_node {
     struct range_store *store; /* NULL: not registered in this incarnation */
     struct sim_driver drivers[SIM_WORKERS_MAX];
     struct sim_timer background; /* when a piece of work beside the turns is done */
+    struct sim_disk_thread disk_threads[SIM_DISK_THREADS];
     struct sim_session *sessions[SIM_ROUTERS];
     struct sim_timer placement; /* registration, heartbeats, asks that got no answer */
     uint64_t next_heartbeat_us;
@@ -537,6 +547,13 @@ void sim_disk_repair(struct sim_host *host);
 bool sim_disk_failed(const struct sim_host *host);
 void sim_disk_process_starts(struct sim_host *host);
 void sim_disk_process_ended(struct sim_host *host, enum sim_end end);
+
+/* ---- disk_threads.c ---- */
+void sim_disk_threads_open(struct sim_node *node); /* with its store */
+void sim_disk_threads_schedule(struct sim_node *node);
+void sim_disk_threads_stop(struct sim_node *node);
+/* How many reads of versions and records have waited for the node's disk, on any thread. */
+uint64_t sim_disk_threads_row_reads(const struct sim_node *node);
 
 /* network.c */
 /* Takes body. The frame is copied. */

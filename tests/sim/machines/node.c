@@ -131,6 +131,7 @@ void sim_node_open(struct sim_node *node) {
         .node_id = node->node_id,
         .workers = config->workers,
         .overlap_step_us = config->delay_min_us % 2 == 0 ? 0 : 20, /* as if far apart */
+        .disk_threads = SIM_DISK_THREADS,
         .tick_us = SIM_TICK_US,
         .heartbeat_ticks = 5,
         .election_ticks = 15,
@@ -165,6 +166,7 @@ void sim_node_open(struct sim_node *node) {
         .seed = prng_next(&node->host.sim->prng),
     };
     vary_settings(node->host.sim, &store_config);
+    sim_disk_threads_open(node);
     struct range_transport transport = {
         .ctx = node, .send_raft = send_raft, .send_snapshot = send_snapshot, .refuse = refuse};
     struct range_oracle oracle = sim_node_oracle(node);
@@ -197,6 +199,7 @@ void sim_node_stop(struct sim_node *node, enum sim_end end) {
     struct sim *sim = node->host.sim;
     sim_timer_stop(sim, &node->placement);
     sim_timer_stop(sim, &node->background);
+    sim_disk_threads_stop(node);
     if (node->store && end != SIM_END_FAILURE) {
         for (uint32_t i = 0; i < sim->config.workers; i++)
             if (node->drivers[i].syncing)
@@ -218,7 +221,7 @@ void sim_node_stop(struct sim_node *node, enum sim_end end) {
 static void work(struct sim_host *host, void *ctx) {
     (void)ctx; /* the store knows what waits */
     struct sim_node *node = CONTAINER_OF(host, struct sim_node, host);
-    (void)range_store_work(node->store); /* whether there was something does not matter */
+    (void)range_background_run_job(node->store); /* whether there was one does not matter */
     sim_node_schedule(node);
 }
 
@@ -233,7 +236,7 @@ static void background_fires(struct sim *sim, struct sim_timer *timer) {
 
 static void schedule_background(struct sim_node *node) {
     struct sim *sim = node->host.sim;
-    if (node->background.at.slot != 0 || !range_store_has_work(node->store)) return;
+    if (node->background.at.slot != 0 || !range_background_has_job(node->store)) return;
     node->background.fire = background_fires;
     sim_timer_start(sim, &node->background, sim->now_us + sim_disk_work_time(&node->host));
 }
@@ -260,6 +263,7 @@ void sim_node_schedule(struct sim_node *node) {
     if (due_us < node->host.sim->now_us) due_us = node->host.sim->now_us;
     sim_timer_start(node->host.sim, &node->host.wake, due_us);
     schedule_background(node);
+    sim_disk_threads_schedule(node);
 }
 
 /* Any replica may go to any other worker, at any time. */
