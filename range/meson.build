@@ -38,6 +38,7 @@ range_sources = files(
   'inbox/background.c',
   'inbox/inbox.c',
   'locks/contention.c',
+  'locks/lock_room.c',
   'locks/lock_wait.c',
   'locks/orphans.c',
   'locks/update_locks.c',

@@ -4,8 +4,17 @@
 
 #include "range/core/core.h"
 
+struct range_client;
 struct range_pending;
 struct txn_lock;
+
+/* ---- lock_room.c ---- */
+
+/* Whether the node has memory for the locks that the command may take. False: it is answered. */
+bool range_lock_room_check(struct range_worker *worker, struct range_client *client,
+                           uint64_t call_id, const struct txn_command *command);
+/* Those locks count from now until the pending request is freed. */
+void range_lock_room_reserve(struct range_pending *pending, const struct txn_command *command);
 
 /* ---- lock_wait.c ---- */
 
