@@ -271,8 +271,8 @@ def ordered(run: Run) -> list[Row]:
         with idle_ranges(run, count) as client:
             for _ in run.rounds:
                 delays = []
-                for options in ({"ordered": True}, {}):
-                    stream = begun(client.watch(b"o/", b"p", **options))
+                for in_order in (True, False):
+                    stream = begun(client.watch(b"o/", b"p", ordered=in_order))
                     delays.append(client.put_to_event_ms(stream, b"o/", run.options.puts))
                     stream.cancel()
                 note(f"{count} ranges: {delays[0]:.2f} ms ordered, {delays[1]:.2f} ms plain")
