@@ -152,11 +152,11 @@ def measure(setting: Setting, directory: str) -> Figures:
         heard, heard_at = events.result()
         stop.set()
         reads = small_reads.result()
-        return Figures(peak_mib=max(peak_mib(servers.nodes[0]), peak_mib(servers.router)),
-                       limit_mib=BUDGET_FACTOR_MAX * setting.memory_mib, scans_failed=scans_failed,
-                       small_reads=len(reads), small_reads_failed=reads.count(False),
-                       events_missed=setting.values - heard,
-                       last_event_s=max(heard_at - written_at, 0))
+        most_mib = max(peak_mib(servers.nodes[0]), peak_mib(servers.router))
+    return Figures(peak_mib=most_mib, limit_mib=BUDGET_FACTOR_MAX * setting.memory_mib,
+                   scans_failed=scans_failed, small_reads=len(reads),
+                   small_reads_failed=reads.count(False), events_missed=setting.values - heard,
+                   last_event_s=max(heard_at - written_at, 0))
 
 
 def describe(figures: Figures) -> str:
