@@ -499,7 +499,15 @@ static bool emit(struct walk *walk, struct row_sink *sink, uint64_t commit_ts,
     return sink->row(sink->ctx, slice_from_buf(&sink->user_key), commit_ts, version.value);
 }
 
+/* The walk stands on the newest version of the key that it remembers. */
+static void extend_run(struct walk *walk, struct mvcc_dead_run *run) {
+    bool deleted = mvcc_row_is_deletion(storage_iterator_value(walk->iterator));
+    if (mvcc_dead_run_takes(run, deleted, walk_commit_ts(walk)))
+        (void)walk_decode_key(walk, &run->last); /* the walk has its status */
+}
+
 static void scan_forward(struct walk *walk, uint64_t read_ts, struct row_sink *sink) {
+    struct mvcc_dead_run *run = sink->pace ? sink->pace->run : NULL;
     storage_iterator_seek_first(walk->iterator);
     walk_count(walk, MVCC_SEEK_STEPS);
     while (walk_on_version(walk)) {
@@ -509,6 +517,7 @@ static void scan_forward(struct walk *walk, uint64_t read_ts, struct row_sink *s
             (void)walk_decode_key(walk, &sink->pace->resume); /* the walk has its status */
             return;
         }
+        if (run && !run->ended) extend_run(walk, run);
         walk_down_to(walk, read_ts);
         if (!walk_on_same_key(walk)) continue;
         if (!emit(walk, sink, walk_commit_ts(walk), storage_iterator_value(walk->iterator))) return;

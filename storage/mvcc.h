@@ -115,6 +115,24 @@ typedef bool mvcc_newest_fn(void *ctx, struct slice user_key, const struct mvcc_
 enum status mvcc_each_newest(const struct mvcc_reader *reader, struct slice start, struct slice end,
                              mvcc_newest_fn *newest, void *ctx) MUST_CHECK;
 
+/* The keys at the start of a walk whose newest version is a deletion at or below `until_ts`. */
+struct mvcc_dead_run {
+    uint64_t until_ts;
+    bool ended;               /* by a key that is otherwise */
+    uint64_t keys, newest_ts; /* of the run */
+    struct buf last;          /* its last key */
+};
+
+/* Of the walk's next key. True: the run has it, and the caller sets `last`. */
+static inline bool mvcc_dead_run_takes(struct mvcc_dead_run *run, bool deleted,
+                                       uint64_t newest_ts) {
+    if (!deleted || newest_ts > run->until_ts) run->ended = true;
+    if (run->ended) return false;
+    run->keys++;
+    if (newest_ts > run->newest_ts) run->newest_ts = newest_ts;
+    return true;
+}
+
 /* How far a scan may go. A row of the engine that it stands on is one step, whether a reader sees
  * anything of it or not, and so is each further MVCC_STEP_BYTES of it; a seek is
  * MVCC_SEEK_STEPS. Steps are the same on every replica and every machine; time is not. */
@@ -126,6 +144,7 @@ struct mvcc_pace {
     struct buf resume;   /* Replaced. Where the steps ran out: the first key that was not looked at,
                             or, in reverse, the last one that was (so: the end of what remains).
                             Empty: the scan came to its end, or was told to stop. */
+    struct mvcc_dead_run *run; /* mvcc_scan fills it, unless in reverse; may be NULL */
 };
 
 /* Live rows of [start, end) at read_ts in order (or from the end); empty end: no end. The callback

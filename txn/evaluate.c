@@ -77,6 +77,10 @@ void txn_apply_end(struct txn_apply *apply) {
     apply->batch = NULL;
 }
 
+struct txn_dead_spans *txn_apply_dead_spans(struct txn_apply *apply) {
+    return &apply->overlay.dead;
+}
+
 void txn_apply_forget(struct txn_apply *apply) {
     txn_overlay_clear_caches(&apply->overlay);
 }

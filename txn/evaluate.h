@@ -14,6 +14,7 @@
 #include "txn/expiry.h"
 
 struct txn_apply;
+struct txn_dead_spans;
 struct txn_locks;
 
 /* `locks` are those of the whole node (locks.h), shared by all that apply; NULL: none are made. */
@@ -49,6 +50,16 @@ struct txn_observer {
     void (*lock_changed)(void *ctx, struct slice key);
 };
 
+/* The spans that it knows to be deleted, for reads between its rounds (dead_spans.h). */
+struct txn_dead_spans *txn_apply_dead_spans(struct txn_apply *apply);
+
+/* On an interval guard (interval.h). It is a function of the state before its command. */
+struct txn_verdict {
+    uint64_t commit_ts; /* of that command */
+    uint64_t steps;
+    bool holds;
+};
+
 /* The range that the command is applied in. Keys outside of its span refuse it (WRONG_RANGE). */
 struct txn_span {
     struct slice start, end; /* empty end: no end */
@@ -57,6 +68,7 @@ struct txn_span {
     bool unlocked; /* the caller knows that it has no locks: none is looked for */
     const struct txn_observer *observer; /* NULL: none */
     void *observer_ctx;
+    const struct txn_verdict *verdicts; /* TXN_FREE_INTERVALS, by other threads; may be NULL */
 };
 
 static inline bool txn_span_contains(const struct txn_span *span, struct slice key) {

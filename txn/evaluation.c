@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "txn/attempt.h"
+#include "txn/intervals/interval.h"
 #include "txn/locks/escrow.h"
 #include "txn/status_probe.h"
 
@@ -45,38 +46,45 @@ static bool look_at(struct txn_evaluation *eval, struct txn_overlay_key *key, ui
     return len < TXN_STEP_BYTES || spend(eval, len / TXN_STEP_BYTES, index);
 }
 
-struct interval {
-    struct txn_evaluation *eval;
-    const struct txn_guard *guard;
-    uint32_t index;
-    bool holds;
-};
-
 /* In the order of the keys, so that replicas whose rounds differ stop at the same one. */
-static bool on_interval_key(void *ctx, struct slice user_key, const struct mvcc_version *newest) {
-    struct interval *interval = ctx;
-    if (!spend(interval->eval, 1 + newest->value.len / TXN_STEP_BYTES, interval->index))
-        return false;
-    interval->holds = newest->commit_ts <= interval->guard->version;
-    return interval->holds;
+static enum status walk_interval(struct txn_evaluation *eval, const struct txn_guard *guard,
+                                 bool deleted_are_free, struct txn_verdict *ret_verdict) {
+    struct txn_overlay *overlay = &eval->apply->overlay;
+    uint64_t steps_max =
+        eval->command->unbounded ? UINT64_MAX : eval->apply->steps_max - eval->steps;
+    struct txn_interval_walk walk =
+        txn_interval_walk_make(guard->version, steps_max, deleted_are_free);
+    struct slice start = guard->key;
+    enum status status = STATUS_OK;
+    uint32_t sorted = 0;
+    if (deleted_are_free) start = txn_dead_spans_skip(&overlay->dead, start, guard->version);
+    if (slice_compare(start, guard->end) < 0)
+        status =
+            txn_overlay_each_newest(overlay, start, guard->end, txn_interval_pass, &walk, &sorted);
+    if (status == STATUS_OK) txn_dead_spans_note(&overlay->dead, start, &walk.run);
+    eval->apply->round_steps += sorted + walk.free_keys;
+    *ret_verdict = walk.verdict;
+    buf_done(&walk.run.last);
+    return status;
 }
 
 /* Out of the way of those that are common. */
 static __attribute__((noinline)) enum status guard_interval(struct txn_evaluation *eval,
                                                             uint32_t index, bool *ret_holds) {
     const struct txn_guard *guard = &eval->command->guards[index];
-    struct interval interval = {.eval = eval, .guard = guard, .index = index, .holds = true};
-    uint32_t sorted = 0;
+    uint32_t ordinal = eval->intervals++;
     if (guard->version <
         eval->span->safe_point) { /* a key may have come and gone without a trace */
         refuse(eval, TXN_REFUSED_TOO_OLD, index);
         return STATUS_OK;
     }
     if (!spend(eval, TXN_INTERVAL_STEPS, index)) return STATUS_OK;
-    enum status status = txn_overlay_each_newest(&eval->apply->overlay, guard->key, guard->end,
-                                                 on_interval_key, &interval, &sorted);
-    eval->apply->round_steps += sorted;
-    *ret_holds = interval.holds;
+    const struct txn_verdict *known = txn_interval_verdict(eval->span, eval->command, ordinal);
+    struct txn_verdict verdict = known ? *known : (struct txn_verdict){0};
+    enum status status = STATUS_OK;
+    if (!known)
+        status = walk_interval(eval, guard, txn_interval_is_free(eval->command, ordinal), &verdict);
+    if (status == STATUS_OK && spend(eval, verdict.steps, index)) *ret_holds = verdict.holds;
     return status;
 }
 

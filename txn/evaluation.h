@@ -34,6 +34,7 @@ struct txn_evaluation {
     struct arena *arena; /* of the outcome's numbers and detail, and of records */
     struct txn_outcome *outcome;
     uint64_t fingerprint;    /* of a command with a request id */
+    uint32_t intervals;      /* guards that were judged so far */
     uint64_t steps;          /* spent so far */
     struct slice unreleased; /* the first lock that the budget has left; empty: none */
     uint64_t noted_ts;       /* FINISH: its record goes into the anchor's version of this time */

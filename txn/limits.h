@@ -19,6 +19,9 @@
 #define TXN_COMMAND_STEPS_MAX 20000u
 #define TXN_INTERVAL_STEPS 16u
 #define TXN_STEP_BYTES 1024u
+/* From cluster version 5, deleted keys cost no step in so many intervals of a command, the first
+ * ones. That bounds how often one command walks over its range. */
+#define TXN_FREE_INTERVALS 8u
 /* FINISH and RELEASE stop once they have taken this share of those steps: one for each lock, for
  * each TXN_STEP_BYTES of its value, and for each add that it held back. */
 #define TXN_RELEASE_SHARE 10u

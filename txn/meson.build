@@ -4,6 +4,8 @@ txn_sources = files(
   'command_check.c',
   'evaluate.c',
   'evaluation.c',
+  'intervals/dead_spans.c',
+  'intervals/interval.c',
   'expiry.c',
   'newest_cache.c',
   'number.c',

@@ -15,6 +15,7 @@ void txn_overlay_init(struct txn_overlay *overlay, struct storage_engine *engine
 
 void txn_overlay_clear_caches(struct txn_overlay *overlay) {
     txn_cache_clear(&overlay->cache);
+    txn_dead_spans_clear(&overlay->dead);
     txn_row_cache_clear(&overlay->open_records);
     txn_row_cache_clear(&overlay->open_locks);
 }
@@ -136,6 +137,7 @@ static void commit_key(struct txn_overlay *overlay, struct txn_overlay_key *key,
         overlay->deletions++;
     }
     set_newest(overlay, key, commit_ts, key->staged_kind, key->staged_value);
+    if (overlay->dead.count > 0) txn_dead_spans_written(&overlay->dead, key->node.key);
     if (overlay->observer)
         overlay->observer->wrote(overlay->observer_ctx, key->node.key, commit_ts);
     if (key->written) return;

@@ -15,6 +15,7 @@
 #include "base/containers/hashmap.h"
 #include "storage/mvcc.h"
 #include "txn/evaluate.h"
+#include "txn/intervals/dead_spans.h"
 #include "txn/newest_cache.h"
 #include "txn/number.h"
 #include "txn/row_cache.h"
@@ -38,6 +39,7 @@ struct txn_overlay_key {
 struct txn_overlay {
     struct mvcc_reader reader;
     struct txn_cache cache;          /* of earlier rounds */
+    struct txn_dead_spans dead;      /* of this round and earlier ones */
     struct arena arena;              /* entries and values of the round */
     struct bytesmap keys;            /* struct txn_overlay_key */
     struct bytesmap records;         /* struct txn_overlay_record, of `meta` */

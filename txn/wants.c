@@ -24,6 +24,23 @@ static bool want_request_record(const struct txn_wants *wants) {
     return !txn_command_inserts(command) || want(wants, TXN_WANT_NOTE, txn_command_anchor(command));
 }
 
+/* As guard_interval. */
+static bool want_interval(const struct txn_wants *wants, const struct txn_guard *guard,
+                          uint32_t ordinal) {
+    const struct txn_evaluation *eval = wants->eval;
+    struct txn_want wanted = {.kind = TXN_WANT_INTERVAL,
+                              .key = guard->key,
+                              .end = guard->end,
+                              .version = guard->version,
+                              .ordinal = ordinal};
+    if (txn_interval_verdict(eval->span, eval->command, wanted.ordinal)) return true;
+    if (txn_interval_is_free(eval->command, wanted.ordinal)) {
+        wanted.judged_for = eval->command->commit_ts;
+        wanted.key = txn_dead_spans_skip(&eval->apply->overlay.dead, guard->key, guard->version);
+    }
+    return slice_compare(wanted.key, wanted.end) >= 0 || wants->each(wants->ctx, &wanted);
+}
+
 /* As txn_evaluation_stage. Most commands are one put, which reads nothing. */
 static void want_keys(const struct txn_wants *wants) {
     const struct txn_command *command = wants->eval->command;
@@ -31,13 +48,11 @@ static void want_keys(const struct txn_wants *wants) {
         return;
     const struct txn_span *span = wants->eval->span;
     if (!txn_command_within(command, span->start, span->end)) return;
-    for (uint32_t i = 0; i < command->guard_count; i++) {
+    for (uint32_t i = 0, intervals = 0; i < command->guard_count; i++) {
         const struct txn_guard *guard = &command->guards[i];
-        struct txn_want wanted = {.kind = guard->end.len > 0 ? TXN_WANT_INTERVAL : TXN_WANT_NEWEST,
-                                  .key = guard->key,
-                                  .end = guard->end,
-                                  .version = guard->version};
-        if (!wants->each(wants->ctx, &wanted)) return;
+        if (guard->end.len > 0 ? !want_interval(wants, guard, intervals++)
+                               : !want(wants, TXN_WANT_NEWEST, guard->key))
+            return;
     }
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
@@ -93,6 +108,13 @@ enum status txn_want_read(struct storage_engine *engine, const struct txn_want *
         status = mvcc_oldest_note(&reader, want->key, &value, &row_bytes);
     buf_done(&value);
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
+enum status txn_want_judge(struct storage_engine *engine, struct txn_want *want) {
+    struct mvcc_reader reader = {.engine = engine};
+    want->walk = txn_interval_walk_make(want->version, TXN_COMMAND_STEPS_MAX, true);
+    want->walk.verdict.commit_ts = want->judged_for;
+    return mvcc_each_newest(&reader, want->key, want->end, txn_interval_pass, &want->walk);
 }
 
 /* ---- preparing ---- */

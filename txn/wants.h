@@ -6,7 +6,7 @@
 #ifndef FLOTILLA_TXN_WANTS_H
 #define FLOTILLA_TXN_WANTS_H
 
-#include "txn/evaluate.h"
+#include "txn/intervals/interval.h"
 
 enum txn_want_kind {
     TXN_WANT_NEWEST,   /* the newest version of `key` */
@@ -21,6 +21,11 @@ struct txn_want {
     enum txn_want_kind kind;
     struct slice key, end;
     uint64_t version;
+    /* An interval whose deleted keys are free may be too long to be read twice. The thread that
+     * reads it judges it instead (txn_want_judge). */
+    uint64_t judged_for; /* the timestamp of its command; 0: it is no such interval */
+    uint32_t ordinal;
+    struct txn_interval_walk walk;
 };
 
 /* Borrows the want. False: no more are asked for. */
@@ -33,6 +38,8 @@ void txn_each_want(struct txn_apply *apply, const struct txn_span *span,
                    void *ctx);
 /* Makes the same reads as the evaluation would, and drops the answers. Any thread. */
 enum status txn_want_read(struct storage_engine *engine, const struct txn_want *want) MUST_CHECK;
+/* Likewise, but it fills in `walk`. The engine holds the state before the want's command. */
+enum status txn_want_judge(struct storage_engine *engine, struct txn_want *want) MUST_CHECK;
 
 /* In a round, before txn_evaluate: reads the command's wants from `view` (storage/view.h), and
  * keeps what the round can keep. BUSY: the view lacks one, or they are too many for one turn. */

@@ -16,6 +16,7 @@
 #include "range/formats/record.h"
 #include "range/limits.h"
 #include "range/store.h"
+#include "txn/evaluate.h"
 
 struct range_replica;
 
@@ -190,6 +191,7 @@ struct range_replica {
         bool held;             /* its next entry waits for a neighbour (absorb.c), or the disk */
         bool broadcast_commit; /* the followers are to hear of the round at once */
         struct storage_fetched *fetched; /* rows for its next round (disk/fetch.c); or NULL */
+        struct txn_verdict verdicts[TXN_FREE_INTERVALS]; /* from there too; they stay true */
     } apply;
 
     /* Leadership, followed by range_replica_follow_role. */

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "range/requests/requests.h"
+#include "txn/intervals/dead_spans.h"
 
 /* Of a get, in one part of a disk read. */
 #define PART_KEYS 4U
@@ -74,9 +75,10 @@ static bool add_row(void *ctx, struct slice key, uint64_t commit_ts, struct slic
 
 /* Fills the reply, from the arena. */
 static enum status scan_page(const struct mvcc_reader *reader, const struct range_scan *scan,
-                             struct arena *arena, struct range_reply *reply, uint64_t *ret_steps) {
+                             struct mvcc_dead_run *run, struct arena *arena,
+                             struct range_reply *reply, uint64_t *ret_steps) {
     struct page page = {.scan = scan, .arena = arena, .reply = reply};
-    struct mvcc_pace pace = {.steps_left = scan->steps_max};
+    struct mvcc_pace pace = {.steps_left = scan->steps_max, .run = run};
     enum status status =
         mvcc_scan(reader, scan->start, scan->end, scan->at, scan->reverse, add_row, &page, &pace);
     if (pace.resume.len > 0) reply->resume = arena_copy(arena, slice_from_buf(&pace.resume));
@@ -172,7 +174,8 @@ static void run_scan(struct range_disk_read *base, uint32_t part) {
     struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
     struct range_slow_read *read = &slow->read;
     uint64_t steps;
-    enum status status = scan_page(&read->reader, &slow->scan, &read->arena, &read->reply, &steps);
+    enum status status =
+        scan_page(&read->reader, &slow->scan, NULL, &read->arena, &read->reply, &steps);
     range_slow_read_require(read, "scan", status);
     atomic_store(&base->bytes, read->arena.used_bytes);
 }
@@ -226,15 +229,33 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
     return count;
 }
 
+/* A forward scan leaves out the deleted keys at its start, if the worker knows of them. */
+static struct range_scan skip_deleted(struct range_worker *worker, struct range_scan scan) {
+    if (scan.reverse) return scan;
+    struct slice start =
+        txn_dead_spans_skip(txn_apply_dead_spans(worker->apply.txn), scan.start, scan.at);
+    if (start.data == scan.start.data) return scan;
+    if (scan.end.len == 0 || slice_compare(start, scan.end) < 0)
+        scan.start = arena_copy(&worker->arena, start);
+    else
+        scan.start = scan.end;
+    return scan;
+}
+
 bool range_rows_scan(struct range_replica *replica, struct range_client *client,
-                     const struct range_reply *reply, const struct range_scan *scan) {
+                     const struct range_reply *reply, const struct range_scan *asked) {
     struct range_worker *worker = replica->worker;
     struct mvcc_reader reader = {.engine = worker->store->cached};
     struct range_reply filled = *reply;
+    struct range_scan scan = skip_deleted(worker, *asked);
+    struct mvcc_dead_run run = txn_dead_run_for(min_u64(scan.at, replica->applied.last_commit_ts));
     uint64_t steps;
-    enum status status = scan_page(&reader, scan, &worker->arena, &filled, &steps);
+    enum status status = scan_page(&reader, &scan, &run, &worker->arena, &filled, &steps);
     worker->reads->steps += steps;
-    if (status == STATUS_BUSY) return scan_from_disk(replica, client, reply, scan);
+    if (status == STATUS_OK || status == STATUS_BUSY)
+        txn_dead_spans_note(txn_apply_dead_spans(worker->apply.txn), scan.start, &run);
+    buf_done(&run.last);
+    if (status == STATUS_BUSY) return scan_from_disk(replica, client, reply, &scan);
     if (status != STATUS_OK) range_worker_fatal(worker, "scan", range_replica_id(replica), status);
     range_client_reply(worker, client, &filled);
     return true;

@@ -92,7 +92,8 @@ static struct txn_span span_of(struct range_replica *replica) {
     struct txn_span span = {.start = slice_from_buf(&replica->descriptor.start),
                             .end = slice_from_buf(&replica->descriptor.end),
                             .safe_point = replica->range_state.safe_point,
-                            .expiry = replica->range_state.expiry};
+                            .expiry = replica->range_state.expiry,
+                            .verdicts = replica->apply.verdicts};
     span.unlocked = txn_locks_count(locks) == 0 ||
                     !txn_locks_any_since(locks, span.start, span.end, UINT64_MAX);
     range_effects_observe(replica, &span);

@@ -15,8 +15,8 @@ struct look_ahead {
     struct range_replica *replica;
     const struct txn_span *span;
     struct range_fetch *fetch;
-    uint32_t applied; /* commands of the next entry that are passed over */
-    size_t wants, bytes;
+    uint32_t applied;    /* commands of the next entry that are passed over */
+    size_t wants, bytes; /* of the commands that were looked at */
 };
 
 /* Whether the round under way has applied anything of the replica. */
@@ -52,7 +52,9 @@ void range_look_ahead_end_round(struct range_replica *replica) {
 
 static bool add_want(void *ctx, const struct txn_want *want) {
     struct look_ahead *ahead = ctx;
-    ahead->wants = range_fetch_add(ahead->fetch, want);
+    struct txn_want copy = *want;
+    if (ahead->bytes > 0) copy.judged_for = 0; /* commands before its own may change the interval */
+    ahead->wants = range_fetch_add(ahead->fetch, &copy);
     return true;
 }
 

@@ -34,6 +34,7 @@ test_sources = files(
   'node/promise_test.c',
   'peers/peers_test.c',
   'peers/quiet_test.c',
+  'read/deleted_keys_test.c',
   'read/read_at_test.c',
   'read/stale_test.c',
   'read/watch_test.c',

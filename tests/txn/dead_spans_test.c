@@ -1,0 +1,111 @@
+/* Deleted keys in an interval guard: they cost no work, and what a worker remembers of them changes
+ * no outcome. */
+#include "txn/intervals/dead_spans.h"
+
+#include <stdio.h>
+
+#include "base/prng.h"
+#include "tests/txn/harness.h"
+
+#define KEYS 400U
+#define SECOND_TS (UINT64_C(1000) << MVCC_TS_COUNTER_BITS)
+
+static char names[KEYS + 1][8];
+static uint64_t newest_ts[KEYS];
+static struct range_under_test range;
+
+static void write_key(uint32_t key, bool deletes) {
+    struct build build;
+    build_begin(&build, "");
+    if (deletes)
+        build_delete(&build, names[key]);
+    else
+        build_put(&build, names[key], "job");
+    newest_ts[key] = range_run(&range, &build).commit_ts;
+}
+
+static void write_and_delete(uint32_t key) {
+    write_key(key, false);
+    write_key(key, true);
+}
+
+static void set_up(void) {
+    range_init(&range);
+    for (uint32_t key = 0; key <= KEYS; key++)
+        cr_assert_gt(snprintf(names[key], sizeof(names[key]), "%04u", key), 0);
+    for (uint32_t key = 0; key < KEYS; key++)
+        write_and_delete(key);
+    range.next_ts += 2 * SECOND_TS;
+}
+
+static void tear_down(void) {
+    range_end_round(&range);
+    range_done(&range);
+}
+
+TestSuite(dead_spans, .init = set_up, .fini = tear_down);
+
+static enum txn_result guard_all(uint32_t times, bool finalized) {
+    struct build build;
+    build_begin(&build, "");
+    build.command.marks_plain = finalized;
+    for (uint32_t i = 0; i < times; i++)
+        build_unchanged(&build, names[0], names[KEYS], range.next_ts - 1);
+    return range_run(&range, &build).result;
+}
+
+Test(dead_spans, deleted_keys_are_free_in_the_first_intervals_of_a_finalized_cluster) {
+    txn_apply_set_steps_max(range.apply, KEYS);
+    cr_assert_eq(guard_all(TXN_FREE_INTERVALS, true), TXN_DONE);
+    cr_assert_eq(guard_all(TXN_FREE_INTERVALS + 1, true), TXN_REFUSED_WORK);
+    cr_assert_eq(guard_all(1, false), TXN_REFUSED_WORK);
+}
+
+Test(dead_spans, are_walked_once) {
+    range_end_round(&range);
+    cr_assert_eq(guard_all(1, true), TXN_DONE);
+    cr_assert_geq(txn_apply_round_steps(range.apply), KEYS);
+    range_end_round(&range);
+    cr_assert_eq(guard_all(1, true), TXN_DONE);
+    cr_assert_lt(txn_apply_round_steps(range.apply), KEYS / 10);
+}
+
+Test(dead_spans, hide_no_write_from_a_guard) {
+    struct prng prng;
+    uint32_t held = 0, failed = 0;
+    prng_init(&prng, 1);
+    for (uint32_t step = 0; step < 3000; step++) {
+        uint32_t first = prng_below(&prng, 2) ? 0 : (uint32_t)prng_below(&prng, KEYS);
+        uint32_t end = (uint32_t)prng_between(&prng, first + 1, KEYS);
+        uint64_t version = range.next_ts - 1 - prng_below(&prng, 2 * SECOND_TS);
+        bool holds = true;
+        struct build build;
+        for (uint32_t key = first; key < end; key++)
+            holds = holds && newest_ts[key] <= version;
+        build_begin(&build, "");
+        build.command.marks_plain = true;
+        build_unchanged(&build, names[first], names[end], version);
+        cr_assert_eq(range_run(&range, &build).result, holds ? TXN_DONE : TXN_REFUSED_GUARD,
+                     "step %u", step);
+        held += holds;
+        failed += !holds;
+        if (prng_below(&prng, 8) == 0) write_and_delete((uint32_t)prng_below(&prng, KEYS));
+        if (prng_below(&prng, 4) == 0) range_end_round(&range);
+        range.next_ts += prng_below(&prng, SECOND_TS / 2);
+    }
+    cr_assert(held > 100 && failed > 100);
+}
+
+Test(dead_spans, are_bounded_and_keep_the_one_in_use) {
+    struct txn_dead_spans dead = {0};
+    struct mvcc_dead_run run = {.keys = TXN_DEAD_SPAN_KEYS_MIN, .newest_ts = 5};
+    for (uint32_t key = 0; key < KEYS; key++) {
+        buf_assign(&run.last, text(names[key]));
+        txn_dead_spans_note(&dead, text(names[key]), &run);
+        cr_assert_eq(txn_dead_spans_skip(&dead, text(names[0]), 5).len, strlen(names[0]) + 1);
+    }
+    cr_assert_eq(dead.count, TXN_DEAD_SPANS_MAX);
+    cr_assert(slice_equal(txn_dead_spans_skip(&dead, text(names[0]), 4), text(names[0])));
+    buf_done(&run.last);
+    txn_dead_spans_clear(&dead);
+}
