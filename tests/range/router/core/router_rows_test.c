@@ -1,4 +1,6 @@
 /* Reads in the router: how they are cut, what a node may answer, and who serves stale ones. */
+#include "base/log.h"
+#include "base/resources/account.h"
 #include "tests/range/harness/router_wire.h"
 
 TestSuite(router_rows, .init = wire_start, .fini = wire_done);
@@ -393,4 +395,119 @@ Test(router_rows, halving_never_wants_more_than_fits) {
     wire_await();
     wire_ok(take_keys("h"));
     expect_rows(get, "habc", "");
+}
+
+/* ---- against a client's account: pages shrink, answers wait, and all is given back ---- */
+
+#define POOL_BYTES ((size_t)64 << 20)
+#define VALUE_BYTES ((size_t)200000)
+
+static struct client_share *share;
+static struct account *client, *other;
+
+static void set_up(void) {
+    share = client_share_new(
+        &(struct client_share_config){.bytes = ACCOUNT_POOLS * POOL_BYTES, .user_percent = 100});
+    client = account_open(share, SLICE_EMPTY);
+    other = account_open(share, SLICE_EMPTY);
+    wire_start();
+    log_set_level(LOG_NONE);
+}
+
+static void tear_down(void) {
+    wire_done();
+    account_unref(client);
+    account_unref(other);
+    client_share_unref(share);
+}
+
+TestSuite(router_room, .init = set_up, .fini = tear_down, .timeout = 60);
+
+static void reply_large(const struct sent *sent) {
+    struct range_reply reply = wire_success(sent);
+    for (uint32_t i = 0; i < reply.row_count; i++)
+        reply.rows[i].value = wire_bytes('v', VALUE_BYTES);
+    wire_reply(sent, reply);
+}
+
+static uint64_t used_bytes(void) {
+    return client_share_view(share).used_bytes;
+}
+
+Test(router_room, pages_shrink_with_the_room_and_no_scan_waits_to_begin) {
+    struct account *accounts[100];
+    const struct sent *sent[100];
+    for (size_t i = 0; i < 100; i++) {
+        accounts[i] = account_open(share, SLICE_EMPTY);
+        SUBMIT(.op = ROUTER_SCAN, .start = S("a"), .end = S("b"), .account = accounts[i]);
+        sent[i] = TAKE(1);
+    }
+    cr_assert_eq(sent[0]->request.byte_limit, RANGE_REPLY_BYTES_MAX);
+    cr_assert_eq(sent[99]->request.byte_limit, ROUTER_PAGE_BYTES_MIN);
+    cr_assert_gt(account_room(client, ACCOUNT_FETCHES), 0);
+    for (size_t i = 0; i < 100; i++)
+        wire_ok(sent[i]);
+    cr_assert_eq(used_bytes(), 0);
+    for (size_t i = 0; i < 100; i++)
+        account_unref(accounts[i]);
+}
+
+Test(router_room, a_large_answer_waits_for_room_while_a_small_one_passes) {
+    size_t taken = account_room(other, ACCOUNT_ANSWERS);
+    account_charge(other, ACCOUNT_ANSWERS, taken);
+    const struct result *large = GET("a", .account = client);
+    reply_large(TAKE(1));
+    const struct result *small = GET("b", .account = client);
+    wire_ok(TAKE(1));
+    cr_assert(small->done && !large->done);
+    wire_pass(1000 * MS);
+    NOTHING_SENT();
+
+    account_release(other, ACCOUNT_ANSWERS, taken);
+    wire_await();
+    cr_assert_gt(used_bytes(), VALUE_BYTES);
+    account_charge(other, ACCOUNT_ANSWERS, taken); /* Its room is reserved. */
+    reply_large(TAKE(1));
+    ENDED(large, OK, "");
+    cr_assert_eq(used_bytes(), taken);
+}
+
+Test(router_room, a_client_that_does_not_read_is_told_so_at_its_deadline) {
+    account_charge(client, ACCOUNT_ANSWERS, ACCOUNT_BACKLOG_BYTES_MAX);
+    wire.timeout_us = 1000 * MS;
+    const struct result *behind = GET("a", .account = client);
+    reply_large(TAKE(1));
+    const struct result *served = GET("a", .account = other);
+    reply_large(TAKE(1));
+    ENDED(served, OK, "");
+    wire_pass(1001 * MS);
+    ENDED(behind, BUSY, "memory");
+    cr_assert_eq(used_bytes(), ACCOUNT_BACKLOG_BYTES_MAX);
+}
+
+Test(router_room, a_get_over_ranges_reserves_for_the_rows_that_it_gathers) {
+    const struct result *get = GET("ah", .account = client, .per_range = true);
+    const struct sent *first = TAKE(1);
+    const struct sent *second = TAKE(1);
+    reply_large(first);
+    cr_assert_gt(used_bytes(), 2 * VALUE_BYTES);
+    reply_large(second);
+    ENDED(get, OK, "");
+    cr_assert_eq(used_bytes(), 0);
+}
+
+Test(router_room, requests_are_refused_unsent_while_their_pool_is_full) {
+    account_charge(other, ACCOUNT_REQUESTS, POOL_BYTES);
+    ENDED(GET("a", .account = client), BUSY, "memory");
+    NOTHING_SENT();
+}
+
+Test(router_room, a_withheld_answer_is_asked_for_again_until_the_deadline) {
+    const struct result *get = wire_get("a");
+    for (uint32_t i = 0; i < 2 * ROUTER_BUSY_MAX; i++) {
+        REPLY(TAKE(1), BUSY, .retry_after_us = 0);
+        wire_await();
+    }
+    wire_ok(TAKE(1));
+    ENDED(get, OK, "");
 }
