@@ -296,6 +296,23 @@ Test(rpc_admission, a_client_that_stops_reading_is_ended_only_when_memory_is_sho
     cr_assert_not(idle->closed);
 }
 
+/* The loop does not turn in between, so the answer is not read. */
+Test(rpc_admission, an_unread_answer_is_charged_and_cancelled_when_memory_is_short) {
+    static uint8_t large[8 * RPC_WINDOW_BYTES];
+    start("router", "user:ada");
+    const struct echo_answer *call = call_hanging();
+    struct account *account = rpc_call_account(hanging);
+    account_charge(account, ACCOUNT_ANSWERS,
+                   account_room(account, ACCOUNT_ANSWERS) - sizeof(large));
+    rpc_call_reply(hanging, slice_make(large, sizeof(large)));
+    hanging = NULL;
+    CONTAINER_OF(server->unread.next, struct rpc_unread_answer, node)->since_us -=
+        RPC_UNREAD_PATIENCE_US;
+    rpc_server_bound_unread(server);
+    ECHO_WAIT(loop, call->done && client_share_view(server->config.share).used_bytes == 0);
+    cr_assert_eq(call->code, RPC_CANCELLED, "%s", (const char *)call->text.data);
+}
+
 /* The loop does not turn in between, so the stream stays as behind a blocked socket. */
 Test(rpc_admission, a_connection_is_closed_when_cancelling_has_freed_nothing) {
     start("router", "user:ada");
