@@ -136,6 +136,8 @@ struct placement_replica_report {
      * key, so that no split helps. */
     uint32_t writes_per_s, reads_per_s;
     bool hot_key;
+    bool oversized; /* from leaders: it has twice the size of a range, and is not cut */
+    uint64_t merge_bytes_max; /* a larger merge would be undone by a split; 0: none would */
     struct placement_compared compared;
     /* Only when the last answer wanted it, and only from the leader; else NULL. */
     const struct placement_descriptor *descriptor;
@@ -343,7 +345,7 @@ struct placement_status {
     uint32_t range_count, ranges_without_leader;
     /* Ranges with fewer voters on nodes that are alive than the replication factor; with learners;
      * in the middle of a joint step. */
-    uint32_t ranges_under_replicated, ranges_with_learners, ranges_joint;
+    uint32_t ranges_under_replicated, ranges_with_learners, ranges_joint, ranges_oversized;
     uint32_t replicas_unconfirmed;              /* of ranges that are as they were born */
     const struct placement_range_entry *ranges; /* in key order */
     struct placement_damage damage;

@@ -70,6 +70,7 @@ static enum status remove_key(struct sweeper *sweeper) {
     uint32_t rows = 0;
     for (; on_same_key(sweeper) && status == STATUS_OK && rows < ROWS_BY_THEMSELVES_MAX; rows++) {
         storage_batch_delete(sweeper->batch, STORAGE_DATA, storage_iterator_key(sweeper->iterator));
+        sweeper->sweep->removed_bytes += storage_iterator_key(sweeper->iterator).len + storage_iterator_value(sweeper->iterator).len;
         status = save_record(sweeper);
         storage_iterator_next(sweeper->iterator);
     }
@@ -134,6 +135,7 @@ enum status txn_sweep(struct storage_engine *engine, const struct txn_span *span
         .sweep = ret_sweep,
     };
     ret_sweep->looked_at = ret_sweep->found = 0;
+    ret_sweep->removed_bytes = 0;
     buf_clear(&ret_sweep->next);
     storage_iterator_seek_first(sweeper.iterator);
     enum status status;

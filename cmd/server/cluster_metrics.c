@@ -15,6 +15,7 @@ static void render_ranges(const struct placement_status *status, struct buf *out
         {"flotilla_cluster_ranges_under_replicated",
          "ranges with fewer voters on live nodes than the replication factor",
          status->ranges_under_replicated},
+        {"flotilla_cluster_ranges_oversized", "ranges that have twice --split-bytes and are not cut", status->ranges_oversized},
         {"flotilla_cluster_ranges_damaged",
          "ranges whose replicas differ, or that have an unreadable replica",
          status->damage.damaged},

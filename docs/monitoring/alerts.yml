@@ -29,6 +29,14 @@ groups:
           summary: "{{ $labels.job }}: {{ $value }} ranges have differing or unreadable replicas."
           description: "`flotilla admin status` names them, and `flotilla admin check` advises."
 
+      - alert: FlotillaRangesOversized
+        expr: max by (job) (flotilla_cluster_ranges_oversized) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value }} ranges are too large, and are not cut."
+          description: "`flotilla admin ranges` names them, and their leaders' logs say why."
+
       - alert: FlotillaDiskAlmostFull
         expr: flotilla_storage_disk_free_bytes / flotilla_storage_disk_bytes < 0.1
         for: 5m

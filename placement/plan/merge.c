@@ -17,6 +17,10 @@
 /* Of everything that may be under way: a merge is never urgent. */
 #define PART_OF_MOVES 4u
 
+static bool would_split(const struct plan_range *range, uint64_t bytes) {
+    return range->merge_bytes_max > 0 && bytes >= range->merge_bytes_max;
+}
+
 static bool are_small_and_cold(const struct plan_round *round, uint32_t left) {
     const struct plan_view *view = round->view;
     const struct plan_range *a = &view->ranges[left], *b = a + 1;
@@ -26,6 +30,7 @@ static bool are_small_and_cold(const struct plan_round *round, uint32_t left) {
     if (a->span_version == 1 || b->span_version == 1) return false;
     if (a->border.len > 0 || b->border.len > 0) return false;
     if (a->bytes + b->bytes > view->settings.merge_bytes || a->rule != b->rule) return false;
+    if (would_split(a, a->bytes + b->bytes) || would_split(b, a->bytes + b->bytes)) return false;
     if (view->now_ms - heat[0].since_ms < age_ms || view->now_ms - heat[1].since_ms < age_ms)
         return false;
     return plan_heat_peak(&heat[0]) + plan_heat_peak(&heat[1]) <= COLD_PER_S;

@@ -3,7 +3,7 @@
  *   {ranges: [{id, start, end, leader_node (0: unknown), leader_term, conf_version, span_version,
  *              joint, nodes: [id], roles: [name], bytes, log_bytes, writes_per_s, reads_per_s
  *              (null without a leader), hot_key, problem (null: none), severity (0: none),
- *              damaged, compared_ms_ago (null: never)}],
+ *              damaged, oversized, compared_ms_ago (null: never)}],
  *    next (the start of the next page in hexadecimal; absent on the last)} */
 #include "placement/report/admin_ranges.h"
 
@@ -198,6 +198,7 @@ void placement_add_range(const struct placement_driver *driver,
         placement_view_range(&driver->view, descriptor->range_id);
     json_add_u64(object, "leader_term", range->leader_term);
     json_add_bool(object, "damaged", row.damaged);
+    json_add_bool(object, "oversized", range->oversized);
     json_add_known(
         object, "compared_ms_ago",
         placement_damage_ms_ago(range->compared.at_ms, placement_driver_timestamp_ms(driver)));

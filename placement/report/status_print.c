@@ -13,6 +13,7 @@
  *   leader_ms (for how long leader_member has been what it is),
  *   serves (this member leads and holds its lease),
  *   alarms_ms: {name of a count: for how long it has been above 0}
+ *   ranges_oversized (they have twice the size of a range, and are not cut),
  *   ranges_damaged, ranges_never_compared, oldest_comparison_ms_ago (null: there was none),
  *   damaged: [{range, unreadable_node (0: the replicas differ), since_ms_ago}]
  * Not the ranges: there may be any number of them, and placement tells them in pages.
@@ -220,6 +221,8 @@ void placement_status_print(const struct placement_status *status, struct buf *o
     if (status->born && status->unreported_node)
         buf_printf(out, "node %" PRIu64 " has not reported all of its replicas yet\n",
                    status->unreported_node);
+    if (status->ranges_oversized > 0)
+        buf_printf(out, "OVERSIZED: %u ranges are too large and are not cut; `flotilla admin ranges` names them\n", status->ranges_oversized);
     print_held_back(status, out);
     if (status->clock_ahead_ms)
         buf_printf(out,
@@ -310,6 +313,7 @@ void placement_status_print_json(const struct placement_status *status, struct b
     json_add_u64(object, "registered_nodes", status->registered_nodes);
     json_add_u64(object, "ranges_without_leader", status->ranges_without_leader);
     json_add_u64(object, "ranges_under_replicated", status->ranges_under_replicated);
+    json_add_u64(object, "ranges_oversized", status->ranges_oversized);
     json_add_u64(object, "ranges_with_learners", status->ranges_with_learners);
     json_add_u64(object, "ranges_joint", status->ranges_joint);
     json_add_u64(object, "replicas_unconfirmed", status->replicas_unconfirmed);

@@ -225,6 +225,7 @@ void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
         uint64_t range_id = ranges[i].descriptor->range_id;
         placement_damage_count(&status.damage, range_id,
                                &placement_view_range(&driver->view, range_id)->compared, now_ms);
+        status.ranges_oversized += placement_view_range(&driver->view, range_id)->oversized;
         count_range(driver, &ranges[i], &status);
         count_replicas(nodes, status.node_count, &driver->view, &ranges[i]);
     }

@@ -29,7 +29,8 @@ struct placement_view_range {
     /* As its leader said last (struct placement_replica_report). */
     uint64_t data_bytes, log_bytes;
     uint32_t writes_per_s, reads_per_s;
-    bool hot_key;
+    bool hot_key, oversized;
+    uint64_t merge_bytes_max;
     struct placement_compared compared; /* the newest that a replica has reported */
     uint64_t compared_span_version;     /* of that report */
     uint32_t applied_count;

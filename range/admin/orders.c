@@ -19,6 +19,7 @@
 #include "base/mutex.h"
 #include "range/peers/peers.h"
 #include "range/replica_goal.h"
+#include "range/size/size.h"
 #include "range/split_merge/split_merge.h"
 #include "range/stats/stats.h"
 
@@ -46,6 +47,7 @@ struct range_standing_order {
     struct range_order order;
     struct buf key; /* order.key */
     uint64_t lead_term;
+    uint64_t began_us; /* when placement first said it */
     uint64_t received_us; /* when placement last said it */
     uint64_t look_us;     /* not before */
     uint64_t hindered_us; /* since then; 0: it is not */
@@ -136,7 +138,8 @@ void range_orders_take(struct range_worker *worker, struct range_order order) {
     *standing = (struct range_standing_order){.replica = replica,
                                               .order = order,
                                               .lead_term = replica->lead_term,
-                                              .received_us = worker->now_us,
+                                              .began_us = worker->now_us,
+.received_us = worker->now_us,
                                               .outcome = GOES_ON};
     buf_assign(&standing->key, order.key);
     standing->order.key = slice_from_buf(&standing->key);
@@ -233,10 +236,15 @@ static enum outcome lead(struct range_standing_order *standing, struct buf *text
     return HINDERED;
 }
 
-/* Where the load is cut in two, if it has much to do; else in the middle of its bytes. */
-static enum status find_cut(struct range_replica *replica, struct buf *ret_key) {
-    if (range_heat_middle(replica, ret_key)) return STATUS_OK;
-    return range_split_point(replica->worker->store->engine, &replica->descriptor, ret_key);
+/* Where the load is cut in two, if it has much to do; else in the middle of its bytes. BUSY: they
+ * are being measured. NOT_FOUND: all are of one group. IO: they cannot be read. */
+static enum status find_cut(const struct range_standing_order *standing, struct buf *ret_key) {
+    if (range_heat_middle(standing->replica, ret_key)) return STATUS_OK;
+    const struct range_measure *measure = range_size_measure_since(standing->replica, standing->began_us);
+    if (!measure) return STATUS_BUSY;
+    if (measure->unreadable) return STATUS_IO;
+    buf_assign(ret_key, slice_from_buf(&measure->between_groups.key));
+    return ret_key->len > 0 ? STATUS_OK : STATUS_NOT_FOUND;
 }
 
 static enum outcome split(struct range_standing_order *standing, struct buf *text) {
@@ -246,16 +254,18 @@ static enum outcome split(struct range_standing_order *standing, struct buf *tex
     if (!range_replica_may_propose(replica)) return GOES_ON;
     standing->look_us = replica->worker->now_us + SLOW_LOOK_US;
     buf_assign(&key, standing->order.key);
-    enum status status = key.len > 0 ? STATUS_OK : find_cut(replica, &key);
+    enum status status = key.len > 0 ? STATUS_OK : find_cut(standing, &key);
     if (status == STATUS_OK) {
         status = range_split_propose(replica, slice_from_buf(&key), text, &id);
     } else if (status == STATUS_NOT_FOUND) {
         buf_printf(text, "all its keys share a prefix up to the second slash, so they stay "
                          "together; name a key to split at");
         status = STATUS_INVALID;
+    } else if (status == STATUS_IO) {
+        buf_printf(text, "its leader cannot read it; run `flotilla admin check`");
+        status = STATUS_INVALID;
     } else {
-        range_worker_fatal(replica->worker, "search for the middle", range_replica_id(replica),
-                           status);
+        standing->look_us = replica->worker->now_us + LOOK_US;
     }
     buf_done(&key);
     return outcome_of(status);

@@ -19,6 +19,7 @@
 #include "range/disk/disk.h"
 #include "range/limits.h"
 #include "range/locks/locks.h"
+#include "range/size/size.h"
 #include "range/snapshot/snapshot.h"
 #include "storage/mvcc.h"
 #include "txn/sweep.h"
@@ -29,9 +30,6 @@
 #define SYNC_PATIENCE_US 1000000u
 /* Ranges that are looked after in one tick, until one is searched. */
 #define LOOKS_PER_TICK 8u
-/* So much written to a range that rests is worth a compaction. */
-#define RECLAIM_BYTES (8u << 20)
-#define RECLAIM_RECORDS_BYTES (64u << 10)
 
 static uint64_t retention_ts(const struct range_worker *worker) {
     return worker->store->config.retention_ms << MVCC_TS_COUNTER_BITS;
@@ -63,39 +61,6 @@ void range_forget_synced(struct range_worker *worker) {
         list_push_back(&worker->forgetting->synced, node);
 }
 
-/* All its request records have expired, and no write comes to make the engine rewrite them. */
-static bool has_expired_records(const struct range_replica *replica) {
-    const struct range_descriptor *descriptor = &replica->descriptor;
-    if (replica->range_state.expiry.requests <= replica->applied.last_commit_ts) return false;
-    struct buf begin = {0}, end = {0};
-    mvcc_span_bounds(STORAGE_META, slice_from_buf(&descriptor->start),
-                     slice_from_buf(&descriptor->end), &begin, &end);
-    const struct storage_span span = {STORAGE_META, slice_from_buf(&begin), slice_from_buf(&end)};
-    uint64_t bytes = storage_approximate_bytes(replica->worker->store->engine, &span);
-    buf_done(&begin);
-    buf_done(&end);
-    return bytes >= RECLAIM_RECORDS_BYTES;
-}
-
-/* False: the engine has to do others first. */
-static bool reclaim(struct range_replica *replica) {
-    const struct range_descriptor *descriptor = &replica->descriptor;
-    bool rests = replica->applied.last_commit_ts <= replica->range_state.safe_point;
-    bool rewritten = rests && replica->forgetting->written_bytes >= RECLAIM_BYTES;
-    if (!rewritten && !has_expired_records(replica)) return true;
-    enum storage_family family = rewritten ? STORAGE_DATA : STORAGE_META;
-    struct buf begin = {0}, end = {0};
-    mvcc_span_bounds(family, slice_from_buf(&descriptor->start), slice_from_buf(&descriptor->end),
-                     &begin, &end);
-    const struct storage_span span = {family, slice_from_buf(&begin), slice_from_buf(&end)};
-    enum status status = storage_reclaim(replica->worker->store->engine, &span);
-    buf_done(&begin);
-    buf_done(&end);
-    if (status != STATUS_OK) return false;
-    if (rewritten) replica->forgetting->written_bytes = 0;
-    return true;
-}
-
 static void tell_engine(struct range_worker *worker) {
     LIST_FOR_EACH_SAFE (node, &worker->forgetting->synced) {
         struct range_replica *replica =
@@ -111,7 +76,8 @@ static void tell_engine(struct range_worker *worker) {
                                range_state_forgettable(&replica->range_state));
         replica->forgetting->engine_safe_point = safe_point;
         replica->forgetting->engine_expiry = replica->range_state.expiry;
-        if (reclaim(replica)) list_remove(node);
+        range_size_may_forget(replica, range_state_forgettable(&replica->range_state));
+        list_remove(node);
     }
 }
 
@@ -143,9 +109,8 @@ static bool has_history(const struct range_replica *replica) {
            has_deleted_keys(replica);
 }
 
-void range_forget_written(struct range_replica *replica, size_t bytes, uint64_t deletions) {
+void range_forget_written(struct range_replica *replica, uint64_t deletions) {
     struct range_replica_forgetting *forgetting = replica->forgetting;
-    forgetting->written_bytes += bytes;
     if (deletions > 0) forgetting->last_deletion_ts = replica->apply.state.last_commit_ts;
     if (!replica->leads || !list_empty(&forgetting->in_due)) return;
     if (replica->worker->store->config.retention_ms == 0) return;

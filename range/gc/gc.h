@@ -6,8 +6,8 @@
 
 /* ---- forget.c ---- */
 
-/* Commands of so many bytes were applied, with so many deletions. */
-void range_forget_written(struct range_replica *replica, size_t bytes, uint64_t deletions);
+/* Commands were applied, with so many deletions. */
+void range_forget_written(struct range_replica *replica, uint64_t deletions);
 /* Its role or its state may have changed. */
 void range_forget_follow(struct range_replica *replica);
 /* It has keys that it had no commands for, of another range or from a snapshot: what was known of

@@ -20,7 +20,6 @@ struct range_replica_forgetting {
     uint64_t sweep_safe_point;       /* of that search; 0: none is */
     struct list_node in_publishing;  /* worker->forgetting->unsynced or .synced */
     uint64_t engine_safe_point;      /* what the engine knows */
-    uint64_t written_bytes;          /* since it was asked to reclaim */
     struct txn_expiry engine_expiry; /* what the engine knows */
     uint64_t expiry_round;           /* the worker's, in which it last proposed one */
 };

@@ -11,6 +11,7 @@
 #include "range/disk/disk.h"
 #include "range/metrics.h"
 #include "range/requests/requests.h"
+#include "range/size/size.h"
 #include "storage/view.h"
 
 enum status range_safe_point_propose(struct range_replica *replica,
@@ -123,6 +124,7 @@ static enum status sweep(struct range_replica *replica, const struct txn_span *s
     status = txn_sweep(fetched ? storage_fetched_player(fetched, store->engine) : store->engine,
                        span, RANGE_SWEEP_APPLIED_MAX, replica->worker->apply.batch, &result);
     metric_add(&metric_range_keys_swept_total, result.found);
+    range_size_swept(replica, result.removed_bytes);
     if (status == STATUS_OK && result.next.len > 0) status = STATUS_TOO_LARGE;
     txn_sweep_done(&result);
     return status;

@@ -77,6 +77,7 @@ static void take_over(struct range_replica *left, struct range_replica *right) {
         left->range_state.swept = right->range_state.swept;
     (void)txn_expiry_raise(&left->range_state.expiry, right->range_state.expiry); /* saved below */
     range_forget_gained(left);
+    range_size_reset(left, left->figures.approximate_bytes + right->figures.approximate_bytes);
     range_compared_join(&left->range_state.compared, &right->range_state.compared);
     left->range_state.merge = (struct range_merge){0};
     left->apply.record_changed = true;

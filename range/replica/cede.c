@@ -26,6 +26,7 @@ void range_cede_durable(struct range_worker *worker) {
     const struct range_descriptor *kept = &range_worker_find(worker, ceded->range_id)->descriptor;
     uint64_t holder;
     range_lock_reload(worker, ceded);
+    range_size_reset(range_worker_find(worker, ceded->range_id), 0);
     txn_apply_forget(worker->apply.txn);
     ASSERT(range_spans_change(worker->store->spans, kept->range_id, slice_from_buf(&kept->start),
                               slice_from_buf(&kept->end), &holder));

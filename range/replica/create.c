@@ -105,6 +105,7 @@ void range_create_right_half(struct range_replica *parent, const struct range_de
     struct range_spans *spans = worker->store->spans;
     struct storage_batch *batch = worker->apply.batch;
     struct slice key = slice_from_buf(&right->start);
+    range_size_reset(parent, parent->figures.approximate_bytes / 2);
     if (was_removed_here(worker, right->range_id, parent->replica_id)) {
         range_cede(parent, right);
         return; /* whoever has the tombstone goes on answering */
@@ -128,6 +129,8 @@ void range_create_right_half(struct range_replica *parent, const struct range_de
     if (!voted && leader != parent->replica_id) creation.leader = leader;
     creation.replica->applied = initial_state(parent->apply.state.last_commit_ts);
     *creation.replica->effects = *parent->effects;
+    creation.replica->splits->adds = parent->splits->adds;
+    creation.replica->figures.approximate_bytes = parent->figures.approximate_bytes;
     range_replica_put_birth(creation.replica, batch, &creation.hard_state);
     /* What the round writes is not synced; the next turn's batch is, and is behind it. */
     range_replica_put_record(creation.replica, worker->log_batch);

@@ -11,6 +11,7 @@
 #include "range/read/internal.h"
 #include "range/replica/replica.h"
 #include "range/requests/internal.h"
+#include "range/size/internal.h"
 #include "range/snapshot/internal.h"
 #include "range/split_merge/internal.h"
 #include "range/stats/internal.h"
@@ -120,6 +121,7 @@ struct range_whole_replica {
     struct range_replica_watches watches;
     struct range_replica_comparing comparing;
     struct range_replica_forgetting forgetting;
+    struct range_replica_size size;
     struct range_replica_splits splits;
     struct range_replica_merges merges;
     struct range_replica_changes changes;

@@ -58,6 +58,7 @@ static struct range_replica *allocate(void) {
     replica->watches = &whole->watches;
     replica->comparing = &whole->comparing;
     replica->forgetting = &whole->forgetting;
+    replica->size = &whole->size;
     replica->splits = &whole->splits;
     replica->merges = &whole->merges;
     replica->changes = &whole->changes;
@@ -71,7 +72,6 @@ static struct range_replica *allocate(void) {
     whole->watches.replica = replica;
     whole->comparing.replica = replica;
     whole->forgetting.replica = replica;
-    whole->splits.replica = replica;
     whole->merges.replica = replica;
     whole->removal.replica = replica;
     return replica;
@@ -91,7 +91,7 @@ static void attach_parts(struct range_replica *replica) {
     range_admin_attach(replica);
     range_watch_attach(replica);
     range_merge_attach(replica);
-    range_split_attach(replica);
+    range_size_attach(replica);
     range_liveness_attach(replica);
     range_status_attach(replica);
     range_forget_attach(replica);
@@ -140,7 +140,7 @@ static void detach_parts(struct range_replica *replica) {
     range_snapshot_drop_receive(replica);
     range_status_detach(replica);
     range_liveness_detach(replica);
-    range_split_detach(replica);
+    range_size_detach(replica);
     range_heat_forget(replica);
     range_forget_detach(replica);
     range_compare_detach(replica);
@@ -249,5 +249,6 @@ void range_replica_activate(struct range_replica *replica, const struct raft_har
     }
     range_replica_follow_role(replica);
     range_forget_follow(replica);
+    range_size_reset(replica, replica->figures.approximate_bytes);
     range_status_publish(replica);
 }

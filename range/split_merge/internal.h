@@ -46,31 +46,31 @@ struct range_split {
     struct slice key;
 };
 
+/* ---- split_size.c ---- */
+
+#define RANGE_HOT_KEYS 16u
+#define RANGE_HOT_GROUPS 8u
+
+struct range_add_count {
+    uint32_t hash, count;
+};
+
+/* What a replica has seen of adds. Both halves of a split inherit it. */
+struct range_hot_adds {
+    uint64_t watched_bytes; /* of all commands */
+    uint64_t since_us;      /* of the counts */
+    struct range_add_count keys[RANGE_HOT_KEYS];
+    struct {
+        uint64_t hash, until_us;
+    } groups[RANGE_HOT_GROUPS]; /* that had a hot key last */
+};
+
 /* Of a replica. */
 struct range_replica_splits {
-    struct range_replica *replica;
-    uint64_t load_warn_us;     /* when it last said that no split helps its load; 0: never */
-    uint64_t retry_us;         /* when it may split by itself again */
-    uint64_t warn_us;          /* when it may say again that it cannot be split */
-    uint64_t written_bytes;    /* of commands, since its size was last measured */
-    struct list_node in_grown; /* worker->splits->grown */
+    uint64_t load_warn_us; /* when it last said that no split helps its load; 0: never */
+    uint64_t retry_us;     /* when it may split by itself again */
+    uint64_t warn_us;      /* when it may say again that it cannot be split */
+    struct range_hot_adds adds;
 };
-
-/* Of a worker. */
-struct range_worker_splits {
-    struct list_node
-        grown; /* leaders that may have grown too large since they were last measured */
-};
-
-/* ---- split_point.c ---- */
-
-#define RANGE_SPLIT_PART_DIVISOR 16u
-
-/* The same for a range that has outgrown `bytes_max`. Also NOT_FOUND if the smaller part would get
- * less than 1/RANGE_SPLIT_PART_DIVISOR of that. Each split makes progress so, and the splits end.
- */
-enum status range_split_point_by_size(struct storage_engine *engine,
-                                      const struct range_descriptor *descriptor, uint64_t bytes_max,
-                                      struct buf *ret_key) MUST_CHECK;
 
 #endif

@@ -28,7 +28,6 @@
 #include <inttypes.h>
 
 #include "base/log.h"
-#include "range/metrics.h"
 #include "range/node/node.h"
 #include "range/requests/requests.h"
 
@@ -104,63 +103,4 @@ enum status range_split_check(struct slice body, struct buf *why) {
     enum status status = range_split_decode(body, &split);
     if (status != STATUS_OK) buf_printf(why, "its split is malformed");
     return status;
-}
-
-/* ---- by size ---- */
-
-#define GROWN_DIVISOR 16u /* of what a range may hold: then it is measured out of turn */
-#define RETRY_US 1000000u
-#define INSEPARABLE_RETRY_US 60000000u
-#define WARN_AGAIN_US 600000000u
-
-void range_split_grown(struct range_replica *replica, size_t bytes) {
-    uint64_t most = replica->worker->store->config.split_bytes;
-    replica->splits->written_bytes += bytes;
-    if (most > 0 && replica->leads && replica->splits->written_bytes >= most / GROWN_DIVISOR &&
-        list_empty(&replica->splits->in_grown))
-        list_push_back(&replica->worker->splits->grown, &replica->splits->in_grown);
-}
-
-static void tell_inseparable(struct range_replica *replica) {
-    replica->splits->retry_us = replica->worker->now_us + INSEPARABLE_RETRY_US;
-    if (replica->worker->now_us < replica->splits->warn_us) return;
-    replica->splits->warn_us = replica->worker->now_us + WARN_AGAIN_US;
-    log_warn(
-        "range_inseparable",
-        "%s bytes=%" PRIu64
-        " hint=\"found no key at which its data can be divided; keys that share a prefix up to the "
-        "second slash stay together; flotilla admin range split --key splits anywhere\"",
-        replica->log_prefix, replica->figures.approximate_bytes);
-}
-
-void range_split_when_large(struct range_replica *replica) {
-    const struct range_worker *worker = replica->worker;
-    uint64_t most = worker->store->config.split_bytes;
-    if (most == 0 || !replica->leads || replica->figures.approximate_bytes < most ||
-        worker->now_us < replica->splits->retry_us || !range_replica_may_propose(replica) ||
-        range_store_version(worker->store) < RANGE_VERSION_LIVING)
-        return;
-    struct buf key = {0}, text = {0};
-    struct raft_log_id id;
-    enum status status =
-        range_split_point_by_size(worker->store->engine, &replica->descriptor, most, &key);
-    replica->splits->retry_us = worker->now_us + RETRY_US;
-    if (status == STATUS_NOT_FOUND)
-        tell_inseparable(replica);
-    else if (status != STATUS_OK)
-        range_worker_fatal(worker, "search for the middle", range_replica_id(replica), status);
-    else if (range_split_propose(replica, slice_from_buf(&key), &text, &id) != STATUS_OK)
-        log_info("range_split_later", "%s", replica->log_prefix);
-    buf_done(&key);
-    buf_done(&text);
-}
-
-/* ---- with the life and the role of the replica ---- */
-
-void range_split_attach(struct range_replica *replica) {
-    list_init(&replica->splits->in_grown);
-}
-
-void range_split_detach(struct range_replica *replica) {
-    list_remove(&replica->splits->in_grown);
 }

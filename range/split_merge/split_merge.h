@@ -68,25 +68,16 @@ enum status range_split_decode(struct slice body, struct range_split *ret_split)
 enum status range_split_check(struct slice body, struct buf *why) MUST_CHECK;
 void range_split_apply(struct range_replica *replica, const struct raft_entry *entry,
                        struct slice body);
-/* Its size was measured: a leader splits when that is more than a range shall have. */
-void range_split_when_large(struct range_replica *replica);
-/* Commands of so many bytes were applied. */
-void range_split_grown(struct range_replica *replica, size_t bytes);
-
-/* With the life and the role of the replica (replica.c). */
-void range_split_attach(struct range_replica *replica);
-void range_split_detach(struct range_replica *replica);
 
 /* ---- split_load.c ---- */
 
 void range_split_load_look(struct range_replica *replica); /* behind range_rates_look */
 
-/* ---- split_point.c ---- */
+/* ---- split_size.c ---- */
 
-/* The begin of the group near the middle of the range's bytes, with rows on both sides. NOT_FOUND:
- * all rows are of one group. Reads a bounded number of rows, and asks the engine for sizes. */
-enum status range_split_point(struct storage_engine *engine,
-                              const struct range_descriptor *descriptor,
-                              struct buf *ret_key) MUST_CHECK;
+/* A command of so many bytes is being applied. */
+void range_split_note_command(struct range_replica *replica, const struct txn_command *command, size_t bytes);
+/* A leader splits if its last measure is more than a range shall have. */
+void range_split_when_large(struct range_replica *replica);
 
 #endif

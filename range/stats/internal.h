@@ -128,7 +128,7 @@ struct range_replica_report {
 struct range_worker_report {
     struct list_node published; /* struct range_published */
     struct list_node stale;     /* replicas to be told of at the end of the turn; the holder's */
-    struct list_node *sampled;  /* replica whose size was measured last, in `all`; the holder's */
+    struct list_node *sampled;  /* replica that was looked after last, in `all`; the holder's */
 };
 
 #endif

@@ -18,6 +18,11 @@ static bool same_epoch(struct range_epoch a, struct range_epoch b) {
     return a.conf_version == b.conf_version && a.span_version == b.span_version;
 }
 
+/* Its files alone do not tell how large it is: they are compressed. */
+static uint64_t merge_bytes_max(const struct range_replica *replica) {
+    return replica->figures.size_measured ? (replica->worker->store->config.split_bytes + 1) / 2 : 1;
+}
+
 /* Under the worker's published_lock. */
 static void publish(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
@@ -42,6 +47,8 @@ static void publish(struct range_replica *replica) {
         .writes_total = replica->figures.writes_total,
         .reads_total = replica->figures.reads_total,
         .hot_key = replica->leads && replica->figures.hot_key,
+        .oversized = replica->leads && replica->figures.oversized,
+        .merge_bytes_max = merge_bytes_max(replica),
         .compared = replica->range_state.compared,
         .followers_behind =
             replica->leads ? raft_commit_index(replica->raft) - raft_min_match(replica->raft) : 0,

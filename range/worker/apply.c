@@ -122,6 +122,7 @@ static bool apply_command(struct range_replica *replica, const struct raft_entry
     if (status != STATUS_OK)
         range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
     note_write(replica, &command);
+    range_split_note_command(replica, &command, encoded.len);
     /* propose.c says why. A repetition here would give one key two versions of one timestamp. */
     if (command.commit_ts <= replica->apply.state.last_commit_ts)
         range_apply_fail(replica, entry,
@@ -202,9 +203,8 @@ static bool apply_commands(struct range_replica *replica, const struct raft_entr
         worker->applying->round_bytes += command.len;
         i++;
     } while (i < commands.count && !round_is_full(worker));
-    range_split_grown(replica, worker->applying->round_bytes - bytes_before);
-    range_forget_written(replica, worker->applying->round_bytes - bytes_before,
-                         txn_apply_deletions(worker->apply.txn) - deletions_before);
+    range_size_written(replica, worker->applying->round_bytes - bytes_before);
+    range_forget_written(replica, txn_apply_deletions(worker->apply.txn) - deletions_before);
     replica->applying->entry_commands = i;
     replica->figures.writes_total += i - first;
     metric_add(&metric_range_commands_applied_total, i - first);

@@ -100,7 +100,6 @@ static void move_places(struct range_replica *replica, struct range_worker *to) 
                   {&replica->watches->in_changed, &to->watches->changed},
                   {&replica->lock_waits->behind_locks.in_worker, &to->lock_waits->behind_locks},
                   {&replica->lock_waits->behind_claims.in_worker, &to->lock_waits->behind_claims},
-                  {&replica->splits->in_grown, &to->splits->grown},
                   {&replica->report->in_stale, &to->report->stale}};
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
         if (list_empty(places[i].place)) continue;
@@ -139,6 +138,7 @@ static void migrate(struct range_replica *replica, struct range_worker *to) {
     move_requests(replica, to);
     move_places(replica, to);
     range_overload_move(replica, to);
+    range_size_move(replica, to);
     range_forget_move(replica, to);
     range_compare_move(replica, to);
     range_orders_move(replica, to);

@@ -445,6 +445,7 @@ static void adopt(struct range_replica *replica, const struct range_snapshot_rec
     replica->applied = receive->state;
     range_effects_forget(replica);
     range_forget_gained(replica);
+    range_size_reset(replica, 0);
     range_compare_overtaken(replica);
     replica->applying->entry_commands = RANGE_ENTRY_APPLIED_UNKNOWN;
     range_descriptor_done(&before);

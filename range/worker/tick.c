@@ -2,7 +2,6 @@
 #include "range/worker/worker.h"
 
 #include "range/metrics.h"
-#include "storage/mvcc.h"
 
 /* Every so many ticks one range is looked after: its size, and whether it still is one. */
 #define SAMPLE_TICKS 10u
@@ -21,29 +20,6 @@ static void expire_requests(struct range_worker *worker) {
         range_pending_refuse(pending, range_pending_in_log(pending) ? RANGE_REPLY_UNKNOWN
                                                                     : RANGE_REPLY_TIMEOUT);
     }
-}
-
-/* One range per call, in turn: the engine's answer costs more than a range's share of a tick. */
-static void sample_size(struct range_worker *worker) {
-    if (list_empty(&worker->all)) return;
-    worker->report->sampled = worker->report->sampled->next;
-    if (worker->report->sampled == &worker->all) worker->report->sampled = worker->all.next;
-    struct range_replica *replica =
-        CONTAINER_OF(worker->report->sampled, struct range_replica, in_all);
-    struct list_node *grown = list_pop_front(&worker->splits->grown); /* comes out of its turn */
-    if (grown) replica = RANGE_REPLICA_OF(grown, range_replica_splits, in_grown);
-    if (!replica->raft) return;
-    struct buf begin = {0}, end = {0};
-    mvcc_span_bounds(STORAGE_DATA, slice_from_buf(&replica->descriptor.start),
-                     slice_from_buf(&replica->descriptor.end), &begin, &end);
-    struct storage_span span = {
-        .family = STORAGE_DATA, .begin = slice_from_buf(&begin), .end = slice_from_buf(&end)};
-    replica->figures.approximate_bytes = storage_approximate_bytes(worker->store->engine, &span);
-    buf_done(&begin);
-    buf_done(&end);
-    replica->splits->written_bytes = 0;
-    range_split_when_large(replica);
-    range_status_publish(replica);
 }
 
 /* Quiet ranges cost nothing here. One that goes quiet now leaves the list with its ready work, or
@@ -65,9 +41,15 @@ static void tick_ranges(struct range_worker *worker, uint32_t missed_ticks) {
 
 static void look_after_one(struct range_worker *worker) {
     if (list_empty(&worker->all)) return;
-    sample_size(worker);
+    worker->report->sampled = worker->report->sampled->next;
+    if (worker->report->sampled == &worker->all) worker->report->sampled = worker->all.next;
     struct range_replica *replica =
         CONTAINER_OF(worker->report->sampled, struct range_replica, in_all);
+    if (replica->raft) {
+        range_size_look(replica);
+        range_split_when_large(replica);
+        range_status_stale(replica);
+    }
     if (replica->life == RANGE_TOMBSTONE)
         range_tombstone_look(replica);
     else
@@ -120,6 +102,8 @@ void range_tick(struct range_worker *worker) {
     range_merge_tick(worker);
     range_orders_tick(worker);
     range_forget_tick(worker);
+    struct range_replica *measured = range_size_tick(worker);
+    if (measured) range_split_when_large(measured);
     range_compare_tick(worker);
     if (worker->draining || worker->room.room != RANGE_ROOM_ROOMY) range_transfer_drain(worker);
     if (worker->ticks % SAMPLE_TICKS == 0) look_after_one(worker);

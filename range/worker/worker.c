@@ -27,7 +27,7 @@ static struct range_worker *allocate(void) {
     worker->watches = &whole->watches;
     worker->comparing = &whole->comparing;
     worker->forgetting = &whole->forgetting;
-    worker->splits = &whole->splits;
+    worker->sizes = &whole->sizes;
     worker->merges = &whole->merges;
     worker->orders = &whole->orders;
     worker->ready = &whole->ready;
@@ -70,7 +70,8 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
                                  &worker->snapshots->tails,
                                  &worker->early->oldest,
                                  &worker->ballots->cast,
-                                 &worker->splits->grown,
+                                 &worker->sizes->urgent,
+&worker->sizes->leisurely,
                                  &worker->watches->changed,
                                  &worker->merges->merging,
                                  &worker->reads->timed,
@@ -116,6 +117,7 @@ void range_worker_free(struct range_worker *worker) {
     LIST_FOR_EACH_SAFE (node, &worker->all)
         range_replica_free(CONTAINER_OF(node, struct range_replica, in_all));
     range_early_free(worker);
+    range_size_free(worker);
     range_ballot_free(worker);
     range_snapshot_free_sends(worker);
     range_snapshot_free_receives(worker);

@@ -30,6 +30,7 @@
 #include "range/repair/internal.h"
 #include "range/replica/internal.h"
 #include "range/requests/internal.h"
+#include "range/size/internal.h"
 #include "range/snapshot/internal.h"
 #include "range/split_merge/internal.h"
 #include "range/stats/internal.h"
@@ -196,7 +197,7 @@ struct range_whole_worker {
     struct range_worker_watches watches;
     struct range_worker_comparing comparing;
     struct range_worker_forgetting forgetting;
-    struct range_worker_splits splits;
+    struct range_worker_sizes sizes;
     struct range_worker_merges merges;
     struct range_worker_orders orders;
     struct range_worker_ready ready;

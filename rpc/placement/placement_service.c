@@ -149,6 +149,8 @@ static bool read_reports(struct arena *arena, const Flotilla__V1__HeartbeatReque
             .writes_per_s = from->writes_per_s,
             .reads_per_s = from->reads_per_s,
             .hot_key = from->hot_key,
+.oversized = from->oversized,
+.merge_bytes_max = from->merge_bytes_max,
             .compared = {.at_ms = from->compared_ms,
                          .damaged_ms = from->damaged_ms,
                          .unreadable_node = from->unreadable_node},

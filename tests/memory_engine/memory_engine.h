@@ -57,4 +57,7 @@ uint64_t memory_engine_hash_above(struct storage_engine *engine, const struct st
 /* How many overwritten or deleted values of a family it still holds. */
 size_t memory_engine_stale_versions(struct storage_engine *engine, enum storage_family family);
 
+/* How often storage_reclaim was called. It is BUSY while an iterator of the family is open. */
+uint32_t memory_engine_reclaims(struct storage_engine *engine, enum storage_family family);
+
 #endif

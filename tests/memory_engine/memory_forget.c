@@ -77,9 +77,18 @@ void memory_set_safe_point(struct storage_engine *base, struct slice start, stru
     memory_unlock(engine);
 }
 
+uint32_t memory_engine_reclaims(struct storage_engine *base, enum storage_family family) {
+    struct memory_engine *engine = memory_engine_of(base);
+    memory_lock(engine);
+    uint32_t count = engine->forgetting.reclaims[family];
+    memory_unlock(engine);
+    return count;
+}
+
 enum status memory_reclaim(struct storage_engine *base, const struct storage_span *span) {
     struct memory_engine *engine = memory_engine_of(base);
     memory_lock(engine);
+    engine->forgetting.reclaims[span->family]++;
     bool busy = engine->forgetting.open_iterators[span->family] > 0;
     if (!busy) /* all of the span: nowhere to go on */
         (void)forget_rows(engine, span->family, span->begin, span->end, SIZE_MAX);

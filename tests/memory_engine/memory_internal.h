@@ -22,6 +22,7 @@ struct memory_pin {
 /* Stands for compactions: every now and then some rows are looked at, and dropped if they may go.
  */
 struct memory_forgetting {
+    uint32_t reclaims[STORAGE_FAMILY_COUNT]; /* that were asked for */
     struct storage_forget_map map;
     struct prng prng; /* when, and how many */
     bool wanted;      /* a safe point was named */

@@ -12,8 +12,7 @@ SOLO_SUITE(range_history);
 /* What the engine is told. It drops nothing. */
 static struct {
     uint64_t safe_point;
-    uint32_t calls, reclaims;
-    enum status reclaim_status;
+    uint32_t calls;
 } told;
 
 static void note_safe_point(struct storage_engine *engine, struct slice start, struct slice end,
@@ -23,15 +22,9 @@ static void note_safe_point(struct storage_engine *engine, struct slice start, s
     told.calls++;
 }
 
-static enum status note_reclaim(struct storage_engine *engine, const struct storage_span *span) {
-    told.reclaims++;
-    return told.reclaim_status;
-}
-
 /* Time passes for forgetting alone, and what it says to the engine goes to `told`. */
 static void listen_us(uint64_t us) {
-    static const struct storage_ops ops = {.set_safe_point = note_safe_point,
-                                           .reclaim = note_reclaim};
+    static const struct storage_ops ops = {.set_safe_point = note_safe_point};
     struct storage_engine listener = {&ops};
     struct range_worker *worker = solo_replica(SOLO_MIDDLE)->worker;
     worker->next_tick_us = UINT64_MAX;
@@ -190,24 +183,6 @@ Test(range_history, the_engine_hears_nothing_while_the_range_is_hashed) {
     cr_assert(range_store_work(solo.store));
     sync_and_tick();
     cr_assert_eq(told.calls, 1);
-}
-
-Test(range_history, space_is_reclaimed_once_when_much_was_written_and_all_is_old) {
-    solo_start();
-    uint64_t last = solo_write(solo_put("h", "1"));
-    solo_replica(SOLO_MIDDLE)->forgetting->written_bytes = 8u << 20;
-    solo_safe_point(SOLO_MIDDLE, last - 1);
-    sync_and_tick();
-    cr_assert_eq(told.reclaims, 0);
-    told.reclaim_status = STATUS_BUSY;
-    solo_safe_point(SOLO_MIDDLE, last);
-    sync_and_tick();
-    told.reclaim_status = STATUS_OK;
-    listen_us(5 * SOLO_TICK_US);
-    cr_assert_eq(told.reclaims, 2);
-    solo_safe_point(SOLO_MIDDLE, solo_write(solo_put("h", "2")));
-    sync_and_tick();
-    cr_assert_eq(told.reclaims, 2);
 }
 
 Test(range_history, history_is_a_retention_long_and_a_few_steps_more) {

@@ -151,6 +151,14 @@ class Incidents(unittest.TestCase):
                    < time.time() + 8 * 86400, poll_s=0.1)
         self.expect("CertificateExpiresSoon")
 
+    def test_2_then_one_key_outgrows_its_range(self):
+        c.finish_bench(c.bench("put", "--keys", 1, "--count", 5, "--value-bytes", 1 << 19, "--clients", 1,
+                               "--in-flight", 1))
+        wait_until("it is reported", lambda: sample(c.placement, "flotilla_cluster_ranges_oversized"), poll_s=0.2)
+        self.expect("RangesOversized")
+        status = c.wait_status("status names it", lambda s: s["ranges_oversized"] == 1)
+        self.assertEqual([r["oversized"] for r in status["ranges"]], [True])
+
     def test_3_the_audit_log_cannot_be_written(self):
         os.unlink(c.path("audit.log"))
         os.mkdir(c.path("audit.log"))
@@ -224,6 +232,8 @@ if __name__ == "__main__":
         rerun_on_own_disk()
     c = Cluster(nodes=3, ranges=1, secure=True, directory=own_disk, **EVERYWHERE)
     c.placement.arguments += ["--node-heartbeat-ms", "400", "--node-silence-ms", "1600"]
+    for node in c.nodes:
+        node.arguments += ["--split-bytes", "1MiB"]
     c.router.arguments += ["--audit-log", c.path("audit.log")]
     c.issue("monitor", "user:monitor")
     with c:

@@ -76,6 +76,14 @@ Test(plan_merge, ranges_of_different_rules_stay_apart) {
     cr_assert_eq(cluster.merges, 8);
 }
 
+/* Their leaders split at so small a size, or have not measured them yet. */
+Test(plan_merge, no_merge_undoes_a_split) {
+    for (uint32_t i = 0; i < cluster.view.range_count; i += 2)
+        cluster.ranges[i].merge_bytes_max = 2 * CLUSTER_MIB;
+    run_for(900);
+    cr_assert_eq(cluster.merges, 0);
+}
+
 /* Empty ranges are below any size. */
 Test(plan_merge, zero_means_never) {
     cluster.view.settings.merge_bytes = 0;

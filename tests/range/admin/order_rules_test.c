@@ -30,7 +30,8 @@ static uint32_t refused(void) {
 
 static void order(struct range_order what) {
     range_store_order(solo.store, &what);
-    script_pass(TICK_US);
+    bool measures = what.kind == RANGE_ORDER_SPLIT && what.key.len == 0;
+    script_pass(measures ? 12 * TICK_US : TICK_US);
 }
 
 /* The node that was last told to take over; 0: none since this was last asked. */

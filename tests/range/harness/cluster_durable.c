@@ -88,7 +88,7 @@ static void check_tombstone(const struct range_replica *replica) {
     struct range_store *store = replica->worker->store;
     uint64_t range_id = range_replica_id(replica);
     ASSERT(!replica->orders->standing && !replica->heat->hot && !replica->unsynced);
-    ASSERT(list_empty(&replica->splits->in_grown) &&
+    ASSERT(list_empty(&replica->size->in_queue) &&
            list_empty(&replica->lock_waits->behind_locks.requests));
     ASSERT(list_empty(&replica->forgetting->in_due));
     ASSERT(list_empty(&replica->forgetting->in_publishing));

@@ -1,9 +1,9 @@
-/* Where ranges are cut: near the middle of their bytes, and never within a group of keys. */
+/* What reading a range finds: its bytes, and cuts near their middle. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
 #include "base/prng.h"
-#include "range/split_merge/internal.h"
+#include "range/size/internal.h"
 #include "storage/mvcc.h"
 #include "tests/memory_engine/memory_engine.h"
 #include "txn/limits.h"
@@ -12,7 +12,7 @@ struct rows {
     struct storage_engine *engine;
     struct storage_batch *batch;
     struct range_descriptor descriptor;
-    uint64_t bytes_max; /* 0: the split was ordered */
+    struct storage_safe_point safe_point;
 };
 
 static struct rows begin(void) {
@@ -26,54 +26,60 @@ static void put(struct rows *rows, const char *key, size_t bytes) {
     mvcc_put(rows->batch, slice_from_text(key), 1, slice_make(value, bytes));
 }
 
-/* Returns the key as text; "": none. */
+static struct range_measure measure;
+
+/* In many small steps. */
+static enum status survey(struct rows *rows) {
+    struct range_survey *reading = range_survey_new(rows->engine, &rows->descriptor, rows->safe_point);
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && !range_survey_finished(reading))
+        status = range_survey_step(reading, &(uint64_t){1000});
+    if (status == STATUS_OK) range_survey_measure(reading, &measure);
+    range_survey_free(reading);
+    return status;
+}
+
+/* Fills `measure`, and returns its cut between groups as text; "": none. */
 static const char *point(struct rows *rows) {
-    static char text[TXN_KEY_BYTES_MAX + 1];
-    struct buf key = {0};
     cr_assert_eq(storage_write(rows->engine, rows->batch, STORAGE_BUFFERED), STATUS_OK);
-    enum status status =
-        range_split_point_by_size(rows->engine, &rows->descriptor, rows->bytes_max, &key);
-    cr_assert(status == STATUS_OK || status == STATUS_NOT_FOUND);
-    (void)snprintf(text, sizeof(text), "%.*s", status == STATUS_OK ? (int)key.len : 0,
-                   (const char *)key.data);
-    buf_done(&key);
+    cr_assert_eq(survey(rows), STATUS_OK);
     storage_batch_free(rows->batch);
     storage_close(rows->engine);
     range_descriptor_done(&rows->descriptor);
-    return text;
+    return buf_text(&measure.between_groups.key);
 }
 
-Test(range_split_point, keys_belong_together_up_to_their_second_slash) {
+Test(range_survey, keys_belong_together_up_to_their_second_slash) {
     cr_assert(slice_equal(range_key_group(slice_from_text("issuer/A/exposure")),
                           slice_from_text("issuer/A/")));
     cr_assert(slice_equal(range_key_group(slice_from_text("kv/17")), slice_from_text("kv/17")));
     cr_assert(slice_equal(range_key_group(slice_from_text("a//b")), slice_from_text("a//")));
 }
 
-Test(range_split_point, cuts_near_the_middle) {
+Test(range_survey, cuts_near_the_middle) {
     struct rows rows = begin();
     char key[32];
     for (int i = 0; i < 1000; i++) {
         (void)snprintf(key, sizeof(key), "key%06d", i);
         put(&rows, key, 100);
     }
-    int at = atoi(point(&rows) + 3);
+    int at = (int)strtol(point(&rows) + 3, NULL, 10);
     cr_assert(at > 400 && at < 600, "at %d", at);
 }
 
 /* Half of the bytes lie in one row far from the middle of the keys. */
-Test(range_split_point, counts_bytes_not_keys) {
+Test(range_survey, counts_bytes_not_keys) {
     struct rows rows = begin();
     char key[32];
     for (int i = 0; i < 1000; i++) {
         (void)snprintf(key, sizeof(key), "key%06d", i);
         put(&rows, key, i >= 900 ? 4000 : 10);
     }
-    int at = atoi(point(&rows) + 3);
+    int at = (int)strtol(point(&rows) + 3, NULL, 10);
     cr_assert(at > 920 && at < 980, "at %d", at);
 }
 
-Test(range_split_point, cuts_between_groups) {
+Test(range_survey, cuts_between_groups) {
     struct rows rows = begin();
     char key[32];
     for (int i = 0; i < 300; i++) {
@@ -85,7 +91,7 @@ Test(range_split_point, cuts_between_groups) {
 }
 
 /* The middle lies in the first group: the cut is behind it. */
-Test(range_split_point, first_group_is_left_whole) {
+Test(range_survey, first_group_is_left_whole) {
     struct rows rows = begin();
     char key[32];
     for (int i = 0; i < 300; i++) {
@@ -95,20 +101,20 @@ Test(range_split_point, first_group_is_left_whole) {
     cr_assert_str_eq(point(&rows), "issuer/B/");
 }
 
-Test(range_split_point, one_group_is_not_cut) {
+Test(range_survey, one_group_is_not_cut) {
     struct rows rows = begin();
     put(&rows, "issuer/A/exposure", 100);
     put(&rows, "issuer/A/reservation/1", 100);
     cr_assert_str_eq(point(&rows), "");
 }
 
-Test(range_split_point, nothing_is_not_cut) {
+Test(range_survey, nothing_is_not_cut) {
     struct rows rows = begin();
     cr_assert_str_eq(point(&rows), "");
 }
 
 /* The first and the last key share nothing, and all the others share much. */
-Test(range_split_point, finds_the_middle_behind_a_long_prefix) {
+Test(range_survey, finds_the_middle_behind_a_long_prefix) {
     struct rows rows = begin();
     char key[32];
     put(&rows, "a", 1);
@@ -117,18 +123,17 @@ Test(range_split_point, finds_the_middle_behind_a_long_prefix) {
         (void)snprintf(key, sizeof(key), "keys%03d", i);
         put(&rows, key, 100);
     }
-    int at = atoi(point(&rows) + 4);
+    int at = (int)strtol(point(&rows) + 4, NULL, 10);
     cr_assert(at > 400 && at < 600, "at %d", at);
 }
 
 /* Ascending keys behind a prefix of any length, and a few keys that leave the prefix early. */
-Test(range_split_point, the_length_of_the_prefix_does_not_matter) {
+Test(range_survey, the_length_of_the_prefix_does_not_matter) {
     static char key[TXN_KEY_BYTES_MAX];
     struct prng prng;
     prng_init(&prng, 1);
     for (int len = 1; len < 4000; len += 1 + len / 2) {
         struct rows rows = begin();
-        rows.bytes_max = 100000;
         for (int i = 0; i < len; i++)
             key[i] = (char)prng_between(&prng, 'b', 'y');
         for (int i = 0; i < 2000; i++) {
@@ -142,16 +147,15 @@ Test(range_split_point, the_length_of_the_prefix_does_not_matter) {
         }
         const char *cut = point(&rows);
         cr_assert_eq(strlen(cut), (size_t)len + 10, "prefix of %d", len);
-        int at = atoi(cut + len);
+        int at = (int)strtol(cut + len, NULL, 10);
         cr_assert(at > 700 && at < 1300, "prefix of %d: at %d", len, at);
     }
 }
 
 /* So many rows in each of the groups A, B and C. */
-static const char *point_among(const int counts[3], uint64_t bytes_max) {
+static const char *point_among(const int counts[3]) {
     struct rows rows = begin();
     char key[32];
-    rows.bytes_max = bytes_max;
     for (int group = 0; group < 3; group++) {
         for (int i = 0; i < counts[group]; i++) {
             (void)snprintf(key, sizeof(key), "issuer/%c/%04d", 'A' + group, i);
@@ -161,18 +165,78 @@ static const char *point_among(const int counts[3], uint64_t bytes_max) {
     return point(&rows);
 }
 
-Test(range_split_point, a_large_group_is_cut_off_where_its_neighbours_are_larger) {
-    cr_assert_str_eq(point_among((int[]){1, 2000, 800}, 100000), "issuer/C/");
-    cr_assert_str_eq(point_among((int[]){800, 2000, 1}, 100000), "issuer/B/");
+Test(range_survey, a_large_group_is_cut_off_where_its_neighbours_are_larger) {
+    cr_assert_str_eq(point_among((int[]){1, 2000, 800}), "issuer/C/");
+    cr_assert_str_eq(point_among((int[]){800, 2000, 1}), "issuer/B/");
 }
 
-Test(range_split_point, a_crumb_is_cut_off_only_by_order) {
-    cr_assert_str_eq(point_among((int[]){1, 2000, 1}, 100000), "");
-    cr_assert_str_neq(point_among((int[]){1, 2000, 1}, 0), "");
-    cr_assert_str_eq(point_among((int[]){0, 9000, 300}, 100000), "issuer/C/", "it is no crumb");
+Test(range_survey, a_large_group_has_its_middle_among_its_keys) {
+    cr_assert_str_neq(point_among((int[]){1, 2000, 1}), "");
+    cr_assert_lt(measure.between_groups.smaller_bytes, 200);
+    cr_assert_gt(measure.between_keys.smaller_bytes, measure.bytes * 45 / 100);
+    cr_assert(slice_has_prefix(slice_from_buf(&measure.between_keys.key), SLICE_LITERAL("issuer/B/")));
 }
 
-Test(range_split_point, a_key_without_slashes_is_cut_off_from_longer_ones) {
+/* Returns the bytes of the row. */
+static uint64_t put_beside(struct rows *rows, enum storage_family family, struct slice key, size_t value_bytes) {
+    static const uint8_t value[4096];
+    struct buf row = {0};
+    if (family == STORAGE_META) buf_append_byte(&row, MVCC_META_USER_KEYED);
+    mvcc_encode_key(&row, key);
+    buf_append(&row, SLICE_LITERAL("12345678"));
+    storage_batch_put(rows->batch, family, slice_from_buf(&row), slice_make(value, value_bytes));
+    uint64_t bytes = row.len + value_bytes;
+    buf_done(&row);
+    return bytes;
+}
+
+/* Keys of few letters, zeros and slashes among them, so that groups and escapes meet. */
+Test(range_survey, counts_every_row_of_every_family_once_and_on_its_side_of_the_cut) {
+    enum { ROWS = 600 };
+    static struct {
+        uint8_t key[7];
+        uint64_t bytes;
+    } all[ROWS];
+    for (uint64_t seed = 1; seed <= 30; seed++) {
+        struct rows rows = begin();
+        struct prng prng;
+        uint64_t bytes = 0;
+        prng_init(&prng, seed);
+        for (unsigned i = 0; i < ROWS; i++) {
+            for (size_t at = 0; at < 5; at++)
+                all[i].key[at] = (uint8_t)"\0//a"[prng_below(&prng, 4)];
+            all[i].key[5] = (uint8_t)(i >> 8);
+            all[i].key[6] = (uint8_t)i;
+            enum storage_family family = (enum storage_family)prng_between(&prng, STORAGE_DATA, STORAGE_META);
+            bytes += all[i].bytes = put_beside(&rows, family, slice_make(all[i].key, 7), prng_below(&prng, 300));
+        }
+        cr_assert_not_null(point(&rows));
+        struct slice group = slice_from_buf(&measure.between_groups.key);
+        cr_assert_eq(measure.bytes, bytes);
+        cr_assert_gt(measure.between_keys.smaller_bytes, bytes * 45 / 100);
+        cr_assert(slice_equal(range_key_group(group), group));
+        for (unsigned which = 0; which < 2; which++) {
+            const struct range_cut *cut = which ? &measure.between_keys : &measure.between_groups;
+            uint64_t left = 0;
+            for (unsigned i = 0; i < ROWS; i++)
+                if (slice_compare(slice_make(all[i].key, 7), slice_from_buf(&cut->key)) < 0) left += all[i].bytes;
+            cr_assert(cut->smaller_bytes == left || cut->smaller_bytes == bytes - left);
+        }
+    }
+}
+
+Test(range_survey, what_may_be_forgotten_does_not_count) {
+    struct rows rows = begin();
+    uint8_t value[100] = {0};
+    for (uint64_t ts = 1; ts <= 100; ts++)
+        mvcc_put(rows.batch, SLICE_LITERAL("k"), ts, slice_make(value, sizeof(value)));
+    rows.safe_point.versions = 91;
+    cr_assert_str_eq(point(&rows), "");
+    cr_assert_eq(measure.bytes, 10 * (3 + MVCC_VERSION_BYTES + 1 + sizeof(value)));
+    cr_assert_eq(measure.between_keys.key.len, 0);
+}
+
+Test(range_survey, a_key_without_slashes_is_cut_off_from_longer_ones) {
     struct rows rows = begin();
     uint8_t value[100] = {0};
     for (uint64_t ts = 1; ts <= 1000; ts++)
@@ -181,23 +245,7 @@ Test(range_split_point, a_key_without_slashes_is_cut_off_from_longer_ones) {
     cr_assert_str_eq(point(&rows), "order-1");
 }
 
-/* Each step of the search passes one of these keys, and there are more of them than steps. */
-Test(range_split_point, a_search_that_does_not_reach_the_middle_cuts_nothing) {
-    static char key[1000];
-    struct rows rows = begin();
-    rows.bytes_max = 100000000;
-    for (size_t len = 0; len < 900; len++) {
-        key[len] = 'm';
-        put(&rows, key, 0);
-    }
-    for (int i = 0; i < 1000; i++) {
-        (void)snprintf(key + 900, sizeof(key) - 900, "%04d", i);
-        put(&rows, key, 4000);
-    }
-    cr_assert_str_eq(point(&rows), "");
-}
-
-Test(range_split_point, looks_at_its_own_keys_alone) {
+Test(range_survey, looks_at_its_own_keys_alone) {
     struct rows rows = begin();
     rows.descriptor.start = buf_from_slice(SLICE_LITERAL("c"));
     rows.descriptor.end = buf_from_slice(SLICE_LITERAL("m"));
@@ -211,24 +259,22 @@ static void search_with_fault(enum status fault) {
     enum status status = fault;
     for (uint64_t reads = 0; status != STATUS_OK; reads++) {
         struct rows rows = begin();
-        struct buf key = {0};
         put(&rows, "a/1/x", 1000);
         put(&rows, "a/1/y", 10);
         put(&rows, "b/1/x", 10);
         cr_assert_eq(storage_write(rows.engine, rows.batch, STORAGE_BUFFERED), STATUS_OK);
         memory_engine_fail(rows.engine, MEMORY_ENGINE_READ, reads, fault);
-        status = range_split_point(rows.engine, &rows.descriptor, &key);
+        status = survey(&rows);
         cr_assert_eq(status, memory_engine_failed(rows.engine) ? fault : STATUS_OK);
-        buf_done(&key);
         memory_engine_fail_after(rows.engine, 0, STATUS_OK);
         cr_assert_str_eq(point(&rows), "b/1/");
     }
 }
 
-Test(range_split_point, a_failed_read_is_not_taken_for_a_range_that_cannot_be_cut) {
+Test(range_survey, a_failed_read_is_not_taken_for_a_range_that_cannot_be_cut) {
     search_with_fault(STATUS_IO);
 }
 
-Test(range_split_point, corruption_is_not_taken_for_a_range_that_cannot_be_cut) {
+Test(range_survey, corruption_is_not_taken_for_a_range_that_cannot_be_cut) {
     search_with_fault(STATUS_CORRUPTION);
 }

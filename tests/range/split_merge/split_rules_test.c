@@ -231,49 +231,6 @@ Test(range_split_rules, creation_leaves_alone_what_is_or_was_here) {
     cr_assert_eq(script_create(first)->life, RANGE_TOMBSTONE);
 }
 
-/* ---- by size ---- */
-
-static bool splits_at_size(struct range_replica *replica, uint64_t bytes) {
-    replica->figures.approximate_bytes = bytes;
-    range_split_when_large(replica);
-    script_run();
-    return !is_whole(replica);
-}
-
-Test(range_split_rules, splits_from_its_size_on_and_searches_seldom) {
-    struct range_replica *replica = script_leader(2, "c", "t");
-    solo.store->config.split_bytes = 100000;
-    script_put(replica, "d/1/a");
-    script_put(replica, "d/1/b");
-    cr_assert_not(splits_at_size(replica, 100000), "one group stays together");
-    script_put(replica, "e/1/a");
-    script_jump(59 * SECOND_US);
-    cr_assert_not(splits_at_size(replica, 100000));
-    script_jump(SECOND_US);
-    cr_assert_not(splits_at_size(replica, 99999));
-    solo.store->version = RANGE_VERSION_FIRST;
-    cr_assert_not(splits_at_size(replica, 100000));
-    solo.store->version = RANGE_VERSION_LIVING;
-    cr_assert(splits_at_size(replica, 100000));
-    cr_assert_gt(replica->splits->retry_us, solo.now_us);
-}
-
-Test(range_split_rules, a_leader_that_grows_fast_is_measured_out_of_turn) {
-    struct range_replica *leader = script_leader(2, "c", "m"),
-                         *follower = script_follower(4, "m", "");
-    const struct list_node *grown = &leader->worker->splits->grown;
-    range_split_grown(leader, 50);
-    solo.store->config.split_bytes = 1600;
-    range_split_grown(leader, 49);
-    range_split_grown(follower, 1000);
-    cr_assert(list_empty(grown));
-    range_split_grown(leader, 1);
-    cr_assert_not(list_empty(grown));
-    range_split_grown(leader, 1);
-    script_remove(leader);
-    cr_assert(list_empty(grown));
-}
-
 /* ---- by load ---- */
 
 static void look(struct range_replica *replica, uint64_t operations_per_s, int times) {
@@ -438,23 +395,4 @@ Test(range_split_rules, a_lopsided_load_names_no_point) {
         cr_assert_eq(range_heat_middle(replica, &key), i == 2);
         buf_done(&key);
     }
-}
-
-static void search_by_size(void) {
-    solo.store->config.split_bytes = 1;
-    splits_at_size(script_find(2), 1);
-}
-
-static void search_with_fault(enum status fault) {
-    loaded("ab");
-    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, fault);
-    cr_assert(solo_dies(search_by_size, "") && solo_dies(search_by_order, ""));
-}
-
-Test(range_split_rules, a_failed_read_in_the_search_for_the_middle_stops_the_node) {
-    search_with_fault(STATUS_IO);
-}
-
-Test(range_split_rules, corruption_in_the_search_for_the_middle_stops_the_node) {
-    search_with_fault(STATUS_CORRUPTION);
 }

@@ -102,7 +102,7 @@ Test(range_worker_rules, all_that_belongs_to_a_replica_moves_with_it) {
     cr_assert(is_in(&replica->forgetting->in_due, &worker(1)->forgetting->busy));
     cr_assert(
         is_in(&replica->lock_waits->behind_locks.in_worker, &worker(1)->lock_waits->behind_locks));
-    cr_assert(is_in(&replica->splits->in_grown, &worker(1)->splits->grown));
+    cr_assert(is_in(&replica->size->in_queue, &worker(1)->sizes->urgent));
     cr_assert(worker(0)->clients->pending_count == 0 && script_all_heard(waiters, UNANSWERED));
     solo.oracle_held = false;
     script_run();

@@ -283,26 +283,6 @@ Test(range_worker, the_time_of_a_worker_follows_the_disk_and_never_goes_back) {
     cr_assert_eq(solo.worker->now_us, solo.now_us + 9);
 }
 
-Test(range_worker, sizes_are_measured_in_turn) {
-    const char *keys[] = {"a", "h", "q"};
-    solo_start();
-    for (size_t i = 0; i < SOLO_COUNT(keys); i++)
-        solo_write(solo_put_many(keys[i][0], 200, "1"));
-    for (size_t i = 0; i < SOLO_COUNT(keys); i++) {
-        solo_run_us(9 * SOLO_TICK_US);
-        cr_assert_eq(solo_status(i + 1).approximate_bytes, 0);
-        solo_run_us(SOLO_TICK_US);
-        cr_assert_gt(solo_status(i + 1).approximate_bytes, 0);
-        cr_assert_eq(solo_replica(i + 1)->splits->written_bytes, 0);
-    }
-    uint64_t before = solo_status(SOLO_MIDDLE).approximate_bytes;
-    solo_write(solo_put_many('i', 1000, "1"));
-    list_push_back(&solo.worker->splits->grown, &solo_replica(SOLO_MIDDLE)->splits->in_grown);
-    solo_run_us(10 * SOLO_TICK_US);
-    cr_assert_gt(solo_status(SOLO_MIDDLE).approximate_bytes, 2 * before,
-                 "one that has grown much comes first");
-}
-
 Test(range_worker, a_store_declines_when_all_its_workers_do) {
     solo.config.workers = 2;
     solo_start();

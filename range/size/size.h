@@ -1,0 +1,52 @@
+/* How much a range holds, where that is cut in two, and when its garbage is worth a compaction. */
+#ifndef FLOTILLA_RANGE_SIZE_H
+#define FLOTILLA_RANGE_SIZE_H
+
+#include "range/core/core.h"
+
+/* A group of keys stays whole up to so many times range_store_config.split_bytes. */
+#define RANGE_GROUP_BYTES_FACTOR 2u
+
+struct range_cut {
+    struct buf key;         /* the right part begins here; empty: there is no such cut */
+    uint64_t smaller_bytes; /* of the two parts */
+};
+
+/* What reading a whole range has found. */
+struct range_measure {
+    /* Of keys and values in all families, uncompressed, without what the engine may forget. */
+    uint64_t bytes;
+    struct range_cut between_groups, between_keys; /* each as near to the middle as it can be */
+    bool unreadable;  /* the reading failed: `bytes` is a guess, and no cut is known */
+    bool has_numbers; /* some value may be the result of an add */
+};
+
+/* ---- size.c ---- */
+
+/* Commands of so many bytes were applied. */
+void range_size_written(struct range_replica *replica, uint64_t bytes);
+/* Rows of so many bytes were removed, because their keys had been deleted. */
+void range_size_swept(struct range_replica *replica, uint64_t bytes);
+/* The engine has been told this safe point. */
+void range_size_may_forget(struct range_replica *replica, struct storage_safe_point point);
+/* It begins to take part, or has another span or other content. The guess is its size meanwhile. */
+void range_size_reset(struct range_replica *replica, uint64_t guess_bytes);
+/* Its role may have changed. */
+void range_size_look(struct range_replica *replica);
+
+/* The last measure of its present span, valid in this turn. NULL: there is none yet. */
+const struct range_measure *range_size_measure(const struct range_replica *replica);
+/* One that was begun at `since_us` or later. NULL: it is being made; ask again. */
+const struct range_measure *range_size_measure_since(struct range_replica *replica,
+                                                     uint64_t since_us);
+
+/* Returns a replica that has just been measured, or NULL. */
+struct range_replica *range_size_tick(struct range_worker *worker);
+
+/* With the life of the replica, and of the worker. */
+void range_size_attach(struct range_replica *replica);
+void range_size_move(struct range_replica *replica, struct range_worker *to);
+void range_size_detach(struct range_replica *replica);
+void range_size_free(struct range_worker *worker);
+
+#endif
