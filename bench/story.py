@@ -17,8 +17,7 @@ sys.path.insert(0, os.path.join(ROOT, "bench", "harness"))
 import cluster  # noqa: E402
 
 HOT_KEYS = "issuer/MUNI-77/"
-# A range's size leaves out what is in the write buffer.
-NODE_OPTIONS = ["--workers", 1, "--split-bytes", 1 << 20, "--write-buffer-bytes", 2 << 20]
+NODE_OPTIONS = ["--workers", 1, "--split-bytes", 1 << 20]
 FILL_KEYS, FILL_VALUE_BYTES = 512, 16 << 10
 RANGES_MIN = 6  # that the fill makes
 

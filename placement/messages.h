@@ -136,7 +136,7 @@ struct placement_replica_report {
      * key, so that no split helps. */
     uint32_t writes_per_s, reads_per_s;
     bool hot_key;
-    bool oversized; /* from leaders: it has twice the size of a range, and is not cut */
+    bool oversized;           /* from leaders: it has twice the size of a range, and is not cut */
     uint64_t merge_bytes_max; /* a larger merge would be undone by a split; 0: none would */
     struct placement_compared compared;
     /* Only when the last answer wanted it, and only from the leader; else NULL. */

@@ -291,8 +291,9 @@ struct range_status {
     uint32_t writes_per_s, reads_per_s; /* leads: averages over about a minute */
     uint64_t log_bytes;                 /* approximate; written since the process started */
     bool hot_key;                       /* leads: nearly all that it has to do is on one key */
-    bool oversized; /* leads: it has twice split_bytes, and is not cut */
-    /* With a neighbour it may have so many bytes, or a split would undo the merge; 0: any number. */
+    bool oversized;                     /* leads: it has twice split_bytes, and is not cut */
+    /* With a neighbour it may have so many bytes, or a split would undo the merge; 0: any number.
+     */
     uint64_t merge_bytes_max;
     uint64_t followers_behind; /* leads: committed entries that its slowest replica may lack */
     struct range_compared compared;

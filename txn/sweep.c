@@ -70,7 +70,8 @@ static enum status remove_key(struct sweeper *sweeper) {
     uint32_t rows = 0;
     for (; on_same_key(sweeper) && status == STATUS_OK && rows < ROWS_BY_THEMSELVES_MAX; rows++) {
         storage_batch_delete(sweeper->batch, STORAGE_DATA, storage_iterator_key(sweeper->iterator));
-        sweeper->sweep->removed_bytes += storage_iterator_key(sweeper->iterator).len + storage_iterator_value(sweeper->iterator).len;
+        sweeper->sweep->removed_bytes += storage_iterator_key(sweeper->iterator).len +
+                                         storage_iterator_value(sweeper->iterator).len;
         status = save_record(sweeper);
         storage_iterator_next(sweeper->iterator);
     }

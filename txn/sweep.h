@@ -13,7 +13,7 @@
 
 struct txn_sweep {
     uint32_t looked_at, found; /* keys; those of them that may go */
-    uint64_t removed_bytes; /* of the rows that were deleted one by one */
+    uint64_t removed_bytes;    /* of the rows that were deleted one by one */
     struct buf first, last;    /* found > 0: user keys, the first and the last found */
     struct buf next;           /* the first key that was not looked at; empty: there is none */
 };

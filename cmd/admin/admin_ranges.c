@@ -188,7 +188,10 @@ static void add_row(struct table *table, const cJSON *range, struct buf *notes) 
     if (cJSON_IsTrue(admin_item(range, "hot_key")))
         buf_printf(notes, "range %" PRIu64 ": nearly all of its load is on one key\n", id);
     if (cJSON_IsTrue(admin_item(range, "oversized")))
-        buf_printf(notes, "OVERSIZED: range %" PRIu64 ": `range_inseparable` in its leader's log says why it is not cut\n", id);
+        buf_printf(notes,
+                   "OVERSIZED: range %" PRIu64
+                   ": `range_inseparable` in its leader's log says why it is not cut\n",
+                   id);
     if (admin_item(range, "problem"))
         buf_printf(notes, "PROBLEM: range %" PRIu64 ": %s\n", id, admin_text(range, "problem"));
 }

@@ -194,14 +194,23 @@ static enum status launch_node(struct demo_cluster *cluster, uint32_t index, str
     snprintf(file_name, sizeof(file_name), "node%u", index + 1);
     texts_make(&texts, cluster, &node->child, file_name, node->port);
     /* The last nodes to stop have nobody to hand leaders to: no long drain. */
-    const char *arguments[] = {"node", text_of(&texts.http), text_of(&texts.security), "--data-dir",
-                               text_of(&texts.data_dir), "--listen", text_of(&texts.listen),
-                               "--ready-file", text_of(&texts.ready_file), "--placement",
-                               text_of(&cluster->placement_address), "--drain-ms", "500",
+    const char *arguments[] = {"node",
+                               text_of(&texts.http),
+                               text_of(&texts.security),
+                               "--data-dir",
+                               text_of(&texts.data_dir),
+                               "--listen",
+                               text_of(&texts.listen),
+                               "--ready-file",
+                               text_of(&texts.ready_file),
+                               "--placement",
+                               text_of(&cluster->placement_address),
+                               "--drain-ms",
+                               "500",
                                cluster->memory,
-                               /* What is in memory alone counts for nothing yet. */
-                               cluster->split_bytes ? "--write-buffer-bytes" : NULL, "2097152",
-                               "--split-bytes", split_bytes, NULL};
+                               cluster->split_bytes ? "--split-bytes" : NULL,
+                               split_bytes,
+                               NULL};
     enum status status = child_start(&node->child, arguments, error);
     if (status == STATUS_OK) node->expected_down = false;
     texts_done(&texts);

@@ -67,7 +67,7 @@ struct plan_range {
     uint64_t bytes, log_bytes;          /* of data, and of its leader's log; approximate */
     uint32_t writes_per_s, reads_per_s; /* averages of the last minute, from its leader */
     bool hot_key;                       /* nearly all of its load is on one key: no split helps */
-    uint64_t merge_bytes_max; /* its leader would split a larger merge; 0: none */
+    uint64_t merge_bytes_max;           /* its leader would split a larger merge; 0: none */
     bool damaged;                       /* its replicas differ, or one cannot be read */
     uint32_t rule;                      /* index into plan_view.rules */
     struct slice border;                /* where another rule begins within it; empty: none does */

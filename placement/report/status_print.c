@@ -222,7 +222,10 @@ void placement_status_print(const struct placement_status *status, struct buf *o
         buf_printf(out, "node %" PRIu64 " has not reported all of its replicas yet\n",
                    status->unreported_node);
     if (status->ranges_oversized > 0)
-        buf_printf(out, "OVERSIZED: %u ranges are too large and are not cut; `flotilla admin ranges` names them\n", status->ranges_oversized);
+        buf_printf(out,
+                   "OVERSIZED: %u ranges are too large and are not cut; `flotilla admin ranges` "
+                   "names them\n",
+                   status->ranges_oversized);
     print_held_back(status, out);
     if (status->clock_ahead_ms)
         buf_printf(out,

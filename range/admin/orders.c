@@ -47,7 +47,7 @@ struct range_standing_order {
     struct range_order order;
     struct buf key; /* order.key */
     uint64_t lead_term;
-    uint64_t began_us; /* when placement first said it */
+    uint64_t began_us;    /* when placement first said it */
     uint64_t received_us; /* when placement last said it */
     uint64_t look_us;     /* not before */
     uint64_t hindered_us; /* since then; 0: it is not */
@@ -139,7 +139,7 @@ void range_orders_take(struct range_worker *worker, struct range_order order) {
                                               .order = order,
                                               .lead_term = replica->lead_term,
                                               .began_us = worker->now_us,
-.received_us = worker->now_us,
+                                              .received_us = worker->now_us,
                                               .outcome = GOES_ON};
     buf_assign(&standing->key, order.key);
     standing->order.key = slice_from_buf(&standing->key);
@@ -240,7 +240,8 @@ static enum outcome lead(struct range_standing_order *standing, struct buf *text
  * are being measured. NOT_FOUND: all are of one group. IO: they cannot be read. */
 static enum status find_cut(const struct range_standing_order *standing, struct buf *ret_key) {
     if (range_heat_middle(standing->replica, ret_key)) return STATUS_OK;
-    const struct range_measure *measure = range_size_measure_since(standing->replica, standing->began_us);
+    const struct range_measure *measure =
+        range_size_measure_since(standing->replica, standing->began_us);
     if (!measure) return STATUS_BUSY;
     if (measure->unreadable) return STATUS_IO;
     buf_assign(ret_key, slice_from_buf(&measure->between_groups.key));

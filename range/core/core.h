@@ -154,11 +154,11 @@ struct range_worker {
     struct range_worker_effects *effects;
     struct range_worker_watches *watches;
     struct range_worker_comparing *comparing;   /* compare/ */
-    struct range_worker_sizes *sizes; /* size/ */
+    struct range_worker_sizes *sizes;           /* size/ */
     struct range_worker_forgetting *forgetting; /* gc/ */
-    struct range_worker_merges *merges; /* split_merge/ */
-    struct range_worker_orders *orders; /* admin/ */
-    struct range_worker_ready *ready;   /* replica/ */
+    struct range_worker_merges *merges;         /* split_merge/ */
+    struct range_worker_orders *orders;         /* admin/ */
+    struct range_worker_ready *ready;           /* replica/ */
     struct range_worker_creations *creations;
     struct range_worker_early *early;
     struct range_worker_ballots *ballots;
@@ -205,8 +205,8 @@ struct range_replica {
     /* What components report to other threads (status.c). */
     struct {
         uint64_t approximate_bytes, writes_total, reads_total;
-        bool size_measured; /* approximate_bytes rests on its rows, and not on a guess */
-        bool oversized; /* it has twice the size of a range, and is not cut */
+        bool size_measured;     /* approximate_bytes rests on its rows, and not on a guess */
+        bool oversized;         /* it has twice the size of a range, and is not cut */
         bool hot_key;           /* one group of keys has nearly all of a high load */
         bool drain_given_up;    /* draining, and nobody is left that might keep the leadership */
         uint32_t drain_offered; /* draining: the bit of the replica last asked to lead, by its place
@@ -231,7 +231,7 @@ struct range_replica {
     struct range_replica_effects *effects;
     struct range_replica_watches *watches;
     struct range_replica_comparing *comparing;   /* compare/ */
-    struct range_replica_size *size; /* size/ */
+    struct range_replica_size *size;             /* size/ */
     struct range_replica_forgetting *forgetting; /* gc/ */
     struct range_replica_splits *splits;         /* split_merge/ */
     struct range_replica_merges *merges;

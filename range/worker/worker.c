@@ -71,7 +71,7 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
                                  &worker->early->oldest,
                                  &worker->ballots->cast,
                                  &worker->sizes->urgent,
-&worker->sizes->leisurely,
+                                 &worker->sizes->leisurely,
                                  &worker->watches->changed,
                                  &worker->merges->merging,
                                  &worker->reads->timed,

@@ -30,7 +30,8 @@ static struct range_measure measure;
 
 /* In many small steps. */
 static enum status survey(struct rows *rows) {
-    struct range_survey *reading = range_survey_new(rows->engine, &rows->descriptor, rows->safe_point);
+    struct range_survey *reading =
+        range_survey_new(rows->engine, &rows->descriptor, rows->safe_point);
     enum status status = STATUS_OK;
     while (status == STATUS_OK && !range_survey_finished(reading))
         status = range_survey_step(reading, &(uint64_t){1000});
@@ -174,11 +175,13 @@ Test(range_survey, a_large_group_has_its_middle_among_its_keys) {
     cr_assert_str_neq(point_among((int[]){1, 2000, 1}), "");
     cr_assert_lt(measure.between_groups.smaller_bytes, 200);
     cr_assert_gt(measure.between_keys.smaller_bytes, measure.bytes * 45 / 100);
-    cr_assert(slice_has_prefix(slice_from_buf(&measure.between_keys.key), SLICE_LITERAL("issuer/B/")));
+    cr_assert(
+        slice_has_prefix(slice_from_buf(&measure.between_keys.key), SLICE_LITERAL("issuer/B/")));
 }
 
 /* Returns the bytes of the row. */
-static uint64_t put_beside(struct rows *rows, enum storage_family family, struct slice key, size_t value_bytes) {
+static uint64_t put_beside(struct rows *rows, enum storage_family family, struct slice key,
+                           size_t value_bytes) {
     static const uint8_t value[4096];
     struct buf row = {0};
     if (family == STORAGE_META) buf_append_byte(&row, MVCC_META_USER_KEYED);
@@ -204,11 +207,13 @@ Test(range_survey, counts_every_row_of_every_family_once_and_on_its_side_of_the_
         prng_init(&prng, seed);
         for (unsigned i = 0; i < ROWS; i++) {
             for (size_t at = 0; at < 5; at++)
-                all[i].key[at] = (uint8_t)"\0//a"[prng_below(&prng, 4)];
+                all[i].key[at] = (uint8_t) "\0//a"[prng_below(&prng, 4)];
             all[i].key[5] = (uint8_t)(i >> 8);
             all[i].key[6] = (uint8_t)i;
-            enum storage_family family = (enum storage_family)prng_between(&prng, STORAGE_DATA, STORAGE_META);
-            bytes += all[i].bytes = put_beside(&rows, family, slice_make(all[i].key, 7), prng_below(&prng, 300));
+            enum storage_family family =
+                (enum storage_family)prng_between(&prng, STORAGE_DATA, STORAGE_META);
+            bytes += all[i].bytes =
+                put_beside(&rows, family, slice_make(all[i].key, 7), prng_below(&prng, 300));
         }
         cr_assert_not_null(point(&rows));
         struct slice group = slice_from_buf(&measure.between_groups.key);
@@ -219,7 +224,8 @@ Test(range_survey, counts_every_row_of_every_family_once_and_on_its_side_of_the_
             const struct range_cut *cut = which ? &measure.between_keys : &measure.between_groups;
             uint64_t left = 0;
             for (unsigned i = 0; i < ROWS; i++)
-                if (slice_compare(slice_make(all[i].key, 7), slice_from_buf(&cut->key)) < 0) left += all[i].bytes;
+                if (slice_compare(slice_make(all[i].key, 7), slice_from_buf(&cut->key)) < 0)
+                    left += all[i].bytes;
             cr_assert(cut->smaller_bytes == left || cut->smaller_bytes == bytes - left);
         }
     }

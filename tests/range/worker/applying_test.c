@@ -99,8 +99,7 @@ Test(range_applying, a_turn_applies_so_many_commands_and_the_next_goes_on_there)
         solo_turn();
     }
     cr_assert_eq(solo_status(SOLO_LEFT).writes_total, 3);
-    cr_assert_eq(solo_replica(SOLO_LEFT)->size->written_bytes,
-                 3 * solo_put("a", "1").command.len);
+    cr_assert_eq(solo_replica(SOLO_LEFT)->size->written_bytes, 3 * solo_put("a", "1").command.len);
     cr_assert_eq(solo_replica(SOLO_MIDDLE)->size->written_bytes, solo_put("h", "1").command.len);
 }
 

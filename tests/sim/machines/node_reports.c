@@ -85,8 +85,8 @@ static void report_range(void *ctx, const struct range_status *status) {
         .writes_per_s = status->writes_per_s,
         .reads_per_s = status->reads_per_s,
         .hot_key = status->hot_key,
-.oversized = status->oversized,
-.merge_bytes_max = status->merge_bytes_max,
+        .oversized = status->oversized,
+        .merge_bytes_max = status->merge_bytes_max,
     };
     struct sim_reported *reported = find_or_add(reports, report.range_id);
     reported->seen_beat = reports->beat;
