@@ -180,6 +180,8 @@ static void request(void *ctx, const struct bench_op *op, struct router_request 
         workload->keys[1] = slice_from_buf(&workload->second_key);
     }
     if (op->read && workload->config.stale_reads) ret_request->read_mode = RANGE_READ_STALE;
+    ret_request->follower =
+        op->read && workload->config.follower_reads && !workload->config.stale_reads;
     if (op->read && workload->config.snapshot_reads) {
         ret_request->read_mode = RANGE_READ_AT;
         ret_request->at = RANGE_AT_NOW;

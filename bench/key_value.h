@@ -32,6 +32,7 @@ struct key_value_config {
     bool read_modify_write; /* a write reads its keys first, and guards their versions */
     bool request_ids;       /* writes carry a request id */
     bool snapshot_reads;    /* each at a timestamp of now */
+    bool follower_reads;    /* unless they are stale */
     bool stale_reads;       /* they need not show what was acknowledged, only what was written */
     uint64_t seed, run;
 };

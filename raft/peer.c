@@ -4,7 +4,7 @@
 
 #include "raft/limits.h"
 
-enum { NEVER, ALWAYS, AS_A_MESSAGE /* where the rules say so */ };
+enum { NEVER, ALWAYS, /* where the rules say so: */ AS_A_MESSAGE, FOR_READS };
 enum { ENTRIES = 1, REJECT = 2, FORCE = 4, SNAPSHOT = 8 };
 
 /* kind, when it is sent, what it may carry beyond positions */
@@ -20,8 +20,8 @@ enum { ENTRIES = 1, REJECT = 2, FORCE = 4, SNAPSHOT = 8 };
     X(SNAPSHOT, AS_A_MESSAGE, SNAPSHOT)                            \
     X(TIMEOUT_NOW, ALWAYS, 0)                                      \
     X(TRANSFER_LEADER, NEVER, 0) /* leaders only ask themselves */ \
-    X(READ_INDEX, NEVER, 0)      /* clients are told who leads */  \
-    X(READ_INDEX_RESPONSE, NEVER, 0)                               \
+    X(READ_INDEX, FOR_READS, 0)                                    \
+    X(READ_INDEX_RESPONSE, FOR_READS, 0)                           \
     X(FORGET_LEADER, NEVER, 0)
 
 static const struct {
@@ -61,12 +61,16 @@ static const char *what_is_wrong(const struct raft_message *message,
                                  const struct raft_peer_rules *rules) {
     bool known = (unsigned)message->kind < PEER_KIND_COUNT;
     uint8_t sent = known ? peer_kinds[message->kind].sent : NEVER;
-    if (sent == NEVER || (sent == AS_A_MESSAGE && !rules->snapshots))
+    if (sent == NEVER || (sent == AS_A_MESSAGE && !rules->snapshots) ||
+        (sent == FOR_READS && !rules->reads))
         return "no replica sends that kind of message";
     if (message->from == RAFT_NO_REPLICA || message->to == RAFT_NO_REPLICA)
         return "it does not say from whom to whom it is";
     if (message->from == message->to) return "it names one replica as sender and receiver";
-    if (message->term == 0 || message->term > RAFT_TERM_MAX) return "its term is none";
+    bool termless = message->kind == RAFT_MSG_READ_INDEX;
+    if (termless && message->term != 0) return "it carries what such a message has no use for";
+    if ((message->term == 0 && !termless) || message->term > RAFT_TERM_MAX)
+        return "its term is none";
     if (carried(message) & ~peer_kinds[message->kind].may_carry)
         return "it carries what such a message has no use for";
     return NULL;

@@ -39,6 +39,8 @@
       "commands applied by this node's replicas")                                                  \
     X(range_reads_total, COUNTER, "requests", "reads served")                                      \
     X(range_reads_leased_total, COUNTER, "requests", "reads served under a lease")                 \
+    X(range_follower_read_rounds_total, COUNTER, "",                                               \
+      "read indexes that followers got from their leaders")                                        \
     X(range_reads_stale_total, COUNTER, "requests", "stale reads served by any replica")           \
     X(range_splits_for_load_total, COUNTER, "splits", "splits of ranges because of their load")    \
     X(range_closings_total, COUNTER, "requests", "requests to close a timestamp for watches")      \

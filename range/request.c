@@ -3,7 +3,8 @@
  *   GET       mode ‖ key_count varint ‖ keys (varint length, bytes each)
  *   SCAN      mode ‖ flags u8 (bit 0 reverse, bit 1 keys only) ‖ row_limit varint ‖
  *             byte_limit varint ‖ start (varint length, bytes) ‖ end (varint length, bytes)
- *             mode := read_mode u8 (with bit 7: a stale one with a greatest age) ‖
+ *             mode := read_mode u8 (with bit 7: a stale one with a greatest age; with bit 5: a
+ *                     linearizable one or one at a timestamp that a follower may serve) ‖
  *                     at u64, only for RANGE_READ_AT ‖ greatest age in ms, varint, only with bit 7
  *             A GET may have a claim instead of a mode: 0x40 ‖ action u8 ‖ claim_flag u8 ‖
  *             priority zigzag ‖ age varint ‖ request id (varint length, bytes)
@@ -55,6 +56,7 @@
 #define SCAN_KEYS_ONLY 2u
 #define MODE_MAX_AGE 0x80u
 #define MODE_CLAIM 0x40u
+#define MODE_FOLLOWER 0x20u
 #define REPLY_MORE 1u
 #define WATCH_PREVIOUS_VALUES 1u
 #define WATCH_COMPACTED 1u
@@ -92,7 +94,8 @@ static void encode_changes(struct buf *frame, const struct range_request *reques
 
 static void encode_read_mode(struct buf *frame, const struct range_request *request) {
     bool limited = request->read_mode == RANGE_READ_STALE && request->max_age_ms > 0;
-    encode_u8(frame, (uint8_t)(request->read_mode | (limited ? MODE_MAX_AGE : 0)));
+    encode_u8(frame, (uint8_t)(request->read_mode | (limited ? MODE_MAX_AGE : 0) |
+                               (request->follower ? MODE_FOLLOWER : 0)));
     if (request->read_mode == RANGE_READ_AT) encode_u64(frame, request->at);
     if (limited) encode_varint(frame, request->max_age_ms);
 }
@@ -307,6 +310,9 @@ static void decode_read_mode(struct decoder *in, uint8_t mode, struct range_requ
         if (request->max_age_ms == 0) in->failed = true; /* there is a shorter way to say it */
         return;
     }
+    request->follower = mode == (RANGE_READ_LINEARIZABLE | MODE_FOLLOWER) ||
+                        mode == (RANGE_READ_AT | MODE_FOLLOWER);
+    if (request->follower) mode &= (uint8_t)~MODE_FOLLOWER;
     if (mode > RANGE_READ_AT) in->failed = true;
     request->read_mode = (enum range_read_mode)mode;
     if (mode == RANGE_READ_AT) request->at = decode_u64(in);

@@ -81,6 +81,7 @@ struct range_request {
     uint64_t timeout_us;      /* left when sent; the receiver adds its own clock */
     struct slice user;        /* for whom a router asks; empty: for itself */
     enum range_read_mode read_mode;
+    bool follower;       /* READ_LINEARIZABLE, READ_AT: a replica that does not lead may serve it */
     uint64_t at;         /* READ_AT: a commit timestamp, or RANGE_AT_NOW */
     uint64_t max_age_ms; /* READ_STALE: a follower that is further behind, as far as it knows,
                             refuses with NOT_LEADER, and the leader reads as it always does; 0: no

@@ -10,7 +10,7 @@
     _Static_assert(offsetof(type, member) + sizeof(((type *)0)->member) == sizeof(type), \
                    #type " has no padding at its end")
 ENDS_WITH(struct flotilla_config, password);
-ENDS_WITH(struct flotilla_read_options, at);
+ENDS_WITH(struct flotilla_read_options, follower);
 ENDS_WITH(struct flotilla_write_options, request_id);
 ENDS_WITH(struct flotilla_watch_options, ordered);
 ENDS_WITH(struct flotilla_span_options, as_of);

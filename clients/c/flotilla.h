@@ -159,6 +159,9 @@ struct flotilla_read_options {
     bool per_range;      /* a scan reads each range and page at its own instant */
     uint64_t max_age_ms; /* stale: no older than that; default: any age */
     uint64_t at;         /* as of this version, or FLOTILLA_AT_NOW, which the report names */
+    /* Not 0: the nearest replica answers, with the leader's promise. Without `at` it implies
+     * `per_range`. */
+    uint64_t follower;
 };
 
 /* A key without a value is OK, and not `found`. The row is valid as long as the report. */

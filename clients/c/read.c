@@ -9,6 +9,8 @@ static const char *read_options(const struct flotilla_read_options *given,
     const char *problem = library_copy_sized(own, sizeof(*own), given);
     if (problem) return problem;
     if (own->stale && own->at > 0) return "the options `at` and `stale` cannot be used together";
+    if (own->stale && own->follower)
+        return "the options `follower` and `stale` cannot be used together";
     return own->max_age_ms > 0 && !own->stale ? "the option `max_age_ms` needs `stale`" : NULL;
 }
 
@@ -17,6 +19,7 @@ static struct router_request request_of(enum router_op op,
     enum range_read_mode mode = options->stale ? RANGE_READ_STALE : RANGE_READ_LINEARIZABLE;
     return (struct router_request){.op = op,
                                    .read_mode = options->at > 0 ? RANGE_READ_AT : mode,
+                                   .follower = options->follower != 0,
                                    .at = options->at,
                                    .max_age_ms = options->max_age_ms};
 }

@@ -13,7 +13,8 @@ struct key_value_options {
     uint64_t keys, value_bytes, read_percent, scan_rows, pair_distance, preload_batch;
     char *distribution;
     double zipf;
-    bool random_values, preload, request_ids, stale_reads, snapshot_reads, read_modify_write;
+    bool random_values, preload, request_ids, follower_reads, stale_reads, snapshot_reads,
+        read_modify_write;
 };
 
 #define OPTION(...) OPTION_OF(struct key_value_options, __VA_ARGS__)
@@ -47,6 +48,8 @@ struct key_value_options {
                    "keys in each write of the preload (not for etcd)"),                            \
             OPTION("request-ids", CONFIG_BOOL, request_ids, "false", "", 0, 0,                     \
                    "give writes a request id; without one, a retried put may be applied twice"),   \
+            OPTION("follower-reads", CONFIG_BOOL, follower_reads, "false", "", 0, 0,               \
+                   "let the nearest replica answer reads, which stay linearizable"),               \
             OPTION("stale-reads", CONFIG_BOOL, stale_reads, "false", "", 0, 0,                     \
                    "let the node that is asked answer reads from its own replica (etcd: "          \
                    "serializable reads)"),                                                         \
@@ -203,6 +206,7 @@ static int run_key_value(const struct config_table *table, const char *unit,
                                               .read_modify_write = options->read_modify_write,
                                               .request_ids = options->request_ids,
                                               .snapshot_reads = options->snapshot_reads,
+                                              .follower_reads = options->follower_reads,
                                               .stale_reads = options->stale_reads,
                                               .seed = options->load.seed,
                                               .run = prng_seed_from_system()});

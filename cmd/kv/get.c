@@ -8,6 +8,7 @@ struct get_options {
 };
 
 static const struct config_option get_option_table[] = {
+    KV_FOLLOWER(struct get_options),
     KV_STALE(struct get_options),
     KV_AT(struct get_options),
     KV_OPTIONS(struct get_options),

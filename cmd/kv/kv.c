@@ -337,6 +337,12 @@ static bool parse_max_age(const struct kv_session *session, uint64_t *ret_ms) {
 
 /* False: said what is wrong. */
 static bool set_read_mode(const struct kv_session *session, struct router_request *request) {
+    request->follower = session->options->follower;
+    if (request->follower && session->options->stale) {
+        common_complain_text(session->table->command,
+                             "--follower and --stale cannot be used together");
+        return false;
+    }
     if (request->at > 0)
         request->read_mode = RANGE_READ_AT;
     else

@@ -14,7 +14,7 @@ struct kv_options {
     struct common_options common;
     char *router, *request_id, *at, *max_age;
     uint64_t timeout_ms;
-    bool hex, json, stale;
+    bool hex, json, stale, follower;
     struct config_list operands;
     enum txn_priority priority; /* of writes; set by the command */
 };
@@ -39,6 +39,9 @@ struct kv_options {
         KV_ENTRY(type, "max-age", CONFIG_DURATION, max_age, "", "", 0, 0,                         \
                  "with --stale: ask the leader if the replica's data is older than this (500ms, " \
                  "5s, 2m)")
+#define KV_FOLLOWER(type)                                                \
+    KV_ENTRY(type, "follower", CONFIG_BOOL, follower, "false", "", 0, 0, \
+             "read from the nearest replica; sees every acknowledged write all the same")
 #define KV_AT(type)                                     \
     KV_ENTRY(type, "at", CONFIG_TEXT, at, "", "", 0, 0, \
              "read a consistent snapshot of all ranges at this version, or at 'now'")

@@ -25,6 +25,7 @@ static const struct config_option scan_option_table[] = {
     OPTION("per-range", CONFIG_BOOL, per_range, "false", "", 0, 0,
            "read each range and page at its own point in time; needs neither placement nor "
            "old versions"),
+    KV_FOLLOWER(struct scan_options),
     KV_STALE(struct scan_options),
     KV_AT(struct scan_options),
     KV_OPTIONS(struct scan_options),
@@ -35,7 +36,8 @@ static const struct config_table scan_table = {
     .synopsis = "Prints keys and values in key order, from START up to but not including END, or "
                 "all of them. Each line is a key, a tab and a value; control characters, "
                 "backslashes and binary data are printed as \\xHH. The result is one consistent "
-                "snapshot, unless --per-range or --stale is given. Exit codes: 0 complete, 2 usage "
+                "snapshot, unless --per-range, --follower or --stale is given. Exit codes: 0 "
+                "complete, 2 usage "
                 "error, 3 timed out, 5 permission denied.",
     .examples = "  flotilla scan --prefix issuer/MUNI-77/\n"
                 "  flotilla scan a b --limit 10 --reverse\n"

@@ -132,6 +132,12 @@ void range_lock_wait_command(struct range_pending *pending, struct slice command
 }
 
 void range_lock_wait_read(struct range_pending *pending, const struct txn_lock *lock) {
+    /* Only a leader gets a read past a hot key's escrows. A stale read, with index 0, needs none.
+     */
+    if (!pending->replica->leads && pending->index > 0) {
+        range_pending_refuse(pending, RANGE_REPLY_NOT_LEADER);
+        return;
+    }
     struct buf detail = {0};
     txn_lock_encode(&detail, lock);
     list_remove(&pending->link);

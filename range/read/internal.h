@@ -64,7 +64,8 @@ bool range_effects_find(const struct range_replica *replica, struct arena *arena
 
 /* Reads that share one ReadIndex context. */
 struct range_read_round {
-    uint64_t context;       /* 0: unused */
+    uint64_t context; /* 0: unused */
+    uint64_t asked_us;
     struct list_node reads; /* struct range_pending */
 };
 
@@ -99,6 +100,8 @@ void range_read_at_refuse(struct range_replica *replica);
 bool range_read_lease_index(struct range_replica *replica, uint64_t *ret_index);
 /* The replica is among those of its worker that read, as long as a read waits there. */
 void range_read_follow(struct range_replica *replica);
+
+bool range_read_round_is_open(const struct range_replica *replica, uint64_t context);
 
 /* It had an index before it waited for a lock. */
 void range_read_again(struct range_pending *pending);

@@ -40,6 +40,13 @@ uint32_t range_effects_newest(const struct range_replica *replica, struct range_
                               uint32_t most);
 void range_effects_done(struct range_worker *worker);
 
+/* ---- follower.c ---- */
+
+/* Whether a replica that does not lead can ask for a read index. */
+bool range_read_follower_may_ask(const struct range_replica *replica);
+/* Any Raft message, after range_replica_touch. False: the core is not to be given it. */
+bool range_read_follower_hear(struct range_replica *replica, const struct raft_message *message);
+
 /* ---- read.c ---- */
 
 /* True when the read was answered at once. */
@@ -75,7 +82,7 @@ void range_read_enqueue(struct range_pending *pending);
 void range_read_enqueue_stale(struct range_pending *pending);
 void range_read_ask(struct range_worker *worker);
 void range_read_indexed(struct range_replica *replica, const struct raft_read_state *state);
-/* Leadership is over: what has no index yet gets NOT_LEADER. */
+/* Its own leadership is over, or its leader's: what has no index yet gets NOT_LEADER. */
 void range_read_step_down(struct range_replica *replica);
 
 /* With the life and the role of the replica (replica.c). */

@@ -57,8 +57,44 @@ static void move_all(struct list_node *from, struct list_node *to) {
         list_push_back(to, node);
 }
 
+/* A follower's contexts come back over the network, perhaps to the next process of its node. So
+ * each process counts from another place. */
+static uint64_t next_context(struct range_worker *worker) {
+    struct prng prng;
+    prng_init(&prng, worker->store->config.seed);
+    return (prng_next(&prng) >> 1) + ++worker->reads->context;
+}
+
+bool range_read_round_is_open(const struct range_replica *replica, uint64_t context) {
+    for (uint32_t i = 0; i < RANGE_READ_ROUNDS_MAX; i++)
+        if (context != 0 && replica->reads->rounds[i].context == context) return true;
+    return false;
+}
+
+static void close_first_round(struct range_replica *replica) {
+    replica->reads->rounds[replica->reads->round_first].context = 0;
+    replica->reads->round_first = (replica->reads->round_first + 1) % RANGE_READ_ROUNDS_MAX;
+    replica->reads->round_count--;
+}
+
+static void refuse_first_round(struct range_replica *replica) {
+    struct range_read_round *round = &replica->reads->rounds[replica->reads->round_first];
+    range_pending_refuse_all(&round->reads, RANGE_REPLY_NOT_LEADER);
+    close_first_round(replica);
+}
+
+/* A follower's question or its answer may be lost, and nobody repeats it. The answer to a later
+ * one makes up for that, so there has to be room for a later one. */
+static void make_room_at_follower(struct range_replica *replica) {
+    const struct range_store_config *config = &replica->worker->store->config;
+    if (replica->reads->round_count == RANGE_READ_ROUNDS_MAX &&
+        replica->worker->now_us >= replica->reads->rounds[replica->reads->round_first].asked_us +
+                                       config->election_ticks * config->tick_us)
+        refuse_first_round(replica);
+}
+
 static void begin_round(struct range_replica *replica) {
-    uint64_t context = ++replica->worker->reads->context;
+    uint64_t context = next_context(replica->worker);
     enum status status = raft_read_index(replica->raft, context);
     if (status != STATUS_OK) {
         range_pending_refuse_all(&replica->reads->unindexed,
@@ -70,13 +106,19 @@ static void begin_round(struct range_replica *replica) {
     struct range_read_round *round = &replica->reads->rounds[slot];
     ASSERT(round->context == 0 && list_empty(&round->reads));
     round->context = context;
+    round->asked_us = replica->worker->now_us;
     move_all(&replica->reads->unindexed, &round->reads);
     replica->reads->round_count++;
 }
 
 static void ask_for_replica(struct range_replica *replica) {
     uint64_t index = 0;
+    if (replica->life == RANGE_INSTALLING && !replica->leads) { /* its core stands still */
+        range_pending_refuse_all(&replica->reads->unindexed, RANGE_REPLY_NOT_LEADER);
+        return;
+    }
     range_replica_touch(replica);
+    if (!replica->leads) make_room_at_follower(replica);
     if (range_read_lease_index(replica, &index)) {
         LIST_FOR_EACH_SAFE (node, &replica->reads->unindexed) {
             struct range_pending *pending = range_pending_of(node);
@@ -96,12 +138,6 @@ void range_read_ask(struct range_worker *worker) {
     }
 }
 
-static void close_first_round(struct range_replica *replica) {
-    replica->reads->rounds[replica->reads->round_first].context = 0;
-    replica->reads->round_first = (replica->reads->round_first + 1) % RANGE_READ_ROUNDS_MAX;
-    replica->reads->round_count--;
-}
-
 /* Contexts are answered in order; an answer to a later one is an answer to those before it, whose
  * reads began earlier and may see more than they asked for. */
 void range_read_indexed(struct range_replica *replica, const struct raft_read_state *state) {
@@ -118,11 +154,8 @@ void range_read_indexed(struct range_replica *replica, const struct raft_read_st
 void range_read_step_down(struct range_replica *replica) {
     range_read_at_refuse(replica);
     range_pending_refuse_all(&replica->reads->unindexed, RANGE_REPLY_NOT_LEADER);
-    while (replica->reads->round_count > 0) {
-        struct range_read_round *round = &replica->reads->rounds[replica->reads->round_first];
-        range_pending_refuse_all(&round->reads, RANGE_REPLY_NOT_LEADER);
-        close_first_round(replica);
-    }
+    while (replica->reads->round_count > 0)
+        refuse_first_round(replica);
 }
 
 /* ---- with the life and the role of the replica ---- */

@@ -53,6 +53,7 @@ void range_replica_follow_role(struct range_replica *replica) {
     uint64_t leader = raft_leader(replica->raft);
     if (leader == replica->seen_leader) return;
     replica->seen_leader = leader;
+    range_read_step_down(replica); /* a follower's reads have asked the former leader */
     range_transfer_follow(replica);
 }
 

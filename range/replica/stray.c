@@ -122,7 +122,8 @@ void range_stray_message(struct range_worker *worker, uint64_t from_node,
     if (held && held->life < RANGE_DELETING) return; /* being deleted: it will be asked again */
     if (envelope->removed) return;                   /* it is known */
     if (raft_decode_message(&in, &worker->arena, &message) != STATUS_OK) return;
-    bool sound = decoder_finished(&in) && message.term > 0 && message.from != RAFT_NO_REPLICA;
+    bool has_term = message.term > 0 || message.kind == RAFT_MSG_READ_INDEX; /* that needs none */
+    bool sound = decoder_finished(&in) && has_term && message.from != RAFT_NO_REPLICA;
     if (!sound)
         log_warn("range_message_malformed", "node=%" PRIu64 " range=%" PRIu64 " from_node=%" PRIu64,
                  worker->store->config.node_id, range_id, from_node);

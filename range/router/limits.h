@@ -30,6 +30,11 @@
 #define ROUTER_STALE_PAUSES_MAX 4u
 /* How long a search waits for one replica before it asks the next one as well. */
 #define ROUTER_SEARCH_PATIENCE_US 100000u
+/* Reads from followers (core/nearby.c): how often a node's round trip is measured; how much farther
+ * than the nearest one is as good; and how long one that left a read unanswered is passed over. */
+#define ROUTER_NEARBY_PROBE_US 500000u
+#define ROUTER_NEARBY_SLACK_US 500u
+#define ROUTER_NEARBY_SHUN_US 2000000u
 /* So many questions that went unanswered are asked again at once when the leader is found. */
 #define ROUTER_PROBES_KEPT 8u
 /* Hints ("not me, node 3") followed at once in a row without anyone answering as leader. */

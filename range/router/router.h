@@ -88,6 +88,9 @@ struct router_request {
     /* LINEARIZABLE: each range is read at its own instant. Without it, a SCAN, and a GET
      * that needs several answers, are read as by READ_AT with RANGE_AT_NOW. */
     bool per_range;
+    /* LINEARIZABLE, which is then read `per_range`, and READ_AT: the nearest replica is asked, and
+     * the leader only if that one cannot answer. */
+    bool follower;
     uint64_t at;         /* READ_AT: a timestamp that a reply has told, or RANGE_AT_NOW */
     uint64_t max_age_ms; /* READ_STALE: leaders answer where no replica asked is so fresh; 0: none
                             has to be */

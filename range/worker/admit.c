@@ -293,6 +293,18 @@ static void admit_stale_read(struct admission *call) {
     if (check_room(call, 0)) range_read_enqueue_stale(make_pending_read(call));
 }
 
+/* A snapshot needs no leader where its timestamp is applied. */
+static void admit_follower_read(struct admission *call) {
+    if (!check_span(call) || !check_frozen(call) || !check_recovered(call) || !check_read(call))
+        return;
+    bool snapshot = call->request.read_mode == RANGE_READ_AT;
+    if (snapshot && range_read_serve_at(call->replica, call->client, &call->request)) return;
+    if (snapshot || !range_read_follower_may_ask(call->replica))
+        range_refuse_not_leader(call->replica, call->client, call->request.call_id);
+    else if (check_room(call, 0))
+        range_read_enqueue(make_pending_read(call));
+}
+
 /* It may wait for long, so it keeps a copy of its call instead of the frame. */
 static void admit_watch(const struct admission *call) {
     const struct range_request *request = &call->request;
@@ -454,6 +466,10 @@ static void admit_call(struct admission *call) {
     }
     if (is_stale_read(call)) {
         admit_stale_read(call);
+        return;
+    }
+    if (call->request.follower && !call->replica->leads) {
+        admit_follower_read(call);
         return;
     }
     if (!check_epoch(call) || !check_leader(call) || !check_frozen(call)) return;

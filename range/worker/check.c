@@ -123,9 +123,8 @@ void range_check(const struct range_replica *replica) {
         ASSERT_CMP(replica->lead_term, ==, raft_term(replica->raft));
     } else {
         ASSERT(list_empty(&replica->commands->waiting));
-        ASSERT(list_empty(&replica->reads->unindexed));
         ASSERT(list_empty(&replica->changes->requests) && list_empty(&replica->admin->requests));
-        ASSERT_CMP(replica->reads->round_count, ==, 0);
+        ASSERT(replica->reads->round_count == 0 || replica->seen_leader != RAFT_NO_REPLICA);
         ASSERT_CMP(range_snapshot_lowest_index(replica), ==, UINT64_MAX);
     }
     ASSERT_CMP(replica->commands->waiting_count, ==, list_count(&replica->commands->waiting));

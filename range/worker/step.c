@@ -59,7 +59,7 @@ static _Noreturn void stop_without_log(const struct range_replica *replica, uint
           replica->log_prefix, from_node);
 }
 
-static const struct raft_peer_rules peer_rules = {.check_entry = range_entry_check};
+static const struct raft_peer_rules peer_rules = {.reads = true, .check_entry = range_entry_check};
 
 static enum fate step_message(struct range_replica *replica, uint64_t from_node,
                               const struct raft_message *message) {
@@ -73,6 +73,10 @@ static enum fate step_message(struct range_replica *replica, uint64_t from_node,
     range_replica_touch(replica);
     range_stages_acknowledged(replica, message);
     range_gather_hear(replica->worker, from_node, message);
+    /* A leader that unsafe recovery has forced may have keys that a newer range serves. */
+    if (message->kind == RAFT_MSG_READ_INDEX && range_unsafe_recovery_pending(replica))
+        return DROPPED;
+    if (!range_read_follower_hear(replica, message)) return STEPPED;
     enum status status = raft_step(replica->raft, message);
     if (status == STATUS_CORRUPTION) stop_without_log(replica, from_node);
     range_replica_follow_role(replica);

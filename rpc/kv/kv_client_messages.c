@@ -92,6 +92,12 @@ static uint64_t moment(const struct router_request *request) {
     return request->read_mode == RANGE_READ_AT && request->at != RANGE_AT_NOW ? request->at : 0;
 }
 
+static Flotilla__V1__ReadMode mode_of(const struct router_request *request) {
+    if (request->follower && request->at != RANGE_AT_NOW)
+        return FLOTILLA__V1__READ_MODE__READ_MODE_FOLLOWER;
+    return (Flotilla__V1__ReadMode)request->read_mode;
+}
+
 static Flotilla__V1__Claim *write_claim(struct arena *arena, const struct range_claim *from) {
     Flotilla__V1__Claim *claim = KV_NEW(arena, Flotilla__V1__Claim, flotilla__v1__claim);
     claim->action = (Flotilla__V1__Claim__Action)from->action;
@@ -104,7 +110,7 @@ static Flotilla__V1__Claim *write_claim(struct arena *arena, const struct range_
 
 static void write_get(struct arena *arena, const struct router_request *request,
                       Flotilla__V1__PipeCall *call) {
-    Flotilla__V1__ReadMode mode = (Flotilla__V1__ReadMode)request->read_mode;
+    Flotilla__V1__ReadMode mode = mode_of(request);
     uint64_t at = moment(request);
     if (request->key_count == 1 && !request->claim) {
         call->request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_GET;
@@ -138,7 +144,7 @@ static void write_scan(struct arena *arena, const struct router_request *request
     scan->keys_only = request->keys_only;
     scan->row_limit = request->row_limit;
     scan->byte_limit = request->byte_limit;
-    scan->mode = (Flotilla__V1__ReadMode)request->read_mode;
+    scan->mode = mode_of(request);
     scan->per_range = request->per_range;
     scan->at = moment(request);
     scan->max_age_ms = request->max_age_ms;

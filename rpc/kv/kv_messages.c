@@ -96,6 +96,8 @@ enum router_code kv_code_to_router(enum rpc_code code, bool write) {
 
 static bool read_mode(Flotilla__V1__ReadMode mode, uint64_t at, uint64_t max_age_ms,
                       struct router_request *request, struct buf *error) {
+    request->follower = mode == FLOTILLA__V1__READ_MODE__READ_MODE_FOLLOWER;
+    if (request->follower) mode = FLOTILLA__V1__READ_MODE__READ_MODE_LINEARIZABLE;
     if ((unsigned)mode > (unsigned)RANGE_READ_AT) {
         buf_printf(error, "unknown read mode %d", (int)mode);
         return false;

@@ -181,7 +181,8 @@ static void read_or_write(struct session *session, const Flotilla__V1__TransactR
     const struct txn_command *command = request.command;
     if (request.op == ROUTER_SCAN && step->scan->page_token.len > 0)
         request.read_mode = RANGE_READ_LINEARIZABLE; /* the token names the snapshot */
-    if (request.read_mode != RANGE_READ_LINEARIZABLE || request.per_range || request.claim) {
+    if (request.read_mode != RANGE_READ_LINEARIZABLE || request.follower || request.per_range ||
+        request.claim) {
         buf_printf(error,
                    "a transaction reads its snapshot: leave out mode, at, per_range and claim");
     } else if (request.op != ROUTER_WRITE) {

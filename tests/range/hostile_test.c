@@ -82,8 +82,8 @@ static struct raft_message message_of(enum raft_message_kind kind) {
 /* Protects the core from what it would do for others and no node here asks for. */
 Test(range_hostile, kinds_that_no_node_sends_are_refused) {
     static const enum raft_message_kind kinds[] = {
-        RAFT_MSG_TRANSFER_LEADER,     RAFT_MSG_FORGET_LEADER, RAFT_MSG_READ_INDEX,
-        RAFT_MSG_READ_INDEX_RESPONSE, RAFT_MSG_SNAPSHOT,
+        RAFT_MSG_TRANSFER_LEADER, RAFT_MSG_FORGET_LEADER, RAFT_MSG_SNAPSHOT,
+        RAFT_MSG_READ_INDEX, /* with a term */
     };
     struct raft_snapshot snapshot = {.id = {led.term, led.applied_index + 9},
                                      .conf.voters = {.count = 1, .ids = {follower}}};
@@ -91,7 +91,6 @@ Test(range_hostile, kinds_that_no_node_sends_are_refused) {
     for (uint32_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
         struct raft_message message = message_of(kinds[i]);
         message.context = 1;
-        if (kinds[i] == RAFT_MSG_READ_INDEX) message.term = 0;
         if (kinds[i] == RAFT_MSG_SNAPSHOT) message.snapshot = &snapshot;
         inject(follower, leader, &message);
         cr_assert_eq(cluster_refused(cluster), i + 1, "kind %d", kinds[i]);

@@ -51,6 +51,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
                                     .epoch = route->descriptor.epoch,
                                     .timeout_us = node_timeout_us(call),
                                     .read_mode = call->read_mode,
+                                    .follower = part->at_follower,
                                     .at = call->at,
                                     .max_age_ms = call->max_age_ms,
                                     .command = call->command,
@@ -74,8 +75,9 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
 }
 
 static uint64_t patience_us(const struct router_part *part) {
-    uint64_t patience_us = router_part_stale(part) ? ROUTER_SEARCH_PATIENCE_US
-                                                   : part->call->router->config.attempt_timeout_us;
+    uint64_t patience_us = router_part_bypasses_leader(part)
+                               ? ROUTER_SEARCH_PATIENCE_US
+                               : part->call->router->config.attempt_timeout_us;
     return patience_us << (part->silences < 4 ? part->silences : 4);
 }
 
@@ -83,13 +85,9 @@ static uint64_t patience_us(const struct router_part *part) {
 void router_part_send(struct router_part *part, struct route *route, uint64_t node_id) {
     struct router *router = part->call->router;
     struct router_node *node = router_node(router, node_id);
-    if (node->frame.len == 0) {
-        range_frame_begin(&node->frame);
-        list_push_back(&router->unflushed, &node->in_unflushed);
-    }
     arena_reset(&router->scratch);
     idmap_put(&router->attempts, &part->attempt, router->next_attempt_id++);
-    encode_attempt(part, route, &node->frame);
+    encode_attempt(part, route, router_node_frame(router, node));
     part->state = PART_FRAMED;
     part->node_id = node_id;
     part->range_id = route->descriptor.range_id;
@@ -97,7 +95,7 @@ void router_part_send(struct router_part *part, struct route *route, uint64_t no
     if (!route->searching) part->obstacle = OBSTACLE_NONE;
     bool waits = part->call->op == ROUTER_CLOSE || /* its deadline is all the patience with it */
                  (part->call->op == ROUTER_WATCH && !route->searching); /* to be answered late */
-    if (!router_part_stale(part) && !waits) router_silence_sent(router, route, node_id);
+    if (!router_part_bypasses_leader(part) && !waits) router_silence_sent(router, route, node_id);
     list_push_back(&node->framed, &part->link);
     router_overload_send(part, route);
     if (router_part_repeatable(part) && !waits)
@@ -130,6 +128,8 @@ void router_part_timer(struct router_part *part) {
         router->retries_total++;
         part->asked++; /* the next replica (stale.c) */
         router_part_ready(part);
+    } else if (part->state == PART_SENT && part->at_follower) {
+        router_nearby_unanswered(part);
     } else if (part->state == PART_SENT) {
         unanswered(part);
     } else if (part->state == PART_PAUSED) {

@@ -24,6 +24,11 @@ static inline bool router_part_stale(const struct router_part *part) {
     return part->call->read_mode == RANGE_READ_STALE && !part->too_old;
 }
 
+/* Its attempt says nothing of who leads. */
+static inline bool router_part_bypasses_leader(const struct router_part *part) {
+    return router_part_stale(part) || part->at_follower;
+}
+
 /* Its answer says as of when it is. */
 static inline bool router_part_dated(const struct router_part *part) {
     return part->call->read_mode == RANGE_READ_STALE || part->call->read_mode == RANGE_READ_AT;

@@ -37,6 +37,7 @@ void router_part_dispatch(struct router_part *part, struct route *route) {
         router_stale_dispatch(part, route);
         return;
     }
+    if (router_nearby_dispatch(part, route)) return;
     part->range_id = route->descriptor.range_id;
     part->sent = route->descriptor.epoch;
     if (route->searching || route->leader_node == 0 ||

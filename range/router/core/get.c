@@ -56,7 +56,8 @@ bool router_get_begin(struct router_call *call, const struct router_request *req
     if (!check_keys(call, request)) return false;
     uint32_t count = request->key_count;
     call->read_mode = request->read_mode;
-    call->per_range = request->per_range;
+    call->per_range = request->per_range || request->follower;
+    call->follower = request->follower && !request->claim;
     call->at = request->at;
     call->max_age_ms = request->max_age_ms;
     if (request->claim) keep_claim(call, request->claim);

@@ -36,6 +36,14 @@ static void mark_down(struct router *router, struct router_node *node) {
     node->retry_at_us = router->now_us + ROUTER_NODE_RETRY_US;
 }
 
+struct buf *router_node_frame(struct router *router, struct router_node *node) {
+    if (node->frame.len == 0) {
+        range_frame_begin(&node->frame);
+        list_push_back(&router->unflushed, &node->in_unflushed);
+    }
+    return &node->frame;
+}
+
 static void frame_drop(struct router_node *node) {
     buf_clear(&node->frame);
     list_remove(&node->in_unflushed);

@@ -65,6 +65,14 @@ bool router_room_to_ask(struct router_part *part);
 bool router_room_for_rows(struct router_part *part, const struct range_reply *reply);
 void router_room_wait(struct router_part *part); /* pauses it so */
 
+/* ---- nearby.c: reads that a follower may answer ---- */
+/* False: it is not sent, and is for the leader. */
+bool router_nearby_dispatch(struct router_part *part, struct route *route);
+void router_nearby_refused(struct router_part *part, const struct range_reply *reply);
+void router_nearby_unanswered(struct router_part *part);
+/* False: the call was no probe. */
+bool router_nearby_probe_answered(struct router *router, uint64_t node_id, uint64_t call_id);
+
 /* ---- stale.c: reads that any replica may answer ---- */
 void router_stale_dispatch(struct router_part *part, struct route *route);
 /* By a replica that cannot serve the range as it was asked for. */

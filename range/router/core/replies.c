@@ -7,7 +7,7 @@
  * leader became known changes nothing. */
 static void hear_leader(const struct router_part *part) {
     struct route *route = router_part_last_route(part);
-    if (!route || router_part_stale(part)) return;
+    if (!route || router_part_bypasses_leader(part)) return;
     if (route->searching || route->leader_node == 0) {
         route_found(part->call->router, route, part->node_id);
     } else if (route->leader_node == part->node_id) {
@@ -213,7 +213,7 @@ static bool refuses_to_serve(enum range_reply_code code) {
 static void hear_range(const struct router_part *part, enum range_reply_code code) {
     struct router *router = part->call->router;
     struct route *route = router_part_last_route(part);
-    if (!route || router_part_stale(part) || route->leader_node != part->node_id) return;
+    if (!route || router_part_bypasses_leader(part) || route->leader_node != part->node_id) return;
     route->unheard_us = 0;
     if (code == RANGE_REPLY_OK || code == RANGE_REPLY_BUSY) route->heard_us = router->now_us;
 }
@@ -221,8 +221,9 @@ static void hear_range(const struct router_part *part, enum range_reply_code cod
 enum status router_on_reply(struct router *router, uint64_t node_id,
                             const struct range_reply *reply, struct router_part **ret_locked) {
     struct idmap_node *attempt = idmap_get(&router->attempts, reply->call_id);
-    if (!attempt) { /* given up meanwhile */
-        router_silence_heard_late(router, node_id, reply->call_id);
+    if (!attempt) { /* a probe, or given up meanwhile */
+        if (!router_nearby_probe_answered(router, node_id, reply->call_id))
+            router_silence_heard_late(router, node_id, reply->call_id);
         return STATUS_OK;
     }
     struct router_part *part = CONTAINER_OF(attempt, struct router_part, attempt);
@@ -230,6 +231,11 @@ enum status router_on_reply(struct router *router, uint64_t node_id,
     if (part->call->op == ROUTER_CLOSE) return router_close_reply(part, reply);
     if (router_part_stale(part) && refuses_to_serve(reply->code)) {
         router_stale_refused(part, reply);
+        return STATUS_OK;
+    }
+    /* INVALID too: an older program does not know such reads, and the leader's word counts. */
+    if (part->at_follower && reply->code != RANGE_REPLY_OK) {
+        router_nearby_refused(part, reply);
         return STATUS_OK;
     }
     hear_range(part, reply->code);

@@ -45,6 +45,8 @@ void route_search_timer(struct router *router, struct route *route);
 
 /* ---- nodes.c ---- */
 bool router_node_usable(struct router *router, uint64_t node_id);
+/* To append a call to; it leaves with the next flush. */
+struct buf *router_node_frame(struct router *router, struct router_node *node);
 void router_nodes_done(struct router *router);
 
 /* ---- silence.c ---- */

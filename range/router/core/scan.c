@@ -31,7 +31,8 @@ static bool check_bounds(struct router_call *call, const struct router_request *
 bool router_scan_begin(struct router_call *call, const struct router_request *request) {
     if (!check_bounds(call, request)) return false;
     call->read_mode = request->read_mode;
-    call->per_range = request->per_range;
+    call->per_range = request->per_range || request->follower;
+    call->follower = request->follower;
     call->at = request->at;
     call->max_age_ms = request->max_age_ms;
     call->start = arena_copy(&call->arena, request->start);

@@ -16,7 +16,7 @@ void router_silence_sent(struct router *router, struct route *route, uint64_t no
 
 void router_silence_late(const struct router_part *part) {
     struct router *router = part->call->router;
-    if (part->state != PART_SENT || router_part_stale(part)) return;
+    if (part->state != PART_SENT || router_part_bypasses_leader(part)) return;
     router->late[router->late_at++ % ROUTER_LATE_MAX] = (struct router_late){
         .attempt_id = part->attempt.id, .node_id = part->node_id, .range_id = part->range_id};
     struct route *route = router_part_last_route(part);

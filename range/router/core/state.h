@@ -34,6 +34,7 @@
 #include "base/memory.h"
 #include "base/pace.h"
 #include "base/prng.h"
+#include "base/telemetry/round_trip.h"
 #include "range/router/limits.h"
 #include "range/router/router.h"
 
@@ -97,6 +98,11 @@ struct router_node {
     struct list_node framed; /* parts in the frame */
     struct list_node sent;   /* parts that wait for its answer */
     struct list_node in_unflushed;
+    /* ---- nearby.c ---- */
+    struct round_trip trip;
+    uint64_t probe_id; /* that is under way; 0: none */
+    uint64_t probe_sent_us, probe_due_us;
+    uint64_t shunned_until_us;
 };
 
 enum part_state {
@@ -136,6 +142,8 @@ struct router_part {
     uint32_t asked;                  /* stale: steps through the replicas of range_id (stale.c) */
     uint64_t first_asked;            /* the replica of the first step */
     bool too_old;                    /* stale: a replica was, so the leader is asked */
+    bool at_follower;                /* the last attempt went to a nearby replica (nearby.c) */
+    bool for_leader;                 /* such an attempt has failed */
     uint64_t route_serial, work; /* FRAMED, SENT: what it counts in which route's pace; 0: not */
     uint32_t first, last;        /* GET: positions [first, last) of call.order */
 };
@@ -176,7 +184,7 @@ struct router_call {
     enum call_service service;
     struct slice user; /* empty: none */
     enum range_read_mode read_mode;
-    bool per_range;
+    bool per_range, follower;
     uint64_t at;         /* READ_AT; RANGE_AT_NOW until the first range has said which that is */
     uint64_t max_age_ms; /* READ_STALE; 0: any */
     struct arena arena;  /* everything that the call owns */
@@ -238,9 +246,10 @@ struct router {
     uint64_t next_attempt_id;
     /* A Lamport clock for ages: it counts writes, and follows the timestamps in their answers. */
     uint64_t logical_ts;
-    uint64_t routes_made; /* for their serials */
-    uint64_t near_node;   /* 0: none */
-    uint64_t stale_reads; /* sent to no near node: whose turn it is */
+    uint64_t routes_made;  /* for their serials */
+    uint64_t near_node;    /* 0: none */
+    uint64_t stale_reads;  /* sent to no near node: whose turn it is */
+    uint64_t nearby_reads; /* likewise, among the nearest replicas */
     struct route_cache cache;
     struct idmap nodes;
     struct idmap attempts;

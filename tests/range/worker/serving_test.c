@@ -420,8 +420,7 @@ Test(range_serving, a_read_that_meets_an_escrow_after_the_leadership_asks_for_no
     solo_turn();
     uint64_t asked = solo.worker->oracle.asked;
     solo_depose(SOLO_LEFT);
-    solo_run_us(RANGE_LOCK_PATIENCE_US);
-    SOLO_EXPECT(reply, RANGE_REPLY_LOCKED);
+    SOLO_EXPECT(reply, RANGE_REPLY_NOT_LEADER);
     cr_assert_eq(solo.worker->oracle.asked, asked);
 }
 

@@ -275,6 +275,7 @@ static void send(struct banker *banker) {
         request.op = ROUTER_GET;
         request.read_mode = banker->plainly ? RANGE_READ_INDEX : RANGE_READ_AT;
         request.at = banker->plainly ? 0 : RANGE_AT_NOW;
+        request.follower = !banker->plainly && sim_chance(sim, 500); /* after the first range */
         request.keys = keys;
         request.key_count = 2 * bank->count;
     }

@@ -334,6 +334,8 @@ static void send_operation(struct client *client) {
     sending->request.per_range = true; /* snapshots are the auditor's and the bank's */
     if (sim->config.leases_fail ? !operation->unjudged : sim_chance(sim, 200))
         sending->request.read_mode = RANGE_READ_INDEX;
+    else
+        sending->request.follower = !operation->stale && sim_chance(sim, 400);
     if (operation->stale) {
         sending->request.read_mode = RANGE_READ_STALE;
         if (sim_chance(sim, 300)) sending->request.max_age_ms = prng_between(&sim->prng, 1, 20000);

@@ -394,6 +394,9 @@ static void send_read(struct sim_program *program, const struct serial_step *ste
     }
     program->reverse = request.reverse;
     if (program->txn.mode == SERIAL_STALE) request.read_mode = RANGE_READ_STALE;
+    /* One key is read at one instant, wherever that is. */
+    request.follower = !program->interactive && program->txn.mode != SERIAL_STALE &&
+                       request.op == ROUTER_GET && request.key_count == 1 && sim_chance(sim, 500);
     if (step->verb == SERIAL_CLAIM)
         router_txn_lock(program->interactive, &request, on_read, program);
     else if (program->interactive)

@@ -281,6 +281,7 @@ void sim_rules_requests(struct sim *sim, const struct sim_node *node, const stru
         uint64_t call_id, range_id;
         struct range_request request = {0};
         if (range_request_peek(call, &call_id, &range_id) != STATUS_OK) break;
+        if (range_id == UINT64_MAX) continue; /* a router's probe (nearby.c) */
         arena_reset(&arena);
         if (range_request_decode(call, &arena, &request) != STATUS_OK) break;
         *call_slot(sim, node, router, call_id) = (struct call_rules){
