@@ -118,6 +118,7 @@ range_sources = files(
   'router/core/refresh.c',
   'router/core/replicas.c',
   'router/core/replies.c',
+  'router/core/room.c',
   'router/core/scan.c',
   'router/core/search.c',
   'router/core/silence.c',
