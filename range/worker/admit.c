@@ -211,6 +211,7 @@ static void admit_write(struct admission *call) {
     }
     if (command.part && !check_part(call, command.part)) return;
     if (!check_command(call, &command) || !check_room(call, bytes.len) || !check_time(call)) return;
+    if (!range_lock_room_check(call->worker, call->client, call->request.call_id, &command)) return;
     struct slice lock;
     if (command.part && range_lock_wait_bars(call->replica, &command, &lock)) {
         range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_LOCKED,
@@ -222,6 +223,7 @@ static void admit_write(struct admission *call) {
     pending->arrived_us = call->frame->arrived_us;
     pending->admitted_us = call->worker->now_us;
     pending->has_request_id = command.request_id.len > 0;
+    range_lock_room_reserve(pending, &command);
     if (call->replica->lock_waits->claims.queues.count > 0)
         range_update_locks_write(pending, &command);
     else

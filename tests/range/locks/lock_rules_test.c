@@ -567,3 +567,44 @@ Test(range_lock_rules, operators_see_since_when_a_claim_has_waited) {
     range_store_contention(solo.store, show_wait, &text);
     cr_assert(slice_equal(solo_keep(&text), SLICE_LITERAL("b z 16 1,a p 0 1,a p 16 10,")));
 }
+
+/* Makes the bound on the memory of locks so many times what one prewrite() takes. */
+static void bound_locks(uint64_t count) {
+    SOLO_EXPECT(prewrite(90, "a"), RANGE_REPLY_OK);
+    solo.store->config.lock_bytes_max = count * txn_locks_bytes(solo.store->locks);
+    release(90);
+    cr_assert_eq(txn_locks_bytes(solo.store->locks), 0);
+}
+
+Test(range_lock_rules, a_full_table_refuses_new_transactions_first_and_releases_never) {
+    bound_locks(4);
+    SOLO_EXPECT(prewrite(10, "a"), RANGE_REPLY_OK);
+    SOLO_EXPECT(prewrite(20, "b"), RANGE_REPLY_OK);
+    SOLO_EXPECT(prewrite(30, "c"), RANGE_REPLY_BUSY);
+    SOLO_EXPECT(prewrite(10, "c"), RANGE_REPLY_OK);
+    SOLO_EXPECT(prewrite(10, "d"), RANGE_REPLY_OK);
+    SOLO_EXPECT(prewrite(10, "e"), RANGE_REPLY_BUSY);
+    cr_assert_eq(txn_locks_count(solo.store->locks), 4);
+    solo_write(solo_put("aa", "1"));
+    release(10);
+    SOLO_EXPECT(prewrite(30, "c"), RANGE_REPLY_OK);
+}
+
+Test(range_lock_rules, a_transaction_that_is_alone_may_pass_the_bound) {
+    bound_locks(1);
+    SOLO_EXPECT(prewrite(10, "a"), RANGE_REPLY_OK);
+    SOLO_EXPECT(prewrite(10, "b"), RANGE_REPLY_OK);
+    SOLO_EXPECT(prewrite(20, "c"), RANGE_REPLY_BUSY);
+}
+
+Test(range_lock_rules, prewrites_count_against_the_bound_before_they_are_applied) {
+    bound_locks(4);
+    solo.peers_held = true;
+    const struct range_reply *admitted = prewrite(10, "a");
+    SOLO_EXPECT(prewrite(20, "b"), RANGE_REPLY_BUSY);
+    solo.store->config.lock_bytes_max = 1; /* applying does not look at it */
+    solo_resume();
+    cr_assert(admitted->code == RANGE_REPLY_OK && admitted->outcome.result == TXN_DONE);
+    release(10);
+    cr_assert_eq(txn_locks_bytes(solo.store->locks), 0);
+}
