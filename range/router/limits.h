@@ -81,7 +81,8 @@
 /* Rounds (watching/rounds.c) that events wait for begin at least so far apart. */
 #define ROUTER_WATCH_ROUND_US_MIN 1000u
 /* An idle watch has a round so often. If the costs of the router's watches and of their pieces add
- * up to more, that sum is the pause, up to the maximum. */
+ * up to more, that sum is the pause, up to the maximum. In a crowd a watch costs more (rounds.c).
+ */
 #define ROUTER_WATCH_IDLE_US 100000u
 #define ROUTER_WATCH_IDLE_US_MAX 10000000u
 #define ROUTER_WATCH_COST_US 1000u
