@@ -1,5 +1,6 @@
 /* Requests of clients: every check that can be made before anything is proposed or read. A request
  * leaves this file answered, refused, or pending with a deadline. */
+#include "base/resources/reached.h"
 #include "range/worker/worker.h"
 
 #include <inttypes.h>
@@ -323,6 +324,7 @@ static void admit_watch(const struct admission *call) {
         return;
     }
     if (call->worker->clients->watch_count >= RANGE_WATCHES_MAX) {
+        limit_reached(LIMIT_RANGE_WATCHES);
         refuse(call, RANGE_REPLY_BUSY);
         return;
     }
