@@ -289,6 +289,7 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
     uint64_t host_us = clock_monotonic_us(&node->host.clock);
     uint64_t leaving = worker->migrations->wanted;
     bool may_leave = leaving != 0 && range_worker_find(worker, leaving);
+    uint64_t row_reads = sim_disk_threads_row_reads(node);
     if (driver->syncing) {
         enum status status = sim_disk_sync(&node->host, range_worker_batch(worker));
         if (status != STATUS_OK) /* as range_worker_run does */
@@ -302,6 +303,9 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
         driver->sync_began_us = sim->now_us;
         driver->sync_done_us = sim->now_us + sim_disk_sync_time(&node->host);
     }
+    if (sim_disk_threads_row_reads(node) != row_reads)
+        sim_broken(sim, "no worker waits for the disk", "node %u, worker %u", node->host.number,
+                   index);
     driver->rest_until_us = sim->now_us + TURN_US + sim_disk_stall_time(&node->host);
     if (driver->syncing)
         sim_rules_before_sync(sim, node, index);
