@@ -102,6 +102,13 @@ The same for merges. Exit code 1 above 150 ms.
 Writes two gigabytes into one range, which becomes about thirty, kills nodes on the way, and reads
 all of it back. Then deletes it. Exit code 1 unless the ranges are merged again.
 
+./dev bench zones [--round-trip-ms MS] [--rounds N] [--seconds S]
+
+Puts three nodes and three members of placement into zones that are 5 ms apart, by relays on
+loopback. Compares the median put of 8 clients with that of one, with placement led near and far;
+the same after placement's lead has followed the writers; and follower reads with the leader's.
+Ends with one line of JSON; exit code 1 when a ratio is above 1.25.
+
 ./dev bench quiet [--ranges N] [--seconds S]
 
 Measures the cost of 10,000 idle ranges: processor time of a node when idle and while another node
