@@ -16,6 +16,14 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
     return configured > 0 && configured < limit ? configured : limit;
 }
 
+/* ---- a worker's share of range_store_config.queue_bytes ----
+ * Both lanes of its mailbox, what waits and the frames that it holds take this much at their most.
+ * With a smaller share, each of them shrinks in proportion, but always takes the largest frame. */
+#define RANGE_WORKER_QUEUE_BYTES_MAX                                            \
+    ((2 * (uint64_t)RANGE_MAILBOX_BYTES_MAX) + RANGE_WORKER_PENDING_BYTES_MAX + \
+     RANGE_WORKER_HELD_BYTES_MAX)
+#define RANGE_QUEUE_BYTES_MIN (RANGE_FRAME_BYTES_MAX + (1u << 20))
+
 /* ---- a worker's mailbox: frames waiting for the next turn ---- */
 /* Of each lane. */
 #define RANGE_MAILBOX_ITEMS_MAX 8192u

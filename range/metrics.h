@@ -42,6 +42,10 @@
     X(range_follower_read_rounds_total, COUNTER, "",                                               \
       "read indexes that followers got from their leaders")                                        \
     X(range_reads_stale_total, COUNTER, "requests", "stale reads served by any replica")           \
+    X(range_groups_cut_total, COUNTER, "splits",                                                   \
+      "splits inside a group of keys that had twice --split-bytes")                                \
+    X(range_surveyed_bytes_total, COUNTER, "bytes",                                                \
+      "bytes read to measure ranges, with 64 for each row")                                        \
     X(range_splits_for_load_total, COUNTER, "splits", "splits of ranges because of their load")    \
     X(range_closings_total, COUNTER, "requests", "requests to close a timestamp for watches")      \
     X(range_closings_unproven_total, COUNTER, "watches",                                           \

@@ -282,6 +282,7 @@ static enum status open_store(struct node_process *process, struct buf *error) {
     struct range_store_config config = {
         .node_id = process->identity.node_id,
         .workers = process->daemon.budget.workers,
+        .queue_bytes = process->daemon.budget.queue_bytes,
         .lock_bytes_max = process->daemon.budget.rest_bytes / 2,
         .disk_threads = (uint32_t)options->disk_threads,
         .slow_us = options->slow_ms * 1000,

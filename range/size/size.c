@@ -16,6 +16,7 @@
 
 #include "base/log.h"
 #include "base/numbers.h"
+#include "range/metrics.h"
 #include "range/stats/stats.h"
 #include "storage/mvcc.h"
 
@@ -183,6 +184,7 @@ static void run_step(struct range_job *job) {
 static void step_done(struct range_job *job) {
     struct range_worker_sizes *sizes = CONTAINER_OF(job, struct range_worker_sizes, job);
     const struct range_worker *worker = job->worker;
+    metric_add(&metric_range_surveyed_bytes_total, (int64_t)sizes->work);
     if (sizes->hurried) return;
     sizes->rested_us = worker->now_us + max_u64(sizes->work, STEP_WORK_MIN) *
                                             worker->store->worker_count * 1000000 /

@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "base/numbers.h"
+#include "range/metrics.h"
 #include "range/size/size.h"
 #include "range/stats/stats.h"
 
@@ -136,5 +137,7 @@ void range_split_when_large(struct range_replica *replica) {
     replica->splits->retry_us = worker->now_us + RETRY_US;
     if (range_split_propose(replica, slice_from_buf(&cut->key), &text, &id) != STATUS_OK)
         log_info("range_split_later", "%s", replica->log_prefix);
+    else if (cut == &measure->between_keys)
+        metric_add(&metric_range_groups_cut_total, 1);
     buf_done(&text);
 }

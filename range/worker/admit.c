@@ -96,8 +96,10 @@ static bool check_room(const struct admission *call, size_t bytes) {
     const struct range_replica *replica = call->replica;
     uint32_t pending_max = range_limit(worker->store->config.pending_max, RANGE_PENDING_MAX);
     bool full = worker->clients->pending_count >= RANGE_WORKER_PENDING_MAX ||
-                worker->clients->pending_bytes + bytes > RANGE_WORKER_PENDING_BYTES_MAX ||
-                worker->clients->held_bytes >= RANGE_WORKER_HELD_BYTES_MAX ||
+                worker->clients->pending_bytes + bytes >
+                    range_worker_queue_bytes(worker, RANGE_WORKER_PENDING_BYTES_MAX) ||
+                worker->clients->held_bytes >=
+                    range_worker_queue_bytes(worker, RANGE_WORKER_HELD_BYTES_MAX) ||
                 replica->commands->pending_count >= pending_max ||
                 /* A command larger than the bound is let in when it is alone. */
                 (replica->commands->pending_bytes > 0 &&

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "range/metrics.h"
 #include "storage/engine_impl.h"
 #include "txn/evaluate.h"
@@ -40,6 +41,12 @@ static struct range_worker *allocate(void) {
     return worker;
 }
 
+size_t range_worker_queue_bytes(const struct range_worker *worker, size_t most) {
+    uint64_t share = worker->store->config.queue_bytes / worker->store->config.workers;
+    if (share == 0 || share >= RANGE_WORKER_QUEUE_BYTES_MAX) return most;
+    return max_u64(most * share / RANGE_WORKER_QUEUE_BYTES_MAX, RANGE_QUEUE_BYTES_MIN);
+}
+
 struct range_worker *range_worker_new(struct range_store *store, uint32_t index) {
     struct range_worker *worker = allocate();
     worker->store = store;
@@ -47,7 +54,7 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
     worker->turn = 1;
     worker->mailbox =
         mailbox_new(range_limit(store->config.mailbox_items_max, RANGE_MAILBOX_ITEMS_MAX),
-                    RANGE_MAILBOX_BYTES_MAX);
+                    range_worker_queue_bytes(worker, RANGE_MAILBOX_BYTES_MAX));
     worker->now_us = clock_monotonic_us(store->clock);
     worker->next_tick_us = worker->now_us + store->config.tick_us;
     worker->snapshots->refill_us = worker->now_us;

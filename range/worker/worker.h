@@ -209,6 +209,8 @@ struct range_whole_worker {
     struct range_worker_balance balance;
 };
 
+/* The bound of one of its queues, which is `most` if memory is plentiful (limits.h). */
+size_t range_worker_queue_bytes(const struct range_worker *worker, size_t most);
 struct range_worker *range_worker_new(struct range_store *store, uint32_t index);
 void range_worker_free(struct range_worker *worker);
 

@@ -171,6 +171,18 @@ Test(range_admission, every_account_of_bytes_has_its_bound) {
     }
 }
 
+Test(range_admission, queues_shrink_with_the_budget_but_take_the_largest_frame) {
+    solo.config.queue_bytes = solo.config.workers * RANGE_WORKER_QUEUE_BYTES_MAX / 2;
+    solo_start();
+    solo.worker->clients->held_bytes += RANGE_WORKER_HELD_BYTES_MAX / 2;
+    SOLO_EXPECT(admit(solo_put("a", "1")), RANGE_REPLY_BUSY);
+    solo.worker->clients->held_bytes -= RANGE_WORKER_HELD_BYTES_MAX / 2;
+    SOLO_EXPECT(admit(solo_put("a", "1")), SOLO_WAITS);
+    solo.store->config.queue_bytes = 1u << 20;
+    cr_assert_gt(range_worker_queue_bytes(solo.worker, RANGE_MAILBOX_BYTES_MAX),
+                 RANGE_FRAME_BYTES_MAX);
+}
+
 Test(range_admission, a_worker_bounds_its_requests_and_its_watches) {
     solo_start();
     solo.worker->clients->watch_count = RANGE_WATCHES_MAX - 1;
