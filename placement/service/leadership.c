@@ -32,6 +32,14 @@ enum status placement_driver_propose(struct placement_driver *driver,
     return status;
 }
 
+enum status placement_driver_propose_setting(struct placement_driver *driver, struct slice key,
+                                             struct slice value) {
+    struct placement_command command = {.kind = PLACEMENT_SETTING_SET};
+    command.setting.key = key;
+    command.setting.value = value;
+    return placement_driver_propose(driver, &command, NULL);
+}
+
 struct slice placement_driver_leader_address(const struct placement_driver *driver) {
     const struct placement_members *members = &driver->state.members;
     uint64_t leader = raft_leader(driver->raft);

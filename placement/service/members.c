@@ -406,6 +406,21 @@ enum status placement_driver_remove_member(struct placement_driver *driver, uint
     return status;
 }
 
+enum status placement_driver_keep_lead(struct placement_driver *driver, uint64_t member_id) {
+    struct placement_settings settings;
+    placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
+    driver->following.member_id = 0;
+    if (settings.keep_lead == member_id ||
+        !placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION_ADMIN))
+        return STATUS_OK;
+    struct buf value = {0};
+    buf_printf(&value, "%" PRIu64, member_id);
+    enum status status = placement_driver_propose_setting(
+        driver, SLICE_LITERAL(PLACEMENT_KEEP_LEAD_KEY), slice_from_buf(&value));
+    buf_done(&value);
+    return status;
+}
+
 enum status placement_driver_transfer_lead(struct placement_driver *driver, uint64_t member_id,
                                            uint64_t now_us, struct slice *ret_text) {
     if (!leads(driver, now_us, ret_text)) return STATUS_NOT_LEADER;

@@ -18,6 +18,9 @@ bool placement_driver_may_answer(const struct placement_driver *driver);
 enum status placement_driver_propose(struct placement_driver *driver,
                                      const struct placement_command *command,
                                      struct raft_log_id *ret_id) MUST_CHECK;
+/* Likewise. An empty value takes the setting away. */
+enum status placement_driver_propose_setting(struct placement_driver *driver, struct slice key,
+                                             struct slice value);
 
 /* clock.c: the leader's wall clock, and who bears it out (wall_clock.h).
  *
@@ -111,6 +114,9 @@ void placement_driver_hear_member(struct placement_driver *driver, uint64_t memb
 const struct placement_heard_clock *
 placement_driver_member_clock(const struct placement_driver *driver, uint64_t member_id);
 bool placement_driver_misses_member(const struct placement_driver *driver); /* one is silent */
+/* Records an operator's choice: the lead stays with that member. Fails as raft_propose does. */
+enum status placement_driver_keep_lead(struct placement_driver *driver,
+                                       uint64_t member_id) MUST_CHECK;
 /* It votes, is heard, has the log, and is not on its way out. */
 bool placement_driver_member_may_lead(const struct placement_driver *driver, uint64_t member_id);
 /* Whether its frames are to be taken: members, and those that this one may not have heard of yet.
@@ -126,8 +132,5 @@ void placement_driver_fail_joins(struct placement_driver *driver, enum status st
 
 void placement_driver_begin_following(struct placement_driver *driver);
 void placement_driver_follow_writers(struct placement_driver *driver);
-/* Records an operator's choice: the lead stays with that member. Fails as raft_propose does. */
-enum status placement_driver_keep_lead(struct placement_driver *driver,
-                                       uint64_t member_id) MUST_CHECK;
 
 #endif

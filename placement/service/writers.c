@@ -16,34 +16,6 @@
 /* Not among the settings for people: why the lead was handed over, for the successor to tell. */
 #define REASON_KEY SLICE_LITERAL("lead-reason")
 
-static enum status propose_setting(struct placement_driver *driver, struct slice key,
-                                   struct slice value) {
-    struct placement_command command = {.kind = PLACEMENT_SETTING_SET};
-    command.setting.key = key;
-    command.setting.value = value;
-    return placement_driver_propose(driver, &command, NULL);
-}
-
-static void read_settings(const struct placement_driver *driver,
-                          struct placement_settings *ret_settings) {
-    placement_settings_read(&driver->state.options, &driver->config.settings, ret_settings);
-}
-
-enum status placement_driver_keep_lead(struct placement_driver *driver, uint64_t member_id) {
-    struct placement_settings settings;
-    read_settings(driver, &settings);
-    driver->following.member_id = 0;
-    if (settings.keep_lead == member_id ||
-        !placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION_ADMIN))
-        return STATUS_OK;
-    struct buf value = {0};
-    buf_printf(&value, "%" PRIu64, member_id);
-    enum status status =
-        propose_setting(driver, SLICE_LITERAL(PLACEMENT_KEEP_LEAD_KEY), slice_from_buf(&value));
-    buf_done(&value);
-    return status;
-}
-
 /* ---- how far the writers are ---- */
 
 /* 0: the node has not measured it. */
@@ -118,8 +90,10 @@ static void hand_over(struct placement_driver *driver, uint64_t member_id, bool 
                mean_round_trip_us(driver, driver->config.member_id));
     enum status status = STATUS_OK;
     if (was_kept)
-        status = propose_setting(driver, SLICE_LITERAL(PLACEMENT_KEEP_LEAD_KEY), SLICE_EMPTY);
-    if (status == STATUS_OK) status = propose_setting(driver, REASON_KEY, slice_from_buf(&reason));
+        status = placement_driver_propose_setting(driver, SLICE_LITERAL(PLACEMENT_KEEP_LEAD_KEY),
+                                                  SLICE_EMPTY);
+    if (status == STATUS_OK)
+        status = placement_driver_propose_setting(driver, REASON_KEY, slice_from_buf(&reason));
     if (status == STATUS_OK) status = raft_transfer_leader(driver->raft, member_id);
     log_info("placement_follows_writers", "to=%" PRIu64 " status=%s reason=\"%.*s\"", member_id,
              status_name(status), (int)reason.len, (const char *)reason.data);
@@ -131,7 +105,8 @@ void placement_driver_begin_following(struct placement_driver *driver) {
     driver->following = (struct placement_following){0};
     if (reason.len == 0) return;
     placement_event_lead_moved(driver, reason);
-    (void)propose_setting(driver, REASON_KEY, SLICE_EMPTY); /* dropped: it is told once more */
+    (void)placement_driver_propose_setting(driver, REASON_KEY,
+                                           SLICE_EMPTY); /* dropped: it is told once more */
 }
 
 void placement_driver_follow_writers(struct placement_driver *driver) {
@@ -139,7 +114,7 @@ void placement_driver_follow_writers(struct placement_driver *driver) {
     struct placement_settings settings;
     if (driver->now_us < following->next_us) return;
     following->next_us = driver->now_us + LOOK_US;
-    read_settings(driver, &settings);
+    placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
     if (settings.follow_writers_after_ms == 0 || settings.keep_lead == driver->config.member_id ||
         !placement_driver_may_answer(driver)) {
         following->member_id = 0;
