@@ -168,6 +168,10 @@ static enum status tell(struct telling *telling) {
     return scan(telling, task->at, task->until);
 }
 
+static const char *operation_of(const struct range_watch_task *task) {
+    return task->effect_count > 0 ? "read for a watch" : "scan for a watch";
+}
+
 /* ---- in the disk pool ---- */
 
 struct slow_telling {
@@ -178,7 +182,7 @@ struct slow_telling {
 static void run(struct range_disk_read *base, uint32_t part) {
     struct slow_telling *slow = CONTAINER_OF(base, struct slow_telling, read.base);
     slow->telling.reader = slow->read.reader;
-    range_slow_read_require(&slow->read, "read for a watch", tell(&slow->telling));
+    range_slow_read_require(&slow->read, operation_of(&slow->telling.task), tell(&slow->telling));
     metric_add(&metric_range_watch_events_total, slow->telling.answer.event_count);
     atomic_store(&base->bytes, slow->read.arena.used_bytes);
 }
@@ -250,7 +254,7 @@ uint64_t range_watch_tell(struct range_pending *pending, const struct range_watc
         range_client_reply(worker, pending->client, &reply);
         metric_add(&metric_range_watch_events_total, telling.answer.event_count);
     } else {
-        range_worker_fatal(worker, "read for a watch", range_replica_id(pending->replica), status);
+        range_worker_fatal(worker, operation_of(task), range_replica_id(pending->replica), status);
     }
     range_pending_free(pending);
     return telling.steps;
