@@ -143,6 +143,13 @@ would saturate there. Exit code 1 when the first loop has more than half of all 
 Measures the cost of old versions: scans a queue that was filled and emptied a hundred times and one
 that was filled once, and overwrites a key a million times. Exit code 1 when the old queue takes 50%
 longer, or the key keeps its history.
+
+./dev bench soak [--minutes 30] [--kill-every-s 180] [--pace 1] [--out DIR]
+
+Runs reservations, transfers, interactive transactions, a queue, watchers, scans and deletions at
+once, while ranges split and merge and nodes are killed. The live data stays constant. Verifies it,
+and draws rate, p99, processor time, memory, disk and ranges into build/benchmarks/soak.svg. Exit
+code 1 when data is wrong, or one of those figures drifts by a fifth in the second half.
 TEXT
     [[ ${1:-} != compare ]] || return 0
     help_of_program "$flotilla" bench "$@"
@@ -160,6 +167,7 @@ run_experiment() { # the name of one in bench/experiments/, options...
     [[ $1 != transactions ]] || packages=$packages_compare
     [[ $1 != split && $1 != merge && $1 != grow && $1 != queue ]] || packages=$packages_split
     [[ $1 != watch ]] || packages="$packages_split etcd-server"
+    [[ $1 != soak ]] || program=bench/soak/soak.py packages="$packages_split gnuplot-nox"
     [[ $1 != placement ]] || packages=$packages_placement
     shift
     [[ ${1:-} != --help ]] || exec "$program" --help
@@ -178,7 +186,7 @@ command_run() {
         build_for_comparison
         FLOTILLA_BIN=$root/$flotilla exec bench/compare/compare.py "$@"
     fi
-    if [[ -n ${1:-} && -x bench/experiments/${1//-/_}.py ]]; then
+    if [[ ${1:-} == soak || (-n ${1:-} && -x bench/experiments/${1//-/_}.py) ]]; then
         run_experiment "$@"
     fi
     if [[ ${1:-} == instructions ]]; then
