@@ -156,8 +156,8 @@ class Incidents(unittest.TestCase):
                                "--in-flight", 1))
         wait_until("it is reported", lambda: sample(c.placement, "flotilla_cluster_ranges_oversized"), poll_s=0.2)
         self.expect("RangesOversized")
-        status = c.wait_status("status names it", lambda s: s["ranges_oversized"] == 1)
-        self.assertEqual([r["oversized"] for r in status["ranges"]], [True])
+        c.wait_status("status counts it", lambda s: s["ranges_oversized"] == 1)
+        self.assertEqual([r["oversized"] for r in c.admin("ranges")["ranges"]], [True])
 
     def test_3_the_audit_log_cannot_be_written(self):
         os.unlink(c.path("audit.log"))
