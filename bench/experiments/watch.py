@@ -6,6 +6,7 @@ import argparse
 import contextlib
 import dataclasses
 import json
+import multiprocessing
 import os
 import random
 import signal
@@ -13,6 +14,7 @@ import statistics
 import sys
 import tempfile
 import time
+from multiprocessing.connection import Connection
 from typing import Any, Callable, Iterator
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -24,6 +26,7 @@ import measure  # noqa: E402
 import stalled_clients  # noqa: E402
 import systems  # noqa: E402
 
+WATCH_METHOD = "/flotilla.v1.KeyValue/Watch"
 VALUE_BYTES = 256
 PAUSE_S = 0.005  # between an event and the next put
 TRANSACTIONS_PER_S = 50
@@ -55,13 +58,17 @@ def field(number: int, content: bytes) -> bytes:
     return bytes([number << 3 | 2]) + length + bytes([rest]) + content
 
 
+def connect(port: int) -> Any:
+    """A channel that shares its connection with no other."""
+    return cluster.grpc_channel(f"127.0.0.1:{port}", [("grpc.use_local_subchannel_pool", 1)])
+
+
 class Client:
     """One connection, which sends and receives encoded messages. Both systems are measured by this
     same code. Their puts have the key in field 1 and the value in field 2."""
 
     def __init__(self, port: int, put_method: str):
-        self.channel = cluster.grpc_channel(f"127.0.0.1:{port}",
-                                            [("grpc.use_local_subchannel_pool", 1)])
+        self.channel = connect(port)
         self.put = self.channel.unary_unary(put_method)
 
     def close(self) -> None:
@@ -103,7 +110,7 @@ class FlotillaClient(Client):
         """Its first message says that it has begun."""
         request = self.kv.WatchRequest(intervals=[self.kv.Interval(start=start, end=end)],
                                        **options)
-        method = self.channel.unary_stream("/flotilla.v1.KeyValue/Watch")
+        method = self.channel.unary_stream(WATCH_METHOD)
         return method(request.SerializeToString(), timeout=STREAM_S_MAX)
 
     def write(self, operations: list[Any]) -> int:
@@ -209,18 +216,47 @@ def medians(pairs: list[tuple[float, float]]) -> tuple[float, float, float]:
             statistics.median(a / b for a, b in pairs))
 
 
-def open_idle_watches(run: Run, system: Any, stack: contextlib.ExitStack) -> list[Any]:
+def hold_watches(connections: list[tuple[int, list[bytes]]], parent: Connection) -> None:
+    """Sends each port its encoded requests. Tells the parent how many of the watches have ended:
+    when all have begun, and then whenever it asks."""
+    channels, streams = [], list[Any]()
+    for port, requests in connections:
+        channels.append(connect(port))
+        method = channels[-1].unary_stream(WATCH_METHOD)
+        streams += map(begun, [method(request, timeout=STREAM_S_MAX) for request in requests])
+    with contextlib.suppress(EOFError, BrokenPipeError):
+        while True:
+            parent.send(sum(not stream.is_active() for stream in streams))
+            parent.recv()
+    os._exit(1)  # the parent has died
+
+
+@contextlib.contextmanager
+def held_idle_watches(run: Run, system: Any) -> Iterator[None]:
     """Each is a stream of its own, on a key that lies between those of the load. They are spread
-    over the nodes and the router."""
+    over the nodes and the router. A process of their own holds them, and is killed in the end:
+    Python's Channel.close waits for every stream, without a deadline."""
     ports = [*system.client_ports(), system.cluster.router.port]
-    count, streams = run.options.idle_watches, list[Any]()
-    for number, first in enumerate(range(0, count, WATCHES_PER_CONNECTION)):
-        client = stack.enter_context(run.client(ports[number % len(ports)]))
-        keys = [b"kv/%09d+" % (i * LOAD_KEYS // count)
-                for i in range(first, min(first + WATCHES_PER_CONNECTION, count))]
-        opened = [client.watch(key, key + b"\0") for key in keys]
-        streams += map(begun, opened)
-    return streams
+    count = run.options.idle_watches
+    keys = [b"kv/%09d+" % (i * LOAD_KEYS // count) for i in range(count)]
+    requests = [run.kv.WatchRequest(intervals=[run.kv.Interval(start=key, end=key + b"\0")])
+                .SerializeToString() for key in keys]
+    connections = [(ports[number % len(ports)], requests[first:first + WATCHES_PER_CONNECTION])
+                   for number, first in enumerate(range(0, count, WATCHES_PER_CONNECTION))]
+    context = multiprocessing.get_context("spawn")  # gRPC does not survive a fork
+    near, far = context.Pipe()
+    holder = context.Process(target=hold_watches, args=(connections, far))
+    holder.start()
+    try:
+        far.close()
+        near.recv()
+        yield
+        near.send(None)
+        ended = near.recv()
+        assert ended == 0, f"{ended} watches ended during the run"
+    finally:
+        holder.kill()
+        holder.join()
 
 
 def put_cost_us(run: Run, system: Any) -> float:
@@ -237,16 +273,15 @@ def idle_watches(run: Run) -> list[Row]:
     with contextlib.ExitStack() as stack:
         watched = stack.enter_context(run.system(systems.Flotilla))
         plain = stack.enter_context(run.system(systems.Flotilla))
-        streams = open_idle_watches(run, watched, stack)
+        stack.enter_context(held_idle_watches(run, watched))
         for _ in run.rounds:
             none_us = put_cost_us(run, plain)
             with_us = put_cost_us(run, watched)
             note(f"a put: {with_us:.1f} us with idle watches, {none_us:.1f} us with none")
             pairs.append((with_us, none_us))
-        ended = sum(not stream.is_active() for stream in streams)
-        assert ended == 0, f"{ended} watches ended during the run"
     with_us, none_us, ratio = medians(pairs)
-    return [Row("idle_watches", f"a put's cost with {len(streams):,} idle watches against none",
+    return [Row("idle_watches",
+                f"a put's cost with {run.options.idle_watches:,} idle watches against none",
                 f"{ratio:.2f} ({with_us:.1f} µs against {none_us:.1f})",
                 {"ratio": ratio, "us": with_us, "none_us": none_us}, f"at most {IDLE_COST_MAX}",
                 ratio <= IDLE_COST_MAX)]
