@@ -70,7 +70,7 @@
 
 /* A range says after so long, at first, that nothing has happened to the keys of a watch, and up to
  * when; each time that is so the next time is twice as long, up to the maximum. It wakes a range
- * that rests, unless rounds have closed the watch; with rounds, a question always waits for the
+ * that rests, unless rounds have closed the watch; with rounds, the second wait is already the
  * maximum. The router waits a little longer. */
 #define ROUTER_WATCH_WAIT_US_MIN 1000000u
 #define ROUTER_WATCH_WAIT_US_MAX 16000000u

@@ -129,6 +129,7 @@ void router_watch_turn(struct router_watch *watch, uint64_t now_us) {
         if (frontier == watch->horizon) watch->horizon = UINT64_MAX;
         tell_progress(watch, frontier);
     }
+    router_pieces_join(watch);
     router_pieces_ask(watch);
     if (frontier != RANGE_WATCH_FROM_NOW) router_rounds_follow(watch, frontier);
     router_leave(watch->router, outermost);

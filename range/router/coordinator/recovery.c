@@ -168,7 +168,7 @@ void router_coordinator_resolve(struct router_coordinator *coordinator, struct s
     const struct router *router = coordinator->router;
     struct decoder in = decoder_make(locks);
     struct txn_lock lock;
-    while (router->outstanding - router->questions < router->config.outstanding_max / 2 &&
+    while (router->outstanding - router->watch_calls < router->config.outstanding_max / 2 &&
            txn_lock_decode_next(&in, &lock) == STATUS_OK) {
         coordinator_recover(coordinator, &lock);
         keep_swept(coordinator, &lock, &in);

@@ -96,7 +96,7 @@ void router_call_finish(struct router_call *call, const struct router_reply *rep
     router_timer_clear(router, &call->deadline);
     list_remove(&call->in_router);
     router->outstanding--;
-    router->questions -= call->op == ROUTER_WATCH;
+    router->watch_calls -= router_op_is_of_watch(call->op);
     router_room_end(call);
     router->outstanding_bytes -= call->charged_bytes;
     struct router_reply told = *reply;

@@ -48,6 +48,12 @@ void router_part_ready(struct router_part *part);
 /* The first key that it is about; not of calls by range, nor of reverse scans. */
 struct slice router_part_key(const struct router_part *part);
 
+/* Such calls stand outside of the router's limits. A watch needs one for each of its pieces, all at
+ * once and for good, and its owner has found the memory for them (router_watch_piece_count). */
+static inline bool router_op_is_of_watch(enum router_op op) {
+    return op == ROUTER_WATCH || op == ROUTER_CLOSE;
+}
+
 /* ---- calls.c ---- */
 struct router_call *router_call_new(struct router *router);
 void router_call_charge(struct router_call *call);

@@ -135,10 +135,8 @@ static bool is_exempt(const struct router_request *request, enum call_service se
            (request->op == ROUTER_GET && request->claim && request->claim->for_write);
 }
 
-/* The questions of watches wait for long, so they have as many places again. */
-static bool is_full(const struct router *router, enum router_op op) {
-    size_t count = op == ROUTER_WATCH ? router->questions : router->outstanding - router->questions;
-    return count >= router->config.outstanding_max ||
+static bool is_full(const struct router *router) {
+    return router->outstanding - router->watch_calls >= router->config.outstanding_max ||
            router->outstanding_bytes >= router->config.outstanding_bytes_max;
 }
 
@@ -150,7 +148,8 @@ struct router_call *router_call_start(struct router *router, const struct router
         answer_at_once(done, ctx, ROUTER_UNAVAILABLE, "the router is shutting down");
         return NULL;
     }
-    if (is_full(router, request->op) && !is_exempt(request, service)) {
+    bool of_watch = router_op_is_of_watch(request->op);
+    if (!of_watch && is_full(router) && !is_exempt(request, service)) {
         limit_reached(LIMIT_ROUTER_REQUESTS);
         answer_at_once(done, ctx, ROUTER_BUSY,
                        "too many requests are under way in the router; retry after a pause");
@@ -159,13 +158,13 @@ struct router_call *router_call_start(struct router *router, const struct router
     struct router_call *call = router_call_new(router);
     struct router_part *part = router_part_new(call);
     call->op = request->op;
-    router->questions += call->op == ROUTER_WATCH;
+    router->watch_calls += of_watch;
     call->service = service;
     if (request->user.len > 0) call->user = arena_copy(&call->arena, request->user);
     call->done = done;
     call->ctx = ctx;
     if (!call_begin(call, request) || !router_room_begin(call, request->account)) return NULL;
-    router_call_charge(call);
+    if (!of_watch) router_call_charge(call);
     uint64_t deadline_us = request->deadline_us > 0
                                ? request->deadline_us
                                : router->now_us + pause_us + config->default_timeout_us;

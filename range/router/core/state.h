@@ -261,7 +261,7 @@ struct router {
     struct list_node searching;               /* routes */
     struct list_node unflushed;               /* nodes with a frame */
     size_t outstanding, outstanding_bytes;
-    size_t questions; /* the outstanding calls that are of watches */
+    size_t watch_calls; /* the outstanding calls that are of watches */
     struct list_node spare_calls;
     struct list_node spare_parts;
     size_t spare_call_count, spare_part_count;

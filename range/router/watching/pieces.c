@@ -1,8 +1,11 @@
 /* The questions of a watch's pieces, and their answers. */
 #include "range/router/watching/watching.h"
 
-static struct watch_piece *piece_new(struct router_watch *watch, struct slice start,
-                                     struct slice end,
+#include "base/numbers.h"
+
+/* It enters the watch's list behind `before`. */
+static struct watch_piece *piece_new(struct router_watch *watch, struct list_node *before,
+                                     struct slice start, struct slice end,
                                      const struct range_watch_position *position) {
     struct watch_piece *piece = MEMORY_NEW(struct watch_piece);
     piece->watch = watch;
@@ -12,7 +15,7 @@ static struct watch_piece *piece_new(struct router_watch *watch, struct slice st
     piece->position = *position;
     piece->position.key = slice_from_buf(&piece->key);
     piece->wait_us = ROUTER_WATCH_WAIT_US_MIN;
-    list_push_back(&watch->pieces, &piece->link);
+    list_push_front(before, &piece->link);
     watch->piece_count++;
     watch->router->watching.piece_count++;
     return piece;
@@ -21,27 +24,40 @@ static struct watch_piece *piece_new(struct router_watch *watch, struct slice st
 void router_pieces_add(struct router_watch *watch, const struct router_interval *interval,
                        uint64_t after) {
     struct range_watch_position position = {.after = after};
-    (void)piece_new(watch, interval->start, interval->end, &position); /* it is in the list */
+    /* The list owns it. */
+    (void)piece_new(watch, watch->pieces.prev, interval->start, interval->end, &position);
 }
 
 /* The range answers it some time, and that answer finds nothing. */
 static void withdraw_question(struct watch_piece *piece) {
     struct router_call *question = piece->question;
     piece->question = NULL;
+    piece->wait_us = ROUTER_WATCH_WAIT_US_MIN;
     if (question) router_call_fail(question, ROUTER_UNAVAILABLE, SLICE_EMPTY);
 }
 
+static void piece_free(struct watch_piece *piece) {
+    withdraw_question(piece);
+    piece->watch->piece_count--;
+    piece->watch->router->watching.piece_count--;
+    list_remove(&piece->link);
+    buf_done(&piece->start);
+    buf_done(&piece->end);
+    buf_done(&piece->key);
+    memory_free(piece);
+}
+
 void router_pieces_free(struct router_watch *watch) {
-    LIST_FOR_EACH_SAFE (link, &watch->pieces) {
-        struct watch_piece *piece = watch_piece_of(link);
-        withdraw_question(piece);
-        list_remove(&piece->link);
-        buf_done(&piece->start);
-        buf_done(&piece->end);
-        buf_done(&piece->key);
-        memory_free(piece);
-        watch->router->watching.piece_count--;
-    }
+    LIST_FOR_EACH_SAFE (link, &watch->pieces)
+        piece_free(watch_piece_of(link));
+}
+
+const struct router_part *router_piece_waiting_part(const struct watch_piece *piece) {
+    const struct router_call *question = piece->question;
+    if (!question || question->op != ROUTER_WATCH || piece->position.until > 0) return NULL;
+    const struct router_part *part = router_call_part(question);
+    bool left = part->state == PART_FRAMED || part->state == PART_SENT;
+    return left && slice_equal(question->piece_end, question->end) ? part : NULL;
 }
 
 uint64_t router_pieces_frontier(const struct router_watch *watch) {
@@ -88,9 +104,38 @@ void router_piece_close(struct watch_piece *piece, uint64_t closed) {
 static void cut(struct watch_piece *piece, struct slice at) {
     struct slice end = slice_from_buf(&piece->end);
     struct range_watch_position position = router_position_within(&piece->position, at, end);
-    piece_new(piece->watch, at, end, &position)->worker = piece->worker;
+    piece_new(piece->watch, &piece->link, at, end, &position)->worker = piece->worker;
     buf_assign(&piece->end, at);
     watch_wake_at(piece->watch, 0);
+}
+
+/* The range at which its question waits; 0: none. */
+static uint64_t range_of(const struct watch_piece *piece) {
+    const struct router_part *part = router_piece_waiting_part(piece);
+    return part ? part->range_id : 0;
+}
+
+static bool continues(const struct watch_piece *piece, const struct watch_piece *before) {
+    return piece->position.after == before->position.after &&
+           slice_equal(slice_from_buf(&piece->start), slice_from_buf(&before->end));
+}
+
+void router_pieces_join(struct router_watch *watch) {
+    if (!list_empty(&watch->rounds.calls)) return; /* they point to pieces */
+    struct watch_piece *first = NULL;
+    uint64_t first_range_id = 0;
+    LIST_FOR_EACH_SAFE (link, &watch->pieces) {
+        struct watch_piece *piece = watch_piece_of(link);
+        uint64_t range_id = range_of(piece);
+        if (range_id == 0 || range_id != first_range_id || !continues(piece, first)) {
+            first = piece;
+            first_range_id = range_id;
+            continue;
+        }
+        withdraw_question(first);
+        buf_assign(&first->end, slice_from_buf(&piece->end));
+        piece_free(piece);
+    }
 }
 
 /* ---- the backlog of an ordered watch ---- */
@@ -149,12 +194,19 @@ static bool take_events(struct router_watch *watch, const struct range_watch_ans
 
 static void ask(struct watch_piece *piece);
 
+/* A question keeps its place at the node even if its watch ends. Watches often end soon after their
+ * start or an event, so only a piece that has been idle asks for a long wait. */
+static uint64_t next_wait_us(const struct watch_piece *piece, bool idle) {
+    const struct router_watch *watch = piece->watch;
+    if (idle && watch->router->watching.closes) return ROUTER_WATCH_WAIT_US_MAX;
+    if (!idle || watch->ordered) return ROUTER_WATCH_WAIT_US_MIN;
+    return min_u64(2 * piece->wait_us, ROUTER_WATCH_WAIT_US_MAX);
+}
+
 static void on_answer(struct watch_piece *piece, const struct router_reply *reply) {
     const struct range_watch_answer *answer = reply->watch;
     struct router_watch *watch = piece->watch;
-    piece->wait_us *= 2;
-    if (piece->wait_us > ROUTER_WATCH_WAIT_US_MAX) piece->wait_us = ROUTER_WATCH_WAIT_US_MAX;
-    if (answer->event_count > 0 || watch->ordered) piece->wait_us = ROUTER_WATCH_WAIT_US_MIN;
+    piece->wait_us = next_wait_us(piece, answer->event_count == 0);
     if (!slice_equal(reply->resume, slice_from_buf(&piece->end))) cut(piece, reply->resume);
     if (answer->compacted && answer->position.after > piece->position.after) {
         end(watch, answer->position.after,
@@ -259,18 +311,15 @@ static void ask(struct watch_piece *piece) {
     cut_by_cache(piece);
     struct range_watch_question question = {.position = piece->position,
                                             .previous_values = watch->previous_values};
-    /* A start that lies in the future is refused when the wait is over. */
-    uint64_t wait_us =
-        router->watching.closes && watch->begun ? ROUTER_WATCH_WAIT_US_MAX : piece->wait_us;
+    uint64_t deadline_us = router->now_us + piece->wait_us + ROUTER_WATCH_MARGIN_US;
     submit(piece, &(struct router_request){.op = ROUTER_WATCH,
-                                           .deadline_us =
-                                               router->now_us + wait_us + ROUTER_WATCH_MARGIN_US,
+                                           .deadline_us = deadline_us,
                                            .end = slice_from_buf(&piece->end),
                                            .watch = &question});
 }
 
 void router_pieces_ask(struct router_watch *watch) {
-    /* Pieces that come into being meanwhile are at the end. */
+    /* Pieces that come into being meanwhile follow the one that is cut. */
     LIST_FOR_EACH (link, &watch->pieces) {
         struct watch_piece *piece = watch_piece_of(link);
         bool from_now = piece->position.after == RANGE_WATCH_FROM_NOW;

@@ -32,17 +32,8 @@ struct round_call {
     struct member members[];
 };
 
-/* The attempt that a round may speak of; NULL: the piece has none. */
-static const struct router_part *waiting_part(const struct watch_piece *piece) {
-    const struct router_call *question = piece->question;
-    if (!question || question->op != ROUTER_WATCH || piece->position.until > 0) return NULL;
-    const struct router_part *part = router_call_part(question);
-    bool left = part->state == PART_FRAMED || part->state == PART_SENT;
-    return left && slice_equal(question->piece_end, question->end) ? part : NULL;
-}
-
 static bool still_waits(const struct member *member) {
-    const struct router_part *part = waiting_part(member->piece);
+    const struct router_part *part = router_piece_waiting_part(member->piece);
     return part && part->attempt.id == member->question.call_id;
 }
 
@@ -133,7 +124,7 @@ static void begin_round(struct router_watch *watch, uint64_t least) {
     uint32_t count = 0, cap = 0;
     LIST_FOR_EACH (link, &watch->pieces) {
         struct watch_piece *piece = watch_piece_of(link);
-        const struct router_part *part = waiting_part(piece);
+        const struct router_part *part = router_piece_waiting_part(piece);
         if (!part || (least > 0 && piece->position.after >= least)) continue;
         MEMORY_RESERVE(members, cap, count + 1);
         members[count++] = (struct member){

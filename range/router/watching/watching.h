@@ -6,7 +6,7 @@
  * (rounds.c). An ordered watch holds events back until the frontier has passed them (held.c).
  *
  * Invariants:
- *  W1  The pieces do not overlap, and cover the intervals.
+ *  W1  The pieces are in the order of their keys, do not overlap, and cover the intervals.
  *  W2  Every event that a piece's position covers is told or held, and no other is.
  *  W3  No position and no held event lies above the horizon, and the progress never does.
  *  W4  A question that is under way asks from its piece's position. */
@@ -24,7 +24,7 @@ struct watch_piece {
     struct range_watch_position position; /* its key is `key` */
     struct buf key;
     struct router_call *question; /* under way; NULL: none is */
-    uint64_t wait_us;             /* of the next question, where nodes take no rounds */
+    uint64_t wait_us;             /* of the next question */
     uint64_t retry_us;            /* it is not asked before */
     uint32_t failures;            /* in a row */
     uint32_t worker;              /* of its node that had the range last */
@@ -84,9 +84,14 @@ static inline void watch_moved(struct router_watch *watch) {
 
 /* ---- pieces.c ---- */
 
+/* Behind all others. */
 void router_pieces_add(struct router_watch *watch, const struct router_interval *interval,
                        uint64_t after);
 void router_pieces_free(struct router_watch *watch);
+/* The attempt that waits for all keys of the piece, at its position; NULL: there is none. */
+const struct router_part *router_piece_waiting_part(const struct watch_piece *piece);
+/* Neighbours that wait at one range and one position become one piece: their ranges have merged. */
+void router_pieces_join(struct router_watch *watch);
 /* Asks for every piece that has no question and may have one. */
 void router_pieces_ask(struct router_watch *watch);
 /* RANGE_WATCH_FROM_NOW until the oracle has said when that is. */

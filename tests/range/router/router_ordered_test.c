@@ -217,3 +217,55 @@ Test(router_ordered, an_older_cluster_gets_short_questions_instead_of_rounds) {
     cr_assert_eq(TAKE(1)->request.timeout_us, ROUTER_WATCH_WAIT_US_MIN);
     cr_assert_eq(owner.progress, 20);
 }
+
+Test(router_ordered, only_an_idle_watch_leaves_a_long_question_at_its_node) {
+    begin("c");
+    struct sent *question = TAKE(1);
+    pass(ROUTER_WATCH_IDLE_US);
+    close_all(TAKE(1), (struct range_close_result){.closed = 11});
+    answer(question, "", 12, 0);
+    question = TAKE(1);
+    cr_assert_eq(question->request.timeout_us, ROUTER_WATCH_WAIT_US_MAX);
+    answer(question, "b3", 13, 1);
+    cr_assert_eq(TAKE(1)->request.timeout_us, ROUTER_WATCH_WAIT_US_MIN);
+}
+
+Test(router_ordered, pieces_of_merged_ranges_become_one_when_their_positions_agree) {
+    begin("x");
+    struct sent *questions[3];
+    for (size_t i = 0; i < 3; i++)
+        questions[i] = TAKE(1);
+    wire_map(wire_range(1, "", "", 7), 1);
+    for (size_t i = 0; i < 3; i++)
+        answer(questions[i], "", 11 + i, 0);
+    for (size_t i = 0; i < 3; i++)
+        cr_assert_eq(TAKE(1)->request.range_id, 1);
+    pass(ROUTER_WATCH_IDLE_US);
+    cr_assert_eq(router_watch_piece_count(owner.watch), 3);
+    close_all(TAKE(1), (struct range_close_result){.closed = 14});
+    cr_assert_eq(router_watch_piece_count(owner.watch), 1);
+    struct sent *question = TAKE(1);
+    NOTHING_SENT();
+    SAME(question->request.start, "b");
+    SAME(question->request.end, "x");
+    cr_assert_eq(question->request.watch->position.after, 14);
+    answer(question, "q5", 15, 1);
+    expect_told("q15 <15> ");
+}
+
+Test(router_ordered, a_watch_neither_needs_nor_takes_the_places_of_requests) {
+    wire.router->config.outstanding_max = 1;
+    wire.router->config.outstanding_bytes_max = 1;
+    begin("x");
+    for (int i = 0; i < 3; i++)
+        cr_assert_eq(TAKE(1)->request.kind, RANGE_WATCH);
+    pass(ROUTER_WATCH_IDLE_US);
+    struct sent *close = TAKE(1);
+    cr_assert(!wire_get("a")->done);
+    cr_assert_eq(TAKE(1)->request.kind, RANGE_GET);
+    close_all(close, (struct range_close_result){.closed = 20});
+    pass(ROUTER_WATCH_IDLE_US); /* the get has filled the router */
+    close_all(TAKE(1), (struct range_close_result){.closed = 21});
+    pass(ROUTER_WATCH_PROGRESS_US);
+    cr_assert_eq(owner.progress, 21);
+}
