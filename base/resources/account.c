@@ -236,15 +236,19 @@ void account_recharge(struct account *account, enum account_pool pool, size_t *c
     *charged_bytes = bytes;
 }
 
+/* How far an amount may fill a pool, in eighths. */
+enum reach { REACH_LARGE = 6, REACH_SPARE = 7, REACH_SMALL = 8 };
+
 struct room {
     uint64_t bytes;
     bool of_user; /* the user's part is the narrower limit */
 };
 
 /* State cannot be given up piece by piece, so its holder is judged by what the others hold. */
-static struct room room_of(const struct account *account, enum account_pool pool, bool small) {
+static struct room room_of(const struct account *account, enum account_pool pool,
+                           enum reach reach) {
     const struct client_share *share = account->share;
-    uint64_t limit = small ? pool_bytes(share) : pool_bytes(share) / 4 * 3;
+    uint64_t limit = pool_bytes(share) * reach / REACH_SMALL;
     uint64_t own = pool == ACCOUNT_STATE ? atomic_load(&account->bytes[pool]) : 0;
     struct room room = {.bytes = left_of(limit + own, atomic_load(&share->usage.bytes[pool]))};
     if (!account->user) return room;
@@ -253,8 +257,16 @@ static struct room room_of(const struct account *account, enum account_pool pool
     return user_bytes < room.bytes ? (struct room){.bytes = user_bytes, .of_user = true} : room;
 }
 
+size_t account_held(const struct account *account, enum account_pool pool) {
+    return account ? atomic_load(&account->bytes[pool]) : 0;
+}
+
 size_t account_room(const struct account *account, enum account_pool pool) {
-    return account ? room_of(account, pool, false).bytes : SIZE_MAX;
+    return account ? room_of(account, pool, REACH_LARGE).bytes : SIZE_MAX;
+}
+
+bool account_fits_spare(const struct account *account, enum account_pool pool, size_t bytes) {
+    return !account || bytes <= room_of(account, pool, REACH_SPARE).bytes;
 }
 
 bool account_is_behind(const struct account *account, enum account_pool pool) {
@@ -267,7 +279,8 @@ bool account_is_behind(const struct account *account, enum account_pool pool) {
 
 bool account_admits(const struct account *account, enum account_pool pool, size_t bytes) {
     if (!account) return true;
-    struct room room = room_of(account, pool, bytes <= ACCOUNT_SMALL_BYTES);
+    struct room room =
+        room_of(account, pool, bytes <= ACCOUNT_SMALL_BYTES ? REACH_SMALL : REACH_LARGE);
     if (room.bytes > 0 && !account_is_behind(account, pool)) return true;
     /* A client that is only behind with its reading sets its own pace, which is no news. */
     if (room.bytes > 0 && pool != ACCOUNT_REQUESTS) return false;

@@ -3,7 +3,8 @@
  * Open streams are paid for first. What they leave is divided evenly among the pools, so that no
  * kind of use can starve another. Three rules keep the accounts of one pool apart:
  *
- * 1. The last quarter of a pool is for small amounts. Large ones cannot keep those out.
+ * 1. The last quarter of a pool is for small amounts. Large ones cannot keep those out: they get
+ *    half of it at most, and only by account_fits_spare.
  * 2. An account gets more only while it holds less than the room that is left. So whoever is slow
  *    stops before the pool is full.
  * 3. The accounts of one user have a stated part of each pool, and of each kind of place.
@@ -75,6 +76,9 @@ void account_leave_place(struct account *account);
 
 /* Whether the account may take so many bytes more. A full pool is noted (reached.h). */
 bool account_admits(const struct account *account, enum account_pool pool, size_t bytes);
+/* Whether the amount fits without touching the last eighth of the pool. A client that is known not
+ * to be among those who have filled the pool may take it then, instead of waiting for them. */
+bool account_fits_spare(const struct account *account, enum account_pool pool, size_t bytes);
 /* These two never fail. */
 void account_charge(struct account *account, enum account_pool pool, size_t bytes);
 void account_release(struct account *account, enum account_pool pool, size_t bytes);
@@ -82,6 +86,7 @@ void account_release(struct account *account, enum account_pool pool, size_t byt
 void account_recharge(struct account *account, enum account_pool pool, size_t *charged_bytes,
                       size_t bytes);
 
+size_t account_held(const struct account *account, enum account_pool pool);
 /* The room for large amounts that the pool has left, for this account's user. */
 size_t account_room(const struct account *account, enum account_pool pool);
 /* Whether rule 2 stops the account. */

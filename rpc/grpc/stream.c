@@ -12,6 +12,7 @@
 #include <grpc/support/alloc.h>
 
 #include "base/assert.h"
+#include "base/codec.h"
 #include "base/memory.h"
 #include "base/mutex.h"
 #include "base/resources/reached.h"
@@ -515,6 +516,10 @@ void rpc_stream_abandon(struct rpc_stream *stream, const char *why) {
 
 struct account *rpc_stream_account(const struct rpc_stream *stream) {
     return stream->account;
+}
+
+uint64_t rpc_stream_connection_hash(const struct rpc_stream *stream) {
+    return stream->peer ? checksum64(slice_from_text(stream->peer)) : 0;
 }
 
 const struct principal *rpc_stream_principal(const struct rpc_stream *stream) {

@@ -89,6 +89,8 @@ void rpc_stream_unref(struct rpc_stream *stream); /* NULL is fine; any thread */
 
 /* Server: what the stream is charged to. Borrowed; NULL: it is one between servers. Any thread. */
 struct account *rpc_stream_account(const struct rpc_stream *stream);
+/* Of a stream with an account: a hash that the streams of one connection have in common. */
+uint64_t rpc_stream_connection_hash(const struct rpc_stream *stream);
 
 /* Who the peer has proved to be; on a client's stream from on_open on. Constant: any thread. */
 const struct principal *rpc_stream_principal(const struct rpc_stream *stream);

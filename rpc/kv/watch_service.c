@@ -49,6 +49,7 @@ static void send(struct watcher *watcher, const Flotilla__V1__WatchResponse *res
     if (rpc_stream_send_message(watcher->stream, &response->base) == STATUS_BUSY)
         rpc_stream_close(watcher->stream, RPC_RESOURCE_EXHAUSTED,
                          "the client does not read its events");
+    watch_ticket_recount(&watcher->ticket);
 }
 
 static Flotilla__V1__Event *write_event(struct arena *arena, const struct range_event *event) {
@@ -102,6 +103,7 @@ static size_t on_holds(void *ctx, size_t bytes) {
     struct account *account = rpc_stream_account(watcher->stream);
     account_recharge(account, ACCOUNT_EVENTS, &watcher->held_back_bytes,
                      bytes > ACCOUNT_SMALL_BYTES ? bytes : 0);
+    watch_ticket_recount(&watcher->ticket);
     return max_u64(account_room(account, ACCOUNT_EVENTS) / 4 + bytes / 4, ACCOUNT_SMALL_BYTES);
 }
 

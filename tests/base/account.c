@@ -55,6 +55,18 @@ Test(base_account, a_full_pool_keeps_out_neither_small_amounts_nor_other_pools) 
     account_unref(other);
 }
 
+Test(base_account, the_spare_leaves_an_eighth_to_small_amounts) {
+    struct client_share *share = share_of(ACCOUNT_POOLS * POOL_BYTES, 100);
+    struct account *slow = account_open(share, SLICE_EMPTY);
+    struct account *other = account_open(share, SLICE_EMPTY);
+    account_charge(slow, ACCOUNT_EVENTS, 3 * MIB);
+    cr_assert(account_fits_spare(other, ACCOUNT_EVENTS, MIB / 2));
+    cr_assert_not(account_fits_spare(other, ACCOUNT_EVENTS, MIB / 2 + 1));
+    account_unref(slow);
+    account_unref(other);
+    client_share_unref(share);
+}
+
 Test(base_account, a_lone_transaction_may_outgrow_its_pool) {
     struct client_share *share = share_of(ACCOUNT_POOLS * POOL_BYTES, 100);
     struct account *first = account_open(share, SLICE_EMPTY);

@@ -87,6 +87,22 @@ class Memory(unittest.TestCase):
         for ordered in (False, True):
             self.read_all(store, before, ordered)
 
+    def test_a_watcher_that_reads_passes_the_stalled_ones_of_other_connections(self):
+        store, stalling = self.connect(), self.connect()
+        before = self.write(store)
+        ended_before = metric(c.nodes[0], "limit_unread_reached_total")
+
+        def join(client, count):
+            waits = metric(c.nodes[0], "limit_event_memory_reached_total")
+            streams = [watch(client, after=before) for _ in range(count)]
+            wait_until("they wait", lambda: metric(c.nodes[0], "limit_event_memory_reached_total")
+                       >= waits + count // 2)
+            return streams
+        streams = join(stalling, 200) + join(store, 1) + join(stalling, 200)
+        while not next(streams[200]).events:
+            pass
+        self.assertLess(metric(c.nodes[0], "limit_unread_reached_total") - ended_before, 150)
+
     def test_a_pipe_that_reads_late_gets_every_answer(self):
         store = self.connect()
         self.write(store)
