@@ -12,6 +12,8 @@
 #include "rpc/node/node_internal.h"
 
 #define DRAIN_POLL_US 20000u
+/* The rest of a session's queue is for the replies that workers are gathering. */
+#define BEHIND_BYTES (RPC_STREAM_QUEUE_BYTES_DEFAULT / 4 * 3)
 
 /* Where sessions come in on one loop. It has copies, since the node belongs to the first loop. */
 struct node_door {
@@ -65,8 +67,13 @@ static void session_send(struct range_session *base, struct slice frame) {
                          RPC_MESSAGE_BYTES_MAX);
 }
 
+/* Routers of older releases take a withheld answer for overload, and soon fail the read. So a
+ * session may exceed a client's backlog, as long as its queue and the pool have room. */
 static bool session_is_behind(struct range_session *base) {
-    return account_is_behind(rpc_stream_account(session_of(base)->stream), ACCOUNT_ANSWERS);
+    const struct account *account = rpc_stream_account(session_of(base)->stream);
+    size_t held = account_held(account, ACCOUNT_ANSWERS);
+    return held > ACCOUNT_SMALL_BYTES &&
+           (held >= BEHIND_BYTES || held >= account_room(account, ACCOUNT_ANSWERS));
 }
 
 static void session_message(void *ctx, struct rpc_stream *stream, struct slice message) {

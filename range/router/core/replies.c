@@ -132,7 +132,8 @@ static void on_busy(struct router_part *part, const struct range_reply *reply) {
                                                   "way, or the learner has not caught up yet"));
         return;
     }
-    if (reply->retry_after_us == 0 && (call->op == ROUTER_GET || call->op == ROUTER_SCAN)) {
+    bool reads = call->op == ROUTER_GET || call->op == ROUTER_SCAN || call->op == ROUTER_WATCH;
+    if (reply->retry_after_us == 0 && reads) {
         hear_leader(part);
         router_room_wait(part); /* the node has withheld its answer (range/request.h) */
         return;

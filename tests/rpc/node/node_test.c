@@ -392,6 +392,29 @@ Test(rpc_node, router_that_does_not_read_is_cut_off) {
     echo_answer_done(&answer);
 }
 
+/* A router of an older release fails reads whose answers are withheld. */
+Test(rpc_node, answers_are_withheld_only_from_a_session_that_is_nearly_full) {
+    struct rpc_identity router = {.cluster_id = NODE_CLUSTER};
+    struct rpc_client *client = rpc_client_new(loop, two.address);
+    struct echo_answer answer;
+    size_t size = 1024 * 1024, sent = 0;
+    uint8_t *bytes = memory_zalloc(size);
+    two.store.keep_session = true;
+    struct rpc_stream *stream =
+        node_dial_raw(client, "/flotilla.v1.Node/Requests", &router, 2, &answer);
+    cr_assert_eq(rpc_frame_send(stream, SLICE_LITERAL("request")), STATUS_OK);
+    ECHO_WAIT(loop, two.store.session);
+    struct range_session *session = two.store.session;
+    for (; sent < 64 && !session->is_behind(session); sent++)
+        session->send(session, slice_make(bytes, size));
+    cr_assert_eq(sent, 48);
+    ECHO_WAIT(loop, !session->is_behind(session));
+    cr_assert_not(answer.closed);
+    memory_free(bytes);
+    rpc_client_free(client);
+    echo_answer_done(&answer);
+}
+
 /* Operators read the metrics without a handshake. */
 Test(rpc_node, status_has_metrics) {
     struct rpc_client *client = rpc_client_new(suite_user_loop(loop), two.address);
