@@ -3,7 +3,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/prng.h"
-#include "range/router/limits.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/security/login/login_service.h"
 #include "rpc/security/tls/tls.h"
@@ -22,18 +21,6 @@ struct errand {
     uint64_t node_id;
     struct range_store *store;
 };
-
-static uint64_t part_of(uint64_t whole, uint64_t fallback, uint32_t threads) {
-    uint64_t part = (whole ? whole : fallback) / threads;
-    return part ? part : 1;
-}
-
-void client_loops_divide(struct router_config *config, uint32_t threads) {
-    config->outstanding_max =
-        (uint32_t)part_of(config->outstanding_max, ROUTER_OUTSTANDING_MAX_DEFAULT, threads);
-    config->outstanding_bytes_max =
-        part_of(config->outstanding_bytes_max, ROUTER_OUTSTANDING_BYTES_MAX_DEFAULT, threads);
-}
 
 static struct router_runtime *new_router(struct rpc_loop *loop,
                                          const struct router_runtime_config *first) {

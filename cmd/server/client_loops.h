@@ -5,6 +5,9 @@
  * shared between threads. In a node it also takes other routers' requests. All other services stay
  * on the first loop.
  *
+ * Each router has the whole bounds on requests in progress, because one connection may bring all
+ * the load. What bounds them together is the clients' share of memory.
+ *
  * Threads: the first loop's. Each function waits until all loops have done what it says. */
 #ifndef FLOTILLA_CMD_CLIENT_LOOPS_H
 #define FLOTILLA_CMD_CLIENT_LOOPS_H
@@ -27,9 +30,6 @@ struct client_loops {
     struct client_loop *items;
     uint32_t count;
 };
-
-/* Turns the process's bounds on requests in progress into those of one of `threads` routers. */
-void client_loops_divide(struct router_config *config, uint32_t threads);
 
 /* What the first loop has. Its server has not started yet. */
 struct client_loops_first {

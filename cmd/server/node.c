@@ -452,8 +452,6 @@ static enum status open_router(struct node_process *process, struct buf *error) 
         .mapped = process->options.serve_clients ? range_map_came : NULL,
         .ctx = process,
     };
-    uint32_t threads = process->daemon.budget.loop_threads;
-    if (process->options.serve_clients) client_loops_divide(&config.router, threads);
     enum status status = router_runtime_new(process->daemon.loop, &config, error, &process->router);
     if (status != STATUS_OK) return status;
     if (process->options.serve_clients) {
@@ -467,7 +465,7 @@ static enum status open_router(struct node_process *process, struct buf *error) 
                                              .server = process->daemon.server,
                                              .router = process->service ? &config : NULL,
                                              .node = process->node};
-    client_loops_start(&process->loops, threads, &first);
+    client_loops_start(&process->loops, process->daemon.budget.loop_threads, &first);
     return STATUS_OK;
 }
 

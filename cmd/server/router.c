@@ -43,12 +43,11 @@ static const struct config_option router_option_table[] = {
     ROUTER_U64("slow-ms", slow_ms, "1000", "ms", 0, 600000,
                "log requests slower than this, with the time of each stage; 0: none"),
     ROUTER_U64("outstanding-max", outstanding_max, "65536", "requests", 1, 10000000,
-               "most requests in progress, in equal parts for the loop threads; further ones are "
-               "refused as busy"),
+               "most requests in progress on one loop thread; further ones are refused as busy"),
     ROUTER_U64("outstanding-bytes-max", outstanding_bytes_max, "268435456", "bytes", 16777216,
                UINT64_C(1) << 40,
-               "most bytes of requests in progress, in equal parts for the loop threads; further "
-               "ones are refused as busy"),
+               "most bytes of requests in progress on one loop thread; further ones are refused "
+               "as busy"),
     DAEMON_MEMORY_OPTION(struct router_options),
     DAEMON_OPTIONS(struct router_options),
     DAEMON_TRACE_OPTIONS(struct router_options),
@@ -130,8 +129,6 @@ static enum status open_router(void *ctx, struct buf *error) {
         .unmapped = unmapped,
         .ctx = process,
     };
-    uint32_t threads = process->daemon.budget.loop_threads;
-    client_loops_divide(&config.router, threads);
     enum status status =
         router_runtime_new(process->daemon.loop, &config, error, &process->runtime);
     if (status == STATUS_OK)
@@ -143,7 +140,7 @@ static enum status open_router(void *ctx, struct buf *error) {
                                       router_runtime_router(process->runtime));
     const struct client_loops_first first = {
         .loop = process->daemon.loop, .server = process->daemon.server, .router = &config};
-    client_loops_start(&process->loops, threads, &first);
+    client_loops_start(&process->loops, process->daemon.budget.loop_threads, &first);
     client_loops_recall(&process->loops, slice_from_buf(&process->roster.line));
     return daemon_listen(&process->daemon, error);
 }
