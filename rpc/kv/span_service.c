@@ -48,7 +48,7 @@ static void fail(struct span_call *call, const struct router_reply *reply) {
 static void on_reply(void *ctx, const struct router_reply *reply);
 
 static void go_on(struct span_call *call) {
-    if (call->deletion.finished) {
+    if (call->deletion.finished || rpc_call_is_cut_off(call->caller.call)) {
         answer(call);
         return;
     }

@@ -127,6 +127,9 @@ void rpc_server_set_token_verifier(struct rpc_server *server,
 const struct principal *rpc_call_principal(const struct rpc_call *call);
 /* Borrowed; NULL: the method is not one for clients. */
 struct account *rpc_call_account(const struct rpc_call *call);
+/* Whether the server has ended the call: it is gone, or no longer admits the caller. The handler
+ * must still answer, but should begin nothing more. */
+bool rpc_call_is_cut_off(const struct rpc_call *call);
 /* Appends where the call came from: "ipv4:127.0.0.1:41234". Nothing once the server is gone. */
 void rpc_call_address(const struct rpc_call *call, struct buf *out);
 /* Record the event with the caller's address. `principal` NULL: the caller; `action` NULL: the

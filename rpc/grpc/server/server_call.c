@@ -235,6 +235,10 @@ struct account *rpc_call_account(const struct rpc_call *call) {
     return call->account;
 }
 
+bool rpc_call_is_cut_off(const struct rpc_call *call) {
+    return !call->server || call->unauthorized;
+}
+
 void rpc_call_address(const struct rpc_call *call, struct buf *out) {
     if (!call->call) return;
     char *peer = grpc_call_get_peer(call->call);
