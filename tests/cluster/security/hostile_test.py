@@ -207,7 +207,8 @@ class Hostile(Connecting):
         is a stranger's only among strangers."""
         router, audit = self.c.router, pathlib.Path(self.c.path("audit.log"))
         router.stop()
-        router.launch(["--audit-log", audit]).wait_ready()
+        # Calls have an order only within one loop.
+        router.launch(["--audit-log", audit, "--loop-threads", 1]).wait_ready()
         self.wait_for_policy(router)
         many, one = self.connect(router, certs), self.connect(router, certs and self.other)
         path, mark = (METRICS, "user:other") if certs else (HEALTH + "Watch", "Health/Watch")
