@@ -93,8 +93,9 @@ static enum status refuse_changes(const struct raft_entry *entry, struct buf *wh
 
 static bool passes(const struct raft_message *message, bool snapshots) {
     struct buf why = {0};
-    enum status status =
-        raft_peer_check(message, &(struct raft_peer_rules){snapshots, refuse_changes}, &why);
+    enum status status = raft_peer_check(
+        message, &(struct raft_peer_rules){.snapshots = snapshots, .check_entry = refuse_changes},
+        &why);
     cr_assert_eq(status, why.len > 0 ? STATUS_INVALID : STATUS_OK);
     buf_done(&why);
     return status == STATUS_OK;
