@@ -16,16 +16,19 @@ static bool is_prewrite(const struct txn_command *command) {
     return command->part && command->part->phase == TXN_PREWRITE;
 }
 
-static bool holds_locks(struct range_worker *worker, const struct txn_id *id) {
+/* Its parts arrive together, so the first one may have done no more than reserve. No other new
+ * transaction follows the one that has taken the table past half of the bound. */
+static bool has_begun(struct range_worker *worker, const struct txn_id *id) {
+    struct txn_locks *locks = worker->store->locks;
     struct txn_lock lock;
-    return txn_locks_first_of(worker->store->locks, SLICE_EMPTY, SLICE_EMPTY, id, &worker->arena,
-                              &lock);
+    return txn_locks_reserved_last(locks, id) ||
+           txn_locks_first_of(locks, SLICE_EMPTY, SLICE_EMPTY, id, &worker->arena, &lock);
 }
 
-static bool is_only_holder(struct txn_locks *locks, const struct txn_id *id) {
+static bool has_other_holder(struct txn_locks *locks, const struct txn_id *id) {
     struct txn_id holder;
-    return txn_locks_next_holder(locks, NULL, &holder) && txn_id_equal(&holder, id) &&
-           !txn_locks_next_holder(locks, id, &holder);
+    return txn_locks_next_holder(locks, NULL, &holder) &&
+           (!txn_id_equal(&holder, id) || txn_locks_next_holder(locks, id, &holder));
 }
 
 /* A transaction that is larger than the bound is let in when it is alone. A write of one range
@@ -36,8 +39,8 @@ static bool has_room(struct range_worker *worker, const struct txn_command *comm
     if (bytes_max == 0 || bytes < bytes_max / 2) return true;
     if (!command->part) return bytes < bytes_max || !txn_command_has_escrow(command);
     if (!is_prewrite(command)) return true;
-    return bytes < bytes_max ? holds_locks(worker, &command->part->id)
-                             : is_only_holder(store->locks, &command->part->id);
+    return has_begun(worker, &command->part->id) &&
+           (bytes < bytes_max || !has_other_holder(store->locks, &command->part->id));
 }
 
 bool range_lock_room_check(struct range_worker *worker, struct range_client *client,
@@ -51,5 +54,6 @@ bool range_lock_room_check(struct range_worker *worker, struct range_client *cli
 void range_lock_room_reserve(struct range_pending *pending, const struct txn_command *command) {
     if (!is_prewrite(command)) return;
     pending->lock_bytes = txn_locks_bytes_of_prewrite(command);
-    txn_locks_reserve(pending->replica->worker->store->locks, pending->lock_bytes);
+    txn_locks_reserve(pending->replica->worker->store->locks, &command->part->id,
+                      pending->lock_bytes);
 }

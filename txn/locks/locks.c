@@ -29,6 +29,7 @@ struct entry {
 struct txn_locks {
     pthread_mutex_t mutex; /* held for one search or one change */
     _Atomic uint64_t count, bytes;
+    _Atomic uint64_t last_reserver; /* the hash of its id */
     struct tree by_key[CATEGORIES]; /* every entry is owned by one of them */
     struct tree by_holder;          /* all but ADDED ones */
     struct tree by_request;         /* those of single keys that name a request */
@@ -244,8 +245,17 @@ uint64_t txn_locks_bytes(const struct txn_locks *locks) {
     return atomic_load_explicit(&locks->bytes, memory_order_relaxed);
 }
 
-void txn_locks_reserve(struct txn_locks *locks, uint64_t bytes) {
+static uint64_t hash_of(const struct txn_id *id) {
+    return checksum64(slice_make(id->bytes, sizeof(id->bytes)));
+}
+
+void txn_locks_reserve(struct txn_locks *locks, const struct txn_id *id, uint64_t bytes) {
+    atomic_store(&locks->last_reserver, hash_of(id));
     atomic_fetch_add(&locks->bytes, bytes);
+}
+
+bool txn_locks_reserved_last(const struct txn_locks *locks, const struct txn_id *id) {
+    return atomic_load(&locks->last_reserver) == hash_of(id);
 }
 
 void txn_locks_unreserve(struct txn_locks *locks, uint64_t bytes) {

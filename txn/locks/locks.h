@@ -65,8 +65,10 @@ uint64_t txn_locks_bytes(const struct txn_locks *locks); /* of memory, and reser
 /* What the locks of a PREWRITE would add to that, at most. */
 uint64_t txn_locks_bytes_of_prewrite(const struct txn_command *command);
 /* Counts the bytes of locks that are yet to be taken, until they are given back. */
-void txn_locks_reserve(struct txn_locks *locks, uint64_t bytes);
+void txn_locks_reserve(struct txn_locks *locks, const struct txn_id *id, uint64_t bytes);
 void txn_locks_unreserve(struct txn_locks *locks, uint64_t bytes);
+/* Whether the latest reservation was that transaction's. */
+bool txn_locks_reserved_last(const struct txn_locks *locks, const struct txn_id *id);
 
 /* Key, kind and timestamps tell a lock from all others. It must be absent, or present. */
 void txn_locks_add(struct txn_locks *locks, const struct txn_lock *lock);

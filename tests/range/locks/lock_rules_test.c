@@ -597,6 +597,18 @@ Test(range_lock_rules, a_transaction_that_is_alone_may_pass_the_bound) {
     SOLO_EXPECT(prewrite(20, "c"), RANGE_REPLY_BUSY);
 }
 
+/* Its parts arrive together, and a router retries BUSY for less time than a large part takes. */
+Test(range_lock_rules, a_transaction_is_not_refused_for_its_own_reservation) {
+    bound_locks(1);
+    solo.peers_held = true;
+    const struct range_reply *first = prewrite(10, "a"), *second = prewrite(10, "b");
+    SOLO_EXPECT(prewrite(20, "c"), RANGE_REPLY_BUSY);
+    solo_resume();
+    SOLO_EXPECT(first, RANGE_REPLY_OK);
+    SOLO_EXPECT(second, RANGE_REPLY_OK);
+    cr_assert_eq(txn_locks_count(solo.store->locks), 2);
+}
+
 Test(range_lock_rules, prewrites_count_against_the_bound_before_they_are_applied) {
     bound_locks(4);
     solo.peers_held = true;
