@@ -307,6 +307,8 @@ static void choose_programs(struct sim *sim) {
         config->attempt_timeout_us = 500000;
         return;
     }
+    if (config->programs == SIM_PROGRAMS_WORKLOADS && sim->options.seed % 13 == 4)
+        config->lock_bytes_max = 100 + sim->options.seed % 4 * 1500;
     if (sim_chance(sim, 500)) config->phase_timeout_us = prng_between(&sim->prng, 30000, 200000);
     if (sim_chance(sim, 300))
         config->command_steps_max = (uint32_t)prng_between(&sim->prng, 10, 40);
@@ -383,8 +385,10 @@ static void choose_expiry(struct sim *sim) {
     if (transacts && seed % 5 == 1) config->finalized_us = 1000000 + seed % 7 * 500000;
     config->request_window_ms = TXN_REQUEST_WINDOW_MS;
     config->attempt_life_ms = seed % 3 == 0 ? TXN_ATTEMPT_LIFE_MS : 100 + seed % 11 * 100;
-    /* Only without faults is every client sure to have its answer in time. */
-    if (config->programs && config->faultless && seed % 3 == 1) config->request_window_ms = 2000;
+    if (!config->programs || seed % 3 != 1) return;
+    /* Only without faults is every client sure to have its answer in a fixed time. */
+    if (config->faultless) config->request_window_ms = 2000;
+    config->tight_window = !config->faultless && config->programs == SIM_PROGRAMS_WORKLOADS;
 }
 
 void sim_config_make(struct sim *sim) {

@@ -16,6 +16,8 @@
 #define RETRY_US 20000u
 #define WITNESSES_AT_ONCE 16u
 #define CALL_US (20 * SIM_SECOND_US)
+/* A copy of a request may be on its way for so long after its router has given it up. */
+#define STRAGGLER_US (3 * SIM_SECOND_US)
 
 _Static_assert(SERIAL_OWN_VERSION == ROUTER_TXN_OWN_VERSION, "versions are kept as they are told");
 
@@ -92,6 +94,8 @@ static void on_call(void *ctx, const struct router_reply *reply) {
     struct sim *sim = call.program->sim;
     memory_free(ctx);
     sim->programs->calls--;
+    call.program->calls--;
+    call.program->active_us = sim->now_us;
     note_traffic(call.program);
     sim_trace(sim, UINT64_C(19) << 40 | reply->code, SLICE_EMPTY);
     if (reply->code != ROUTER_OK)
@@ -114,6 +118,7 @@ static void submit_to(struct sim_program *program, uint32_t index, struct router
         patience_us > 0 && request.op == ROUTER_WRITE && !lies_in_one_range(sim, request.command);
     note_traffic(program);
     sim->programs->calls++;
+    program->calls++;
     if (!router->host.up || router->host.paused) {
         on_call(call, &(struct router_reply){.code = ROUTER_UNAVAILABLE});
         return;
@@ -298,10 +303,16 @@ static void rerun(const struct sim_program *program, uint32_t router) {
     struct sim_program *next = sim_program_start(program->sim, program->text, router);
     sim_program_allow_reruns(next);
     next->first = program->first;
+    next->begun_ts = program->begun_ts;
     memcpy(next->request_id, program->request_id, sizeof(next->request_id));
 }
 
+static bool is_retired(const struct sim_program *program) {
+    return program->begun_ts < program->sim->programs->retired_ts;
+}
+
 void sim_program_resend(struct sim_program *program, uint32_t router) {
+    if (is_retired(program)) return;
     if (program->first) rerun(program, router);
     if (program->may_commit == 0 || program->witness[0]) return;
     struct arena arena = {0};
@@ -315,7 +326,8 @@ void sim_program_resend(struct sim_program *program, uint32_t router) {
 }
 
 void sim_program_ask_status(struct sim_program *program, uint32_t router) {
-    if (program->command.len == 0 || program->txn.mode == SERIAL_ANONYMOUS) return;
+    if (program->command.len == 0 || program->txn.mode == SERIAL_ANONYMOUS || is_retired(program))
+        return;
     const struct router_port port = port_of(program);
     program->router = router;
     (program->first ? program->first : program)->status_asked = true;
@@ -607,6 +619,7 @@ struct sim_program *sim_program_start(struct sim *sim, const char *text, uint32_
     program->sim = sim;
     program->router = router;
     program->running = true;
+    program->begun_ts = sim->rules->last_timestamp;
     program->timer.fire = act;
     program->txn.number = ++programs->count;
     (void)snprintf(program->request_id, sizeof(program->request_id), "w%c/%u",
@@ -645,6 +658,21 @@ bool sim_programs_idle(struct sim *sim) {
     return sim->programs->running == 0 && sim->programs->calls == 0;
 }
 
+void sim_programs_retire(struct sim *sim) {
+    uint64_t oldest_ts = sim->rules->last_timestamp;
+    LIST_FOR_EACH (node, &sim->programs->all) {
+        const struct sim_program *program = CONTAINER_OF(node, struct sim_program, in_all);
+        bool over = !program->running && program->calls == 0 &&
+                    sim->now_us > program->active_us + STRAGGLER_US;
+        if (!over && program->begun_ts < oldest_ts) oldest_ts = program->begun_ts;
+    }
+    sim->programs->retired_ts = oldest_ts;
+}
+
+uint64_t sim_programs_window_ms(const struct sim *sim) {
+    return ((sim->rules->last_timestamp - sim->programs->retired_ts) >> MVCC_TS_COUNTER_BITS) + 1;
+}
+
 /* ---- in the end ---- */
 
 static void on_counted(void *ctx, const struct router_reply *reply) {
@@ -676,6 +704,8 @@ static void run_to_commit(struct sim *sim, const char *text) {
     const struct sim_program *program;
     uint32_t attempts = 0;
     do { /* its snapshot may be forgotten while it waits for locks */
+        if (sim->config.lock_bytes_max > 0)
+            sim_run_until(sim, sim_rules_unlocked, "a full table of locks becomes empty");
         program = sim_program_start(sim, text, 0);
         require(program, attempts++ < 10, rule);
         sim_run_until(sim, sim_programs_idle, rule);

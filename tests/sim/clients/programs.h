@@ -34,6 +34,9 @@ struct sim_program {
     struct buf command;  /* encoded; empty: no write was sent */
     struct buf anchor;   /* as its client knows it */
     uint32_t may_commit; /* copies of the write that were not told "nothing was changed" */
+    uint32_t calls;      /* that routers have not answered */
+    uint64_t active_us;  /* when the last one was */
+    uint64_t begun_ts;   /* no record of its request id is older */
     bool status_asked;
     bool running;
 };
@@ -49,6 +52,7 @@ struct sim_programs {
     uint64_t patience_us;
     uint64_t outranked_us[3]; /* by priority: when a higher one last asked or was answered */
     uint32_t hasty_per_mille; /* of requests: their deadline is near, and they may fail */
+    uint64_t retired_ts;      /* programs that began before it use their request ids no more */
     /* ---- what clients have been told ---- */
     uint64_t newest_ts, key_ts[SERIAL_KEYS];
     struct serial_row rows[SERIAL_KEYS];
@@ -66,6 +70,11 @@ void sim_program_allow_reruns(struct sim_program *program);
 void sim_program_resend(struct sim_program *program, uint32_t router);
 void sim_program_ask_status(struct sim_program *program, uint32_t router);
 bool sim_programs_idle(struct sim *sim);
+/* For sim_config.tight_window: raises `retired_ts` as far as programs are over. */
+void sim_programs_retire(struct sim *sim);
+/* The shortest window of request ids that is safe at this moment, whatever the oracle's clock does.
+ */
+uint64_t sim_programs_window_ms(const struct sim *sim);
 /* Runs the healed cluster: settles what is open, reads and writes all keys, checks the history. */
 void sim_programs_judge(struct sim *sim);
 

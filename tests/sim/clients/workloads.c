@@ -163,6 +163,7 @@ static void act(struct sim *sim, struct sim_timer *timer) {
     if (sim->config.faultless && sim_programs_idle(sim) && sim_rules_routers_rest(sim) &&
         has_locked_leader(sim))
         sim_broken(sim, "coordinators that live leave no lock", "between two bursts");
+    if (sim->config.tight_window) sim_programs_retire(sim);
     uint64_t pause_us = 1000;
     if (programs->running < generator->running_max &&
         programs->calls < 2 * generator->running_max) {
@@ -193,6 +194,7 @@ void sim_workloads_start(struct sim *sim) {
     programs->patience_us = sim->config.faultless ? PATIENCE_US : 0;
     generator->priorities = sim_chance(sim, 300);
     if (!sim->config.faultless && sim_chance(sim, 500)) sim_orphans_start(sim);
+    if (sim->config.lock_bytes_max > 0) sim_orphans_start(sim); /* their locks fill the table */
     sim_note(sim, "workload: %s", generator->workload->name);
     sim_timer_start(sim, &generator->timer, sim->now_us);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "range/worker/worker.h"
+#include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"
 #include "tests/sim/trace.h"
 
@@ -145,6 +146,7 @@ void sim_node_open(struct sim_node *node) {
         .retention_ms = config->retention_ms,
         .request_window_ms = config->request_window_ms,
         .attempt_life_ms = config->attempt_life_ms,
+        .lock_bytes_max = config->lock_bytes_max,
         .log_bytes_kept = 32u << 20,
         .log_snapshot_entries = config->log_snapshot_entries,
         .log_compact_step = config->log_compact_step,
@@ -218,10 +220,20 @@ void sim_node_stop(struct sim_node *node, enum sim_end end) {
 
 /* ---- work beside the turns ---- */
 
+static bool has_failed_survey(const struct sim_node *node) {
+    for (uint32_t i = 0; i < node->host.sim->config.workers; i++)
+        if (range_store_worker(node->store, i)->sizes->status != STATUS_OK) return true;
+    return false;
+}
+
 static void work(struct sim_host *host, void *ctx) {
     (void)ctx; /* the store knows what waits */
     struct sim_node *node = CONTAINER_OF(host, struct sim_node, host);
     (void)range_background_run_job(node->store); /* whether there was one does not matter */
+    /* A node survives that (range/size/size.c). But this disk stays broken, and the next read would
+     * stop it. */
+    if (sim_disk_failed(host) && has_failed_survey(node))
+        fatal("node %u: its disk failed while it measured a range", host->number);
     sim_node_schedule(node);
 }
 
@@ -290,6 +302,8 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
     uint64_t leaving = worker->migrations->wanted;
     bool may_leave = leaving != 0 && range_worker_find(worker, leaving);
     uint64_t row_reads = sim_disk_threads_row_reads(node);
+    if (sim->config.tight_window)
+        node->store->config.request_window_ms = sim_programs_window_ms(sim);
     if (driver->syncing) {
         enum status status = sim_disk_sync(&node->host, range_worker_batch(worker));
         if (status != STATUS_OK) /* as range_worker_run does */

@@ -52,7 +52,7 @@ static struct held held_by(const struct sim_node *node) {
 bool sim_rules_unlocked(struct sim *sim) {
     for (const struct sim_node *node = sim->nodes; node < sim->nodes + sim->config.nodes; node++) {
         if (node->fate != SIM_LIVES) continue;
-        if (!node->store || txn_locks_count(node->store->locks) > 0) return false;
+        if (!node->store || txn_locks_bytes(node->store->locks) > 0) return false;
         if (held_by(node).locks) return false;
     }
     return true;
