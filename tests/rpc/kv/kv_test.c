@@ -699,6 +699,38 @@ Test(rpc_kv, put_and_delete_refuse_a_reused_id_by_status) {
     rpc_client_free(channel);
 }
 
+static void run_until_outstanding(size_t count) {
+    uint64_t until_us = rpc_loop_now_us(loop) + WAIT_US;
+    bool never = false;
+    struct router_view view;
+    for (router_view(fake.router, &view); view.outstanding != count;
+         router_view(fake.router, &view)) {
+        cr_assert_lt(rpc_loop_now_us(loop), until_us);
+        cr_assert(!rpc_loop_run_until(loop, &never, 1000));
+    }
+}
+
+Test(rpc_kv, a_span_is_deleted_no_further_once_its_call_is_cut_off) {
+    static const uint8_t put[] = {0x0a, 1, 'k', 0x12, 1, 'v'};
+    static const uint8_t to_last_key[] = {0x18, 1};
+    struct rpc_client *channel = rpc_client_new(suite_user_loop(loop), address);
+    struct raw raw;
+    call_raw(channel, "/flotilla.v1.KeyValue/Put", put, sizeof(put), &raw);
+    cr_assert_eq(raw.code, RPC_OK, "%s", raw.text);
+    uint64_t writes = fake.nodes[2].writes_seen;
+    fake_stopped = true;
+    rpc_client_call(channel, "/flotilla.v1.KeyValue/DeleteSpan",
+                    slice_make(to_last_key, sizeof(to_last_key)),
+                    &(struct rpc_call_options){.timeout_us = WAIT_US}, raw_response, &raw);
+    run_until_outstanding(1);
+    rpc_server_free(server);
+    server = NULL;
+    fake_stopped = false;
+    run_until_outstanding(0);
+    cr_assert_eq(fake.nodes[2].writes_seen, writes);
+    rpc_client_free(channel);
+}
+
 static const struct rpc_stream_events raw_events = {.on_message = raw_message,
                                                     .on_close = raw_close};
 
