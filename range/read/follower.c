@@ -20,9 +20,11 @@ bool range_read_follower_may_ask(const struct range_replica *replica) {
            replica->life == RANGE_ACTIVE && raft_leader(replica->raft) != RAFT_NO_REPLICA;
 }
 
-/* Under a lease the leader answers alone, as it does for its own reads. */
+/* Under a lease the leader answers alone, as it does for its own reads. A quiet one leaves the
+ * question to its core, which wakes: the follower is awake, and would miss its heartbeats. */
 static bool answer_by_lease(struct range_replica *replica, const struct raft_message *question) {
     uint64_t index = 0;
+    if (raft_quiet(replica->raft)) return false;
     if (question->context == 0 || !range_read_lease_index(replica, &index)) return false;
     range_outbox_add(replica, &(struct raft_message){.kind = RAFT_MSG_READ_INDEX_RESPONSE,
                                                      .from = replica->replica_id,

@@ -173,6 +173,20 @@ Test(range_follower, the_leader_answers_under_its_lease_or_with_a_quorum) {
     cr_assert_eq(solo.peers[2].got[RAFT_MSG_READ_INDEX_RESPONSE], 2);
 }
 
+/* The follower has woken to ask, and would stand for election if it heard no heartbeats. */
+Test(range_follower, a_question_wakes_a_quiet_leader_whose_lease_still_runs) {
+    solo.config.quiesce_ticks = 1;
+    solo_start();
+    solo_write(solo_put("a", "1"));
+    struct raft *raft = solo_replica(SOLO_LEFT)->raft;
+    for (int i = 0; i < 5 && !raft_quiet(raft); i++)
+        solo_run_us(solo.config.tick_us);
+    uint64_t index = 0;
+    cr_assert(raft_quiet(raft) && raft_lease_read(raft, &index));
+    cr_assert_eq(answers_to_a_question(), 1);
+    cr_assert_not(raft_quiet(raft));
+}
+
 /* ---- at the router, whose make-believe followers refuse ---- */
 
 TestSuite(router_nearby, .timeout = 30);
