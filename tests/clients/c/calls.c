@@ -77,6 +77,20 @@ Test(calls, a_key_is_read_now_stale_and_as_of_a_version) {
     cr_assert_str_eq(get("key", NULL), "(none)");
 }
 
+Test(calls, a_follower_read_sees_what_was_acknowledged) {
+    struct flotilla_read_options options = {.size = sizeof(options), .follower = 1};
+    uint64_t old = put("near", "old");
+    put("near", "new");
+    cr_assert_str_eq(get("near", &options), "new");
+    options.at = FLOTILLA_AT_NOW;
+    cr_assert_str_eq(get("near", &options), "new");
+    options.at = old;
+    cr_assert_str_eq(get("near", &options), "old");
+    options.at = 0;
+    options.stale = true;
+    EXPECT(flotilla_get(db, T("near"), &options, &(struct flotilla_row){0}), FLOTILLA_INVALID);
+}
+
 Test(calls, a_span_is_deleted_but_for_later_writes) {
     const struct flotilla_interval span = {.start = T("span/"), .prefix = true};
     struct flotilla_span_options options = {.size = sizeof(options)};
@@ -196,6 +210,12 @@ Test(calls, a_scan_is_of_one_moment_and_ends_where_it_is_told) {
     rows = (struct rows){.wanted = 3};
     OK(flotilla_scan(db, &interval, NULL, on_row, &rows));
     cr_assert_str_eq(rows.last, "scan/0002=old");
+
+    const struct flotilla_read_options follower = {.size = sizeof(follower), .follower = 1};
+    rows = (struct rows){0};
+    OK(flotilla_scan(db, &interval, &follower, on_row, &rows));
+    cr_assert_eq(rows.count, SCAN_ROWS);
+    cr_assert_str_eq(rows.last, "scan/1199=new");
 
     const struct flotilla_read_options keys = {.size = sizeof(keys), .keys_only = true};
     interval.reverse = true;

@@ -17,6 +17,7 @@ import unittest
 import cluster
 from cluster import run, wait_until
 from dev_cluster import FAILED, OK, UNAVAILABLE, UNKNOWN, USAGE, DevCluster, has_read_all, interrupt_pipeline
+from metrics import metric
 
 
 class Shell(unittest.TestCase):
@@ -92,6 +93,32 @@ class Shell(unittest.TestCase):
         self.assertEqual(self.good("scan", "--prefix", "scan/", "--count-only"), "1200\n")
         self.assertEqual(self.good("scan", "scan/1", "scan0", "--count-only", "--json"), '{"count":200}\n')
         self.assertIn("either", self.fails(USAGE, "scan", "a", "--prefix", "b"))
+
+    def test_followers_answer_with_what_was_acknowledged(self):
+        with cluster.Cluster(split_keys="near/0600") as c:
+            def ask(node, *arguments):
+                code, out, err = run([*arguments, "--router", f"127.0.0.1:{node.port}"])
+                self.assertEqual(code, OK, err)
+                return out
+
+            def followers_have_answered():
+                for node in c.nodes:
+                    value = str(time.monotonic_ns())
+                    ask(c.nodes[0], "put", "key", value)
+                    self.assertEqual(ask(node, "get", "key", "--follower"), value + "\n")
+                return sum(metric(node, "range_follower_read_rounds_total") > 0 for node in c.nodes) >= 2
+
+            wait_until("two followers have answered", followers_have_answered)
+            for i in range(0, 1800, 450):  # more than a page, and two ranges
+                ask(c.nodes[0], "write", *[x for j in range(i, i + 450) for x in ("--put", f"near/{j:04} {j}")])
+            version = json.loads(ask(c.nodes[0], "get", "near/1799", "--json"))["version"]
+            ask(c.nodes[0], "put", "near/1799", "later")
+            rows = [f"near/{i:04}\t{i}" for i in range(1799)]
+            for node in c.nodes:
+                for at, last in ([], "later"), (["--at", "now"], "later"), (["--at", version], "1799"):
+                    self.assertEqual(ask(node, "scan", "--prefix", "near/", "--follower", *at).splitlines(),
+                                     [*rows, f"near/1799\t{last}"])
+        self.assertIn("together", self.fails(USAGE, "get", "key", "--follower", "--stale"))
 
     def test_an_answer_that_cannot_be_written_is_a_failure(self):
         """A full disk behind the redirection must not look like success; a reader that leaves ends a scan."""
