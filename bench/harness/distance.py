@@ -2,7 +2,8 @@
 
 Every member and node advertises a port of this module. A connection to such a port is passed on by
 two late_copy processes, which delay it if the process that dialled is in another zone. A process
-that is in no zone, such as a client, is near to all.
+that is in no zone, such as a client, is near to all. Each zone has a loopback address of its own,
+because placement's lead does not follow the writers within one host.
 
     c = Cluster(members=3)
     with Distance(c, {c.members[0]: "a", c.nodes[0]: "a", ...}, round_trip_us=5000), c:
@@ -91,9 +92,10 @@ class Distance:
 
     def _listen(self, server: Process) -> str:
         port = free_port()
-        listener = socket.create_server((HOST, port))
+        host = f"127.0.0.{2 + sorted(set(self._zone_of.values())).index(self._zone_of[server])}"
+        listener = socket.create_server((host, port))
         self._listeners.register(listener, selectors.EVENT_READ, (listener, server))
-        return f"{HOST}:{port}"
+        return f"{host}:{port}"
 
     def _accept(self) -> None:
         while not self._ending.is_set():

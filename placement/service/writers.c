@@ -1,5 +1,6 @@
 #include <inttypes.h>
 
+#include "base/address.h"
 #include "base/log.h"
 #include "placement/service/service.h"
 
@@ -54,8 +55,23 @@ static uint64_t mean_round_trip_us(struct placement_driver *driver, uint64_t mem
     return weights >= TIMESTAMPS_PER_S_MIN ? sum_us / weights : UINT64_MAX;
 }
 
+/* Empty: it is not known. */
+static struct slice host_of(struct placement_driver *driver, uint64_t member_id) {
+    const struct placement_member *member = placement_member_of(&driver->state.members, member_id);
+    struct address address;
+    if (!member || address_parse(slice_from_text(member->address), ADDRESS_TO_DIAL, &address))
+        return SLICE_EMPTY;
+    return address.host;
+}
+
+/* Members of one host differ only in their load, and that would move with the lead. */
+static bool is_elsewhere(struct placement_driver *driver, uint64_t member_id) {
+    return !slice_equal(host_of(driver, member_id), host_of(driver, driver->config.member_id));
+}
+
 static bool is_worth_moving(struct placement_driver *driver, uint64_t member_id) {
-    if (!placement_driver_member_may_lead(driver, member_id)) return false;
+    if (!is_elsewhere(driver, member_id) || !placement_driver_member_may_lead(driver, member_id))
+        return false;
     uint64_t here_us = mean_round_trip_us(driver, driver->config.member_id);
     uint64_t there_us = mean_round_trip_us(driver, member_id);
     return there_us < here_us && here_us - there_us >= GAIN_US_MIN &&

@@ -9,9 +9,21 @@
 static uint64_t zone_of[4];
 static uint32_t far_us;
 
+static void announce_at(const char *const addresses[3]) {
+    for (uint8_t id = 3; id > 0; id--) {
+        struct result result;
+        call_join((struct placement_join_request){.member_id = id,
+                                                  .uuid = {{id}},
+                                                  .command_version = PLACEMENT_COMMAND_VERSION,
+                                                  .address = slice_from_text(addresses[id - 1])},
+                  &result);
+        cr_assert_eq(settled(&result), STATUS_OK);
+    }
+}
+
 static void set_up(void) {
     calls_begin();
-    announce_founders(PLACEMENT_COMMAND_VERSION);
+    announce_at((const char *[]){"a:7001", "b:7001", "c:7001"});
     zone_of[1] = driver->config.member_id;
     zone_of[2] = follower(0)->id;
     zone_of[3] = follower(1)->id;
@@ -81,6 +93,14 @@ Test(placement_writers, a_small_gain_moves_nothing) {
     cr_assert_eq(write_for(5, (struct rates){{0, 4, 0}}), 1, "hardly anybody writes");
     far_us = NEAR_US + 900;
     cr_assert_eq(write_for(5, (struct rates){{0, 1000, 0}}), 1, "all members are near");
+}
+
+Test(placement_writers, a_member_on_the_same_host_is_no_nearer_however_it_is_measured) {
+    set("follow-writers-after", "2s");
+    announce_at((const char *[]){"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003"});
+    uint64_t term = driver->serving_term;
+    cr_assert_eq(write_for(10, mostly_second), 1);
+    cr_assert_eq(driver->serving_term, term);
 }
 
 Test(placement_writers, writers_that_come_and_go_are_not_followed) {
