@@ -15,6 +15,7 @@ import cluster
 from cluster import Cluster
 
 ROWS, PER_WRITE = 100000, 5000
+LIVE_ROWS = 25000  # more than a write may look at
 SCANNERS = 8
 OTHERS = (b"k/other", b"s/other", b"z/other")  # in ranges of their own
 # Eight scans over everything take a second of a processor at one go, which costs a node its leaders; what a
@@ -109,13 +110,14 @@ class BoundedWork(unittest.TestCase):
             return stub.Write(kv.WriteRequest(
                 request_id=request_id,
                 guards=[kv.Guard(key=start, unchanged=kv.Unchanged(end=end, version=(1 << 64) - 1))],
-                operations=[kv.Operation(key=b"q/live", put=b"seen")]), timeout=20)
+                operations=[kv.Operation(key=start[:2] + b"live", put=b"seen")]), timeout=20)
         for _ in range(2):
-            refused = guarded(b"q/", b"q0", b"too-much")
+            refused = guarded(b"r/", b"r0", b"too-much")
             self.assertEqual(refused.refusal, kv.REFUSAL_WORK)
             self.assertIn("20,000", refused.text)
         self.assertTrue(refused.replayed)
-        self.assertEqual(guarded(b"q/%09d" % 0, b"q/%09d" % 15000, b"enough").refusal, kv.REFUSAL_NONE)
+        self.assertEqual(guarded(b"r/%09d" % 0, b"r/%09d" % 15000, b"enough").refusal, kv.REFUSAL_NONE)
+        self.assertEqual(guarded(b"q/", b"q0", b"deleted-are-free").refusal, kv.REFUSAL_NONE)
 
 
 def fill():
@@ -127,6 +129,9 @@ def fill():
         for first in range(0, ROWS, PER_WRITE):
             stub.Write(kv.WriteRequest(operations=operations(first, make)), timeout=20)
     stub.Put(kv.PutRequest(key=b"q/live", value=b"1"), timeout=20)
+    for first in range(0, LIVE_ROWS, PER_WRITE):
+        puts = [kv.Operation(key=b"r/%09d" % n, put=b"x") for n in range(first, first + PER_WRITE)]
+        stub.Write(kv.WriteRequest(operations=puts), timeout=20)
 
 
 def main():

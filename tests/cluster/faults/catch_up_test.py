@@ -26,7 +26,8 @@ class CatchUp(unittest.TestCase):
     def fill(self, c, in_flight):
         """Writes that are in flight together share an entry of the log."""
         c.finish_bench(c.bench("put", "--value-bytes", 10000, "--keys", 400, "--distribution", "sequential",
-                               "--count", 400, "--clients", 1, "--in-flight", in_flight, "--no-verify"))
+                               "--count", 400, "--duration-s", 0, "--clients", 1, "--in-flight", in_flight,
+                               "--no-verify"))
 
     def test_under_steady_writes_one_snapshot_is_enough(self):
         with Cluster(nodes=3, split_keys="", node_options=NODE_OPTIONS) as c:

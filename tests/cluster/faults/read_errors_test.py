@@ -47,7 +47,9 @@ def main():
         tables = [path for path in pathlib.Path(c.path("node1")).rglob("*.sst")
                   if path.stat().st_size > TABLE_BYTES_MIN]
         stops = 0
-        for table in sorted(tables)[:8]:
+        for tried, table in enumerate(sorted(tables)):
+            if tried >= 8 and stops >= 3:  # the oldest may all be of the log, which no scan reads
+                break
             flip_bit(table)
             stops += not scans_all(c)
             flip_bit(table)
