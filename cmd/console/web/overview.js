@@ -64,7 +64,7 @@ function tiles(cluster) {
       ...(alive < nodes ? [`${nodes - alive} not heard`, "bad"] : ["alive"])),
     tile(linkTo("ranges"), "Ranges", format.count(cluster.range_count), ...rangesNote(cluster)),
     tile(linkTo("ranges", { sort: "size", order: "descending" }), "Data",
-      format.bytes(cluster.data_bytes), "in table files"),
+      format.bytes(cluster.data_bytes), "before compression"),
     tile(linkTo("heat-map"), "Writes", format.rate(load?.writes_per_s), ...loadNote),
     tile(linkTo("heat-map", { kind: "reads" }), "Reads", format.rate(load?.reads_per_s),
       ...loadNote),

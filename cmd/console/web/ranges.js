@@ -37,7 +37,7 @@ function keyspace({ segments }) {
   const names = leaders.slice(0, LEADERS_NAMED_MAX)
     .map((id) => ({ label: id ? `node ${id}` : "no leader", colour: nodeColour(id) }));
   const widths = totalBytes > 0 ? `Width is size, ${format.bytes(totalBytes)} in all`
-    : "Nothing is in table files yet, so all are equally wide";
+    : "No range has reported any data yet, so all are equally wide";
   return card("Key space", legend(names),
     h("div.keyspace", { "aria-hidden": "true" }, segments.map((s) => block(s, totalBytes))),
     h("div.keyspace-axis", h("span", "first key"), h("span", `${widths}. Colour is the leader.`),
@@ -106,7 +106,7 @@ export default {
       total > 0 ? table("Ranges", COLUMNS, ranges)
         : empty("No ranges", "A cluster has none until enough nodes have registered."),
       pager(ranges.length, total)),
-    h("p.footnote", "Rates are averages over about a minute. Sizes are estimates, and leave out ",
-      "what is not in table files yet."),
+    h("p.footnote", "Rates are averages over about a minute. Sizes are estimates, before ",
+      "compression, and include retained versions and request records."),
   ],
 };
