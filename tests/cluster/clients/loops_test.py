@@ -3,6 +3,7 @@
 
 # Takes about 15 s.
 
+import contextlib
 import pathlib
 import unittest
 
@@ -19,8 +20,11 @@ def address(process):
 
 
 def thread_names(process):
-    tasks = pathlib.Path(f"/proc/{process.child.pid}/task")
-    return [name.read_text().strip() for name in tasks.glob("*/comm")]
+    names = []
+    for task in pathlib.Path(f"/proc/{process.child.pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # gRPC's threads end
+            names.append((task / "comm").read_text().strip())
+    return names
 
 
 class Plaintext(unittest.TestCase):
