@@ -130,8 +130,11 @@ static void report_range(void *ctx, const struct range_status *status) {
     report->writes_per_s = status->writes_per_s;
     report->reads_per_s = status->reads_per_s;
     report->hot_key = status->hot_key;
-    report->oversized = status->oversized;
-    report->merge_bytes_max = status->merge_bytes_max;
+    /* Until then placement may be of a release that refuses a heartbeat with these fields. */
+    if (range_store_version(heartbeats->node.store) >= RANGE_VERSION_FINALIZED) {
+        report->oversized = status->oversized;
+        report->merge_bytes_max = status->merge_bytes_max;
+    }
     report->compared_ms = status->compared.at_ms;
     report->damaged_ms = status->compared.damaged_ms;
     report->unreadable_node = status->compared.unreadable_node;

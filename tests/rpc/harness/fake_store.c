@@ -63,6 +63,8 @@ void range_store_status(struct range_store *store, range_status_fn *each, void *
             .replica_id = store->ranges[i].replicas[0].replica_id,
             .leads = store->leads[i],
             .term = store->term,
+            .oversized = true,
+            .merge_bytes_max = 1,
         };
         each(ctx, &status);
     }
@@ -92,6 +94,10 @@ struct range_syncs range_store_syncs(const struct range_store *store) {
 
 void range_store_set_version(struct range_store *store, uint32_t version) {
     store->version = version;
+}
+
+uint32_t range_store_version(const struct range_store *store) {
+    return store->version;
 }
 
 uint32_t range_store_leader_count(struct range_store *store) {

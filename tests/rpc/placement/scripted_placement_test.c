@@ -29,6 +29,7 @@ static uint32_t addresses_told;
 
 static struct beat {
     bool complete, leaving, more;
+    bool oversized, limits_merges; /* in its first report */
     uint32_t part;
     size_t reports, gone;
     uint64_t refused; /* operator; 0: none */
@@ -67,6 +68,8 @@ static void take_beat(void *ctx, struct rpc_call *call, struct slice bytes) {
             .complete = request->complete,
             .leaving = request->leaving,
             .more = request->more,
+            .oversized = request->n_reports > 0 && request->reports[0]->oversized,
+            .limits_merges = request->n_reports > 0 && request->reports[0]->merge_bytes_max > 0,
             .part = request->part,
             .reports = request->n_reports,
             .gone = request->n_gone,
@@ -463,6 +466,29 @@ Test(rpc_scripted_placement, an_answer_of_nonsense_is_left_out) {
     cr_assert_eq(addresses_told, 1);
     cr_assert_eq(store.creations, creations);
     cr_assert(!fenced);
+}
+
+static const struct beat *complete_beat_in(uint32_t version) {
+    Flotilla__V1__HeartbeatResponse response = FLOTILLA__V1__HEARTBEAT_RESPONSE__INIT;
+    response.range_version = version;
+    response.want_complete = true;
+    hold_beats = true;
+    WAIT(held_beat);
+    struct rpc_call *call = held_beat;
+    held_beat = NULL;
+    answer_beat(call, &response);
+    WAIT(held_beat);
+    cr_assert_gt(beats[beat_count - 1].reports, 0);
+    return &beats[beat_count - 1];
+}
+
+/* Placement of the last release refuses a heartbeat that has a field which it does not know. */
+Test(rpc_scripted_placement, sizes_are_reported_only_in_a_finalized_cluster) {
+    const struct beat *beat = complete_beat_in(RANGE_VERSION_FINALIZED - 1);
+    cr_assert(!beat->oversized && !beat->limits_merges);
+    beat = complete_beat_in(RANGE_VERSION_FINALIZED);
+    cr_assert(beat->oversized && beat->limits_merges);
+    answer_beat(held_beat, NULL);
 }
 
 /* After a heartbeat that failed nobody knows what placement has heard: the next one names all. */
