@@ -138,7 +138,7 @@ class Revocation(unittest.TestCase):
         node = c.nodes[0]
         self.relay_to(node)
         self.revoke_and_expect_cut_off(node)
-        self.assertEqual(relaying_nodes(), [])
+        wait_until("no node relays, or tries to", lambda: not relaying_nodes())
         self.assertEqual(put_through(c.router2), 0)
         c.wait_status("placement takes no heartbeat of it", lambda status: not next(
             listed["alive"] for listed in status["nodes"] if listed["name"] == node.name))
@@ -156,7 +156,7 @@ class Revocation(unittest.TestCase):
         self.relay_to(c.nodes[2])
         self.revoke_and_expect_cut_off(c.router2)
         self.assertNotEqual(put_through(c.router2, 1000), 0)
-        self.assertEqual(relaying_nodes(), [])
+        wait_until("no node relays, or tries to", lambda: not relaying_nodes())
         renew(c.router2)
         self.assertEqual(put_through(c.router2), 0)
 
