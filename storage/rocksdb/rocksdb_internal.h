@@ -226,6 +226,9 @@ uint64_t storage_rocksdb_pace_take(struct storage_rocksdb_pace *pace,
 
 /* ---- rocksdb_spans.c ---- */
 
+/* A key behind every other of a family: for "no end". */
+void storage_rocksdb_key_behind_all(struct buf *out); /* replaces */
+
 /* Both: 0 where RocksDB does not tell. */
 uint64_t storage_rocksdb_property(struct storage_rocksdb *engine, unsigned family,
                                   const char *name);
@@ -283,8 +286,6 @@ enum status storage_rocksdb_write_native(struct storage_rocksdb *engine,
 /* Reports that everything up to `sequence` is durable. */
 void storage_rocksdb_raise_synced(struct storage_rocksdb *engine, uint64_t sequence);
 uint64_t storage_rocksdb_synced_sequence(const struct storage_engine *engine);
-/* A key behind every other of a family: for "no end". */
-void storage_rocksdb_key_behind_all(struct buf *out); /* replaces */
 
 enum status storage_rocksdb_get(struct storage_engine *engine,
                                 const struct storage_snapshot *snapshot, enum storage_family family,

@@ -11,10 +11,19 @@
  * old one is written out in the background, as if it were full. */
 #include <stdlib.h>
 
+#include "storage/limits.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
 /* Rows that are left in one memtable with the tombstone: milliseconds, and no table for a few. */
 #define HIDDEN_ROWS_MAX 2048u
+
+/* No key is longer than the limit, so one byte more of 0xff sorts behind each. */
+void storage_rocksdb_key_behind_all(struct buf *out) {
+    buf_clear(out);
+    buf_reserve(out, STORAGE_KEY_BYTES_MAX + 1);
+    memset(out->data, 0xff, STORAGE_KEY_BYTES_MAX + 1);
+    out->len = STORAGE_KEY_BYTES_MAX + 1;
+}
 
 uint64_t storage_rocksdb_property(struct storage_rocksdb *engine, unsigned family,
                                   const char *name) {

@@ -4,7 +4,6 @@
 #include "base/containers/list.h"
 #include "base/memory.h"
 #include "storage/disk_space.h"
-#include "storage/limits.h"
 #include "storage/metrics.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
@@ -57,14 +56,6 @@ void storage_rocksdb_batch_delete(struct storage_batch *base, enum storage_famil
     struct storage_rocksdb_batch *batch = batch_of(base);
     rocksdb_writebatch_delete_cf(batch->native, batch->engine->families[family],
                                  (const char *)key.data, key.len);
-}
-
-/* No key is longer than the limit, so one byte more of 0xff sorts behind each. */
-void storage_rocksdb_key_behind_all(struct buf *out) {
-    buf_clear(out);
-    buf_reserve(out, STORAGE_KEY_BYTES_MAX + 1);
-    memset(out->data, 0xff, STORAGE_KEY_BYTES_MAX + 1);
-    out->len = STORAGE_KEY_BYTES_MAX + 1;
 }
 
 void storage_rocksdb_batch_delete_range(struct storage_batch *base, enum storage_family family,
