@@ -202,8 +202,6 @@ Test(forget_map, drops_only_what_is_surely_an_expired_record) {
     } cases[] = {
         {SLICE_LITERAL("\1k\0\1r"), old, true},
         {SLICE_LITERAL("\1k\0\377\0\1i"), old, true},
-        {SLICE_LITERAL("\1k\0\1t"), SLICE_LITERAL("\1\4\0\0\0\0\0\0\0\3"), true},
-        {SLICE_LITERAL("\1k\0\1t"), SLICE_LITERAL("\1\4\0\0\0\0\0\0\0\2"), false}, /* not ended */
         {SLICE_LITERAL("\1k\0\1r"), young, false},
         {SLICE_LITERAL("\1k\0\1r"), SLICE_LITERAL("\1\4"), false},
         {SLICE_LITERAL("\1j\0\1r"), old, false},
@@ -226,5 +224,52 @@ Test(forget_map, drops_only_what_is_surely_an_expired_record) {
                          cases[i].dropped && family == STORAGE_META, "case %zu", i);
             storage_forget_judge_done(&judge);
         }
+    storage_forget_map_done(&map);
+}
+
+/* A mark keeps a late prewrite out, so it has bounds of its own: that of requests is not one. */
+Test(forget_map, drops_a_mark_by_its_age_or_by_the_date_of_its_attempt) {
+    const uint64_t ms = UINT64_C(1) << MVCC_TS_COUNTER_BITS;
+    const struct {
+        uint64_t date_ts, commit_ts; /* date 0: the id has none */
+        uint8_t tag, state;
+        bool dropped;
+    } cases[] = {
+        {0, 3 * ms - 1, MVCC_TAG_TRANSACTION, MVCC_TRANSACTION_ENDED, true},
+        {0, 3 * ms, MVCC_TAG_TRANSACTION, MVCC_TRANSACTION_ENDED, false},
+        {0, 3 * ms - 1, MVCC_TAG_TRANSACTION, MVCC_TRANSACTION_ENDED - 1, false},
+        {4 * ms, 8 * ms, MVCC_TAG_TRANSACTION, MVCC_TRANSACTION_ENDED, true},
+        {5 * ms, 6 * ms, MVCC_TAG_TRANSACTION, MVCC_TRANSACTION_ENDED, false},
+        {4 * ms, 8 * ms, MVCC_TAG_TRANSACTION, MVCC_TRANSACTION_ENDED - 1, false},
+        {4 * ms, 8 * ms, MVCC_TAG_OTHERS, MVCC_TRANSACTION_ENDED, false}, /* a request's id */
+    };
+    struct storage_forget_map map;
+    storage_forget_map_init(&map);
+    storage_forget_map_set(
+        &map, SLICE_EMPTY, SLICE_EMPTY,
+        (struct storage_safe_point){
+            .versions = 9 * ms, .requests = 7 * ms, .attempts = 5 * ms, .marks = 3 * ms});
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        uint8_t id[MVCC_TRANSACTION_ID_BYTES] = {0};
+        struct buf key = {0}, value = {0};
+        if (cases[i].date_ts > 0) mvcc_date_transaction(id, cases[i].date_ts);
+        encode_u8(&key, MVCC_META_USER_KEYED);
+        mvcc_encode_key(&key, TEXT("k"));
+        encode_u8(&key, cases[i].tag);
+        buf_append(&key, slice_make(id, sizeof(id)));
+        encode_u8(&value, 1);
+        encode_u64(&value, cases[i].commit_ts);
+        encode_u8(&value, cases[i].state);
+        for (enum storage_family family = 0; family < STORAGE_FAMILY_COUNT; family++) {
+            struct storage_forget_judge judge;
+            storage_forget_judge_init(&judge, &map, family);
+            cr_assert_eq(
+                storage_forget_judge_drops(&judge, slice_from_buf(&key), slice_from_buf(&value)),
+                cases[i].dropped && family == STORAGE_META, "case %zu", i);
+            storage_forget_judge_done(&judge);
+        }
+        buf_done(&key);
+        buf_done(&value);
+    }
     storage_forget_map_done(&map);
 }
