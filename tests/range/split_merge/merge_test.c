@@ -306,6 +306,23 @@ static bool right_is_free(void *ctx) {
            right->descriptor.epoch.span_version > 1;
 }
 
+static bool merge_has_begun(void *ctx) {
+    const struct watched *watched = ctx;
+    return replica_on(watched->cluster, watched->node, 1)->range_state.merge.id != 0;
+}
+
+/* From its check of the quorum to the next heartbeat a leader has heard nobody, and refuses. */
+static struct cluster_call *begin_merge(struct cluster *cluster) {
+    struct watched left = {cluster, cluster_leader(cluster, 1)};
+    struct cluster_call *call = ask_to_merge(cluster);
+    if (cluster_run_until(cluster, SECOND / 15, merge_has_begun, &left)) return call;
+    cr_assert(call->done && call->reply.code == RANGE_REPLY_UNAVAILABLE);
+    cluster_call_free(cluster, call);
+    call = ask_to_merge(cluster);
+    cr_assert(cluster_run_until(cluster, SECOND, merge_has_begun, &left));
+    return call;
+}
+
 /* Who goes away after the merge has begun holds it up: it is rolled back, and the right range goes
  * on. The next merge takes what was written in between, also on the node that saw only the first
  * one (tikv#6460). */
@@ -354,7 +371,7 @@ static void sleep_through_the_end(uint64_t seed, uint32_t log_kept, uint32_t wri
     lead_together(cluster);
     struct watched right = {cluster, follower_of_both(cluster)};
     add(cluster, 2, "x", "R-1");
-    struct cluster_call *call = ask_to_merge(cluster);
+    struct cluster_call *call = begin_merge(cluster);
     cr_assert(cluster_run_until(cluster, SECOND, right_is_frozen, &right));
     cluster_kill(cluster, right.node);
     cr_assert(cluster_await(cluster, call, 6 * SECOND));
@@ -406,7 +423,7 @@ Test(range_merge, snapshot_takes_the_place_of_a_neighbour_that_was_not_frozen) {
     struct cluster *cluster = cluster_of(config);
     lead_together(cluster);
     struct watched right = {cluster, follower_of_both(cluster)};
-    struct cluster_call *call = ask_to_merge(cluster);
+    struct cluster_call *call = begin_merge(cluster);
     cr_assert(cluster_run_until(cluster, SECOND, freeze_is_acknowledged, &right));
     cr_assert_not(right_is_frozen(&right));
     cluster_kill(cluster, right.node);

@@ -331,7 +331,7 @@ Test(range_split_race, a_slow_follower_needs_no_snapshot) {
 Test(range_split_race, a_slow_follower_votes_for_a_half_that_it_does_not_have) {
     uint64_t right = 0;
     struct cluster *cluster = with_slow_follower(12, &right);
-    uint64_t lost = cluster_leader(cluster, right);
+    uint64_t lost = cluster_wait_leader(cluster, right);
     cluster_slow(cluster, AWAY, 100000);
     cluster_kill(cluster, lost);
     cr_assert_eq(cluster_wait_leader(cluster, right), 3 - lost);
