@@ -69,11 +69,11 @@ struct range_worker_sizes {
     uint64_t began_us;
     uint64_t written_bytes, swept_bytes; /* the replica's, when it began */
     struct range_survey *survey;         /* NULL: there is none */
+    uint64_t range_id;                   /* that it reads */
     bool begun;                          /* it has made a step */
     bool may_stop;                       /* after the glance, if the range is large */
     uint64_t disk_bytes;
     uint64_t work; /* that the step may do, then that it did */
-    enum status status;
 };
 
 #endif
