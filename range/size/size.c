@@ -7,8 +7,8 @@
  *   urgent     A leader may have outgrown its size, or much has been swept. That takes writes in
  *              proportion to what is read, so these surveys are not slowed down. A replica that
  *              knows nothing comes here, too, but a large one gets only a glance at its files.
- *   leisurely  It has changed by a quarter, or its safe point has moved far. All workers of a node
- *              together read these at LEISURELY_BYTES_PER_S.
+ *   leisurely  It has changed by a quarter (a small one: doubled), or its safe point has moved far.
+ *              All workers of a node together read these at LEISURELY_BYTES_PER_S.
  *
  * A survey also finds the garbage in each family, and has it compacted if that frees a quarter.
  * This needs no memory of earlier writes, so a restart, a split or a merge loses nothing. */
@@ -67,6 +67,15 @@ static uint64_t next_bound(const struct range_replica_size *size, uint64_t split
     return bytes + bytes / 2;
 }
 
+/* Read at each quarter of growth, a range reads every row five times; at each doubling, twice. Far
+ * below split_bytes, the estimate is good enough for that long. */
+static bool has_changed(const struct range_replica_size *size, uint64_t split_bytes) {
+    uint64_t least_bytes = max_u64(size->measure.bytes / 4, CHANGE_BYTES_MIN);
+    uint64_t growth_bytes = min_u64(size->measure.bytes, split_bytes / GROWTH_DIVISOR);
+    return size->swept_bytes >= least_bytes ||
+           size->written_bytes + size->swept_bytes >= max_u64(least_bytes, growth_bytes);
+}
+
 void range_size_look(struct range_replica *replica) {
     const struct range_replica_size *size = replica->size;
     uint64_t split_bytes = replica->worker->store->config.split_bytes;
@@ -80,9 +89,7 @@ void range_size_look(struct range_replica *replica) {
         (outgrown && (!measured || size->written_bytes >= split_bytes / GROWTH_DIVISOR)) ||
         size->swept_bytes >= max_u64(quarter, GARBAGE_BYTES_MIN))
         hurry(replica);
-    else if (!is_surveyed(replica) &&
-             (outgrown || !measured ||
-              size->written_bytes + size->swept_bytes >= max_u64(quarter, CHANGE_BYTES_MIN)))
+    else if (!is_surveyed(replica) && (outgrown || !measured || has_changed(size, split_bytes)))
         enqueue(replica, false);
 }
 

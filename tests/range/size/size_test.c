@@ -163,6 +163,19 @@ Test(range_size, after_a_restart_a_large_range_is_read_slowly_and_not_merged_mea
     cr_assert(!sizes->survey && list_empty(&sizes->urgent) && list_empty(&sizes->leisurely));
 }
 
+Test(range_size, a_small_range_is_read_again_when_it_has_doubled) {
+    lead(1024 * SPLIT_BYTES);
+    write_rows((struct rows){"d", 0, 1, 512 * KIB});
+    script_pass(SECOND_US);
+    write_rows((struct rows){"d", 1, 1, 400 * KIB});
+    script_pass(SECOND_US);
+    cr_assert_lt(range_size_measure(script_find(RANGE))->bytes, 600 * KIB);
+    cr_assert_gt(solo_status(RANGE).approximate_bytes, 900 * KIB);
+    write_rows((struct rows){"d", 2, 1, 200 * KIB});
+    script_pass(SECOND_US);
+    cr_assert_gt(range_size_measure(script_find(RANGE))->bytes, 1100 * KIB);
+}
+
 Test(range_size, a_replica_may_go_while_it_is_read) {
     struct range_replica *replica = script_follower(RANGE, "c", "t");
     struct range_worker_sizes *sizes = replica->worker->sizes;
