@@ -25,8 +25,15 @@ def watch(store, **options):
     return store.Watch(request, timeout=120)
 
 
-def limits():
-    return {limit["limit"]: limit for limit in c.status()["nodes"][0]["limits_reached"]}
+def node_status():
+    """`admin status` gives a node only a second to answer."""
+    status = c.wait_status("the node answers", lambda s: "limits_reached" in s["nodes"][0])
+    return status["nodes"][0]
+
+
+def times_reached(name):
+    limits = node_status()["limits_reached"]
+    return sum(int(limit["count"]) for limit in limits if limit["limit"] == name)
 
 
 class Memory(unittest.TestCase):
@@ -55,22 +62,23 @@ class Memory(unittest.TestCase):
                         return
 
     def assert_within_share(self):
-        self.assertLess(c.status()["nodes"][0]["client_used_bytes"], SHARE_BYTES)
+        self.assertLess(node_status()["client_used_bytes"], SHARE_BYTES)
 
     def test_stalled_watchers_are_ended_and_told_how_to_go_on(self):
         store, stalling = self.connect(), self.connect()
         before = self.write(store)
         ended_before = metric(c.nodes[0], "limit_unread_reached_total")
+        waits_before = times_reached("event_memory")
         stalled = [watch(stalling, after=before, ordered=i % 2 == 1) for i in range(200)]
-        wait_until("watches wait", lambda: "event_memory" in limits())
+        wait_until("watches wait", lambda: times_reached("event_memory") > waits_before)
         self.assert_within_share()
         self.assertTrue(store.Scan(kv.ScanRequest(start=START, end=END), timeout=60).rows)
         wait_until("some are ended",
                    lambda: metric(c.nodes[0], "limit_unread_reached_total") > ended_before)
         self.assert_within_share()
         self.assertIn("limit_reached limit=unread", c.nodes[0].log())
-        _, text, _ = cluster.run(["admin", "status", "--placement", c.placement_address])
-        self.assertIn("LIMIT event_memory", text)
+        status = ["admin", "status", "--placement", c.placement_address]
+        wait_until("status shows it", lambda: "LIMIT event_memory" in cluster.run(status)[1])
 
         def told(stream):
             try:
@@ -130,7 +138,7 @@ class Memory(unittest.TestCase):
             for _ in range(100):
                 streams.append(watch(ada))
                 next(streams[-1])
-        self.assertIn("user_streams", limits())
+        self.assertGreater(times_reached("user_streams"), 0)
         self.assertIn("limit=user_streams user=ada", c.nodes[0].log())
         pipe = ada.Pipe(iter([kv.PipeRequest(calls=[{"id": 1, "get": get}])]), timeout=60)
         self.assertEqual(next(pipe).replies[0].code, 0)
