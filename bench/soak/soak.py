@@ -105,7 +105,8 @@ class Soak:
             self.client.tally.count(task.name, time.monotonic() - began)
 
     def kill_nodes(self, stalled: StalledWatcher) -> None:
-        """The first node is spared, since a restart would hide a leak."""
+        """The first node is spared, since a restart would hide a leak. On the main thread, since a
+        process ends with the thread that has started it."""
         stalled.replace()
         while not self.over.wait(self.arguments.kill_every_s - DOWN_S):
             node = self.servers.nodes[1 + len(self.kills_s) % 2]
@@ -144,8 +145,15 @@ class Soak:
             say("  ".join(f"{name} {value:.0f}" for name, value in sample.items()))
         self.samples.append(sample)
 
+    def sample_to_the_end(self) -> None:
+        duration_s = 60 * self.arguments.minutes
+        while (time.monotonic() - self.began < duration_s
+               and not self.over.wait(min(10, duration_s / SAMPLES_MIN))):
+            self.sample()
+        self.over.set()
+
     def run(self) -> None:
-        client, duration_s = self.client, 60 * self.arguments.minutes
+        client = self.client
         start = client.must_write(client.kv.Operation(key=b"soak", put=b"begun"))
         loads = [make(client) for make in LOADS]
         watchers = [Watcher(client, b"account/", start, ordered=True),
@@ -154,11 +162,8 @@ class Soak:
         for watcher in watchers:
             self.thread(watcher.follow)
         threads = [self.thread(self.repeat, task) for load in loads for task in load.tasks()]
-        threads.append(self.thread(self.kill_nodes, stalled))
-        while (time.monotonic() - self.began < duration_s
-               and not self.over.wait(min(10, duration_s / SAMPLES_MIN))):
-            self.sample()
-        self.over.set()
+        threads.append(self.thread(self.sample_to_the_end))
+        self.kill_nodes(stalled)
         for thread in threads:
             thread.join()
         stalled.stop()
