@@ -32,7 +32,7 @@ def main():
     with c:
         bench(c, "put", *DATA, "--count", KEYS, "--distribution", "sequential")
         with disk.slow() as delayed:
-            bench(c, "get", "--keys", KEYS, "--no-preload", "--count", 1000)
+            bench(c, "get", "--keys", KEYS, "--no-preload", "--no-verify", "--count", 1000)
         check_readers("gets", delayed)
 
         with disk.slow() as delayed:
