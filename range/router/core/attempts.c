@@ -10,13 +10,28 @@ static struct slice *keys_in_order(const struct router_part *part) {
     return keys;
 }
 
-static void fill_scan(const struct router_call *call, struct range_request *request) {
+/* Patience stops growing after so many silences, here and in search.c. */
+#define DOUBLINGS_MAX 4U
+#define QUARTERINGS_MAX 11U /* they leave nothing of the largest page */
+
+/* A page that a slow disk cannot read within the longest patience would be begun again for ever.
+ * So from then on each silence quarters it. A node returns the first row whatever its size. */
+static uint32_t page_bytes(const struct router_part *part) {
+    uint32_t bytes = part->call->byte_limit - (uint32_t)part->call->row_bytes;
+    if (part->silences <= DOUBLINGS_MAX) return bytes;
+    uint32_t quarterings = part->silences - DOUBLINGS_MAX;
+    bytes >>= 2 * (quarterings < QUARTERINGS_MAX ? quarterings : QUARTERINGS_MAX);
+    return bytes > 0 ? bytes : 1;
+}
+
+static void fill_scan(const struct router_part *part, struct range_request *request) {
+    const struct router_call *call = part->call;
     request->start = call->piece_start;
     request->end = call->piece_end;
     request->reverse = call->reverse;
     request->keys_only = call->keys_only;
     request->row_limit = call->row_limit - call->row_count;
-    request->byte_limit = call->byte_limit - (uint32_t)call->row_bytes;
+    request->byte_limit = page_bytes(part);
 }
 
 static uint64_t node_timeout_us(const struct router_call *call) {
@@ -60,7 +75,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
                                     .changes = call->changes};
     if (call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE) request.split_key = call->anchor;
     if (call->op == ROUTER_CHANGE_REPLICAS) request.epoch = call->epoch;
-    if (call->op == ROUTER_SCAN) fill_scan(call, &request);
+    if (call->op == ROUTER_SCAN) fill_scan(part, &request);
     if (call->op == ROUTER_WATCH) router_watch_fill(call, &request);
     /* Whoever is looked for is to answer at once, not when something happens. */
     if (call->op == ROUTER_WATCH)
@@ -78,7 +93,7 @@ static uint64_t patience_us(const struct router_part *part) {
     uint64_t patience_us = router_part_bypasses_leader(part)
                                ? ROUTER_SEARCH_PATIENCE_US
                                : part->call->router->config.attempt_timeout_us;
-    return patience_us << (part->silences < 4 ? part->silences : 4);
+    return patience_us << (part->silences < DOUBLINGS_MAX ? part->silences : DOUBLINGS_MAX);
 }
 
 /* Silence is only watched where something can be done about it. */

@@ -394,6 +394,9 @@ static void node_receive(struct fake *fake, uint64_t node_id, struct slice frame
         if (request.kind == RANGE_WRITE) node->writes_seen++;
         if (chance(fake, fake->faults.lose_request)) continue;
         struct range_reply reply = serve(fake, node_id, &request);
+        if (fake->slow_page_bytes > 0 && request.kind == RANGE_SCAN &&
+            reply.code == RANGE_REPLY_OK && request.byte_limit >= fake->slow_page_bytes)
+            continue;
         range_frame_begin(&answer);
         range_reply_encode(&answer, &reply);
         if (!chance(fake, fake->faults.lose_reply))

@@ -54,6 +54,7 @@ struct fake {
     bool placement_silent;
     uint32_t get_rows_max;     /* a GET or SCAN answers at most so many; 0: all */
     uint64_t scan_steps_max;   /* a SCAN makes at most so many steps; 0: any number */
+    uint32_t slow_page_bytes;  /* a leader never finishes a SCAN of so many bytes; 0: it does */
     uint32_t watch_events_max; /* a WATCH is told at most so many events at a time */
     uint32_t busy_left;        /* so many requests are answered BUSY */
     uint32_t wrong_range_left; /* so many commands are refused WRONG_RANGE */

@@ -26,6 +26,24 @@ Test(router, gets_keys_of_many_ranges_in_the_asked_order) {
     fake_done(&fake);
 }
 
+Test(router, a_page_that_outlasts_all_patience_is_asked_for_in_a_smaller_size) {
+    struct fake fake;
+    struct answer answer;
+    fake_start_warm(&fake, 1);
+    fake_put(&fake, "b", "1", NULL, &answer);
+    fake_run(&fake, fake.now_us + FAKE_SECOND);
+    fake.slow_page_bytes = RANGE_REPLY_BYTES_MAX / 8;
+    struct router_request request = {.op = ROUTER_SCAN,
+                                     .start = SLICE_LITERAL("b"),
+                                     .end = SLICE_LITERAL("c"),
+                                     .deadline_us = fake.now_us + 30 * FAKE_SECOND};
+    fake_submit(&fake, &request, &answer);
+    fake_run(&fake, request.deadline_us + FAKE_SECOND);
+    cr_assert(answer.times == 1 && answer.code == ROUTER_OK, "%s", answer.text);
+    cr_assert_str_eq(answer.rows, "b=1,");
+    fake_done(&fake);
+}
+
 /* Page after page, each from where the one before says, until there are `limit` rows (0: any
  * number). answer->rows has all of them; returns whether there may be more. */
 static bool scan_pages(struct fake *fake, const char *start, const char *end, bool reverse,
