@@ -4,8 +4,9 @@
 #include "base/numbers.h"
 
 #define MIB (UINT64_C(1) << 20)
-/* A restart replays what the write buffers held, and a large memtable is slow to search. */
-#define WRITE_BUFFER_BYTES_MAX (64 * MIB)
+/* A restart replays what the write buffers held, and a large memtable is slow to search. Larger
+ * ones would also need more free disk than a node reserves by default. */
+#define WRITE_BUFFER_BYTES_MAX (32 * MIB)
 /* A small budget makes fewer workers, not workers with useless queues. */
 #define WORKER_QUEUE_BYTES_MIN (64 * MIB)
 #define WORKER_QUEUE_BYTES_MAX (320 * MIB)

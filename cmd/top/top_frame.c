@@ -59,7 +59,7 @@ static struct cell bytes(const cJSON *object, const char *name) {
                   (const char *const[]){"B", "kB", "MB", "GB", "TB", "PB", NULL});
 }
 
-/* Sizes come from table files. Before the first flush of a memtable, "0B" would read as no data. */
+/* Before a size is measured, "0B" would read as no data. */
 static struct cell flushed(const cJSON *object, const char *name) {
     if (admin_item(object, name) && admin_number(object, name) == 0)
         return (struct cell){"not yet"};

@@ -128,7 +128,7 @@ static void print_load(const struct placement_status *status, struct buf *out) {
     struct table table = {.columns = columns};
     for (uint32_t i = 0; i < status->node_count; i++) {
         const struct placement_node_status *node = &status->nodes[i];
-        /* Sizes come from table files. Before the first flush, 0 would read as no data. */
+        /* Before a size is measured, 0 would read as no data. */
         bool flushed = sizes_known(node) && node->figures.data_bytes > 0;
         table_add_number(&table, node->node_id);
         table_add(&table, node->name);
