@@ -142,7 +142,7 @@ static const struct config_option node_option_table[] = {
         "size of the storage engine's block cache; auto: what the other shares of --memory leave"),
     NODE_U64(
         "write-buffer-bytes", write_buffer_bytes, CONFIG_AUTO, "bytes", 1048576, UINT64_C(1) << 40,
-        "memory for writes not yet in table files; auto: a sixteenth of --memory, up to 64 MiB"),
+        "memory for writes not yet in table files; auto: a sixteenth of --memory, up to 32 MiB"),
     NODE_U64("min-free-bytes", min_free_bytes, "67108864", "bytes", 0, UINT64_C(1) << 50,
              "refuse to start with less free disk space than this"),
     NODE_U64("reserve-free-bytes", reserve_free_bytes, "1073741824", "bytes", 0, UINT64_C(1) << 50,
