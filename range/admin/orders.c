@@ -237,12 +237,13 @@ static enum outcome lead(struct range_standing_order *standing, struct buf *text
 }
 
 /* Where the load is cut in two, if it has much to do; else in the middle of its bytes. BUSY: they
- * are being measured. NOT_FOUND: all are of one group. */
+ * are being measured. NOT_FOUND: all are of one group. IO: they cannot be read. */
 static enum status find_cut(const struct range_standing_order *standing, struct buf *ret_key) {
     if (range_heat_middle(standing->replica, ret_key)) return STATUS_OK;
     const struct range_measure *measure =
         range_size_measure_since(standing->replica, standing->began_us);
     if (!measure) return STATUS_BUSY;
+    if (measure->unreadable) return STATUS_IO;
     buf_assign(ret_key, slice_from_buf(&measure->between_groups.key));
     return ret_key->len > 0 ? STATUS_OK : STATUS_NOT_FOUND;
 }
@@ -260,6 +261,9 @@ static enum outcome split(struct range_standing_order *standing, struct buf *tex
     } else if (status == STATUS_NOT_FOUND) {
         buf_printf(text, "all its keys share a prefix up to the second slash, so they stay "
                          "together; name a key to split at");
+        status = STATUS_INVALID;
+    } else if (status == STATUS_IO) {
+        buf_printf(text, "its leader cannot read it; run `flotilla admin check`");
         status = STATUS_INVALID;
     } else {
         standing->look_us = replica->worker->now_us + LOOK_US;

@@ -74,6 +74,7 @@ struct range_worker_sizes {
     bool may_stop;                       /* after the glance, if the range is large */
     uint64_t disk_bytes;
     uint64_t work; /* that the step may do, then that it did */
+    enum status status;
 };
 
 #endif

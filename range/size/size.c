@@ -14,6 +14,7 @@
  * This needs no memory of earlier writes, so a restart, a split or a merge loses nothing. */
 #include "range/size/internal.h"
 
+#include "base/log.h"
 #include "base/numbers.h"
 #include "range/metrics.h"
 #include "range/stats/stats.h"
@@ -180,13 +181,12 @@ static void run_step(struct range_job *job) {
     struct range_worker_sizes *sizes = CONTAINER_OF(job, struct range_worker_sizes, job);
     if (!sizes->begun) sizes->disk_bytes = range_survey_glance(sizes->survey);
     sizes->begun = true;
-    if (stopped_at_glance(sizes)) {
+    if (stopped_at_glance(sizes))
         sizes->work = 0;
-        return;
-    }
-    enum status status = range_survey_step(sizes->survey, &sizes->work);
-    if (status != STATUS_OK)
-        range_worker_fatal(job->worker, "read for its size", sizes->range_id, status);
+    else
+        sizes->status = range_survey_step(sizes->survey, &sizes->work);
+    if (sizes->status != STATUS_OK && sizes->status != STATUS_CORRUPTION)
+        range_worker_fatal(job->worker, "read for its size", sizes->range_id, sizes->status);
 }
 
 /* The next tick goes on from here. */
@@ -214,7 +214,20 @@ static void begin(struct range_worker *worker, struct list_node *queue) {
     sizes->range_id = range_replica_id(replica);
     sizes->begun = false;
     sizes->may_stop = size->knowledge == RANGE_SIZE_GUESSED;
+    sizes->status = STATUS_OK;
     size->surveyed = size->point;
+}
+
+/* A corrupt block is for the comparison of replicas to report, and for a reader to stop at.
+ * Stopping here would take all the node's ranges down after every restart. Until the replica
+ * changes again, it counts as large as it seemed, and as having no cut. */
+static void take_failure(struct range_replica *replica, const struct range_worker_sizes *sizes) {
+    struct range_measure *measure = &replica->size->measure;
+    uint64_t bytes = max_u64(measure->bytes + sizes->written_bytes, sizes->disk_bytes);
+    log_warn("range_not_measured", "%s reason=\"%s\" advice=\"run flotilla admin check\"",
+             replica->log_prefix, status_text(sizes->status));
+    range_measure_done(measure);
+    *measure = (struct range_measure){.bytes = bytes, .unreadable = true};
 }
 
 static void take_result(struct range_replica *replica, const struct range_worker_sizes *sizes) {
@@ -230,6 +243,10 @@ static void take_result(struct range_replica *replica, const struct range_worker
     size->measured_us = sizes->began_us;
     size->swept_bytes -= sizes->swept_bytes;
     size->dead_bytes += sizes->swept_bytes;
+    if (sizes->status != STATUS_OK) {
+        take_failure(replica, sizes);
+        return;
+    }
     range_survey_measure(sizes->survey, &size->measure);
     reclaim(replica, sizes->survey);
 }
@@ -237,7 +254,9 @@ static void take_result(struct range_replica *replica, const struct range_worker
 /* Returns the replica, if the survey is over and somebody wanted it. */
 static struct range_replica *end_if_over(struct range_worker_sizes *sizes) {
     struct range_replica *replica = sizes->replica;
-    if (replica && !stopped_at_glance(sizes) && !range_survey_finished(sizes->survey)) return NULL;
+    if (replica && !stopped_at_glance(sizes) && sizes->status == STATUS_OK &&
+        !range_survey_finished(sizes->survey))
+        return NULL;
     sizes->replica = NULL;
     if (replica) take_result(replica, sizes);
     range_survey_free(sizes->survey);

@@ -243,6 +243,7 @@ const struct range_survey_part *range_survey_part(const struct range_survey *sur
 
 void range_survey_measure(const struct range_survey *survey, struct range_measure *ret_measure) {
     ret_measure->bytes = survey->bytes;
+    ret_measure->unreadable = false;
     ret_measure->has_numbers = survey->has_numbers;
     choose_cut(&survey->groups, survey->bytes, &ret_measure->between_groups);
     choose_cut(&survey->keys, survey->bytes, &ret_measure->between_keys);

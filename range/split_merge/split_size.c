@@ -79,6 +79,7 @@ static bool has_hot_add(const struct range_replica *replica, struct slice key) {
 static const char *objection(const struct range_replica *replica,
                              const struct range_measure *measure) {
     uint64_t split_bytes = replica->worker->store->config.split_bytes;
+    if (measure->unreadable) return "its leader cannot read it";
     if (measure->between_keys.smaller_bytes <= split_bytes / PART_DIVISOR)
         return "nearly all of it is the versions and request records of one key";
     if (has_hot_add(replica, slice_from_buf(&measure->between_keys.key)))

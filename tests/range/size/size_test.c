@@ -128,26 +128,27 @@ Test(range_size, the_versions_of_one_key_are_reported) {
     cr_assert(solo_status(RANGE).oversized);
 }
 
+Test(range_size, a_replica_that_cannot_be_read_is_not_cut_and_goes_on) {
+    lead(SPLIT_BYTES);
+    write_rows((struct rows){"d", 0, 70, KIB});
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_CORRUPTION);
+    cr_assert_str_eq(end_soon(), "t");
+    cr_assert(range_size_measure(script_find(RANGE))->unreadable);
+    cr_assert_geq(solo_status(RANGE).approximate_bytes, 70 * KIB);
+}
+
 /* ---- measuring ---- */
 
 static void expect_the_survey(const char *reason) {
     cr_assert_not_null(strstr(reason, "range 2: read for its size failed"), "%s", reason);
 }
 
-static void measure_with_fault(enum status fault) {
+Test(range_size, a_failing_disk_stops_the_process, .signal = SIGABRT) {
     lead(SPLIT_BYTES);
     write_rows((struct rows){"d", 0, 70, KIB});
-    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, fault);
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
     fatal_set_handler(expect_the_survey);
     script_pass(SECOND_US);
-}
-
-Test(range_size, a_failed_read_stops_the_process, .signal = SIGABRT) {
-    measure_with_fault(STATUS_IO);
-}
-
-Test(range_size, a_corrupt_block_stops_the_process, .signal = SIGABRT) {
-    measure_with_fault(STATUS_CORRUPTION);
 }
 
 Test(range_size, after_a_restart_a_large_range_is_read_slowly_and_not_merged_meanwhile) {

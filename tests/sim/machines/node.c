@@ -220,10 +220,20 @@ void sim_node_stop(struct sim_node *node, enum sim_end end) {
 
 /* ---- work beside the turns ---- */
 
+static bool has_failed_survey(const struct sim_node *node) {
+    for (uint32_t i = 0; i < node->host.sim->config.workers; i++)
+        if (range_store_worker(node->store, i)->sizes->status != STATUS_OK) return true;
+    return false;
+}
+
 static void work(struct sim_host *host, void *ctx) {
     (void)ctx; /* the store knows what waits */
     struct sim_node *node = CONTAINER_OF(host, struct sim_node, host);
     (void)range_background_run_job(node->store); /* whether there was one does not matter */
+    /* A node survives a corrupt block there (range/size/size.c). But this disk stays broken, and
+     * the next read would stop it. */
+    if (sim_disk_failed(host) && has_failed_survey(node))
+        fatal("node %u: its disk failed while it measured a range", host->number);
     sim_node_schedule(node);
 }
 
