@@ -78,16 +78,29 @@ static int delete_span(struct kv_session *session, const struct delete_span_opti
     return began ? CMD_UNKNOWN : kv_exit_code(code);
 }
 
+/* An unset variable in a script must not widen the span. NULL: it is as its author meant it. */
+static const char *doubt_about(const struct delete_span_options *options, const struct span *span) {
+    if (options->prefix[0]) return NULL;
+    if (options->kv.operands.count == 0)
+        return "give START and END, or a --prefix that is not empty";
+    if (span->end.len == 0 && !options->to_last_key)
+        return "give an END that is not empty; to delete up to the last key, add --to-last-key";
+    if (span->end.len > 0 &&
+        slice_compare(slice_from_buf(&span->start), slice_from_buf(&span->end)) >= 0)
+        return "END must come after START";
+    return NULL;
+}
+
 static int run(struct kv_session *session, void *target) {
     const struct delete_span_options *options = target;
     struct span span = {0};
     int exit_code = CMD_USAGE;
     if (span_choose(session, COMMAND, options->prefix, &span)) {
-        if (span.end.len > 0 || options->prefix[0] || options->to_last_key)
-            exit_code = delete_span(session, options, &span);
+        const char *doubt = doubt_about(options, &span);
+        if (doubt)
+            common_complain_text(COMMAND, "%s", doubt);
         else
-            common_complain_text(COMMAND, "give START and END, or a --prefix that is not empty; to "
-                                          "delete up to the last key, add --to-last-key");
+            exit_code = delete_span(session, options, &span);
     }
     span_done(&span);
     return exit_code;

@@ -58,10 +58,11 @@ class Deleting(unittest.TestCase):
             with self.assertRaises(grpc.RpcError) as caught:
                 self.delete_span(**fields)
             self.assertEqual(caught.exception.code(), grpc.StatusCode.INVALID_ARGUMENT)
-        for arguments in ([], ["zz/"], ["zz/", ""], ["--prefix", ""]):
+        for arguments in ([], ["zz/"], ["zz/", ""], ["--prefix", ""], ["--to-last-key"],
+                          ["--prefix", "", "--to-last-key"], ["zz0", "zz/"]):
             code, _, err = self.shell("delete-span", *arguments)
             self.assertEqual(code, 2, arguments)
-            self.assertIn("--to-last-key", err)
+            self.assertIn("END", err)
         self.assertEqual(self.shell("delete-span", "zz/", "--to-last-key")[:2],
                          (0, "deleted 3 keys\n"))
 
