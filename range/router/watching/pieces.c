@@ -195,9 +195,12 @@ static bool take_events(struct router_watch *watch, const struct range_watch_ans
 static void ask(struct watch_piece *piece);
 
 /* A question keeps its place at the node even if its watch ends. Watches often end soon after their
- * start or an event, so only a piece that has been idle asks for a long wait. */
-static uint64_t next_wait_us(const struct watch_piece *piece, bool idle) {
+ * start or an event, so only a piece that has been idle asks for a long wait. One that is amid a
+ * scan is not idle: it takes part in no round, so only its deadline reveals a silent node. */
+static uint64_t next_wait_us(const struct watch_piece *piece,
+                             const struct range_watch_answer *answer) {
     const struct router_watch *watch = piece->watch;
+    bool idle = answer->event_count == 0 && answer->position.until == 0;
     if (idle && watch->router->watching.closes) return ROUTER_WATCH_WAIT_US_MAX;
     if (!idle || watch->ordered) return ROUTER_WATCH_WAIT_US_MIN;
     return min_u64(2 * piece->wait_us, ROUTER_WATCH_WAIT_US_MAX);
@@ -206,7 +209,7 @@ static uint64_t next_wait_us(const struct watch_piece *piece, bool idle) {
 static void on_answer(struct watch_piece *piece, const struct router_reply *reply) {
     const struct range_watch_answer *answer = reply->watch;
     struct router_watch *watch = piece->watch;
-    piece->wait_us = next_wait_us(piece, answer->event_count == 0);
+    piece->wait_us = next_wait_us(piece, answer);
     if (!slice_equal(reply->resume, slice_from_buf(&piece->end))) cut(piece, reply->resume);
     if (answer->compacted && answer->position.after > piece->position.after) {
         end(watch, answer->position.after,

@@ -230,6 +230,21 @@ Test(router_ordered, only_an_idle_watch_leaves_a_long_question_at_its_node) {
     cr_assert_eq(TAKE(1)->request.timeout_us, ROUTER_WATCH_WAIT_US_MIN);
 }
 
+/* Rounds pass over a scan, so only its deadline shows that the node has fallen silent. */
+Test(router_ordered, a_scan_without_events_is_not_idle) {
+    begin("c");
+    struct sent *question = TAKE(1);
+    pass(ROUTER_WATCH_IDLE_US);
+    close_all(TAKE(1), (struct range_close_result){.closed = 11});
+    const struct range_watch_answer page = {
+        .position = {.after = 11, .until = 19, .key = S("bb"), .key_after = 11}};
+    REPLY(question, OK, .kind = RANGE_WATCH, .watch = &page);
+    run_turns();
+    cr_assert_eq(TAKE(1)->request.timeout_us, ROUTER_WATCH_WAIT_US_MIN);
+    pass(ROUTER_WATCH_WAIT_US_MIN + ROUTER_WATCH_MARGIN_US);
+    cr_assert_eq(TAKE(2)->request.kind, RANGE_WATCH);
+}
+
 Test(router_ordered, pieces_of_merged_ranges_become_one_when_their_positions_agree) {
     begin("x");
     struct sent *questions[3];
