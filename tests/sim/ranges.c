@@ -196,7 +196,7 @@ static void ask(struct sim *sim) {
 }
 
 static void act(struct sim *sim, struct sim_timer *timer) {
-    if (!sim->hurting) return;
+    if (!sim->hurting || sim->range_count >= SIM_RANGES_ENOUGH) return;
     /* The other places are for ranges that split by themselves. */
     if ((sim->config.transactions || sim->config.programs) &&
         sim->range_count >= SIM_RANGES_MAX / 2)

@@ -204,8 +204,6 @@ static void choose_limits(struct sim *sim, const struct scenario *scenario) {
         config->mailbox_items_max = least + (uint32_t)prng_below(&sim->prng, 6);
         config->workers = (uint32_t)prng_between(&sim->prng, 1, 2);
     }
-    /* A mailbox of one loses so many beats that elections go on after all faults have ended. */
-    if (scenario->plans && config->mailbox_items_max == 1) config->mailbox_items_max = 2;
     if (sim_chance(sim, 300)) {
         config->turn_nodes_bytes = (uint32_t)prng_between(&sim->prng, 1, 4000);
         config->turn_clients_bytes = (uint32_t)prng_between(&sim->prng, 1, 1000);

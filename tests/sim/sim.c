@@ -217,13 +217,26 @@ static void pass_night(struct sim *sim) {
 
 /* ---- the world ---- */
 
+/* What most often explains a run that is slow. A limit of 0 is that of production. */
+static void note_config(struct sim *sim) {
+    const struct sim_config *config = &sim->config;
+    sim_note(sim, "%u nodes, %u of placement, %u ranges, %u workers, %u clients, lease reads %s",
+             config->nodes, config->members, config->ranges, config->workers, config->clients,
+             config->lease_reads ? "on" : "off");
+    sim_note(sim, "sync_us=%" PRIu64 " attempt_timeout_us=%" PRIu64 " split_bytes=%" PRIu64,
+             config->sync_us, config->attempt_timeout_us, config->split_bytes);
+    sim_note(sim,
+             "mailbox_items=%u turn_nodes_bytes=%u turn_clients_bytes=%u pending=%u "
+             "append_bytes=%u read_steps=%u",
+             config->mailbox_items_max, config->turn_nodes_bytes, config->turn_clients_bytes,
+             config->pending_max, config->append_bytes_max, config->read_steps_max);
+}
+
 static void create(struct sim *sim) {
     sim->now_us = SIM_SECOND_US;
     prng_init(&sim->prng, sim->options.seed);
     sim_config_make(sim);
-    sim_note(sim, "%u nodes, %u of placement, %u ranges, %u workers, %u clients, lease reads %s",
-             sim->config.nodes, sim->config.members, sim->config.ranges, sim->config.workers,
-             sim->config.clients, sim->config.lease_reads ? "on" : "off");
+    note_config(sim);
     sim_trace_cluster(sim);
     sim_rules_new(sim);
     sim->range_count = sim->config.ranges;

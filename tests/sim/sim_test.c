@@ -91,6 +91,17 @@ static int run_alone(const struct sim_options *options) {
     return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
+/* Each has a limit so tiny that the run would not end if it stayed: a mailbox of one frame beside
+ * slow syncs, and ranges of 2 kB. */
+Test(sim, ends_in_spite_of_tiny_limits) {
+    struct sim_options options = {.seed = 3600698, .scenario = "handovers", .hurt_us = 10000000};
+    log_set_level(LOG_NONE);
+    cr_assert_eq(run_alone(&options), 0);
+    options.seed = 3600579;
+    options.scenario = "transactions";
+    cr_assert_eq(run_alone(&options), 0);
+}
+
 /* Disks that acknowledge what they have not written break what Raft stands on; a simulator that
  * does not see that would not see a missing fsync either. */
 Test(sim, notices_disks_that_lie) {

@@ -31,6 +31,8 @@
 #define SIM_ROUTERS 2u
 #define SIM_HOSTS_MAX (SIM_NODES_MAX + SIM_MEMBERS_MAX + SIM_ROUTERS)
 #define SIM_RANGES_MAX 64u
+/* Once so many ranges were seen, no split begins. The other places are for those under way. */
+#define SIM_RANGES_ENOUGH 44u
 #define SIM_WORKERS_MAX 2u
 #define SIM_TICK_US 10000u
 #define SIM_LEASE_DRIFT_PPM 10000u
@@ -613,6 +615,7 @@ void sim_node_placement_start(struct sim_node *node);
 void sim_node_placement_receive(struct sim_node *node, struct sim_message *message);
 /* Nobody runs an older program any more, once it has started and is heard; false: it was. */
 bool sim_nodes_upgrade(struct sim *sim);
+void sim_nodes_widen_mailboxes(struct sim *sim); /* to the size of production, for good */
 struct range_oracle sim_node_oracle(struct sim_node *node);
 void sim_node_open(struct sim_node *node); /* registered: node.c */
 uint32_t sim_next_member(struct sim *sim, uint32_t member);

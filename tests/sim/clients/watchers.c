@@ -44,7 +44,8 @@ struct sim_watcher {
     uint64_t due_us;        /* of the watch's next turn, by the router's clock */
     bool over;
     bool ordered;
-    size_t backlog_bytes_max;
+    size_t room_bytes; /* for its backlog, as a router's memory budget gives it; 0: no end */
+    bool was_hurt;
     uint64_t events;
 };
 
@@ -137,6 +138,17 @@ static void on_progress(void *ctx, uint64_t version) {
     if (watcher->began == RANGE_WATCH_FROM_NOW) watcher->began = version;
 }
 
+static size_t on_holds(void *ctx, size_t bytes) {
+    const struct sim_watcher *watcher = ctx;
+    return watcher->room_bytes > 0 ? watcher->room_bytes : SIZE_MAX;
+}
+
+/* A watch that is behind scans its keys once for each backlog, so with room for one event it needs
+ * minutes to catch up. After the faults, it earns all room with a batch: a stuck one gets none. */
+static void earn_room(struct sim_watcher *watcher) {
+    if (watcher->was_hurt && !watcher->sim->hurting) watcher->room_bytes = 0;
+}
+
 /* Each batch lies above the progress of the one before, so their order needs no check here. */
 static bool on_committed(void *ctx, const struct range_event *events, uint32_t count,
                          uint64_t progress) {
@@ -155,6 +167,7 @@ static bool on_committed(void *ctx, const struct range_event *events, uint32_t c
                    "a batch ends within the one of version %" PRIu64, events[count - 1].version);
     if (!on_changed(ctx, events, count)) return false;
     on_progress(ctx, progress);
+    earn_room(watcher);
     return true;
 }
 
@@ -170,6 +183,7 @@ static void on_over(void *ctx, uint64_t compacted, struct slice why) {
 
 static const struct router_watch_events events = {.changed = on_changed,
                                                   .committed = on_committed,
+                                                  .holds = on_holds,
                                                   .progress = on_progress,
                                                   .over = on_over,
                                                   .wake_at = on_wake_at};
@@ -196,7 +210,7 @@ void sim_watcher_start(struct sim_router *router) {
         if (sim_chance(sim, 500)) watcher->began = RANGE_WATCH_FROM_NOW;
         watcher->ordered = sim_chance(sim, 600);
         if (sim_chance(sim, 500))
-            watcher->backlog_bytes_max = 1 + prng_below(&sim->prng, BACKLOG_BYTES_SMALL);
+            watcher->room_bytes = 1 + prng_below(&sim->prng, BACKLOG_BYTES_SMALL);
     }
     uint64_t after = watcher->progress > 0 ? watcher->progress : watcher->began;
     struct router_interval interval = {slice_from_buf(&watcher->start),
@@ -204,7 +218,7 @@ void sim_watcher_start(struct sim_router *router) {
     watcher->due_us = 0;
     watcher->held_until_us = 0;
     watcher->watch = router_watch_new(router->router, &interval, 1, after, true, &events, watcher);
-    if (watcher->ordered) router_watch_set_ordered(watcher->watch, watcher->backlog_bytes_max);
+    if (watcher->ordered) router_watch_set_ordered(watcher->watch, 0);
     for (const struct bytesmap_node *node = bytesmap_next(&watcher->keys, NULL); node;
          node = bytesmap_next(&watcher->keys, node)) {
         struct told_key *known = CONTAINER_OF((struct bytesmap_node *)node, struct told_key, node);
@@ -223,6 +237,7 @@ void sim_watcher_turn(struct sim_router *router, uint64_t host_us) {
     struct sim_watcher *watcher = router->watcher;
     if (!watcher || !watcher->watch) return;
     struct sim *sim = watcher->sim;
+    watcher->was_hurt |= sim->hurting;
     if (watcher->over) {
         sim_watcher_stop(router);
         watcher->over = false;

@@ -529,6 +529,7 @@ void sim_nemesis_heal(struct sim *sim, uint32_t down) {
     sim_timer_stop(sim, &sim->nemesis);
     sim_note(sim, "all faults end, but for %u nodes that stay away", down);
     sim_heal(sim);
+    sim_nodes_widen_mailboxes(sim);
     uint32_t first = (uint32_t)prng_below(&sim->prng, sim->config.nodes);
     for (uint32_t i = 0; i < sim->host_count; i++) {
         struct sim_host *host = sim->hosts[i];

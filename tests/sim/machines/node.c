@@ -218,6 +218,35 @@ void sim_node_stop(struct sim_node *node, enum sim_end end) {
     break_streams(node, end);
 }
 
+static void widen_mailbox(struct range_worker *worker) {
+    struct mailbox_item *link = mailbox_drain_all(worker->mailbox);
+    mailbox_free(worker->mailbox);
+    worker->mailbox = mailbox_new(RANGE_MAILBOX_ITEMS_MAX,
+                                  range_worker_queue_bytes(worker, RANGE_MAILBOX_BYTES_MAX));
+    while (link) {
+        struct mailbox_item *next = link->next;
+        bool of_client = range_item_of(link)->kind == RANGE_ITEM_REQUESTS;
+        enum mailbox_lane lane = of_client ? RANGE_LANE_CLIENTS : RANGE_LANE_NODES;
+        enum status status = link->control ? mailbox_push_control(worker->mailbox, link)
+                                           : mailbox_push(worker->mailbox, lane, link);
+        ASSERT_CMP(status, ==, STATUS_OK);
+        link = next;
+    }
+}
+
+/* A full mailbox drops the frames of other nodes. One with a single place keeps one frame per sync,
+ * which loses most beats and votes. That is a fault like any other loss, and ends with them. */
+void sim_nodes_widen_mailboxes(struct sim *sim) {
+    if (sim->config.mailbox_items_max == 0) return;
+    sim->config.mailbox_items_max = 0;
+    for (uint32_t i = 0; i < sim->config.nodes; i++) {
+        for (uint32_t j = 0; sim->nodes[i].store && j < sim->config.workers; j++) {
+            struct range_worker *worker = range_store_worker(sim->nodes[i].store, j);
+            if (!mailbox_closed(worker->mailbox)) widen_mailbox(worker);
+        }
+    }
+}
+
 /* ---- work beside the turns ---- */
 
 static bool has_failed_survey(const struct sim_node *node) {
@@ -293,6 +322,15 @@ static void migrate_sometimes(struct sim_node *node, uint32_t index) {
     (void)range_migration_begin(worker, range_id, to); /* false: another one is under way */
 }
 
+/* Ranges of a few kilobytes multiply with the data, and the rules have a place for each. */
+static void follow_settings(struct sim_node *node) {
+    struct sim *sim = node->host.sim;
+    struct range_store_config *config = &node->store->config;
+    if (sim->config.tight_window) config->request_window_ms = sim_programs_window_ms(sim);
+    if (sim->range_count >= SIM_RANGES_ENOUGH)
+        config->split_bytes = config->split_operations_per_s = 0;
+}
+
 static void worker_turn(struct sim_node *node, uint32_t index) {
     struct sim *sim = node->host.sim;
     migrate_sometimes(node, index);
@@ -302,8 +340,7 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
     uint64_t leaving = worker->migrations->wanted;
     bool may_leave = leaving != 0 && range_worker_find(worker, leaving);
     uint64_t row_reads = sim_disk_threads_row_reads(node);
-    if (sim->config.tight_window)
-        node->store->config.request_window_ms = sim_programs_window_ms(sim);
+    follow_settings(node);
     if (driver->syncing) {
         enum status status = sim_disk_sync(&node->host, range_worker_batch(worker));
         if (status != STATUS_OK) /* as range_worker_run does */
