@@ -22,6 +22,11 @@ class FailedTransfer(unittest.TestCase):
         target = next(member for member in c.members if member is not leader)
         listed = c.admin("members", "list")["members"]
         target_id = next(m["id"] for m in listed if m["address"].endswith(f":{target.port}"))
+        # Otherwise the transfer itself proposes this setting, which the target then lacks.
+        c.admin("settings", "set", "keep-lead", target_id)
+        wait_until("the target has the whole log", lambda: any(
+            m["id"] == target_id and m["behind_entries"] == 0
+            for m in c.admin("members", "list")["members"]))
         failures = leader.log().count("placement_transfer_failed")
         with cluster.grpc_channel(f"127.0.0.1:{leader.port}") as channel:
             # The command line would take too long to start.
