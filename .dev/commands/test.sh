@@ -3,7 +3,7 @@
 
 passed=0 failed=0 skipped=0
 stage_number=0 stage_count=0 stage_name="" stage_start=0 stage_log=""
-failures=() # one line of text each
+failures=() # the text of each
 filter=""
 
 # Errors a sanitizer finds end the process at once, with an exit code that no test expects.
@@ -302,6 +302,21 @@ cluster_tests() {
     return 0
 }
 
+# Why a test failed, in a few lines: the end of its first traceback, or else of its log. Of the
+# servers' lines ("NAME | ...") only the last one is kept, and only if the error quotes it.
+last_words() { # log
+    awk 'raised && /^($|Traceback |[=-]+$)/ { exit }
+        /^Traceback / { count = 0; traced = 1; next }
+        /^[[:alnum:]_-]+ \| / { if (raised) quoted = $0; next }
+        /^[ ^~]*$/ { next }
+        raised && ++continued > 2 { next }
+        { lines[count++] = $0; if (traced && /^[^ ]/) raised = 1 }
+        END {
+            if (quoted != "") lines[count++] = quoted
+            for (i = count > 8 ? count - 8 : 0; i < count; i++) printf "    %.240s\n", lines[i]
+        }' "$1"
+}
+
 run_cluster_tests() { # whether with TLS, the directory of the logs, only these names...
     stage_passed=0 stage_failed=0 stage_skipped=0
     local files code seconds file log secure=$1 logs=$2 names=${*:3}
@@ -322,7 +337,7 @@ run_cluster_tests() { # whether with TLS, the directory of the logs, only these 
         77) stage_skipped=$((stage_skipped + 1)) ;;
         *)
             stage_failed=$((stage_failed + 1))
-            failures+=("$file: exit code $code after $seconds s (see $log)")
+            failures+=("$file: exit code $code after $seconds s (see $log)"$'\n'"$(last_words "$log")")
             tail -v -n 60 "$log" >&2
             ;;
         esac
