@@ -37,6 +37,10 @@ def times_reached(name):
 
 
 class Memory(unittest.TestCase):
+    def setUp(self):
+        wait_until("the last test's clients hold nothing",
+                   lambda: node_status()["client_used_bytes"] < VALUE_BYTES, 60)
+
     def connect(self, certs=None):
         channel = cluster.grpc_channel(f"127.0.0.1:{c.nodes[0].port}", STALLING, certs)
         self.addCleanup(channel.close)
@@ -98,16 +102,15 @@ class Memory(unittest.TestCase):
     def test_a_watcher_that_reads_passes_the_stalled_ones_of_other_connections(self):
         store, stalling = self.connect(), self.connect()
         before = self.write(store)
+        waits = metric(c.nodes[0], "limit_event_memory_reached_total")
+        streams = [watch(stalling, after=before) for _ in range(200)]
+        wait_until("they wait",
+                   lambda: metric(c.nodes[0], "limit_event_memory_reached_total") >= waits + 100)
+        # Some are ended every two seconds, so only those count that the reader has waited for.
         ended_before = metric(c.nodes[0], "limit_unread_reached_total")
-
-        def join(client, count):
-            waits = metric(c.nodes[0], "limit_event_memory_reached_total")
-            streams = [watch(client, after=before) for _ in range(count)]
-            wait_until("they wait", lambda: metric(c.nodes[0], "limit_event_memory_reached_total")
-                       >= waits + count // 2)
-            return streams
-        streams = join(stalling, 200) + join(store, 1) + join(stalling, 200)
-        while not next(streams[200]).events:
+        reader = watch(store, after=before)
+        streams += [watch(stalling, after=before) for _ in range(200)]
+        while not next(reader).events:
             pass
         self.assertLess(metric(c.nodes[0], "limit_unread_reached_total") - ended_before, 150)
 
