@@ -261,8 +261,8 @@ class Locks(unittest.TestCase):
     def lock_later(self, key):
         return self.pool.submit(example.run, store, lambda txn: txn.get(key, for_update=True))
 
-    def shell_with_lock(self, key, *options):
-        process = shell(*options)
+    def shell_with_lock(self, key):
+        process = shell()
         self.addCleanup(process.kill)
         print("lock", key, file=process.stdin, flush=True)
         self.assertEqual(process.stdout.readline(), key + "\n")
@@ -270,11 +270,23 @@ class Locks(unittest.TestCase):
 
     def test_of_silent_holders_end(self):
         """Each stays connected: two are idle beyond their deadlines, and one is frozen."""
-        idle = self.shell_with_lock("idle", "--deadline-ms", "2000")
+        def idle_shell():
+            process = shell("--deadline-ms", "2000")
+            self.addCleanup(process.kill)
+            print("lock idle", file=process.stdin, flush=True)
+            return process.stdout.readline() == "idle\n" and process
+
+        def idle_stream():
+            with contextlib.suppress(example.Failed):
+                txn = example.Transaction(store, timeout_us=2000000)
+                txn.get(b"silent", for_update=True)
+                return txn
+
+        # On a busy machine such a deadline may pass before the lock is taken.
+        idle = cluster.wait_until("a shell has its lock in time", idle_shell, 60)
         frozen = self.shell_with_lock("frozen")
         frozen.send_signal(signal.SIGSTOP)
-        with example.Transaction(store, timeout_us=2000000) as txn:
-            txn.get(b"silent", for_update=True)
+        with cluster.wait_until("a stream has its lock in time", idle_stream, 60):
             waiters = [self.lock_later(key) for key in (b"idle", b"frozen", b"silent")]
             self.assertEqual([w.result() for w in waiters], [(None, 1)] * 3)
         frozen.send_signal(signal.SIGCONT)
