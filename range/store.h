@@ -200,6 +200,8 @@ void range_store_unreachable(struct range_store *store, uint64_t node_id); /* it
 /* The oracle's answer: timestamps first .. first+count-1. count 0: failed for good (shutdown). */
 void range_store_timestamps(struct range_store *store, uint32_t worker, uint64_t first,
                             uint32_t count);
+/* The answers that follow come by another way, which may be longer. */
+void range_store_oracle_moved(struct range_store *store);
 
 /* Creates this node's replica of a range at cluster birth. Idempotent: a range that exists, or
  * whose replica was removed here (tombstone), is left alone. `campaign`: this replica is the one

@@ -251,6 +251,10 @@ void range_store_timestamps(struct range_store *store, uint32_t worker, uint64_t
     push_control(store->workers[worker], item);
 }
 
+void range_store_oracle_moved(struct range_store *store) {
+    push_control_to_all(store, RANGE_ITEM_ORACLE_MOVED, 0);
+}
+
 void range_store_create(struct range_store *store, const struct range_descriptor *descriptor,
                         bool campaign) {
     struct buf bytes = {0};

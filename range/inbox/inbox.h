@@ -16,6 +16,7 @@ enum range_item_kind {
     RANGE_ITEM_TIMESTAMPS,  /* first, count */
     RANGE_ITEM_CREATE,      /* data: encoded descriptor; flag: campaign */
     RANGE_ITEM_UNREACHABLE, /* node_id */
+    RANGE_ITEM_ORACLE_MOVED,
     RANGE_ITEM_DRAIN,
     RANGE_ITEM_DECLINE,
     RANGE_ITEM_ROOM,       /* count: enum range_room; data: what writers are told */

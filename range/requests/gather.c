@@ -84,6 +84,10 @@ bool range_gather_for_entry(const struct range_replica *replica) {
 
 /* ---- the way to the oracle ---- */
 
+void range_gather_forget_oracle(struct range_worker *worker) {
+    worker->commands->oracle_trip = (struct round_trip){0};
+}
+
 bool range_gather_asks_overlap(const struct range_worker *worker) {
     return worker->oracle.asked - worker->oracle.answered < RANGE_ORACLE_ASKS_MAX &&
            overlap(worker, worker->commands->oracle_trip.least_us) > 0;

@@ -162,6 +162,8 @@ bool range_may_see_locks(struct range_worker *worker, const struct range_client 
 /* A message came from that node. Responses tell how far away it is. */
 void range_gather_hear(struct range_worker *worker, uint64_t from_node,
                        const struct raft_message *message);
+/* The oracle has moved. Its next answer tells how far away it is. */
+void range_gather_forget_oracle(struct range_worker *worker);
 
 /* ---- overload.c ---- */
 

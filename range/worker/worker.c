@@ -200,6 +200,9 @@ static void process_item(struct range_worker *worker, struct range_item *item) {
         /* Reads come behind the commands that the answer has stamped. */
         range_read_at_answered(worker, range_propose_timestamps(worker, item->first, item->count));
         break;
+    case RANGE_ITEM_ORACLE_MOVED:
+        range_gather_forget_oracle(worker);
+        break;
     case RANGE_ITEM_CREATE:
         range_create_replica(worker, range_item_bytes(item), item->flag);
         break;

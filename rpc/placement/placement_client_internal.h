@@ -97,6 +97,7 @@ struct placement_oracle {
     uint64_t number;
     struct rpc_stream *stream; /* NULL: down */
     uint32_t member;           /* whom it leads to */
+    bool granted;              /* it has brought timestamps */
     bool silent;               /* it was closed because no answer came */
     /* The newest ask at the last look that found none older, and when that was. */
     uint64_t seen_number, seen_us;

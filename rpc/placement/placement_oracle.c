@@ -163,6 +163,8 @@ static void on_grants(void *ctx, struct rpc_stream *stream, struct slice bytes) 
         }
         oracle->backoff = (struct placement_backoff){0};
         if (oracle->logged_us) note_return(client);
+        if (!oracle->granted) range_store_oracle_moved(store);
+        oracle->granted = true;
         if (worker == PROBE) continue;
         client->distances.timestamps += grant->count;
         range_store_timestamps(store, worker, grant->first, grant->count);
@@ -226,6 +228,7 @@ static void open_stream(struct placement_client *client) {
         rpc_client_open(client->members[client->oracle.cursor.at], PLACEMENT_METHOD("Timestamps"),
                         &options, &events, client);
     oracle->member = client->oracle.cursor.at;
+    oracle->granted = false;
     mutex_lock(&oracle->mutex);
     oracle->stream = stream;
     mutex_unlock(&oracle->mutex);

@@ -649,6 +649,12 @@ void cluster_slow(struct cluster *cluster, uint64_t node, uint64_t turn_us) {
     cluster->nodes[node].slow_us = turn_us;
 }
 
+void cluster_move_oracle(struct cluster *cluster, uint64_t oracle_us) {
+    cluster->config.oracle_us = oracle_us;
+    for (uint64_t node = 1; node <= cluster->config.nodes; node++)
+        if (cluster_is_up(cluster, node)) range_store_oracle_moved(cluster->nodes[node].store);
+}
+
 void cluster_isolate(struct cluster *cluster, uint64_t node, bool cut) {
     for (uint64_t other = 1; other <= cluster->config.nodes; other++)
         if (other != node) cluster_cut(cluster, node, other, cut);

@@ -71,6 +71,8 @@ bool cluster_is_up(const struct cluster *cluster, uint64_t node);
 void cluster_pause(struct cluster *cluster, uint64_t node, bool paused); /* as SIGSTOP */
 /* Its workers' turns are so long, as with a slow disk or much to do; 0: as configured. */
 void cluster_slow(struct cluster *cluster, uint64_t node, uint64_t turn_us);
+/* Its answers take so long from here on, and the nodes that are up are told. */
+void cluster_move_oracle(struct cluster *cluster, uint64_t oracle_us);
 void cluster_cut(struct cluster *cluster, uint64_t a, uint64_t b, bool cut);
 void cluster_isolate(struct cluster *cluster, uint64_t node, bool cut); /* from all other nodes */
 void cluster_heal(struct cluster *cluster);                             /* all cuts and pauses */

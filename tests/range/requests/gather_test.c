@@ -172,6 +172,19 @@ Test(range_gather, not_behind_the_network) {
     }
 }
 
+/* The short round trips to the oracle's last place say nothing about its new one. */
+Test(range_gather, not_behind_an_oracle_that_has_moved_away) {
+    struct load load;
+    begin_apart(&load, 2500, 100);
+    cluster_move_oracle(load.cluster, 5000);
+    send_and_run(&load, 50000);
+    for (int i = 0; i < 7; i++)
+        send_and_run(&load, 600);
+    cluster_run_us(load.cluster, 50000);
+    cr_assert_eq(entries(&load), 8);
+    end(&load);
+}
+
 /* However long the way is, many commands still share their rounds. */
 Test(range_gather, a_long_way_has_a_few_rounds_on_it) {
     struct load load;

@@ -124,6 +124,10 @@ uint64_t range_store_orders_ended(const struct range_store *store) {
     return store->orders_ended;
 }
 
+void range_store_oracle_moved(struct range_store *store) {
+    store->oracle_moves++;
+}
+
 void range_store_timestamps(struct range_store *store, uint32_t worker, uint64_t first,
                             uint32_t count) {
     ASSERT_CMP(worker, <, FAKE_STORE_WORKERS);

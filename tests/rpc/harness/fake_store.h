@@ -18,7 +18,7 @@ struct range_store {
     uint32_t id_count, version;
     uint32_t range_count, creations; /* creations: calls, repeated ones too */
     struct range_order order;        /* that came last, without its key */
-    uint32_t order_count;
+    uint32_t order_count, oracle_moves;
     uint64_t orders_ended;
     struct range_refusal refusal; /* operator 0: none */
     /* Guarded by the mutex: answers by worker. */

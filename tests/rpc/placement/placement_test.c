@@ -375,6 +375,21 @@ Test(rpc_placement, timestamps_go_on_above_after_placement_restarts) {
     node_done(&node);
 }
 
+/* Workers measure their distance anew for each stream, and only then. */
+Test(rpc_placement, workers_hear_of_a_new_way_to_the_oracle) {
+    struct node node;
+    struct asker asker;
+    node_join(&node, 1, "127.0.0.1:7101");
+    for (uint32_t moves = 1; moves <= 2; moves++) {
+        start_asker(&asker, &node, moves - 1, 10);
+        cr_assert(finish_asker(&asker));
+        cr_assert_eq(node.store.oracle_moves, moves);
+        stop_placement();
+        start_placement();
+    }
+    node_done(&node);
+}
+
 /* Another cluster's placement at the same address: its timestamps must not be taken, and the node
  * is told that it does not belong there. */
 Test(rpc_placement, another_clusters_placement_is_not_believed) {
