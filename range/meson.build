@@ -56,6 +56,7 @@ range_sources = files(
   'read/closing.c',
   'read/effects.c',
   'read/follower.c',
+  'read/intervals.c',
   'read/read.c',
   'read/read_at.c',
   'read/read_index.c',

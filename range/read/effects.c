@@ -106,6 +106,34 @@ uint32_t range_effects_newest(const struct range_replica *replica, struct range_
     return count;
 }
 
+/* A walk along a range's chain, from its newest effect. */
+struct walk {
+    const struct range_replica *replica;
+    uint64_t position;   /* of the next effect */
+    uint64_t highest_ts; /* neither that effect nor an older one is above it */
+};
+
+static struct walk walk_begin(const struct range_replica *replica) {
+    const struct range_replica_effects *own = replica->effects;
+    return (struct walk){replica, own->newest,
+                         own->observed ? own->highest_ts : replica->applied.last_commit_ts};
+}
+
+/* False: the next effect is forgotten. The range notes that, so that no other walk comes as far in
+ * vain. */
+static bool walk_back(struct walk *walk, struct range_effect *ret_effect) {
+    struct range_replica_effects *own = walk->replica->effects;
+    const struct record *record = find(walk->replica->worker->effects, walk->position);
+    if (!record) {
+        if (own->observed) own->lost_ts = walk->highest_ts;
+        return false;
+    }
+    walk->highest_ts = record->before_ts;
+    walk->position = record->before;
+    *ret_effect = effect_of(record);
+    return true;
+}
+
 static int compare(const void *a, const void *b) {
     const struct range_effect *left = a, *right = b;
     if (left->commit_ts != right->commit_ts) return left->commit_ts < right->commit_ts ? -1 : 1;
@@ -121,17 +149,13 @@ static bool is_sought(const struct range_effects_search *search,
 
 bool range_effects_find(const struct range_replica *replica, struct arena *arena,
                         struct range_effects_search *search) {
-    const struct range_replica_effects *own = replica->effects;
-    uint64_t position = own->newest;
-    uint64_t highest_ts = own->observed ? own->highest_ts : replica->applied.last_commit_ts;
+    if (search->after < replica->effects->lost_ts) return false;
+    struct walk walk = walk_begin(replica);
     uint32_t cap = 0;
-    while (highest_ts > search->after) {
-        const struct record *record = find(replica->worker->effects, position);
-        if (!record) return false;
+    while (walk.highest_ts > search->after) {
+        struct range_effect effect;
+        if (!walk_back(&walk, &effect)) return false;
         search->passed++;
-        highest_ts = record->before_ts;
-        position = record->before;
-        struct range_effect effect = effect_of(record);
         if (!is_sought(search, &effect)) continue;
         if (search->count == search->most) return false;
         if (search->count == cap) {
@@ -144,6 +168,50 @@ bool range_effects_find(const struct range_replica *replica, struct arena *arena
     }
     if (search->count > 1) qsort(search->found, search->count, sizeof(*search->found), compare);
     return true;
+}
+
+static int compare_suspects(const void *a, const void *b) {
+    const struct range_effects_suspect *left = *(struct range_effects_suspect *const *)a;
+    const struct range_effects_suspect *right = *(struct range_effects_suspect *const *)b;
+    return (left->after < right->after) - (left->after > right->after);
+}
+
+/* Those that cover the key leave the tree, and stay suspected. */
+static void suspect_covering(struct tree *open, struct slice key) {
+    struct range_interval *keys;
+    while ((keys = range_intervals_find(open, key)) != NULL) {
+        tree_remove(open, &keys->node);
+        CONTAINER_OF(keys, struct range_effects_suspect, keys)->suspected = true;
+    }
+}
+
+/* The latest timestamp comes first. Its question is settled when the walk has passed it, or has met
+ * one of its keys. */
+uint64_t range_effects_sift(const struct range_replica *replica,
+                            struct range_effects_suspect **suspects, uint32_t count) {
+    struct tree open;
+    range_intervals_init(&open);
+    qsort((void *)suspects, count, sizeof(struct range_effects_suspect *), compare_suspects);
+    for (uint32_t i = 0; i < count; i++) {
+        suspects[i]->keys.number = i;
+        suspects[i]->suspected = false;
+        tree_insert(&open, &suspects[i]->keys.node);
+    }
+    struct walk walk = walk_begin(replica);
+    uint64_t passed = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct range_effects_suspect *next = suspects[i];
+        struct range_effect effect;
+        while (!next->suspected && walk.highest_ts > next->after &&
+               next->after >= replica->effects->lost_ts && walk_back(&walk, &effect)) {
+            suspect_covering(&open, effect.key);
+            passed++;
+        }
+        if (next->suspected) continue;
+        tree_remove(&open, &next->keys.node);
+        next->suspected = walk.highest_ts > next->after;
+    }
+    return passed;
 }
 
 void range_effects_done(struct range_worker *worker) {

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_READ_INTERNAL_H
 #define FLOTILLA_RANGE_READ_INTERNAL_H
 
-#include "base/containers/tree.h"
+#include "range/read/intervals.h"
 #include "range/read/read.h"
 
 struct txn_lock;
@@ -42,6 +42,7 @@ struct range_worker_effects {
 struct range_replica_effects {
     uint64_t newest;     /* position; 0: none is known */
     uint64_t highest_ts; /* no version of the range is above it */
+    uint64_t lost_ts;    /* a search from below it is known to need effects that are forgotten */
     bool observed;       /* false: `highest_ts` is unknown, but for the last command's timestamp */
 };
 
@@ -59,6 +60,18 @@ struct range_effects_search {
 /* False: some are forgotten by now, or there are more than `most`. */
 bool range_effects_find(const struct range_replica *replica, struct arena *arena,
                         struct range_effects_search *search);
+
+/* The question whether some keys have any version above a timestamp. */
+struct range_effects_suspect {
+    struct range_interval keys;
+    uint64_t after;
+    bool suspected; /* the answer; true: they have one, or their effects are forgotten */
+};
+
+/* Answers all of them in one pass, and returns how many effects it has looked at. It reorders the
+ * pointers. */
+uint64_t range_effects_sift(const struct range_replica *replica,
+                            struct range_effects_suspect **suspects, uint32_t count);
 
 /* ---- read.c ---- */
 
@@ -149,12 +162,13 @@ uint64_t range_watch_tell(struct range_pending *pending, const struct range_watc
 /* Of a replica. */
 struct range_replica_watches {
     struct range_replica *replica;
-    /* Each struct range_pending is in one of three lists: */
-    struct list_node due;    /* to be looked at */
-    struct list_node asleep; /* until something happens to its keys; also in `index` */
-    struct list_node ahead;  /* its position is of a replica that has applied more */
-    struct tree index;       /* struct range_sleeper (watch_index.c) */
-    struct idmap by_call;    /* the same, by their sessions and call ids */
+    /* Each struct range_pending is in one of four lists: */
+    struct list_node arrived; /* to be sifted */
+    struct list_node due;     /* to be looked at */
+    struct list_node asleep;  /* until something happens to its keys; also in `index` */
+    struct list_node ahead;   /* its position is of a replica that has applied more */
+    struct tree index;        /* struct range_sleeper (watch_index.c) */
+    struct idmap by_call;     /* the same, by their sessions and call ids */
     uint64_t sleepers_total;
     struct list_node in_changed; /* worker->watches->changed */
 };

@@ -7,6 +7,10 @@
  * version below it. What is not in the effects any more (a slow client, a restart) is scanned for
  * in the versions themselves, key by key, up to a fixed timestamp, in as many answers as it takes.
  *
+ * A watch that arrives has to learn whether anything happened since its last answer. All that
+ * arrive together are sifted in one pass over the effects. A pass for each would make a crowd of
+ * idle watches wait for one another, and so fall ever further behind a busy range.
+ *
  * Commit timestamps grow along a range's log, also over changes of leadership, splits and merges.
  * So "everything up to `after`" means the same to every replica that has applied so much, and one
  * that has not makes the watch wait until it has. */
@@ -15,6 +19,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/memory.h"
 #include "base/numbers.h"
 #include "range/locks/locks.h"
 #include "range/requests/requests.h"
@@ -41,8 +46,10 @@ static void make_ahead_due(struct range_replica_watches *watches) {
 }
 
 static void enlist(struct range_replica *replica) {
-    if (!list_empty(&replica->watches->due) && list_empty(&replica->watches->in_changed))
-        list_push_back(&replica->worker->watches->changed, &replica->watches->in_changed);
+    struct range_replica_watches *watches = replica->watches;
+    bool has_work = !list_empty(&watches->arrived) || !list_empty(&watches->due);
+    if (has_work && list_empty(&watches->in_changed))
+        list_push_back(&replica->worker->watches->changed, &watches->in_changed);
 }
 
 void range_watch_changed(struct range_replica *replica) {
@@ -52,7 +59,7 @@ void range_watch_changed(struct range_replica *replica) {
 
 void range_watch_enqueue(struct range_pending *pending) {
     range_pending_begin_watch(pending);
-    list_push_back(&pending->replica->watches->due, &pending->link);
+    list_push_back(&pending->replica->watches->arrived, &pending->link);
     enlist(pending->replica);
 }
 
@@ -109,13 +116,20 @@ static bool look_in_order(struct look *look) {
     return true;
 }
 
+/* In the worker's arena. */
+static struct range_request request_of(const struct range_pending *pending) {
+    struct range_request request;
+    enum status status =
+        range_request_decode(pending->bytes, &pending->replica->worker->arena, &request);
+    ASSERT(status == STATUS_OK); /* it was decoded when it was admitted */
+    return request;
+}
+
 /* It resets the worker's arena, where the request is decoded. */
 static struct look begin_look(struct range_pending *pending) {
-    struct look look = {.replica = pending->replica, .pending = pending};
-    struct arena *arena = &pending->replica->worker->arena;
-    arena_reset(arena);
-    enum status status = range_request_decode(pending->bytes, arena, &look.request);
-    ASSERT(status == STATUS_OK); /* it was decoded when it was admitted */
+    arena_reset(&pending->replica->worker->arena);
+    struct look look = {
+        .replica = pending->replica, .pending = pending, .request = request_of(pending)};
     look.at = look.request.watch->position;
     look.closed = range_closed_ts_of(look.replica, &look.request);
     return look;
@@ -173,10 +187,12 @@ static void go_on_waiting(const struct look *look) {
     list_push_back(&replica->watches->ahead, &pending->link);
 }
 
-/* A watch that has no time to wait is answered by its first look. */
-static void look_at_due(struct range_pending *pending) {
+/* A watch that has no time to wait is answered by its first look. `unchanged`: its keys are known
+ * to have no version above its position. */
+static void look_at_due(struct range_pending *pending, bool unchanged) {
     struct range_worker *worker = pending->replica->worker;
     struct look look = begin_look(pending);
+    if (unchanged) pending->seen = max_u64(pending->seen, look.closed);
     if (!look_at(&look)) {
         if (pending->deadline.key <= worker->now_us && begins_in_past(&look))
             answer_seen(&look, 0);
@@ -186,15 +202,62 @@ static void look_at_due(struct range_pending *pending) {
     worker->watches->steps += 1 + look.steps;
 }
 
-/* False: the turn has no steps left. */
+/* ---- arrivals ---- */
+
+struct arrival {
+    struct range_pending *pending;
+    struct range_effects_suspect suspect;
+};
+
+/* Its bounds last until the worker's arena is reset. */
+static struct range_effects_suspect suspect_of(const struct range_pending *pending) {
+    struct range_request request = request_of(pending);
+    return (struct range_effects_suspect){.keys = {.start = request.start, .end = request.end},
+                                          .after = request.watch->position.after};
+}
+
+static uint32_t count_arrived(const struct range_replica *replica, uint64_t most) {
+    uint32_t count = 0;
+    LIST_FOR_EACH (link, &replica->watches->arrived)
+        if (++count >= most) break;
+    return count;
+}
+
+/* The first `count` of them. Those without news are looked at in this turn, while that is known to
+ * be so; the others become due. */
+static void sift_arrived(struct range_replica *replica, uint32_t count) {
+    struct range_worker *worker = replica->worker;
+    struct arrival *arrivals = memory_alloc(count * sizeof(*arrivals));
+    arena_reset(&worker->arena);
+    struct range_effects_suspect **suspects =
+        ARENA_NEW_ARRAY(&worker->arena, struct range_effects_suspect *, count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct range_pending *pending =
+            range_pending_of(list_pop_front(&replica->watches->arrived));
+        list_push_back(&replica->watches->due, &pending->link);
+        arrivals[i] = (struct arrival){pending, suspect_of(pending)};
+        suspects[i] = &arrivals[i].suspect;
+    }
+    worker->watches->steps += range_effects_sift(replica, suspects, count) / EFFECTS_PER_STEP;
+    for (uint32_t i = 0; i < count; i++)
+        if (!arrivals[i].suspect.suspected) look_at_due(arrivals[i].pending, true);
+    memory_free(arrivals);
+}
+
+/* ---- a turn ---- */
+
+/* False: some are left for another turn. */
 static bool look_at_all_due(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
     if (replica->life == RANGE_INSTALLING) return true; /* looked at when the snapshot is in */
+    uint64_t steps_max = range_read_steps_max(worker);
+    uint32_t arrived = count_arrived(replica, steps_max - worker->watches->steps);
+    if (arrived > 0) sift_arrived(replica, arrived);
     while (!list_empty(&replica->watches->due)) {
-        if (worker->watches->steps >= range_read_steps_max(worker)) return false;
-        look_at_due(range_pending_of(replica->watches->due.next));
+        if (worker->watches->steps >= steps_max) return false;
+        look_at_due(range_pending_of(replica->watches->due.next), false);
     }
-    return true;
+    return list_empty(&replica->watches->arrived);
 }
 
 /* The next turn begins with the range behind the one that this turn ended with. */
@@ -271,11 +334,13 @@ void range_watch_refuse_all(struct range_replica *replica, enum range_reply_code
         range_watch_wake(range_pending_of(watches->asleep.next), 0);
     make_ahead_due(watches);
     range_pending_refuse_all(&watches->due, code);
+    range_pending_refuse_all(&watches->arrived, code);
 }
 
 /* ---- with the life and the role of the replica ---- */
 
 void range_watch_attach(struct range_replica *replica) {
+    list_init(&replica->watches->arrived);
     list_init(&replica->watches->due);
     list_init(&replica->watches->ahead);
     list_init(&replica->watches->in_changed);

@@ -1,5 +1,4 @@
-/* The watches of a range that are asleep, by their keys: an interval tree (Cormen et al.,
- * Introduction to Algorithms, 14.3).
+/* The watches of a range that are asleep, by their keys.
  *
  * A watch falls asleep when it has seen everything up to the closed timestamp of its keys. It wakes
  * when one of those keys gets a version, or gains or loses a lock for writing. Waking takes it out
@@ -11,66 +10,24 @@
 #include "range/read/internal.h"
 
 #include "base/memory.h"
+#include "range/read/intervals.h"
 #include "range/requests/requests.h"
 
 struct range_sleeper {
-    struct tree_node node;     /* in replica->watches->index, by start, then by number */
-    struct idmap_node by_call; /* in replica->watches->by_call, unless another one has its id */
+    struct range_interval keys; /* in replica->watches->index; its bounds are in `bytes` */
+    struct idmap_node by_call;  /* in replica->watches->by_call, unless another one has its id */
     struct range_pending *pending;
-    uint64_t number;         /* of its replica's sleepers so far */
-    struct slice start, end; /* in `bytes`; empty end: no end */
-    struct slice reach;      /* the greatest end in its subtree */
-    bool behind_lock;        /* a lock holds the closed timestamp of its keys back */
+    bool behind_lock; /* a lock holds the closed timestamp of its keys back */
     bool closed_by_rounds;
     uint8_t bytes[];
 };
-
-static struct range_sleeper *sleeper_of(const struct tree_node *node) {
-    return CONTAINER_OF(node, struct range_sleeper, node);
-}
-
-static int compare(const struct tree_node *a, const struct tree_node *b) {
-    const struct range_sleeper *left = sleeper_of(a), *right = sleeper_of(b);
-    int order = slice_compare(left->start, right->start);
-    return order != 0 ? order : (left->number > right->number) - (left->number < right->number);
-}
-
-static bool ends_after(struct slice end, struct slice key) {
-    return end.len == 0 || slice_compare(end, key) > 0;
-}
-
-static void extend_reach(struct range_sleeper *sleeper, const struct tree_node *child) {
-    if (child && sleeper->reach.len > 0 && ends_after(sleeper_of(child)->reach, sleeper->reach))
-        sleeper->reach = sleeper_of(child)->reach;
-}
-
-static void summarize(struct tree_node *node) {
-    struct range_sleeper *sleeper = sleeper_of(node);
-    sleeper->reach = sleeper->end;
-    extend_reach(sleeper, node->left);
-    extend_reach(sleeper, node->right);
-}
-
-/* If anything in the left subtree ends after the key, then either it begins at or before the key,
- * or nothing further to the right does. */
-static struct range_sleeper *find_covering(const struct tree *index, struct slice key) {
-    const struct tree_node *node = index->root;
-    while (node && ends_after(sleeper_of(node)->reach, key)) {
-        struct range_sleeper *sleeper = sleeper_of(node);
-        bool begun = slice_compare(sleeper->start, key) <= 0;
-        if (begun && ends_after(sleeper->end, key)) return sleeper;
-        bool left = !begun || (node->left && ends_after(sleeper_of(node->left)->reach, key));
-        node = left ? node->left : node->right;
-    }
-    return NULL;
-}
 
 static uint64_t id_of_call(const struct range_session *session, uint64_t call_id) {
     return (uint64_t)(uintptr_t)session * UINT64_C(0x9e3779b97f4a7c15) + call_id;
 }
 
 void range_watch_index_init(struct range_replica_watches *watches) {
-    watches->index = (struct tree){.compare = compare, .summarize = summarize};
+    range_intervals_init(&watches->index);
     list_init(&watches->asleep);
 }
 
@@ -79,14 +36,15 @@ void range_watch_sleep(struct range_pending *pending, const struct range_request
     struct range_replica_watches *watches = pending->replica->watches;
     struct slice start = request->start, end = request->end;
     struct range_sleeper *sleeper = memory_alloc(sizeof(*sleeper) + start.len + end.len);
-    *sleeper = (struct range_sleeper){.pending = pending,
-                                      .number = watches->sleepers_total++,
-                                      .start = slice_make(sleeper->bytes, start.len),
-                                      .end = slice_make(sleeper->bytes + start.len, end.len),
-                                      .behind_lock = behind_lock};
+    *sleeper =
+        (struct range_sleeper){.pending = pending,
+                               .keys = {.start = slice_make(sleeper->bytes, start.len),
+                                        .end = slice_make(sleeper->bytes + start.len, end.len),
+                                        .number = watches->sleepers_total++},
+                               .behind_lock = behind_lock};
     if (start.len > 0) memcpy(sleeper->bytes, start.data, start.len);
     if (end.len > 0) memcpy(sleeper->bytes + start.len, end.data, end.len);
-    tree_insert(&watches->index, &sleeper->node);
+    tree_insert(&watches->index, &sleeper->keys.node);
     uint64_t id = id_of_call(pending->client->session, pending->call_id);
     if (!idmap_get(&watches->by_call, id)) idmap_put(&watches->by_call, &sleeper->by_call, id);
     pending->sleeper = sleeper;
@@ -98,7 +56,7 @@ static void wake(struct range_sleeper *sleeper, uint64_t unchanged_ts) {
     struct range_pending *pending = sleeper->pending;
     struct range_replica_watches *watches = pending->replica->watches;
     if (!sleeper->behind_lock && pending->seen < unchanged_ts) pending->seen = unchanged_ts;
-    tree_remove(&watches->index, &sleeper->node);
+    tree_remove(&watches->index, &sleeper->keys.node);
     if (idmap_get(&watches->by_call, sleeper->by_call.id) == &sleeper->by_call)
         idmap_remove(&watches->by_call, sleeper->by_call.id);
     memory_free(sleeper);
@@ -134,7 +92,8 @@ void range_watch_set_closed_by_rounds(struct range_pending *pending, bool closed
 
 /* On keys without locks, the command at hand writes and locks at its own timestamp. */
 void range_watch_wake_key(struct range_replica *replica, struct slice key) {
-    struct range_sleeper *sleeper;
-    while ((sleeper = find_covering(&replica->watches->index, key)) != NULL)
-        wake(sleeper, replica->apply.state.last_commit_ts - 1);
+    struct range_interval *keys;
+    while ((keys = range_intervals_find(&replica->watches->index, key)) != NULL)
+        wake(CONTAINER_OF(keys, struct range_sleeper, keys),
+             replica->apply.state.last_commit_ts - 1);
 }

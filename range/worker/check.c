@@ -85,6 +85,7 @@ static void check_inactive(const struct range_replica *replica) {
     ASSERT(list_empty(&replica->changes->requests) && list_empty(&replica->transfer->requests));
     ASSERT(list_empty(&replica->admin->requests) && list_empty(&replica->watches->due));
     ASSERT(list_empty(&replica->watches->asleep) && list_empty(&replica->watches->ahead));
+    ASSERT(list_empty(&replica->watches->arrived));
     ASSERT(list_empty(&replica->merges->requests) && list_empty(&replica->merges->in_merging));
 }
 

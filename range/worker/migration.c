@@ -73,6 +73,7 @@ static void move_requests(struct range_replica *replica, struct range_worker *to
                                  &replica->transfer->requests,
                                  &replica->changes->requests,
                                  &replica->admin->requests,
+                                 &replica->watches->arrived,
                                  &replica->watches->due,
                                  &replica->watches->asleep,
                                  &replica->watches->ahead,

@@ -82,7 +82,8 @@ static void check_woken(const struct range_replica *replica) {
         ASSERT(replica->worker->reads->left ||
                range_pending_of(node)->index > replica->applied.applied.index);
     const struct range_replica_watches *watches = replica->watches;
-    ASSERT(list_empty(&watches->due) || (replica->leads && !list_empty(&watches->in_changed)));
+    ASSERT((list_empty(&watches->arrived) && list_empty(&watches->due)) ||
+           (replica->leads && !list_empty(&watches->in_changed)));
     ASSERT(list_empty(&watches->ahead) || replica->leads);
     ASSERT(list_empty(&watches->asleep) == !watches->index.root);
     LIST_FOR_EACH (node, &watches->asleep)

@@ -367,6 +367,50 @@ Test(range_watching, a_write_wakes_the_watches_of_its_key_and_no_others) {
     }
 }
 
+#define PASSING 640U /* effects, for which a pass takes twenty steps */
+
+/* Returns the timestamp before them. */
+static uint64_t write_passing_effects(void) {
+    uint64_t before = put_letters("0", "1");
+    for (uint32_t i = 0; i < PASSING / 10; i++)
+        put_letters("0123456789", "1");
+    return before;
+}
+
+/* Each begins at a version of its own, and one has an event among the effects. */
+Test(range_watching, watches_that_arrive_together_share_one_pass_over_the_effects) {
+    const struct range_reply *idle[8];
+    solo_start();
+    uint64_t event = put_letters("b", "1");
+    uint64_t before = write_passing_effects();
+    uint64_t last = put_letters("0", "1");
+    const struct range_reply *behind = solo_send(solo_watch("b", "c", event - 1));
+    for (uint32_t i = 0; i < SOLO_COUNT(idle); i++)
+        idle[i] = solo_send(solo_watch("a", "f", i == 0 ? event : before + i));
+    solo_turn();
+    cr_assert_lt(solo.worker->watches->steps, 3 * PASSING / 32);
+    expect_events(behind, "b", last);
+    last = put_letters("e", "1");
+    for (uint32_t i = 0; i < SOLO_COUNT(idle); i++)
+        expect_events(idle[i], "e", last);
+}
+
+Test(range_watching, only_one_watch_looks_for_effects_that_are_forgotten) {
+    solo.config.effects_bytes = (PASSING - 20) * 40;
+    solo_start();
+    uint64_t event = put_letters("b", "1");
+    uint64_t last = write_passing_effects() + PASSING / 10;
+    uint64_t steps[2];
+    for (uint32_t i = 0; i < 2; i++) {
+        const struct range_reply *reply = solo_send(solo_watch("a", "f", event - 1));
+        solo_turn();
+        steps[i] = solo.worker->watches->steps;
+        expect_events(reply, "b", last);
+    }
+    cr_assert_eq(steps[0] - steps[1], (PASSING - 20) / 32, "%d and %d", (int)steps[0],
+                 (int)steps[1]);
+}
+
 Test(range_watching, a_watch_that_waits_already_is_told_of_a_lock_as_soon) {
     solo_start();
     const struct range_reply *reply = watch_after(put_letters("a", "1"), 0);
