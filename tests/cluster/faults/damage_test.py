@@ -75,12 +75,13 @@ def test_a_flipped_bit_is_found_behind_the_cache():
         wait_until("all replicas have the rows", lambda: admin(c, "check")[0] == 0)
         assert c.nodes[0].stop() == 0  # writes its tables
         settle_tables(c.path("node1/engine"))
-        c.nodes[0].start()
-        transfer(c, c.node_id(0))
-        assert run(["scan", "--prefix", "key", *router])[0] == 0  # fills its cache
+        # Only those stay: a node that runs replaces the tables of the other families.
         tables = [table for table in pathlib.Path(c.path("node1/engine")).glob("*.sst")
                   if b"namedata" in table.read_bytes()]  # the property with its family's name
         assert tables
+        c.nodes[0].start()
+        transfer(c, c.node_id(0))
+        assert run(["scan", "--prefix", "key", *router])[0] == 0  # fills its cache
         for table in tables:
             with table.open("r+b") as file:
                 first = file.read(1)
