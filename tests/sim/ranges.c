@@ -6,6 +6,7 @@
  *   in the end every key has one range, and nothing is left of those that were absorbed */
 #include <inttypes.h>
 
+#include "tests/sim/clients/clients.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
 #include "tests/sim/rules/rules.h"
@@ -88,6 +89,7 @@ void sim_rules_span(struct sim *sim, const struct sim_node *node,
     seen->safe_point = replica->range_state.safe_point;
     if (seen->span_version == version) return;
     seen->span_version = version;
+    sim_clients_note_cut(sim, slice_from_buf(&descriptor->end));
     sim_trace_span(&node->host, descriptor);
     sim_note(sim,
              "node %u: range %" PRIu64 " has [%.*s, %.*s) since span version %" PRIu64

@@ -102,6 +102,14 @@ Test(sim, ends_in_spite_of_tiny_limits) {
     cr_assert_eq(run_alone(&options), 0);
 }
 
+/* A statement over two ranges is not of one instant, but the issuer must add up in the end. */
+Test(sim, judges_an_issuer_that_was_cut) {
+    const struct sim_options options = {
+        .seed = 3717499, .scenario = "retention", .hurt_us = 4000000};
+    log_set_level(LOG_NONE);
+    cr_assert_eq(run_alone(&options), 0);
+}
+
 /* Disks that acknowledge what they have not written break what Raft stands on; a simulator that
  * does not see that would not see a missing fsync either. */
 Test(sim, notices_disks_that_lie) {

@@ -100,9 +100,11 @@ uint32_t client_guards_fill(const struct client *client, struct client_guard_tex
 /* ---- work ---- */
 
 /* What the command takes, in steps (txn/limits.h): of the keys in an interval only those count that
- * were ever written, up to the first that was changed. Values are short. */
+ * were ever written, up to the first that was changed. Values are short. The parts of a
+ * transaction each have their own bound. */
 void client_guards_check_work(struct client *client, enum txn_result result) {
     const struct operation *operation = &client->operation;
+    if (client_group_is_cut(client)) return;
     uint64_t max = client->sim->config.command_steps_max;
     uint64_t least = operation->kind == OPERATION_CHANGE ? 1 : 2, most;
     if (max == 0) max = TXN_COMMAND_STEPS_MAX;

@@ -32,6 +32,33 @@ void sim_clients_cut(const struct sim *sim, uint32_t group, struct buf *out) {
         buf_printf(out, "register/%02u", group - issuers);
 }
 
+static bool lies_between(struct slice key, const char *first, const char *last) {
+    return slice_compare(key, slice_from_text(first)) > 0 &&
+           slice_compare(key, slice_from_text(last)) <= 0;
+}
+
+void sim_clients_note_cut(struct sim *sim, struct slice key) {
+    struct sim_clients *clients = sim->clients;
+    char first[64], last[64];
+    for (uint32_t i = 0; i < clients->issuer_count; i++) {
+        client_issuer_key(first, sizeof(first), i, "exposure");
+        client_issuer_key(last, sizeof(last), i, "s");
+        clients->issuers[i].cut |= lies_between(key, first, last);
+    }
+    for (uint32_t i = 0; i < clients->group_count; i++) {
+        client_register_key(first, sizeof(first), i * REGISTERS_PER_GROUP);
+        client_register_key(last, sizeof(last), (i + 1) * REGISTERS_PER_GROUP - 1);
+        clients->cut_groups[i] |= lies_between(key, first, last);
+    }
+}
+
+bool client_group_is_cut(const struct client *client) {
+    const struct sim_clients *clients = client->sim->clients;
+    const struct operation *operation = &client->operation;
+    if (operation->kind <= OPERATION_STATEMENT) return clients->issuers[operation->issuer].cut;
+    return clients->cut_groups[operation->registers[0] / REGISTERS_PER_GROUP];
+}
+
 /* As many of the cuts as there are ranges at birth. */
 void sim_clients_split_keys(const struct sim *sim, struct buf *out) {
     uint32_t ranges = sim->config.ranges, groups = sim->config.groups;

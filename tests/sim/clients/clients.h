@@ -50,6 +50,7 @@ struct issuer {
     struct reservation *reservations;
     size_t count, cap;
     bool verified;
+    bool cut; /* its keys lie in several ranges */
 };
 
 struct history {
@@ -148,6 +149,7 @@ struct sim_clients {
     uint32_t issuer_count, group_count, register_count;
     struct issuer issuers[ISSUERS_MAX];
     struct history histories[REGISTERS_MAX];
+    bool cut_groups[SIM_RANGES_MAX]; /* of registers, as issuer.cut */
     struct guarded *guarded;
     size_t guarded_count, guarded_cap;
     uint64_t moment, last_number, decided;
@@ -168,6 +170,12 @@ static inline bool client_writes(const struct operation *operation) {
 /* Keys as text, in the buffer given. */
 void client_issuer_key(char *text, size_t size, uint32_t issuer, const char *rest);
 void client_register_key(char *text, size_t size, uint32_t number);
+
+/* A range ends at this key. One that outgrows its size may end within a group of keys, and what is
+ * promised of one range then does not hold for that group. Only the checks use this. */
+void sim_clients_note_cut(struct sim *sim, struct slice key);
+/* Of a statement or a write. */
+bool client_group_is_cut(const struct client *client);
 
 /* ---- client_guards.c ---- */
 
