@@ -105,7 +105,7 @@ static int64_t check_row(struct client *client, struct issuer *issuer,
 /* Of the keys from where it was to go on, as far as the page goes. */
 static bool is_in_page(const char *key, const struct operation *operation,
                        const struct router_reply *reply) {
-    struct slice text = slice_from_text(key), from = slice_from_text(operation->from);
+    struct slice text = slice_from_text(key), from = client_from(operation);
     if (operation->reverse)
         return (from.len == 0 || slice_compare(text, from) < 0) &&
                (!reply->more || slice_compare(text, reply->resume) >= 0);
@@ -157,7 +157,7 @@ static void check_complete(struct client *client, const struct issuer *issuer,
 /* A scan's next page is asked for from where this one says. */
 static void go_on_from(struct client *client, const struct router_reply *reply) {
     struct operation *operation = &client->operation;
-    struct slice from = slice_from_text(operation->from);
+    struct slice from = client_from(operation);
     int order = slice_compare(reply->resume, from);
     bool further = operation->reverse ? from.len == 0 || order < 0 : order > 0;
     if (reply->resume.len == 0 || reply->resume.len >= sizeof(operation->from) || !further)
@@ -167,6 +167,7 @@ static void go_on_from(struct client *client, const struct router_reply *reply) 
     client->sim->life.pages++;
     memcpy(operation->from, reply->resume.data, reply->resume.len);
     operation->from[reply->resume.len] = 0;
+    operation->from_len = reply->resume.len;
 }
 
 /* The rows that one page has of one range are of one instant, and so they add up; others do if

@@ -375,9 +375,9 @@ static void send_operation(struct client *client) {
     sending->request.keys_only = operation->keys_only;
     sending->request.row_limit = operation->row_limit;
     sending->request.byte_limit = operation->byte_limit;
-    if (operation->from[0])
+    if (operation->from_len > 0)
         *(operation->reverse ? &sending->request.end : &sending->request.start) =
-            slice_from_text(operation->from);
+            client_from(operation);
     uint64_t host_us = sim_host_now_us(&router->host);
     bool hurried = client->believes && client_writes(operation) && sim_chance(sim, 300);
     sending->request.deadline_us = host_us + (hurried ? prng_between(&sim->prng, 5000, 100000)

@@ -107,6 +107,7 @@ struct operation {
     /* STATEMENT, SCAN: where the next page begins (empty: at the start; of a reverse one where it
      * ends), and what the pages before it showed. */
     char from[64];
+    size_t from_len; /* behind a locked key, it ends with a zero byte */
     uint32_t pages, keys_passed;
     int64_t exposure, sum;
     size_t rows;
@@ -160,6 +161,10 @@ struct sim_clients {
 static inline struct register_op *client_record(struct sim_clients *clients,
                                                 const struct operation *operation, uint32_t key) {
     return &clients->histories[operation->registers[key]].ops[operation->positions[key]];
+}
+
+static inline struct slice client_from(const struct operation *operation) {
+    return slice_make(operation->from, operation->from_len);
 }
 
 static inline bool client_writes(const struct operation *operation) {
