@@ -35,6 +35,10 @@ struct router_request router_span_delete_next(const struct router_span_delete *d
                                    .row_limit = deletion->portion_keys};
 }
 
+size_t router_span_delete_portion_bytes(const struct router_span_delete *deletion) {
+    return deletion->arena.used_bytes;
+}
+
 static void pass_portion(struct router_span_delete *deletion) {
     deletion->finished = deletion->behind.len == 0;
     if (!deletion->finished) buf_assign(&deletion->start, deletion->behind);
@@ -44,7 +48,6 @@ static void take_page(struct router_span_delete *deletion, const struct router_r
     struct arena *arena = &deletion->arena;
     struct txn_command *portion = &deletion->portion;
     if (deletion->as_of == 0 || deletion->as_of > page->as_of) deletion->as_of = page->as_of;
-    arena_reset(arena);
     deletion->behind = page->more ? arena_copy(arena, page->resume) : SLICE_EMPTY;
     deletion->id[2]++;
     *portion = (struct txn_command){
@@ -83,14 +86,26 @@ static bool take_outcome(struct router_span_delete *deletion, enum txn_result re
     return result == TXN_REFUSED_GUARD;
 }
 
+/* The text of a failed write ends with a colon or semicolon, and advice about its request id. A
+ * deletion's caller never sees those ids. */
+static struct router_reply without_advice(struct router_reply failure) {
+    const struct slice advice = SLICE_LITERAL(" retry with the same request id");
+    if (failure.text.len == 0) return failure;
+    const uint8_t *at = memmem(failure.text.data, failure.text.len, advice.data, advice.len);
+    if (at && at > failure.text.data) failure.text.len = (size_t)(at - failure.text.data) - 1;
+    return failure;
+}
+
 struct router_reply router_span_delete_take(struct router_span_delete *deletion,
                                             const struct router_reply *reply) {
-    if (reply->code != ROUTER_OK) return *reply;
-    if (deletion->portion.op_count == 0)
+    if (reply->code != ROUTER_OK) return without_advice(*reply);
+    struct router_reply taken = {.code = ROUTER_OK};
+    if (deletion->portion.op_count == 0) {
         take_page(deletion, reply);
-    else if (!take_outcome(deletion, reply->outcome->result))
-        return (struct router_reply){.code = ROUTER_INVALID,
-                                     .text =
-                                         slice_from_text(txn_result_text(reply->outcome->result))};
-    return (struct router_reply){.code = ROUTER_OK};
+    } else if (!take_outcome(deletion, reply->outcome->result)) {
+        taken.code = ROUTER_INVALID;
+        taken.text = slice_from_text(txn_result_text(reply->outcome->result));
+    }
+    if (deletion->portion.op_count == 0) arena_done(&deletion->arena);
+    return taken;
 }

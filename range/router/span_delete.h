@@ -41,6 +41,8 @@ void router_span_delete_done(struct router_span_delete *deletion);
 /* A SCAN or a WRITE without a deadline, which borrows from the deletion until the next answer is
  * taken. After a failure the same request may be sent again. */
 struct router_request router_span_delete_next(const struct router_span_delete *deletion);
+/* The memory that the portion takes; 0 unless a WRITE comes next. */
+size_t router_span_delete_portion_bytes(const struct router_span_delete *deletion);
 /* Takes the answer to that request. Returns it if it is no success, else one with ROUTER_OK. */
 struct router_reply router_span_delete_take(struct router_span_delete *deletion,
                                             const struct router_reply *reply);

@@ -2,6 +2,7 @@
  * the span is done or the call's time is nearly over. */
 #include "base/memory.h"
 #include "base/prng.h"
+#include "base/resources/account.h"
 #include "range/router/span_delete.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
@@ -16,6 +17,7 @@ struct span_call {
     struct router_span_delete deletion;
     uint64_t last_scan_us; /* no portion begins later, so that the last one has time to end */
     uint64_t deadline_us;  /* a little before the caller's */
+    size_t charged_bytes;  /* for the portion that is being written */
     bool answered_once;    /* a request has succeeded */
 };
 
@@ -23,6 +25,13 @@ static void span_call_free(struct span_call *call) {
     router_span_delete_done(&call->deletion);
     access_policy_unref(call->caller.policy);
     memory_free(call);
+}
+
+/* A portion counts as the rows that its scan was given room for. Among the requests it would stand
+ * in the way of its own write. */
+static void charge(struct span_call *call, size_t bytes) {
+    account_recharge(rpc_call_account(call->caller.call), ACCOUNT_FETCHES, &call->charged_bytes,
+                     bytes);
 }
 
 static void answer(struct span_call *call) {
@@ -39,8 +48,11 @@ static void answer(struct span_call *call) {
 
 static void fail(struct span_call *call, const struct router_reply *reply) {
     struct arena arena = {0};
-    rpc_call_fail(call->caller.call, kv_code_from_router(reply->code), "%s",
-                  kv_printable(&arena, reply->text));
+    const char *advice = reply->code == ROUTER_UNKNOWN
+                             ? ": one portion may be gone, and repeating the call is safe"
+                             : "";
+    rpc_call_fail(call->caller.call, kv_code_from_router(reply->code), "%s%s",
+                  kv_printable(&arena, reply->text), advice);
     arena_done(&arena);
     span_call_free(call);
 }
@@ -60,6 +72,7 @@ static void go_on(struct span_call *call) {
         return;
     }
     request.deadline_us = scans ? call->last_scan_us : call->deadline_us;
+    charge(call, router_span_delete_portion_bytes(&call->deletion));
     kv_access_submit(&call->caller, &request, on_reply, call);
 }
 
@@ -67,6 +80,7 @@ static void go_on(struct span_call *call) {
  * call too, unless it has passed by then. */
 static void on_reply(void *ctx, const struct router_reply *reply) {
     struct span_call *call = ctx;
+    charge(call, 0);
     const struct router_reply taken = router_span_delete_take(&call->deletion, reply);
     bool out_of_time =
         taken.code == ROUTER_TIMEOUT && call->answered_once && call->deletion.portion.op_count == 0;

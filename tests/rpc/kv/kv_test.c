@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/pace.h"
+#include "base/resources/account.h"
 #include "flotilla/v1/kv.pb-c.h"
 #include "rpc/kv/kv_client.h"
 #include "rpc/kv/kv_messages.h"
@@ -728,6 +729,42 @@ Test(rpc_kv, a_span_is_deleted_no_further_once_its_call_is_cut_off) {
     fake_stopped = false;
     run_until_outstanding(0);
     cr_assert_eq(fake.nodes[2].writes_seen, writes);
+    rpc_client_free(channel);
+}
+
+static uint64_t share_at_write;
+
+static void note_share_and_lose_replies(void *ctx, const struct txn_command *command,
+                                        const struct txn_outcome *outcome) {
+    share_at_write = client_share_view(rpc_server_client_share(server)).used_bytes;
+    fake.faults.lose_reply = 100;
+}
+
+Test(rpc_kv, a_portion_of_a_span_is_charged_and_its_failure_names_no_request_id) {
+    enum { KEYS = 50, KEY_BYTES = 4000 };
+    static const uint8_t to_last_key[] = {0x18, 1};
+    static char key[KEY_BYTES + 1];
+    struct rpc_client *channel = rpc_client_new(suite_user_loop(loop), address);
+    struct raw raw = {0};
+    connect_client(true);
+    memset(key, 'a', KEY_BYTES);
+    for (int i = 0; i < KEYS; i++) {
+        key[1] = (char)('A' + i);
+        struct txn_op put = {.kind = TXN_OP_PUT, .key = slice_from_text(key)};
+        const struct txn_command command = {.op_count = 1, .ops = &put};
+        struct waiting waiting;
+        ask(&(struct router_request){.op = ROUTER_WRITE, .command = &command}, &waiting);
+        cr_assert_eq(waiting.answer.code, ROUTER_OK, "%s", waiting.answer.text);
+    }
+    fake.on_evaluated = note_share_and_lose_replies;
+    rpc_client_call(channel, "/flotilla.v1.KeyValue/DeleteSpan",
+                    slice_make(to_last_key, sizeof(to_last_key)),
+                    &(struct rpc_call_options){.timeout_us = WAIT_US / 2}, raw_response, &raw);
+    cr_assert(rpc_loop_run_until(loop, &raw.done, WAIT_US));
+    /* The router's command has each key twice, and the portion has it once more. */
+    cr_assert_geq(share_at_write, 3 * KEYS * KEY_BYTES);
+    cr_assert(strstr(raw.text, "unknown: one portion") && !strstr(raw.text, "request id"), "%s",
+              raw.text);
     rpc_client_free(channel);
 }
 
