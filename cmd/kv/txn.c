@@ -53,10 +53,10 @@ static const struct config_option txn_option_table[] = {
                      "the lowest level to log"),
 };
 
-#define STATEMENTS                                                                              \
-    "get KEY..., lock KEY... (get for update), scan [START [END]], put KEY VALUE, insert KEY "  \
-    "VALUE, delete KEY, add KEY DELTA [min N] [max N], savepoint, undo (roll back to the last " \
-    "savepoint and release it), commit, rollback"
+#define STATEMENTS                                                                            \
+    "get KEY..., lock KEY... (get for update), scan [START [END]], scan --prefix PREFIX, "    \
+    "put KEY VALUE, insert KEY VALUE, delete KEY, add KEY DELTA [min N] [max N], savepoint, " \
+    "undo (roll back to the last savepoint and release it), commit, rollback"
 
 static const struct config_table txn_table = {
     .command = "txn",
@@ -148,9 +148,32 @@ static int refuse(struct shell *shell, const char *text) {
     return CMD_USAGE;
 }
 
-static int scan(struct shell *shell, const struct txn_command *keys) {
-    struct flotilla_interval interval = {0};
-    if (keys->op_count > 2) return refuse(shell, "usage: scan [START [END]]");
+/* Keys may begin with dashes, so only the flags of `flotilla scan` count as such. Returns the name
+ * of the one that the text begins with, or NULL. */
+static const char *leading_flag(const char *text) {
+    if (strncmp(text, "--", 2) != 0) return NULL;
+    struct slice name = slice_make(text + 2, strcspn(text + 2, " \t="));
+    const struct config_table *table = command_scan.table;
+    for (size_t i = 0; i < table->option_count; i++)
+        if (slice_equal(name, slice_from_text(table->options[i].name)))
+            return table->options[i].name;
+    return NULL;
+}
+
+static int scan(struct shell *shell, char *text, struct write_parts *parts) {
+    static const char usage[] = "usage: scan [START [END]], or scan --prefix PREFIX; it has no "
+                                "other flags, and a key that looks like one needs quotes";
+    text += strspn(text, " \t");
+    const char *flag = leading_flag(text);
+    if (flag && strcmp(flag, "prefix") != 0) return refuse(shell, usage);
+    struct flotilla_interval interval = {.prefix = flag != NULL};
+    if (interval.prefix) text += strlen("--prefix");
+    if (interval.prefix && *text == '=') text++;
+    const struct config_list_item item = {.option = "scan", .text = text};
+    if (write_parts_parse_keys(&item, shell->options->hex, parts, &shell->error) != STATUS_OK)
+        return CMD_USAGE;
+    const struct txn_command *keys = &parts->command;
+    if (interval.prefix ? keys->op_count != 1 : keys->op_count > 2) return refuse(shell, usage);
     if (keys->op_count > 0) interval.start = bytes_of(keys->ops[0].key);
     if (keys->op_count > 1) interval.end = bytes_of(keys->ops[1].key);
     return check(shell, flotilla_txn_scan(shell->txn, &interval, print_row, shell));
@@ -205,10 +228,11 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
     struct write_parts parts = {0};
     bool hex = shell->options->hex;
     int code = CMD_USAGE;
-    if (is(word, "get") || is(word, "lock") || is(word, "scan")) {
+    if (is(word, "scan")) {
+        code = scan(shell, rest, &parts);
+    } else if (is(word, "get") || is(word, "lock")) {
         if (write_parts_parse_keys(&item, hex, &parts, &shell->error) == STATUS_OK)
-            code = is(word, "scan") ? scan(shell, &parts.command)
-                                    : get(shell, &parts, is(word, "lock"));
+            code = get(shell, &parts, is(word, "lock"));
     } else if (!is(word, "put") && !is(word, "insert") && !is(word, "delete") && !is(word, "add")) {
         code = control(shell, word, rest);
     } else if (write_parts_parse_statement(&item, hex, &parts, &shell->error) == STATUS_OK) {

@@ -51,6 +51,17 @@ class InputFiles(unittest.TestCase):
         self.good("txn", stdin=MARK + b"put txn/a 100\r\ndelete txn/old\r\nadd txn/b 5\r\ncommit")
         self.assertEqual(self.scan("txn/"), b"txn/a\t100\ntxn/b\t5\n")
 
+    def test_a_scan_tells_its_flag_from_keys(self):
+        self.good("txn", stdin=b"put by/a 1\nput by0 2\nput --a 3\nput --prefix 4\ncommit\n")
+        for words, rows in ((b"--prefix by/", b"by/a\t1\n"), (b"--prefix=by/", b"by/a\t1\n"),
+                            (b"--a --b", b"--a\t3\n"), (b'"--prefix" --q', b"--prefix\t4\n")):
+            code, out, err = self.dev.run("txn", stdin=b"scan " + words + b"\nrollback\n")
+            self.assertEqual((code, out), (OK, rows), err)
+        for words in b"--prefix", b"--prefix a b", b"--limit 5", b"--reverse":
+            code, _, err = self.dev.run("txn", stdin=b"scan " + words + b"\nrollback\n")
+            self.assertEqual(code, USAGE, err)
+            self.assertIn("scan --prefix PREFIX", err)
+
     def test_a_wrong_statement_is_named_with_its_line(self):
         for text, said in (
                 (b"add wrong/b x\n", r"line 2: add wrong/b x: not a whole number"),
