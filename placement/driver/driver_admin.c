@@ -10,6 +10,7 @@
 #include "placement/report/status_print.h"
 #include "placement/service/service.h"
 #include "placement/state/backup.h"
+#include "raft/membership/id_set.h"
 
 struct admin_call {
     struct placement_driver *driver;
@@ -302,11 +303,26 @@ static void set_node(const struct admin_call *call) {
         propose(call, &command);
 }
 
+/* The value has passed placement_settings_check, so it is empty or all digits. */
+static enum status check_kept_lead(struct placement_driver *driver, struct slice value) {
+    uint64_t member_id = 0;
+    for (size_t i = 0; i < value.len; i++)
+        member_id = member_id * 10 + (uint64_t)(value.data[i] - '0');
+    if (member_id == 0 || raft_id_set_has(&driver->conf.voters, member_id)) return STATUS_OK;
+    buf_printf(&driver->text,
+               "placement has no voting member %" PRIu64 ": `flotilla admin members list` shows "
+               "their numbers, and 0 means none",
+               member_id);
+    return STATUS_INVALID;
+}
+
 static void set_setting(const struct admin_call *call, struct slice key, struct slice value) {
     struct placement_command command = {.kind = PLACEMENT_SETTING_SET};
     command.setting.key = key;
     command.setting.value = value;
     enum status status = placement_settings_check(key, value, &call->driver->text);
+    if (status == STATUS_OK && slice_equal(key, SLICE_LITERAL(PLACEMENT_KEEP_LEAD_KEY)))
+        status = check_kept_lead(call->driver, value);
     if (status)
         refuse(call, status);
     else

@@ -72,6 +72,8 @@ Test(placement_admin, what_is_answered_is_durable) {
     cr_assert_eq(set_node("left", "labels", "zone=a"), STATUS_OK);
     cr_assert_eq(set_node("left", "state", "draining"), STATUS_OK);
     cr_assert_eq(want(PLACEMENT_ADMIN_SETTING_SET, "", "moves", "7"), STATUS_OK);
+    cr_assert_eq(want(PLACEMENT_ADMIN_SETTING_SET, "", "keep-lead", "1"), STATUS_OK);
+    cr_assert_eq(want(PLACEMENT_ADMIN_SETTING_SET, "", "keep-lead", "0"), STATUS_OK);
     group_crash(&group, 0);
     group_start(&group, 0);
     cr_assert_eq(want(PLACEMENT_ADMIN_NODES, "left", "", ""), STATUS_OK);
@@ -96,6 +98,7 @@ Test(placement_admin, refusals_say_what_to_do) {
         {PLACEMENT_ADMIN_NODE_SET, "1", "labels", "zone", STATUS_INVALID, "zone=a"},
         {PLACEMENT_ADMIN_SETTING_SET, "", "moves", "many", STATUS_INVALID, "a number from 1"},
         {PLACEMENT_ADMIN_SETTING_SET, "", "mooves", "1", STATUS_NOT_FOUND, "moves"},
+        {PLACEMENT_ADMIN_SETTING_SET, "", "keep-lead", "17", STATUS_INVALID, "voting member 17"},
         {PLACEMENT_ADMIN_SCHEDULER_SET, "", "sleep", "paused", STATUS_INVALID, "balance-leaders"},
         {PLACEMENT_ADMIN_NODES, "nobody", "", "", STATUS_NOT_FOUND, "no node"},
         {(enum placement_admin_what)99, "", "", "", STATUS_INVALID, "does not support"},
