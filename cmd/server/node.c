@@ -126,13 +126,13 @@ static const struct config_option node_option_table[] = {
     NODE_U64("retention-s", retention_s, "600", "s", 0, 100 * 365 * 86400ull,
              "how long to keep versions after they are replaced or deleted; 0: forever, otherwise "
              "at least 600, twice the longest transaction"),
-    NODE_U64("request-window-s", request_window_s, "86400", "s", 1, TXN_REQUEST_WINDOW_MS / 1000,
-             "how long the ranges that this node leads remember request ids; at least 1200. A "
+    NODE_U64("request-window-s", request_window_s, "86400", "s", 0, 0,
+             "how long the ranges that this node leads remember request ids, 1200 to 86400. A "
              "write that is retried later may be applied twice"),
     NODE_KIND(
         "testing-short-retention", CONFIG_BOOL, testing_short_retention, "false",
-        "for tests of garbage collection: allow any --retention-s and --request-window-s; longer "
-        "transactions then fail, and later retries are applied again"),
+        "for tests of garbage collection: allow a short --retention-s and --request-window-s; "
+        "longer transactions then fail, and later retries are applied again"),
     NODE_U64("split-bytes", split_bytes, "134217728", "bytes", 0, UINT64_C(1) << 40,
              "split a range that this node leads when it grows beyond this size; 0: never"),
     NODE_U64("split-operations-per-s", split_operations_per_s, "20000", "/s", 0, 1000000000,
@@ -554,12 +554,13 @@ static enum status check_options(const struct node_options *options, struct buf 
                    options->retention_s, retention_s_min);
         return STATUS_INVALID;
     }
-    if (options->request_window_s < REQUEST_WINDOW_S_MIN && !options->testing_short_retention) {
-        buf_printf(
-            error,
-            "--request-window-s (%" PRIu64
-            ") must be at least %u, or a request that is still under way may be applied twice",
-            options->request_window_s, REQUEST_WINDOW_S_MIN);
+    const uint32_t window_s_min = options->testing_short_retention ? 1 : REQUEST_WINDOW_S_MIN;
+    const uint32_t window_s_max = TXN_REQUEST_WINDOW_MS / 1000;
+    if (options->request_window_s < window_s_min || options->request_window_s > window_s_max) {
+        buf_printf(error, "--request-window-s (%" PRIu64 ") must be %" PRIu32 " to %" PRIu32,
+                   options->request_window_s, window_s_min, window_s_max);
+        if (options->request_window_s < window_s_min)
+            buf_printf(error, ", or a request that is still under way may be applied twice");
         return STATUS_INVALID;
     }
     return advertise_check(options->daemon.listen, options->advertise, "this node", error);
