@@ -43,7 +43,7 @@
     X(STREAM_QUEUE, stream_queue, "messages were refused by the full queue of a stream",         \
       "check the network and the peer")                                                          \
     X(SESSION_REPLIES, session_replies, "reads waited for a router to take its earlier replies", \
-      "check the network and the routers' load")                                                 \
+      "find the router or library that reads slowly, and ease its load or add routers")          \
     X(RANGE_REQUESTS, range_requests, "requests were refused because a range was busy",          \
       LIMIT_MORE_NODES)                                                                          \
     X(DISK_READS, disk_reads, "reads were refused because too many waited for the disk",         \
