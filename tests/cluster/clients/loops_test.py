@@ -47,6 +47,24 @@ class Plaintext(unittest.TestCase):
             cluster.wait_served(load)
             c.end_load(load)
 
+    def test_one_connection_may_use_the_whole_bound_on_requests(self):
+        bound = 30
+        with Cluster(nodes=1, ranges=1, loops=LOOPS, secure=False) as c:
+            kv, services = cluster.generated_client(c.directory)
+            import grpc
+            self.assertEqual(c.router.stop(), 0)
+            c.router.launch(["--outstanding-max", bound]).wait_ready()
+            calls = [kv.PipeCall(id=i + 1, timeout_us=50_000_000, get=kv.GetRequest(key=b"k"))
+                     for i in range(bound + 1)]
+            for _ in range(CONNECTIONS):
+                with cluster.grpc_channel(address(c.router),
+                                          [("grpc.use_local_subchannel_pool", 1)]) as channel:
+                    answers = services.KeyValueStub(channel).Pipe(
+                        iter([kv.PipeRequest(calls=calls)]), timeout=60)
+                    codes = [reply.code for answer in answers for reply in answer.replies]
+                self.assertEqual(sorted(codes),
+                                 [0] * bound + [grpc.StatusCode.RESOURCE_EXHAUSTED.value[0]])
+
 
 class Secure(unittest.TestCase):
     def test_every_loop_follows_logins_roles_and_revocations(self):
