@@ -2,7 +2,7 @@
  * then be rolled back. The record does not say where its locks were, so all ranges are asked, once
  * for a whole batch:
  *
- *   1. Ticks gather records that have not ended, until the batch is full or the pass is over.
+ *   1. Reads gather records that have not ended, until the batch is full or the pass is over.
  *   2. A read of now gives the horizon. Younger records are dropped from the batch.
  *   3. Each range in turn shows a closed timestamp at or above the horizon, as it would to a watch.
  *      So no write of those transactions is still locked.
@@ -22,7 +22,7 @@
 #include "storage/mvcc.h"
 #include "txn/participant/open_records.h"
 
-#define BATCH_BYTES (1u << 20) /* and what one tick finds */
+#define BATCH_BYTES (1u << 20) /* and what one read finds */
 #define CLOSING_WAIT_US 10000u /* after which an idle range closes a timestamp of now */
 
 struct candidate {
@@ -143,7 +143,12 @@ static void scan(struct router_record_gc *gc, enum storage_family family, struct
               status_text(status), status_name(status));
 }
 
-static void scan_some(struct router_record_gc *gc) {
+bool router_record_gc_due(const struct router_record_gc *gc, uint64_t now_us) {
+    return !gc->asking && now_us >= gc->next_pass_us;
+}
+
+void router_record_gc_read(struct router_record_gc *gc) {
+    ASSERT(!gc->asking);
     bool begins = !is_in_pass(gc);
     bool reads_meta = begins ? gc->meta_wanted : gc->meta_cursor.len > 0;
     if (begins || gc->lock_cursor.len > 0) scan(gc, STORAGE_LOCK, &gc->lock_cursor);
@@ -153,9 +158,7 @@ static void scan_some(struct router_record_gc *gc) {
     if (gc->found > found) gc->meta_wanted = true;
 }
 
-void router_record_gc_tick(struct router_record_gc *gc, uint64_t now_us) {
-    if (gc->asking || now_us < gc->next_pass_us) return;
-    scan_some(gc);
+void router_record_gc_go_on(struct router_record_gc *gc, uint64_t now_us) {
     if (!is_in_pass(gc)) gc->next_pass_us = now_us + ROUTER_RECORD_GC_PAUSE_US;
     if (!gc->batch || (is_in_pass(gc) && gc->arena.used_bytes < BATCH_BYTES)) return;
     const struct router_request request = {.op = ROUTER_GET,

@@ -3,6 +3,8 @@
 #ifndef FLOTILLA_RPC_ROUTER_RUNTIME_INTERNAL_H
 #define FLOTILLA_RPC_ROUTER_RUNTIME_INTERNAL_H
 
+#include <pthread.h>
+
 #include "range/orphans.h"
 #include "rpc/router/router_runtime.h"
 
@@ -29,6 +31,8 @@ struct router_runtime {
     struct range_orphan_sweep sweep;
     struct rpc_timer sweep_timer;
     struct router_record_gc *record_gc;
+    pthread_t record_reader;
+    bool reads_records; /* that thread has record_gc, until it is joined */
 };
 
 /* Asks again and again until there is one. */

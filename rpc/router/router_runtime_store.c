@@ -1,7 +1,32 @@
 /* A node's own router: it asks the store directly, and ends what dead routers have left there. */
+#include "base/assert.h"
+#include "base/telemetry/process.h"
 #include "range/router/record_gc.h"
 #include "rpc/router/node_client.h"
 #include "rpc/router/router_runtime_internal.h"
+
+static void *read_records(void *record_gc) {
+    process_name_thread("record-gc");
+    router_record_gc_read(record_gc);
+    return NULL;
+}
+
+/* The loop carries Raft's messages, so it must not wait for the disk. Each step reads on a thread
+ * of its own, and a later sweep goes on with what that has found. */
+static void collect_records(struct router_runtime *runtime, uint64_t now_us) {
+    struct router_record_gc *gc = runtime->record_gc;
+    if (runtime->reads_records) {
+        if (pthread_tryjoin_np(runtime->record_reader, NULL) != 0) return;
+        runtime->reads_records = false;
+        router_record_gc_go_on(gc, now_us);
+    }
+    if (range_store_version(runtime->store) >= RANGE_VERSION_FINALIZED)
+        router_record_gc_set_finalized(gc);
+    /* If there is no thread to be had, the next sweep tries again. */
+    if (runtime->mapped && router_record_gc_due(gc, now_us))
+        runtime->reads_records =
+            pthread_create(&runtime->record_reader, NULL, read_records, gc) == 0;
+}
 
 static void sweep_orphans(struct rpc_timer *timer) {
     struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, sweep_timer);
@@ -10,9 +35,7 @@ static void sweep_orphans(struct rpc_timer *timer) {
     range_orphans_sweep(runtime->store, &runtime->sweep, &locks);
     router_resolve_locks(runtime->router, slice_from_buf(&locks), now_us);
     buf_done(&locks);
-    if (range_store_version(runtime->store) >= RANGE_VERSION_FINALIZED)
-        router_record_gc_set_finalized(runtime->record_gc);
-    if (runtime->mapped) router_record_gc_tick(runtime->record_gc, now_us);
+    collect_records(runtime, now_us);
     rpc_timer_start(runtime->loop, timer, now_us + RANGE_ORPHAN_SWEEP_US);
 }
 
@@ -35,5 +58,7 @@ void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
 void router_runtime_unset_store(struct router_runtime *runtime) {
     if (!runtime) return;
     rpc_timer_stop(runtime->loop, &runtime->sweep_timer);
+    if (runtime->reads_records) ASSERT(pthread_join(runtime->record_reader, NULL) == 0);
+    runtime->reads_records = false;
     rpc_node_client_unset_store(runtime->nodes);
 }

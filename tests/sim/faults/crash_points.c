@@ -432,7 +432,10 @@ static void collect_records(struct sim *sim, const struct sim_node *node) {
     struct sim_router *router = &sim->routers[OTHER_ROUTER];
     struct router_record_gc *gc = router_record_gc_new(router->router, node->host.engine, 0);
     do {
-        router_record_gc_tick(gc, sim_host_now_us(&router->host));
+        if (router_record_gc_due(gc, sim_host_now_us(&router->host))) {
+            router_record_gc_read(gc);
+            router_record_gc_go_on(gc, sim_host_now_us(&router->host));
+        }
         sim_router_settle(router);
         sim_run_us(sim, RECORD_GC_TICK_US);
     } while (router_record_gc_busy(gc));

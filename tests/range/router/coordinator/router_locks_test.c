@@ -233,11 +233,17 @@ static struct txn_part leave_commit(void) {
     return (struct txn_part){.phase = TXN_CHECK, .id = part.id};
 }
 
+static void tick(struct router_record_gc *gc) {
+    if (!router_record_gc_due(gc, fake.now_us)) return;
+    router_record_gc_read(gc);
+    router_record_gc_go_on(gc, fake.now_us);
+}
+
 /* What the anchor says after the next pass, which takes so many ticks. */
 static enum txn_result collect(struct router_record_gc *gc, struct txn_part check, int ticks) {
     run(ROUTER_RECORD_GC_PAUSE_US);
     while (ticks-- > 0) {
-        router_record_gc_tick(gc, fake.now_us);
+        tick(gc);
         run(FAKE_SECOND);
         cr_assert_eq(router_record_gc_busy(gc), ticks > 0);
     }
@@ -285,7 +291,7 @@ Test(router_locks, record_outlives_every_lock_however_old) {
     cr_assert_eq(collect(gc, check, 1), TXN_COMMITTED);
     fake_freeze(&fake, 2);
     run(ROUTER_RECORD_GC_PAUSE_US);
-    router_record_gc_tick(gc, fake.now_us);
+    tick(gc);
     run(60 * FAKE_SECOND);
     fake_thaw(&fake, 2);
     add("q", TXN_PRIORITY_NORMAL, &answer);
@@ -321,7 +327,7 @@ Test(router_locks, record_that_commits_during_a_pass_stays) {
                               .commit_ts = fake.next_ts - 1};
     struct router_record_gc *gc =
         router_record_gc_new(fake.router, fake.engine, TXN_REQUEST_WINDOW_MS);
-    router_record_gc_tick(gc, fake.now_us);
+    tick(gc);
     send_part(finish, "q", FAKE_SECOND);
     cr_assert_eq(answer.outcome.result, TXN_COMMITTED);
     add("a", TXN_PRIORITY_NORMAL, &answer);
