@@ -114,6 +114,8 @@ range_sources = files(
   'router/core/map.c',
   'router/core/nearby.c',
   'router/core/nodes.c',
+  'router/core/overdue.c',
+  'router/core/overdue.c',
   'router/core/overload.c',
   'router/core/parts.c',
   'router/core/refresh.c',

@@ -14,7 +14,7 @@ static struct slice *keys_in_order(const struct router_part *part) {
 #define DOUBLINGS_MAX 4U
 #define QUARTERINGS_MAX 11U /* they leave nothing of the largest page */
 
-/* A page that a slow disk cannot read within the longest patience would be begun again for ever.
+/* A page that a slow disk cannot read within the longest patience may outlast the deadline too.
  * So from then on each silence quarters it. A node returns the first row whatever its size. */
 static uint32_t page_bytes(const struct router_part *part) {
     uint32_t bytes = part->call->byte_limit - (uint32_t)part->call->row_bytes;
@@ -127,6 +127,7 @@ static void unanswered(struct router_part *part) {
         return;
     }
     part->silences++;
+    router_overdue_note(part);
     if (route && (route->leader_node == 0 || route->leader_node == part->node_id))
         route->silent_node = part->node_id;
     if (route && !route->searching && route->leader_node == part->node_id)
@@ -139,11 +140,13 @@ void router_part_timer(struct router_part *part) {
     struct router *router = part->call->router;
     if (part->state == PART_SENT && router_part_stale(part)) {
         part->silences++;
+        router_overdue_note(part);
         router_node(router, part->node_id)->silent = true;
         router->retries_total++;
         part->asked++; /* the next replica (stale.c) */
         router_part_ready(part);
     } else if (part->state == PART_SENT && part->at_follower) {
+        router_overdue_note(part);
         router_nearby_unanswered(part);
     } else if (part->state == PART_SENT) {
         unanswered(part);

@@ -68,6 +68,7 @@ struct router_part *router_part_new(struct router_call *call) {
     }
     *part = (struct router_part){.call = call, .timer = {.kind = TIMER_PART}};
     list_init(&part->link);
+    list_init(&part->overdue);
     list_push_back(&call->parts, &part->in_call);
     return part;
 }
@@ -76,6 +77,7 @@ void router_part_free(struct router_part *part) {
     struct router *router = part->call->router;
     struct route *route = router_part_last_route(part);
     router_part_detach(part);
+    router_overdue_forget(part);
     list_remove(&part->in_call);
     /* A search that waits for this part's answer goes on with another one. */
     if (route) route_probe_failed(router, route, part->attempt.id);

@@ -73,6 +73,14 @@ enum range_request_kind router_request_kind(enum router_op op);
 void router_part_send(struct router_part *part, struct route *route, uint64_t node_id);
 void router_part_timer(struct router_part *part);
 
+/* ---- overdue.c ---- */
+void router_overdue_note(struct router_part *part); /* before its silent attempt is given up */
+void router_overdue_forget(struct router_part *part);
+/* A reply that no part waits for. Returns the part that is to take its rows, which is READY and
+ * stands as when it sent that attempt; or NULL. */
+struct router_part *router_overdue_answered(struct router *router, uint64_t node_id,
+                                            const struct range_reply *reply);
+
 /* ---- overload.c ---- */
 /* A write is given to a node; the answer is no more waited for; it was decided. */
 void router_overload_send(struct router_part *part, struct route *route);

@@ -55,6 +55,7 @@ void router_core_done(struct router *router) {
     router_nodes_done(router);
     free_spares(router);
     idmap_done(&router->attempts);
+    idmap_done(&router->overdue);
     heap_done(&router->timers);
     arena_done(&router->reply_arena);
     arena_done(&router->scratch);

@@ -20,6 +20,7 @@ static enum status on_ok(struct router_part *part, const struct range_reply *rep
     if (reply->dated != router_part_dated(part)) return STATUS_CORRUPTION;
     if (reply->kind != router_request_kind(call->op)) return STATUS_CORRUPTION;
     hear_leader(part);
+    router_overdue_forget(part);
     if (!router_room_for_rows(part, reply)) return STATUS_OK;
     if (reply->dated) router_stale_answered(part, reply->as_of);
     if (call->at == RANGE_AT_NOW) {
@@ -219,14 +220,21 @@ static void hear_range(const struct router_part *part, enum range_reply_code cod
     if (code == RANGE_REPLY_OK || code == RANGE_REPLY_BUSY) route->heard_us = router->now_us;
 }
 
+/* The answer to a probe of a node's distance, or to an attempt that was given up. */
+static enum status on_unawaited(struct router *router, uint64_t node_id,
+                                const struct range_reply *reply) {
+    if (router_nearby_probe_answered(router, node_id, reply->call_id)) return STATUS_OK;
+    router_silence_heard_late(router, node_id, reply->call_id);
+    struct router_part *part = router_overdue_answered(router, node_id, reply);
+    if (!part) return STATUS_OK;
+    hear_range(part, reply->code);
+    return on_ok(part, reply);
+}
+
 enum status router_on_reply(struct router *router, uint64_t node_id,
                             const struct range_reply *reply, struct router_part **ret_locked) {
     struct idmap_node *attempt = idmap_get(&router->attempts, reply->call_id);
-    if (!attempt) { /* a probe, or given up meanwhile */
-        if (!router_nearby_probe_answered(router, node_id, reply->call_id))
-            router_silence_heard_late(router, node_id, reply->call_id);
-        return STATUS_OK;
-    }
+    if (!attempt) return on_unawaited(router, node_id, reply);
     struct router_part *part = CONTAINER_OF(attempt, struct router_part, attempt);
     if (part->node_id != node_id || part->state != PART_SENT) return STATUS_CORRUPTION;
     if (part->call->op == ROUTER_CLOSE) return router_close_reply(part, reply);

@@ -96,6 +96,7 @@ static void lose_patience(struct router *router, struct route *route) {
         return;
     probe->silences++;
     probe->uncertain = true;
+    router_overdue_note(probe);
     router_part_detach(probe);
     route_wait(router, route, probe);
 }

@@ -397,6 +397,79 @@ Test(router_rows, halving_never_wants_more_than_fits) {
     expect_rows(get, "habc", "");
 }
 
+/* ---- answers that come after the router has asked again ---- */
+
+/* Node 1 keeps silent, and the others say that it leads. */
+static void outwait_patience(uint64_t us) {
+    uint64_t until_us = wire.now_us + us;
+    while (wire.now_us < until_us || wire.taken < wire.sent_count) {
+        wire_await();
+        const struct sent *sent = wire.sent[wire.taken++];
+        if (sent->node_id != 1) REPLY(sent, NOT_LEADER, .leader_node = 1);
+    }
+}
+
+Test(router_rows, a_get_that_outlasts_all_patience_takes_the_rows_of_its_first_attempt) {
+    wire.timeout_us = 120000 * MS;
+    struct result *get = wire_get("abc");
+    struct sent *first = TAKE(1);
+    outwait_patience(10000 * MS);
+    wire_ok(first);
+    expect_rows(get, "abc", "");
+}
+
+Test(router_rows, a_get_remembers_only_its_latest_attempts) {
+    wire.timeout_us = 120000 * MS;
+    struct result *get = wire_get("abc");
+    struct sent *first = TAKE(1);
+    outwait_patience(100000 * MS);
+    wire_ok(first);
+    cr_assert_not(get->done);
+    uint32_t probe = wire.taken - 12;
+    while (wire.sent[probe]->node_id != 1)
+        probe++;
+    wire_ok(wire.sent[probe]);
+    expect_rows(get, "abc", "");
+}
+
+Test(router_rows, a_stale_read_takes_the_rows_of_a_replica_that_it_has_passed) {
+    router_set_near_node(wire.router, 1);
+    struct result *get = GET("a", STALE);
+    struct sent *first = TAKE(1);
+    wire_await();
+    TAKE(2);
+    wire_ok(first);
+    expect_rows(get, "a", "");
+}
+
+Test(router_rows, late_rows_for_an_earlier_question_are_dropped) {
+    struct result *get = GET("abc", .per_range = true);
+    struct sent *first = TAKE(1);
+    wire_await();
+    give_rows(TAKE(2), 1, RANGE_ROW_BYTES + 1);
+    TAKE(2);
+    wire_ok(first);
+    cr_assert_not(get->done, "the first key was answered meanwhile");
+
+    wire_start();
+    get = GET("abe", .per_range = true);
+    first = TAKE(1);
+    wire_map(wire_range(1, "", "d", 6), 1);
+    wire_await();
+    wire_ok(first);
+    cr_assert_not(get->done, "the get was cut meanwhile");
+}
+
+Test(router_rows, a_late_page_covers_the_piece_that_it_was_asked_for) {
+    struct result *scan = SCAN(.start = S("a"), .end = S("f"));
+    struct sent *first = TAKE(1);
+    wire_map(wire_range(1, "", "d", 6), 1);
+    wire_await();
+    SAME(TAKE(2)->request.end, "d");
+    wire_reply(first, page(first, "be", ""));
+    expect_rows(scan, "be", "");
+}
+
 /* ---- against a client's account: pages shrink, answers wait, and all is given back ---- */
 
 #define POOL_BYTES ((size_t)64 << 20)
@@ -510,4 +583,16 @@ Test(router_room, a_withheld_answer_is_asked_for_again_until_the_deadline) {
     }
     wire_ok(TAKE(1));
     ENDED(get, OK, "");
+}
+
+Test(router_room, a_withheld_answer_to_a_watch_costs_the_range_no_credit_for_retries) {
+    wire.timeout_us = 60000 * MS;
+    const struct result *question = wire_call(ROUTER_WATCH);
+    uint32_t credit = wire_route(1)->retry_credit;
+    for (uint32_t i = 0; i < 2 * ROUTER_BUSY_MAX; i++) {
+        REPLY(TAKE(1), BUSY, .retry_after_us = 0);
+        cr_assert_not(question->done, "%s", question->text);
+        wire_await();
+    }
+    cr_assert_eq(wire_route(1)->retry_credit, credit);
 }
