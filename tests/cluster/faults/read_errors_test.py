@@ -44,16 +44,19 @@ def main():
                                "--random-values", "--clients", 1, "--in-flight", 64))
         assert c.nodes[0].stop() == 0
         assert scans_all(c)
-        tables = [path for path in pathlib.Path(c.path("node1")).rglob("*.sst")
-                  if path.stat().st_size > TABLE_BYTES_MIN]
-        stops = 0
-        for tried, table in enumerate(sorted(tables)):
-            if tried >= 8 and stops >= 3:  # the oldest may all be of the log, which no scan reads
+        tried, stops = set(), 0
+        while len(tried) < 8 or stops < 3:  # the oldest may all be of the log, which no scan reads
+            # Listed anew, because the node compacts whenever it runs.
+            table = min((path for path in pathlib.Path(c.path("node1")).rglob("*.sst")
+                         if path not in tried and path.stat().st_size > TABLE_BYTES_MIN),
+                        default=None)
+            if table is None:
                 break
+            tried.add(table)
             flip_bit(table)
             stops += not scans_all(c)
             flip_bit(table)
-        assert stops >= 3, f"only {stops} of {len(tables)} tables were met"
+        assert stops >= 3, f"only {stops} of {len(tried)} tables were met"
         assert scans_all(c)
 
 
