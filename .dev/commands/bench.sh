@@ -64,12 +64,13 @@ progress over idle ranges; ordered watches over 1, 16 and 256 ranges; and the me
 clients. Takes a few minutes, and ends with one line of JSON. Exit code 1 when a target is missed.
 
 ./dev bench size [--groups NAME...] [--keys N] [--rounds N] [--seconds S] [--limit-mib N]
+                 [--directory DIR]
 
 Loads 10 million keys once, and measures against targets: gets and puts beside a store of a tenth of
 that; gets when every disk read takes 1 ms; and both with each node's memory limited to a quarter of
 the data. That limit is a new cgroup below the benchmark's own; where none may be made, the row says
 SKIPPED. Takes about ten minutes and 15 GB of disk, and ends with one line of JSON. Exit code 1 when
-a target is missed.
+a target is missed. With --directory the stores are kept, and a later run does not load them again.
 
 ./dev bench stalled-clients [--watchers N] [--scans N] [--memory-mib N] [--router] [--tls]
 

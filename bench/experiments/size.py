@@ -8,13 +8,14 @@ import contextlib
 import dataclasses
 import json
 import os
+import pathlib
 import re
 import signal
 import statistics
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -34,8 +35,11 @@ SLOW_DISK_GAIN_MIN = 10
 # After so many puts for each key, new rows have reached every level of a freshly loaded engine.
 STEADY_PUTS_PER_KEY = 1 / 6
 SLOW_DISK_CACHE_PART = 32  # of the data, so that nearly every get misses
+READ_ALL_TIMES_MAX = 2
 REPORT_S = 2  # until placement has heard of a new term
-PATIENCE_S = 1800
+PATIENCE_S = 120  # of every wait, beyond the time that its keys may take
+SETTLE_S = 600
+KEYS_PER_S_MIN = 5000  # that are loaded; checking them is five times as fast
 
 
 @dataclasses.dataclass
@@ -50,15 +54,19 @@ class Row:
 
 class Store:
     """Three nodes with default options, and `keys` keys. Placement moves nothing, so each new term
-    of a range is an election."""
+    of a range is an election. It lives in a folder named after its size, where a later run finds
+    it again."""
 
-    def __init__(self, directory: str, keys: int) -> None:
-        os.mkdir(directory)
-        self.cluster = cluster.Cluster(nodes=3, ranges=1, directory=directory)
+    def __init__(self, parent: str, keys: int) -> None:
+        directory = os.path.join(parent, str(keys))
+        os.makedirs(directory, exist_ok=True)
+        self.cluster = cluster.Cluster(nodes=3, ranges=1, directory=directory, kept=True)
+        for log in pathlib.Path(directory).glob("*.log"):
+            log.unlink()
         self.keys = keys
         self.runs = 0
 
-    def bench(self, workload: str, *options: Any) -> tuple[float, str]:
+    def bench(self, workload: str, *options: Any, takes_s: float) -> tuple[float, str]:
         """The rate of one run through the nodes, and its log."""
         self.runs += 1
         addresses = ",".join(f"127.0.0.1:{node.port}" for node in self.cluster.nodes)
@@ -66,7 +74,7 @@ class Store:
             "bench", workload, "--router", addresses, "--keys", self.keys, "--seed", self.runs,
             "--value-bytes", VALUE_BYTES, "--random-values", "--no-progress", *options]).launch()
         try:
-            figures = self.cluster.finish_bench(load, PATIENCE_S)
+            figures = self.cluster.finish_bench(load, takes_s + PATIENCE_S)
         finally:
             if load.running():
                 load.kill()
@@ -74,7 +82,7 @@ class Store:
 
     def rate(self, workload: str, seconds: int, load: list[Any]) -> float:
         return self.bench(workload, "--no-preload", "--no-verify", "--warm-up-s", 1,
-                          "--duration-s", seconds, *load)[0]
+                          "--duration-s", seconds, *load, takes_s=seconds)[0]
 
     def wait_settled(self) -> None:
         """Until flushes, compactions and splits have ended."""
@@ -86,19 +94,43 @@ class Store:
             time.sleep(2)
             written_later, ranges_later = state()
             return written_later - written < MIB and ranges_later == ranges
-        cluster.wait_until("the nodes rest", settled, PATIENCE_S)
+        cluster.wait_until("the nodes rest", settled, SETTLE_S)
+
+    def once(self, name: str, step: Callable[[], object]) -> None:
+        """Takes the step, unless an earlier run has finished it."""
+        done = pathlib.Path(self.cluster.path(name))
+        if done.exists():
+            return
+        began = time.monotonic()
+        step()
+        done.touch()
+        print(f"{self.keys:,} keys: {name} in {time.monotonic() - began:.0f} s", file=sys.stderr)
 
     def load(self) -> None:
-        """Writes all keys, and reads them once: that checks them, and fills the caches."""
-        began = time.monotonic()
-        self.bench("get", "--preload-batch", 128, "--clients", 1, "--timeout-ms", 20000,
-                   "--count", 1, "--no-verify")
+        self.once("loaded", lambda: self.bench(
+            "get", "--preload-batch", 128, "--clients", 1, "--timeout-ms", 20000, "--count", 1,
+            "--no-verify", takes_s=self.keys / KEYS_PER_S_MIN))
         self.wait_settled()
-        log = self.bench("get", "--no-preload", "--count", 1)[1]
-        if f"verified {self.keys} keys" not in log:
-            raise AssertionError(f"not all keys are there:\n{log}")
-        print(f"{self.keys:,} keys in {len(self.terms())} ranges, after "
-              f"{time.monotonic() - began:.0f} s", file=sys.stderr)
+
+    def age(self) -> None:
+        puts = int(self.keys * STEADY_PUTS_PER_KEY) + 1
+        self.once("aged", lambda: self.bench(
+            "put", "--no-verify", "--duration-s", 0, *PIPELINED, "--count", puts,
+            takes_s=puts / KEYS_PER_S_MIN))
+
+    def read_all(self) -> None:
+        """That checks the keys, and fills the caches of the leaders: again, if those change."""
+        for _ in range(READ_ALL_TIMES_MAX):
+            before = self.terms()
+            log = self.bench("get", "--no-preload", "--count", 1,
+                             takes_s=self.keys / KEYS_PER_S_MIN / 5)[1]
+            if f"verified {self.keys} keys" not in log:
+                raise AssertionError(f"not all keys are there:\n{log}")
+            elections = self.elections_since(before)
+            print(f"{self.keys:,} keys: read in {len(before)} ranges, with {elections} elections",
+                  file=sys.stderr)
+            if elections == 0:
+                return
 
     def terms(self) -> dict[int, int]:
         return {span["id"]: span["leader_term"] for span in self.cluster.wait_led()["ranges"]}
@@ -139,18 +171,38 @@ class Store:
                 node.kill()
 
 
-def compare(workload: str, small: Store, large: Store, options: argparse.Namespace) -> Row:
-    """Both stores are frozen before and after."""
+def compare_gets(small: Store, large: Store, options: argparse.Namespace) -> Row:
+    """Both stores rest, and neither is frozen: that can cost a leadership, and the next leader has
+    nothing cached."""
+    for store in (small, large):
+        store.read_all()
+    before = {store: store.terms() for store in (small, large)}
+    row = compare("get", small, large, options.rounds,
+                  lambda store: store.rate("get", options.seconds, PIPELINED))
+    elections = sum(store.elections_since(terms) for store, terms in before.items())
+    row.measured += f"; {elections} elections"
+    row.figures["elections"] = elections
+    return row
+
+
+def compare_puts(small: Store, large: Store, options: argparse.Namespace) -> Row:
+    """Leaves both stores frozen."""
+    def rate(store: Store) -> float:
+        store.thaw()
+        store.age()
+        puts = store.rate("put", 3 * options.seconds, PIPELINED)  # compactions come in waves
+        store.freeze()
+        return puts
+    large.freeze()
+    return compare("put", small, large, options.rounds, rate)
+
+
+def compare(workload: str, small: Store, large: Store, rounds: int,
+            rate: Callable[[Store], float]) -> Row:
     rates: dict[Store, list[float]] = {small: [], large: []}
-    seconds = options.seconds * (3 if workload == "put" else 1)  # compactions come in waves
-    for number in range(options.rounds):
+    for number in range(rounds):
         for store in (small, large) if number % 2 == 0 else (large, small):
-            store.thaw()
-            if workload == "put" and number == 0:
-                store.bench("put", "--no-verify", "--duration-s", 0, *PIPELINED,
-                            "--count", int(store.keys * STEADY_PUTS_PER_KEY) + 1)
-            rates[store].append(store.rate(workload, seconds, PIPELINED))
-            store.freeze()
+            rates[store].append(rate(store))
     ratio = statistics.median(many / few for few, many in zip(rates[small], rates[large]))
     few, many = statistics.median(rates[small]), statistics.median(rates[large])
     return Row(f"{workload}s", f"{workload}s at {large.keys:,} keys against {small.keys:,}",
@@ -205,17 +257,15 @@ def slow_disk(store: Store, options: argparse.Namespace) -> Row:
 
 
 def measure(directory: str, options: argparse.Namespace) -> Iterator[Row]:
-    large = Store(os.path.join(directory, "large"), options.keys)
+    large = Store(directory, options.keys)
     with large.cluster:
         large.load()
         if "ratio" in options.groups:
-            large.freeze()
-            small = Store(os.path.join(directory, "small"), options.keys // 10)
+            small = Store(directory, options.keys // 10)
             with small.cluster:
                 small.load()
-                small.freeze()
-                yield compare("get", small, large, options)
-                yield compare("put", small, large, options)
+                yield compare_gets(small, large, options)
+                yield compare_puts(small, large, options)
             large.thaw()
             large.wait_settled()
         if "slow-disk" in options.groups:
@@ -235,7 +285,8 @@ def parse_options() -> argparse.Namespace:
                         help="of one run of gets; runs of puts take three times as long")
     parser.add_argument("--limit-mib", type=int, default=0,
                         help="memory of each node; 0: a quarter of the data")
-    parser.add_argument("--directory", help="for the data, which takes 1.5 kB for each key")
+    parser.add_argument("--directory", help="keep the stores here, or use those of an earlier run; "
+                        "they take 1.5 kB for each key")
     options = parser.parse_args()
     if options.keys < 10 or options.rounds < 1 or options.seconds < 1 or options.limit_mib < 0:
         parser.error("give at least 10 keys, 1 round and 1 second, and no negative limit")
@@ -246,14 +297,14 @@ def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     options = parse_options()
     rows = []
-    with tempfile.TemporaryDirectory(prefix="size-", dir=options.directory) as directory:
-        for row in measure(directory, options):
-            print(f"{row.what}: {row.measured}", file=sys.stderr)
+    print("| | measured | target | |\n|---|---|---|---|", flush=True)
+    with contextlib.ExitStack() as stack:
+        directory = options.directory or stack.enter_context(
+            tempfile.TemporaryDirectory(prefix="size-"))
+        for row in measure(os.path.abspath(directory), options):
+            verdict = {True: "met", False: "MISSED", None: "SKIPPED"}[row.met]
+            print(f"| {row.what} | {row.measured} | {row.target} | {verdict} |", flush=True)
             rows.append(row)
-    print("| | measured | target | |\n|---|---|---|---|")
-    for row in rows:
-        verdict = {True: "met", False: "MISSED", None: "SKIPPED"}[row.met]
-        print(f"| {row.what} | {row.measured} | {row.target} | {verdict} |")
     met = all(row.met is not False for row in rows)
     figures = {row.name: {name: round(value, 3) for name, value in row.figures.items()}
                for row in rows if row.met is not None}

@@ -213,15 +213,18 @@ class Cluster:
     exception the tails of all logs are printed first. Without `schedulers` nothing is moved but by the
     test. With `secure` all speak TLS: the CA is in path("ca"), the certificates in certs(name).
     `clock` has the options of every node's clock; its own options count more. `loops`: the loop
-    threads of nodes and router."""
+    threads of nodes and router. A `kept` cluster leaves its directory, and starts again on it with
+    the same ports."""
 
     def __init__(self, nodes=3, ranges=8, replication=None, issuers=256, split_keys=None,
                  node_options=(), router_options=(), placement_options=(), directory=None,
                  schedulers=False, members=1, secure=SECURE, clock=COARSE_CLOCK if TESTING else DEFAULT_CLOCK,
-                 loops=LOOPS):
+                 loops=LOOPS, kept=False):
         need_binary()
         self.directory = directory or tempfile.mkdtemp(prefix="flotilla-test-")
-        atexit.register(shutil.rmtree, self.directory, ignore_errors=True)
+        self.kept = kept
+        if not kept:
+            atexit.register(shutil.rmtree, self.directory, ignore_errors=True)
         self.secure = secure
         self.clock = clock
         self.loop_options = ["--loop-threads", loops] if loops else []
@@ -232,7 +235,7 @@ class Cluster:
         self.ranges = ranges
         if split_keys is None:
             split_keys = _split_keys(ranges, issuers)
-        port = free_port()
+        port = self.port_of("placement")
         self.placement_address = f"127.0.0.1:{port}"
         replication = replication or (3 if nodes >= 3 else 1)
         # Each member goes by its own command line while it leads.
@@ -247,7 +250,7 @@ class Cluster:
             self.members.append(self.make_member(number))
         self.placement_address = ",".join(f"127.0.0.1:{member.port}" for member in self.members)
         self.nodes = [self.make_node(i + 1, options=node_options) for i in range(nodes)]
-        port = free_port()
+        port = self.port_of("router")
         self.router_address = f"127.0.0.1:{port}"
         self.router = Process("router", self.directory, [
             "router", "--listen", self.router_address, "--placement", self.placement_address,
@@ -255,6 +258,16 @@ class Cluster:
 
     def path(self, name):
         return os.path.join(self.directory, name)
+
+    def port_of(self, name):
+        if not self.kept:
+            return free_port()
+        note = pathlib.Path(self.path(f"{name}.port"))
+        if not note.exists():
+            note.write_text(str(free_port()))
+        port = int(note.read_text())
+        _used_ports.add(port)
+        return port
 
     def certs(self, name):
         """The certificate directory of a process or a user."""
@@ -276,7 +289,7 @@ class Cluster:
 
     def make_node(self, number, options=(), data_dir=None, wrapper=()):
         """Its certificate has its --name, if it is given one, and else nodeNUMBER."""
-        port = free_port()
+        port = self.port_of(f"node{number}")
         name = options[options.index("--name") + 1] if "--name" in options else f"node{number}"
         return Process(f"node{number}", self.directory, [
             "node", "--data-dir", data_dir or self.path(f"node{number}"),
@@ -286,7 +299,7 @@ class Cluster:
 
     def make_member(self, number):
         """One more member of placement, which joins those that are there."""
-        port = free_port()
+        port = self.port_of(f"placement{number}")
         return Process(f"placement{number}", self.directory, [
             "placement", "--data-dir", self.path(f"placement{number}"), "--listen", f"127.0.0.1:{port}",
             "--join", self.placement_address, *self.tls_options(f"placement{number}", "placement"),
@@ -325,7 +338,8 @@ class Cluster:
                 process.kill()
         if self.certs("root") in _client_certs:
             _client_certs.remove(self.certs("root"))
-        shutil.rmtree(self.directory, ignore_errors=True)
+        if not self.kept:
+            shutil.rmtree(self.directory, ignore_errors=True)
 
     def print_tails(self):
         for process in self.processes():
