@@ -9,6 +9,9 @@
 
 /* Of a get, in one part of a disk read. */
 #define PART_KEYS 4U
+/* So many reads that miss the cache cost a turn as much as all the steps of one read. Each searches
+ * every level in vain, takes a snapshot, and comes back to be answered. */
+#define MISSES_PER_READ 64U
 
 /* ---- reading, on any thread ---- */
 
@@ -204,6 +207,12 @@ static bool scan_from_disk(struct range_replica *replica, struct range_client *c
 
 /* ---- on the worker ---- */
 
+static void charge_turn(struct range_worker *worker, uint64_t steps, enum status status) {
+    uint64_t steps_max = range_read_steps_max(worker);
+    if (status == STATUS_BUSY) steps += steps_max / MISSES_PER_READ;
+    worker->reads->steps += min_u64(steps, steps_max);
+}
+
 uint32_t range_rows_get(struct range_replica *replica, struct range_client *client,
                         struct range_reply *reply, const struct range_get *get) {
     struct range_worker *worker = replica->worker;
@@ -220,7 +229,7 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
         if (get->key_count > 1) row->value = arena_copy(&worker->arena, row->value);
         count_row(&tally, row);
     }
-    worker->reads->steps += min_u64(tally.steps, steps_max);
+    charge_turn(worker, tally.steps, status);
     if (status == STATUS_BUSY) return get_from_disk(replica, client, reply, get);
     if (status != STATUS_OK) range_worker_fatal(worker, "read", range_replica_id(replica), status);
     reply->rows = rows;
@@ -251,7 +260,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     struct mvcc_dead_run run = txn_dead_run_for(min_u64(scan.at, replica->applied.last_commit_ts));
     uint64_t steps;
     enum status status = scan_page(&reader, &scan, &run, &worker->arena, &filled, &steps);
-    worker->reads->steps += steps;
+    charge_turn(worker, steps, status);
     if (status == STATUS_OK || status == STATUS_BUSY)
         txn_dead_spans_note(txn_apply_dead_spans(worker->apply.txn), scan.start, &run);
     buf_done(&run.last);

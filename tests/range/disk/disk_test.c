@@ -204,6 +204,24 @@ Test(range_disk, a_release_finds_its_lock_on_disk_after_a_restart) {
     cr_assert_str_eq(stored_value("a"), "1");
 }
 
+/* A miss is dear, and a turn that took them all would hold up its heartbeats. */
+Test(range_disk, a_flood_of_misses_takes_several_turns) {
+    const uint32_t gets = 400;
+    solo_start();
+    solo_write(solo_put_many('a', 1, "1"));
+    stall_disk();
+    const struct range_reply *last = NULL;
+    for (uint32_t i = 0; i < gets; i++)
+        last = solo_send(get_many('a', 1));
+    uint64_t ticket = range_disk_ticket(solo.store->disk);
+    solo_turn();
+    uint64_t submitted = range_disk_ticket(solo.store->disk) - ticket;
+    cr_assert(submitted > 0 && submitted < gets / 2);
+    run_disk();
+    cr_assert_eq(solo_unanswered(), 0);
+    expect_value(last, 0, "1");
+}
+
 Test(range_disk, a_follower_that_is_behind_is_fed_from_the_pool) {
     solo_start();
     solo.silent[3] = true;
