@@ -21,6 +21,7 @@ range_sources = files(
   'core/life.c',
   'core/replica_state.c',
   'core/version.c',
+  'disk/crowd.c',
   'disk/fetch.c',
   'disk/log_read.c',
   'disk/pool.c',

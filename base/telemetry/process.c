@@ -35,6 +35,18 @@ uint64_t process_thread_us(void) {
     return used_us(CLOCK_THREAD_CPUTIME_ID);
 }
 
+/* The first two numbers of schedstat, in nanoseconds. */
+uint64_t process_thread_runnable_us(void) {
+    char line[128];
+    FILE *file = fopen("/proc/thread-self/schedstat", "re");
+    if (!file) return 0;
+    char *rest = fgets(line, sizeof(line), file);
+    (void)fclose(file); /* it was only read */
+    if (!rest) return 0;
+    uint64_t running_ns = strtoull(rest, &rest, 10);
+    return (running_ns + strtoull(rest, NULL, 10)) / 1000;
+}
+
 void process_name_thread(const char *format, ...) {
     char name[16];
     va_list arguments;

@@ -13,6 +13,9 @@ struct process_usage process_usage(void);
 /* Processor time of the calling thread: unlike a clock's, it leaves out what others did meanwhile.
  */
 uint64_t process_thread_us(void);
+/* The same, plus the time that the thread has waited for a processor. It reads a file of /proc, and
+ * is 0 if that does not tell. */
+uint64_t process_thread_runnable_us(void);
 /* Names the calling thread for top, perf and /proc/PID/task. Linux keeps 15 bytes of the name. */
 void process_name_thread(const char *format, ...) __attribute__((format(printf, 1, 2)));
 

@@ -93,8 +93,8 @@ static const struct config_option node_option_table[] = {
     CLIENT_LOOPS_OPTION(struct node_options, "one for every four processors"),
     NODE_U64("disk-threads", disk_threads, "32", "threads", RANGE_DISK_THREADS_MIN,
              RANGE_DISK_THREADS_MAX,
-             "threads that read what is not in the block cache; as many reads wait for the disk at "
-             "once"),
+             "threads that read what is not in the block cache; up to as many reads wait for the "
+             "disk at once"),
     NODE_U64("tick-ms", tick_ms, "10", "ms", 1, 1000, "interval of Raft's clock ticks"),
     NODE_U64("heartbeat-ms", heartbeat_ms, "50", "ms", 1, 10000, "a leader's heartbeat"),
     NODE_U64(
@@ -285,6 +285,7 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .queue_bytes = process->daemon.budget.queue_bytes,
         .lock_bytes_max = process->daemon.budget.rest_bytes / 2,
         .disk_threads = (uint32_t)options->disk_threads,
+        .processors = process->daemon.budget.processors,
         .slow_us = options->slow_ms * 1000,
         .tick_us = options->tick_ms * 1000,
         .heartbeat_ticks = (uint32_t)(options->heartbeat_ms / options->tick_ms),

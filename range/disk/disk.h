@@ -58,7 +58,7 @@ bool range_disk_log_at_hand(void *host, uint64_t first, uint64_t last, size_t ma
 
 /* ---- pool.c ---- */
 
-struct range_disk_pool *range_disk_pool_new(uint32_t threads);
+struct range_disk_pool *range_disk_pool_new(const struct range_store_config *config);
 void range_disk_pool_stop(struct range_disk_pool *pool);
 /* Before the workers are freed; no thread runs any more. */
 void range_disk_pool_free(struct range_disk_pool *pool);

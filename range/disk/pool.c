@@ -1,7 +1,8 @@
 /* The pool that reads the disk for all workers of a store.
  *
  * Reads wait in two lanes, which take turns: those of clients, and those that a replica needs to go
- * on. Clients never get all threads, so a flood of scans cannot stop a range from applying.
+ * on. Clients never get all threads, so a flood of scans cannot stop a range from applying. And a
+ * lane gets no more threads than the processors can bear (crowd.h).
  *
  * Invariants:
  * 1. A read is in `open` from its submission until its worker has had the result. It is in a lane
@@ -16,12 +17,16 @@
 #include "base/memory.h"
 #include "base/mutex.h"
 #include "base/resources/reached.h"
+#include "base/telemetry/process.h"
+#include "range/disk/crowd.h"
 #include "range/metrics.h"
 
 /* So many reads at the head of a lane share its threads: a large one does not hold up the next. */
 #define READS_SHARING 4U
 /* This share of the threads, and one at least, is not for clients. */
 #define RESERVED_DIVISOR 4U
+/* A thread reports to the crowd whenever it has read for so long. */
+#define REPORT_US 20000U
 
 enum lane { LANE_CLIENTS, LANE_REPLICAS, LANE_COUNT };
 
@@ -36,6 +41,7 @@ struct range_disk_pool {
         uint32_t running, running_max; /* parts */
     } lanes[LANE_COUNT];
     enum lane next_lane;
+    struct range_crowd crowd;
     uint32_t client_reads; /* that are open */
     size_t client_bytes;   /* that those held when they came */
     size_t finished_bytes;
@@ -49,7 +55,8 @@ static enum lane lane_of(const struct range_disk_read *read) {
 
 /* ---- life ---- */
 
-struct range_disk_pool *range_disk_pool_new(uint32_t threads) {
+struct range_disk_pool *range_disk_pool_new(const struct range_store_config *config) {
+    uint32_t threads = config->disk_threads ? config->disk_threads : RANGE_DISK_THREADS_MIN;
     struct range_disk_pool *pool = MEMORY_NEW(struct range_disk_pool);
     ASSERT_CMP(threads, >=, RANGE_DISK_THREADS_MIN);
     ASSERT(pthread_mutex_init(&pool->lock, NULL) == 0);
@@ -60,6 +67,7 @@ struct range_disk_pool *range_disk_pool_new(uint32_t threads) {
     pool->lanes[LANE_CLIENTS].running_max =
         threads - (threads + RESERVED_DIVISOR - 1) / RESERVED_DIVISOR;
     pool->lanes[LANE_REPLICAS].running_max = threads;
+    pool->crowd.processors = config->processors;
     return pool;
 }
 
@@ -86,7 +94,9 @@ void range_disk_pool_free(struct range_disk_pool *pool) {
 static struct range_disk_read *next_of_lane(const struct range_disk_pool *pool, enum lane lane) {
     struct range_disk_read *best = NULL;
     uint32_t seen = 0;
-    if (pool->lanes[lane].running == pool->lanes[lane].running_max) return NULL;
+    uint32_t running = pool->lanes[lane].running;
+    if (running == pool->lanes[lane].running_max) return NULL;
+    if (running >= range_crowd_threads_max(&pool->crowd)) return NULL;
     LIST_FOR_EACH (node, &pool->lanes[lane].reads) {
         struct range_disk_read *read = CONTAINER_OF(node, struct range_disk_read, in_lane);
         if (read->started == 0 && pool->finished_bytes >= RANGE_DISK_FINISHED_BYTES_MAX) break;
@@ -282,8 +292,27 @@ static bool wait_for_part(struct range_disk_pool *pool, struct range_disk_part *
     return taken;
 }
 
+/* `runnable_us` is the thread's total at its last report. */
+static void report(struct range_disk_pool *pool, uint64_t reading_us, uint64_t *runnable_us) {
+    uint64_t total_us = process_thread_runnable_us();
+    if (total_us == 0) return;
+    mutex_lock(&pool->lock);
+    range_crowd_report(&pool->crowd,
+                       (struct range_crowd_time){reading_us, total_us - *runnable_us});
+    mutex_unlock(&pool->lock);
+    *runnable_us = total_us;
+}
+
 void range_store_run_disk(struct range_store *store) {
     struct range_disk_part part;
-    while (wait_for_part(store->disk, &part))
+    uint64_t reading_us = 0;
+    uint64_t runnable_us = 0;
+    while (wait_for_part(store->disk, &part)) {
+        uint64_t began_us = clock_monotonic_us(store->clock);
         range_disk_run_part(store->disk, part);
+        reading_us += clock_monotonic_us(store->clock) - began_us;
+        if (reading_us < REPORT_US) continue;
+        report(store->disk, reading_us, &runnable_us);
+        reading_us = 0;
+    }
 }

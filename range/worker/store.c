@@ -51,8 +51,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     store->config = *config;
     store->engine = engine;
     store->cached = storage_cache_only_new(engine);
-    store->disk =
-        range_disk_pool_new(config->disk_threads ? config->disk_threads : RANGE_DISK_THREADS_MIN);
+    store->disk = range_disk_pool_new(config);
     store->locks = txn_locks_new();
     store->transport = *transport;
     store->oracle = *oracle;

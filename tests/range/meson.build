@@ -26,6 +26,7 @@ test_sources = files(
   'harness/router_wire.c',
   'harness/script.c',
   'harness/solo.c',
+  'disk/crowd_test.c',
   'disk/disk_test.c',
   'locks/lock_rules_test.c',
   'locks/lock_wait_test.c',
