@@ -7,9 +7,9 @@
  * the batch that overwrites it: at every instant the newest state of each range is in the engine,
  * in a slot or in its own row.
  *
- * P1  The state of a replica is the one with the highest applied index, and of these the one with
- *     the highest timestamp, among its own row and the rows of all slots that name it. (States of
- *     one replica only move forward, also in the middle of an entry.)
+ * P1  The state of a replica is the one with the highest applied index, then the highest timestamp,
+ *     then the highest truncated index, among its own row and the rows of all slots that name it.
+ *     (States of one replica only move forward, also in the middle of an entry.)
  * P2  A replica whose own row is older than its state is in the list of one slot, and the row of
  *     that slot holds its state.
  * P3  A row names the replica, not only the range: what an earlier life of the range on this node
@@ -123,7 +123,8 @@ static int compare_ids(uint64_t a, uint64_t b) {
 
 static int compare_states(const struct range_apply_state *a, const struct range_apply_state *b) {
     int order = compare_ids(a->applied.index, b->applied.index);
-    return order ? order : compare_ids(a->last_commit_ts, b->last_commit_ts);
+    if (order == 0) order = compare_ids(a->last_commit_ts, b->last_commit_ts);
+    return order ? order : compare_ids(a->truncated.index, b->truncated.index);
 }
 
 static int compare(const void *a, const void *b) {

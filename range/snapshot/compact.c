@@ -71,10 +71,19 @@ static uint64_t compaction_target(struct range_replica *replica, uint64_t held) 
     return free > forced ? free : forced;
 }
 
+/* A round may apply nothing, for instance while the replica waits for the disk. Release 747247ff
+ * cannot tell which of two states is newer if only their truncation differs (P1 of positions.c). */
+static bool has_advanced(const struct range_replica *replica) {
+    const struct range_apply_state *state = &replica->apply.state;
+    return state->applied.index > replica->applied.applied.index ||
+           state->last_commit_ts > replica->applied.last_commit_ts;
+}
+
 void range_compact(struct range_replica *replica, struct storage_batch *batch) {
     struct range_apply_state *state = &replica->apply.state;
     uint64_t held = state->applied.index - state->truncated.index;
     if (held < compact_step(replica) + range_compact_tail(replica)) return;
+    if (!has_advanced(replica)) return;
     if (replica->life == RANGE_INSTALLING)
         return; /* the log restarts behind the snapshot in a moment */
     uint64_t target = compaction_target(replica, held);

@@ -214,6 +214,9 @@ Test(range_positions, are_those_of_the_replica_that_applied_furthest) {
     state.last_commit_ts--; /* further in the next entry */
     cr_expect(range_positions_resolve(&table, 4, 2, &state));
     cr_expect_eq(state.last_commit_ts, 1030);
+    state.truncated.index--; /* the log was cut in a round that applied nothing */
+    cr_expect(range_positions_resolve(&table, 4, 2, &state));
+    cr_expect_eq(state.truncated.index, 10);
     state.last_commit_ts++;
     cr_expect_not(range_positions_resolve(&table, 4, 2, &state), "its own row is newer");
     state = (struct range_apply_state){.applied = {.term = 5, .index = 11}};

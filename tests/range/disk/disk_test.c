@@ -166,6 +166,23 @@ Test(range_disk, a_range_waits_for_its_rows_while_others_apply) {
     }
 }
 
+/* Release 747247ff would not recover from the two states that it leaves. */
+Test(range_disk, a_round_that_only_waits_leaves_the_log_uncut) {
+    solo_start();
+    for (uint32_t i = 0; i < 5; i++)
+        solo_write(solo_put("a", "100"));
+    const struct raft_log_id *truncated = &solo_replica(SOLO_LEFT)->applied.truncated;
+    uint64_t before = truncated->index;
+    solo.store->config.log_entries_kept = solo.store->config.log_compact_step = 1;
+    stall_disk();
+    solo_send(add_to("a", "r"));
+    solo_run_us(SOLO_SECOND_US);
+    cr_assert_eq(solo_unanswered(), 1);
+    cr_assert_eq(truncated->index, before);
+    run_disk();
+    cr_assert_gt(truncated->index, before);
+}
+
 /* The rows were fetched before the first round wrote the key, and must not answer the second. */
 Test(range_disk, fetched_rows_serve_one_round) {
     solo.config.apply_round_commands = 1;
