@@ -60,7 +60,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     atomic_init(&store->history_held, UINT64_MAX);
     range_authorizer_init(store->authorizer);
     range_ids_init(store->ids);
-    range_checksums_init(store->checksums);
+    range_checksums_init(store->checksums, clock_monotonic_us(store->clock));
     range_orders_init(store->order_reports);
     range_background_init(store->background);
     ASSERT(pthread_mutex_init(&store->migrating, NULL) == 0);

@@ -56,6 +56,22 @@ void memory_engine_set_cache(struct storage_engine *base, uint32_t cold_per_mill
     memory_unlock(engine);
 }
 
+static void memory_empty_cache(struct storage_engine *base) {
+    struct memory_engine *engine = checked(base);
+    memory_lock(engine);
+    memset(engine->cache.rows, 0, sizeof(engine->cache.rows));
+    engine->cache.emptyings++;
+    memory_unlock(engine);
+}
+
+uint64_t memory_engine_cache_emptyings(struct storage_engine *base) {
+    struct memory_engine *engine = checked(base);
+    memory_lock(engine);
+    uint64_t emptyings = engine->cache.emptyings;
+    memory_unlock(engine);
+    return emptyings;
+}
+
 uint64_t memory_engine_disk_reads(struct storage_engine *base, enum storage_family family) {
     struct memory_engine *engine = checked(base);
     memory_lock(engine);
@@ -225,6 +241,7 @@ static const struct storage_ops memory_engine_ops = {
     .snapshot_new = memory_snapshot_new,
     .snapshot_cache_only = memory_snapshot_cache_only,
     .snapshot_free = memory_snapshot_free,
+    .empty_cache = memory_empty_cache,
     .iterator_new = memory_iterator_new,
     .iterator_free = memory_iterator_free,
     .iterator_seek_first = memory_iterator_seek_first,

@@ -23,6 +23,8 @@ void memory_engine_set_cache(struct storage_engine *engine, uint32_t cold_per_mi
                              uint32_t slots);
 /* How many reads of the family have waited for the disk so far. */
 uint64_t memory_engine_disk_reads(struct storage_engine *engine, enum storage_family family);
+/* How often storage_empty_cache was called. */
+uint64_t memory_engine_cache_emptyings(struct storage_engine *engine);
 
 /* ---- faults ---- */
 enum memory_engine_operation {

@@ -36,6 +36,7 @@ struct memory_cache {
     uint32_t cold_per_mille, slots;
     uint64_t rows[MEMORY_ENGINE_CACHE_SLOTS_MAX]; /* their hashes */
     uint64_t disk_reads[STORAGE_FAMILY_COUNT];
+    uint64_t emptyings;
 };
 
 struct memory_engine {
