@@ -107,16 +107,15 @@ class Store:
         print(f"{self.keys:,} keys: {name} in {time.monotonic() - began:.0f} s", file=sys.stderr)
 
     def load(self) -> None:
+        """To a steady state: right after an ordered load, a get meets a single table."""
         self.once("loaded", lambda: self.bench(
             "get", "--preload-batch", 128, "--clients", 1, "--timeout-ms", 20000, "--count", 1,
             "--no-verify", takes_s=self.keys / KEYS_PER_S_MIN))
-        self.wait_settled()
-
-    def age(self) -> None:
         puts = int(self.keys * STEADY_PUTS_PER_KEY) + 1
         self.once("aged", lambda: self.bench(
             "put", "--no-verify", "--duration-s", 0, *PIPELINED, "--count", puts,
             takes_s=puts / KEYS_PER_S_MIN))
+        self.wait_settled()
 
     def read_all(self) -> None:
         """That checks the keys, and fills the caches of the leaders: again, if those change."""
@@ -189,7 +188,6 @@ def compare_puts(small: Store, large: Store, options: argparse.Namespace) -> Row
     """Leaves both stores frozen."""
     def rate(store: Store) -> float:
         store.thaw()
-        store.age()
         puts = store.rate("put", 3 * options.seconds, PIPELINED)  # compactions come in waves
         store.freeze()
         return puts
@@ -280,7 +278,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--groups", nargs="+", choices=groups, default=groups)
     parser.add_argument("--keys", type=int, default=10_000_000,
                         help="of the large store; the small one has a tenth")
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=4,
                         help="of one run of gets; runs of puts take three times as long")
     parser.add_argument("--limit-mib", type=int, default=0,
