@@ -5,8 +5,6 @@ size."""
 
 import argparse
 import contextlib
-import dataclasses
-import json
 import os
 import pathlib
 import re
@@ -25,6 +23,7 @@ sys.path.insert(0, os.path.join(ROOT, "bench", "harness"))
 import cluster  # noqa: E402
 import memory_limit  # noqa: E402
 from slow_reads import SlowReads  # noqa: E402
+from targets import Row, report  # noqa: E402
 
 MIB = 1 << 20
 VALUE_BYTES = 256
@@ -40,16 +39,6 @@ REPORT_S = 2  # until placement has heard of a new term
 PATIENCE_S = 120  # of every wait, beyond the time that its keys may take
 SETTLE_S = 600
 KEYS_PER_S_MIN = 5000  # that are loaded; checking them is five times as fast
-
-
-@dataclasses.dataclass
-class Row:
-    name: str  # in the JSON
-    what: str
-    measured: str
-    figures: dict[str, float]
-    target: str
-    met: bool | None  # None: it was skipped
 
 
 class Store:
@@ -294,21 +283,10 @@ def parse_options() -> argparse.Namespace:
 def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     options = parse_options()
-    rows = []
-    print("| | measured | target | |\n|---|---|---|---|", flush=True)
     with contextlib.ExitStack() as stack:
         directory = options.directory or stack.enter_context(
             tempfile.TemporaryDirectory(prefix="size-"))
-        for row in measure(os.path.abspath(directory), options):
-            verdict = {True: "met", False: "MISSED", None: "SKIPPED"}[row.met]
-            print(f"| {row.what} | {row.measured} | {row.target} | {verdict} |", flush=True)
-            rows.append(row)
-    met = all(row.met is not False for row in rows)
-    figures = {row.name: {name: round(value, 3) for name, value in row.figures.items()}
-               for row in rows if row.met is not None}
-    skipped = [row.name for row in rows if row.met is None]
-    print(json.dumps({**figures, "skipped": skipped, "met": met}))
-    return 0 if met else 1
+        return report(measure(os.path.abspath(directory), options))
 
 
 if __name__ == "__main__":

@@ -5,7 +5,6 @@ the targets. Exit code 1 when one is missed. Called by ./dev bench watch."""
 import argparse
 import contextlib
 import dataclasses
-import json
 import multiprocessing
 import os
 import random
@@ -25,6 +24,7 @@ import cluster  # noqa: E402
 import measure  # noqa: E402
 import stalled_clients  # noqa: E402
 import systems  # noqa: E402
+from targets import Row, report  # noqa: E402
 
 WATCH_METHOD = "/flotilla.v1.KeyValue/Watch"
 VALUE_BYTES = 256
@@ -37,16 +37,6 @@ PROGRESS_LAG_MS_MAX = 200.0
 PROGRESS_SAMPLES = 20  # in a round
 QUIET_S = 1.0  # after which an idle range has gone quiet
 STREAM_S_MAX = 1800  # no stream outlives this, so a lost event ends the run
-
-
-@dataclasses.dataclass
-class Row:
-    name: str  # in the JSON
-    what: str
-    measured: str
-    figures: dict[str, float]
-    target: str = ""
-    met: bool | None = None  # None: the row only informs
 
 
 def field(number: int, content: bytes) -> bytes:
@@ -383,15 +373,7 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="watch-", dir=options.directory) as directory:
         run = Run(options, directory)
         rows = [row for name in options.groups for row in GROUPS[name](run)]
-    print("| | measured | target | |\n|---|---|---|---|")
-    for row in rows:
-        verdict = {True: "met", False: "MISSED", None: ""}[row.met]
-        print(f"| {row.what} | {row.measured} | {row.target} | {verdict} |")
-    met = all(row.met is not False for row in rows)
-    figures = {row.name: {name: round(value, 3) for name, value in row.figures.items()}
-               for row in rows}
-    print(json.dumps({**figures, "met": met}))
-    return 0 if met else 1
+    return report(rows)
 
 
 if __name__ == "__main__":
