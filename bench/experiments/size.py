@@ -286,7 +286,8 @@ def main() -> int:
     with contextlib.ExitStack() as stack:
         directory = options.directory or stack.enter_context(
             tempfile.TemporaryDirectory(prefix="size-"))
-        return report(measure(os.path.abspath(directory), options))
+        met = report(measure(os.path.abspath(directory), options))
+    return 0 if met else 1
 
 
 if __name__ == "__main__":

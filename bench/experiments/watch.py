@@ -373,7 +373,7 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="watch-", dir=options.directory) as directory:
         run = Run(options, directory)
         rows = [row for name in options.groups for row in GROUPS[name](run)]
-    return report(rows)
+    return 0 if report(rows) else 1
 
 
 if __name__ == "__main__":

@@ -19,8 +19,8 @@ class Row:
         return {True: "met", False: "MISSED", None: ""}[self.met]
 
 
-def report(rows: Iterable[Row]) -> int:
-    """Prints each row as it comes. Returns the exit code."""
+def report(rows: Iterable[Row]) -> bool:
+    """Prints each row as it comes. Returns whether all targets were met."""
     print("| | measured | target | |\n|---|---|---|---|", flush=True)
     done = []
     for row in rows:
@@ -31,4 +31,4 @@ def report(rows: Iterable[Row]) -> int:
                for row in done if row.figures}
     skipped = [row.name for row in done if not row.figures]
     print(json.dumps({**figures, "skipped": skipped, "met": met}))
-    return 0 if met else 1
+    return met

@@ -305,6 +305,7 @@ Test(range_applying, commands_are_refused_at_the_configured_steps) {
 
 static void compact_left(void) {
     struct storage_batch *batch = storage_batch_new(solo.engine);
+    solo_replica(SOLO_LEFT)->apply.state.last_commit_ts++; /* as if the round applied a command */
     range_compact(solo_replica(SOLO_LEFT), batch);
     storage_batch_free(batch);
 }
