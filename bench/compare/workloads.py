@@ -70,7 +70,7 @@ class Load:
                    "--connections", min(self.clients, settings.connections),
                    *self.options, *self.own.get(system_name, [])]
         spread = self.everywhere or (self.spread if system_name == "etcd" else settings.ranges > 1)
-        if self.workload != "hot-issuer":
+        if self.workload in ("put", "get", "mixed", "scan"):
             options.append("--random-values")
         if not spread:
             options.append("--no-spread")
