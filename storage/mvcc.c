@@ -18,6 +18,9 @@
 
 /* Walking over the versions of one key step by step is cheaper than a seek for about this many. */
 #define STEPS_BEFORE_SEEK 8u
+/* Of mvcc_each_newest: keys that it leaves by a seek, and versions of a later key that it reads. */
+#define KEYS_BEFORE_STEPS 1024u
+#define VERSIONS_BEFORE_SEEK 3u
 
 static size_t encoded_bytes_max(struct slice user_key) {
     return 2 * user_key.len + TERMINATOR_BYTES;
@@ -454,20 +457,40 @@ static bool walk_decode_key(struct walk *walk, struct buf *ret_user_key) {
     return walk->status == STATUS_OK;
 }
 
+/* As walk_past_key, from the newest version. False: it has come upon a large old one. */
+static bool walk_past_small_versions(struct walk *walk) {
+    walk_next(walk);
+    for (unsigned passed = 1; walk_on_same_key(walk); passed++) {
+        bool small = storage_iterator_value(walk->iterator).len < MVCC_STEP_BYTES;
+        if (!small || passed == VERSIONS_BEFORE_SEEK) {
+            walk_seek_behind_key(walk);
+            return small;
+        }
+        walk_next(walk);
+    }
+    return true;
+}
+
+/* Steps are much cheaper than seeks, but they read old versions, for which no caller is charged. So
+ * only a long walk steps, and only until it meets a large one. */
 enum status mvcc_each_newest(const struct mvcc_reader *reader, struct slice start, struct slice end,
                              mvcc_newest_fn *newest, void *ctx) {
     struct walk walk;
     struct buf user_key = {0};
     walk_init(&walk, reader, start, end);
     storage_iterator_seek_first(walk.iterator);
-    for (bool more = true; more && walk_on_version(&walk);) {
+    bool may_step = true;
+    for (uint64_t keys = 1; walk_on_version(&walk); keys++) {
         struct mvcc_version version = {.commit_ts = walk_commit_ts(&walk)};
         walk_remember_key(&walk);
         if (!walk_decode_key(&walk, &user_key)) break;
         walk.status = decode_record(storage_iterator_value(walk.iterator), &version);
         if (walk.status != STATUS_OK) break;
-        more = newest(ctx, slice_from_buf(&user_key), &version);
-        if (more) walk_seek_behind_key(&walk); /* newest versions come first */
+        if (!newest(ctx, slice_from_buf(&user_key), &version)) break;
+        if (may_step && keys > KEYS_BEFORE_STEPS)
+            may_step = walk_past_small_versions(&walk);
+        else
+            walk_seek_behind_key(&walk); /* newest versions come first */
     }
     enum status status = walk.status;
     walk_done(&walk);

@@ -108,9 +108,9 @@ enum status mvcc_get(const struct mvcc_reader *reader, struct slice user_key, ui
 enum status mvcc_oldest_note(const struct mvcc_reader *reader, struct slice user_key,
                              struct buf *ret_note, size_t *ret_row_bytes) MUST_CHECK;
 
-/* The newest version (put or delete) of each key of [start, end) in order. One seek a key, however
- * many versions lie under it and however large they are. The callback returns false to stop; slices
- * are valid during the callback only. */
+/* The newest version (put or delete) of each key of [start, end) in order. At most one seek and
+ * three steps a key, however many versions lie under it, and at most one large old version in all.
+ * The callback returns false to stop; slices are valid during the callback only. */
 typedef bool mvcc_newest_fn(void *ctx, struct slice user_key, const struct mvcc_version *newest);
 enum status mvcc_each_newest(const struct mvcc_reader *reader, struct slice start, struct slice end,
                              mvcc_newest_fn *newest, void *ctx) MUST_CHECK;

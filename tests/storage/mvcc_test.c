@@ -343,6 +343,36 @@ ENGINE_TEST(mvcc_each_newest_names_every_key_once) {
     cr_assert_str_eq(each_newest(harness, "a", "", 2), "a=1@10 b=1@40 ");
 }
 
+static uint64_t versions_of(unsigned key_number) {
+    return 1 + key_number % 6;
+}
+
+static bool expect_next_key(void *ctx, struct slice key, const struct mvcc_version *newest) {
+    unsigned *count = ctx;
+    char expected[16];
+    snprintf(expected, sizeof(expected), "%05u", *count);
+    cr_assert(slice_equal(key, TEXT(expected)), "not %s", expected);
+    cr_assert_eq(newest->commit_ts, versions_of((*count)++));
+    return true;
+}
+
+/* Such a walk changes from seeks to steps, and back at the large version. */
+ENGINE_TEST(mvcc_each_newest_names_every_key_of_a_long_walk_once) {
+    const unsigned keys = 1100, large_key = 1082;
+    char key[16], large[2 * MVCC_STEP_BYTES] = {0};
+    memset(large, 'x', sizeof(large) - 1);
+    for (unsigned i = 0; i < keys; i++) {
+        snprintf(key, sizeof(key), "%05u", i);
+        for (uint64_t ts = 1; ts <= versions_of(i); ts++)
+            put_version(harness, key, ts, i == large_key && ts == 2 ? large : "1");
+    }
+    struct mvcc_reader reader = {harness->engine, NULL};
+    unsigned count = 0;
+    cr_assert_eq(mvcc_each_newest(&reader, SLICE_EMPTY, SLICE_EMPTY, expect_next_key, &count),
+                 STATUS_OK);
+    cr_assert_eq(count, keys);
+}
+
 /* One scan after the other, each from where the steps of the one before ran out. */
 static const char *scan_paced(struct harness *harness, bool reverse, uint64_t steps,
                               unsigned *ret_pages, uint64_t *ret_most) {
