@@ -18,6 +18,7 @@ if get_option('buildtype') == 'release' and get_option('b_sanitize') == 'none'
   hardening = ['-fstack-protector-strong', '-fstack-clash-protection',
                control_flow.get(host_machine.cpu_family(), [])]
   add_project_arguments(hardening, '-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', language: 'c')
+  add_project_arguments('-fno-plt', language: 'c') # every symbol is bound at the start anyway
   add_project_link_arguments(hardening, language: 'c') # with LTO the linker generates the code
 endif
 

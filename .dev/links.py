@@ -29,7 +29,8 @@ CITATION = re.compile(rf"""
     (?:,[ ]"([A-Z][^"\n]*)")?       # a heading
     """, re.X)
 # Recorded data and patches speak of other trees, and the tests of the tools make up their paths.
-NOT_CITING = ("tests/dev/", "tests/fuzz/corpus/", "tests/releases/", "storage/patches/")
+NOT_CITING = ("tests/dev/", "tests/fuzz/corpus/", "tests/releases/", "storage/patches/",
+              "rpc/patches/")
 
 
 def without(pattern, text):

@@ -6,7 +6,7 @@
 # every step of a call checks what its author wanted to be sure of. Here the same source packages, patches
 # included, are compiled as their authors mean them to be in production, for link-time optimisation.
 
-production_flags="-O3 -DNDEBUG -flto=auto -fPIC -w"
+production_flags="-O3 -DNDEBUG -flto=auto -fPIC -fno-plt -w"
 production_flags+=" -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3"
 # Every x86-64 processor since 2008 has SSE4.2; Debian's baseline does without.
 [[ $(uname -m) != x86_64 ]] || production_flags+=" -msse4.2 -mpclmul -fcf-protection=full"
@@ -43,7 +43,7 @@ PC
 # The headers are the system's: both come from one source package.
 compile_rocksdb() {
     local feature options=(-DWITH_LZ4=ON -DROCKSDB_BUILD_SHARED=OFF -DFAIL_ON_WARNINGS=OFF -DPORTABLE=ON)
-    for feature in TESTS TOOLS CORE_TOOLS BENCHMARK_TOOLS GFLAGS LIBURING; do
+    for feature in TESTS TOOLS CORE_TOOLS BENCHMARK_TOOLS GFLAGS LIBURING PERF_CONTEXT IOSTATS_CONTEXT; do
         options+=("-DWITH_$feature=OFF")
     done
     [[ $(uname -m) != x86_64 ]] || options+=(-DFORCE_SSE42=ON)
@@ -56,6 +56,15 @@ compile_rocksdb() {
     [[ -z $(rocksdb_patch) ]] || sed -i '1i flotilla_patched=yes' "$entry/lib/pkgconfig/rocksdb.pc"
 }
 
+# The patch for the installed gRPC (rpc/patches/README.md); /dev/null if there is none.
+grpc_patch() {
+    local version file
+    version=$(installed_version libgrpc-dev)
+    file=$root/rpc/patches/grpc-${version%%-*}.patch
+    [[ -f $file ]] || file=/dev/null
+    echo "$file"
+}
+
 # The C core, over the system's shared OpenSSL. Abseil's many archives find each other in a group.
 compile_grpc() {
     local package archive abseil="" options=(-DgRPC_BUILD_TESTS=OFF -DgRPC_BUILD_CODEGEN=OFF)
@@ -65,6 +74,8 @@ compile_grpc() {
         options+=("-DgRPC_${package}_PROVIDER=package")
     done
     fetch_source grpc libgrpc-dev
+    patch --directory grpc --strip 1 --fuzz 0 --input "$(grpc_patch)" >>"$log" 2>&1 ||
+        die "$(grpc_patch) does not apply; see $log"
     # Reading these headers once instead of 400 times nearly halves the time.
     printf '#include <%s>\n' algorithm atomic functional map memory set string vector \
         absl/{container/inlined_vector,status/statusor,synchronization/mutex,time/time}.h \
@@ -89,7 +100,8 @@ production_path() {
     rocksdb=$(cache_entry "rocksdb-$(installed_version librocksdb-dev)-production" "$production_flags" \
         "$(cat "${patch:-/dev/null}")" "$(declare -f compile describe compile_rocksdb)")
     grpc=$(cache_entry "grpc-$(installed_version libgrpc-dev)-production" "$production_flags" \
-        "$(installed_version libabsl-dev)" "$(declare -f compile describe compile_grpc)")
+        "$(installed_version libabsl-dev)" "$(cat "$(grpc_patch)")" \
+        "$(declare -f compile describe compile_grpc)")
     fill_cache "$rocksdb" compile_rocksdb && fill_cache "$grpc" compile_grpc || return
     echo "$rocksdb/lib/pkgconfig,$grpc/lib/pkgconfig"
 }

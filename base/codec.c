@@ -3,6 +3,8 @@
 #include "base/codec.h"
 
 #include <endian.h>
+#define XXH_INLINE_ALL /* most keys are so short that a call into the library would cost as much \
+                        */
 #include <xxhash.h>
 
 #define VARINT_BYTES_MAX 10u

@@ -187,8 +187,7 @@ static void start_attempt(struct client_call *call) {
     ops[5].data.recv_status_on_client.trailing_metadata = &call->trailing;
     ops[5].data.recv_status_on_client.status = &call->status;
     ops[5].data.recv_status_on_client.status_details = &call->status_text;
-    rpc_cork_before_write(&call->client->cork);
-    rpc_start_batch(call->call, ops, 6, &call->tag);
+    rpc_cork_start_batch(&call->client->cork, call->call, ops, 6, &call->tag);
     rpc_handshake_metadata_done(&metadata);
     metric_add(&metric_rpc_client_calls_total, 1);
 }

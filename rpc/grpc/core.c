@@ -6,10 +6,28 @@
 
 #include "base/assert.h"
 
-void rpc_start_batch(grpc_call *call, const grpc_op *ops, size_t count, struct rpc_tag *tag) {
-    grpc_call_error error = grpc_call_start_batch(call, ops, count, tag, NULL);
+/* Only a core with rpc/patches/ has these two. */
+grpc_call_error grpc_call_defer_batch(grpc_call *call, const grpc_op *ops, size_t count, void *tag)
+    __attribute__((weak));
+void grpc_run_deferred_batches(void) __attribute__((weak));
+
+static void require_started(grpc_call_error error) {
     if (error != GRPC_CALL_OK)
         fatal("grpc_call_start_batch refused a batch: %s", grpc_call_error_to_string(error));
+}
+
+void rpc_start_batch(grpc_call *call, const grpc_op *ops, size_t count, struct rpc_tag *tag) {
+    require_started(grpc_call_start_batch(call, ops, count, tag, NULL));
+}
+
+bool rpc_defer_batch(grpc_call *call, const grpc_op *ops, size_t count, struct rpc_tag *tag) {
+    if (!grpc_call_defer_batch) return false;
+    require_started(grpc_call_defer_batch(call, ops, count, tag));
+    return true;
+}
+
+void rpc_run_deferred_batches(void) {
+    if (grpc_run_deferred_batches) grpc_run_deferred_batches();
 }
 
 void rpc_bytes_open(struct rpc_bytes *bytes, grpc_byte_buffer *buffer) {

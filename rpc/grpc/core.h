@@ -26,6 +26,10 @@ bool rpc_loop_running(const struct rpc_loop *loop);
 
 /* The batches of this folder are right by construction: an error means a broken invariant. */
 void rpc_start_batch(grpc_call *call, const grpc_op *ops, size_t count, struct rpc_tag *tag);
+/* Likewise, but the batch waits until this thread runs all that it has deferred, with one write per
+ * connection. False: this core cannot do that, and nothing has happened. */
+bool rpc_defer_batch(grpc_call *call, const grpc_op *ops, size_t count, struct rpc_tag *tag);
+void rpc_run_deferred_batches(void);
 
 /* A received message as one run of bytes. Most lie in one slice of the core's and are borrowed; the
  * others are joined. */

@@ -62,6 +62,7 @@ void rpc_cork_init(struct rpc_cork *cork, struct rpc_loop *loop, enum rpc_cork_s
 }
 
 void rpc_cork_done(struct rpc_cork *cork) {
+    rpc_run_deferred_batches();
     if (cork->corked) set(cork, 0);
     rpc_loop_remove_hook(cork->loop, &cork->hook);
 }
@@ -75,4 +76,11 @@ void rpc_cork_before_write(struct rpc_cork *cork) {
         look_for_sockets(cork);
     }
     if (cork->socket_count > 0) set(cork, 1);
+}
+
+void rpc_cork_start_batch(struct rpc_cork *cork, grpc_call *call, const grpc_op *ops, size_t count,
+                          struct rpc_tag *tag) {
+    if (rpc_loop_running(cork->loop) && rpc_defer_batch(call, ops, count, tag)) return;
+    rpc_cork_before_write(cork);
+    rpc_start_batch(call, ops, count, tag);
 }

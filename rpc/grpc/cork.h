@@ -10,11 +10,14 @@
  * writes wait for the end of the turn, too. The loops of one server cork the same sockets: a write
  * leaves when the next of them ends its turn.
  *
+ * The core of the packages needs none of this: it defers the calls' batches instead, which also
+ * saves their system calls (rpc/patches/README.md).
+ *
  * Loop thread only. */
 #ifndef FLOTILLA_RPC_CORK_H
 #define FLOTILLA_RPC_CORK_H
 
-#include "rpc/grpc/loop.h"
+#include "rpc/grpc/core.h"
 
 /* More sockets than this are not corked: each would carry too few of a turn's writes to pay for
  * its two system calls. */
@@ -42,5 +45,8 @@ void rpc_cork_init(struct rpc_cork *cork, struct rpc_loop *loop, enum rpc_cork_s
 void rpc_cork_done(struct rpc_cork *cork);
 /* To be called before each write that may wait for the end of the turn. */
 void rpc_cork_before_write(struct rpc_cork *cork);
+/* As rpc_start_batch, for a batch that may wait for the end of the turn. */
+void rpc_cork_start_batch(struct rpc_cork *cork, grpc_call *call, const grpc_op *ops, size_t count,
+                          struct rpc_tag *tag);
 
 #endif

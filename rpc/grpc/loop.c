@@ -332,7 +332,9 @@ static void run_turn(struct rpc_loop *loop, uint64_t until_us) {
     run_timers(loop);
     run_hooks(loop, &loop->hooks);
     run_hooks(loop, &loop->last_hooks);
+    rpc_run_deferred_batches(); /* an idle hook may take long */
     run_hooks(loop, &loop->idle_hooks);
+    rpc_run_deferred_batches();
     metric_add(&metric_rpc_loop_turns_total, 1);
     metric_add(&metric_rpc_loop_events_total, handled);
     loop->in_turn = false;

@@ -175,8 +175,7 @@ static void answer(struct rpc_call *call, grpc_byte_buffer *response, enum rpc_c
     ops[2].data.send_status_from_server.status = (grpc_status_code)code;
     ops[2].data.send_status_from_server.status_details = &details;
     ops[3].data.send_message.send_message = response;
-    rpc_cork_before_write(&server->cork);
-    rpc_start_batch(call->call, ops, response ? 4 : 3, &call->tag);
+    rpc_cork_start_batch(&server->cork, call->call, ops, response ? 4 : 3, &call->tag);
     grpc_slice_unref(details);
 }
 
