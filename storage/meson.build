@@ -20,6 +20,8 @@ storage_dep = declare_dependency(link_with: storage_lib, include_directories: ro
 rocksdb_dep = dependency('rocksdb', include_type: 'system')
 subdir('patches')
 storage_rocksdb_sources = files(
+  'rocksdb/key_filter.c',
+  'rocksdb/rocksdb_absent.c',
   'rocksdb/rocksdb_directory.c',
   'rocksdb/rocksdb_engine.c',
   'rocksdb/rocksdb_forget.c',
@@ -33,6 +35,7 @@ storage_rocksdb_sources = files(
   'rocksdb/rocksdb_synced.c',
   'rocksdb/rocksdb_wal.c',
   'rocksdb/rocksdb_write.c',
+  'rocksdb/sorted_rows.c',
   'rocksdb/trash.c',
 )
 

@@ -199,6 +199,7 @@ static enum status verify(struct storage_rocksdb *engine,
 static void release(struct storage_rocksdb *engine) {
     storage_rocksdb_pace_stop(&engine->pace);
     storage_rocksdb_reclaiming_done(engine);
+    storage_rocksdb_absent_done(&engine->absent);
     for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
         if (engine->db) rocksdb_column_family_handle_destroy(engine->families[family]);
     if (engine->db) rocksdb_close(engine->db);
@@ -239,6 +240,7 @@ enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *con
     storage_forget_map_init(&engine->forget_map);
     storage_rocksdb_reclaiming_init(&engine->reclaiming);
     storage_rocksdb_pace_init(&engine->pace);
+    storage_rocksdb_absent_init(&engine->absent);
     if (hook) engine->ingest_hook = *hook;
     storage_rocksdb_make_options(engine, config);
     status = check_families(engine, config, error);
@@ -255,6 +257,7 @@ enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *con
     }
     if (engine) storage_rocksdb_pace_start(engine);
     if (engine) storage_rocksdb_reclaiming_start(engine);
+    if (engine) storage_rocksdb_absent_start(engine);
     if (status == STATUS_OK) *ret_engine = engine ? &engine->base : NULL;
     return status;
 }

@@ -422,7 +422,9 @@ enum status storage_rocksdb_ingest_install(struct storage_ingest *base,
     /* From here on the mark may be on the disk, even if writing it is reported as failed. */
     ingest->kept = true;
     enum status status = write_mark(engine, ingest->id, ingest->families, batch_data);
+    uint64_t generation = storage_key_filter_begin_write(engine->absent.filter, NULL);
     if (status == STATUS_OK) status = install(engine, ingest->id, ingest->families, batch_data);
+    storage_key_filter_end_write(engine->absent.filter, generation);
     if (status != STATUS_OK)
         return storage_rocksdb_stop_writes(engine, status, "a bulk installation failed");
     ingest->kept = false;

@@ -8,6 +8,7 @@
 
 #include "storage/engine_impl.h"
 #include "storage/forget.h"
+#include "storage/rocksdb/key_filter.h"
 #include "storage/rocksdb/rocksdb_engine.h"
 
 /* RocksDB insists on a family named "default"; it holds the engine's own records. */
@@ -81,6 +82,21 @@ struct storage_rocksdb_bucket {
     uint64_t taken, unpaid;
 };
 
+/* The filter of absent keys, and the thread that scans for it (rocksdb_absent.c). */
+struct storage_rocksdb_absent {
+    struct storage_key_filter *filter;
+    _Atomic uint64_t hits;       /* reads that it has answered since the last scan */
+    _Atomic int64_t misses_left; /* the read that brings this to 0 asks for a scan */
+    pthread_t thread;            /* valid when `running` */
+    bool running;
+    pthread_mutex_t mutex; /* of all below */
+    pthread_cond_t changed;
+    bool stopping, wanted;
+    enum storage_family family; /* of the scan that is wanted */
+    struct buf from;
+    uint64_t scans, unpaid_scans;
+};
+
 struct storage_rocksdb {
     struct storage_engine base;
     char *directory; /* owned */
@@ -107,6 +123,7 @@ struct storage_rocksdb {
     struct storage_forget_map forget_map; /* has a lock of its own; outlives the database */
     struct storage_rocksdb_reclaiming reclaiming;
     struct storage_rocksdb_pace pace;
+    struct storage_rocksdb_absent absent;
 
     _Atomic uint64_t next_ingest_id;
     _Atomic uint32_t open_ingests;
@@ -223,6 +240,26 @@ void storage_rocksdb_pace_compact(struct storage_rocksdb_pace *pace,
 /* Takes what is unpaid. Returns the microseconds to wait, should nothing be written meanwhile. */
 uint64_t storage_rocksdb_pace_take(struct storage_rocksdb_pace *pace,
                                    struct storage_rocksdb_bucket *bucket, uint64_t now_us);
+
+/* ---- rocksdb_absent.c ---- */
+
+/* Nobody looks for log entries that are not there. */
+static inline bool storage_rocksdb_is_filtered(enum storage_family family) {
+    return family != STORAGE_RAFT;
+}
+
+void storage_rocksdb_absent_init(struct storage_rocksdb_absent *absent);
+void storage_rocksdb_absent_start(struct storage_rocksdb *engine);       /* the database is open */
+void storage_rocksdb_absent_done(struct storage_rocksdb_absent *absent); /* before it is closed */
+/* True: the latest state has neither the key nor, in STORAGE_DATA, another version of it. */
+bool storage_rocksdb_absent_knows(struct storage_rocksdb_absent *absent, enum storage_family family,
+                                  struct slice key);
+/* RocksDB was asked for the key in vain. */
+void storage_rocksdb_absent_missed(struct storage_rocksdb_absent *absent,
+                                   enum storage_family family, struct slice key);
+/* What the thread does then. */
+void storage_rocksdb_absent_scan(struct storage_rocksdb *engine, enum storage_family family,
+                                 struct slice from);
 
 /* ---- rocksdb_spans.c ---- */
 

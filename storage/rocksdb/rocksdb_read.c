@@ -60,16 +60,23 @@ static enum status take_read_error(struct storage_rocksdb *engine, bool cache_on
     return STATUS_BUSY;
 }
 
+static bool is_latest(const struct storage_snapshot *snapshot) {
+    return !snapshot || snapshot->cache_only;
+}
+
 enum status storage_rocksdb_get(struct storage_engine *base,
                                 const struct storage_snapshot *snapshot, enum storage_family family,
                                 struct slice key, struct buf *ret_value) {
     struct storage_rocksdb *engine = storage_rocksdb_of(base);
     bool cache_only = snapshot && snapshot->cache_only;
+    if (is_latest(snapshot) && storage_rocksdb_absent_knows(&engine->absent, family, key))
+        return STATUS_NOT_FOUND;
     char *error = NULL;
     rocksdb_pinnableslice_t *pinned = rocksdb_get_pinned_cf(
         engine->db, snapshot ? snapshot_of(snapshot)->read : engine->read_latest,
         engine->families[family], (const char *)key.data, key.len, &error);
     if (error) return take_read_error(engine, cache_only, error);
+    if (!pinned && is_latest(snapshot)) storage_rocksdb_absent_missed(&engine->absent, family, key);
     if (!pinned) return STATUS_NOT_FOUND;
     size_t len = 0;
     const char *value = rocksdb_pinnableslice_value(pinned, &len);
@@ -93,6 +100,9 @@ enum status storage_rocksdb_get_version(struct storage_engine *base,
                                         void *ctx) {
     struct storage_rocksdb *engine = storage_rocksdb_of(base);
     ASSERT_CMP(version_key.len, >=, MVCC_VERSION_BYTES);
+    if (is_latest(snapshot) &&
+        storage_rocksdb_absent_knows(&engine->absent, STORAGE_DATA, version_key))
+        return STATUS_NOT_FOUND;
     rocksdb_iterator_t *iterator = rocksdb_create_iterator_cf(
         engine->db, snapshot ? snapshot_of(snapshot)->version : engine->version_latest,
         engine->families[STORAGE_DATA]);
@@ -113,6 +123,8 @@ enum status storage_rocksdb_get_version(struct storage_engine *base,
         if (error != STATUS_OK) status = error;
     }
     rocksdb_iter_destroy(iterator);
+    if (status == STATUS_NOT_FOUND && is_latest(snapshot))
+        storage_rocksdb_absent_missed(&engine->absent, STORAGE_DATA, version_key);
     return status;
 }
 

@@ -6,6 +6,7 @@
 #include "storage/disk_space.h"
 #include "storage/metrics.h"
 #include "storage/rocksdb/rocksdb_internal.h"
+#include "storage/rocksdb/sorted_rows.h"
 
 /* A compaction that failed with less free space than one needs failed for lack of it. */
 #define FULL_BELOW_BYTES (64ull << 20)
@@ -15,12 +16,26 @@ struct storage_rocksdb_batch {
     struct storage_batch base;
     struct storage_rocksdb *engine;
     rocksdb_writebatch_t *native;
+    struct storage_sorted_rows waiting[STORAGE_ROCKSDB_FAMILY_COUNT]; /* younger than `native` */
+    size_t count;           /* of operations, as they were given */
     uint32_t span_families; /* bit for each of which it deletes a span */
     struct buf spans;       /* those spans: (family u8 ‖ begin ‖ end, length-prefixed)* */
+    struct storage_key_hashes keys; /* that it puts */
 };
 
 static struct storage_rocksdb_batch *batch_of(const struct storage_batch *batch) {
     return CONTAINER_OF(batch, struct storage_rocksdb_batch, base);
+}
+
+static void move_waiting(struct storage_rocksdb_batch *batch, unsigned family) {
+    storage_sorted_rows_move(&batch->waiting[family], batch->native,
+                             batch->engine->families[family]);
+}
+
+static rocksdb_writebatch_t *whole_native(struct storage_rocksdb_batch *batch) {
+    for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
+        move_waiting(batch, family);
+    return batch->native;
 }
 
 struct storage_batch *storage_rocksdb_batch_new(struct storage_engine *engine) {
@@ -34,19 +49,31 @@ struct storage_batch *storage_rocksdb_batch_new(struct storage_engine *engine) {
 void storage_rocksdb_batch_free(struct storage_batch *base) {
     struct storage_rocksdb_batch *batch = batch_of(base);
     rocksdb_writebatch_destroy(batch->native);
+    for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
+        storage_sorted_rows_done(&batch->waiting[family]);
     buf_done(&batch->spans);
+    memory_free(batch->keys.items);
     memory_free(batch);
 }
 
 void storage_rocksdb_batch_clear(struct storage_batch *batch) {
     rocksdb_writebatch_clear(batch_of(batch)->native);
+    for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
+        storage_sorted_rows_clear(&batch_of(batch)->waiting[family]);
+    batch_of(batch)->count = 0;
     batch_of(batch)->span_families = 0;
+    batch_of(batch)->keys.count = 0;
     buf_clear(&batch_of(batch)->spans);
 }
 
 void storage_rocksdb_batch_put(struct storage_batch *base, enum storage_family family,
                                struct slice key, struct slice value) {
     struct storage_rocksdb_batch *batch = batch_of(base);
+    if (storage_rocksdb_is_filtered(family))
+        storage_key_hashes_add(&batch->keys, family, storage_key_stem(family, key));
+    batch->count++;
+    if (storage_sorted_rows_add(&batch->waiting[family], key, &value)) return;
+    move_waiting(batch, family);
     rocksdb_writebatch_put_cf(batch->native, batch->engine->families[family],
                               (const char *)key.data, key.len, (const char *)value.data, value.len);
 }
@@ -54,6 +81,9 @@ void storage_rocksdb_batch_put(struct storage_batch *base, enum storage_family f
 void storage_rocksdb_batch_delete(struct storage_batch *base, enum storage_family family,
                                   struct slice key) {
     struct storage_rocksdb_batch *batch = batch_of(base);
+    batch->count++;
+    if (storage_sorted_rows_add(&batch->waiting[family], key, NULL)) return;
+    move_waiting(batch, family);
     rocksdb_writebatch_delete_cf(batch->native, batch->engine->families[family],
                                  (const char *)key.data, key.len);
 }
@@ -69,6 +99,8 @@ void storage_rocksdb_batch_delete_range(struct storage_batch *base, enum storage
         storage_rocksdb_key_behind_all(&behind_all);
         end = slice_from_buf(&behind_all);
     }
+    batch->count++;
+    move_waiting(batch, family);
     rocksdb_writebatch_delete_range_cf(batch->native, batch->engine->families[family],
                                        (const char *)begin.data, begin.len, (const char *)end.data,
                                        end.len);
@@ -77,12 +109,12 @@ void storage_rocksdb_batch_delete_range(struct storage_batch *base, enum storage
 }
 
 size_t storage_rocksdb_batch_count(const struct storage_batch *batch) {
-    return (size_t)rocksdb_writebatch_count(batch_of(batch)->native);
+    return batch_of(batch)->count;
 }
 
 struct slice storage_rocksdb_batch_data(const struct storage_batch *batch) {
     size_t len = 0;
-    const char *data = rocksdb_writebatch_data(batch_of(batch)->native, &len);
+    const char *data = rocksdb_writebatch_data(whole_native(batch_of(batch)), &len);
     return slice_make(data, len);
 }
 
@@ -192,12 +224,14 @@ static void reclaim_spans(const struct storage_rocksdb_batch *batch) {
 enum status storage_rocksdb_write(struct storage_engine *base, struct storage_batch *base_batch,
                                   enum storage_durability durability) {
     struct storage_rocksdb *engine = storage_rocksdb_of(base);
-    const struct storage_rocksdb_batch *batch = batch_of(base_batch);
+    struct storage_rocksdb_batch *batch = batch_of(base_batch);
     if (batch->span_families != 0) {
         enum status status = prepare_spans(engine, batch->span_families);
         if (status != STATUS_OK) return status;
     }
-    enum status status = storage_rocksdb_write_native(engine, batch->native, durability);
+    uint64_t generation = storage_key_filter_begin_write(engine->absent.filter, &batch->keys);
+    enum status status = storage_rocksdb_write_native(engine, whole_native(batch), durability);
+    storage_key_filter_end_write(engine->absent.filter, generation);
     if (status == STATUS_OK) reclaim_spans(batch);
     return status;
 }

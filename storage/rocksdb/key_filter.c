@@ -1,0 +1,223 @@
+#include "storage/rocksdb/key_filter.h"
+
+#include <stdatomic.h>
+
+#include "base/assert.h"
+#include "base/codec.h"
+#include "base/memory.h"
+#include "base/mutex.h"
+#include "storage/mvcc.h"
+
+/* A key sets four bits of one word. A full filter then passes one absent key in 200. */
+#define KEYS_PER_WORD 4U
+
+struct covered {
+    enum storage_family family;
+    struct buf begin, end; /* empty end: no end */
+};
+
+struct storage_key_filter {
+    size_t word_count;
+    pthread_mutex_t mutex; /* of all below; the atomic ones are also read without it */
+    _Atomic uint64_t *words;
+    _Atomic bool active; /* writes enter their keys: from the first scan until it is full */
+    size_t key_count;
+    uint64_t generation;
+    uint32_t writes, earlier_writes; /* under way: begun in this generation, and before it */
+    size_t span_count;
+    struct covered spans[STORAGE_KEY_FILTER_SPANS_MAX]; /* in order, with gaps between them */
+};
+
+/* ---- keys ---- */
+
+struct slice storage_key_stem(enum storage_family family, struct slice key) {
+    if (family == STORAGE_DATA && key.len >= MVCC_VERSION_BYTES) key.len -= MVCC_VERSION_BYTES;
+    return key;
+}
+
+static uint64_t hash_of(enum storage_family family, struct slice stem) {
+    return checksum64(stem) + family; /* the neighbouring word */
+}
+
+void storage_key_hashes_add(struct storage_key_hashes *hashes, enum storage_family family,
+                            struct slice stem) {
+    if (hashes->count == hashes->cap) {
+        hashes->cap = hashes->cap > 0 ? 2 * hashes->cap : 64;
+        hashes->items = memory_realloc(hashes->items, hashes->cap * sizeof(*hashes->items));
+    }
+    hashes->items[hashes->count++] = hash_of(family, stem);
+}
+
+static _Atomic uint64_t *word_of(const struct storage_key_filter *filter, uint64_t hash) {
+    return &filter->words[hash & (filter->word_count - 1)];
+}
+
+static uint64_t bits_of(uint64_t hash) {
+    return 1ULL << (hash >> 58) | 1ULL << (hash >> 52 & 63) | 1ULL << (hash >> 46 & 63) |
+           1ULL << (hash >> 40 & 63);
+}
+
+static bool may_hold(const struct storage_key_filter *filter, uint64_t hash) {
+    uint64_t word = atomic_load_explicit(word_of(filter, hash), memory_order_relaxed);
+    return (word & bits_of(hash)) == bits_of(hash);
+}
+
+static void enter(struct storage_key_filter *filter, const struct storage_key_hashes *keys) {
+    for (size_t i = 0; i < keys->count; i++) {
+        _Atomic uint64_t *word = word_of(filter, keys->items[i]);
+        uint64_t before = atomic_load_explicit(word, memory_order_relaxed);
+        uint64_t after = before | bits_of(keys->items[i]);
+        atomic_store_explicit(word, after, memory_order_relaxed);
+        filter->key_count += after != before;
+    }
+}
+
+/* ---- spans ---- */
+
+static bool ends_before(struct slice end, struct slice key) {
+    return end.len > 0 && slice_compare(end, key) < 0;
+}
+
+/* The index of the first span that does not end before the key. */
+static size_t find(const struct storage_key_filter *filter, enum storage_family family,
+                   struct slice key) {
+    size_t low = 0, high = filter->span_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        const struct covered *span = &filter->spans[middle];
+        if (span->family < family ||
+            (span->family == family && ends_before(slice_from_buf(&span->end), key)))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* A span that ends among the keys with this stem does not cover it. */
+static bool covers(const struct storage_key_filter *filter, enum storage_family family,
+                   struct slice stem) {
+    size_t at = find(filter, family, stem);
+    if (at == filter->span_count) return false;
+    const struct covered *span = &filter->spans[at];
+    return span->family == family && slice_compare(slice_from_buf(&span->begin), stem) <= 0 &&
+           !slice_has_prefix(slice_from_buf(&span->end), stem);
+}
+
+static void covered_done(struct covered *span) {
+    buf_done(&span->begin);
+    buf_done(&span->end);
+}
+
+/* It becomes one with the spans that it touches. */
+static void add_span(struct storage_key_filter *filter, struct storage_span span) {
+    size_t first = find(filter, span.family, span.begin), behind = first;
+    for (; behind < filter->span_count && filter->spans[behind].family == span.family; behind++) {
+        struct slice begin = slice_from_buf(&filter->spans[behind].begin);
+        struct slice end = slice_from_buf(&filter->spans[behind].end);
+        if (ends_before(span.end, begin)) break;
+        if (slice_compare(begin, span.begin) < 0) span.begin = begin;
+        if (end.len == 0 || ends_before(span.end, end)) span.end = end;
+    }
+    struct covered joined = {span.family, buf_from_slice(span.begin), buf_from_slice(span.end)};
+    for (size_t i = first; i < behind; i++)
+        covered_done(&filter->spans[i]);
+    memmove(&filter->spans[first + 1], &filter->spans[behind],
+            (filter->span_count - behind) * sizeof(joined));
+    filter->spans[first] = joined;
+    filter->span_count = filter->span_count + 1 - (behind - first);
+}
+
+/* ---- generations ---- */
+
+static void end_generation(struct storage_key_filter *filter) {
+    while (filter->span_count > 0)
+        covered_done(&filter->spans[--filter->span_count]);
+    atomic_store(&filter->active, false);
+    filter->earlier_writes += filter->writes;
+    filter->writes = 0;
+    filter->key_count = 0;
+    filter->generation++;
+}
+
+static bool is_full(const struct storage_key_filter *filter) {
+    return filter->key_count >= filter->word_count * KEYS_PER_WORD ||
+           filter->span_count == STORAGE_KEY_FILTER_SPANS_MAX;
+}
+
+static void activate(struct storage_key_filter *filter) {
+    end_generation(filter); /* its writes have entered nothing */
+    if (!filter->words) filter->words = memory_alloc(filter->word_count * sizeof(*filter->words));
+    for (size_t i = 0; i < filter->word_count; i++)
+        atomic_store_explicit(&filter->words[i], 0, memory_order_relaxed);
+    atomic_store(&filter->active, true);
+}
+
+struct storage_key_filter *storage_key_filter_new(size_t keys_max) {
+    ASSERT(keys_max >= KEYS_PER_WORD && (keys_max & (keys_max - 1)) == 0);
+    struct storage_key_filter *filter = MEMORY_NEW(struct storage_key_filter);
+    filter->word_count = keys_max / KEYS_PER_WORD;
+    ASSERT(pthread_mutex_init(&filter->mutex, NULL) == 0);
+    return filter;
+}
+
+void storage_key_filter_free(struct storage_key_filter *filter) {
+    end_generation(filter);
+    ASSERT(pthread_mutex_destroy(&filter->mutex) == 0);
+    memory_free((void *)filter->words);
+    memory_free(filter);
+}
+
+bool storage_key_filter_excludes(struct storage_key_filter *filter, enum storage_family family,
+                                 struct slice stem) {
+    if (!atomic_load(&filter->active)) return false;
+    uint64_t hash = hash_of(family, stem);
+    /* RocksDB knows the answer too, so a reader never waits here. */
+    if (may_hold(filter, hash) || pthread_mutex_trylock(&filter->mutex) != 0) return false;
+    bool absent = covers(filter, family, stem) && !may_hold(filter, hash);
+    mutex_unlock(&filter->mutex);
+    return absent;
+}
+
+uint64_t storage_key_filter_begin_write(struct storage_key_filter *filter,
+                                        const struct storage_key_hashes *keys) {
+    mutex_lock(&filter->mutex);
+    uint64_t generation = filter->generation;
+    filter->writes++;
+    if (keys && atomic_load(&filter->active)) enter(filter, keys);
+    if (!keys || is_full(filter)) end_generation(filter);
+    mutex_unlock(&filter->mutex);
+    return generation;
+}
+
+void storage_key_filter_end_write(struct storage_key_filter *filter, uint64_t generation) {
+    mutex_lock(&filter->mutex);
+    uint32_t *count = generation == filter->generation ? &filter->writes : &filter->earlier_writes;
+    ASSERT_CMP(*count, >, 0);
+    --*count;
+    mutex_unlock(&filter->mutex);
+}
+
+uint64_t storage_key_filter_begin_scan(struct storage_key_filter *filter) {
+    mutex_lock(&filter->mutex);
+    if (!atomic_load(&filter->active)) activate(filter);
+    uint64_t generation = filter->earlier_writes == 0 ? filter->generation : 0;
+    mutex_unlock(&filter->mutex);
+    return generation;
+}
+
+void storage_key_filter_cover(struct storage_key_filter *filter, uint64_t generation,
+                              const struct storage_span *span,
+                              const struct storage_key_hashes *keys) {
+    ASSERT_CMP(generation, >, 0);
+    ASSERT_CMP(span->begin.len, <=, STORAGE_KEY_FILTER_BOUND_BYTES_MAX);
+    ASSERT_CMP(span->end.len, <=, STORAGE_KEY_FILTER_BOUND_BYTES_MAX);
+    ASSERT(!ends_before(span->end, span->begin));
+    mutex_lock(&filter->mutex);
+    if (generation == filter->generation) {
+        enter(filter, keys);
+        add_span(filter, *span);
+        if (is_full(filter)) end_generation(filter);
+    }
+    mutex_unlock(&filter->mutex);
+}
