@@ -77,6 +77,9 @@ struct range_oracle {
     void (*request)(void *ctx, uint32_t worker, uint32_t count);
 };
 
+/* About a millisecond of work: an append that arrives meanwhile waits so long. */
+#define RANGE_GATHER_APPLY_BYTES (64u << 10)
+
 struct range_store_config {
     uint64_t node_id;
     uint32_t workers;          /* 1..RANGE_WORKERS_MAX */
@@ -101,6 +104,7 @@ struct range_store_config {
                               * (RANGE_CATCH_UP_BYTES). Tests send fewer. */
     uint32_t apply_round_commands; /* that are applied with one write of effects; 0: the most there
                                     * may be (RANGE_APPLY_ROUND_COMMANDS). Tests apply fewer. */
+    uint32_t gather_apply_bytes;   /* that followers may leave for the next tick to apply */
     uint32_t log_work_min;         /* work that a range's log is always given; 0: as much as pays
                                     * (RANGE_LOG_WORK_MIN). Tests keep it shallow. */
     uint32_t overlap_step_us; /* 0: RANGE_OVERLAP_STEP_US. Tests overlap rounds sooner, or never. */

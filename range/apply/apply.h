@@ -35,6 +35,12 @@ void range_positions_keep(struct range_replica *replica);
 
 void range_apply_add(struct range_replica *replica, const struct raft_entry *entries,
                      uint32_t count);
+/* Whether a round should begin. Followers' commands gather until the next tick, unless the store's
+ * `gather_apply_bytes` are reached: a large round costs each command half as much as a small one.
+ */
+bool range_apply_is_due(const struct range_worker *worker);
+/* Somebody waits for what has gathered. */
+void range_apply_hurry(struct range_worker *worker);
 /* What waits of the replica is not applied any more. */
 void range_apply_detach(struct range_replica *replica);
 /* Payload bytes of what waits. */

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "range/formats/entry.h"
 #include "storage/view.h"
 
 static void grow_jobs(struct range_apply_job **jobs, uint32_t count, uint32_t *cap) {
@@ -12,9 +13,44 @@ static void grow_jobs(struct range_apply_job **jobs, uint32_t count, uint32_t *c
     *jobs = memory_realloc(*jobs, *cap * sizeof(**jobs));
 }
 
+static bool holds_commands(const struct raft_entry *entry) {
+    enum range_entry_kind kind;
+    struct slice body;
+    return entry->kind == RAFT_ENTRY_NORMAL &&
+           range_entry_open(payload_slice(entry->payload), &kind, &body) == STATUS_OK &&
+           kind == RANGE_ENTRY_COMMANDS;
+}
+
+static void gather(const struct range_replica *replica, const struct raft_entry *entries,
+                   uint32_t count) {
+    struct range_worker_applying *apply = replica->worker->applying;
+    if (apply->job_count == 0) {
+        apply->urgent = false;
+        apply->gathered_bytes = 0;
+        apply->gathered_tick = replica->worker->ticks;
+    }
+    apply->urgent |= replica->leads;
+    for (uint32_t i = 0; i < count && !apply->urgent; i++) {
+        apply->urgent = !holds_commands(&entries[i]);
+        apply->gathered_bytes += payload_slice(entries[i].payload).len;
+    }
+}
+
+bool range_apply_is_due(const struct range_worker *worker) {
+    const struct range_worker_applying *apply = worker->applying;
+    return apply->job_count > 0 &&
+           (apply->urgent || apply->gathered_tick != worker->ticks ||
+            apply->gathered_bytes >= worker->store->config.gather_apply_bytes);
+}
+
+void range_apply_hurry(struct range_worker *worker) {
+    worker->applying->urgent = true;
+}
+
 void range_apply_add(struct range_replica *replica, const struct raft_entry *entries,
                      uint32_t count) {
     struct range_worker *worker = replica->worker;
+    gather(replica, entries, count);
     grow_jobs(&worker->applying->jobs, worker->applying->job_count + 1, &worker->applying->job_cap);
     worker->applying->jobs[worker->applying->job_count++] =
         (struct range_apply_job){.replica = replica, .entries = entries, .count = count};
@@ -49,6 +85,7 @@ void range_apply_resume(struct range_worker *worker) {
         }
     }
     apply->job_count += resumed;
+    apply->urgent = true;
     apply->held_count = kept;
 }
 

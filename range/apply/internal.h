@@ -55,6 +55,10 @@ struct range_worker_applying {
     uint32_t job_count, job_cap;
     struct range_apply_job *held_jobs; /* of replicas that are held: for the next turn */
     uint32_t held_count, held_cap;
+    /* Until the jobs are done: one of them must not wait; their bytes; the tick of the first. */
+    bool urgent;
+    size_t gathered_bytes;
+    uint64_t gathered_tick;
     struct list_node round; /* replicas of the round */
     uint32_t round_commands;
     size_t round_bytes;

@@ -296,8 +296,8 @@ static void renew_time(struct range_worker *worker) {
 static void finish(struct range_worker *worker) {
     bool all = true;
     range_apply_resume(worker);
-    for (uint32_t i = 0; i < RANGE_APPLY_ROUNDS_MAX && all && worker->applying->job_count > 0;
-         i++) {
+    if (worker->stopped || !list_empty(&worker->reads->reading)) range_apply_hurry(worker);
+    for (uint32_t i = 0; i < RANGE_APPLY_ROUNDS_MAX && all && range_apply_is_due(worker); i++) {
         all = range_apply_round(worker);
         range_ready_take(worker);
     }
@@ -394,7 +394,7 @@ uint64_t range_worker_next_us(const struct range_worker *worker) {
 
 bool range_worker_pending(struct range_worker *worker) {
     return atomic_load(&worker->queued) > 0 || worker->log_needs_sync ||
-           worker->applying->job_count > 0 || worker->reads->left ||
+           range_apply_is_due(worker) || worker->reads->left ||
            !list_empty(&worker->watches->changed) || !list_empty(&worker->touched) ||
            !list_empty(&worker->removals->leaving);
 }
