@@ -104,6 +104,19 @@ Test(key_filter, denies_no_key_that_can_be_read) {
     }
 }
 
+Test(key_filter, a_scan_of_an_earlier_generation_covers_nothing) {
+    struct storage_key_filter *filter = storage_key_filter_new(32);
+    const struct storage_span all = {.family = STORAGE_META};
+    uint64_t earlier = storage_key_filter_begin_scan(filter);
+    storage_key_filter_end_write(filter, storage_key_filter_begin_write(filter, NULL));
+    uint64_t present = storage_key_filter_begin_scan(filter);
+    storage_key_filter_cover(filter, earlier, &all, &(struct storage_key_hashes){0});
+    cr_assert_not(storage_key_filter_excludes(filter, STORAGE_META, TEXT("a")));
+    storage_key_filter_cover(filter, present, &all, &(struct storage_key_hashes){0});
+    cr_assert(storage_key_filter_excludes(filter, STORAGE_META, TEXT("a")));
+    storage_key_filter_free(filter);
+}
+
 Test(key_filter, too_many_spans_begin_a_new_generation) {
     struct storage_key_filter *filter = storage_key_filter_new(32);
     uint64_t generation = storage_key_filter_begin_scan(filter);
