@@ -5,6 +5,7 @@
 #include <endian.h>
 #define XXH_INLINE_ALL /* most keys are so short that a call into the library would cost as much \
                         */
+#define XXH_FORCE_MEMORY_ACCESS 1 /* gcc does not always inline its fortified memcpy */
 #include <xxhash.h>
 
 #define VARINT_BYTES_MAX 10u
