@@ -5,6 +5,7 @@
 
 #define PLACEMENT_MEMBERS_MAX 5u
 #define PLACEMENT_REPLICAS_MAX 16u /* as RANGE_REPLICAS_MAX; rpc/ asserts that they agree */
+#define PLACEMENT_PARTNERS_MAX 4u  /* of one range; a report of more is cut short */
 #define PLACEMENT_NODES_MAX 4096u
 #define PLACEMENT_NODE_RECORDS_MAX 65536u /* with those that are gone: their ids never return */
 #define PLACEMENT_INITIAL_RANGES_MAX 16384u

@@ -43,6 +43,7 @@ placement_sources = files(
   'state/state_people.c',
   'state/state_records.c',
   'view/damage.c',
+  'view/partners.c',
   'view/slow.c',
   'view/spans.c',
   'view/survey.c',

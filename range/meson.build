@@ -152,6 +152,7 @@ range_sources = files(
   'split_merge/split_size.c',
   'stats/activity.c',
   'stats/heat.c',
+  'stats/partners.c',
   'stats/rates.c',
   'stats/stages.c',
   'stats/status.c',

@@ -285,6 +285,7 @@ uint32_t range_store_take_refusals(struct range_store *store, struct range_refus
 uint64_t range_store_orders_ended(const struct range_store *store);
 
 /* ---- reports ---- */
+#define RANGE_PARTNERS_MAX 4u
 struct range_status {
     const struct range_descriptor *descriptor;
     uint64_t replica_id, leader_replica, leader_node, term, commit_index, applied_index,
@@ -303,6 +304,8 @@ struct range_status {
     /* With a neighbour it may have so many bytes, or a split would undo the merge; 0: any number.
      */
     uint64_t merge_bytes_max;
+    /* Ids of the ranges that it often commits with, then zeros. */
+    uint64_t partners[RANGE_PARTNERS_MAX];
     uint64_t followers_behind; /* leads: committed entries that its slowest replica may lack */
     struct range_compared compared;
 };

@@ -188,7 +188,8 @@ static bool may_relocate(const struct plan_round *round, uint32_t range, uint32_
     const struct plan_range *row = &view->ranges[range];
     struct plan_obstacles obstacles = {0};
     if (row->leader == from && !plan_is_wanted_leader(round, range, to)) return false;
-    if (row->leader == from && plan_hot_key_load(round, range) > 0) return false;
+    if (row->leader == from && (round->held[range] || plan_hot_key_load(round, range) > 0))
+        return false;
     if (plan_replica_at(row, to) || !plan_range_healthy(round, range)) return false;
     if (waits_to_lead(round, range, from) && !plan_is_wanted_leader(round, range, to)) return false;
     if (!plan_may_move(round, range, to, from) ||

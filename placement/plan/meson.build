@@ -2,6 +2,7 @@
 # base/ only.
 plan_sources = files(
   'balance.c', 'balance_leaders.c', 'balance_replicas.c',
+  'colocate.c',
   'drain.c',
   'heat.c', 'hot.c',
   'loss.c',
@@ -9,7 +10,7 @@ plan_sources = files(
   'operators.c',
   'planner.c', 'problems.c',
   'repair.c', 'round.c', 'rules.c',
-  'share.c',
+  'sets.c', 'share.c',
   'step.c',
   'target.c',
   'view.c',

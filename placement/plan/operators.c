@@ -15,6 +15,7 @@ const char *plan_scheduler_name(enum plan_scheduler scheduler) {
         [PLAN_BALANCE_REPLICAS] = "balance-replicas",
         [PLAN_HOT] = "hot",
         [PLAN_MERGE] = "merge",
+        [PLAN_COLOCATE] = "colocate",
     };
     return scheduler < PLAN_SCHEDULERS ? names[scheduler] : "unknown";
 }

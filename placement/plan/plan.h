@@ -26,6 +26,7 @@
 #include "base/status.h"
 
 #define PLAN_REPLICAS_MAX 16u /* as PLACEMENT_REPLICAS_MAX */
+#define PLAN_PARTNERS_MAX 4u  /* as PLACEMENT_PARTNERS_MAX */
 #define PLAN_LEVELS_MAX 4u    /* of location: region, zone, rack, host */
 #define PLAN_STEPS_MAX 12u    /* of one operator */
 #define PLAN_REASON_BYTES_MAX 160u
@@ -74,6 +75,7 @@ struct plan_range {
     uint32_t leader;                    /* PLAN_NOWHERE: none known */
     uint32_t replica_count;
     struct plan_replica replicas[PLAN_REPLICAS_MAX];
+    uint64_t partners[PLAN_PARTNERS_MAX]; /* ids of ranges that it often commits with, then zeros */
 };
 
 /* What a person wants of the ranges of a key span. */
@@ -129,6 +131,9 @@ enum plan_scheduler {
     PLAN_BALANCE_REPLICAS,
     PLAN_HOT,   /* load */
     PLAN_MERGE, /* replicas of cold neighbours are brought together, then merged */
+    /* New ones come last: an older program reads the setting `paused` up to a name that it lacks.
+     */
+    PLAN_COLOCATE, /* ranges that commit together are led on one node */
     PLAN_SCHEDULERS,
 };
 const char *plan_scheduler_name(enum plan_scheduler scheduler);

@@ -125,6 +125,7 @@ void planner_round(struct planner *planner, const struct plan_view *view) {
     plan_drain(&round);
     plan_rules(&round);
     plan_merge(&round);
+    plan_colocate(&round);
     plan_balance_leaders(&round);
     plan_hot(&round);
     plan_balance_replicas(&round);

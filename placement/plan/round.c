@@ -59,15 +59,21 @@ bool plan_range_healthy(const struct plan_round *round, uint32_t range) {
 }
 
 double plan_hot_key_load(const struct plan_round *round, uint32_t range) {
-    if (!round->heats[range].hot_key || plan_paused(round, PLAN_HOT)) return 0;
+    if (!round->heats[range].hot_key || round->held[range] || plan_paused(round, PLAN_HOT))
+        return 0;
     return round->heats[range].writes_per_s + round->heats[range].reads_per_s;
 }
 
+double plan_pinned_load(const struct plan_round *round, uint32_t node) {
+    return round->tallies[node].hot_key_load + round->tallies[node].held_load;
+}
+
 bool plan_has_room_to_lead(const struct plan_round *round, uint32_t range, uint32_t to) {
+    if (round->held[range]) return false;
     double load = plan_hot_key_load(round, range);
     uint32_t from = round->view->ranges[range].leader;
-    return load == 0 || round->tallies[to].hot_key_load + (1 + HOT_KEY_MARGIN) * load <
-                            round->tallies[from].hot_key_load;
+    return load == 0 || plan_pinned_load(round, to) + (1 + HOT_KEY_MARGIN) * load <
+                            plan_pinned_load(round, from);
 }
 
 /* ---- what nodes have ---- */
@@ -93,7 +99,8 @@ static void classify(struct plan_round *round, uint32_t node) {
                      "replicas: check the disk, or remove the node");
     bool trusted = plan_memory_watch(&round->planner->memory, row, round->view->now_ms);
     bool settled = row->started_ms_ago >= round->view->settings.leaders_after_ms;
-    tally->leads = tally->takes && trusted && settled;
+    tally->reliable = tally->takes && trusted;
+    tally->leads = tally->reliable && settled;
     throttle(round, node);
 }
 
@@ -113,6 +120,7 @@ static void count_leader(struct plan_round *round, uint32_t range, uint32_t node
     struct plan_tally *tally = &round->tallies[node];
     tally->has[PLAN_MEASURE_LEADERS] += sign;
     tally->hot_key_load += sign * plan_hot_key_load(round, range);
+    if (round->held[range]) tally->held_load += sign * (heat->writes_per_s + heat->reads_per_s);
     tally->has[PLAN_MEASURE_LOAD] += sign * (heat->writes_per_s + heat->reads_per_s);
 }
 
@@ -230,6 +238,7 @@ void plan_round_begin(struct plan_round *round, struct planner *planner,
     *round = (struct plan_round){.planner = planner, .view = view, .heats = planner->heats.rows};
     round->tallies = memory_zalloc((view->node_count + 1) * sizeof(round->tallies[0]));
     round->busy = memory_zalloc(view->range_count + 1);
+    round->held = memory_zalloc(view->range_count + 1);
     for (uint32_t i = 0; i < view->node_count; i++)
         classify(round, i);
     for (uint32_t i = 0; i < view->range_count; i++) {
@@ -267,6 +276,7 @@ void plan_seat(struct plan_round *round) {
 void plan_round_end(struct plan_round *round) {
     memory_free(round->tallies);
     memory_free(round->busy);
+    memory_free(round->held);
     memory_free(round->seat_starts);
     memory_free(round->seats);
     *round = (struct plan_round){0};

@@ -22,11 +22,13 @@ struct plan_tally {
     double present_bytes;        /* of its replicas, without what is under way */
     double coming_bytes;
     double hot_key_load;      /* requests per s, of the hot keys that it leads */
+    double held_load;         /* the same of the held ranges that it leads */
     uint32_t coming, leaving; /* replicas on their way */
     uint32_t sending;         /* of ranges that it leads, to others */
     bool stays;     /* its replicas are counted on: it is there, or away for a short time */
     bool takes;     /* replicas, as far as its disk and the limits allow */
     bool throttled; /* balancing has sent it a replica within balance_interval_ms */
+    bool reliable;  /* takes replicas, and is not on probation */
     bool leads;     /* may be given leaders */
 };
 
@@ -36,6 +38,7 @@ struct plan_round {
     const struct plan_heat *heats; /* of view->ranges */
     struct plan_tally *tallies;    /* of view->nodes */
     bool *busy;                /* ranges that have an operator, or are merged into a neighbour */
+    bool *held;                /* ranges whose leaders colocate.c places, and balancing does not */
     uint32_t moves, transfers; /* under way in the cluster */
     bool throttled;            /* some node is */
     uint32_t searches;         /* for a node that failed: each costs time, so they are limited */
@@ -60,8 +63,10 @@ bool plan_range_healthy(const struct plan_round *round, uint32_t range);
 bool plan_node_answers(const struct plan_round *round, uint32_t node); /* PLAN_NOWHERE: no */
 uint32_t plan_live_voters(const struct plan_round *round, uint32_t range);
 
-/* Requests per s of a range that no split can relieve; 0: it is not such a one. */
+/* Requests per s of a range that no split can relieve; 0: it is not such a one, or is held. */
 double plan_hot_key_load(const struct plan_round *round, uint32_t range);
+/* Requests per s of the hot keys and held ranges that the node leads. */
+double plan_pinned_load(const struct plan_round *round, uint32_t node);
 /* Whether balancing may let `to` lead. A hot key goes only where hot keys have clearly less load:
  * shares follow its leader, so the one measure of imbalance would not keep it from wandering. */
 bool plan_has_room_to_lead(const struct plan_round *round, uint32_t range, uint32_t to);

@@ -11,6 +11,7 @@
 #define UNLED_US 10000000u
 
 _Static_assert(PLAN_REPLICAS_MAX == PLACEMENT_REPLICAS_MAX, "a range fits into the planner's");
+_Static_assert(PLAN_PARTNERS_MAX == PLACEMENT_PARTNERS_MAX, "and so do its partners");
 
 void placement_survey_done(struct placement_survey *survey) {
     memory_free(survey->nodes);
@@ -166,6 +167,7 @@ bool placement_survey_range(const struct placement_survey *survey,
             .node = plan_node_index(&survey->view, descriptor->replicas[i].node_id),
             .role = role_of(&descriptor->replicas[i], known && !descriptor->joint),
         };
+    placement_partners_list(&range->partners, survey->view.now_ms * 1000, row->partners);
     return known && leader != PLAN_NOWHERE;
 }
 

@@ -195,7 +195,7 @@ static void merge_compared(struct placement_view_range *range,
 }
 
 static void merge_report(struct placement_view *view, uint64_t node_id,
-                         const struct placement_replica_report *report) {
+                         const struct placement_replica_report *report, uint64_t now_us) {
     if (report->descriptor) placement_view_learn(view, report->descriptor);
     bool outdated = report->descriptor && !placement_view_range(view, report->range_id);
     struct placement_view_range *range = outdated ? NULL : range_at(view, report->range_id);
@@ -205,6 +205,7 @@ static void merge_report(struct placement_view *view, uint64_t node_id,
     merge_leadership(view, range, node_id, report);
     merge_applied(view, range, node_id, report);
     merge_compared(range, report);
+    placement_partners_learn(&range->partners, report->partners, now_us);
 }
 
 /* What the node has not named since that heartbeat it has no more. */
@@ -262,7 +263,7 @@ void placement_view_merge(struct placement_view *view,
     if (request->synced_sequence > node->synced_sequence)
         node->synced_sequence = request->synced_sequence;
     for (uint32_t i = 0; i < request->report_count; i++)
-        merge_report(view, request->node_id, &request->reports[i]);
+        merge_report(view, request->node_id, &request->reports[i], now_us);
     for (uint32_t i = 0; i < request->gone_count; i++) {
         struct placement_view_range *range = placement_view_range(view, request->gone[i]);
         if (range) forget_unheard(view, range, request->node_id, UINT64_MAX);

@@ -15,6 +15,7 @@
 #define FLOTILLA_PLACEMENT_VIEW_H
 
 #include "base/containers/hashmap.h"
+#include "placement/view/partners.h"
 #include "placement/view/spans.h"
 
 struct placement_view_range {
@@ -31,6 +32,7 @@ struct placement_view_range {
     uint32_t writes_per_s, reads_per_s;
     bool hot_key, oversized;
     uint64_t merge_bytes_max;
+    struct placement_partners partners;
     struct placement_compared compared; /* the newest that a replica has reported */
     uint64_t compared_span_version;     /* of that report */
     uint32_t applied_count;

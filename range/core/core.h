@@ -222,6 +222,7 @@ struct range_replica {
     struct range_replica_stages *stages; /* stats/ */
     struct range_replica_report *report;
     struct range_replica_rates *rates;
+    struct range_replica_partners *partners;
     struct range_replica_heat *heat;
     struct range_replica_snapshots *snapshots; /* snapshot/ */
     struct range_replica_transfer *transfer;   /* peers/ */

@@ -110,6 +110,8 @@ bool range_spans_holds(struct range_spans *spans, uint64_t range_id);   /* anyth
 /* What the range holds from `key` on goes over to another one, which holds nothing. */
 void range_spans_split(struct range_spans *spans, uint64_t range_id, struct slice key,
                        uint64_t right_id);
+/* The range that holds `key`; 0: none does. */
+uint64_t range_spans_holder(struct range_spans *spans, struct slice key);
 /* The range whose keys begin at `key`; 0: none does. */
 uint64_t range_spans_begin_at(struct range_spans *spans, struct slice key);
 /* The range whose keys end before `key`, right there; 0: none does. */

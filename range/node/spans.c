@@ -146,6 +146,15 @@ void range_spans_split(struct range_spans *spans, uint64_t range_id, struct slic
     mutex_unlock(&spans->lock);
 }
 
+uint64_t range_spans_holder(struct range_spans *spans, struct slice key) {
+    mutex_lock(&spans->lock);
+    const struct range_span_hold *next = find_other(spans, 0, key, SLICE_EMPTY);
+    bool found = next && slice_compare(slice_from_buf(&next->start), key) <= 0;
+    uint64_t range_id = found ? next->by_range.id : 0;
+    mutex_unlock(&spans->lock);
+    return range_id;
+}
+
 uint64_t range_spans_begin_at(struct range_spans *spans, struct slice key) {
     mutex_lock(&spans->lock);
     size_t at = count_before(spans, key);

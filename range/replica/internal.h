@@ -111,6 +111,7 @@ struct range_whole_replica {
     struct range_replica shared;
     struct range_replica_admin admin;
     struct range_replica_rates rates;
+    struct range_replica_partners partners;
     struct range_replica_heat heat;
     struct range_replica_snapshots snapshots;
     struct range_replica_transfer transfer;

@@ -48,6 +48,7 @@ static struct range_replica *allocate(void) {
     replica->report = &whole->report;
     replica->admin = &whole->admin;
     replica->rates = &whole->rates;
+    replica->partners = &whole->partners;
     replica->heat = &whole->heat;
     replica->snapshots = &whole->snapshots;
     replica->transfer = &whole->transfer;

@@ -50,6 +50,26 @@ struct range_replica_heat {
     struct range_heat_log *hot; /* NULL: it has little to do */
 };
 
+/* ---- partners.c ---- */
+
+#define RANGE_PARTNER_SLOTS 16u
+
+/* Counts from the first prewrite after a look. */
+struct range_partner_window {
+    uint64_t since_us;
+    uint64_t writes; /* prewrites and one-range commands; 0: the window has not begun */
+    uint64_t range_ids[RANGE_PARTNER_SLOTS];
+    uint32_t commits[RANGE_PARTNER_SLOTS];
+};
+
+/* Of a replica. */
+struct range_replica_partners {
+    struct range_partner_window window;
+    uint64_t range_ids[RANGE_PARTNERS_MAX]; /* of the last window: the busiest first, then zeros */
+    bool first_has_most;                    /* it took part in more than half of the writes */
+    uint32_t looks_apart; /* in a row, at which that one had another worker; worker/balance.c */
+};
+
 /* ---- rates.c ---- */
 
 /* Of a replica. */

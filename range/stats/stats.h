@@ -35,6 +35,11 @@ void range_heat_read(struct range_replica *replica, struct slice key);
 bool range_heat_middle(struct range_replica *replica, struct buf *ret_key);
 void range_heat_forget(struct range_replica *replica);
 
+/* ---- partners.c ---- */
+
+void range_partners_note(struct range_replica *replica, const struct txn_command *command);
+void range_partners_look(struct range_replica *replica); /* with range_rates_look */
+
 /* ---- rates.c ---- */
 
 /* True about once a second: then every awake range is to be looked at. */

@@ -6,6 +6,9 @@
 #include "base/mutex.h"
 #include "storage/mvcc.h"
 
+/* A quiet range is not looked at, so its partners lapse after this time. */
+#define PARTNERS_US 3000000u
+
 struct range_published {
     struct list_node link; /* worker->report->published */
     bool cursor;           /* no replica: how far somebody has read */
@@ -54,6 +57,7 @@ static void publish(struct range_replica *replica) {
         .followers_behind =
             replica->leads ? raft_commit_index(replica->raft) - raft_min_match(replica->raft) : 0,
     };
+    memcpy(status.partners, replica->partners->range_ids, sizeof(status.partners));
     bool fresh = published == NULL;
     if (fresh) published = replica->report->published = MEMORY_NEW(struct range_published);
     status.descriptor = &published->descriptor;
@@ -120,6 +124,8 @@ static struct range_published *next_copy(struct status_copies *copies) {
 static void copy_rates(const struct range_published *published, uint64_t now_us,
                        struct range_status *status) {
     const struct range_replica_rates *rates = &published->rates;
+    if (now_us > rates->looked_us + PARTNERS_US)
+        memset(status->partners, 0, sizeof(status->partners));
     if (!status->leads) return;
     status->writes_per_s = range_rates_per_s(rates->writes_milli, rates->looked_us, now_us);
     status->reads_per_s = range_rates_per_s(rates->reads_milli, rates->looked_us, now_us);

@@ -3,7 +3,10 @@
  *
  * The worker that does most gives one replica to the one that does least, if that makes the two
  * clearly more equal. What counts is what was written and read in about the last minute (rates.c).
- * So a range that has nearly all the work stays where it is, and nothing goes to and fro. */
+ * So a range that has nearly all the work stays where it is, and nothing goes to and fro.
+ *
+ * Ranges that commit together share a worker, and so a sync, while one thread is enough for them.
+ */
 #include "base/numbers.h"
 #include "range/worker/worker.h"
 
@@ -14,6 +17,11 @@
 /* What a range did for less than so long may be over in a moment. */
 #define KNOWN_US 10000000u
 #define SETTLED_US 60000000u
+/* A worker takes a partner up to the first load, and keeps partners together up to the second. */
+#define JOIN_MILLI_MAX 10000000u
+#define TOGETHER_MILLI_MAX 20000000u
+/* The partner with the lower id waits so many looks, or the two would swap workers. */
+#define YIELD_LOOKS 3u
 
 static uint64_t load_of(const struct range_replica *replica) {
     return replica->rates->writes_milli + replica->rates->reads_milli;
@@ -43,6 +51,34 @@ static uint32_t find_receiver(const struct range_worker *worker, uint64_t own, u
     return receiver;
 }
 
+static bool stays_with_partner(const struct range_replica *replica) {
+    const uint64_t *partners = replica->partners->range_ids;
+    if (atomic_load(&replica->worker->balance->load_milli) > TOGETHER_MILLI_MAX) return false;
+    for (uint32_t i = 0; i < RANGE_PARTNERS_MAX && partners[i] != 0; i++)
+        if (range_worker_find(replica->worker, partners[i])) return true;
+    return false;
+}
+
+static void send_to(struct range_replica *replica, uint32_t to) {
+    if (range_migration_begin(replica->worker, range_replica_id(replica), to))
+        replica->settled_us = replica->worker->now_us + SETTLED_US;
+}
+
+static void join_partner(struct range_replica *replica) {
+    const struct range_worker *worker = replica->worker;
+    struct range_replica_partners *partners = replica->partners;
+    uint64_t partner = partners->range_ids[0];
+    uint32_t to =
+        partners->first_has_most ? range_owners_get(worker->store->owners, partner) : worker->index;
+    bool may_join =
+        to != worker->index && worker->now_us >= replica->settled_us &&
+        atomic_load(&worker->store->workers[to]->balance->load_milli) + load_of(replica) <=
+            JOIN_MILLI_MAX;
+    partners->looks_apart = may_join ? partners->looks_apart + 1 : 0;
+    if (partners->looks_apart > (partner < range_replica_id(replica) ? 0 : YIELD_LOOKS))
+        send_to(replica, to);
+}
+
 static bool may_go(const struct range_replica *replica) {
     uint64_t now_us = replica->worker->now_us;
     return now_us >= replica->rates->since_us + KNOWN_US && now_us >= replica->settled_us;
@@ -55,7 +91,7 @@ static struct range_replica *choose(const struct range_worker *worker, uint64_t 
     LIST_FOR_EACH (node, &worker->awake) {
         struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_awake);
         uint64_t load = load_of(replica);
-        if (load >= gap || !may_go(replica)) continue;
+        if (load >= gap || !may_go(replica) || stays_with_partner(replica)) continue;
         uint64_t gain = min_u64(load, gap - load);
         if (gain <= best_gain) continue;
         best = replica;
@@ -68,9 +104,10 @@ void range_balance_look(struct range_worker *worker) {
     if (worker->store->worker_count == 1) return;
     uint64_t own = sum_loads(worker), least;
     atomic_store(&worker->balance->load_milli, own);
+    LIST_FOR_EACH (node, &worker->awake)
+        join_partner(CONTAINER_OF(node, struct range_replica, in_awake));
     uint32_t receiver = find_receiver(worker, own, &least);
     if (receiver == worker->index || own - least < GAP_MIN_MILLI) return;
     struct range_replica *replica = choose(worker, own - least);
-    if (replica && range_migration_begin(worker, range_replica_id(replica), receiver))
-        replica->settled_us = worker->now_us + SETTLED_US;
+    if (replica) send_to(replica, receiver);
 }

@@ -61,6 +61,7 @@ static void look_at_load(struct range_worker *worker) {
     LIST_FOR_EACH (node, &worker->awake) {
         struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_awake);
         range_rates_look(replica);
+        range_partners_look(replica);
         range_split_load_look(replica);
     }
     range_balance_look(worker);

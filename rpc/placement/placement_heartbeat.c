@@ -97,6 +97,14 @@ static void describe(struct report_list *list, const struct range_descriptor *de
     told->wanted = false;
 }
 
+static void add_partners(struct arena *arena, const struct range_status *status,
+                         Flotilla__V1__ReplicaReport *report) {
+    if (status->partners[0] == 0) return;
+    report->partners = ARENA_NEW_ARRAY(arena, uint64_t, RANGE_PARTNERS_MAX);
+    for (uint32_t i = 0; i < RANGE_PARTNERS_MAX && status->partners[i] != 0; i++)
+        report->partners[report->n_partners++] = status->partners[i];
+}
+
 static void report_range(void *ctx, const struct range_status *status) {
     struct report_list *list = ctx;
     const struct placement_heartbeats *heartbeats = list->heartbeats;
@@ -134,6 +142,7 @@ static void report_range(void *ctx, const struct range_status *status) {
     if (range_store_version(heartbeats->node.store) >= RANGE_VERSION_FINALIZED) {
         report->oversized = status->oversized;
         report->merge_bytes_max = status->merge_bytes_max;
+        add_partners(&list->arena, status, report);
     }
     report->compared_ms = status->compared.at_ms;
     report->damaged_ms = status->compared.damaged_ms;

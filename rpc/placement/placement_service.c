@@ -155,6 +155,8 @@ static bool read_reports(struct arena *arena, const Flotilla__V1__HeartbeatReque
                          .damaged_ms = from->damaged_ms,
                          .unreadable_node = from->unreadable_node},
         };
+        for (size_t j = 0; j < from->n_partners && j < PLACEMENT_PARTNERS_MAX; j++)
+            reports[i].partners[j] = from->partners[j];
         if (!from->descriptor) continue;
         struct placement_descriptor *descriptor = arena_alloc(arena, sizeof(*descriptor));
         if (placement_descriptor_from_proto(from->descriptor, descriptor)) return false;

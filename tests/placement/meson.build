@@ -45,6 +45,7 @@ endif
 # The planner, without the rest of placement.
 plan_test_sources = files(
   'plan/plan_balance_test.c',
+  'plan/plan_colocate_test.c',
   'plan/plan_drain_test.c',
   'plan/plan_fixture.c',
   'plan/plan_cases.c', 'plan/plan_choices_test.c', 'plan/plan_history_test.c', 'plan/plan_round_test.c',

@@ -89,6 +89,7 @@ test_sources = files(
   'split_merge/split_rules_test.c',
   'split_merge/split_test.c',
   'stats/activity_test.c',
+  'stats/partners_test.c',
   'stats/stages_test.c',
   'worker/admission_test.c',
   'worker/applying_test.c',

@@ -53,6 +53,16 @@ static const struct plan_view *after_ms(uint64_t ms) {
     return &survey.view;
 }
 
+Test(placement_survey, partners_from_any_replica_last_for_a_minute) {
+    REPORT(1, .partners = {5, 6});
+    after_ms(30000);
+    REPORT(3, .partners = {6, 7});
+    REPORT(1, .partners = {0});
+    const uint64_t all[PLAN_PARTNERS_MAX] = {5, 6, 7}, later[PLAN_PARTNERS_MAX] = {6, 7};
+    cr_assert_arr_eq(after_ms(29999)->ranges[0].partners, all, sizeof(all));
+    cr_assert_arr_eq(after_ms(1)->ranges[0].partners, later, sizeof(later));
+}
+
 Test(placement_survey, nodes_are_shown_as_they_are) {
     state.nodes[0].state = PLACEMENT_NODE_DRAINING;
     state.nodes[1].state = PLACEMENT_NODE_REMOVING;

@@ -65,6 +65,7 @@ void range_store_status(struct range_store *store, range_status_fn *each, void *
             .term = store->term,
             .oversized = true,
             .merge_bytes_max = 1,
+            .partners = {7},
         };
         each(ctx, &status);
     }

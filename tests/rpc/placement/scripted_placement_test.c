@@ -29,7 +29,7 @@ static uint32_t addresses_told;
 
 static struct beat {
     bool complete, leaving, more;
-    bool oversized, limits_merges; /* in its first report */
+    bool oversized, limits_merges, has_partner; /* in its first report */
     uint32_t part;
     size_t reports, gone;
     uint64_t refused; /* operator; 0: none */
@@ -70,6 +70,7 @@ static void take_beat(void *ctx, struct rpc_call *call, struct slice bytes) {
             .more = request->more,
             .oversized = request->n_reports > 0 && request->reports[0]->oversized,
             .limits_merges = request->n_reports > 0 && request->reports[0]->merge_bytes_max > 0,
+            .has_partner = request->n_reports > 0 && request->reports[0]->n_partners == 1,
             .part = request->part,
             .reports = request->n_reports,
             .gone = request->n_gone,
@@ -485,9 +486,9 @@ static const struct beat *complete_beat_in(uint32_t version) {
 /* Placement of the last release refuses a heartbeat that has a field which it does not know. */
 Test(rpc_scripted_placement, sizes_are_reported_only_in_a_finalized_cluster) {
     const struct beat *beat = complete_beat_in(RANGE_VERSION_FINALIZED - 1);
-    cr_assert(!beat->oversized && !beat->limits_merges);
+    cr_assert(!beat->oversized && !beat->limits_merges && !beat->has_partner);
     beat = complete_beat_in(RANGE_VERSION_FINALIZED);
-    cr_assert(beat->oversized && beat->limits_merges);
+    cr_assert(beat->oversized && beat->limits_merges && beat->has_partner);
     answer_beat(held_beat, NULL);
 }
 

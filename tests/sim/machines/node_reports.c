@@ -88,6 +88,7 @@ static void report_range(void *ctx, const struct range_status *status) {
         .oversized = status->oversized,
         .merge_bytes_max = status->merge_bytes_max,
     };
+    memcpy(report.partners, status->partners, sizeof(report.partners));
     struct sim_reported *reported = find_or_add(reports, report.range_id);
     reported->seen_beat = reports->beat;
     add_figures(&body->figures, &report);

@@ -1,0 +1,73 @@
+/* A range's partners: the ranges that it often commits with. Placement leads partners on one node,
+ * and a node gives them one worker, so that one sync serves all parts of a transaction.
+ *
+ * A prewrite names a key of another part, and the node knows that key's range if it has a replica
+ * of it. Followers count too, so partners are found wherever one node could lead both. */
+#include "range/stats/internal.h"
+
+#include "range/node/node.h"
+
+#define WINDOW_US_MIN 500000u
+#define COMMITS_PER_S_MIN 10u
+#define SHARE_DIVISOR 20u /* a partner takes part in at least this part of the range's writes */
+
+/* Only the part at the anchor lists the others. */
+static struct slice key_of_other_part(const struct txn_part *part) {
+    if (part->other_count == 0) return part->anchor;
+    struct decoder others = decoder_make(part->others);
+    return decode_bytes(&others);
+}
+
+/* Frequent items (Misra and Gries, 1982): no count is too high, and rare ranges make way. */
+static void count(struct range_partner_window *window, uint64_t range_id) {
+    uint32_t at = RANGE_PARTNER_SLOTS;
+    for (uint32_t i = 0; i < RANGE_PARTNER_SLOTS; i++) {
+        if (window->range_ids[i] == range_id) {
+            window->commits[i]++;
+            return;
+        }
+        if (window->commits[i] == 0) at = i;
+    }
+    if (at < RANGE_PARTNER_SLOTS) {
+        window->range_ids[at] = range_id;
+        window->commits[at] = 1;
+        return;
+    }
+    for (uint32_t i = 0; i < RANGE_PARTNER_SLOTS; i++)
+        window->commits[i]--;
+}
+
+void range_partners_note(struct range_replica *replica, const struct txn_command *command) {
+    struct range_partner_window *window = &replica->partners->window;
+    if (!command->part && window->writes > 0) window->writes++;
+    if (!command->part || command->part->phase != TXN_PREWRITE) return;
+    if (window->writes++ == 0) window->since_us = replica->worker->now_us;
+    uint64_t range_id =
+        range_spans_holder(replica->worker->store->spans, key_of_other_part(command->part));
+    if (range_id != 0 && range_id != range_replica_id(replica)) count(window, range_id);
+}
+
+static uint32_t busiest(const struct range_partner_window *window) {
+    uint32_t at = 0;
+    for (uint32_t i = 1; i < RANGE_PARTNER_SLOTS; i++)
+        if (window->commits[i] > window->commits[at]) at = i;
+    return at;
+}
+
+void range_partners_look(struct range_replica *replica) {
+    struct range_replica_partners *partners = replica->partners;
+    struct range_partner_window *window = &partners->window;
+    uint64_t elapsed_us = replica->worker->now_us - window->since_us;
+    if (window->writes > 0 ? elapsed_us < WINDOW_US_MIN : partners->range_ids[0] == 0) return;
+    for (uint32_t i = 0; i < RANGE_PARTNERS_MAX; i++) {
+        uint32_t at = busiest(window);
+        uint64_t commits = window->commits[at];
+        bool often = commits * 1000000 >= COMMITS_PER_S_MIN * elapsed_us &&
+                     commits * SHARE_DIVISOR >= window->writes;
+        partners->range_ids[i] = often ? window->range_ids[at] : 0;
+        if (i == 0) partners->first_has_most = often && 2 * commits > window->writes;
+        window->commits[at] = 0;
+    }
+    *window = (struct range_partner_window){0};
+    range_status_stale(replica);
+}

@@ -1,0 +1,75 @@
+/* A node finds the ranges that commit together, and gives them one worker. */
+#include "tests/range/harness/script.h"
+
+static void setup(void) {
+    script_init();
+    script_elect(script_create(script_range(2, "c", "e", "v")));
+    script_elect(script_create(script_range(3, "e", "g", "v")));
+    script_elect(script_create(script_range(4, "m", "p", "v")));
+}
+
+TestSuite(range_partners, .init = setup, .fini = script_done, .timeout = 60);
+
+static void note(uint64_t range_id, const struct txn_part *part, unsigned times) {
+    for (unsigned i = 0; i < times; i++)
+        range_partners_note(script_find(range_id), &(struct txn_command){.part = part});
+}
+
+static void prewrite(uint64_t range_id, const char *anchor, unsigned times) {
+    note(range_id, &(struct txn_part){.phase = TXN_PREWRITE, .anchor = slice_from_text(anchor)},
+         times);
+}
+
+static void expect_partners(uint64_t first, uint64_t second) {
+    script_jump(SECOND_US);
+    struct range_status status = solo_status(2);
+    cr_assert(status.partners[0] == first && status.partners[1] == second, "%d and %d",
+              (int)status.partners[0], (int)status.partners[1]);
+}
+
+static void commit_together_for(unsigned seconds) {
+    for (unsigned i = 0; i < seconds; i++) {
+        prewrite(2, "e", 150);
+        prewrite(3, "c", 150);
+        script_jump(SECOND_US);
+    }
+}
+
+Test(range_partners, both_sides_count_and_the_busiest_comes_first) {
+    prewrite(2, "e", 20);
+    note(2,
+         &(struct txn_part){.phase = TXN_PREWRITE,
+                            .anchor = SLICE_LITERAL("d"),
+                            .other_count = 1,
+                            .others = BYTES(1, 'n')},
+         30);
+    expect_partners(4, 3);
+    expect_partners(0, 0);
+}
+
+Test(range_partners, rare_commits_and_keys_of_no_other_replica_here_do_not_count) {
+    prewrite(2, "e", 9);
+    prewrite(2, "d", 20);
+    prewrite(2, "g", 20);
+    expect_partners(0, 0);
+    prewrite(2, "e", 20);
+    note(2, NULL, 400);
+    expect_partners(0, 0);
+}
+
+Test(range_partners, one_joins_the_worker_of_the_other) {
+    commit_together_for(2);
+    cr_assert(script_find(2)->worker->index == 0 && script_find(3)->worker->index == 0);
+}
+
+Test(range_partners, they_part_only_when_one_worker_is_not_enough) {
+    commit_together_for(2);
+    for (uint64_t per_s = 5000; per_s <= 15000; per_s += 10000) {
+        for (unsigned second = 0; second < 200; second++) {
+            script_find(2)->figures.writes_total += per_s;
+            script_find(3)->figures.writes_total += per_s;
+            commit_together_for(1);
+        }
+        cr_assert_eq(script_find(2)->worker == script_find(3)->worker, per_s == 5000);
+    }
+}
