@@ -17,8 +17,7 @@ struct range_measure {
     /* Of keys and values in all families, uncompressed, without what the engine may forget. */
     uint64_t bytes;
     struct range_cut between_groups, between_keys; /* each as near to the middle as it can be */
-    bool unreadable;  /* the reading failed: `bytes` is a guess, and no cut is known */
-    bool has_numbers; /* some value may be the result of an add */
+    bool unreadable; /* the reading failed: `bytes` is a guess, and no cut is known */
 };
 
 /* ---- size.c ---- */

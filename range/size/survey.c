@@ -9,7 +9,6 @@
 #include "base/numbers.h"
 #include "storage/forget.h"
 #include "storage/mvcc.h"
-#include "txn/number.h"
 
 #define BORDERS_MAX 128u
 #define WORK_PER_ROW 64u /* what a row costs beside its bytes */
@@ -41,7 +40,7 @@ struct range_survey {
     struct storage_forget_map map;
     struct family families[RANGE_SURVEY_FAMILIES];
     struct buf next; /* the place of the first row that was not read; empty: none was */
-    bool finished, has_numbers;
+    bool finished;
     uint64_t bytes; /* kept, of all families */
     struct borders groups, keys;
     struct buf key; /* scratch */
@@ -118,12 +117,6 @@ static struct slice place_of(const struct family *family) {
     return slice_make(key.data + family->prefix_len, key.len - family->prefix_len);
 }
 
-static bool is_number(struct slice row) {
-    int64_t number;
-    return row.len > 1 && row.data[0] == MVCC_PUT &&
-           txn_number_parse(slice_make(row.data + 1, row.len - 1), &number);
-}
-
 static enum status count_row(struct range_survey *survey, struct family *family, uint64_t *work) {
     struct slice key = storage_iterator_key(family->rows);
     struct slice value = storage_iterator_value(family->rows);
@@ -137,8 +130,6 @@ static enum status count_row(struct range_survey *survey, struct family *family,
     if (status == STATUS_OK) status = pass_row(survey, &survey->keys, place_of(family), row_bytes);
     family->part.kept_bytes += row_bytes;
     survey->bytes += row_bytes;
-    if (family->part.span.family == STORAGE_DATA && !survey->has_numbers)
-        survey->has_numbers = is_number(value);
     return status;
 }
 
@@ -244,7 +235,6 @@ const struct range_survey_part *range_survey_part(const struct range_survey *sur
 void range_survey_measure(const struct range_survey *survey, struct range_measure *ret_measure) {
     ret_measure->bytes = survey->bytes;
     ret_measure->unreadable = false;
-    ret_measure->has_numbers = survey->has_numbers;
     choose_cut(&survey->groups, survey->bytes, &ret_measure->between_groups);
     choose_cut(&survey->keys, survey->bytes, &ret_measure->between_keys);
 }

@@ -48,29 +48,11 @@ struct range_split {
 
 /* ---- split_size.c ---- */
 
-#define RANGE_HOT_KEYS 16u
-#define RANGE_HOT_GROUPS 8u
-
-struct range_add_count {
-    uint32_t hash, count;
-};
-
-/* What a replica has seen of adds. Both halves of a split inherit it. */
-struct range_hot_adds {
-    uint64_t watched_bytes; /* of all commands */
-    uint64_t since_us;      /* of the counts */
-    struct range_add_count keys[RANGE_HOT_KEYS];
-    struct {
-        uint64_t hash, until_us;
-    } groups[RANGE_HOT_GROUPS]; /* that had a hot key last */
-};
-
 /* Of a replica. */
 struct range_replica_splits {
     uint64_t load_warn_us; /* when it last said that no split helps its load; 0: never */
     uint64_t retry_us;     /* when it may split by itself again */
     uint64_t warn_us;      /* when it may say again that it cannot be split */
-    struct range_hot_adds adds;
 };
 
 #endif

@@ -75,9 +75,6 @@ void range_split_load_look(struct range_replica *replica); /* behind range_rates
 
 /* ---- split_size.c ---- */
 
-/* A command of so many bytes is being applied. */
-void range_split_note_command(struct range_replica *replica, const struct txn_command *command,
-                              size_t bytes);
 /* A leader splits if its last measure is more than a range shall have. */
 void range_split_when_large(struct range_replica *replica);
 

@@ -123,7 +123,6 @@ static bool apply_command(struct range_replica *replica, const struct raft_entry
         range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
     note_write(replica, &command);
     range_partners_note(replica, &command);
-    range_split_note_command(replica, &command, encoded.len);
     /* propose.c says why. A repetition here would give one key two versions of one timestamp. */
     if (command.commit_ts <= replica->apply.state.last_commit_ts)
         range_apply_fail(replica, entry,

@@ -7,7 +7,6 @@
 
 #define KIB UINT64_C(1024)
 #define SPLIT_BYTES (64 * KIB)
-#define DAY_US (86400 * SECOND_US)
 #define RANGE 2u
 
 TestSuite(range_size, .init = script_init, .fini = script_done, .timeout = 120);
@@ -86,38 +85,16 @@ Test(range_size, a_group_is_cut_at_twice_that_and_a_crumb_is_not_cut_off) {
     cr_assert(is_cut_in("d/1/006"), "%s", end_soon());
 }
 
-Test(range_size, a_group_with_a_hot_add_stays_whole_for_days_and_is_reported) {
+Test(range_size, a_group_with_a_hot_add_is_cut_once_the_upgrade_is_finalized) {
     lead(SPLIT_BYTES);
+    solo.store->version = RANGE_VERSION_FINALIZED - 1;
     add("d/1/exposure", 50);
     write_rows((struct rows){"d/1/", 0, 130, KIB});
     cr_assert_str_eq(end_soon(), "t");
-    script_jump(3 * DAY_US);
-    cr_assert_str_eq(end_soon(), "t");
     cr_assert(solo_status(RANGE).oversized);
-    script_jump(DAY_US);
+    range_store_set_version(solo.store, RANGE_VERSION_FINALIZED);
     cr_assert(is_cut_in("d/1/"));
     cr_assert_not(solo_status(RANGE).oversized);
-}
-
-Test(range_size, rare_adds_and_those_of_another_group_do_not_keep_it_whole) {
-    lead(SPLIT_BYTES);
-    add("e/1/exposure", 50);
-    add("d/1/exposure", 49);
-    script_jump(10 * SECOND_US);
-    add("d/1/exposure", 49);
-    write_rows((struct rows){"d/1/", 0, 130, KIB});
-    cr_assert(is_cut_in("d/1/"));
-}
-
-Test(range_size, after_a_restart_a_group_with_a_counter_is_watched_before_it_is_cut) {
-    lead(SPLIT_BYTES);
-    add("d/1/exposure", 50);
-    write_rows((struct rows){"d/1/", 0, 130, KIB});
-    script_restart();
-    cr_assert_str_eq(end_soon(), "t");
-    cr_assert(solo_status(RANGE).oversized);
-    write_rows((struct rows){"d/1/", 130, 4, KIB});
-    cr_assert(is_cut_in("d/1/"));
 }
 
 Test(range_size, the_versions_of_one_key_are_reported) {
