@@ -41,7 +41,12 @@
  * Version 4 has the layout of version 3. Its FINISH and RELEASE have a budget of steps. Routers
  * send version 3, and the leader makes it version 4.
  *
- * The leader sets bit 7 from cluster version 5 on, and clears it before.
+ * From cluster version 5 on, bit 7 of the phase marks a part of a group. Behind the phase it has:
+ *
+ *     PREWRITE         members u8 ‖ patience u8 ‖ shares (bytes)
+ *     FINISH, RELEASE  decision (bytes)
+ *
+ * The leader sets bit 7 of the version from cluster version 5 on, and clears it before.
  *
  * The fingerprint covers everything from offset 9 on. A future format version must keep encoding
  * what version 1 can say in such a way that the fingerprint of it stays the same, as version 2
@@ -49,12 +54,14 @@
 #include "txn/command.h"
 
 #include "base/assert.h"
+#include "txn/group/group.h"
 
 #define COMMAND_FORMAT_UNBOUNDED 1u
 #define COMMAND_FORMAT_VERSION 2u
 #define COMMAND_FORMAT_PART 3u
 #define COMMAND_FORMAT_BUDGETED 4u
 #define FLAG_MARKS_PLAIN 0x80u
+#define PHASE_FLAG_GROUP 0x80u
 #define OP_ADD_ESCROW 5u
 #define COMMIT_TS_OFFSET 1u
 #define CONTENT_OFFSET 9u
@@ -104,8 +111,18 @@ static bool is_at_anchor(const struct txn_part *part) {
     return slice_equal(part->key, part->anchor);
 }
 
+static void encode_group(struct buf *out, const struct txn_part *part) {
+    out->data[out->len - 1] |= PHASE_FLAG_GROUP;
+    if (part->phase == TXN_PREWRITE) {
+        encode_u8(out, part->members);
+        encode_u8(out, (uint8_t)part->patience);
+    }
+    encode_bytes(out, part->phase == TXN_PREWRITE ? part->shares : part->decision);
+}
+
 static void encode_part(struct buf *out, const struct txn_part *part) {
     encode_u8(out, (uint8_t)part->phase);
+    if (txn_part_is_of_group(part)) encode_group(out, part);
     buf_append(out, slice_make(part->id.bytes, sizeof(part->id.bytes)));
     encode_varint(out, part->age);
     encode_bytes(out, part->anchor);
@@ -280,8 +297,23 @@ static void decode_push(struct decoder *in, struct txn_part *part) {
     if (expired > 1) in->failed = true;
 }
 
+static void decode_group(struct decoder *in, struct txn_part *part) {
+    part->phase &= ~PHASE_FLAG_GROUP;
+    if (part->phase == TXN_PREWRITE) {
+        part->members = decode_u8(in);
+        part->patience = (enum txn_patience)decode_u8(in);
+        part->shares = decode_bytes(in);
+    } else if (part->phase == TXN_FINISH || part->phase == TXN_RELEASE) {
+        part->decision = decode_bytes(in);
+    }
+    if (!txn_part_is_of_group(part) || part->members > TXN_GROUP_MEMBERS_MAX ||
+        part->patience > TXN_WAITS_ONLY_HERE)
+        in->failed = true;
+}
+
 static void decode_part(struct decoder *in, struct txn_part *part) {
     *part = (struct txn_part){.phase = (enum txn_phase)decode_u8(in)};
+    if (part->phase & PHASE_FLAG_GROUP) decode_group(in, part);
     struct slice id = decode_fixed(in, sizeof(part->id.bytes));
     if (id.len == sizeof(part->id.bytes)) memcpy(part->id.bytes, id.data, id.len);
     part->age = decode_varint(in);
@@ -339,6 +371,8 @@ decode_head(struct decoder *in, struct txn_command *command, struct txn_part *pa
     if (!counts_are_plausible(in, guard_count, op_count)) return STATUS_CORRUPTION;
     command->guard_count = (uint32_t)guard_count;
     command->op_count = (uint32_t)op_count;
+    if (command->part && part->members > 0 && !txn_shares_are_sound(command))
+        return STATUS_CORRUPTION;
     return STATUS_OK;
 }
 
@@ -405,6 +439,12 @@ uint64_t txn_command_commit_ts(struct slice encoded) {
     struct decoder in = decoder_make(
         slice_make(encoded.data + COMMIT_TS_OFFSET, CONTENT_OFFSET - COMMIT_TS_OFFSET));
     return decode_u64(&in);
+}
+
+uint32_t txn_command_timestamps(struct slice encoded) {
+    bool of_group = version_in(encoded.data[0]) >= COMMAND_FORMAT_PART &&
+                    encoded.data[CONTENT_OFFSET] == (TXN_PREWRITE | PHASE_FLAG_GROUP);
+    return of_group ? encoded.data[CONTENT_OFFSET + 1] : 1;
 }
 
 uint64_t txn_command_fingerprint(struct slice encoded) {

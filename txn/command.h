@@ -70,6 +70,16 @@ struct txn_id {
     uint8_t bytes[16];
 };
 
+/* What a group's prewrite does when a key that it overwrites is locked. */
+enum txn_patience {
+    TXN_NEVER_WAITS,     /* it leaves those members out, as it always does for other keys */
+    TXN_WAITS,           /* it is LOCKED as a whole */
+    TXN_WAITS_ONLY_HERE, /* likewise, and no other part waits: its locks are TXN_AGE_PAST_WAITING */
+};
+
+/* The age of a lock whose holder will never wait again, so that everybody may wait for it. */
+#define TXN_AGE_PAST_WAITING UINT64_MAX
+
 struct txn_part {
     enum txn_phase phase;
     struct txn_id id;
@@ -91,6 +101,11 @@ struct txn_part {
     bool inserts;         /* FINISH: the whole request does (txn_command_inserts) */
     struct slice outcome; /* FINISH: what its retries shall hear, encoded; empty: it may be tried
                              again */
+    /* ---- of a group (group/group.h) ---- */
+    uint8_t members; /* PREWRITE: of the whole group; 0: it is none */
+    enum txn_patience patience;
+    struct slice shares;
+    struct slice decision; /* FINISH and RELEASE of a commit */
     /* ---- PUSH ---- */
     uint64_t alive_ts; /* the coordinator's last sign of life that the sender knows */
     bool expired;      /* its time to live has passed by the sender's clock */
@@ -167,6 +182,8 @@ void txn_command_set_budgeted(uint8_t *encoded);
 /* Sets or clears `marks_plain`. It may be set from cluster version 5 on. */
 void txn_command_set_marks_plain(uint8_t *encoded, bool marks_plain);
 uint64_t txn_command_commit_ts(struct slice encoded); /* of one that can be decoded */
+/* How many timestamps such a command takes. It is stamped with the last. */
+uint32_t txn_command_timestamps(struct slice encoded);
 /* Identity of what was asked, apart from commit_ts: detects a request id reused for something else.
  */
 uint64_t txn_command_fingerprint(struct slice encoded);
@@ -183,6 +200,15 @@ bool txn_command_within(const struct txn_command *command, struct slice start, s
 struct slice txn_command_anchor(const struct txn_command *command);
 bool txn_command_inserts(const struct txn_command *command); /* so its anchor is a key it inserts */
 bool txn_command_has_escrow(const struct txn_command *command);
+
+/* Writes that do so to one key conflict. Escrows share theirs, and a key is inserted once. */
+static inline bool txn_op_overwrites(const struct txn_op *op) {
+    return op->kind != TXN_OP_INSERT && !op->escrow;
+}
+
+static inline bool txn_part_is_of_group(const struct txn_part *part) {
+    return part->members > 0 || part->decision.len > 0;
+}
 
 static inline bool txn_command_is_attempt(const struct txn_command *command) {
     return command->guard_count > 0 && command->guards[0].kind == TXN_GUARD_ANCHOR;

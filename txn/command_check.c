@@ -106,7 +106,8 @@ static enum status check_counts(const struct txn_command *command, struct buf *e
         return STATUS_TOO_LARGE;
     }
     uint64_t parts = (uint64_t)command->guard_count + command->op_count;
-    bool asks_only = command->part && command->part->phase != TXN_PREWRITE;
+    bool asks_only =
+        command->part && (command->part->phase != TXN_PREWRITE || command->part->members > 0);
     if (parts == 0 && !asks_only) {
         buf_printf(error, "the command has neither guards nor operations");
         return STATUS_INVALID;
@@ -144,6 +145,8 @@ static uint64_t part_bytes(const struct txn_part *part) {
         bytes += 8 + varint_bytes(part->commit_ts) + 1 + bytes_bytes(part->outcome);
     if (part->phase == TXN_HEARTBEATS)
         bytes += varint_bytes(part->other_count) + bytes_bytes(part->others);
+    if (part->members > 0) bytes += 2 + bytes_bytes(part->shares);
+    if (part->decision.len > 0) bytes += bytes_bytes(part->decision);
     if (part->phase == TXN_PUSH) bytes += varint_bytes(part->alive_ts) + 1;
     if (part->phase == TXN_RELEASE)
         bytes += varint_bytes(part->commit_ts) + bytes_bytes(part->from);

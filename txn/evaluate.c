@@ -55,6 +55,7 @@ void txn_apply_free(struct txn_apply *apply) {
     buf_done(&apply->lock_key);
     buf_done(&apply->lock_row);
     buf_done(&apply->part_row);
+    buf_done(&apply->members);
     bytesmap_done(&apply->part_rows);
     memory_free(apply->lock_changes);
     memory_free(apply);

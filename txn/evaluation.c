@@ -331,7 +331,7 @@ void txn_evaluation_remember(struct txn_evaluation *eval, bool plain) {
 /* ---- locks ---- */
 
 uint64_t txn_evaluation_request(const struct txn_evaluation *eval) {
-    return txn_is_idempotent(eval->command) ? checksum64(eval->command->request_id) | 1 : 0;
+    return txn_is_idempotent(eval->command) ? txn_request_hash(eval->command->request_id) : 0;
 }
 
 bool txn_evaluation_meet_attempt(struct txn_evaluation *eval) {
@@ -349,9 +349,8 @@ static bool meet_for_guard(struct txn_evaluation *eval, const struct txn_guard *
     return true;
 }
 
-static bool meet_for_op(struct txn_evaluation *eval, uint32_t index) {
-    const struct txn_lock_filter filter = {.but_adds = eval->escrows && eval->escrows[index]};
-    struct slice key = eval->command->ops[index].key;
+bool txn_evaluation_meet_for_write(struct txn_evaluation *eval, struct slice key, bool escrow) {
+    const struct txn_lock_filter filter = {.but_adds = escrow};
     struct txn_lock lock;
     if (meet_key(eval, key, &filter)) return true;
     if (!txn_locks_covering(eval->apply->locks, eval->span->start, key, false, eval->arena, &lock))
@@ -369,5 +368,6 @@ void txn_evaluation_meet_locks(struct txn_evaluation *eval) {
     for (uint32_t i = 0; i < command->guard_count && !met; i++)
         met = meet_for_guard(eval, &command->guards[i]);
     for (uint32_t i = 0; i < command->op_count && !met; i++)
-        met = meet_for_op(eval, i);
+        met = txn_evaluation_meet_for_write(eval, command->ops[i].key,
+                                            eval->escrows && eval->escrows[i]);
 }

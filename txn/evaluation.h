@@ -4,6 +4,7 @@
 #define FLOTILLA_TXN_EVALUATION_H
 
 #include "txn/evaluate.h"
+#include "txn/group/group.h"
 #include "txn/locks/locks.h"
 #include "txn/overlay.h"
 #include "txn/request_record.h"
@@ -24,6 +25,7 @@ struct txn_apply {
     struct bytesmap part_rows;    /* that the round knows (locks/part_rows.h) */
     struct txn_part_row *packing; /* takes the locks of the prewrite at hand; NULL: none does */
     struct buf part_row;          /* part_rows.c */
+    struct buf members;           /* group/ */
 };
 
 /* The command at hand and its verdict so far. `result` other than DONE ends the evaluation. */
@@ -40,10 +42,16 @@ struct txn_evaluation {
     uint64_t noted_ts;       /* FINISH: its record goes into the anchor's version of this time */
     bool record_staged;      /* its record goes with the anchor's row */
     bool *escrows; /* by operation: it is judged by escrow.c and not staged; NULL: none is */
+    struct txn_decision decision; /* FINISH and RELEASE of a group; no members: none */
 };
 
 static inline bool txn_is_idempotent(const struct txn_command *command) {
     return command->request_id.len > 0;
+}
+
+/* What a lock has as `request`. */
+static inline uint64_t txn_request_hash(struct slice request_id) {
+    return checksum64(request_id) | 1;
 }
 
 static inline struct txn_request_record txn_evaluation_record(const struct txn_evaluation *eval) {
@@ -66,6 +74,8 @@ enum status txn_evaluation_stage(struct txn_evaluation *eval) MUST_CHECK;
 void txn_evaluation_drop(struct txn_evaluation *eval);
 /* LOCKED when a transaction has locked what the command writes, or writes what it looks at. */
 void txn_evaluation_meet_locks(struct txn_evaluation *eval);
+/* The same for one key, which is written or has an `escrow` add. True: it is locked. */
+bool txn_evaluation_meet_for_write(struct txn_evaluation *eval, struct slice key, bool escrow);
 /* LOCKED, and true, when another attempt of the same request is open at the anchor. */
 bool txn_evaluation_meet_attempt(struct txn_evaluation *eval);
 /* What the command's locks have as `request`. */

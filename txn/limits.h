@@ -28,6 +28,12 @@
 /* Adds of one key that are open or held back (escrow.c); the next one waits. Part of what a command
  * means, too. */
 #define TXN_ESCROWS_MAX 2048u
+/* A lock of a group counts as one of them, and one more for so many bytes of its members' adds. */
+#define TXN_ESCROW_MEMBER_BYTES 32u
+/* Of a group (group/group.h), and of a member: its operations, and their keys and values. */
+#define TXN_GROUP_MEMBERS_MAX 128u
+#define TXN_MEMBER_OPS_MAX 8u
+#define TXN_MEMBER_BYTES_MAX 2048u
 /* Time to live of a transaction after a prewrite or heartbeat, by commit timestamps. Part of what
  * PUSH means. It outlasts an election. */
 #define TXN_LOCK_TTL_MS 500u

@@ -32,6 +32,7 @@ struct txn_overlay_key {
     struct slice staged_note;                       /* empty: none */
     uint8_t staged_text[TXN_NUMBER_TEXT_BYTES_MAX]; /* a sum */
     uint8_t small_value[TXN_NUMBER_TEXT_BYTES_MAX]; /* newest.value, when it fits */
+    uint32_t group_at; /* its place among the keys of the last group that named it */
     struct txn_overlay_key *next_written;
     struct txn_overlay_key *next_staged;
 };
@@ -74,6 +75,11 @@ void txn_overlay_reset(struct txn_overlay *overlay);
 struct txn_overlay_key *txn_overlay_key(struct txn_overlay *overlay, struct slice user_key);
 /* Makes `newest` known, by one read of the engine at most. */
 enum status txn_overlay_load(struct txn_overlay *overlay, struct txn_overlay_key *key) MUST_CHECK;
+/* Makes `newest` known without a read: the caller knows that the key never had a version. */
+static inline void txn_overlay_know_unborn(struct txn_overlay_key *key) {
+    if (!key->known) key->newest = (struct mvcc_version){.kind = MVCC_DELETE};
+    key->known = true;
+}
 /* The value that the command at hand sees: staged, else newest. False when there is none. The key
  * must be known or staged. */
 bool txn_overlay_value(const struct txn_overlay_key *key, struct slice *ret_value);

@@ -1,5 +1,6 @@
 #include "txn/wants.h"
 
+#include "txn/group/members.h"
 #include "txn/participant/phases.h"
 
 /* The work of preparing, in steps: a key that is looked up, a key of an interval, and each
@@ -15,13 +16,28 @@ static bool want(const struct txn_wants *wants, enum txn_want_kind kind, struct 
 }
 
 /* As txn_evaluation_replay. */
-static bool want_request_record(const struct txn_wants *wants) {
-    const struct txn_command *command = wants->eval->command;
+static bool want_request_record(const struct txn_wants *wants, const struct txn_command *command) {
     struct buf *key = &wants->eval->apply->record_key;
     buf_clear(key);
     txn_request_record_key(key, command);
     if (!want(wants, TXN_WANT_RECORD, slice_from_buf(key))) return false;
     return !txn_command_inserts(command) || want(wants, TXN_WANT_NOTE, txn_command_anchor(command));
+}
+
+/* As txn_group_judge. */
+static bool want_member_records(const struct txn_wants *wants) {
+    const struct txn_command *command = wants->eval->command;
+    const struct txn_span *span = wants->eval->span;
+    struct decoder shares = decoder_make(command->part->shares);
+    struct txn_share share;
+    for (uint32_t op = 0; txn_share_next(&shares, &share); op += txn_share_op_count(&share)) {
+        const struct txn_command member = txn_share_command(command, &share, op);
+        if (member.op_count > 0 && txn_is_idempotent(&member) &&
+            txn_span_contains(span, txn_command_anchor(&member)) &&
+            !want_request_record(wants, &member))
+            return false;
+    }
+    return true;
 }
 
 /* As guard_interval. */
@@ -64,7 +80,8 @@ static void want_all(const struct txn_wants *wants) {
     const struct txn_command *command = wants->eval->command;
     if (!txn_span_contains(wants->eval->span, txn_command_anchor(command))) return;
     if (command->part && !txn_part_wants(wants)) return;
-    if (txn_is_idempotent(command) && !want_request_record(wants)) return;
+    if (txn_is_idempotent(command) && !want_request_record(wants, command)) return;
+    if (command->part && command->part->members > 0 && !want_member_records(wants)) return;
     if (!command->part || command->part->phase == TXN_PREWRITE) want_keys(wants);
 }
 

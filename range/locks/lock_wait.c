@@ -178,6 +178,24 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
     return false;
 }
 
+bool range_lock_wait_in_line(struct range_pending *pending, const struct txn_command *command) {
+    uint32_t looked = 0;
+    if (command->part->patience != TXN_WAITS_ONLY_HERE) return false;
+    LIST_FOR_EACH (link, &pending->replica->lock_waits->behind_locks.requests) {
+        const struct range_pending *ahead = range_pending_of(link);
+        if (ahead->state != RANGE_PENDING_LOCKED_COMMAND) continue;
+        if (looked++ == BARRIERS_MAX) break;
+        struct txn_lock lock = range_pending_awaited(ahead);
+        if (lock.age != TXN_AGE_PAST_WAITING || txn_id_equal(&lock.id, &command->part->id) ||
+            !would_lock(command, lock.key))
+            continue;
+        pending->state = RANGE_PENDING_LOCKED_COMMAND;
+        wait(pending, range_item_bytes(ahead->lock));
+        return true;
+    }
+    return false;
+}
+
 /* ---- going on ---- */
 
 static void go_on(struct range_pending *pending) {
@@ -190,6 +208,22 @@ static void go_on(struct range_pending *pending) {
     }
     pending->state = RANGE_PENDING_WAITING;
     range_propose_enqueue(pending);
+}
+
+void range_lock_wait_hand_over(struct range_replica *replica, const struct txn_part *finish) {
+    struct range_waiters *waiters = &replica->lock_waits->behind_locks;
+    uint32_t looked = 0;
+    LIST_FOR_EACH (link, &waiters->requests) {
+        struct range_pending *pending = range_pending_of(link);
+        if (looked++ == BARRIERS_MAX) return;
+        struct txn_lock lock = range_pending_awaited(pending);
+        if (pending->state != RANGE_PENDING_LOCKED_COMMAND || lock.age != TXN_AGE_PAST_WAITING ||
+            !txn_id_equal(&lock.id, &finish->id))
+            continue;
+        go_on(pending);
+        if (list_empty(&waiters->requests)) list_remove(&waiters->in_worker);
+        return;
+    }
 }
 
 /* Prewrites that go on: whoever waits for the same lock would only meet theirs. */

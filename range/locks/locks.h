@@ -31,6 +31,12 @@ void range_lock_wait_read(struct range_pending *pending, const struct txn_lock *
  * with `ret_detail` (borrowed): else shared locks could follow each other for ever. */
 bool range_lock_wait_bars(struct range_replica *replica, const struct txn_command *command,
                           struct slice *ret_detail);
+/* A FINISH is on its way into the log. The first command that waits for its group shares the entry.
+ */
+void range_lock_wait_hand_over(struct range_replica *replica, const struct txn_part *finish);
+/* True: a group's prewrite, which is in no list yet, waits behind those that wait for its key.
+ * Otherwise it would follow its router's FINISH into the log, and always pass them. */
+bool range_lock_wait_in_line(struct range_pending *pending, const struct txn_command *command);
 /* Something was applied or installed: whoever finds no lock any more goes on. */
 void range_lock_wait_look(struct range_replica *replica);
 void range_lock_wait_tick(struct range_worker *worker);

@@ -66,8 +66,8 @@ static void refuse_when_late(struct range_worker *worker) {
     buf_done(&text);
 }
 
-/* Counts the commands that lack an ask under way, of those that the log has room for by now: the
- * others' turn comes with another ask. Unless `ask` is 0, it becomes their ask. */
+/* Counts the timestamps of commands that lack an ask under way, of those that the log has room for
+ * by now: the others' turn comes with another ask. Unless `ask` is 0, it becomes their ask. */
 static uint32_t count_for_replica(struct range_replica *replica, uint64_t ask) {
     const struct range_worker *worker = replica->worker;
     uint64_t work = 0, room = range_overload_log_room(replica);
@@ -77,7 +77,7 @@ static uint32_t count_for_replica(struct range_replica *replica, uint64_t ask) {
         if (work >= room) break;
         work += range_overload_work(pending);
         if (pending->last_ask > worker->oracle.answered) continue;
-        count++;
+        count += txn_command_timestamps(pending->bytes);
         if (ask == 0) continue;
         if (pending->first_ask == 0) pending->first_ask = ask;
         pending->last_ask = ask;
@@ -127,13 +127,15 @@ static uint32_t entry_share(struct range_replica *replica, uint32_t timestamps) 
     uint64_t work = 0, room = range_overload_log_room(replica);
     LIST_FOR_EACH_SAFE (link, &replica->commands->waiting) {
         struct range_pending *pending = range_pending_of(link);
-        if (!is_covered(pending) || count == timestamps || count == RANGE_ENTRY_COMMANDS_MAX) break;
+        uint32_t needed = txn_command_timestamps(pending->bytes);
+        if (!is_covered(pending) || needed > timestamps || count == RANGE_ENTRY_COMMANDS_MAX) break;
         if (work >= room) break;
         if (range_overload_late(pending)) {
             range_overload_refuse_pending(pending);
             continue;
         }
         if (count > 0 && bytes + pending->bytes.len > RANGE_ENTRY_BYTES_MAX) break;
+        timestamps -= needed;
         bytes += pending->bytes.len;
         work += range_overload_work(pending);
         count++;
@@ -167,19 +169,22 @@ static void move_to_proposed(struct range_replica *replica, uint32_t count, stru
     if (replica->commands->waiting_count == 0) list_remove(&replica->commands->in_waiting);
 }
 
-/* Proposes the first `count` waiting commands as one entry. False when the core refused it. */
-static bool propose_entry(struct range_replica *replica, uint32_t count, uint64_t first_ts) {
+/* Proposes the first `count` waiting commands as one entry. Returns the timestamps that they took,
+ * also when the core refused it. */
+static uint32_t propose_entry(struct range_replica *replica, uint32_t count, uint64_t first_ts) {
     struct range_worker *worker = replica->worker;
     struct buf *entry = &worker->scratch;
     bool budgeted = range_store_version(worker->store) >= RANGE_VERSION_MAINTENANCE;
     bool marks_plain = range_store_version(worker->store) >= RANGE_VERSION_FINALIZED;
+    uint32_t used = 0;
     buf_clear(entry);
     range_entry_begin(entry, replica->descriptor.epoch.span_version, count);
     const struct list_node *link = replica->commands->waiting.next;
     for (uint32_t i = 0; i < count; i++, link = link->next) {
         const struct range_pending *pending = range_pending_of((struct list_node *)link);
         size_t at = range_entry_add(entry, pending->bytes);
-        txn_command_stamp(entry->data + at, pending->bytes.len, first_ts + i);
+        used += txn_command_timestamps(pending->bytes);
+        txn_command_stamp(entry->data + at, pending->bytes.len, first_ts + used - 1);
         if (budgeted) txn_command_set_budgeted(entry->data + at);
         txn_command_set_marks_plain(entry->data + at, marks_plain);
     }
@@ -189,13 +194,13 @@ static bool propose_entry(struct range_replica *replica, uint32_t count, uint64_
     payload_unref(payload);
     if (status != STATUS_OK) {
         refuse_share(replica, count);
-        return false;
+        return used;
     }
     move_to_proposed(replica, count, id);
-    replica->commands->last_proposed_ts = first_ts + count - 1;
+    replica->commands->last_proposed_ts = first_ts + used - 1;
     metric_add(&metric_range_entries_proposed_total, 1);
     metric_add(&metric_range_commands_proposed_total, count);
-    return true;
+    return used;
 }
 
 static bool oracle_went_back(const struct range_replica *replica, uint64_t first_ts) {
@@ -229,8 +234,7 @@ static uint32_t propose_covered(struct range_replica *replica, uint64_t first, u
     for (;;) {
         uint32_t share = entry_share(replica, count - used);
         if (share == 0) return used;
-        (void)propose_entry(replica, share, first + used); /* refused: answered there */
-        used += share;
+        used += propose_entry(replica, share, first + used);
     }
 }
 

@@ -169,6 +169,7 @@ static bool check_part(const struct admission *call, const struct txn_part *part
     uint32_t needed = RANGE_VERSION_FIRST;
     if (part->phase >= TXN_HEARTBEAT || part->budgeted) needed = RANGE_VERSION_MAINTENANCE;
     if (part->phase == TXN_HEARTBEATS) needed = RANGE_VERSION_FINALIZED;
+    if (txn_part_is_of_group(part)) needed = RANGE_VERSION_FINALIZED;
     if (range_store_version(call->worker->store) >= needed) return true;
     struct buf text = {0};
     buf_printf(&text, "this step of a transaction needs cluster version %u; upgrade all nodes",
@@ -229,8 +230,10 @@ static void admit_write(struct admission *call) {
     range_lock_room_reserve(pending, &command);
     if (call->replica->lock_waits->claims.queues.count > 0)
         range_update_locks_write(pending, &command);
-    else
+    else if (!command.part || !range_lock_wait_in_line(pending, &command))
         range_propose_enqueue(pending);
+    if (command.part && command.part->phase == TXN_FINISH)
+        range_lock_wait_hand_over(call->replica, command.part);
 }
 
 static bool check_key(const struct admission *call, struct slice key, struct buf *text) {

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "tests/memory_engine/memory_engine.h"
 #include "txn/evaluate.h"
+#include "txn/group/group.h"
 #include "txn/locks/locks.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -19,7 +20,7 @@ static uint64_t evaluate_twice(const struct txn_command *command, struct slice e
     struct txn_outcome outcome;
     for (uint64_t i = 0; i < 2; i++) {
         struct txn_command stamped = *command;
-        stamped.commit_ts = 1 + i;
+        stamped.commit_ts = (1 + i) * txn_command_timestamps(encoded);
         if (i == 0 || !one_round) txn_apply_begin(apply, batch);
         ASSERT(txn_evaluate(apply, &everything, encoded, &stamped, arena, &outcome) == STATUS_OK);
         if (i == 0 && one_round) continue;
@@ -42,6 +43,22 @@ static uint64_t evaluate_twice(const struct txn_command *command, struct slice e
     return hash;
 }
 
+/* As the decision of a group, and as its size followed by the verdicts of two parts. */
+static void read_as_group(struct slice bytes, struct arena *arena) {
+    struct decoder in = decoder_make(bytes);
+    struct txn_decision decision;
+    struct buf decided = {0};
+    if (txn_decision_decode(bytes, UINT32_MAX, arena, &decision) == STATUS_OK)
+        ASSERT_CMP(decision.members, <=, TXN_GROUP_MEMBERS_MAX);
+    uint32_t members = 1 + decode_u8(&in) % TXN_GROUP_MEMBERS_MAX;
+    struct slice verdicts[2] = {decode_bytes(&in)};
+    verdicts[1] = decode_bytes(&in);
+    if (txn_group_decide(members, verdicts, 2, arena, &decided) == STATUS_OK)
+        ASSERT(txn_decision_decode(slice_from_buf(&decided), members, arena, &decision) ==
+               STATUS_OK);
+    buf_done(&decided);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct arena arena;
     struct txn_command command;
@@ -49,6 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct slice bytes = slice_make(data, size), first, last;
     struct txn_lock lock;
     arena_init(&arena, 0);
+    read_as_group(bytes, &arena);
     if (txn_lock_decode_row(bytes, &lock) == STATUS_OK) { /* the same bytes as a lock's row */
         txn_lock_encode_row(&again, &lock);
         ASSERT(slice_equal(slice_from_buf(&again), bytes));

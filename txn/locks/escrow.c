@@ -12,7 +12,9 @@
 
 #include <stdlib.h>
 
+#include "base/numbers.h"
 #include "txn/locks/lock_rows.h"
+#include "txn/locks/member_writes.h"
 
 /* ---- which adds ---- */
 
@@ -55,14 +57,19 @@ void txn_escrow_choose(struct txn_evaluation *eval) {
 enum txn_result txn_escrow_judge(const struct txn_evaluation *eval, const struct txn_op *op,
                                  int64_t *number) {
     struct txn_adds sums = txn_locks_sum_adds(eval->apply->locks, op->key);
-    txn_wide_int committed = *number + sums.committed, sum = committed + op->delta;
-    txn_wide_int least = sum + sums.down, most = sum + sums.up;
+    return txn_escrow_judge_beside(&sums, op, number);
+}
+
+enum txn_result txn_escrow_judge_beside(const struct txn_adds *sums, const struct txn_op *op,
+                                        int64_t *number) {
+    txn_wide_int committed = *number + sums->committed, sum = committed + op->delta;
+    txn_wide_int least = sum + sums->down, most = sum + sums->up;
     *number = (int64_t)committed;
     if (least > op->maximum || most < op->minimum)
         return sum > INT64_MAX || sum < INT64_MIN ? TXN_REFUSED_OVERFLOW : TXN_REFUSED_BOUND;
     bool fits = least >= op->minimum && most <= op->maximum;
-    bool others_fit = least >= sums.floor && most <= sums.ceiling;
-    return fits && others_fit && sums.count < TXN_ESCROWS_MAX ? TXN_DONE : TXN_LOCKED;
+    bool others_fit = least >= sums->floor && most <= sums->ceiling;
+    return fits && others_fit && sums->count < TXN_ESCROWS_MAX ? TXN_DONE : TXN_LOCKED;
 }
 
 void txn_escrow_take(const struct txn_evaluation *eval, struct txn_lock lock) {
@@ -98,6 +105,28 @@ static enum status stage_add(struct txn_overlay *overlay, const struct txn_lock 
     return STATUS_OK;
 }
 
+/* No other add lies within the block of a group, unless a router that is not ours says so. Then
+ * the key's timestamps still grow. */
+static void commit_add(struct txn_apply *apply, uint64_t commit_ts) {
+    uint64_t newest_ts = apply->overlay.staged_first->newest.commit_ts;
+    txn_overlay_commit(&apply->overlay, apply->batch, max_u64(commit_ts, newest_ts + 1));
+}
+
+static enum status fold_members(struct txn_evaluation *eval, struct txn_lock lock) {
+    struct txn_member_request none;
+    struct txn_member_write write;
+    struct decoder writes = txn_member_writes_open(&lock, &none);
+    while (txn_member_write_next(&writes, &write)) {
+        lock.delta = write.delta;
+        enum status status = stage_add(&eval->apply->overlay, &lock);
+        if (status != STATUS_OK) return status;
+        commit_add(eval->apply, lock.ts + write.member);
+        eval->steps++;
+        eval->apply->round_steps++;
+    }
+    return STATUS_OK;
+}
+
 /* Restores invariant 2. Adds of one timestamp make one version. */
 static enum status fold(struct txn_evaluation *eval, struct slice key) {
     struct txn_apply *apply = eval->apply;
@@ -106,12 +135,13 @@ static enum status fold(struct txn_evaluation *eval, struct slice key) {
     while (found && lock.kind == TXN_LOCK_ADDED) {
         eval->steps++;
         uint64_t commit_ts = lock.ts;
-        enum status status = stage_add(&apply->overlay, &lock);
+        enum status status =
+            lock.members.len > 0 ? fold_members(eval, lock) : stage_add(&apply->overlay, &lock);
         if (status != STATUS_OK) return status;
         txn_lock_delete(apply, &lock);
         found = find_lowest(eval, key, &lock);
-        if (!found || lock.ts > commit_ts)
-            txn_overlay_commit(&apply->overlay, apply->batch, commit_ts);
+        if (apply->overlay.staged_first && (!found || lock.ts > commit_ts))
+            commit_add(apply, commit_ts);
     }
     return STATUS_OK;
 }

@@ -10,9 +10,11 @@
 #include "base/numbers.h"
 #include "storage/mvcc.h"
 #include "txn/locks/lock_index.h"
+#include "txn/locks/member_writes.h"
 #include "txn/locks/part_rows.h"
 
 #define ROW_FORMAT_VERSION 2u
+#define ROW_FORMAT_GROUP 4u
 
 /* Each category of kinds has an index by key, so that a search never passes locks that do not
  * matter to it. */
@@ -97,23 +99,30 @@ static void summarize_intervals(struct tree_node *node) {
     extend_reach(entry, node->right);
 }
 
-static const struct txn_adds no_adds = {.ceiling = INT64_MAX, .floor = INT64_MIN};
-
-static struct txn_adds sums_of(const struct txn_lock *lock) {
-    struct txn_adds sums = no_adds;
-    sums.count = 1;
-    if (lock->kind == TXN_LOCK_ADDED) {
-        sums.committed = lock->delta;
-        return sums;
-    }
-    sums.up = lock->delta > 0 ? lock->delta : 0;
-    sums.down = lock->delta - sums.up;
-    sums.ceiling = lock->maximum - sums.down;
-    sums.floor = lock->minimum - sums.up;
+struct txn_adds txn_adds_of_open(int64_t delta, int64_t minimum, int64_t maximum) {
+    struct txn_adds sums = {.count = 1, .up = delta > 0 ? delta : 0};
+    sums.down = delta - sums.up;
+    sums.ceiling = maximum - sums.down;
+    sums.floor = minimum - sums.up;
     return sums;
 }
 
-static void add_sums(struct txn_adds *sums, const struct txn_adds *more) {
+static struct txn_adds sums_of(const struct txn_lock *lock) {
+    struct txn_adds sums = TXN_NO_ADDS;
+    if (lock->kind == TXN_LOCK_ADDED)
+        sums.committed = lock->delta;
+    else if (lock->members.len == 0)
+        sums = txn_adds_of_open(lock->delta, lock->minimum, lock->maximum);
+    else
+        sums = (struct txn_adds){.up = lock->delta,
+                                 .down = lock->down,
+                                 .ceiling = lock->maximum,
+                                 .floor = lock->minimum};
+    sums.count = 1 + lock->members.len / TXN_ESCROW_MEMBER_BYTES;
+    return sums;
+}
+
+void txn_adds_merge(struct txn_adds *sums, const struct txn_adds *more) {
     sums->count += more->count;
     sums->committed += more->committed;
     sums->up += more->up;
@@ -126,8 +135,8 @@ static void summarize_adds(struct tree_node *node) {
     struct txn_adds *sums = entry_of(lock_of(node))->sums;
     txn_lock_node_summarize(node);
     *sums = sums_of(lock_of(node));
-    if (node->left) add_sums(sums, entry_of(lock_of(node->left))->sums);
-    if (node->right) add_sums(sums, entry_of(lock_of(node->right))->sums);
+    if (node->left) txn_adds_merge(sums, entry_of(lock_of(node->left))->sums);
+    if (node->right) txn_adds_merge(sums, entry_of(lock_of(node->right))->sums);
 }
 
 /* ---- changing ---- */
@@ -148,7 +157,7 @@ static size_t head_bytes(enum txn_lock_kind kind) {
 
 static size_t entry_bytes(const struct txn_lock *lock) {
     return head_bytes(lock->kind) + lock->key.len + lock->anchor.len + lock->part.len +
-           lock->end.len;
+           lock->end.len + lock->members.len;
 }
 
 static struct slice keep(uint8_t **next, struct slice bytes) {
@@ -166,6 +175,7 @@ void txn_locks_add(struct txn_locks *locks, const struct txn_lock *lock) {
     entry->lock.anchor = keep(&next, lock->anchor);
     entry->lock.part = keep(&next, lock->part);
     entry->lock.end = keep(&next, lock->end);
+    entry->lock.members = keep(&next, lock->members);
     entry->lock.value = SLICE_EMPTY;
     entry->by_key.lock = entry->by_holder.lock = entry->by_request.lock = &entry->lock;
     mutex_lock(&locks->mutex);
@@ -269,7 +279,7 @@ uint64_t txn_locks_bytes_of_prewrite(const struct txn_command *command) {
                             .kind = TXN_LOCK_READ,
                             .anchor = command->part->anchor,
                             .part = command->part->key};
-    uint64_t bytes = entry_bytes(&lock);
+    uint64_t bytes = entry_bytes(&lock) + command->part->shares.len;
     for (uint32_t i = 0; i < command->guard_count; i++) {
         lock.key = command->guards[i].key;
         bytes += entry_bytes(&lock) + command->guards[i].end.len;
@@ -278,6 +288,9 @@ uint64_t txn_locks_bytes_of_prewrite(const struct txn_command *command) {
         lock.key = command->ops[i].key;
         lock.kind = command->ops[i].escrow ? TXN_LOCK_ESCROW : TXN_LOCK_PUT;
         bytes += entry_bytes(&lock);
+        if (command->part->members == 0) continue;
+        lock.kind = TXN_LOCK_ESCROW; /* a request may take one of its own */
+        bytes += entry_bytes(&lock) + command->ops[i].value.len;
     }
     return bytes;
 }
@@ -297,6 +310,7 @@ static bool hand_out(struct txn_locks *locks, const struct txn_lock *found, stru
         ret_lock->key = arena_copy(arena, found->key);
         ret_lock->anchor = arena_copy(arena, found->anchor);
         ret_lock->part = arena_copy(arena, found->part);
+        if (found->members.len > 0) ret_lock->members = arena_copy(arena, found->members);
         ret_lock->end = found->end.len > 0 ? arena_copy(arena, found->end) : SLICE_EMPTY;
     }
     mutex_unlock(&locks->mutex);
@@ -424,12 +438,12 @@ uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct sl
 
 static void fold_sums(void *ctx, const struct txn_lock_node *node, bool subtree) {
     const struct txn_adds more = subtree ? *entry_of(node->lock)->sums : sums_of(node->lock);
-    add_sums(ctx, &more);
+    txn_adds_merge(ctx, &more);
 }
 
 struct txn_adds txn_locks_sum_adds(struct txn_locks *locks, struct slice key) {
     const struct txn_lock from = {.key = key}, behind = behind_key(key);
-    struct txn_adds sums = no_adds;
+    struct txn_adds sums = TXN_NO_ADDS;
     mutex_lock(&locks->mutex);
     txn_lock_index_fold(&locks->by_key[ADDS], &from, &behind, fold_sums, &sums);
     mutex_unlock(&locks->mutex);
@@ -497,7 +511,7 @@ void txn_lock_encode_row_key(struct buf *out, const struct txn_lock *lock) {
 }
 
 void txn_lock_encode_row(struct buf *out, const struct txn_lock *lock) {
-    encode_u8(out, ROW_FORMAT_VERSION);
+    encode_u8(out, lock->members.len > 0 ? ROW_FORMAT_GROUP : ROW_FORMAT_VERSION);
     encode_u8(out, (uint8_t)lock->kind);
     encode_u64(out, lock->ts);
     encode_u64(out, lock->locked_ts);
@@ -506,6 +520,10 @@ void txn_lock_encode_row(struct buf *out, const struct txn_lock *lock) {
     encode_varint(out, lock->request);
     encode_bytes(out, lock->anchor);
     encode_bytes(out, lock->part);
+    if (lock->members.len > 0) {
+        encode_bytes(out, lock->members);
+        encode_zigzag(out, lock->down);
+    }
     if (lock->kind == TXN_LOCK_PUT) buf_append(out, lock->value);
     if (lock->kind == TXN_LOCK_INTERVAL) buf_append(out, lock->end);
     if (lock->kind < TXN_LOCK_ESCROW) return;
@@ -518,7 +536,7 @@ enum status txn_lock_decode_row(struct slice row, struct txn_lock *ret_lock) {
     struct decoder in = decoder_make(row);
     uint8_t version = decode_u8(&in);
     if (in.failed) return STATUS_CORRUPTION;
-    if (version != ROW_FORMAT_VERSION) return STATUS_UNSUPPORTED;
+    if (version != ROW_FORMAT_VERSION && version != ROW_FORMAT_GROUP) return STATUS_UNSUPPORTED;
     struct txn_lock lock = {.kind = (enum txn_lock_kind)decode_u8(&in)};
     lock.ts = decode_u64(&in);
     lock.locked_ts = decode_u64(&in);
@@ -527,6 +545,11 @@ enum status txn_lock_decode_row(struct slice row, struct txn_lock *ret_lock) {
     lock.request = decode_varint(&in);
     lock.anchor = decode_bytes(&in);
     lock.part = decode_bytes(&in);
+    if (version == ROW_FORMAT_GROUP) {
+        lock.members = decode_bytes(&in);
+        lock.down = decode_zigzag(&in);
+        if (!txn_member_writes_are_sound(&lock)) return STATUS_CORRUPTION;
+    }
     if (lock.kind == TXN_LOCK_PUT) lock.value = decode_fixed(&in, decoder_left(&in));
     if (lock.kind == TXN_LOCK_INTERVAL) lock.end = decode_fixed(&in, decoder_left(&in));
     if (lock.kind >= TXN_LOCK_ESCROW) {
@@ -590,9 +613,11 @@ static enum status load_row(struct txn_locks *locks, const struct storage_iterat
     enum status status = mvcc_decode_key(&suffix, key);
     if (status != STATUS_OK) return status;
     if (!txn_part_row_decode_id(suffix, &id)) return load_lock(locks, row, key);
-    status = txn_part_row_decode(row.value, &part_row);
+    struct arena arena = {0};
+    status = txn_part_row_decode(row.value, &arena, &part_row);
     for (uint32_t i = 0; status == STATUS_OK && i < part_row.lock_count; i++)
         status = load_lock(locks, part_row.locks[i], key);
+    arena_done(&arena);
     return status;
 }
 

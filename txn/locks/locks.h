@@ -14,6 +14,9 @@
  *            INTERVAL        end
  *            ESCROW, ADDED   delta, minimum, maximum (zigzag varints)
  *
+ * A lock of a group has version 4, and before what its kind has: members (bytes) ‖ down (zigzag).
+ * The table has its members too, values included.
+ *
  * The locks of a key are in the order of `ts`: who asks hears of the lowest that matters.
  *
  * A search or a change takes time in the logarithm of the number of locks (lock_index.h). The table
@@ -40,7 +43,7 @@ struct txn_lock {
     struct slice key;
     enum txn_lock_kind kind;
     uint64_t ts;        /* the transaction commits at this timestamp or later */
-    uint64_t locked_ts; /* of the command that took it; `ts` is another one only when ADDED */
+    uint64_t locked_ts; /* of the command that took it; `ts` may differ when ADDED or in a group */
     struct txn_id id;
     uint64_t age;
     uint64_t request;                /* in the anchor's part: a hash of the request id; 0: none */
@@ -49,6 +52,10 @@ struct txn_lock {
     struct slice value;              /* of PUT, in the row alone */
     struct slice end;                /* of INTERVAL, exclusive */
     int64_t delta, minimum, maximum; /* of ESCROW and ADDED */
+    /* Of a group (member_writes.h); else empty. Its ESCROW has the `up`, `floor` and `ceiling` of
+     * struct txn_adds in the three fields above. Its ADDED commits member i at `ts` + i. */
+    struct slice members;
+    int64_t down;
 };
 
 struct txn_locks;
@@ -128,6 +135,10 @@ struct txn_adds {
     txn_wide_int ceiling, floor;
 };
 
+#define TXN_NO_ADDS ((struct txn_adds){.ceiling = INT64_MAX, .floor = INT64_MIN})
+
+struct txn_adds txn_adds_of_open(int64_t delta, int64_t minimum, int64_t maximum);
+void txn_adds_merge(struct txn_adds *sums, const struct txn_adds *more);
 struct txn_adds txn_locks_sum_adds(struct txn_locks *locks, struct slice key);
 
 /* ---- bytes ---- */

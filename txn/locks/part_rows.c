@@ -1,6 +1,5 @@
 #include "txn/locks/part_rows.h"
 
-#include "base/assert.h"
 #include "base/containers/list.h"
 #include "txn/evaluation.h"
 
@@ -32,16 +31,30 @@ static bool is_empty(const struct txn_part_row *row) {
     return row->record.len == 0 && row->lock_count == 0;
 }
 
-enum status txn_part_row_decode(struct slice value, struct txn_part_row *ret_row) {
+static void append_lock(struct txn_part_row *row, struct arena *arena, struct txn_lock_row lock) {
+    if (row->lock_count == row->lock_cap) {
+        row->lock_cap = 4 * row->lock_cap + 4;
+        struct txn_lock_row *grown = ARENA_NEW_ARRAY(arena, struct txn_lock_row, row->lock_cap);
+        if (row->lock_count > 0) memcpy(grown, row->locks, row->lock_count * sizeof(*grown));
+        row->locks = grown;
+    }
+    row->locks[row->lock_count++] = lock;
+}
+
+enum status txn_part_row_decode(struct slice value, struct arena *arena,
+                                struct txn_part_row *ret_row) {
     struct decoder in = decoder_make(value);
     uint8_t version = decode_u8(&in);
     if (in.failed) return STATUS_CORRUPTION;
     if (version != PART_ROW_FORMAT_VERSION) return STATUS_UNSUPPORTED;
     *ret_row = (struct txn_part_row){.record = decode_bytes(&in), .stored = true};
-    while (!in.failed && decoder_left(&in) > 0 && ret_row->lock_count < TXN_PART_ROW_LOCKS_MAX) {
-        struct txn_lock_row *lock = &ret_row->locks[ret_row->lock_count++];
-        lock->key = decode_bytes(&in);
-        lock->value = decode_bytes(&in);
+    while (!in.failed && decoder_left(&in) > 0) {
+        struct txn_lock_row lock = {.key = decode_bytes(&in)};
+        lock.value = decode_bytes(&in);
+        if (arena)
+            append_lock(ret_row, arena, lock);
+        else
+            ret_row->lock_count++;
     }
     return decoder_finished(&in) && !is_empty(ret_row) ? STATUS_OK : STATUS_CORRUPTION;
 }
@@ -64,7 +77,7 @@ enum status txn_part_row_load(struct txn_apply *apply, struct slice part, const 
         row = arena_alloc(arena, sizeof(*row));
         *row = (struct txn_part_row){0};
         enum status status = txn_overlay_read_lock(&apply->overlay, key, &value);
-        if (status == STATUS_OK && value.len > 0) status = txn_part_row_decode(value, row);
+        if (status == STATUS_OK && value.len > 0) status = txn_part_row_decode(value, arena, row);
         if (status != STATUS_OK) return status;
         bytesmap_put(&apply->part_rows, &row->node, key);
     }
@@ -88,9 +101,8 @@ void txn_part_row_set_record(struct txn_apply *apply, struct txn_part_row *row,
 void txn_part_row_add_lock(struct txn_apply *apply, struct txn_part_row *row,
                            struct txn_lock_row lock) {
     struct arena *arena = &apply->overlay.arena;
-    ASSERT_CMP(row->lock_count, <, TXN_PART_ROW_LOCKS_MAX);
-    row->locks[row->lock_count++] =
-        (struct txn_lock_row){arena_copy(arena, lock.key), arena_copy(arena, lock.value)};
+    append_lock(row, arena,
+                (struct txn_lock_row){arena_copy(arena, lock.key), arena_copy(arena, lock.value)});
     note_change(apply, row);
 }
 

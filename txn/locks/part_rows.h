@@ -3,9 +3,9 @@
  *   key    enc(the part's key) ‖ 't' ‖ transaction id (16)                          in `lock`
  *   value  version u8 (3) ‖ record ‖ (key ‖ value of a lock's row)*     (varint length, bytes each)
  *
- * The record is that of participant/transaction.h, until it ends; then it is empty. A small part
- * has its locks here too, and they have no rows of their own. The row goes with the
- * last of both, so `lock` holds only what is open.
+ * The record is that of participant/transaction.h, until it ends; then it is empty. A small part,
+ * and that of a group, has its locks here too, and they have no rows of their own. The row goes
+ * with the last of both, so `lock` holds only what is open.
  *
  * Invariant: the locks in a row lie in the same range as the row. A split first gives them rows of
  * their own (txn_apply_split), so that snapshots, hashes and removals can go by key. */
@@ -27,8 +27,8 @@ struct txn_lock_row {
 struct txn_part_row {
     struct bytesmap_node node; /* txn_apply.part_rows, by the row's key */
     struct slice record;
-    uint32_t lock_count;
-    struct txn_lock_row locks[TXN_PART_ROW_LOCKS_MAX];
+    uint32_t lock_count, lock_cap;
+    struct txn_lock_row *locks;
     bool stored, changed; /* the engine has such a row; it is in txn_apply.changed_part_rows */
     struct txn_part_row *next_changed;
 };
@@ -38,8 +38,9 @@ struct txn_part_row {
 void txn_part_row_encode_key(struct buf *out, struct slice part, const struct txn_id *id);
 /* Whether a key of `lock`, or of `meta`, is a part's. `suffix` is what follows enc(user key). */
 bool txn_part_row_decode_id(struct slice suffix, struct txn_id *ret_id);
-/* Borrows from `value`. CORRUPTION, UNSUPPORTED. */
-enum status txn_part_row_decode(struct slice value, struct txn_part_row *ret_row) MUST_CHECK;
+/* Borrows from `value`. Without an arena the locks are only counted. CORRUPTION, UNSUPPORTED. */
+enum status txn_part_row_decode(struct slice value, struct arena *arena,
+                                struct txn_part_row *ret_row) MUST_CHECK;
 
 /* ---- in a round ---- */
 

@@ -12,6 +12,7 @@ enum status txn_check(struct txn_evaluation *eval) {
     }
     if (record.state == NO_RECORD) txn_record_end(eval);
     txn_answer(eval, record.state == COMMITTED ? TXN_COMMITTED : TXN_ENDED, record.ts);
+    if (record.state == COMMITTED) eval->outcome->detail = arena_copy(eval->arena, record.detail);
     return STATUS_OK;
 }
 

@@ -1,5 +1,6 @@
 /* FINISH and FORGET: the anchor's range keeps the outcome, until nobody can ask for it. */
 #include "txn/attempt.h"
+#include "txn/group/members.h"
 #include "txn/participant/phases.h"
 
 /* What the retries of the request shall hear. */
@@ -60,13 +61,26 @@ static enum status commit_request(struct txn_evaluation *eval, struct slice prew
     return status;
 }
 
+/* A group commits only with a decision on each member. */
+static bool take_decision(struct txn_evaluation *eval, const struct part_record *record) {
+    const struct txn_part *part = eval->command->part;
+    struct txn_prewritten prewritten;
+    txn_group_take_decision(eval, part->decision, part->commit_ts);
+    return txn_prewritten_decode(record->detail, eval->arena, &prewritten) == STATUS_OK &&
+           prewritten.members == eval->decision.members;
+}
+
 static enum status commit(struct txn_evaluation *eval, const struct part_record *record) {
     const struct txn_part *part = eval->command->part;
+    if (!take_decision(eval, record)) {
+        txn_answer(eval, TXN_REFUSED_WRONG_RANGE, 0);
+        return STATUS_OK;
+    }
     enum status status = eval->command->request_id.len > 0 && part->outcome.len > 0
                              ? commit_request(eval, record->detail)
                              : txn_remove_locks(eval, part->commit_ts);
     if (status != STATUS_OK) return status;
-    txn_record_write(eval, COMMITTED, part->commit_ts, SLICE_EMPTY);
+    txn_record_write(eval, COMMITTED, part->commit_ts, part->decision);
     txn_answer(eval, TXN_COMMITTED, part->commit_ts);
     return STATUS_OK;
 }
@@ -77,6 +91,8 @@ static enum status decide(struct txn_evaluation *eval) {
     if (status != STATUS_OK) return status;
     if (record.state == COMMITTED) {
         txn_answer(eval, TXN_COMMITTED, record.ts);
+        eval->outcome->detail = record.detail;
+        txn_group_take_decision(eval, record.detail, record.ts);
         /* The answer says that the span is free of them; a merge may have brought some since. */
         return txn_remove_locks(eval, record.ts);
     }

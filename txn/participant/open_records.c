@@ -22,7 +22,7 @@ static enum status visit_row(const struct storage_iterator *rows, enum storage_f
     enum status status = mvcc_decode_key(&key, user_key);
     if (status != STATUS_OK || !txn_part_row_decode_id(key, &record.id)) return status;
     if (family == STORAGE_LOCK) {
-        status = txn_part_row_decode(storage_iterator_value(rows), &row);
+        status = txn_part_row_decode(storage_iterator_value(rows), NULL, &row);
         if (status != STATUS_OK) return STATUS_CORRUPTION;
         if (row.record.len == 0) return STATUS_OK;
     }

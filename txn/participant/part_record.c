@@ -31,6 +31,7 @@ void txn_prewritten_encode(struct buf *out, const struct txn_command *command,
     encode_bytes(out, part->others);
     encode_varint(out, part->number_count);
     encode_bytes(out, part->numbers);
+    if (part->members > 0) encode_u8(out, part->members);
 }
 
 enum status txn_prewritten_decode(struct slice bytes, struct arena *arena,
@@ -49,6 +50,7 @@ enum status txn_prewritten_decode(struct slice bytes, struct arena *arena,
         prewritten.others = decode_bytes(&in);
         prewritten.number_count = (uint32_t)decode_varint(&in);
         prewritten.numbers = decode_bytes(&in);
+        if (prewritten.outcome.detail.len > 0) prewritten.members = decode_u8(&in);
     }
     if (!decoder_finished(&in)) return STATUS_CORRUPTION;
     *ret_prewritten = prewritten;
@@ -60,7 +62,16 @@ enum status txn_answered_span_decode(struct slice bytes, struct slice *ret_start
     struct decoder in = decoder_make(bytes);
     *ret_start = decode_bytes(&in);
     *ret_end = decode_bytes(&in);
+    if (decoder_left(&in) > 0 && decode_bytes(&in).len == 0) return STATUS_CORRUPTION;
     return decoder_finished(&in) ? STATUS_OK : STATUS_CORRUPTION;
+}
+
+struct slice txn_answered_decision(struct slice bytes) {
+    struct decoder in = decoder_make(bytes);
+    (void)decode_bytes(&in); /* the span's start */
+    (void)decode_bytes(&in); /* and its end */
+    struct slice decision = decode_bytes(&in);
+    return decoder_finished(&in) ? decision : SLICE_EMPTY;
 }
 
 struct slice txn_record_key(const struct txn_evaluation *eval) {
@@ -162,6 +173,7 @@ void txn_answer_span(const struct txn_evaluation *eval) {
     struct buf detail = {0};
     encode_bytes(&detail, eval->span->start);
     encode_bytes(&detail, eval->unreleased.len > 0 ? eval->unreleased : eval->span->end);
+    if (eval->outcome->detail.len > 0) encode_bytes(&detail, eval->outcome->detail);
     eval->outcome->index = eval->unreleased.len > 0;
     eval->outcome->detail = arena_copy(eval->arena, slice_from_buf(&detail));
     buf_done(&detail);

@@ -1,5 +1,6 @@
 /* What the phases of a transaction read beside a plain command's rows (txn/wants.h). */
 #include "txn/locks/lock_rows.h"
+#include "txn/locks/member_writes.h"
 #include "txn/locks/part_rows.h"
 #include "txn/participant/phases.h"
 
@@ -28,6 +29,15 @@ static bool want_record(const struct txn_wants *wants) {
     return (row && row->record.len > 0) || want(wants, TXN_WANT_PART, txn_record_key(wants->eval));
 }
 
+static bool has_deleting_member(const struct txn_lock *lock) {
+    struct txn_member_request request;
+    struct txn_member_write write;
+    struct decoder writes = txn_member_writes_open(lock, &request);
+    while (txn_member_write_next(&writes, &write))
+        if (write.kind == TXN_OP_DELETE) return true;
+    return false;
+}
+
 /* As remove_lock in release.c. */
 static bool want_for_lock(const struct txn_wants *wants, const struct txn_lock *lock) {
     const struct txn_evaluation *eval = wants->eval;
@@ -37,6 +47,8 @@ static bool want_for_lock(const struct txn_wants *wants, const struct txn_lock *
         return false;
     if (lock->kind == TXN_LOCK_ESCROW || (commits && lock->kind == TXN_LOCK_DELETE))
         return want(wants, TXN_WANT_NEWEST, lock->key);
+    if (lock->members.len > 0)
+        return !has_deleting_member(lock) || want(wants, TXN_WANT_NEWEST, lock->key);
     if (!commits || lock->kind != TXN_LOCK_PUT) return true;
     struct slice key = txn_lock_row_key(eval->apply, lock);
     return (row && txn_part_row_lock(row, key)) || want(wants, TXN_WANT_LOCK, key);

@@ -1,6 +1,7 @@
 /* PREWRITE: a part is evaluated, and its keys are locked instead of written. */
 #include <stdlib.h>
 
+#include "txn/group/members.h"
 #include "txn/locks/escrow.h"
 #include "txn/locks/lock_rows.h"
 #include "txn/participant/phases.h"
@@ -92,9 +93,30 @@ static void lock_keys(struct txn_evaluation *eval) {
 /* The answer that the first one got, which may be lost. */
 static enum status tell_prewritten(struct txn_evaluation *eval, const struct part_record *record) {
     struct txn_prewritten prewritten;
-    enum status status = txn_prewritten_decode(record->detail, eval->arena, &prewritten);
+    enum status status =
+        txn_prewritten_decode(arena_copy(eval->arena, record->detail), eval->arena, &prewritten);
     if (status == STATUS_OK) *eval->outcome = prewritten.outcome;
     return status;
+}
+
+static void record_prewritten(const struct txn_evaluation *eval) {
+    struct buf detail = {0};
+    eval->outcome->commit_ts = eval->command->commit_ts;
+    txn_prewritten_encode(&detail, eval->command, eval->outcome);
+    txn_record_write(eval, PREWRITTEN, eval->command->commit_ts, slice_from_buf(&detail));
+    buf_done(&detail);
+}
+
+static enum status prewrite_group(struct txn_evaluation *eval) {
+    const struct txn_group_keys keys = txn_group_find_keys(eval);
+    if (eval->outcome->result == TXN_LOCKED) return STATUS_OK;
+    enum status status = txn_group_judge(eval, &keys);
+    if (status != STATUS_OK) return status;
+    eval->apply->packing = txn_record_row(eval);
+    txn_group_lock_keys(eval, &keys, make_lock(eval, TXN_LOCK_PUT, SLICE_EMPTY));
+    eval->apply->packing = NULL;
+    record_prewritten(eval);
+    return STATUS_OK;
 }
 
 enum status txn_prewrite(struct txn_evaluation *eval) {
@@ -120,6 +142,7 @@ enum status txn_prewrite(struct txn_evaluation *eval) {
         txn_answer(eval, TXN_REFUSED_WRONG_RANGE, 0);
         return STATUS_OK;
     }
+    if (command->part->members > 0) return prewrite_group(eval);
     txn_evaluation_meet_locks(eval);
     if (outcome->result == TXN_LOCKED) return STATUS_OK;
     status = txn_evaluation_stage(eval);
@@ -129,11 +152,7 @@ enum status txn_prewrite(struct txn_evaluation *eval) {
         if (outcome->result != TXN_LOCKED) txn_record_end(eval);
         return STATUS_OK;
     }
-    outcome->commit_ts = command->commit_ts;
     lock_keys(eval);
-    struct buf detail = {0};
-    txn_prewritten_encode(&detail, command, outcome);
-    txn_record_write(eval, PREWRITTEN, command->commit_ts, slice_from_buf(&detail));
-    buf_done(&detail);
+    record_prewritten(eval);
     return STATUS_OK;
 }

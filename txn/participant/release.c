@@ -1,4 +1,5 @@
 /* RELEASE: the locks of a decided transaction become versions, or go. */
+#include "txn/group/members.h"
 #include "txn/locks/escrow.h"
 #include "txn/locks/lock_rows.h"
 #include "txn/participant/phases.h"
@@ -23,11 +24,20 @@ static enum status remove_lock(struct txn_evaluation *eval, struct txn_lock *loc
                                uint64_t commit_ts) {
     enum status status = txn_lock_locate(eval->apply, eval->span, lock);
     if (status != STATUS_OK) return status;
+    if (commit_ts > 0 && lock->members.len > 0) return txn_group_commit_lock(eval, lock, commit_ts);
     if (lock->kind == TXN_LOCK_ESCROW) return txn_escrow_end(eval, *lock, commit_ts);
     bool writes = commit_ts > 0 && lock->kind < TXN_LOCK_READ;
     if (writes) status = write_version(eval, lock, commit_ts);
     txn_lock_delete(eval->apply, lock);
     return status;
+}
+
+/* No router of ours commits below a lock. One that knows no groups sends no decision. */
+static bool can_remove(const struct txn_evaluation *eval, const struct txn_lock *lock,
+                       uint64_t commit_ts) {
+    if (commit_ts == 0) return true;
+    return lock->members.len > 0 ? txn_group_can_commit(eval, lock, commit_ts)
+                                 : commit_ts >= lock->ts;
 }
 
 /* Whatever the budget says: from now on the request's record speaks for the attempt. */
@@ -38,7 +48,7 @@ static enum status unlock_anchor(struct txn_evaluation *eval, uint64_t commit_ts
     while (status == STATUS_OK &&
            txn_locks_first_of(eval->apply->locks, part->anchor, eval->span->end, &part->id,
                               eval->arena, &lock) &&
-           slice_equal(lock.key, part->anchor) && (commit_ts == 0 || commit_ts >= lock.ts))
+           slice_equal(lock.key, part->anchor) && can_remove(eval, &lock, commit_ts))
         status = remove_lock(eval, &lock, commit_ts);
     return status;
 }
@@ -57,20 +67,21 @@ enum status txn_remove_locks(struct txn_evaluation *eval, uint64_t commit_ts) {
     while (status == STATUS_OK &&
            txn_locks_first_of(eval->apply->locks, span->start, span->end, &eval->command->part->id,
                               eval->arena, &lock)) {
-        if (commit_ts > 0 && commit_ts < lock.ts) break; /* no router of ours says so */
+        if (!can_remove(eval, &lock, commit_ts)) break;
         if (is_budget_spent(eval)) {
             eval->unreleased = lock.key;
             return eval->command->part->phase == TXN_FINISH ? unlock_anchor(eval, commit_ts)
                                                             : STATUS_OK;
         }
         status = remove_lock(eval, &lock, commit_ts);
-        eval->steps += 1 + lock.value.len / TXN_STEP_BYTES;
+        eval->steps += 1 + (lock.value.len + lock.members.len) / TXN_STEP_BYTES;
     }
     return status;
 }
 
 enum status txn_release(struct txn_evaluation *eval) {
     const struct txn_part *part = eval->command->part;
+    txn_group_take_decision(eval, part->decision, part->commit_ts);
     enum status status = txn_remove_locks(eval, part->commit_ts);
     if (status != STATUS_OK) return status;
     /* The record at the anchor is FINISH's and FORGET's. */

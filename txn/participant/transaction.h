@@ -52,6 +52,9 @@ struct txn_prewritten {
     uint64_t fingerprint;
     uint32_t other_count, number_count;
     struct slice others, numbers; /* as in struct txn_part */
+    /* Of a group; the outcome's detail has the verdicts. It is a last byte, for which a router that
+     * knows no groups refuses the record. */
+    uint8_t members;
 };
 
 enum status txn_prewritten_decode(struct slice bytes, struct arena *arena,
@@ -64,5 +67,8 @@ enum status txn_prewritten_decode(struct slice bytes, struct arena *arena,
  * outcome's `index` is 1. */
 enum status txn_answered_span_decode(struct slice bytes, struct slice *ret_start,
                                      struct slice *ret_end) MUST_CHECK;
+/* The decision that follows the span when FINISH finds a group COMMITTED; empty: none. It is also
+ * the detail of that record, and of its answer to CHECK. */
+struct slice txn_answered_decision(struct slice bytes);
 
 #endif

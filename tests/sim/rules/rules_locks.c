@@ -40,7 +40,7 @@ static struct held held_by(const struct sim_node *node) {
         struct txn_id id;
         ASSERT(mvcc_decode_key(&rest, &user_key) == STATUS_OK);
         if (txn_part_row_decode_id(rest, &id))
-            ASSERT(txn_part_row_decode(storage_iterator_value(rows), &row) == STATUS_OK);
+            ASSERT(txn_part_row_decode(storage_iterator_value(rows), NULL, &row) == STATUS_OK);
         held.locks |= row.lock_count > 0;
         held.records |= row.record.len > 0;
     }

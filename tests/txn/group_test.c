@@ -1,0 +1,336 @@
+/* Groups at their ranges. One store has both: the anchor's, and another that begins at "m". */
+#include <stdio.h>
+
+#include "base/prng.h"
+#include "tests/txn/harness.h"
+#include "txn/group/group.h"
+#include "txn/number.h"
+#include "txn/participant/transaction.h"
+
+#define MEMBERS_MAX 6
+
+struct group {
+    uint8_t id, count;
+    struct build members[MEMBERS_MAX];
+    uint64_t commit_ts;
+    struct slice verdicts[2], decided;
+    struct txn_outcome *outcomes;
+};
+
+static struct range_under_test range;
+static struct group group;
+
+static void set_up(void) {
+    range_init(&range);
+    group = (struct group){.id = 1};
+}
+
+static void tear_down(void) {
+    range_done(&range);
+}
+
+TestSuite(txn_group, .init = set_up, .fini = tear_down);
+
+static struct slice keep(struct buf *bytes) {
+    struct slice kept = arena_copy(&range.arena, slice_from_buf(bytes));
+    buf_done(bytes);
+    return kept;
+}
+
+/* In a round of its own, after which nothing is left but what the engine has. */
+static struct txn_outcome run(struct build *build, const char *start, const char *end) {
+    range.span.start = text(start);
+    range.span.end = text(end);
+    build->command.marks_plain = true;
+    struct txn_outcome outcome = range_run(&range, build);
+    uint64_t bytes = txn_locks_bytes(range.locks);
+    range_end_round(&range);
+    txn_apply_forget(range.apply);
+    cr_assert_eq(txn_locks_load(range.locks, range.engine, SLICE_EMPTY, SLICE_EMPTY), STATUS_OK);
+    cr_assert_eq(txn_locks_bytes(range.locks), bytes);
+    return outcome;
+}
+
+static struct txn_outcome alone(struct build *build) {
+    return run(build, "", "");
+}
+
+static struct txn_part part_of(const struct group *of, enum txn_phase phase, int side) {
+    return (struct txn_part){.phase = phase,
+                             .id = {{of->id}},
+                             .anchor = text("a"),
+                             .key = text(side ? "m" : "a"),
+                             .from = text("m"),
+                             .other_count = 1,
+                             .others = text("\1m"),
+                             .budgeted = true};
+}
+
+static struct txn_share share_of(const struct txn_command *member, int side, struct build *into) {
+    struct txn_share share = {0};
+    struct buf encoded = {0};
+    for (uint32_t i = 0; i < member->op_count; i++) {
+        if ((member->ops[i].key.data[0] >= 'm') != side) continue;
+        share.positions |= (uint8_t)(1U << i);
+        into->ops[into->command.op_count++] = member->ops[i];
+    }
+    if ((txn_command_anchor(member).data[0] >= 'm') == side) share.request_id = member->request_id;
+    txn_command_encode(&encoded, member);
+    share.fingerprint = txn_command_fingerprint(keep(&encoded));
+    return share;
+}
+
+static void prewrite(struct group *of, int side) {
+    struct txn_part part = part_of(of, TXN_PREWRITE, side);
+    struct buf shares = {0};
+    struct build build;
+    build_begin(&build, "");
+    for (uint8_t i = 0; i < of->count; i++) {
+        struct txn_share share = share_of(&of->members[i].command, side, &build);
+        share.member = i;
+        txn_share_encode(&shares, &share);
+    }
+    part.members = of->count;
+    part.shares = keep(&shares);
+    build.command.part = &part;
+    range.next_ts += of->count - 1U;
+    struct txn_outcome outcome = run(&build, side ? "m" : "", side ? "" : "m");
+    cr_assert_eq(outcome.result, TXN_DONE);
+    of->verdicts[side] = outcome.detail;
+    of->commit_ts = outcome.commit_ts;
+}
+
+static void decide(struct group *of) {
+    struct buf decided = {0};
+    struct txn_decision decision;
+    prewrite(of, 0);
+    prewrite(of, 1);
+    cr_assert_eq(txn_group_decide(of->count, of->verdicts, 2, &range.arena, &decided), STATUS_OK);
+    of->decided = keep(&decided);
+    cr_assert_eq(txn_decision_decode(of->decided, of->commit_ts, &range.arena, &decision),
+                 STATUS_OK);
+    of->outcomes = decision.outcomes;
+}
+
+static struct txn_outcome ask_within(const struct group *of, enum txn_phase phase,
+                                     const char *start, const char *end) {
+    struct txn_part part = part_of(of, phase, start[0] >= 'm');
+    struct build build;
+    part.from = text(start);
+    if (phase == TXN_FINISH || phase == TXN_RELEASE) {
+        part.commit_ts = of->commit_ts;
+        part.decision = of->decided;
+    }
+    build_begin(&build, "");
+    build.command.part = &part;
+    return run(&build, start, end);
+}
+
+static struct txn_outcome ask(const struct group *of, enum txn_phase phase, int side) {
+    return ask_within(of, phase, side ? "m" : "", side ? "" : "m");
+}
+
+static void release(const struct group *of) {
+    cr_assert_eq(ask(of, TXN_FINISH, 0).result, of->commit_ts > 0 ? TXN_COMMITTED : TXN_ENDED);
+    cr_assert_eq(ask(of, TXN_RELEASE, 1).result, TXN_DONE);
+}
+
+/* Adds to "a", up to 10, and inserts `row`, which is the request id too. */
+static struct build *reserve(struct group *of, const char *row, int64_t delta, bool escrow) {
+    struct build *member = &of->members[of->count++];
+    build_begin(member, row);
+    build_add(member, "a", delta, 0, 10);
+    member->ops[0].escrow = escrow;
+    build_insert(member, row, "row");
+    return member;
+}
+
+static int64_t number_at(struct slice key, uint64_t ts, uint64_t *ret_version) {
+    struct mvcc_reader reader = {.engine = range.engine};
+    struct mvcc_version version = {0};
+    struct buf scratch = {0};
+    int64_t number = 0;
+    if (mvcc_get(&reader, key, ts, &scratch, &version) == STATUS_OK)
+        cr_assert(txn_number_parse(version.value, &number));
+    buf_done(&scratch);
+    *ret_version = version.commit_ts;
+    return number;
+}
+
+/* Its retry hears the same, and each of its adds has made a version of its own. */
+static void expect_decided(struct group *of, uint32_t index) {
+    const struct txn_outcome *told = &of->outcomes[index];
+    struct build *member = &of->members[index];
+    struct txn_outcome again = alone(member);
+    cr_assert(again.replayed && again.result == told->result && again.index == told->index);
+    cr_assert(again.commit_ts == told->commit_ts && again.number_count == told->number_count);
+    for (uint32_t i = 0, at = 0; told->result == TXN_DONE && i < member->command.op_count; i++) {
+        const struct txn_op *op = &member->ops[i];
+        uint64_t version;
+        if (op->kind != TXN_OP_ADD) continue;
+        int64_t sum = number_at(op->key, told->commit_ts - 1, &version) + op->delta;
+        cr_assert_eq(number_at(op->key, told->commit_ts, &version), sum);
+        cr_assert(version == told->commit_ts && sum >= op->minimum && sum <= op->maximum);
+        if (op->escrow) continue;
+        cr_assert(told->numbers[at] == sum && again.numbers[at] == sum);
+        at++;
+    }
+}
+
+Test(txn_group, each_member_has_its_own_version_result_and_record) {
+    reserve(&group, "x", 4, false);
+    reserve(&group, "y", 7, false);
+    reserve(&group, "z", 6, false);
+    decide(&group);
+    cr_assert(group.outcomes[1].result == TXN_REFUSED_BOUND && group.outcomes[1].number == 4);
+    release(&group);
+    cr_assert_str_eq(range_value(&range, "a"), "10");
+    cr_assert_eq(range_version(&range, "x"), group.commit_ts - 2);
+    cr_assert_null(range_value(&range, "y"));
+    for (uint32_t i = 0; i < 3; i++)
+        expect_decided(&group, i);
+    cr_assert_eq(txn_locks_count(range.locks), 0);
+}
+
+Test(txn_group, result_that_counted_on_a_replayed_member_is_void) {
+    alone(reserve(&group, "x", 1, false));
+    reserve(&group, "y", 2, false);
+    decide(&group);
+    cr_assert(group.outcomes[0].result == TXN_ENDED && group.outcomes[1].result == TXN_LOCKED);
+    release(&group);
+    cr_assert_eq(alone(&group.members[1]).numbers[0], 3);
+}
+
+Test(txn_group, request_that_comes_twice_is_done_once) {
+    for (int i = 0; i < 2; i++) {
+        struct build *member = reserve(&group, "x", 1, true);
+        member->ops[1].kind = TXN_OP_PUT;
+    }
+    decide(&group);
+    release(&group);
+    cr_assert_str_eq(range_value(&range, "a"), "1");
+}
+
+Test(txn_group, refused_member_keeps_its_other_attempts_out) {
+    struct build *member = reserve(&group, "x", 11, true);
+    member->ops[1] = member->ops[0];
+    member->ops[1].key = text("x");
+    struct group second = group;
+    second.id = 2;
+    decide(&group);
+    decide(&second);
+    cr_assert_eq(group.outcomes[0].result, TXN_REFUSED_BOUND);
+    cr_assert_eq(second.outcomes[0].result, TXN_LOCKED);
+    cr_assert_eq(alone(member).result, TXN_LOCKED);
+}
+
+Test(txn_group, router_that_knows_no_groups_commits_nothing) {
+    reserve(&group, "x", 1, true);
+    decide(&group);
+    struct group blind = group;
+    blind.decided = SLICE_EMPTY;
+    cr_assert_eq(ask(&blind, TXN_FINISH, 0).result, TXN_REFUSED_WRONG_RANGE);
+    ask(&group, TXN_FINISH, 0);
+    ask(&blind, TXN_RELEASE, 1);
+    cr_assert_eq(txn_locks_count(range.locks), 1);
+    cr_assert(slice_equal(ask(&blind, TXN_CHECK, 0).detail, group.decided));
+    cr_assert(slice_equal(txn_answered_decision(ask(&blind, TXN_FINISH, 0).detail), group.decided));
+    ask(&group, TXN_RELEASE, 1);
+    expect_decided(&group, 0);
+}
+
+Test(txn_group, record_of_a_part_that_took_no_member_is_not_collected) {
+    alone(reserve(&group, "x", 1, true));
+    decide(&group);
+    ask(&group, TXN_FORGET, 1);
+    cr_assert_eq(ask(&group, TXN_CHECK, 1).result, TXN_DONE);
+}
+
+Test(txn_group, split_takes_each_request_along_with_its_anchor) {
+    reserve(&group, "n", 1, true);
+    reserve(&group, "x", 2, true);
+    decide(&group);
+    txn_apply_begin(range.apply, range.batch);
+    range.in_round = true;
+    cr_assert_eq(txn_apply_split(range.apply, &range.span, text("p")), STATUS_OK);
+    ask(&group, TXN_FINISH, 0);
+    ask_within(&group, TXN_RELEASE, "p", "");
+    expect_decided(&group, 1);
+    cr_assert_eq(alone(&group.members[0]).result, TXN_LOCKED);
+    ask_within(&group, TXN_RELEASE, "m", "p");
+    expect_decided(&group, 0);
+}
+
+/* ---- at random ---- */
+
+static void draw_transfers(struct group *of, struct prng *prng) {
+    of->count = (uint8_t)prng_between(prng, 1, MEMBERS_MAX - 1);
+    for (uint32_t i = 0; i < of->count; i++) {
+        struct build *member = &of->members[i];
+        int64_t amount = (int64_t)prng_below(prng, 13) - 6;
+        int64_t limit = (int64_t)prng_between(prng, 5, 15);
+        char *id = arena_alloc(&range.arena, 32);
+        (void)snprintf(id, 32, "row-%u-%u", of->id, i);
+        build_begin(member, id);
+        build_add(member, prng_below(prng, 2) ? "x" : "y", amount, -limit, limit);
+        build_add(member, prng_below(prng, 2) ? "a" : "b", -amount, -limit, limit);
+        member->ops[0].escrow = member->ops[1].escrow = prng_below(prng, 8) > 0;
+        if (prng_below(prng, 2)) build_insert(member, id, "row");
+    }
+}
+
+/* Returns what its members have added to "x" and "y". */
+static int64_t audit(struct group *of) {
+    int64_t moved = 0;
+    for (uint32_t i = 0; of->commit_ts > 0 && i < of->count; i++) {
+        if (!txn_member_is_left_out(&of->outcomes[i])) expect_decided(of, i);
+        if (of->outcomes[i].result == TXN_DONE) moved += of->members[i].ops[0].delta;
+    }
+    return moved;
+}
+
+static int64_t total_of(const char *first, const char *second) {
+    uint64_t version;
+    return number_at(text(first), MVCC_TS_MAX, &version) +
+           number_at(text(second), MVCC_TS_MAX, &version);
+}
+
+Test(txn_group, open_groups_end_in_any_order) {
+    static struct group open[3];
+    struct prng prng;
+    int64_t moved = 0;
+    prng_init(&prng, 37);
+    for (uint32_t round = 0; round < 80; round++) {
+        for (uint32_t i = 0; i < 3; i++) {
+            open[i] = (struct group){.id = (uint8_t)(3 * round + i)};
+            draw_transfers(&open[i], &prng);
+            decide(&open[i]);
+            if (prng_below(&prng, 5) == 0) open[i].commit_ts = open[i].decided.len = 0;
+        }
+        for (uint32_t i = 0; i < 3; i++)
+            release(&open[(round + i * (1 + round % 2)) % 3]);
+        for (uint32_t i = 0; i < 3; i++)
+            moved += audit(&open[i]);
+        cr_assert(total_of("x", "y") == moved && total_of("a", "b") == -moved);
+        cr_assert_eq(txn_locks_count(range.locks), 0);
+    }
+}
+
+Test(txn_group, damaged_verdicts_give_a_sound_decision_or_none) {
+    struct prng prng;
+    prng_init(&prng, 38);
+    draw_transfers(&group, &prng);
+    decide(&group);
+    for (uint32_t i = 0; i < 2000; i++) {
+        struct buf damaged = buf_from_slice(group.verdicts[0]);
+        struct buf decided = {0};
+        struct txn_decision decision;
+        damaged.data[prng_below(&prng, damaged.len)] ^= (uint8_t)(1U << prng_below(&prng, 8));
+        const struct slice verdicts[] = {keep(&damaged), group.verdicts[1]};
+        enum status status = txn_group_decide(group.count, verdicts, 2, &range.arena, &decided);
+        struct slice bytes = keep(&decided);
+        if (status != STATUS_OK) continue;
+        cr_assert_eq(txn_decision_decode(bytes, 99, &range.arena, &decision), STATUS_OK);
+        cr_assert_eq(decision.members, group.count);
+    }
+}

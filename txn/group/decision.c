@@ -1,0 +1,128 @@
+/* From the verdicts of all parts to the fate of each member. */
+#include "txn/group/group.h"
+
+/* The verdicts of one part, while they are read. */
+struct part {
+    struct decoder in;
+    bool has_next;
+    struct txn_member_verdict next;
+    bool misled; /* it has counted on a member that does not commit */
+};
+
+/* What the parts have said of one member so far. */
+struct fate {
+    struct txn_outcome outcome;
+    uint8_t positions;
+    int64_t numbers[TXN_MEMBER_OPS_MAX]; /* by position */
+};
+
+void txn_member_verdict_encode(struct buf *out, const struct txn_member_verdict *verdict) {
+    encode_u8(out, verdict->member);
+    encode_u8(out, verdict->follows);
+    encode_u8(out, verdict->positions);
+    txn_outcome_encode(out, &verdict->outcome);
+}
+
+static void read_verdict(struct part *part, struct arena *arena) {
+    struct txn_member_verdict *next = &part->next;
+    part->has_next = false;
+    if (decoder_left(&part->in) == 0) return;
+    next->member = decode_u8(&part->in);
+    uint8_t follows = decode_u8(&part->in);
+    next->follows = follows;
+    next->positions = decode_u8(&part->in);
+    part->has_next = txn_outcome_decode(&part->in, arena, &next->outcome) == STATUS_OK &&
+                     follows <= 1 &&
+                     next->outcome.number_count == (uint32_t)__builtin_popcount(next->positions);
+    if (!part->has_next) part->in.failed = true;
+}
+
+static bool speaks_of(const struct part *part, uint32_t member) {
+    return part->has_next && part->next.member == member;
+}
+
+/* A refusal counts only if no part has left the member out: else its anchor might not record it.
+ * Of several, that of the first operation counts, as in one range. */
+static bool overrules(const struct txn_outcome *outcome, const struct txn_outcome *so_far) {
+    if (outcome->result == TXN_DONE) return false;
+    if (txn_member_is_left_out(outcome) || txn_member_is_left_out(so_far))
+        return outcome->result > so_far->result;
+    return so_far->result == TXN_DONE || outcome->index < so_far->index;
+}
+
+static void weigh(struct fate *fate, const struct part *part) {
+    static const struct txn_outcome void_verdict = {.result = TXN_LOCKED};
+    const struct txn_member_verdict *verdict = &part->next;
+    const struct txn_outcome *outcome =
+        verdict->follows && part->misled ? &void_verdict : &verdict->outcome;
+    if (overrules(outcome, &fate->outcome))
+        fate->outcome = (struct txn_outcome){
+            .result = outcome->result, .index = outcome->index, .number = outcome->number};
+    fate->positions |= verdict->positions;
+    for (uint32_t position = 0, at = 0; position < TXN_MEMBER_OPS_MAX; position++)
+        if (verdict->positions >> position & 1)
+            fate->numbers[position] = verdict->outcome.numbers[at++];
+}
+
+static void encode_fate(struct buf *out, struct fate *fate) {
+    struct txn_outcome *outcome = &fate->outcome;
+    outcome->numbers = fate->numbers;
+    for (uint32_t position = 0; position < TXN_MEMBER_OPS_MAX; position++)
+        if (outcome->result == TXN_DONE && (fate->positions >> position & 1))
+            fate->numbers[outcome->number_count++] = fate->numbers[position];
+    txn_outcome_encode(out, outcome);
+}
+
+/* False: no part knows the member. */
+static bool decide_member(uint32_t member, struct part *parts, uint32_t count, struct arena *arena,
+                          struct buf *out) {
+    struct fate fate = {0};
+    bool known = false;
+    for (uint32_t i = 0; i < count; i++)
+        if (speaks_of(&parts[i], member)) weigh(&fate, &parts[i]);
+    for (struct part *part = parts; part < parts + count; part++) {
+        if (!speaks_of(part, member)) continue;
+        known = true;
+        if (part->next.outcome.result == TXN_DONE && fate.outcome.result != TXN_DONE)
+            part->misled = true;
+        read_verdict(part, arena);
+    }
+    encode_fate(out, &fate);
+    return known;
+}
+
+enum status txn_group_decide(uint32_t members, const struct slice *verdicts, uint32_t parts,
+                             struct arena *arena, struct buf *out) {
+    struct part *all = ARENA_NEW_ARRAY(arena, struct part, parts);
+    for (uint32_t i = 0; i < parts; i++) {
+        all[i] = (struct part){.in = decoder_make(verdicts[i])};
+        read_verdict(&all[i], arena);
+        if (!all[i].has_next) return STATUS_CORRUPTION;
+    }
+    for (uint32_t member = 0; member < members; member++)
+        if (!decide_member(member, all, parts, arena, out)) return STATUS_CORRUPTION;
+    for (uint32_t i = 0; i < parts; i++)
+        if (all[i].has_next || all[i].in.failed) return STATUS_CORRUPTION;
+    return STATUS_OK;
+}
+
+enum status txn_decision_decode(struct slice bytes, uint64_t commit_ts, struct arena *arena,
+                                struct txn_decision *ret_decision) {
+    struct txn_outcome outcomes[TXN_GROUP_MEMBERS_MAX];
+    struct decoder in = decoder_make(bytes);
+    uint32_t members = 0;
+    while (decoder_left(&in) > 0 && members < TXN_GROUP_MEMBERS_MAX) {
+        struct txn_outcome *outcome = &outcomes[members++];
+        if (txn_outcome_decode(&in, arena, outcome) != STATUS_OK || outcome->replayed ||
+            outcome->other_attempt || outcome->commit_ts > 0 || outcome->detail.len > 0)
+            return STATUS_CORRUPTION;
+    }
+    if (!decoder_finished(&in) || members == 0 || commit_ts < members) return STATUS_CORRUPTION;
+    ret_decision->members = members;
+    ret_decision->outcomes = ARENA_NEW_ARRAY(arena, struct txn_outcome, members);
+    for (uint32_t i = 0; i < members; i++) {
+        if (outcomes[i].result == TXN_DONE) outcomes[i].commit_ts = commit_ts - members + 1 + i;
+        ret_decision->outcomes[i] = outcomes[i];
+    }
+    return STATUS_OK;
+}

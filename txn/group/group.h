@@ -1,0 +1,70 @@
+/* Groups: writes without guards, the *members*, that share one transaction
+ * (docs/internals/groups.md, tests/models/groups.pml). From cluster version 5 on.
+ *
+ * The transaction commits as any other does, but each member has a fate of its own. A prewrite
+ * gives a *verdict* on each member's *share* of its range. The *decision* is a function of all
+ * verdicts, so the owner and every recoverer reach the same one. FINISH and RELEASE carry it.
+ *
+ * A prewrite takes a block of timestamps, one per member, and is stamped with the last. So the
+ * commit timestamp is the end of a block too, and each member commits at its place in that.
+ *
+ *   shares    (member u8 ‖ positions u8 ‖ request id (bytes) ‖ with an id: fingerprint u64)*
+ *   verdicts  (member u8 ‖ follows u8 ‖ positions u8 ‖ outcome)*
+ *   decision  outcome*, one per member, without timestamps
+ *
+ * Shares and verdicts are in the order of their members. Beside DONE and refusals, an outcome may
+ * leave its member out: LOCKED if a later group may have more luck, ENDED if it must go alone.
+ *
+ * Threads: any. */
+#ifndef FLOTILLA_TXN_GROUP_GROUP_H
+#define FLOTILLA_TXN_GROUP_GROUP_H
+
+#include "txn/command.h"
+
+/* It has the prewrite's next operations, one for each bit of `positions`. */
+struct txn_share {
+    uint8_t member;
+    uint8_t positions;       /* of those among the member's; 0: the router has withdrawn it */
+    struct slice request_id; /* only in the range of the member's anchor */
+    uint64_t fingerprint;
+};
+
+struct txn_member_verdict {
+    uint8_t member;
+    bool follows;      /* it holds only if all earlier members that were DONE here commit */
+    uint8_t positions; /* of the operations that have a result */
+    struct txn_outcome outcome;
+};
+
+struct txn_decision {
+    uint32_t members;
+    struct txn_outcome *outcomes;
+};
+
+static inline uint32_t txn_share_op_count(const struct txn_share *share) {
+    return (uint32_t)__builtin_popcount(share->positions);
+}
+
+static inline bool txn_member_is_left_out(const struct txn_outcome *outcome) {
+    return outcome->result >= TXN_LOCKED;
+}
+
+/* Whether a write, or a share of one, may be a member's. */
+bool txn_group_admits(const struct txn_command *command);
+
+void txn_share_encode(struct buf *out, const struct txn_share *share);
+/* False: there is no more, or `in` has failed. */
+bool txn_share_next(struct decoder *in, struct txn_share *ret_share);
+/* Whether the shares of a prewrite are in order, and have all of its operations. */
+bool txn_shares_are_sound(const struct txn_command *command);
+
+void txn_member_verdict_encode(struct buf *out, const struct txn_member_verdict *verdict);
+
+/* Appends the decision. `verdicts` are those of all parts, the anchor's first. CORRUPTION. */
+enum status txn_group_decide(uint32_t members, const struct slice *verdicts, uint32_t parts,
+                             struct arena *arena, struct buf *out) MUST_CHECK;
+/* DONE outcomes get their timestamps, from the group's `commit_ts`. CORRUPTION. */
+enum status txn_decision_decode(struct slice bytes, uint64_t commit_ts, struct arena *arena,
+                                struct txn_decision *ret_decision) MUST_CHECK;
+
+#endif

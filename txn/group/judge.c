@@ -1,0 +1,187 @@
+/* The verdicts of a prewrite, member by member.
+ *
+ * Another range may yet leave a member out. So an escrow add counts those of earlier members as
+ * open, and its verdict holds whatever becomes of them. Any other operation sees what they have
+ * written, and its verdict `follows` them. */
+#include "txn/group/members.h"
+#include "txn/locks/escrow.h"
+
+struct member {
+    struct txn_evaluation *eval; /* of the prewrite */
+    struct txn_share share;
+    struct txn_command command;
+    struct group_key **keys; /* of its operations */
+    struct txn_member_verdict verdict;
+    struct txn_member_write writes[TXN_MEMBER_OPS_MAX];
+    int64_t numbers[TXN_MEMBER_OPS_MAX];
+};
+
+static bool is_going(const struct member *member) {
+    return member->verdict.outcome.result == TXN_DONE;
+}
+
+/* ---- what leaves a member out ---- */
+
+static struct group_key *anchor_of(const struct member *member) {
+    for (uint32_t i = 0; i < member->command.op_count; i++)
+        if (member->command.ops[i].kind == TXN_OP_INSERT) return member->keys[i];
+    return member->keys[0];
+}
+
+static bool has_request(const struct group_key *key, struct slice id) {
+    for (const struct group_request *at = key->requests; at; at = at->next)
+        if (slice_equal(at->request.id, id)) return true;
+    return false;
+}
+
+/* A request that has a record hears that when it goes alone. */
+static enum status look_for_attempts(struct member *member) {
+    const struct group_key *anchor = anchor_of(member);
+    struct txn_outcome ignored = {0};
+    struct txn_evaluation own = *member->eval;
+    bool recorded = false;
+    own.command = &member->command;
+    own.outcome = &ignored;
+    enum status status = txn_evaluation_replay(&own, &recorded);
+    if (recorded || has_request(anchor, member->share.request_id))
+        member->verdict.outcome.result = TXN_ENDED;
+    else if (!anchor->exclusive && txn_evaluation_meet_attempt(&own)) /* else any lock blocks it */
+        member->verdict.outcome.result = TXN_LOCKED;
+    return status;
+}
+
+/* Large values are work for a command of its own. */
+static enum status look_at_keys(struct member *member) {
+    for (uint32_t i = 0; i < member->command.op_count && is_going(member); i++) {
+        struct txn_overlay_key *stored = member->keys[i]->stored;
+        if (member->keys[i]->blocked) member->verdict.outcome.result = TXN_LOCKED;
+        if (member->command.ops[i].kind == TXN_OP_PUT) continue;
+        enum status status = txn_overlay_load(&member->eval->apply->overlay, stored);
+        if (status != STATUS_OK) return status;
+        member->eval->steps += stored->newest.value.len / TXN_STEP_BYTES;
+        if (stored->newest.value.len >= TXN_STEP_BYTES) member->verdict.outcome.result = TXN_ENDED;
+    }
+    return STATUS_OK;
+}
+
+/* ---- operations ---- */
+
+static bool value_of(struct member *member, const struct group_key *key, struct slice *ret_value) {
+    if (!key->exclusive || !key->last_write) return txn_overlay_value(key->stored, ret_value);
+    member->verdict.follows = true;
+    *ret_value = key->last_write->write.value;
+    return key->last_write->write.kind == TXN_OP_PUT;
+}
+
+static enum txn_result judge_add(struct member *member, uint32_t index) {
+    const struct txn_op *op = &member->command.ops[index];
+    const struct group_key *key = member->keys[index];
+    struct txn_outcome *outcome = &member->verdict.outcome;
+    struct txn_adds open = key->own;
+    struct slice text;
+    int64_t number = 0;
+    if (value_of(member, key, &text) && !txn_number_parse(text, &number))
+        return TXN_REFUSED_NOT_A_NUMBER;
+    if (!key->exclusive) txn_adds_merge(&open, &key->others);
+    enum txn_result result = txn_escrow_judge_beside(&open, op, &number);
+    if (result == TXN_REFUSED_BOUND) outcome->number = number;
+    if (result != TXN_DONE || !key->exclusive) return result;
+    uint8_t *sum = arena_alloc(member->eval->arena, TXN_NUMBER_TEXT_BYTES_MAX);
+    member->writes[index].kind = TXN_OP_PUT;
+    member->writes[index].value = slice_make(sum, txn_number_format(number + op->delta, sum));
+    if (!op->escrow) member->numbers[outcome->number_count++] = number + op->delta;
+    return TXN_DONE;
+}
+
+static enum txn_result judge_op(struct member *member, uint32_t index) {
+    const struct txn_op *op = &member->command.ops[index];
+    struct slice present;
+    member->writes[index] =
+        (struct txn_member_write){.member = member->share.member,
+                                  .kind = op->kind == TXN_OP_INSERT ? TXN_OP_PUT : op->kind,
+                                  .value = op->value,
+                                  .delta = op->delta};
+    if (op->kind == TXN_OP_ADD) return judge_add(member, index);
+    bool exists = op->kind == TXN_OP_INSERT && value_of(member, member->keys[index], &present);
+    return exists ? TXN_REFUSED_EXISTS : TXN_DONE;
+}
+
+static void judge_ops(struct member *member) {
+    struct txn_member_verdict *verdict = &member->verdict;
+    for (uint32_t position = 0, i = 0; i < member->command.op_count; position++) {
+        if (!(member->share.positions >> position & 1)) continue;
+        uint32_t numbers = verdict->outcome.number_count;
+        verdict->outcome.result = judge_op(member, i++);
+        if (verdict->outcome.number_count > numbers)
+            verdict->positions |= (uint8_t)(1U << position);
+        if (is_going(member)) continue;
+        verdict->outcome.index = position;
+        verdict->outcome.number_count = verdict->positions = 0;
+        return;
+    }
+}
+
+/* ---- what will be locked ---- */
+
+static void keep_request(const struct member *member) {
+    struct group_key *anchor = anchor_of(member);
+    struct group_request *kept = arena_alloc(member->eval->arena, sizeof(*kept));
+    bool inserts = txn_command_inserts(&member->command);
+    *kept = (struct group_request){.request = {.id = member->share.request_id,
+                                               .member = member->share.member,
+                                               .inserts = inserts,
+                                               .born = inserts && !anchor->first_write &&
+                                                       anchor->stored->newest.commit_ts == 0,
+                                               .fingerprint = member->share.fingerprint},
+                                   .next = anchor->requests};
+    anchor->requests = kept;
+}
+
+static void keep_write(const struct member *member, uint32_t index) {
+    const struct txn_op *op = &member->command.ops[index];
+    struct group_key *key = member->keys[index];
+    struct group_write *kept = arena_alloc(member->eval->arena, sizeof(*kept));
+    *kept = (struct group_write){.write = member->writes[index]};
+    *(key->last_write ? &key->last_write->next : &key->first_write) = kept;
+    key->last_write = kept;
+    if (key->exclusive) return;
+    const struct txn_adds add = txn_adds_of_open(op->delta, op->minimum, op->maximum);
+    txn_adds_merge(&key->own, &add);
+}
+
+static enum status judge_member(struct member *member) {
+    struct txn_evaluation *eval = member->eval;
+    bool idempotent = txn_is_idempotent(&member->command);
+    eval->steps += member->command.op_count;
+    if (!txn_group_admits(&member->command) || eval->steps > eval->apply->steps_max) {
+        member->verdict.outcome.result = member->share.positions ? TXN_ENDED : TXN_LOCKED;
+        return STATUS_OK;
+    }
+    enum status status = look_at_keys(member);
+    if (status == STATUS_OK && is_going(member) && idempotent) status = look_for_attempts(member);
+    if (status != STATUS_OK || !is_going(member)) return status;
+    judge_ops(member);
+    if (idempotent && !txn_member_is_left_out(&member->verdict.outcome)) keep_request(member);
+    for (uint32_t i = 0; is_going(member) && i < member->command.op_count; i++)
+        keep_write(member, i);
+    return STATUS_OK;
+}
+
+enum status txn_group_judge(struct txn_evaluation *eval, const struct txn_group_keys *keys) {
+    struct decoder shares = decoder_make(eval->command->part->shares);
+    struct buf *verdicts = &eval->apply->members;
+    struct member member = {.eval = eval};
+    buf_clear(verdicts);
+    for (uint32_t op = 0; txn_share_next(&shares, &member.share); op += member.command.op_count) {
+        member.command = txn_share_command(eval->command, &member.share, op);
+        member.keys = keys->of_op + op;
+        member.verdict = (struct txn_member_verdict){.member = member.share.member,
+                                                     .outcome.numbers = member.numbers};
+        enum status status = judge_member(&member);
+        if (status != STATUS_OK) return status;
+        txn_member_verdict_encode(verdicts, &member.verdict);
+    }
+    eval->apply->round_steps += eval->steps;
+    eval->outcome->detail = arena_copy(eval->arena, slice_from_buf(verdicts));
+    return STATUS_OK;
+}

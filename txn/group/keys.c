@@ -1,0 +1,98 @@
+/* The keys of a group's prewrite. Each gets one lock, however many members write it. */
+#include "txn/group/members.h"
+#include "txn/locks/lock_rows.h"
+
+static struct txn_group_keys list_keys(const struct txn_evaluation *eval) {
+    const struct txn_command *command = eval->command;
+    struct txn_group_keys all = {
+        .keys = ARENA_NEW_ARRAY(eval->arena, struct group_key, command->op_count + 1),
+        .of_op = ARENA_NEW_ARRAY(eval->arena, struct group_key *, command->op_count + 1)};
+    for (uint32_t i = 0; i < command->op_count; i++) {
+        struct txn_overlay_key *stored =
+            txn_overlay_key(&eval->apply->overlay, command->ops[i].key);
+        if (stored->group_at >= all.count || all.keys[stored->group_at].stored != stored) {
+            stored->group_at = all.count++;
+            all.keys[stored->group_at] = (struct group_key){.stored = stored, .own = TXN_NO_ADDS};
+        }
+        all.of_op[i] = &all.keys[stored->group_at];
+        all.of_op[i]->exclusive |= !command->ops[i].escrow;
+    }
+    return all;
+}
+
+struct txn_group_keys txn_group_find_keys(struct txn_evaluation *eval) {
+    const struct txn_command *command = eval->command;
+    struct txn_group_keys all = list_keys(eval);
+    struct txn_outcome ignored;
+    struct txn_evaluation probe = *eval;
+    probe.outcome = &ignored;
+    for (struct group_key *key = all.keys; key < all.keys + all.count; key++) {
+        struct slice name = key->stored->node.key;
+        key->blocked = txn_evaluation_meet_for_write(&probe, name, !key->exclusive);
+        if (!key->exclusive) key->others = txn_locks_sum_adds(eval->apply->locks, name);
+    }
+    if (command->part->patience == TXN_NEVER_WAITS) return all;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (all.of_op[i]->blocked && txn_op_overwrites(&command->ops[i]) &&
+            txn_evaluation_meet_for_write(eval, command->ops[i].key, false))
+            break;
+    return all;
+}
+
+/* ---- locking ---- */
+
+/* `request` and `writes` may be NULL. */
+static void put_lock(struct txn_apply *apply, struct txn_lock *lock,
+                     const struct group_request *request, const struct group_write *writes) {
+    static const struct txn_member_request none;
+    buf_clear(&apply->members);
+    txn_member_request_encode(&apply->members, request ? &request->request : &none);
+    for (; writes; writes = writes->next)
+        txn_member_write_encode(&apply->members, &writes->write);
+    lock->members = slice_from_buf(&apply->members);
+    lock->request = request ? txn_request_hash(request->request.id) : 0;
+    txn_lock_put(apply, lock);
+}
+
+static void set_adds(struct txn_lock *lock, const struct txn_adds *adds) {
+    lock->kind = TXN_LOCK_ESCROW;
+    lock->delta = (int64_t)adds->up;
+    lock->down = (int64_t)adds->down;
+    lock->minimum = (int64_t)adds->floor;
+    lock->maximum = (int64_t)adds->ceiling;
+}
+
+/* A lock names one request. Each further one gets an escrow that adds nothing, and is told apart
+ * by another timestamp of the block. */
+static void lock_key(struct txn_apply *apply, const struct group_key *key, struct txn_lock lock) {
+    const struct group_request *request = key->requests;
+    lock.key = key->stored->node.key;
+    lock.kind = TXN_LOCK_PUT;
+    if (!key->exclusive || !key->first_write) set_adds(&lock, &key->own);
+    put_lock(apply, &lock, request, key->first_write);
+    set_adds(&lock, &TXN_NO_ADDS);
+    while (request && request->next) {
+        request = request->next;
+        lock.locked_ts++;
+        put_lock(apply, &lock, request, NULL);
+    }
+}
+
+void txn_group_lock_keys(const struct txn_evaluation *eval, const struct txn_group_keys *keys,
+                         struct txn_lock lock) {
+    const struct txn_part *part = eval->command->part;
+    bool any = false;
+    lock.ts = lock.locked_ts = eval->command->commit_ts - part->members + 1;
+    if (part->patience == TXN_WAITS_ONLY_HERE) lock.age = TXN_AGE_PAST_WAITING;
+    for (const struct group_key *key = keys->keys; key < keys->keys + keys->count; key++) {
+        if (!key->first_write && !key->requests) continue;
+        lock_key(eval->apply, key, lock);
+        any = true;
+    }
+    if (any) return;
+    /* A part without a lock would pass for released, and its record be collected while a recovery
+     * needs it. An empty interval stands in nobody's way. */
+    lock.kind = TXN_LOCK_INTERVAL;
+    lock.key = lock.end = part->key;
+    txn_lock_put(eval->apply, &lock);
+}

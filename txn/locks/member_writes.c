@@ -1,0 +1,56 @@
+#include "txn/locks/member_writes.h"
+
+void txn_member_request_encode(struct buf *out, const struct txn_member_request *request) {
+    encode_bytes(out, request->id);
+    if (request->id.len == 0) return;
+    encode_u8(out, request->member);
+    encode_u8(out, (uint8_t)(request->inserts + request->born));
+    encode_u64(out, request->fingerprint);
+}
+
+void txn_member_write_encode(struct buf *out, const struct txn_member_write *write) {
+    encode_u8(out, write->member);
+    encode_u8(out, (uint8_t)write->kind);
+    if (write->kind == TXN_OP_PUT) encode_bytes(out, write->value);
+    if (write->kind == TXN_OP_ADD) encode_zigzag(out, write->delta);
+}
+
+struct decoder txn_member_writes_open(const struct txn_lock *lock,
+                                      struct txn_member_request *ret_request) {
+    struct decoder in = decoder_make(lock->members);
+    *ret_request = (struct txn_member_request){.id = decode_bytes(&in)};
+    if (ret_request->id.len == 0) return in;
+    ret_request->member = decode_u8(&in);
+    uint8_t kind = decode_u8(&in);
+    ret_request->inserts = kind > 0;
+    ret_request->born = kind > 1;
+    ret_request->fingerprint = decode_u64(&in);
+    if (kind > 2) in.failed = true;
+    return in;
+}
+
+bool txn_member_write_next(struct decoder *in, struct txn_member_write *ret_write) {
+    if (in->failed || decoder_left(in) == 0) return false;
+    *ret_write = (struct txn_member_write){.member = decode_u8(in)};
+    ret_write->kind = (enum txn_op_kind)decode_u8(in);
+    if (ret_write->kind == TXN_OP_PUT)
+        ret_write->value = decode_bytes(in);
+    else if (ret_write->kind == TXN_OP_ADD)
+        ret_write->delta = decode_zigzag(in);
+    else if (ret_write->kind != TXN_OP_DELETE)
+        in->failed = true;
+    return !in->failed;
+}
+
+bool txn_member_writes_are_sound(const struct txn_lock *lock) {
+    struct txn_member_request request;
+    struct txn_member_write write;
+    struct decoder in = txn_member_writes_open(lock, &request);
+    bool adds = lock->kind >= TXN_LOCK_ESCROW;
+    uint32_t next_member = 0;
+    while (txn_member_write_next(&in, &write)) {
+        if (write.member < next_member || (write.kind == TXN_OP_ADD) != adds) return false;
+        next_member = write.member + 1U;
+    }
+    return !in.failed && (adds || lock->kind == TXN_LOCK_PUT);
+}

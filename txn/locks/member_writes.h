@@ -1,0 +1,38 @@
+/* What a lock of a group (txn/group/group.h) has as `members`: all that they write to its key, and
+ * at most one request that is anchored there. So a lock needs nothing but the decision to be
+ * released, wherever a split takes it. Private to txn/.
+ *
+ *   members  request ‖ write*
+ *   request  id (bytes) ‖ with an id: member u8 ‖ inserts + born u8 ‖ fingerprint u64
+ *   write    member u8 ‖ kind u8 ‖ PUT: value (bytes); ADD: delta (zigzag); DELETE: nothing */
+#ifndef FLOTILLA_TXN_MEMBER_WRITES_H
+#define FLOTILLA_TXN_MEMBER_WRITES_H
+
+#include "txn/locks/locks.h"
+
+struct txn_member_request {
+    struct slice id; /* empty: there is none */
+    uint8_t member;
+    bool inserts;
+    bool born; /* it inserts the key, which never had a version */
+    uint64_t fingerprint;
+};
+
+/* ADD in an ESCROW or ADDED lock; else PUT or DELETE. */
+struct txn_member_write {
+    uint8_t member;
+    enum txn_op_kind kind;
+    struct slice value;
+    int64_t delta;
+};
+
+void txn_member_request_encode(struct buf *out, const struct txn_member_request *request);
+void txn_member_write_encode(struct buf *out, const struct txn_member_write *write);
+/* Reads the request, and returns the decoder of the writes. */
+struct decoder txn_member_writes_open(const struct txn_lock *lock,
+                                      struct txn_member_request *ret_request);
+/* False: there is no more, or `in` has failed. */
+bool txn_member_write_next(struct decoder *in, struct txn_member_write *ret_write);
+bool txn_member_writes_are_sound(const struct txn_lock *lock);
+
+#endif
