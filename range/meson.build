@@ -62,6 +62,7 @@ range_sources = files(
   'read/read_at.c',
   'read/read_index.c',
   'read/rows.c',
+  'read/scan_ahead.c',
   'read/slow_read.c',
   'read/watch.c',
   'read/watch_events.c',

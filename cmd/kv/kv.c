@@ -216,7 +216,11 @@ bool kv_read_value(struct kv_session *session, const char *path, struct buf *ret
     return right;
 }
 
-/* A front part that is ASCII and printed as it is. By blocks, which compilers test at once. */
+static uint8_t is_special(uint8_t byte) {
+    return (uint8_t)((byte < 0x20) | (byte >= 0x7f) | (byte == '\\'));
+}
+
+/* The front part that is ASCII and printed as it is. By blocks, which compilers test at once. */
 static size_t plain_ascii_len(struct slice bytes) {
     enum { BLOCK = 16 };
     size_t len = 0;
@@ -224,9 +228,11 @@ static size_t plain_ascii_len(struct slice bytes) {
         const uint8_t *block = bytes.data + len;
         uint8_t special = 0;
         for (size_t i = 0; i < BLOCK; i++)
-            special |= (uint8_t)((block[i] < 0x20) | (block[i] >= 0x7f) | (block[i] == '\\'));
+            special |= is_special(block[i]);
         if (special) break;
     }
+    while (len < bytes.len && !is_special(bytes.data[len]))
+        len++;
     return len;
 }
 

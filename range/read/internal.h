@@ -93,6 +93,9 @@ struct range_replica_reads {
 };
 
 /* Of a worker. */
+/* Of one worker. Each holds up to RANGE_REPLY_BYTES_MAX. */
+#define RANGE_PAGES_AHEAD_MAX 2u
+
 struct range_worker_reads {
     struct list_node reading;
     uint64_t steps;          /* that reads have taken in this turn */
@@ -100,6 +103,7 @@ struct range_worker_reads {
     uint64_t context;        /* last one given out */
     struct list_node timed;  /* struct range_pending: wait for the oracle (read_at.c) */
     uint64_t share_until_us; /* snapshot scans keep to RANGE_SCAN_SHARE_STEPS */
+    struct range_page_ahead *ahead[RANGE_PAGES_AHEAD_MAX]; /* or NULL (scan_ahead.c) */
 };
 
 /* ---- read_at.c ---- */
@@ -132,7 +136,8 @@ struct range_scan {
     uint64_t at, steps_max;
     uint32_t row_limit, byte_limit;
     bool reverse, keys_only;
-    bool clipped; /* a lock has ended the span early, so there is more behind it */
+    bool is_snapshot; /* the next page will be read at the same timestamp */
+    bool clipped;     /* a lock has ended the span early, so there is more behind it */
 };
 
 /* These fill `reply` with rows and send it, in this turn or a later one. They return how many keys

@@ -175,6 +175,7 @@ static void serve_scan(struct range_replica *replica, struct range_client *clien
         .byte_limit = limit_or_max(request->byte_limit, RANGE_REPLY_BYTES_MAX),
         .reverse = request->reverse,
         .keys_only = request->keys_only,
+        .is_snapshot = request->read_mode == RANGE_READ_AT,
     };
     struct txn_lock lock;
     count_read(replica, scan.start);
@@ -318,6 +319,7 @@ static bool serve_indexed(struct range_replica *replica) {
 
 /* The next turn begins with the range behind the one that this turn ended with. */
 void range_read_serve(struct range_worker *worker) {
+    range_scan_ahead_expire(worker, worker->now_us);
     worker->reads->left = false;
     LIST_FOR_EACH_SAFE (node, &worker->reads->reading) {
         struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_reads, in_reading);

@@ -105,6 +105,12 @@ void range_watch_refuse_all(struct range_replica *replica, enum range_reply_code
 void range_watch_attach(struct range_replica *replica);
 void range_watch_detach(struct range_replica *replica);
 
+/* ---- scan_ahead.c ---- */
+
+/* Drops the pages that nobody has asked for by then. UINT64_MAX, once the disk pool is freed: all.
+ */
+void range_scan_ahead_expire(struct range_worker *worker, uint64_t now_us);
+
 /* ---- watch_index.c ---- */
 
 /* Takes a sleeping watch out of the index; it must not be freed while it is there. No command up to

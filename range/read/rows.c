@@ -93,6 +93,12 @@ static enum status scan_page(const struct mvcc_reader *reader, const struct rang
     return status;
 }
 
+enum status range_rows_read_page(const struct mvcc_reader *reader, const struct range_scan *scan,
+                                 struct arena *arena, struct range_reply *reply) {
+    uint64_t steps;
+    return scan_page(reader, scan, NULL, arena, reply, &steps);
+}
+
 /* ---- in the disk pool ---- */
 
 struct wanted_key {
@@ -176,11 +182,16 @@ struct slow_scan {
 static void run_scan(struct range_disk_read *base, uint32_t part) {
     struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
     struct range_slow_read *read = &slow->read;
-    uint64_t steps;
     enum status status =
-        scan_page(&read->reader, &slow->scan, NULL, &read->arena, &read->reply, &steps);
+        range_rows_read_page(&read->reader, &slow->scan, &read->arena, &read->reply);
     range_slow_read_require(read, "scan", status);
     atomic_store(&base->bytes, read->arena.used_bytes);
+}
+
+static void send_scan(struct range_disk_read *base, struct range_replica *replica) {
+    const struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
+    range_scan_ahead_begin(base->job.worker, base->range_id, &slow->scan, &slow->read.reply);
+    range_slow_read_reply(base, replica);
 }
 
 static void free_scan(struct range_disk_read *base) {
@@ -191,7 +202,7 @@ static void free_scan(struct range_disk_read *base) {
 
 static bool scan_from_disk(struct range_replica *replica, struct range_client *client,
                            const struct range_reply *reply, const struct range_scan *scan) {
-    static const struct range_disk_read_type type = {run_scan, range_slow_read_reply, free_scan};
+    static const struct range_disk_read_type type = {run_scan, send_scan, free_scan};
     if (!range_slow_read_admit(replica->worker, client, reply->call_id)) return false;
     struct slow_scan *slow = MEMORY_NEW(struct slow_scan);
     arena_init(&slow->read.arena, RANGE_SLOW_READ_BLOCK_BYTES);
@@ -257,6 +268,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     struct mvcc_reader reader = {.engine = worker->store->cached};
     struct range_reply filled = *reply;
     struct range_scan scan = skip_deleted(worker, *asked);
+    if (range_scan_ahead_serve(replica, client, reply, &scan)) return true;
     struct mvcc_dead_run run = txn_dead_run_for(min_u64(scan.at, replica->applied.last_commit_ts));
     uint64_t steps;
     enum status status = scan_page(&reader, &scan, &run, &worker->arena, &filled, &steps);
@@ -266,6 +278,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     buf_done(&run.last);
     if (status == STATUS_BUSY) return scan_from_disk(replica, client, reply, &scan);
     if (status != STATUS_OK) range_worker_fatal(worker, "scan", range_replica_id(replica), status);
+    range_scan_ahead_begin(worker, range_replica_id(replica), &scan, &filled);
     range_client_reply(worker, client, &filled);
     return true;
 }

@@ -31,4 +31,19 @@ void range_slow_read_require(const struct range_slow_read *read, const char *ope
 void range_slow_read_reply(struct range_disk_read *base, struct range_replica *replica);
 void range_slow_read_done(struct range_slow_read *read);
 
+/* ---- rows.c ---- */
+
+/* Fills the reply's rows, `more` and `resume`, from the arena. Any thread. */
+enum status range_rows_read_page(const struct mvcc_reader *reader, const struct range_scan *scan,
+                                 struct arena *arena, struct range_reply *reply) MUST_CHECK;
+
+/* ---- scan_ahead.c ---- */
+
+/* `reply` answers `scan`. Has the page behind it read, if that is likely to be asked for. */
+void range_scan_ahead_begin(struct range_worker *worker, uint64_t range_id,
+                            const struct range_scan *scan, const struct range_reply *reply);
+/* True: a page that was read ahead answers the scan, in this turn or a later one. */
+bool range_scan_ahead_serve(const struct range_replica *replica, const struct range_client *client,
+                            const struct range_reply *reply, const struct range_scan *scan);
+
 #endif

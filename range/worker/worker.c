@@ -133,6 +133,7 @@ void range_worker_free(struct range_worker *worker) {
     range_outbox_free(worker);
     idmap_done(&worker->ranges);
     heap_done(&worker->comparing->due);
+    range_scan_ahead_expire(worker, UINT64_MAX);
     storage_batch_free(worker->log_batch);
     storage_batch_free(worker->apply.batch);
     txn_apply_free(worker->apply.txn);
