@@ -430,6 +430,21 @@ void raft_tick(struct raft *raft) {
     }
 }
 
+static bool is_tick_uneventful(const struct raft *raft) {
+    const struct raft_config *config = &raft->config;
+    if (raft->quiet || raft->transfer_begun) return false;
+    if (raft->role != RAFT_LEADER) return raft->election_elapsed + 1 < raft->election_timeout;
+    return raft->election_elapsed + 1 < config->election_ticks &&
+           raft->heartbeat_elapsed + 1 < config->heartbeat_ticks &&
+           (config->quiesce_ticks == 0 || raft->idle_elapsed + 1 < config->quiesce_ticks);
+}
+
+bool raft_tick_if_uneventful(struct raft *raft) {
+    if (!is_tick_uneventful(raft)) return false;
+    raft_tick(raft);
+    return true;
+}
+
 void raft_miss_ticks(struct raft *raft, uint32_t ticks) {
     if (raft->quiet || raft->role != RAFT_LEADER) return;
     raft->ticks += ticks;

@@ -227,6 +227,9 @@ void raft_prefetch_lists(const struct raft *raft);
  * is not older than what is stepped next (raft/README.md, L4). 0 is no time at all: no leases. */
 void raft_set_now(struct raft *raft, uint64_t now_us);
 void raft_tick(struct raft *raft);
+/* raft_tick, if that would only count, so that the owner need not look for changes. False: nothing
+ * has happened, and raft_tick is due. */
+bool raft_tick_if_uneventful(struct raft *raft);
 /* So many ticks have passed and are not delivered, because the owner was held up. A leader owes its
  * followers heartbeats by all of them; nobody is doubted because of them. Call it before the tick
  * that is delivered next. */

@@ -30,6 +30,7 @@ static void tick_ranges(struct range_worker *worker, uint32_t missed_ticks) {
         if (replica->life == RANGE_INSTALLING) continue; /* what it would hear waits, too */
         raft_set_now(replica->raft, worker->now_us);
         if (missed_ticks > 0) raft_miss_ticks(replica->raft, missed_ticks);
+        if (!replica->descriptor.joint && raft_tick_if_uneventful(replica->raft)) continue;
         raft_tick(replica->raft);
         range_transfer_regain_lease(replica);
         range_replica_follow_role(replica);
