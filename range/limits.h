@@ -195,6 +195,8 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 #define RANGE_LABELLED_NODES_MAX 32u
 
 /* ---- log compaction ---- */
+/* Of all workers of a node: about 25 small entries for each of a thousand ranges. */
+#define RANGE_SHARED_LOG_BYTES_MAX (8u << 20)
 #define RANGE_COMPACT_STEP 256u      /* compaction begins when at least so many entries may go */
 #define RANGE_COMPACT_TURN_MAX 1024u /* point deletes of one range in one turn */
 #define RANGE_LOG_TAIL 128u          /* applied entries a leader keeps although all have them */

@@ -19,6 +19,7 @@ range_sources = files(
   'compare/compare_schedule.c',
   'core/fatal.c',
   'core/life.c',
+  'core/log_sharing.c',
   'core/replica_state.c',
   'core/version.c',
   'disk/crowd.c',

@@ -9,6 +9,8 @@ storage_sources = files(
   'metrics.c',
   'mvcc.c',
   'raft_log.c',
+  'shared_log.c',
+  'shared_log_recover.c',
 )
 
 storage_lib = static_library('storage', storage_sources,

@@ -2,6 +2,8 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/memory.h"
+#include "base/numbers.h"
 
 #define LOG_PREFIX 'l'
 #define STATE_PREFIX 's'
@@ -112,9 +114,34 @@ enum status raft_log_open(struct raft_log *log, struct storage_engine *engine, u
     return STATUS_OK;
 }
 
+void raft_log_done(struct raft_log *log) {
+    if (log->tail.shared) list_remove(&log->tail.in_segment);
+    memory_free(log->tail.entries);
+    log->tail = (struct raft_log_tail){0};
+}
+
+void raft_log_put_row(const struct raft_log *log, struct storage_batch *batch, uint64_t index,
+                      struct slice entry) {
+    struct log_key key = log_key_make(log, index);
+    storage_batch_put(batch, STORAGE_RAFT, log_key_slice(&key), entry);
+}
+
+static struct slice tail_entry(const struct raft_log *log, uint64_t index) {
+    ASSERT(!log->snapshot);
+    return log->tail.entries[index - raft_log_last_row(log) - 1].bytes;
+}
+
+static void cut_tail(struct raft_log_tail *tail, uint32_t count) {
+    tail->count -= count;
+    if (count == 0 || tail->count == 0) return;
+    memmove(tail->entries, tail->entries + count, tail->count * sizeof(*tail->entries));
+    tail->first_position = tail->entries[0].position;
+}
+
 /* Deletes the entries first .. last; none when first > last. */
 static void delete_entries(const struct raft_log *log, struct storage_batch *batch, uint64_t first,
                            uint64_t last) {
+    ASSERT(!log->tail.shared);
     if (first > last) return;
     if (last - first >= POINT_DELETES_MAX) {
         struct log_key begin = log_key_make(log, first), end = log_key_make(log, last + 1);
@@ -133,8 +160,7 @@ void raft_log_append(struct raft_log *log, struct storage_batch *batch, uint64_t
     ASSERT_CMP(index, <=, log->last_index + 1);
     ASSERT_CMP(index, <, UINT64_MAX);
     delete_entries(log, batch, index + 1, log->last_index);
-    struct log_key key = log_key_make(log, index);
-    storage_batch_put(batch, STORAGE_RAFT, log_key_slice(&key), entry);
+    raft_log_put_row(log, batch, index, entry);
     log->last_index = index;
 }
 
@@ -144,7 +170,9 @@ uint64_t raft_log_compact(struct raft_log *log, struct storage_batch *batch, uin
     if (index < log->first_index || limit == 0) return log->first_index - 1;
     uint64_t count = index - log->first_index + 1;
     if (count > limit) count = limit;
-    for (uint64_t i = 0; i < count; i++) {
+    uint64_t rows = min_u64(count, raft_log_last_row(log) + 1 - log->first_index);
+    cut_tail(&log->tail, (uint32_t)(count - rows));
+    for (uint64_t i = 0; i < rows; i++) {
         struct log_key key = log_key_make(log, log->first_index + i);
         storage_batch_delete(batch, STORAGE_RAFT, log_key_slice(&key));
     }
@@ -181,21 +209,23 @@ static enum status check_position(const struct raft_log *log, uint64_t index) {
 enum status raft_log_get(const struct raft_log *log, uint64_t index, struct buf *ret_entry) {
     enum status status = check_position(log, index);
     if (status != STATUS_OK) return status;
+    if (index > raft_log_last_row(log)) {
+        buf_assign(ret_entry, tail_entry(log, index));
+        return STATUS_OK;
+    }
     struct log_key key = log_key_make(log, index);
     status = storage_get(log->engine, log->snapshot, STORAGE_RAFT, log_key_slice(&key), ret_entry);
     return status == STATUS_NOT_FOUND ? STATUS_CORRUPTION : status;
 }
 
-enum status raft_log_read(const struct raft_log *log, uint64_t first, uint64_t last,
-                          raft_log_entry_fn *entry, void *ctx) {
-    if (first > last) return STATUS_OK;
-    enum status status = check_position(log, first);
-    if (status == STATUS_OK) status = check_position(log, last);
-    if (status != STATUS_OK) return status;
+/* Clears *more if `entry` wants no more. */
+static enum status read_rows(const struct raft_log *log, uint64_t first, uint64_t last,
+                             raft_log_entry_fn *entry, void *ctx, bool *more) {
+    enum status status = STATUS_OK;
     struct log_key lower = log_key_make(log, first), upper = log_key_make(log, last + 1);
     struct storage_iterator *iterator = storage_iterator_new(
         log->engine, log->snapshot, STORAGE_RAFT, log_key_slice(&lower), log_key_slice(&upper));
-    for (uint64_t expected = first; expected <= last; expected++) {
+    for (uint64_t expected = first; *more && expected <= last; expected++) {
         uint64_t index = 0;
         if (expected == first)
             storage_iterator_seek_first(iterator);
@@ -204,10 +234,25 @@ enum status raft_log_read(const struct raft_log *log, uint64_t first, uint64_t l
         status = index_at(iterator, &index);
         if (status == STATUS_OK && index != expected) status = STATUS_CORRUPTION;
         if (status != STATUS_OK) break;
-        if (!entry(ctx, index, storage_iterator_value(iterator))) break;
+        *more = entry(ctx, index, storage_iterator_value(iterator));
     }
     storage_iterator_free(iterator);
     return status;
+}
+
+enum status raft_log_read(const struct raft_log *log, uint64_t first, uint64_t last,
+                          raft_log_entry_fn *entry, void *ctx) {
+    if (first > last) return STATUS_OK;
+    enum status status = check_position(log, first);
+    if (status == STATUS_OK) status = check_position(log, last);
+    if (status != STATUS_OK) return status;
+    uint64_t last_row = min_u64(last, raft_log_last_row(log));
+    bool more = true;
+    if (first <= last_row) status = read_rows(log, first, last_row, entry, ctx, &more);
+    if (status != STATUS_OK) return status;
+    for (uint64_t index = max_u64(first, last_row + 1); more && index <= last; index++)
+        more = entry(ctx, index, tail_entry(log, index));
+    return STATUS_OK;
 }
 
 void raft_log_put_state(const struct raft_log *log, struct storage_batch *batch,

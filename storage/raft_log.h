@@ -8,6 +8,7 @@
  *
  * Invariants:
  * 1. The entries first_index .. last_index are all there, once the batches are written.
+ *    The last ones may lie in a shared log. Then append, reset and destroy must not be called.
  * 2. first_index is one above the truncation record's index (absent: 0).
  * 3. Reads are bounded by these two, so nothing ever seeks into deleted space.
  *
@@ -17,6 +18,7 @@
 #ifndef FLOTILLA_STORAGE_RAFT_LOG_H
 #define FLOTILLA_STORAGE_RAFT_LOG_H
 
+#include "base/containers/list.h"
 #include "storage/engine.h"
 
 enum raft_log_state {
@@ -26,18 +28,44 @@ enum raft_log_state {
     RAFT_LOG_BALLOT = 'b'
 };
 
+struct raft_log_shared_entry {
+    struct slice bytes; /* in the shared log's memory */
+    uint64_t position;  /* of its record there */
+};
+
+/* The last entries of a log, if they lie in a shared log and not in rows of their own. */
+struct raft_log_tail {
+    struct shared_log *shared; /* NULL: it has not joined one (shared_log.h) */
+    struct raft_log_shared_entry *entries;
+    uint32_t count, cap;
+    uint64_t first_position; /* of entries[0], which is seldom in the processor's cache */
+    struct list_node in_segment;
+    uint64_t join_index; /* joining again does not pay before last_index has reached it */
+};
+
 struct raft_log {
     struct storage_engine *engine;
     struct storage_snapshot *snapshot; /* in a copy that another thread reads; NULL: latest */
     uint64_t group;
     uint64_t first_index; /* of the first entry that is there; last_index + 1 when empty */
     uint64_t last_index;  /* including what sits in a batch not yet written */
+    struct raft_log_tail tail;
 };
+
+/* The last index before the tail. A copy on another thread may read up to here. */
+static inline uint64_t raft_log_last_row(const struct raft_log *log) {
+    return log->last_index - log->tail.count;
+}
 
 /* Reads the bounds back from the truncation record and the last entry. CORRUPTION: the first entry
  * is not where the record says, so entries are missing. */
 enum status raft_log_open(struct raft_log *log, struct storage_engine *engine,
                           uint64_t group) MUST_CHECK;
+/* Frees the tail, and writes nothing. */
+void raft_log_done(struct raft_log *log);
+/* Puts an entry's own row, and leaves the bounds alone. */
+void raft_log_put_row(const struct raft_log *log, struct storage_batch *batch, uint64_t index,
+                      struct slice entry);
 /* Overwrites index and cuts whatever stood behind it. index must be in first_index .. last_index
  * + 1. */
 void raft_log_append(struct raft_log *log, struct storage_batch *batch, uint64_t index,

@@ -14,6 +14,7 @@
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "base/prng.h"
 #include "base/telemetry/process.h"
 #include "cmd/server/client_loops.h"
@@ -301,6 +302,8 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .retention_ms = options->retention_s * 1000,
         .request_window_ms = options->request_window_s * 1000,
         .attempt_life_ms = attempt_life_ms(options),
+        .shared_log_bytes =
+            min_u64(process->daemon.budget.rest_bytes / 8, RANGE_SHARED_LOG_BYTES_MAX),
         .log_bytes_kept = options->log_bytes_kept,
         .snapshot_bytes_per_s = options->snapshot_bytes_per_s,
         .compare_period_ms = options->compare_period_s * 1000,

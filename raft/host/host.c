@@ -2,7 +2,9 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "raft/message_codec.h"
+#include "storage/shared_log.h"
 
 /* Of a stored entry, before its payload: the kind, and the term as a varint. */
 #define HEAD_BYTES_MAX 11u
@@ -180,7 +182,7 @@ struct raft_host_run raft_host_run_make(const struct raft_host *host, uint64_t f
                                         size_t max_bytes) {
     return (struct raft_host_run){
         .previous = {.term = known_term(host, first - 1), .index = first - 1},
-        .last = last,
+        .last = min_u64(last, raft_log_last_row(&host->log)), /* the rest is in memory */
         .bytes_max = max_bytes};
 }
 
@@ -242,7 +244,10 @@ static size_t put_entries(struct raft_host *host, struct storage_batch *batch,
         ASSERT_CMP(entry->id.index, >, host->applied->index); /* H3 */
         buf_clear(scratch);
         raft_encode_entry(scratch, entry);
-        raft_log_append(&host->log, batch, entry->id.index, slice_from_buf(scratch));
+        if (host->log.tail.shared)
+            shared_log_append(&host->log, entry->id.index, slice_from_buf(scratch));
+        else
+            raft_log_append(&host->log, batch, entry->id.index, slice_from_buf(scratch));
         bytes += scratch->len;
         if (entry->kind != RAFT_ENTRY_NORMAL) host->conf_entry = entry->id.index;
     }

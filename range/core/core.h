@@ -116,6 +116,7 @@ struct range_worker {
     struct list_node touched; /* replicas that may have ready work */
 
     struct storage_batch *log_batch; /* entries, hard states, creations: synced */
+    struct shared_log *shared_log;   /* writes into log_batch */
     bool log_needs_sync;
 
     struct {
@@ -285,6 +286,14 @@ _Noreturn void range_worker_fatal(const struct range_worker *worker, const char 
 /* Stops the process: says which entry, and what is wrong with it. */
 _Noreturn void range_apply_fail(const struct range_replica *replica, const struct raft_entry *entry,
                                 const char *format, ...) __attribute__((format(printf, 3, 4)));
+
+/* ---- log_sharing.c ---- */
+
+/* Before the work's entries are put. `has_company`: another range has work in the log batch. */
+void range_log_choose_rows(struct range_replica *replica, const struct raft_ready *ready,
+                           bool has_company);
+/* Before its log is reset or destroyed, and before it goes to another worker. */
+void range_log_unshare(struct range_replica *replica);
 
 /* ---- replica_state.c ---- */
 

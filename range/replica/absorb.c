@@ -38,6 +38,7 @@ static bool is_as_frozen(struct range_replica *right, struct raft_log_id freeze)
 static void end_replica(struct range_replica *right, uint64_t left_id, struct range_epoch epoch,
                         struct storage_batch *batch) {
     range_positions_keep(right); /* should the batch with its tombstone not be written */
+    range_log_unshare(right);
     raft_log_destroy(&right->host.log, batch);
     right->removed_at = right->applied.applied;
     range_replica_retire(right);

@@ -8,6 +8,7 @@
 #include "range/node/internal.h"
 #include "range/node/node.h"
 #include "storage/engine_impl.h"
+#include "storage/shared_log.h"
 
 /* One sentence for the operator: what is broken, and what to do. */
 static enum status explain(struct buf *error, uint64_t range_id, const char *what,
@@ -120,6 +121,13 @@ static enum status recover_records(struct recovery *recovery, struct buf *error)
     return status;
 }
 
+static enum status recover_shared_logs(const struct range_store *store, struct buf *error) {
+    enum status status = shared_log_recover(store->engine);
+    if (status != STATUS_OK)
+        buf_printf(error, "the shared logs cannot be recovered: %s", status_text(status));
+    return status;
+}
+
 static enum status recover_positions(struct recovery *recovery, struct buf *error) {
     enum status status =
         range_positions_read(recovery->store->engine, recovery->batch, &recovery->positions);
@@ -145,7 +153,8 @@ static enum status recover_locks(struct range_store *store, struct buf *error) {
 
 enum status range_recover(struct range_store *store, struct buf *error) {
     struct recovery recovery = {.store = store, .batch = storage_batch_new(store->engine)};
-    enum status status = recover_positions(&recovery, error);
+    enum status status = recover_shared_logs(store, error);
+    if (status == STATUS_OK) status = recover_positions(&recovery, error);
     if (status == STATUS_OK) status = recover_records(&recovery, error);
     if (status == STATUS_OK) status = write_recovered(&recovery, error);
     if (status == STATUS_OK) status = recover_locks(store, error);

@@ -51,6 +51,7 @@ void range_remove_stage(struct range_worker *worker) {
     LIST_FOR_EACH (node, &worker->removals->leaving) {
         struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_removal, in_leaving);
         if (replica->life == RANGE_DELETING) continue; /* staged already, not yet durable */
+        range_log_unshare(replica);
         raft_log_destroy(&replica->host.log, worker->log_batch);
         range_remove_put_rows_deletion(&replica->descriptor, worker->log_batch);
         range_life_enter(replica, RANGE_DELETING);

@@ -175,6 +175,7 @@ void range_replica_free(struct range_replica *replica) {
     if (worker->report->sampled == &replica->in_all) worker->report->sampled = replica->in_all.prev;
     list_remove(&replica->in_all);
     range_positions_forget(replica);
+    raft_log_done(&replica->host.log);
     range_descriptor_done(&replica->descriptor);
     range_descriptor_done(&replica->sibling);
     memory_free(CONTAINER_OF(replica, struct range_whole_replica, shared));

@@ -7,13 +7,17 @@
  * begins. So entries of a range whose replicas keep up leave every node soon, most of them before a
  * memtable is written out. While a snapshot is on its way, and until its receiver has caught up,
  * what follows it is worth more: without that part the receiver would need another one at once, and
- * never catch up where writing goes on. RANGE_LOG_SNAPSHOT_* bound it. */
+ * never catch up where writing goes on. RANGE_LOG_SNAPSHOT_* bound it.
+ *
+ * Entries in a shared log are cut sooner, down to the last one that all followers have: keeping
+ * them would take a row for each (storage/shared_log.h). */
 #include "range/snapshot/internal.h"
 
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "range/metrics.h"
 #include "storage/engine_impl.h"
+#include "storage/shared_log.h"
 
 static uint64_t compact_step(const struct range_replica *replica) {
     const struct range_store_config *config = &replica->worker->store->config;
@@ -55,11 +59,11 @@ static uint64_t target_of_follower(const struct range_replica *replica, uint64_t
 
 /* The index up to which the log may go. Those who are behind are served as far as the limits allow;
  * who gets a snapshot, or what follows one, within limits of its own, from where it stands. */
-static uint64_t compaction_target(struct range_replica *replica, uint64_t held) {
+static uint64_t compaction_target(struct range_replica *replica, uint64_t held, bool pressed) {
     if (!replica->leads) return target_of_follower(replica, held);
     uint64_t free = raft_min_match(replica->raft);
     uint64_t snapshot_index = range_snapshot_lowest_index(replica);
-    uint64_t tail = index_above(replica, range_compact_tail(replica));
+    uint64_t tail = index_above(replica, pressed ? 1 : range_compact_tail(replica));
     if (snapshot_index < free) free = snapshot_index;
     if (tail < free) free = tail;
     uint64_t forced = index_above(replica, entries_within_limits(replica, held, false));
@@ -82,12 +86,13 @@ static bool has_advanced(const struct range_replica *replica) {
 void range_compact(struct range_replica *replica, struct storage_batch *batch) {
     struct range_apply_state *state = &replica->apply.state;
     uint64_t held = state->applied.index - state->truncated.index;
-    if (held < compact_step(replica) + range_compact_tail(replica)) return;
+    bool pressed = held > 1 && shared_log_wants_cut(&replica->host.log);
+    if (!pressed && held < compact_step(replica) + range_compact_tail(replica)) return;
     if (!has_advanced(replica)) return;
     if (replica->life == RANGE_INSTALLING)
         return; /* the log restarts behind the snapshot in a moment */
-    uint64_t target = compaction_target(replica, held);
-    if (target < state->truncated.index + compact_step(replica)) return;
+    uint64_t target = compaction_target(replica, held, pressed);
+    if (target < state->truncated.index + (pressed ? 1 : compact_step(replica))) return;
     ASSERT_CMP(target, <=, state->applied.index);
     if (target > state->truncated.index + RANGE_COMPACT_TURN_MAX)
         target = state->truncated.index + RANGE_COMPACT_TURN_MAX;

@@ -112,6 +112,7 @@ static void move_places(struct range_replica *replica, struct range_worker *to) 
 static void leave(struct range_replica *replica) {
     struct range_worker *from = replica->worker;
     range_positions_keep(replica);
+    range_log_unshare(replica);
     range_effects_forget(replica);
     range_status_unpublish(replica);
     idmap_remove(&from->ranges, range_replica_id(replica));

@@ -52,6 +52,7 @@ static void take_work(struct range_replica *replica) {
     struct storage_batch *batch =
         work.install ? range_snapshot_stage(replica, ready.snapshot) : worker->log_batch;
     if (work.install) range_life_enter(replica, RANGE_INSTALLING);
+    range_log_choose_rows(replica, &ready, worker->ready->work_count > 0 && !replica->unsynced);
     replica->log_bytes += raft_host_put_work(&replica->host, batch, &ready, &worker->scratch);
     if (ready.committed_count > 0) range_apply_add(replica, ready.committed, ready.committed_count);
     if (replica->unsynced || ready.must_sync || work.install)

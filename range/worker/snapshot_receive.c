@@ -418,6 +418,7 @@ struct storage_batch *range_snapshot_stage(struct range_replica *replica,
     range_replica_put_apply_state(replica, replica->worker->log_batch, &replica->applied);
     if (!receive->batch) receive->batch = storage_batch_new(replica->worker->store->engine);
     receive->conf = snapshot->conf;
+    range_log_unshare(replica);
     raft_log_reset(&replica->host.log, receive->batch, snapshot->id.index);
     replica->log_bytes = 0;
     return receive->batch;

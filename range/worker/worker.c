@@ -5,6 +5,7 @@
 #include "base/numbers.h"
 #include "range/metrics.h"
 #include "storage/engine_impl.h"
+#include "storage/shared_log.h"
 #include "txn/evaluate.h"
 
 static struct range_worker *allocate(void) {
@@ -97,6 +98,8 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
     range_positions_init(&worker->applying->positions);
     range_worker_activity_init(worker->activity);
     worker->log_batch = storage_batch_new(store->engine);
+    worker->shared_log = shared_log_new(store->engine, (uint8_t)index, worker->log_batch,
+                                        store->config.shared_log_bytes / store->config.workers);
     worker->apply.batch = storage_batch_new(store->engine);
     worker->apply.txn = txn_apply_new(store->engine, store->locks);
     if (store->config.command_steps_max > 0)
@@ -134,6 +137,7 @@ void range_worker_free(struct range_worker *worker) {
     idmap_done(&worker->ranges);
     heap_done(&worker->comparing->due);
     range_scan_ahead_expire(worker, UINT64_MAX);
+    shared_log_free(worker->shared_log);
     storage_batch_free(worker->log_batch);
     storage_batch_free(worker->apply.batch);
     txn_apply_free(worker->apply.txn);
@@ -358,6 +362,7 @@ bool range_worker_turn(struct range_worker *worker, uint64_t now_us) {
     range_clients_flush(worker);
     range_disk_flush(worker);
     range_stages_sent(worker);
+    shared_log_seal(worker->shared_log);
     worker->syncing = true;
     pause_work(worker);
     return true;
@@ -373,6 +378,8 @@ void range_worker_synced(struct range_worker *worker, uint64_t now_us) {
     worker->syncing = false;
     worker->log_needs_sync = false;
     storage_batch_clear(worker->log_batch);
+    enum status status = shared_log_written(worker->shared_log);
+    if (status != STATUS_OK) range_worker_fatal(worker, "write of the log", 0, status);
     if (worker->now_us < now_us) worker->now_us = now_us;
     range_stages_synced(worker);
     range_forget_synced(worker);

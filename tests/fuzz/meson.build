@@ -29,6 +29,7 @@ fuzz_targets = [
   ['row_reader', [cmd_dep]],
   ['rpc_frame', [rpc_dep]],
   ['rpc_message', [rpc_dep]],
+  ['shared_log', [memory_engine_dep]],
   ['shell_words', [cmd_dep]],
   ['snapshot_frame', [range_dep]],
   ['txn_command', [txn_dep, memory_engine_dep]],

@@ -210,6 +210,19 @@ enum status memory_engine_peek(struct storage_engine *base, bool durable,
     return status;
 }
 
+void memory_engine_peek_durable(struct storage_engine *base, enum storage_family family,
+                                struct slice prefix, storage_pair_fn *pair, void *ctx) {
+    struct memory_engine *engine = checked(base);
+    memory_lock(engine);
+    const struct memory_node *node = memory_table_first_from(&engine->tables[family], prefix);
+    for (; node && slice_has_prefix(memory_node_key(node), prefix);
+         node = memory_table_next(node)) {
+        const struct memory_version *version = memory_node_visible(node, engine->synced);
+        if (version) pair(ctx, memory_node_key(node), slice_make(version->data, version->len));
+    }
+    memory_unlock(engine);
+}
+
 static uint64_t memory_synced_sequence(const struct storage_engine *base) {
     struct memory_engine *engine = checked(base);
     memory_lock(engine);

@@ -50,6 +50,9 @@ void memory_engine_abandon(struct storage_engine *engine);
 enum status memory_engine_peek(struct storage_engine *engine, bool durable,
                                enum storage_family family, struct slice key,
                                struct buf *ret_value) MUST_CHECK;
+/* Likewise at the durable rows with a prefix, in order. `pair` must not use the engine. */
+void memory_engine_peek_durable(struct storage_engine *engine, enum storage_family family,
+                                struct slice prefix, storage_pair_fn *pair, void *ctx);
 /* A hash over all visible content of a span: equal content, equal hash. */
 uint64_t memory_engine_hash(struct storage_engine *engine, const struct storage_span *span);
 /* Without what may be forgotten below a safe point: equal however much of it is gone already. */

@@ -36,6 +36,7 @@ sim_sources = files(
   'machines/router.c',
   'rules/auditor.c',
   'rules/bank_history.c',
+  'rules/disk_log.c',
   'rules/linearizability.c',
   'rules/rules.c',
   'rules/rules_bounds.c',

@@ -1,7 +1,7 @@
 test_sources = files('children.c', 'crash_test.c', 'engine_test.c', 'forget_test.c', 'harness.c', 'ingest_crash_test.c',
   'memory_engine_test.c', 'model_test.c', 'mvcc_test.c', 'power_cut_test.c', 'raft_log_test.c', 'spans_test.c', 'synced_record_test.c',
   'threads_test.c', 'wal_test.c')
-test_sources += files('mvcc_faults_test.c', 'mvcc_model_test.c', 'rocksdb_faults_test.c')
+test_sources += files('mvcc_faults_test.c', 'mvcc_model_test.c', 'rocksdb_faults_test.c', 'shared_log_test.c')
 
 # A library that notes what a process syncs, what cuts files back to it, and a process to cut.
 powercut_preload = shared_library('powercut', 'powercut/preload.c', dependencies: dependency('dl'))

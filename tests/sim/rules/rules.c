@@ -48,18 +48,6 @@ static uint64_t entry_checksum(struct slice entry) {
 }
 
 /* Keys as in storage/raft_log.h. */
-enum status sim_disk_entry(const struct sim_host *host, uint64_t group, uint64_t index,
-                           struct buf *ret) {
-    struct buf key = {0};
-    encode_u8(&key, 'l');
-    encode_u64_be(&key, group);
-    encode_u64_be(&key, index);
-    enum status status =
-        memory_engine_peek(host->engine, true, STORAGE_RAFT, slice_from_buf(&key), ret);
-    buf_done(&key);
-    return status;
-}
-
 enum status sim_disk_state(const struct sim_host *host, uint64_t group, enum raft_log_state state,
                            struct buf *ret) {
     struct buf key = {0};
