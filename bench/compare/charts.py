@@ -4,8 +4,9 @@ import os
 import subprocess
 from dataclasses import dataclass
 
-from report import SYSTEM_NAMES, spread
+from report import spread
 
+SYSTEM_NAMES = ("etcd", "flotilla")
 COLORS = {"etcd": "#7f7f7f", "flotilla": "#1f77b4"}
 OTHER_COLORS = ("#1f77b4", "#d95f02", "#7570b3")
 

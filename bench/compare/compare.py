@@ -1,7 +1,8 @@
 #!/usr/bin/python3
-"""Flotilla and etcd on the same machine, alternately, under the same load. Called by ./dev bench compare."""
+"""Flotilla, PostgreSQL and etcd on one machine, in turns, under the same load. Called by ./dev bench compare."""
 
 import argparse
+import contextlib
 import dataclasses
 import json
 import os
@@ -23,29 +24,40 @@ import cluster  # noqa: E402
 import measure  # noqa: E402
 import postgresql  # noqa: E402
 import report  # noqa: E402
+import rows  # noqa: E402
 import systems  # noqa: E402
 import workloads  # noqa: E402
 
 QUICK = workloads.Settings(rounds=1, seconds=2, warm_up_s=1, keys=20_000, restart_entries=50_000,
-                           memory_keys=100_000, sparse=True)
+                           memory_keys=100_000, large_keys=100_000)
+SYSTEMS = (systems.Etcd, systems.Flotilla, postgresql.Postgresql, systems.Baseline)
 
 
-def parse_arguments():
+def parse_arguments(words=None):
     parser = argparse.ArgumentParser(prog="./dev bench compare", description=__doc__)
     parser.add_argument("--quick", action="store_true",
-                        help="one short round of everything, under four minutes")
+                        help="one round, two seconds per measurement, and less data")
     parser.add_argument("--rounds", type=int, help="default 5")
     parser.add_argument("--seconds", type=int, help="of each measurement, after the warm-up; default 5")
-    parser.add_argument("--workloads", help="comma-separated groups, of: "
+    parser.add_argument("--rows", help="comma-separated tables or rows; default all. " + "; ".join(
+        f"{name}: {', '.join(row.name for row in table)}" for name, table in rows.TABLES.items()))
+    parser.add_argument("--systems", help="comma-separated, of flotilla, postgresql and etcd; default all "
+                        "(PostgreSQL if it is installed)")
+    parser.add_argument("--release", type=os.path.abspath, metavar="BINARY",
+                        help="the flotilla of release 747247ff, which the snapshot scan is compared with")
+    parser.add_argument("--large-keys", type=int,
+                        help="of YCSB and the snapshot scan; default 1000000, with --quick 100000")
+    parser.add_argument("--workloads", help="every load of these comma-separated groups, also those that no "
+                        "row needs: "
                         + ", ".join(workloads.groups(workloads.Settings())) + "; or single loads, such as put-1")
     parser.add_argument("--neighbours", action="store_true",
                         help="measure everything twice: alone, and beside one nice-15 compute loop per processor; "
                         "exit code 1 when a row falls below half of its quiet ratio")
     parser.add_argument("--tls", action="store_true",
-                        help="measure both systems with mutual TLS too; exit code 1 when a row falls below "
+                        help="measure Flotilla and etcd with mutual TLS too; exit code 1 when a row falls below "
                         f"{report.TLS_SHARE_MIN} of its plaintext ratio, alone or with --neighbours")
     parser.add_argument("--with", dest="others", choices=["postgresql"], action="append", default=[],
-                        help="a third system, for the loads that it has")
+                        help="add it to --systems")
     parser.add_argument("--ranges", type=int, help="that Flotilla begins with; default 1, its own")
     parser.add_argument("--connections", type=int, help="gRPC connections that the clients share; default 3")
     parser.add_argument("--out", help="directory for tables and charts; default build/benchmarks, "
@@ -55,30 +67,48 @@ def parse_arguments():
     parser.add_argument("--resume", action="store_true",
                         help="keep the pieces that are finished, make the missing ones")
     parser.add_argument("--keep-going", action="store_true", help="after a measurement that failed")
-    return parser.parse_args()
+    return parser.parse_args(words)
 
 
 def settings_of(arguments):
     settings = dataclasses.replace(QUICK if arguments.quick else workloads.Settings())
-    for name in ("rounds", "seconds", "ranges", "connections"):
+    for name in ("rounds", "seconds", "ranges", "connections", "large_keys"):
         if getattr(arguments, name) is not None:
             setattr(settings, name, getattr(arguments, name))
     return settings
 
 
-def chosen_groups(arguments, settings):
-    groups = workloads.groups(settings)
-    if not arguments.workloads:
-        return list(groups.values())
-    groups |= {load.name: dataclasses.replace(group, name=load.name, loads=[load])
-               for group in groups.values() for load in getattr(group, "loads", ()) if load.name not in groups}
-    unknown = [name for name in arguments.workloads.split(",") if name not in groups]
+def pick(kind, names, known):
+    """Joins the lists that `known` has for comma-separated names."""
+    unknown = [name for name in names.split(",") if name not in known]
     if unknown:
-        sys.exit(f"compare: there is no workload {', '.join(unknown)}; there are: {', '.join(groups)}")
-    return [groups[name] for name in arguments.workloads.split(",")]
+        sys.exit(f"compare: there is no {kind} {', '.join(unknown)}; there are: {', '.join(known)}")
+    return [item for name in names.split(",") for item in known[name]]
 
 
-# ---- pieces: what one system did in one round of one group --------------------------------------------
+def chosen_loads(arguments, groups):
+    """{(system, load)}, by their names."""
+    chosen = set()
+    if arguments.workloads:
+        known = {load.name: [load] for group in groups for load in group.loads}
+        known |= {group.name: group.loads for group in groups}
+        chosen = {(system, load.name) for load in pick("workload", arguments.workloads, known)
+                  for system in load.systems}
+    if arguments.rows or not arguments.workloads:
+        known = rows.TABLES | {name: [row] for name, row in rows.ROWS.items()}
+        chosen |= {(system, name) for row in pick("row", arguments.rows or ",".join(rows.TABLES), known)
+                   for system, names in row.loads.items() for name in names}
+    return chosen
+
+
+def chosen_systems(arguments):
+    default = "etcd,flotilla,postgresql" if postgresql.available() else "etcd,flotilla"
+    names = arguments.others + pick("system", arguments.systems or default, {
+        "flotilla": workloads.OWN, "postgresql": ["postgresql"], "etcd": ["etcd"]})
+    return [system for system in SYSTEMS + (systems.WITH_TLS if arguments.tls else ()) if system.name in names]
+
+
+# ---- pieces: what one system did in one round of one load ---------------------------------------------
 
 
 class Pieces:
@@ -135,49 +165,83 @@ def say(text):
     print(text, file=sys.stderr, flush=True)
 
 
-def run_piece(group, system_class, directory, settings):
-    """Figures of one system in one round. Leaves no process and no data."""
-    system = group.start(system_class, directory, settings)
-    try:
-        return group.run(system, settings, lambda text: say(f"    {system_class.name:10} {text}"))
-    except Exception:
-        say(system.tails())
-        raise
-    finally:
-        system.close()
+def label(system_class, beside=False):
+    return (system_class.name + (systems.TLS_SUFFIX if system_class.tls else "")
+            + (background.SUFFIX if beside else ""))
 
 
-def plan(groups, settings, chosen_systems, neighbours):
-    """(round, group, system, beside the load) in the order of the run: what is compared is measured in turns."""
-    for number in range(1, settings.rounds + 1):
-        for group in groups:
-            for beside in (False, True) if neighbours else (False,):
-                for system_class in chosen_systems:
-                    if system_class.name in group.systems:
-                        yield number, group, system_class, beside
+@dataclasses.dataclass
+class Run:
+    settings: workloads.Settings
+    pieces: Pieces
+    data: str  # the directory of the clusters
+    systems: list
+    loads: set  # of chosen_loads
+    neighbours: bool = False
+    keep_going: bool = False
+    failures: int = 0
+    began: float = dataclasses.field(default_factory=time.monotonic)
+    running: dict = dataclasses.field(default_factory=dict)  # clusters, by their classes
 
+    def turns(self, group):
+        """(round, system, [(load, beside other load)]) of what is still to be measured."""
+        for number in range(1, self.settings.rounds + 1):
+            for kind in self.systems:
+                steps = [(load, beside) for load in group.loads for beside in sorted({False, self.neighbours})
+                         if kind.name in load.systems and (kind.name, load.name) in self.loads
+                         and not self.pieces.has(load.name, number, label(kind, beside))]
+                if group.spoils:
+                    yield from ((number, kind, [step]) for step in steps)
+                elif steps:
+                    yield number, kind, steps
 
-def run_all(steps, settings, pieces, data, keep_going):
-    failures = 0
-    began = time.monotonic()
-    for number, group, system_class, beside in steps:
-        name = system_class.name + (systems.TLS_SUFFIX if system_class.tls else "")
-        name += background.SUFFIX if beside else ""
-        if pieces.has(group.name, number, name):
-            continue
-        passed_s = time.monotonic() - began
-        say(f"[{passed_s:5.0f} s] round {number} of {settings.rounds}, {group.name}, {name}")
+    def group(self, group):
+        """Leaves no process and no data."""
         try:
-            with background.load(beside):
-                figures = run_piece(group, system_class, os.path.join(data, name), settings)
-        except (measure.Failed, AssertionError) as error:
-            say(f"    failed: {error}")
-            failures += 1
-            if not keep_going:
-                return failures
-            continue
-        pieces.put(group.name, number, name, figures)
-    return failures
+            for number, kind, steps in self.turns(group):
+                if self.failures and not self.keep_going:
+                    return
+                say(f"[{time.monotonic() - self.began:5.0f} s] {group.name}, round {number} of "
+                    f"{self.settings.rounds}, {label(kind)}")
+                try:
+                    self._turn(group, number, kind, steps)
+                except (measure.Failed, AssertionError) as error:
+                    self.failures += 1
+                    if kind in self.running:
+                        with contextlib.closing(self.running.pop(kind)) as system:
+                            say(system.tails())
+                    say(f"    failed: {error}")
+        finally:
+            while self.running:
+                self.running.popitem()[1].close()
+
+    def _cluster(self, group, kind):
+        if kind not in self.running:
+            system = self.running[kind] = group.new_system(kind, os.path.join(self.data, label(kind)))
+            system.start()
+            if group.keys:
+                workloads.preload(system, self.settings, group.keys)
+                measure.wait_quiet(system)
+        return self.running[kind]
+
+    def _turn(self, group, number, kind, steps):
+        system, settings = self._cluster(group, kind), self.settings
+        os.sync()  # or the kernel would write the files of the set-up during a measurement
+        for load, beside in steps:
+            with background.load(beside) as loops:
+                began = time.monotonic()
+                figures = group.measure(system, load, settings)
+                if loops:
+                    figures["neighbour_cores"] = sum(
+                        measure.account(loop.pid)["cpu_s"] for loop in loops) / (time.monotonic() - began)
+            say(f"    {load.name}{' beside load' if beside else ''}: {workloads.describe(figures)}")
+            self.pieces.put(load.name, number, label(kind, beside), {load.name: figures})
+            settings = dataclasses.replace(settings, warm_up_s=0)
+        # While a secure cluster is open, the harness makes every client use its certificates.
+        if group.keys and not kind.tls:
+            measure.wait_quiet(system)
+        else:
+            self.running.pop(kind).close()
 
 
 def output_of(command):
@@ -218,18 +282,18 @@ def write_results(out, pieces, settings):
     rounds, about, plain = pieces.rounds(), machine(), dataclasses.asdict(settings)
     write_json(os.path.join(out, "compare.json"), {
         "machine": about, "settings": plain,
-        "targets": [target.row(rounds) for target in report.targets(plain)], "rounds": rounds})
+        "targets": [report.result(row, rounds, plain) for row in rows.ROWS.values()], "rounds": rounds})
     drawn = charts.draw(rounds, out)
     with open(os.path.join(out, "compare.md"), "w", encoding="utf-8") as file:
         file.write(report.text(rounds, about, plain, drawn))
-    print(report.target_table(rounds, plain))
-    for part in report.tls_parts(rounds, plain):
-        print(f"\n{part}")
+    beside = [report.beside_table(rounds, plain)] if report.pairs(rounds, plain) else []
+    for part in report.row_tables(rounds, plain) + beside + report.tls_parts(rounds, plain):
+        print(f"{part}\n")
     fallen = report.fallen_rows(rounds, plain)
     for row in fallen:
         say(f"beside the load less than half of its quiet ratio: {row}")
     print(json.dumps({**report.summary(rounds, plain), "out": os.path.relpath(out, ROOT)}))
-    return fallen + report.fallen_with_tls(rounds, plain)
+    return fallen + report.fallen_with_tls(rounds, plain) + report.missed_floors(rounds, plain)
 
 
 def main():
@@ -237,7 +301,8 @@ def main():
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     arguments = parse_arguments()
     settings = settings_of(arguments)
-    groups = chosen_groups(arguments, settings)
+    groups = workloads.groups(settings, arguments.release).values()
+    chosen = chosen_systems(arguments), chosen_loads(arguments, groups)
     cluster.need_binary()
     out = arguments.out or (os.path.join(arguments.work, "quick") if arguments.quick
                             else os.path.join(ROOT, "build", "benchmarks"))
@@ -247,18 +312,17 @@ def main():
         sys.exit(f"compare: {data} lies in memory, where fsync costs nothing; give --work on a disk")
     kind = "quick-pieces" if arguments.quick else "pieces"
     pieces = Pieces(os.path.join(arguments.work, kind), settings, arguments.resume)
-    chosen_systems = [*systems.SYSTEMS.values(), *[postgresql.Postgresql for name in arguments.others[:1]]]
-    chosen_systems += systems.WITH_TLS if arguments.tls else ()
-    steps = plan(groups, settings, chosen_systems, arguments.neighbours)
+    run = Run(settings, pieces, data, *chosen, arguments.neighbours, arguments.keep_going)
     try:
-        failures = run_all(steps, settings, pieces, data, arguments.keep_going)
+        for group in groups:
+            run.group(group)
     except KeyboardInterrupt:
         say("interrupted; what is finished is kept: go on with --resume")
         return 130
     finally:
         shutil.rmtree(data, ignore_errors=True)
     fallen = write_results(os.path.abspath(out), pieces, settings)
-    return 1 if failures or fallen else 0
+    return 1 if run.failures or fallen else 0
 
 
 if __name__ == "__main__":

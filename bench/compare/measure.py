@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import threading
+import time
 
 import cluster
 
@@ -44,6 +45,18 @@ def account(pid):
 
 def accounts(pids):
     return {role: account(pid) for role, pid in pids.items()}
+
+
+def wait_quiet(system, limit_s=30):
+    """Until its servers have finished their compactions, which would slow the next system's turn."""
+    def cpu_s():
+        return sum(account(process.child.pid)["cpu_s"] for process in system.processes().values())
+
+    def quiet():
+        before_s = cpu_s()
+        time.sleep(0.2)
+        return cpu_s() - before_s < 0.035
+    cluster.wait_until(f"{system.name} is idle", quiet, limit_s)
 
 
 def spent(before, after, operations):

@@ -1,8 +1,7 @@
 """PostgreSQL as the third system: a primary and two standbys, of which one must have a write before it is answered.
 
-It is loaded by pgbench (two threads), because that is how its own people measure it: a reservation is one call of a
-function that adds to the exposure within its limit and inserts the reservation's row; a put is an upsert. A failed
-primary is not replaced by itself, so fail-over and restart are not measured.
+pgbench loads it with the scripts of sql.py, as prepared statements. A failed primary is not
+replaced by itself, so fail-over and restart are not measured.
 """
 
 import glob
@@ -14,32 +13,33 @@ import shutil
 import signal
 import string
 import subprocess
+import time
 
 import measure
+import sql
 from cluster import Process, free_port, wait_until
 
 PROGRAMS = "/usr/lib/postgresql/15/bin"
 USER = "postgres"  # the server refuses to run as root
-LIMIT = 10**15
 FAST_SHUTDOWN = signal.SIGINT
-CONNECTIONS_PER_S = 50  # on a busy machine
-# pgbench's random_zipfian takes no parameter below 1.001; etcd and Flotilla have 0.99.
-ZIPF_MIN = 1.001
+IMMEDIATE_SHUTDOWN = signal.SIGQUIT
+BACKEND_WARM_UP_S = 0.005  # for each client: a new backend reads the catalog and makes its plans
 
-SCHEMA = """
-create table kv (key bigint primary key, value bytea not null);
-create table exposure (issuer bigint primary key, reserved bigint not null, most bigint not null);
-create table reservation (issuer bigint not null, id bigint not null, amount bigint not null,
-                          primary key (issuer, id));
-create sequence reservation_id cache 1000;
-insert into exposure select i, 0, {limit} from generate_series(1, {issuers}) i;
-create function reserve(which bigint, wanted bigint) returns boolean language plpgsql as $$
-begin
-    update exposure set reserved = reserved + wanted where issuer = which and reserved + wanted <= most;
-    if not found then return false; end if;
-    insert into reservation values (which, nextval('reservation_id'), wanted);
-    return true;
-end $$;
+CONFIGURATION = """
+listen_addresses = '127.0.0.1'
+unix_socket_directories = ''
+max_connections = 1200
+synchronous_commit = on
+synchronous_standby_names = 'ANY 1 (s2, s3)'
+shared_buffers = 512MB
+# Maintenance happens between measurements.
+autovacuum = off
+max_wal_size = 8GB
+checkpoint_timeout = 1h
+# A tiny table of hot rows must be read by its index, whatever the statistics say.
+enable_seqscan = off
+enable_bitmapscan = off
+jit = off
 """
 
 
@@ -51,8 +51,6 @@ def as_user(command):
 
 
 class Postgresql:
-    """`synchronous_standby_names = 'ANY 1 (s2, s3)'`, everything else as Debian's defaults."""
-
     name = "postgresql"
     tls = False
 
@@ -84,25 +82,22 @@ class Postgresql:
         return self._call([os.path.join(PROGRAMS, "psql"), "-h", "127.0.0.1", "-p", str(self.ports[0]), "-U", USER,
                            "-v", "ON_ERROR_STOP=1", "-qAt", "-d", "postgres"], text)
 
-    def _configure(self, index, lines):
-        with open(os.path.join(self._data(index), "postgresql.conf"), "a", encoding="utf-8") as file:
-            file.write("\n".join(["listen_addresses = '127.0.0.1'", "unix_socket_directories = ''",
-                                  "max_connections = 1200", *lines]) + "\n")
+    def _append(self, index, name, text):
+        self._call(["tee", "-a", os.path.join(self._data(index), name)], text)
 
     def start(self):
-        self._call([os.path.join(PROGRAMS, "initdb"), "-D", self._data(0), "-U", USER, "--auth", "trust"])
-        self._configure(0, ["synchronous_commit = on"])
-        self.members[0].launch()
-        wait_until("the primary answers", lambda: self._answers(0), 60)
+        self._call([os.path.join(PROGRAMS, "initdb"), "-D", self._data(0), "-U", USER,
+                    "--auth", "trust", "--no-locale", "--no-sync"])
+        self._append(0, "postgresql.conf", CONFIGURATION)
         for index in (1, 2):
-            self._call([os.path.join(PROGRAMS, "pg_basebackup"), "-D", self._data(index), "-R", "-X", "stream", "-c", "fast",
-                        "-d", f"host=127.0.0.1 port={self.ports[0]} user={USER} application_name=s{index + 1}"])
-            self.members[index].launch()
-        wait_until("both standbys stream", lambda: self._sql(
-            "select count(*) from pg_stat_replication where state = 'streaming'").strip() == "2", 60)
-        self._sql("alter system set synchronous_standby_names = 'ANY 1 (s2, s3)'")
-        self._sql("select pg_reload_conf()")
-        self._sql(SCHEMA.format(limit=LIMIT, issuers=256))
+            self._call(["cp", "-a", self._data(0), self._data(index)])
+            self._append(index, "standby.signal", "")
+            self._append(index, "postgresql.conf",
+                         f"primary_conninfo = 'host=127.0.0.1 port={self.ports[0]} user={USER} "
+                         f"application_name=s{index + 1}'\n")
+        self.relaunch()
+        self.wait_serving()
+        self._sql(sql.SCHEMA)
         return self
 
     def _answers(self, index):
@@ -111,7 +106,9 @@ class Postgresql:
                               capture_output=True, check=False).returncode == 0
 
     def wait_serving(self, timeout_s=60.0):
-        wait_until("the primary answers", lambda: self._answers(0), timeout_s)
+        wait_until("both standbys have caught up", lambda: self._sql(
+            "select count(*) from pg_stat_replication where sync_state = 'quorum' "
+            "and flush_lsn >= pg_current_wal_flush_lsn()").strip() == "2", timeout_s)
 
     def processes(self):
         return {member.name: member for member in self.members}
@@ -121,13 +118,16 @@ class Postgresql:
             member.stop(60.0, FAST_SHUTDOWN)
 
     def relaunch(self):
-        for member in self.members:
+        """A standby that finds no primary would wait for five seconds."""
+        self.members[0].launch()
+        wait_until("the primary answers", lambda: self._answers(0), 60)
+        for member in self.members[1:]:
             member.launch()
 
     def fill(self, keys, value_bytes):
-        digests = " || ".join(f"sha256((i * 1000 + {n})::text::bytea)" for n in range(-(-value_bytes // 32)))
-        self._sql(f"insert into kv select i, substr({digests}, 1, {value_bytes}) "
-                  f"from generate_series(0::bigint, {keys - 1}) i")
+        """Rows as short as these are never compressed, so one value serves for all."""
+        self._sql(f"insert into kv select i, '{random_value(value_bytes)}' "
+                  f"from generate_series(0, {keys - 1}) i")
         self._sql("vacuum analyze kv")
 
     def tails(self):
@@ -136,50 +136,47 @@ class Postgresql:
     def close(self):
         for member in reversed(self.members):
             if member.child is not None:
-                member.stop(30.0, FAST_SHUTDOWN)
+                member.stop(30.0, IMMEDIATE_SHUTDOWN)
         shutil.rmtree(self.directory, ignore_errors=True)
 
     # ---- one load ----
 
     def run_load(self, load, settings):
-        """Figures of one measurement, in the names that all systems share."""
-        script = os.path.join(self.directory, f"load-{random.getrandbits(32)}.sql")
-        with open(script, "w", encoding="utf-8") as file:
-            file.write(script_of(load, settings))
-        os.chmod(script, 0o644)
-        self._pgbench(load, script, settings.warm_up_s)
-        before = self._accounts()
-        prefix = script + ".log"
-        per_s, spent_s = self._pgbench(load, script, settings.seconds, prefix)
-        after = self._accounts()
-        latencies = read_latencies(prefix)
-        for path in glob.glob(prefix + ".*"):
-            os.unlink(path)
-        return self._figures(latencies, before, after, per_s, spent_s)
+        """Figures of one measurement, in the names that all systems share. Verifies the data."""
+        work = sql.work_of(load.workload, load.options)
+        self._sql(work.prepare)
+        self.wait_serving()
+        prefix = os.path.join(self.directory, "transactions")
+        before, after = self._pgbench(load, work.script, settings, prefix)
+        logged = take_log(prefix)
+        if self._sql(work.check.format(done=len(logged))).strip() != "t":
+            raise measure.Failed(f"PostgreSQL's data is wrong after {load.name}: {work.check}")
+        return figures_of(logged, before, after)
 
-    def _figures(self, latencies, before, after, per_s, generator_s):
-        done = len(latencies)
-        if not done:
-            raise measure.Failed("no transaction was done")
-        cpu_s, written = after[0] - before[0], after[1] - before[1]
-        return {"per_s": per_s, "p50_ms": latencies[done // 2] / 1000, "p99_ms": latencies[done * 99 // 100] / 1000,
-                "longest_gap_ms": None, "done": done, "conflicts": 0, "retries": 0, "server_cpu_us": cpu_s / done * 1e6,
-                "generator_cpu_us": generator_s / done * 1e6, "written_bytes": written / done,
-                "processes": {"generator": {"cpu_s": round(generator_s, 2), "cpu_s_per_1000": generator_s / done * 1000,
-                                            "written_bytes_per_operation": 0, "resident_bytes": 0}}}
-
-    def _pgbench(self, load, script, seconds, log_prefix=None):
-        """Runs it; returns transactions per second once all were connected, and its processor seconds."""
-        seconds += load.clients // CONNECTIONS_PER_S  # it counts the time in which its clients connect
-        command = [os.path.join(PROGRAMS, "pgbench"), "-n", "-h", "127.0.0.1", "-p", str(self.ports[0]), "-U", USER, "-f", script,
-                   "-c", str(load.clients), "-j", str(min(2, load.clients)), "-T", str(seconds), "-M", "prepared"]
-        if log_prefix:
-            command += ["-l", f"--log-prefix={log_prefix}"]
-        began = os.times()
-        said = self._call([*command, "postgres"])
-        ended = os.times()
-        found = re.search(r"tps = ([\d.]+) \(without initial connection time\)", said)
-        return float(found.group(1)) if found else 0.0, ended.children_user + ended.children_system - began.children_user - began.children_system
+    def _pgbench(self, load, script, settings, prefix):
+        """Returns the marks at the start and at the end of the measured time."""
+        path = os.path.join(self.directory, "load.sql")
+        self._call(["tee", path], script)
+        value = random_value(int(sql.option(load.options, "--value-bytes")) or 1)
+        command = as_user([
+            os.path.join(PROGRAMS, "pgbench"), "-n", "-h", "127.0.0.1", "-p", self.ports[0],
+            "-U", USER, "-f", path, "-c", load.clients, "-j", min(2, load.clients),
+            "-M", "prepared", "-T", 120 + settings.warm_up_s + settings.seconds,
+            "-D", f"value={value}", "-l", f"--log-prefix={prefix}", "postgres"])
+        pgbench = Process("pgbench", self.directory, command[1:], program=command[0]).launch()
+        marks = []
+        try:
+            wait_until("pgbench has connected", lambda: not pgbench.running() or any(
+                map(os.path.getsize, glob.glob(prefix + ".*"))), 100)
+            for seconds in (settings.warm_up_s + BACKEND_WARM_UP_S * load.clients, settings.seconds):
+                if pgbench.running():
+                    time.sleep(seconds)
+                    marks.append((time.time(), whole_cpu_s(pgbench.child.pid), *self._accounts()))
+        finally:
+            code = pgbench.stop(60.0, signal.SIGALRM)  # as when its time is up
+        if code != 0:
+            raise measure.Failed(f"pgbench ended with {code}:\n{pgbench.tail()}")
+        return marks
 
     def _accounts(self):
         """(processor seconds, bytes written) of all servers: of those that run, and of sessions that have ended."""
@@ -212,30 +209,32 @@ def whole_cpu_s(pid):
     return sum(int(field) for field in fields[11:15]) / measure.TICKS_PER_S
 
 
-def read_latencies(prefix):
-    """Sorted, in microseconds, from pgbench's logs: client, transaction, time, script, epoch, microseconds."""
-    values = []
+def take_log(prefix):
+    """[(end in s, latency in ms)] from pgbench's logs, which are removed."""
+    logged = []
     for path in glob.glob(prefix + ".*"):
         with open(path, encoding="ascii") as file:
-            values.extend(int(line.split()[2]) for line in file)
-    return sorted(values)
+            logged += [(int(end_s) + int(end_us) / 1e6, int(latency_us) / 1000)
+                       for _, _, latency_us, _, end_s, end_us in map(str.split, file)]
+        os.unlink(path)
+    return logged
 
 
-def script_of(load, settings):
-    """pgbench's script for a load of the comparison."""
-    if load.workload == "put":
-        value = "".join(random.choices(string.ascii_letters, k=option(load, "--value-bytes")))
-        return (f"\\set key random(0, {settings.keys - 1})\n"
-                f"insert into kv values (:key, '{value}') on conflict (key) do update set value = excluded.value;\n")
-    if load.workload == "get":
-        return f"\\set key random(0, {settings.keys - 1})\nselect value from kv where key = :key;\n"
-    issuers, zipf = option(load, "--issuers"), option(load, "--zipf", float)
-    drawn = f"random_zipfian(1, {issuers}, {max(zipf, ZIPF_MIN)})" if zipf else f"random(1, {issuers})"
-    return f"\\set issuer {drawn}\nselect reserve(:issuer, 1);\n"
+def figures_of(logged, before, after):
+    """Between two marks: (time, pgbench's processor time, the servers', their written bytes)."""
+    latencies = sorted(ms for end_s, ms in logged if before[0] <= end_s < after[0])
+    done = len(latencies)
+    if not done:
+        raise measure.Failed("no transaction was done")
+    seconds, generator_s, cpu_s, written = (end - start for start, end in zip(before, after))
+    return {"per_s": done / seconds, "p50_ms": latencies[done // 2],
+            "p99_ms": latencies[done * 99 // 100], "longest_gap_ms": None, "done": done,
+            "conflicts": 0, "retries": 0, "server_cpu_us": cpu_s / done * 1e6,
+            "generator_cpu_us": generator_s / done * 1e6, "written_bytes": written / done}
 
 
-def option(load, name, kind=int):
-    return kind(load.options[load.options.index(name) + 1])
+def random_value(size):
+    return "".join(random.choices(string.ascii_letters, k=size))
 
 
 def version():

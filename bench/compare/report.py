@@ -4,9 +4,11 @@ from dataclasses import dataclass
 from statistics import median
 
 import background
+from rows import ROWS, TABLES
 from systems import TLS_SUFFIX
 
-SYSTEM_NAMES = ("etcd", "flotilla", "postgresql")
+SYSTEM_NAMES = {"flotilla": "Flotilla", "postgresql": "PostgreSQL", "etcd": "etcd", "baseline": "Baseline"}
+UNITS = {"per_s": "/s", "p50_ms": "ms", "gap_ms": "ms", "server_cpu_us": "µs", "leader_mib": "MiB", "ready_s": "s"}
 # Beside other load a row must keep this share of its quiet ratio (where less is better: not more than its inverse).
 BESIDE_SHARE_MIN = 0.5
 TLS_SHARE_MIN = 0.8  # the same with TLS, of its plaintext ratio
@@ -47,82 +49,29 @@ def figure(one_round, system, names, what, more_is_better=True):
     return best([measured[name].get(what) for name in names if name in measured], more_is_better)
 
 
-def ratio(flotilla, etcd):
-    """None when one is missing, or when there is nothing to divide by."""
-    if flotilla is None or not etcd:
-        return None
-    return flotilla / etcd
+def figures(row, rounds, system):
+    """A system's figure in each round."""
+    return [figure(r, system, row.loads.get(system, ()), row.what, row.at_least) for r in rounds]
 
 
-# ---- targets ----------------------------------------------------------------------------------------
+def ratios(row, rounds, peer=None):
+    """Flotilla's figure over a peer's, within each round; by default over the row's first peer."""
+    both = zip(figures(row, rounds, "flotilla"), figures(row, rounds, peer or next(iter(row.peers))))
+    return spread([ours / theirs for ours, theirs in both if ours is not None and theirs])
 
 
-@dataclass
-class Target:
-    """A row of the table: a figure of both, and what their ratio must be."""
-
-    text: str
-    what: str  # the figure
-    unit: str
-    flotilla: tuple  # measurements, of which the best counts
-    etcd: tuple
-    bound: float
-    at_least: bool = True  # the ratio; else at most
-
-    def met(self, value):
-        return value >= self.bound if self.at_least else value <= self.bound
-
-    def row(self, rounds):
-        """The row's figures over all rounds."""
-        pairs = [(figure(r, "flotilla", self.flotilla, self.what, self.at_least),
-                  figure(r, "etcd", self.etcd, self.what, self.at_least)) for r in rounds]
-        ratios = spread([ratio(ours, theirs) for ours, theirs in pairs])
-        return {
-            "workload": self.text,
-            "unit": self.unit,
-            "etcd": spread([theirs for _, theirs in pairs]),
-            "flotilla": spread([ours for ours, _ in pairs]),
-            "ratio": ratios,
-            "target": self.bound,
-            "at_least": self.at_least,
-            "met": None if ratios is None else self.met(ratios.median),
-        }
+def result(row, rounds, settings):
+    """A row over all rounds. Its target is the floor, or else the goal."""
+    ratio, target = ratios(row, rounds), row.floor or row.goal
+    return {"workload": row.text.format(**settings), "unit": UNITS[row.what],
+            **{system: spread(figures(row, rounds, system)) for system in SYSTEM_NAMES},
+            "ratio": ratio, "target": target, "goal": row.goal, "at_least": row.at_least,
+            "met": row.reaches(ratio.median, target) if ratio and target else None}
 
 
-PUTS = tuple(f"put-{n}" for n in (1, 16, 64, 256, 1000))
-PUTS_PIPELINED = ("put-pipelined", "put-pipelined-4096")
-HOT_PIPELINED = ("hot-one-pipelined", "hot-one-pipelined-4096")
-HOT_ONE_64 = ("hot-one-64-read", "hot-one-64-known")
-HOT_ONE = tuple(f"hot-one-{n}-{way}" for n in (1, 4, 16, 64) for way in ("read", "known"))
-HOT_ZIPF_64 = ("hot-zipf-64-read", "hot-zipf-64-known")
-
-def targets(settings):
-    """The rows, in the words of what was really run."""
-    return (
-        Target("hot issuer: one issuer, 64 clients, one request per call; etcd with 64 clients", "per_s", "/s",
-               ("hot-one-64",), HOT_ONE_64, 200),
-        Target("hot issuer: one issuer, 64 clients, one request per call; etcd at its best", "per_s", "/s",
-               ("hot-one-64",), HOT_ONE, 15),
-        Target("hot issuer: one issuer, pipelined, the better of two depths; etcd with 64 clients", "per_s", "/s",
-               HOT_PIPELINED, HOT_ONE_64, 600),
-        Target("hot issuer: one issuer, pipelined, the better of two depths; etcd at its best", "per_s", "/s",
-               HOT_PIPELINED, HOT_ONE, 40),
-        Target("hot issuer: 256 issuers Zipf 0.99, 64 clients, one request per call", "per_s", "/s",
-               ("hot-zipf-64",), HOT_ZIPF_64, 40),
-        Target("puts, 256 clients, one request per call", "per_s", "/s", ("put-256",), ("put-256",), 2.5),
-        Target("puts, pipelined, the better of two depths; etcd at its best", "per_s", "/s", PUTS_PIPELINED, PUTS, 6),
-        Target("linearizable gets, 256 clients, one request per call", "per_s", "/s",
-               ("get-256",), ("get-256",), 3),
-        Target("median latency of a put, one client", "p50_ms", "ms", ("put-1",), ("put-1",), 0.6, False),
-        Target("processor time per put over all server processes, 256 clients", "server_cpu_us", "µs",
-               ("put-256",), ("put-256",), 0.3, False),
-        Target(f"resident memory of the leader with {settings['memory_keys']:,} keys of 256 bytes", "leader_mib",
-               "MiB", ("memory",), ("memory",), 0.5, False),
-        Target("longest gap after the leader was killed, clients with a 1 s time-out", "gap_ms", "ms",
-               ("failover",), ("failover",), 0.25, False),
-        Target(f"ready again after SIGKILL of all with {settings['restart_entries']:,} entries", "ready_s", "s",
-               ("restart",), ("restart",), 0.2, False),
-    )
+def missed_floors(rounds, settings):
+    return [row.name for row in ROWS.values()
+            if row.floor and result(row, rounds, settings)["met"] is False]
 
 
 # ---- text -------------------------------------------------------------------------------------------
@@ -158,19 +107,49 @@ def table(header, rows):
     return "\n".join(lines)
 
 
-def verdict(met):
-    return {None: "not measured", True: "met", False: "**not met**"}[met]
+def verdict(row, ratio):
+    if not ratio or not (row.floor or row.goal):
+        return "–"
+    if row.goal and row.reaches(ratio.median, row.goal):
+        return "goal met"
+    if not row.floor:
+        return "goal missed"
+    return "floor met" if row.reaches(ratio.median, row.floor) else "**floor missed**"
 
 
-def target_table(rounds, settings):
-    rows = []
-    for target in targets(settings):
-        row = target.row(rounds)
-        sign = "≥" if row["at_least"] else "≤"
-        unit = row["unit"]
-        rows.append([f"{row['workload']} ({unit})", with_range(row["etcd"]), with_range(row["flotilla"]),
-                     with_range(row["ratio"]), f"{sign} {row['target']:g} ×", verdict(row["met"])])
-    return table(["workload", "etcd", "Flotilla", "ratio", "target", ""], rows)
+def cells(row, peers, rounds, settings):
+    """[(title, text)] of a row. The bounds follow the ratio that they apply to."""
+    def middle(values):
+        return number(values and values.median)
+
+    def of(system):
+        return SYSTEM_NAMES[system], middle(spread(figures(row, rounds, system)))
+
+    def bound(value):
+        return f"{'≥' if row.at_least else '≤'} {value:g}" if value else "–"
+
+    ratio = ratios(row, rounds)
+    found = [("Workload", row.text.format(**settings)), of("flotilla"), of(peers[0]),
+             ("Ratio", with_range(ratio)), ("Floor", bound(row.floor)), ("Goal", bound(row.goal)),
+             ("Verdict", verdict(row, ratio)),
+             ("Ratio beside load", middle(ratios(row, variant(rounds, background.SUFFIX))))]
+    for peer in peers[1:]:
+        found += [of(peer), ("Ratio", middle(ratios(row, rounds, peer)))]
+    return found
+
+
+def row_tables(rounds, settings):
+    """The tables of rows.py, without the rows and columns that have no figure."""
+    found = []
+    for rows in TABLES.values():
+        lines = [cells(row, list(rows[0].peers), rounds, settings) for row in rows
+                 if spread(figures(row, rounds, "flotilla"))]
+        columns = [column for column in zip(*lines) if any(text != "–" for _, text in column)]
+        if columns:
+            found.append(table([column[0][0] for column in columns],
+                               [[text for _, text in line] for line in zip(*columns)]))
+    return found and [*found, "† The peers run with their best number of clients. "
+                      "For times and sizes, a lower ratio is better."]
 
 
 # ---- beside other load --------------------------------------------------------------------------------
@@ -196,12 +175,13 @@ def variant(rounds, suffix):
 def pairs(rounds, settings, suffix=background.SUFFIX, share_min=BESIDE_SHARE_MIN):
     """Rows that have both ratios."""
     found = []
-    for target in targets(settings):
-        quiet, beside = target.row(rounds)["ratio"], target.row(variant(rounds, suffix))["ratio"]
+    for row in ROWS.values():
+        peer = "etcd" if suffix == TLS_SUFFIX else None  # the only peer that is measured with TLS
+        quiet, beside = ratios(row, rounds, peer), ratios(row, variant(rounds, suffix), peer)
         if not quiet or not beside:
             continue
-        share = beside.median / quiet.median if target.at_least else quiet.median / beside.median
-        found.append(Pair(target.text, quiet, beside, share, share >= share_min))
+        share = beside.median / quiet.median if row.at_least else quiet.median / beside.median
+        found.append(Pair(row.text.format(**settings), quiet, beside, share, share >= share_min))
     return found
 
 
@@ -257,31 +237,7 @@ def tls_parts(rounds, settings):
         "### Every load, with TLS", detail_table(variant(rounds, TLS_SUFFIX))]
 
 
-# ---- beside PostgreSQL --------------------------------------------------------------------------------
-
-POSTGRESQL_ROWS = (
-    ("reservations, one issuer, 1 client", "hot-one-1"), ("reservations, one issuer, 4 clients", "hot-one-4"),
-    ("reservations, one issuer, 16 clients", "hot-one-16"), ("reservations, one issuer, 64 clients", "hot-one-64"),
-    ("reservations, 256 issuers uniform, 64 clients", "hot-uniform-64"),
-    ("reservations, 256 issuers Zipf, 64 clients", "hot-zipf-64"),
-    *((f"puts, {n} clients", f"put-{n}") for n in (1, 16, 64, 256, 1000)),
-    *((f"gets, {n} clients", f"get-{n}") for n in (1, 64, 256)),
-)
-
-
-def postgresql_table(rounds):
-    """Rates and medians of both; the ratio is of rates, made within each round."""
-    rows = []
-    for title, name in POSTGRESQL_ROWS:
-        both = [[r.get(system, {}).get(name) for r in rounds] for system in ("postgresql", "flotilla")]
-        if not all(any(values) for values in both):
-            continue
-        rates = [spread([figures and figures["per_s"] for figures in values]) for values in both]
-        waits = [spread([figures and figures["p50_ms"] for figures in values]) for values in both]
-        ratios = spread([ratio(ours and ours["per_s"], theirs and theirs["per_s"]) for theirs, ours in zip(*both)])
-        rows.append([title, with_range(rates[0]), with_range(rates[1]), with_range(ratios),
-                     *(with_range(wait) for wait in waits)])
-    return rows and table(["workload", "PostgreSQL /s", "Flotilla /s", "ratio", "PostgreSQL p50 ms", "Flotilla p50 ms"], rows)
+# ---- the page -----------------------------------------------------------------------------------------
 
 
 def measurement_names(rounds):
@@ -295,7 +251,7 @@ def measurement_names(rounds):
 
 COLUMNS = (("per_s", "per second"), ("p50_ms", "p50 ms"), ("p99_ms", "p99 ms"),
            ("server_cpu_us", "server CPU µs each"), ("generator_cpu_us", "client CPU µs each"),
-           ("written_bytes", "bytes written each"))
+           ("written_bytes", "bytes written each"), ("neighbour_cores", "cores of other load"))
 
 
 def detail_table(rounds):
@@ -349,22 +305,10 @@ def beside_parts(rounds, settings):
     if not pairs(rounds, settings):
         return []
     return ["## Beside other load",
-            f"The same beside one nice-{background.NICE} compute loop per processor, for both systems, in turns with the "
+            f"The same beside one nice-{background.NICE} compute loop per processor, for all systems, in turns with the "
             f"quiet runs. A row keeps at least {BESIDE_SHARE_MIN:g} of its quiet ratio.",
             beside_table(rounds, settings),
             "### Every load, beside it", detail_table(variant(rounds, background.SUFFIX))]
-
-
-def postgresql_parts(rounds):
-    quiet = postgresql_table(rounds)
-    if not quiet:
-        return []
-    parts = ["## Beside PostgreSQL",
-             "A primary and two standbys, `synchronous_standby_names = 'ANY 1 (s2, s3)'`, loaded by pgbench with two threads. "
-             "A reservation is one call of a function that adds within the limit and inserts the row; a put is an upsert.",
-             quiet]
-    busy = postgresql_table(variant(rounds, background.SUFFIX))
-    return [*parts, "Beside the load:", busy] if busy else parts
 
 
 def text(rounds, machine, settings, charts=()):
@@ -373,17 +317,15 @@ def text(rounds, machine, settings, charts=()):
              "gRPC connections": settings["connections"], "Flotilla's ranges": settings["ranges"],
              "keys": settings["keys"]}
     parts = [
-        "# Flotilla and etcd, side by side",
+        "# Flotilla, PostgreSQL and etcd, side by side",
         "Written by `./dev bench compare`; do not edit. Medians over the rounds (lowest to highest), ratios made within each "
-        "round; a ratio is Flotilla's figure over etcd's.",
+        "round; a ratio is Flotilla's figure over the peer's.",
         table(["", ""], [[key, str(value)] for key, value in {**machine, **shown}.items()]),
         "## Targets",
-        "\"At its best\": the best of any number of clients and of both ways to reserve on etcd.",
-        target_table(rounds, settings),
+        *row_tables(rounds, settings),
         *[f"![{title}]({name})" for name, title in charts],
         *beside_parts(rounds, settings),
         *tls_parts(rounds, settings),
-        *postgresql_parts(rounds),
         "## Every load", detail_table(rounds),
         "## Fail-over, restart, memory", single_table(rounds),
     ]
@@ -395,8 +337,7 @@ def text(rounds, machine, settings, charts=()):
 def summary(rounds, settings):
     """The last line: one row per target."""
     rows = {}
-    for target in targets(settings):
-        row = target.row(rounds)
+    for row in (result(row, rounds, settings) for row in ROWS.values()):
         if row["ratio"]:
             rows[row["workload"]] = {"ratio": round(row["ratio"].median, 3), "target": row["target"],
                                      "met": row["met"]}
@@ -404,6 +345,8 @@ def summary(rounds, settings):
     if beside:
         rows_beside = {pair.workload: {"ratio": round(pair.beside.median, 3), "share": round(pair.share, 3)} for pair in beside}
         rows = {name: {**row, "beside": rows_beside.get(name)} for name, row in rows.items()}
-    return {"targets_met": sum(row["met"] for row in rows.values()), "targets_measured": len(rows),
-            "targets": len(targets(settings)), "fallen_beside": fallen_rows(rounds, settings),
+    return {"targets_met": sum(row["met"] is True for row in rows.values()),
+            "targets_measured": sum(row["met"] is not None for row in rows.values()),
+            "targets": sum(bool(row.floor or row.goal) for row in ROWS.values()),
+            "missed_floors": missed_floors(rounds, settings), "fallen_beside": fallen_rows(rounds, settings),
             "fallen_with_tls": fallen_with_tls(rounds, settings), "rows": rows}

@@ -129,12 +129,17 @@ class Flotilla:
     name = "flotilla"
     tls = False
 
-    def __init__(self, directory, cuts="", node_options=()):
+    def __init__(self, directory, cuts="", node_options=(), gathers=False, program=None):
+        """With `gathers` the schedulers run, but for the one that would merge the ranges."""
         os.makedirs(directory)
         self.directory = directory
         self.cluster = Cluster(nodes=MEMBERS, split_keys=cuts, directory=directory, node_options=node_options,
-                               secure=self.tls)
+                               secure=self.tls, placement_options=["--paused", "merge"] if gathers else [])
         self.members = self.cluster.nodes
+        self.gathers = gathers
+        self.program = program or cluster.BIN
+        for process in self.cluster.processes():
+            process.program = self.program
 
     def start(self):
         self.cluster.start()
@@ -142,6 +147,9 @@ class Flotilla:
 
     def wait_serving(self, timeout_s=60.0):
         self.cluster.wait_led(timeout_s)
+
+    def leading_nodes(self):
+        return len({r["leader_node"] for r in self.cluster.wait_led()["ranges"]})
 
     def leader(self, key="kv/"):
         _, index = self.cluster.leader_of(key)
@@ -176,6 +184,12 @@ class Flotilla:
 
     def close(self):
         self.cluster.close()
+
+
+class Baseline(Flotilla):
+    """What Flotilla is compared with in a row without a peer: itself, set up in another way."""
+
+    name = "baseline"
 
 
 class EtcdWithTls(Etcd):
@@ -214,7 +228,6 @@ class FlotillaWithTls(Flotilla):
         return super().start()
 
 
-SYSTEMS = {system.name: system for system in (Etcd, Flotilla)}
 WITH_TLS = (EtcdWithTls, FlotillaWithTls)
 
 

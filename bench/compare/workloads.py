@@ -1,19 +1,17 @@
-"""What is measured. A group is a set of measurements on one fresh cluster of each system; a round runs the
-group on one system and then on the other.
+"""What is measured. A group is a set of loads that share a cluster of each system.
 
-Values are random bytes, which do not compress.
-
-Both get the same generator, threads, value sizes, keys and number of gRPC connections: three, however many clients,
-because both systems are fastest with few, shared ones (at 256 clients etcd by 70 %, Flotilla by 40 %, against one
-connection per client). Writes and linearizable reads all go to the leader, which was better for etcd than its members in
-turn (puts of 64 clients by a third); etcd's updates of one hot row, and of both systems stale reads (etcd's serializable
-ones) and clients that must survive the leader go to all members in turn. Flotilla's router stands by: its nodes serve clients themselves, as etcd's members do.
+docs/performance.md has the method. Clients share three connections, because etcd and Flotilla are
+both fastest with few (at 256 clients by 70% and 40%, against one connection per client). They go to
+the leader, which was better for etcd than its members in turn (puts of 64 clients by a third). The
+exceptions are etcd's updates of hot rows, stale reads, and clients that must survive the leader.
 """
 
+import json
 import os
+import subprocess
 import threading
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import cluster
 import measure
@@ -23,6 +21,18 @@ VALUE_BYTES = 256
 CONNECTIONS = 3
 ISSUERS = 256
 SCAN_ROWS = 100
+CLIENTS = (1, 2, 4, 8, 16, 32, 64)
+GATHER_S_MAX = 8
+MANY_RANGES = 1024
+# A log is first cut at 384 entries, and most of these puts are an entry each.
+PUTS_UNTIL_LOGS_ARE_CUT = 600 * MANY_RANGES
+NO_SPLITS = ("--split-bytes", 0, "--split-operations-per-s", 0)
+
+ALL = ("etcd", "flotilla", "postgresql")
+NO_SQL = ("etcd", "flotilla")
+NO_ETCD = ("flotilla", "postgresql")
+FLOTILLA = ("flotilla",)
+OWN = ("flotilla", "baseline")
 
 
 @dataclass
@@ -37,7 +47,7 @@ class Settings:
     connections: int = CONNECTIONS
     restart_entries: int = 500_000
     memory_keys: int = 1_000_000
-    sparse: bool = False  # only the numbers of clients that targets name
+    large_keys: int = 1_000_000  # of YCSB and the snapshot scan
 
 
 # ---- loads: runs of the load generator ----------------------------------------------------------------
@@ -45,36 +55,27 @@ class Settings:
 
 @dataclass
 class Load:
-    """A run of the load generator, on one system or (with the same options) on both."""
+    """A run of the load generator, with the same options on each system."""
 
     name: str
     workload: str
     options: list
     clients: int = 1
     in_flight: int = 1
-    only: str = ""  # the system that has such a thing; empty: both
+    systems: tuple = ALL  # that have such a thing
     spread: bool = False  # etcd: over the members in turn; else all to the leader
     everywhere: bool = False  # both: over the members in turn, because the leader goes, or any may answer
-    own: dict = field(default_factory=dict)  # further options, by system
-
-    def fits(self, system_name):
-        """PostgreSQL has no pipelines of one connection, no stale reads here, and one way to reserve."""
-        if system_name != "postgresql":
-            return self.only in ("", system_name)
-        return (self.only in ("", "flotilla") and self.workload in ("put", "get", "hot-issuer")
-                and self.in_flight == 1 and "--stale-reads" not in self.options)
 
     def arguments(self, system_name, settings):
         """Options of the generator, without the time."""
         options = ["--clients", self.clients, "--in-flight", self.in_flight,
-                   "--connections", min(self.clients, settings.connections),
-                   *self.options, *self.own.get(system_name, [])]
+                   "--connections", min(self.clients, settings.connections), *self.options]
         spread = self.everywhere or (self.spread if system_name == "etcd" else settings.ranges > 1)
         if self.workload in ("put", "get", "mixed", "scan"):
             options.append("--random-values")
         if not spread:
             options.append("--no-spread")
-        if system_name == "flotilla" and self.in_flight == 1:
+        if system_name != "etcd" and self.in_flight == 1:
             options.append("--unary")
         return options
 
@@ -82,20 +83,65 @@ class Load:
         """Figures of one measurement."""
         if hasattr(system, "run_load"):
             return system.run_load(self, settings)
+        if self.workload == "increment":
+            return self._increment(system, settings)
         timed = ["--duration-s", settings.seconds, "--warm-up-s", settings.warm_up_s]
         limit_s = 90 + settings.seconds + settings.warm_up_s
         return measure.run_load(
             system, self.workload, self.arguments(system.name, settings) + timed, limit_s)
 
+    def _increment(self, system, settings):
+        """Its clients are threads that use libflotilla, each with a connection to the leader."""
+        for seconds in filter(None, (settings.warm_up_s, settings.seconds)):
+            code, out, error = cluster.run(
+                ["bench", "increment", "--router", f"127.0.0.1:{system.leader().port}",
+                 "--clients", self.clients, "--duration-s", seconds], 90 + seconds)
+            if code != 0:
+                raise measure.Failed(f"bench increment ended with {code}: {out}{error}")
+        return {"per_s": json.loads(out)["committed_per_s"]}
+
+
+@dataclass
+class Procedure:
+    """A measurement that is more than one run of the generator."""
+
+    name: str
+    run: object  # (system, settings) -> figures
+    systems: tuple = NO_SQL
+
+
+def gather_leads(system, load, settings):
+    """Runs the load until one node leads all ranges. Gives up for good if that does not happen."""
+    for _ in range(GATHER_S_MAX):
+        if system.leading_nodes() == 1:
+            return
+        replace(load, options=[*load.options, "--no-verify"]).run(
+            system, replace(settings, seconds=1, warm_up_s=0))
+    system.gathers = False
+
 
 def fill(system, settings, keys):
     """Writes every key once, as fast as the system takes them; returns the generator's figures."""
-    if hasattr(system, "fill"):
-        return system.fill(keys, VALUE_BYTES)
     load = Load("fill", "put", ["--keys", keys, "--value-bytes", VALUE_BYTES, "--distribution", "sequential",
                                 "--count", keys, "--duration-s", 0, "--no-verify"],
                 clients=256 if system.name == "etcd" else 8, in_flight=1 if system.name == "etcd" else 128)
     return measure.run_load(system, load.workload, load.arguments(system.name, settings), 600)
+
+
+def preload(system, settings, keys):
+    """Writes every key once, in batches. In etcd 3.4 a burst of puts slows later reads until the
+    members restart, so it is restarted."""
+    if system.name == "postgresql":
+        system.fill(keys, VALUE_BYTES)
+        return
+    load = Load("preload", "put", ["--keys", keys, "--value-bytes", VALUE_BYTES, "--preload",
+                                   "--preload-batch", 125, "--count", 1, "--duration-s", 0,
+                                   "--timeout-ms", 30000, "--no-verify"], in_flight=32)
+    measure.run_load(system, load.workload, load.arguments(system.name, settings), 600)
+    if system.name == "etcd":
+        system.stop_all()
+        system.relaunch()
+        system.wait_serving()
 
 
 def describe(figures):
@@ -105,6 +151,9 @@ def describe(figures):
     text = f"{figures['per_s']:,.0f}/s, p50 {figures['p50_ms']:.2f} ms, p99 {figures['p99_ms']:.2f} ms"
     if figures.get("server_cpu_us") is not None:
         text += f", {figures['server_cpu_us']:.0f} µs of CPU each in the servers"
+        text += f" and {figures['generator_cpu_us']:.0f} in the client"
+    if figures.get("leading_nodes", 1) > 1:
+        text += f", led by {figures['leading_nodes']} nodes"
     if figures.get("conflicts"):
         text += f", {figures['conflicts'] / max(figures['done'], 1):.1f} conflicts each"
     return text
@@ -115,116 +164,138 @@ def describe(figures):
 
 @dataclass
 class Group:
-    """Measurements that share a cluster. `prepare` runs once on it, before them."""
+    """Loads that share a cluster. It is fresh in each round, unless it has `keys` to load first."""
 
     name: str
     loads: list
-    cuts: str = "put"
-    prepare: object = None
-    systems: tuple = ("etcd", "flotilla", "postgresql")
+    setups: dict = field(default_factory=dict)  # by system: arguments of its class
+    keys: int = 0
+    spoils: bool = False  # a cluster serves for one measurement only
 
-    def start(self, system_class, directory, settings):
-        """A fresh cluster of a system, not started yet."""
-        where = ""
-        if system_class.name == "flotilla" and settings.ranges > 1:
-            sizes = {"keys": settings.keys} if self.cuts == "put" else {"issuers": ISSUERS}
-            where = systems.cuts(self.cuts, settings.ranges, **sizes)
-        return system_class(directory, where)
+    def new_system(self, system_class, directory):
+        """Not started yet."""
+        setup = dict(self.setups.get(system_class.name, {}))
+        if callable(setup.get("cuts")):
+            setup["cuts"] = setup["cuts"]()
+        return system_class(directory, **setup)
 
-    def run(self, system, settings, say):
-        """{measurement: figures} of one system in one round."""
-        system.start()
-        if self.prepare:
-            say("preparing")
-            self.prepare(system, settings)
-        results = {}
-        for load in self.loads:
-            if not load.fits(system.name):
-                continue
-            results[load.name] = load.run(system, settings)
-            say(f"{load.name}: {describe(results[load.name])}")
-        return results
+    def measure(self, system, load, settings):
+        if getattr(system, "gathers", False):
+            gather_leads(system, load, settings)
+            return {**load.run(system, settings), "leading_nodes": system.leading_nodes()}
+        return load.run(system, settings)
 
 
-def counts(settings, all_counts, named):
-    return named if settings.sparse else all_counts
+def cut(workload, ranges, **sizes):
+    """The setup of a Flotilla with so many ranges."""
+    return {"cuts": lambda: systems.cuts(workload, ranges, **sizes)} if ranges > 1 else {}
 
 
 def put_group(settings):
     common = ["--keys", settings.keys, "--value-bytes", VALUE_BYTES, "--no-verify"]
-    loads = [Load(f"put-{n}", "put", common, clients=n)
-             for n in counts(settings, (1, 16, 64, 256, 1000), (1, 256, 1000))]
+    loads = [Load(f"put-{n}", "put", common, clients=n) for n in (1, 16, 64, 256, 1000)]
     # As deep as takes no longer than etcd's thousand clients wait, too.
-    loads += [Load("put-pipelined", "put", common, clients=8, in_flight=128, only="flotilla"),
-              Load("put-pipelined-4096", "put", common, clients=8, in_flight=512, only="flotilla")]
-    return Group("put", loads)
+    loads += [Load("put-pipelined", "put", common, 8, 128, FLOTILLA),
+              Load("put-pipelined-4096", "put", common, 8, 512, FLOTILLA)]
+    return Group("put", loads, {"flotilla": cut("put", settings.ranges, keys=settings.keys)})
+
+
+def roomy(issuers, zipf=0):
+    """Options of reservations that no limit refuses."""
+    return ["--issuers", issuers, "--zipf", zipf, "--limit", 10**15, "--timeout-ms", 30000]
+
+
+def reservations(name, workload, issuers, depths, zipf=0, clients=CLIENTS):
+    """etcd reads before its transaction, or (-known) begins with the revision that the client
+    knows. `depths` names pipelined loads, which come last because they leave the most rows."""
+    options, loads = roomy(issuers, zipf), []
+    for n in clients:
+        loads += [Load(f"{name}-{n}-{way}", workload, options + own, n, systems=("etcd",),
+                       spread=issuers <= 2 and n > 1)
+                  for way, own in (("read", []), ("known", ["--etcd-remember"]))]
+        loads.append(Load(f"{name}-{n}", workload, options, n, systems=NO_ETCD))
+    return loads + [Load(f"{name}-{suffix}", workload, options, 8, depth // 8, FLOTILLA)
+                    for suffix, depth in depths.items()]
 
 
 def hot_group(settings):
-    """Reservations. On etcd: read and transaction, or (-known) beginning with the revision that the client knows."""
-    def load(name, issuers, zipf, clients, known=None, in_flight=1):
-        options = ["--issuers", issuers, "--zipf", zipf, "--limit", 10**15, "--timeout-ms", 30000]
-        only = "flotilla" if known is None else "etcd"
-        return Load(name, "hot-issuer", options, clients=clients, in_flight=in_flight, only=only, spread=issuers == 1 and clients > 1,
-                    own={"etcd": ["--etcd-remember"] if known else []})
-
-    loads = []
-    for n in counts(settings, (1, 4, 16, 64), (1, 64)):
-        loads += [load(f"hot-one-{n}-read", 1, 0, n, known=False), load(f"hot-one-{n}-known", 1, 0, n, known=True),
-                  load(f"hot-one-{n}", 1, 0, n)]
-    loads.append(load("hot-one-pipelined", 1, 0, 8, in_flight=64))
-    for name, zipf in counts(settings, (("uniform", 0), ("zipf", 0.99)), (("zipf", 0.99),)):
-        loads += [load(f"hot-{name}-64-read", ISSUERS, zipf, 64, known=False),
-                  load(f"hot-{name}-64-known", ISSUERS, zipf, 64, known=True),
-                  load(f"hot-{name}-64", ISSUERS, zipf, 64),
-                  load(f"hot-{name}-pipelined", ISSUERS, zipf, 8, in_flight=64)]
-    # The last one: it leaves the most rows behind.
-    loads.append(load("hot-one-pipelined-4096", 1, 0, 8, in_flight=512))
-    return Group("hot", loads, cuts="hot-issuer")
+    piped = {"pipelined": 512}
+    loads = [*reservations("hot-uniform", "hot-issuer", ISSUERS, piped, 0, [64]),
+             *reservations("hot-zipf", "hot-issuer", ISSUERS, piped, 0.99, [64]),
+             *reservations("hot-one", "hot-issuer", 1, {**piped, "1024": 1024, "pipelined-4096": 4096})]
+    return Group("hot", loads, {"flotilla": cut("hot-issuer", settings.ranges, issuers=ISSUERS)})
 
 
-def fill_and_restart(system, settings):
-    """In etcd 3.4 a burst of puts slows later reads until the members restart; both systems are restarted."""
-    fill(system, settings, settings.keys)
-    system.stop_all()
-    system.relaunch()
-    system.wait_serving()
+def transaction_groups():
+    locked = [Load(f"locked-{n}", "increment", [], n, systems=NO_ETCD) for n in (1, 4, 16, 64)]
+    return [Group(name, loads, {"flotilla": {**setup, "gathers": True}}) for name, loads, setup in (
+        ("bank", reservations("bank", "bank", ISSUERS, {}), cut("hot-issuer", 16, issuers=ISSUERS)),
+        ("pair", reservations("pair", "hot-pair", 2, {"1024": 1024}), cut("hot-issuer", 2, issuers=2)),
+        ("locked", locked, {"cuts": "increment/1"}))]
 
 
 def read_group(settings):
     common = ["--keys", settings.keys, "--value-bytes", VALUE_BYTES, "--no-preload", "--no-verify"]
     loads = []
-    for n in counts(settings, (1, 64, 256), (256,)):
+    for n in (1, 64, 256):
         loads += [Load(f"get-{n}", "get", common, clients=n),
-                  Load(f"get-stale-{n}", "get", [*common, "--stale-reads"], clients=n, everywhere=True)]
+                  Load(f"get-stale-{n}", "get", [*common, "--stale-reads"], n, systems=NO_SQL,
+                       everywhere=True)]
     loads += [
-        Load("get-pipelined", "get", common, clients=8, in_flight=64, only="flotilla"),
-        Load("scan-64", "scan", [*common, "--scan-rows", SCAN_ROWS], clients=64),
+        Load("get-pipelined", "get", common, 8, 64, FLOTILLA),
+        Load("scan-64", "scan", [*common, "--scan-rows", SCAN_ROWS], clients=64, systems=NO_SQL),
         Load("mixed-95-256", "mixed", [*common, "--read-percent", 95], clients=256),
         Load("mixed-50-256", "mixed", [*common, "--read-percent", 50], clients=256),
     ]
-    return Group("read", loads, prepare=fill_and_restart)
+    return Group("read", loads, {"flotilla": cut("put", settings.ranges, keys=settings.keys)},
+                 settings.keys)
 
 
-@dataclass
-class Alone:
-    """A group of one measurement that has its own way. Flotilla has one range, which one node leads, as etcd."""
-
-    name: str
-    make: object  # (system, settings, say) -> figures
-    systems: tuple = ("etcd", "flotilla")
-
-    def start(self, system_class, directory, settings):
-        return system_class(directory)
-
-    def run(self, system, settings, say):
-        system.start()
-        figures = self.make(system, settings, say)
-        say(f"{self.name}: {describe(figures)}")
-        return {self.name: figures}
+def ycsb_group(settings):
+    keys = settings.large_keys
+    common = ["--keys", keys, "--value-bytes", VALUE_BYTES, "--no-preload", "--no-verify",
+              "--distribution", "zipf", "--zipf", 0.99, "--read-percent"]
+    mixes = {"c": [100], "b": [95], "a": [50], "f": [50, "--read-before-write"]}
+    loads = [Load(f"ycsb-{letter}", "mixed", common + mix, 64) for letter, mix in mixes.items()]
+    return Group("ycsb", loads, {"flotilla": cut("put", settings.ranges, keys=keys)}, keys)
 
 
-def failover(system, settings, say):
+def own_groups(settings, release):
+    """Flotilla against a baseline. `release` is the program of an earlier one, or None."""
+    four = cut("put", 4, keys=settings.large_keys)
+    unsplit = {"node_options": NO_SPLITS}
+    return [
+        Group("snapshot-scan", [Procedure("snapshot-scan", snapshot_scan, OWN if release else FLOTILLA)],
+              {"flotilla": four, "baseline": {**four, "program": release}}, settings.large_keys),
+        Group("many-ranges", [Procedure("many-ranges", many_ranges, OWN)],
+              {"flotilla": {**cut("put", MANY_RANGES, keys=settings.keys), **unsplit}, "baseline": unsplit}),
+        Group("cut-issuer", [Load("cut-issuer", "hot-issuer", roomy(1), 64, systems=OWN)],
+              {"flotilla": {"cuts": "issuer/MUNI-77/bench/reservation/", "gathers": True},
+               "baseline": unsplit})]
+
+
+# ---- procedures ---------------------------------------------------------------------------------------
+
+
+def snapshot_scan(system, settings):
+    """Reads all keys at one timestamp, with the command line of the system's own release."""
+    command = [system.program, "scan", "--router", f"127.0.0.1:{system.leader().port}",
+               "--prefix", "kv/", "--at", "now"]
+    rows, began = 0, time.monotonic()
+    with subprocess.Popen(command, stdout=subprocess.PIPE, env=cluster.environment(), bufsize=0,
+                          pipesize=1 << 20) as child:
+        while chunk := child.stdout.read(1 << 20):
+            rows += chunk.count(b"\n")
+    if child.returncode != 0 or rows != settings.large_keys:
+        raise measure.Failed(f"the scan ended with {child.returncode} after {rows} rows")
+    return {"per_s": rows / (time.monotonic() - began)}
+
+
+def many_ranges(system, settings):
+    raise measure.Failed("not built yet")
+
+
+def failover(system, settings):
     """The longest gap between two answers to any of 16 clients whose leader is killed."""
     seconds = max(settings.seconds * 2, 8)
     load = Load("failover", "put", ["--keys", settings.keys, "--value-bytes", VALUE_BYTES, "--timeout-ms", 1000,
@@ -248,11 +319,10 @@ def failover(system, settings, say):
     return {"gap_ms": result["longest_gap_ms"], "done": result["acked"], "retries": result["retries"]}
 
 
-def restart(system, settings, say):
+def restart(system, settings):
     """From the launch of all, after SIGKILL of all, to the first accepted put."""
     entries = settings.restart_entries
-    filled = fill(system, settings, entries)
-    say(f"{entries:,} entries at {filled['per_s']:,.0f}/s")
+    fill(system, settings, entries)
     options = system.options()  # while there is a leader to ask for
     system.kill_all()
     began = time.monotonic()
@@ -276,10 +346,9 @@ def restart(system, settings, say):
     return {"ready_s": ready_s, "retries": result["retries"]}
 
 
-def memory(system, settings, say):
+def memory(system, settings):
     """Resident memory and disk with many keys."""
-    filled = fill(system, settings, settings.memory_keys)
-    say(f"{settings.memory_keys:,} keys at {filled['per_s']:,.0f}/s")
+    fill(system, settings, settings.memory_keys)
     leader = system.leader()
     time.sleep(3)  # what was being flushed and freed is no steady state
     resident = {role: measure.account(process.child.pid)["resident_bytes"] / 2**20
@@ -301,8 +370,10 @@ def disk_bytes(directory):
     return total
 
 
-def groups(settings):
+def groups(settings, release=None):
     """Every group, by name, in the order of a full run."""
-    made = [put_group(settings), hot_group(settings), read_group(settings), Alone("failover", failover),
-            Alone("restart", restart), Alone("memory", memory)]
+    made = [*transaction_groups(), put_group(settings), hot_group(settings), read_group(settings),
+            ycsb_group(settings), *own_groups(settings, release),
+            *(Group(run.__name__, [Procedure(run.__name__, run)], spoils=True)
+              for run in (failover, restart, memory))]
     return {group.name: group for group in made}

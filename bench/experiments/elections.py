@@ -53,7 +53,7 @@ def gap_ms(directory, timeout_ms):
     """The longest gap between acknowledgements when the leader of the only range is killed."""
     system = start(directory, timeout_ms, 1)
     try:
-        return workloads.failover(system, dataclasses.replace(workloads.Settings(), seconds=4), say)["gap_ms"]
+        return workloads.failover(system, dataclasses.replace(workloads.Settings(), seconds=4))["gap_ms"]
     finally:
         system.close()
 

@@ -4,7 +4,7 @@
 import contextlib
 import io
 import os
-import re
+import random
 import subprocess
 import sys
 import tempfile
@@ -17,15 +17,17 @@ sys.path[:0] = [os.path.join(ROOT, "bench", "compare"), os.path.join(ROOT, "benc
 
 import background  # noqa: E402
 import charts  # noqa: E402
-import cluster  # noqa: E402
 import compare  # noqa: E402
 import measure  # noqa: E402
 import postgresql  # noqa: E402
 import report  # noqa: E402
+import rows  # noqa: E402
+import sql  # noqa: E402
 import systems  # noqa: E402
 import workloads  # noqa: E402
 
-SETTINGS = {"memory_keys": 1000, "restart_entries": 500, "seconds": 5, "connections": 3, "ranges": 16, "keys": 10}
+SETTINGS = {"memory_keys": 1000, "restart_entries": 500, "seconds": 5, "connections": 3, "ranges": 16, "keys": 10,
+            "large_keys": 100}
 
 
 def load_figures(per_s, **others):
@@ -71,43 +73,38 @@ class Statistics(unittest.TestCase):
         # The medians would give 2; within each round it is 1, 4 and 1.
         rounds = [{"etcd": {"put-256": load_figures(e)}, "flotilla": {"put-256": load_figures(f)}}
                   for e, f in ((100, 100), (50, 200), (300, 300))]
-        row = self.target("puts, 256").row(rounds)
+        row = self.result("put-256", rounds)
         self.assertEqual((row["ratio"].median, row["ratio"].low, row["ratio"].high), (1, 1, 4))
         self.assertIs(row["met"], False)
 
-    def test_the_best_of_etcd_counts(self):
-        rounds = [{"etcd": {"hot-one-1-known": load_figures(1000), "hot-one-64-read": load_figures(50),
-                            "hot-one-64-known": load_figures(100)},
-                   "flotilla": {"hot-one-64": load_figures(20000)}}]
-        self.assertEqual(self.target("etcd with 64").row(rounds)["ratio"].median, 200)
-        self.assertIs(self.target("etcd with 64").row(rounds)["met"], True)
-        self.assertEqual(self.target("etcd at its best").row(rounds)["ratio"].median, 20)
+    def test_floor_and_goal_are_held_against_the_best_of_postgresql(self):
+        for per_s, verdict, missed in ((1199, "floor missed", ["hot-one-64"]), (1200, "floor met", []),
+                                       (2500, "goal met", [])):
+            rounds = [{"postgresql": {"hot-one-2": load_figures(100), "hot-one-4": load_figures(50)},
+                       "etcd": {"hot-one-1-known": load_figures(1)},
+                       "flotilla": {"hot-one-64": load_figures(per_s)}}]
+            self.assertIn(verdict, report.row_tables(rounds, SETTINGS)[0])
+            self.assertEqual(report.missed_floors(rounds, SETTINGS), missed)
 
     def test_less_is_better_where_the_target_says_so(self):
         rounds = [{"etcd": {"failover": {"gap_ms": 1000}}, "flotilla": {"failover": {"gap_ms": 250}}}]
-        self.assertIs(self.target("longest gap").row(rounds)["met"], True)
+        self.assertIs(self.result("failover", rounds)["met"], True)
         rounds[0]["flotilla"]["failover"]["gap_ms"] = 251
-        self.assertIs(self.target("longest gap").row(rounds)["met"], False)
+        self.assertIs(self.result("failover", rounds)["met"], False)
 
     def test_what_was_not_measured_is_neither_met_nor_missed(self):
         rounds = [{"etcd": {"put-256": load_figures(1)}}]
-        self.assertIsNone(self.target("puts, 256").row(rounds)["met"])
+        self.assertIsNone(self.result("put-256", rounds)["met"])
         self.assertEqual(report.summary(rounds, SETTINGS)["targets_measured"], 0)
 
-    def test_every_target_names_measurements_that_a_full_run_makes(self):
-        made = {"etcd": set(), "flotilla": set()}
-        for group in workloads.groups(workloads.Settings()).values():
-            for load in getattr(group, "loads", [group]):
-                for name in made:
-                    if getattr(load, "only", "") in ("", name):
-                        made[name].add(load.name)
-        for target in report.targets(SETTINGS):
-            self.assertLessEqual(set(target.etcd), made["etcd"], target.text)
-            self.assertLessEqual(set(target.flotilla), made["flotilla"], target.text)
+    def test_every_row_names_loads_that_exist(self):
+        groups = workloads.groups(workloads.Settings(), "release").values()
+        made = {(system, load.name) for group in groups for load in group.loads for system in load.systems}
+        self.assertEqual(compare.chosen_loads(compare.parse_arguments([]), groups) - made, set())
 
     @staticmethod
-    def target(text):
-        return next(target for target in report.targets(SETTINGS) if text in target.text)
+    def result(name, rounds):
+        return report.result(rows.ROWS[name], rounds, SETTINGS)
 
 
 class Tables(unittest.TestCase):
@@ -127,7 +124,7 @@ class Tables(unittest.TestCase):
         rounds = [{"etcd": {"put-256": load_figures(5, processes=processes), "memory": {"leader_mib": 300}},
                    "flotilla": {"put-256": load_figures(9, processes=processes)}}]
         page = report.text(rounds, {"kernel": "x"}, SETTINGS, [("a.svg", "A chart")])
-        for part in ("1.80", "| n1 |", "resident, leader, MiB", "![A chart](a.svg)", "500 entries", "not measured"):
+        for part in ("1.80", "| n1 |", "resident, leader, MiB", "![A chart](a.svg)", "goal missed"):
             self.assertIn(part, page)
 
 
@@ -169,6 +166,36 @@ class FinishedPieces(unittest.TestCase):
             compare.Pieces(self.directory, self.settings, True)
 
 
+class Turns(unittest.TestCase):
+    def turns(self, command, finished=()):
+        arguments = compare.parse_arguments(["--quick", *command.split()])
+        settings = compare.settings_of(arguments)
+        groups = workloads.groups(settings).values()
+        pieces = compare.Pieces(self.enterContext(tempfile.TemporaryDirectory()), settings, False)
+        for piece in finished:
+            pieces.put(*piece, {})
+        run = compare.Run(settings, pieces, "", compare.chosen_systems(arguments),
+                          compare.chosen_loads(arguments, groups), arguments.neighbours)
+        return [" ".join([str(number), kind.name, *(load.name + "+" * beside for load, beside in steps)])
+                for group in groups for number, kind, steps in run.turns(group)]
+
+    def test_systems_alternate_and_finished_loads_are_skipped(self):
+        self.assertEqual(
+            self.turns("--rows put-1 --systems flotilla --with postgresql --rounds 2 --neighbours",
+                       [("put-1", 1, "flotilla")]),
+            ["1 flotilla put-1+", "1 postgresql put-1 put-1+",
+             "2 flotilla put-1 put-1+", "2 postgresql put-1 put-1+"])
+
+    def test_a_cluster_that_lost_its_leader_is_not_used_again(self):
+        self.assertEqual(self.turns("--workloads failover --systems etcd --neighbours"),
+                         ["1 etcd failover", "1 etcd failover+"])
+
+    def test_an_unknown_name_is_refused(self):
+        for option in ("--rows", "--systems", "--workloads"):
+            with self.assertRaisesRegex(SystemExit, "there is no .* x; there are"):
+                self.turns(f"{option} x")
+
+
 class BesideOtherLoad(unittest.TestCase):
     def rounds(self, beside):
         return [{"etcd": {"put-256": load_figures(10)}, "flotilla": {"put-256": load_figures(30)},
@@ -181,7 +208,7 @@ class BesideOtherLoad(unittest.TestCase):
 
     def test_where_less_is_better_twice_the_ratio_is_the_bound(self):
         def rounds(p50_ms):
-            one = {name: {"put-1": load_figures(1)} for name in ("etcd", "flotilla", "etcd+neighbours")}
+            one = {name: {"put-1": load_figures(1)} for name in ("postgresql", "flotilla", "postgresql+neighbours")}
             return [{**one, "flotilla+neighbours": {"put-1": {**load_figures(1), "p50_ms": p50_ms}}}]
         self.assertEqual(report.fallen_rows(rounds(2.0), SETTINGS), [])
         self.assertEqual(len(report.fallen_rows(rounds(2.1), SETTINGS)), 1)
@@ -191,21 +218,13 @@ class BesideOtherLoad(unittest.TestCase):
         self.assertEqual(report.pairs(rounds, SETTINGS), [])
         self.assertNotIn("Beside other load", report.text(rounds, {}, SETTINGS))
 
-    def test_quiet_and_loaded_runs_alternate(self):
-        settings = workloads.Settings(rounds=1)
-        steps = compare.plan([workloads.put_group(settings), workloads.groups(settings)["failover"]], settings,
-                             [systems.Etcd, systems.Flotilla, postgresql.Postgresql], True)
-        self.assertEqual([(group.name, system.name, beside) for _, group, system, beside in steps], [
-            ("put", "etcd", False), ("put", "flotilla", False), ("put", "postgresql", False),
-            ("put", "etcd", True), ("put", "flotilla", True), ("put", "postgresql", True),
-            ("failover", "etcd", False), ("failover", "flotilla", False),
-            ("failover", "etcd", True), ("failover", "flotilla", True)])
-
     def test_the_load_gives_way_and_ends_with_its_context(self):
         with background.load(loops=1) as children:
             pid = children[0].pid
-            nice = lambda: os.getpriority(os.PRIO_PROCESS, pid)  # noqa: E731
-            cluster.wait_until("the loop is nice", lambda: nice() >= background.NICE, 10)
+            self.assertGreaterEqual(os.getpriority(os.PRIO_PROCESS, pid), background.NICE)
+            self.assertEqual(os.getsid(pid), pid)
+            with contextlib.suppress(FileNotFoundError), open(f"/proc/{pid}/autogroup", encoding="ascii") as file:
+                self.assertIn(f"nice {background.NICE}", file.read())
         self.assertIsNotNone(children[0].returncode)
 
 
@@ -232,23 +251,22 @@ class WithTls(unittest.TestCase):
 
 
 class Postgresql(unittest.TestCase):
-    def load(self, name):
-        settings = workloads.Settings()
-        loads = [load for group in (workloads.put_group(settings), workloads.hot_group(settings),
-                                    workloads.read_group(settings)) for load in group.loads]
-        return next(load for load in loads if load.name == name), settings
+    def test_every_load_that_it_takes_has_a_script(self):
+        for group in workloads.groups(workloads.Settings()).values():
+            for load in group.loads:
+                if "postgresql" in load.systems:
+                    self.assertEqual(load.in_flight, 1, load.name)
+                    self.assertTrue(sql.work_of(load.workload, load.options).script)
 
-    def test_it_takes_the_loads_that_it_has(self):
-        for name, fits in (("put-1", True), ("hot-one-64", True), ("get-64", True), ("put-pipelined", False),
-                           ("hot-one-64-read", False), ("get-stale-64", False), ("scan-64", False)):
-            self.assertEqual(self.load(name)[0].fits("postgresql"), fits, name)
-
-    def test_scripts_draw_what_the_others_draw(self):
-        put = postgresql.script_of(*self.load("put-1"))
-        self.assertIn("random(0, 99999)", put)
-        self.assertGreater(len(set(re.search("'([a-zA-Z]{256})'", put)[1])), 26)
-        self.assertIn("random(1, 1)", postgresql.script_of(*self.load("hot-one-64")))
-        self.assertIn("random_zipfian(1, 256, 1.001)", postgresql.script_of(*self.load("hot-zipf-64")))
+    def test_ranks_follow_zipf(self):
+        functions = {"random": random.Random(1).randint, "least": min, "int": round}
+        expression = compile(sql.rank(1000, 0.99), "rank", "eval")
+        drawn = [eval(expression, functions) for _ in range(50_000)]
+        weights = [rank ** -0.99 for rank in range(1, 1001)]
+        self.assertEqual((min(drawn), max(drawn)), (0, 999))
+        for top in (1, 2, 10, 100):
+            self.assertAlmostEqual(sum(rank < top for rank in drawn) / len(drawn),
+                                   sum(weights[:top]) / sum(weights), delta=0.006)
 
     def test_a_backend_that_ends_while_it_is_accounted_spoils_that_look_only(self):
         real = postgresql.whole_cpu_s
@@ -265,12 +283,13 @@ class Postgresql(unittest.TestCase):
                     self.assertIsNone(postgresql.family_account(os.getpid()), moment)
             self.assertIsNotNone(postgresql.family_account(os.getpid()))
 
-    def test_latencies_are_read_from_every_log_and_sorted(self):
+    def test_figures_are_of_the_measured_time_in_every_log(self):
         with tempfile.TemporaryDirectory() as directory:
-            for number, lines in enumerate(("0 1 900 0 1 1\n0 2 100 0 1 2\n", "1 1 500 0 1 3\n")):
+            for number, lines in enumerate(("0 1 900 0 1 1\n0 2 100 0 2 2\n", "1 1 500 0 3 3\n1 2 700 0 4 1\n")):
                 with open(f"{directory}/log.{number}", "w", encoding="ascii") as file:
                     file.write(lines)
-            self.assertEqual(postgresql.read_latencies(f"{directory}/log"), [100, 500, 900])
+            figures = postgresql.figures_of(postgresql.take_log(f"{directory}/log"), (2, 0, 0, 0), (4, 0, 1, 0))
+        self.assertEqual((figures["per_s"], figures["p99_ms"], figures["server_cpu_us"]), (1, 0.5, 500_000))
 
 
 class Loads(unittest.TestCase):

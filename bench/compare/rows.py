@@ -1,0 +1,90 @@
+"""The rows of the comparison: which loads of workloads.py each one compares, and its bounds."""
+
+import dataclasses
+
+Loads = tuple[str, ...]  # of one system; the best in each round counts
+
+
+@dataclasses.dataclass
+class Row:
+    name: str  # also that of Flotilla's load, unless `ours` is given
+    text: str  # may name settings in braces
+    peers: dict[str, Loads]  # floor and goal bound the ratio to the first
+    floor: float | None = None  # the run fails if it is missed
+    goal: float | None = None
+    what: str = "per_s"  # the figure; of all others, less is better
+    ours: Loads = ()
+
+    @property
+    def loads(self) -> dict[str, Loads]:
+        return {"flotilla": self.ours or (self.name,), **self.peers}
+
+    @property
+    def at_least(self) -> bool:
+        return self.what == "per_s"
+
+    def reaches(self, ratio: float, bound: float) -> bool:
+        return ratio >= bound if self.at_least else ratio <= bound
+
+
+def same(load: str, *systems: str) -> dict[str, Loads]:
+    return {system: (load,) for system in systems or ("postgresql", "etcd")}
+
+
+# The numbers of clients at which the peers are fastest. `--workloads bank,pair,hot` tries them all.
+BEST_BANK = {"postgresql": ("bank-16", "bank-32", "bank-64"), "etcd": ("bank-32-read",)}
+BEST_PAIR = {"postgresql": ("pair-1", "pair-2", "pair-4"), "etcd": ("pair-1-known",)}
+BEST_HOT = {"postgresql": ("hot-one-1", "hot-one-2", "hot-one-4"), "etcd": ("hot-one-1-known",)}
+
+TABLES = {
+    "main": [
+        Row("bank-64", "Transfers among 256 accounts in 16 ranges, 64 clients, per s †",
+            BEST_BANK, 1.25, 2),
+        Row("pair-64", "Hot pair in two ranges, 64 clients, per s †", BEST_PAIR, 7, 12),
+        Row("pair-1024", "Hot pair, 1,024 in flight, per s †", BEST_PAIR, 11, 25),
+        Row("pair-1", "Hot pair, one client, median ms",
+            {"postgresql": ("pair-1",), "etcd": ("pair-1-known",)}, 1.5, 1, "p50_ms"),
+        Row("locked-64", "Read-modify-write of a locked pair, 64 clients, per s",
+            same("locked-64", "postgresql"), 1, 2),
+        Row("locked-1", "Read-modify-write of a locked pair, one client, per s",
+            same("locked-1", "postgresql"), 0.4, 0.8),
+        Row("put-1", "Put, one client, median ms", same("put-1"), 1.1, 0.8, "p50_ms"),
+        Row("put-64", "Puts, 64 clients, per s", same("put-64"), 2.3, 3.5),
+        Row("hot-one-64", "One hot issuer, 64 clients, per s †", BEST_HOT, 12, 25),
+        Row("hot-one-1024", "One hot issuer, 1,024 in flight, per s †", BEST_HOT, 40, 60),
+    ],
+    "ycsb": [
+        Row(f"ycsb-{letter}", f"YCSB {letter.upper()} ({mix}), {{large_keys:,}} keys, per s",
+            same(f"ycsb-{letter}"))
+        for letter, mix in (("a", "50% updates"), ("b", "5% updates"), ("c", "reads only"),
+                            ("f", "50% read-modify-write"))
+    ],
+    "own": [
+        Row("snapshot-scan", "Snapshot scan of {large_keys:,} keys against the release, rows per s",
+            same("snapshot-scan", "baseline"), 2),
+        Row("many-ranges", "Puts over 1,024 ranges against one range, per s",
+            same("many-ranges", "baseline"), 0.5),
+        Row("cut-issuer", "A hot issuer cut in two against an uncut one, 64 clients, per s",
+            same("cut-issuer", "baseline"), 0.5),
+    ],
+    "etcd": [
+        Row("hot-zipf-64", "Reservations on 256 issuers (Zipf), 64 clients, per s",
+            {"etcd": ("hot-zipf-64-read", "hot-zipf-64-known"), "postgresql": ("hot-zipf-64",)},
+            goal=40),
+        Row("put-256", "Puts, 256 clients, per s", same("put-256", "etcd", "postgresql"), goal=2.5),
+        Row("put-cpu", "CPU time per put on all servers, 256 clients, µs",
+            same("put-256", "etcd", "postgresql"), goal=0.3, what="server_cpu_us",
+            ours=("put-256",)),
+        Row("put-pipelined", "Puts, pipelined, per s †", {"etcd": ("put-256", "put-1000")}, goal=6,
+            ours=("put-pipelined", "put-pipelined-4096")),
+        Row("get-256", "Linearizable gets, 256 clients, per s",
+            same("get-256", "etcd", "postgresql"), goal=3),
+        Row("memory", "Memory of the leader with {memory_keys:,} keys, MiB",
+            same("memory", "etcd"), goal=0.5, what="leader_mib"),
+        Row("failover", "Longest pause after the leader is killed, ms",
+            same("failover", "etcd"), goal=0.25, what="gap_ms"),
+        Row("restart", "Restart after `SIGKILL` of all servers, {restart_entries:,} puts, s",
+            same("restart", "etcd"), goal=0.2, what="ready_s"),
+    ],
+}
+ROWS = {row.name: row for table in TABLES.values() for row in table}

@@ -1,0 +1,128 @@
+"""The loads of `flotilla bench` in SQL: tables, pgbench's scripts, and what must hold afterwards.
+
+Keys are integers and there are no request records, both of which favour PostgreSQL.
+"""
+
+import dataclasses
+import math
+from collections.abc import Sequence
+
+SCHEMA = """
+create table kv (key bigint primary key, value text not null) with (fillfactor = 90);
+create table counter (key bigint primary key, value bigint not null);
+create table exposure (issuer bigint primary key, reserved bigint not null, most bigint not null)
+    with (fillfactor = 10);
+create table reservation (issuer bigint, id bigserial, amount bigint not null,
+                          primary key (issuer, id));
+alter sequence reservation_id_seq cache 1000;
+
+-- Both insert first, so that the contended rows are locked as briefly as possible.
+create function reserve(a bigint, to_a bigint) returns void language plpgsql as $$
+begin
+    insert into reservation (issuer, amount) values (a, to_a);
+    update exposure set reserved = reserved + to_a where issuer = a and reserved + to_a <= most;
+    if not found then raise 'over the limit'; end if;
+end $$;
+
+-- Callers pass a < b, which rules out deadlocks.
+create function reserve_two(a bigint, to_a bigint, b bigint, to_b bigint) returns void
+language plpgsql as $$
+begin
+    insert into reservation (issuer, amount) values (a, to_a), (b, to_b);
+    update exposure set reserved = reserved + to_a
+        where issuer = a and abs(reserved + to_a) <= most;
+    if not found then raise 'over the limit'; end if;
+    update exposure set reserved = reserved + to_b
+        where issuer = b and abs(reserved + to_b) <= most;
+    if not found then raise 'over the limit'; end if;
+end $$;
+"""
+
+LOCKED_PAIR = r"""begin;
+select min(value) filter (where key = 0) as a, min(value) filter (where key = 1) as b
+    from (select * from counter where key in (0, 1) order by key for update) locked \gset
+update counter set value = 1 + case key when 0 then :a::bigint else :b::bigint end
+    where key in (0, 1);
+commit;
+"""
+TRANSFER = r"""\set payer random(0, {issuers} - 1)
+\set payee (:payer + random(1, {issuers} - 1)) % {issuers}
+\set a least(:payer, :payee)
+\set b greatest(:payer, :payee)
+\set to_a case when :a = :payer then -:amount else :amount end
+\set to_b -:to_a
+select reserve_two(:a, :to_a, :b, :to_b);
+"""
+GET = "select value as found from kv where key = :key \\gset\n"  # fails unless there is a row
+UPDATE = "update kv set value = :value where key = :key;\n"
+UPSERT = ("insert into kv values (:key, :value) "
+          "on conflict (key) do update set value = excluded.value;\n")
+
+
+@dataclasses.dataclass
+class Work:
+    script: str
+    prepare: str  # removes what earlier loads have left
+    check: str  # true if the data is right after {done} transactions
+
+
+def option(options: Sequence[object], name: str) -> str:
+    return str(options[options.index(name) + 1]) if name in options else "0"
+
+
+def rank(count: int, exponent: float) -> str:
+    """An expression that draws from 0 to count - 1. pgbench's random_zipfian takes no exponent
+    below 1.001, so this is the inversion of bench/zipf.c, without the rejection of one draw in
+    several hundred."""
+    if not exponent:
+        return f"random(0, {count - 1})"
+    power, steps = 1 - exponent, 2**40
+    first, last = 1.5**power - power, (count + 0.5)**power
+    drawn = f"pow({first} + {(last - first) / steps} * random(0, {steps}), {1 / power})"
+    return f"(least(int({drawn}), {count}) - 1)"  # pgbench's int() rounds
+
+
+def scatter_factor(count: int) -> int:
+    """As in bench/key_value.c, so that the same keys are popular."""
+    factor = max(int(count * 0.6180339887), 1)
+    while math.gcd(factor, count) != 1:
+        factor += 1
+    return factor
+
+
+def key_value(workload: str, options: Sequence[object]) -> Work:
+    keys = int(option(options, "--keys"))
+    drawn = rank(keys, float(option(options, "--zipf")))
+    write = GET + UPDATE if "--read-before-write" in options else UPDATE
+    mixed = (f"\\if random(0, 99) < {option(options, '--read-percent')}\n"
+             f"{GET}\\else\n{write}\\endif\n")
+    script = {"put": UPSERT, "get": GET, "mixed": mixed}[workload]
+    return Work(f"\\set key {drawn} * {scatter_factor(keys)} % {keys}\n{script}", "vacuum kv",
+                "select exists (select from kv)")
+
+
+def reservations(workload: str, options: Sequence[object]) -> Work:
+    issuers = int(option(options, "--issuers"))
+    drawn = rank(issuers, float(option(options, "--zipf")))
+    script = {"hot-issuer": f"\\set a {drawn}\nselect reserve(:a, :amount);\n",
+              "hot-pair": "select reserve_two(0, :amount, 1, :amount);\n",
+              "bank": TRANSFER.format(issuers=issuers)}[workload]
+    rows_each = 1 if workload == "hot-issuer" else 2
+    check = f"""select sum(entries) = {rows_each} * {{done}}
+            and bool_and(reserved = coalesce(total, 0) and abs(reserved) <= most)
+            and sum(reserved) {'=' if workload == 'bank' else '>'} 0
+        from exposure left join (select issuer, count(*) entries, sum(amount) total
+                                 from reservation group by issuer) sums using (issuer)"""
+    return Work(f"\\set amount random(1, 100)\n{script}",
+                "truncate exposure, reservation; insert into exposure select i, 0, "
+                f"{option(options, '--limit')} from generate_series(0, {issuers - 1}) i", check)
+
+
+def work_of(workload: str, options: Sequence[object]) -> Work:
+    """The equivalent of `flotilla bench WORKLOAD OPTIONS`."""
+    if workload == "increment":
+        return Work(LOCKED_PAIR, "truncate counter; insert into counter values (0, 0), (1, 0)",
+                    "select count(*) = 2 from counter where value = {done}")
+    if workload in ("put", "get", "mixed"):
+        return key_value(workload, options)
+    return reservations(workload, options)
