@@ -1,5 +1,6 @@
 #include "placement/plan/sets.h"
 
+#include "base/assert.h"
 #include "base/containers/hashmap.h"
 #include "base/memory.h"
 
@@ -60,6 +61,7 @@ struct plan_set *plan_sets_find(const struct plan_view *view, uint32_t *ret_coun
             root->set = count++;
             sets[root->set].count = 0;
         }
+        ASSERT(sets);
         struct plan_set *set = &sets[root->set];
         set->ranges[set->count++] = i;
     }
