@@ -19,32 +19,33 @@ static struct slice key_of_other_part(const struct txn_part *part) {
 }
 
 /* Frequent items (Misra and Gries, 1982): no count is too high, and rare ranges make way. */
-static void count(struct range_partner_window *window, uint64_t range_id) {
-    uint32_t at = RANGE_PARTNER_SLOTS;
+static void count(struct range_partner_window *window, uint64_t range_id, uint32_t commits) {
+    uint32_t rarest = 0;
     for (uint32_t i = 0; i < RANGE_PARTNER_SLOTS; i++) {
         if (window->range_ids[i] == range_id) {
-            window->commits[i]++;
+            window->commits[i] += commits;
             return;
         }
-        if (window->commits[i] == 0) at = i;
+        if (window->commits[i] < window->commits[rarest]) rarest = i;
     }
-    if (at < RANGE_PARTNER_SLOTS) {
-        window->range_ids[at] = range_id;
-        window->commits[at] = 1;
-        return;
-    }
+    uint32_t cancelled = commits < window->commits[rarest] ? commits : window->commits[rarest];
     for (uint32_t i = 0; i < RANGE_PARTNER_SLOTS; i++)
-        window->commits[i]--;
+        window->commits[i] -= cancelled;
+    if (commits == cancelled) return;
+    window->range_ids[rarest] = range_id;
+    window->commits[rarest] = commits - cancelled;
 }
 
 void range_partners_note(struct range_replica *replica, const struct txn_command *command) {
     struct range_partner_window *window = &replica->partners->window;
     if (!command->part && window->writes > 0) window->writes++;
     if (!command->part || command->part->phase != TXN_PREWRITE) return;
-    if (window->writes++ == 0) window->since_us = replica->worker->now_us;
+    if (window->writes == 0) window->since_us = replica->worker->now_us;
+    uint32_t weight = range_rates_weight(command);
+    window->writes += weight;
     uint64_t range_id =
         range_spans_holder(replica->worker->store->spans, key_of_other_part(command->part));
-    if (range_id != 0 && range_id != range_replica_id(replica)) count(window, range_id);
+    if (range_id != 0 && range_id != range_replica_id(replica)) count(window, range_id, weight);
 }
 
 static uint32_t busiest(const struct range_partner_window *window) {

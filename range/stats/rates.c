@@ -3,7 +3,15 @@
  * they become rates. */
 #include "range/stats/internal.h"
 
+#include "base/numbers.h"
+
 #define LOOK_US 1000000u
+
+/* Not every member of a group writes to each of its ranges. */
+uint32_t range_rates_weight(const struct txn_command *command) {
+    if (!command->part) return 1;
+    return (uint32_t)max_u64(min_u64(command->part->members, command->op_count), 1);
+}
 
 bool range_rates_due(struct range_worker *worker) {
     if (worker->now_us - worker->rates->looked_us < LOOK_US) return false;

@@ -42,6 +42,8 @@ void range_partners_look(struct range_replica *replica); /* with range_rates_loo
 
 /* ---- rates.c ---- */
 
+/* For how many writes the command counts: at least one, and more if it is a group's prewrite. */
+uint32_t range_rates_weight(const struct txn_command *command);
 /* True about once a second: then every awake range is to be looked at. */
 bool range_rates_due(struct range_worker *worker);
 /* Does nothing when the last look is not half a second old. */

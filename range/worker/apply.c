@@ -103,6 +103,7 @@ static struct txn_span span_of(struct range_replica *replica) {
 static void note_write(struct range_replica *replica, const struct txn_command *command) {
     struct range_worker_activity *activity = replica->worker->activity;
     replica->worker->stages->key = command->op_count > 0 ? command->ops[0].key : SLICE_EMPTY;
+    replica->figures.writes_total += range_rates_weight(command);
     if (!replica->leads || command->op_count == 0) return;
     if (range_activity_count(activity, RANGE_WRITES))
         range_activity_sample(activity, RANGE_WRITES,
@@ -206,7 +207,6 @@ static bool apply_commands(struct range_replica *replica, const struct raft_entr
     range_size_written(replica, worker->applying->round_bytes - bytes_before);
     range_forget_written(replica, txn_apply_deletions(worker->apply.txn) - deletions_before);
     replica->applying->entry_commands = i;
-    replica->figures.writes_total += i - first;
     metric_add(&metric_range_commands_applied_total, i - first);
     return i == commands.count;
 }

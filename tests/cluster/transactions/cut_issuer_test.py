@@ -34,7 +34,7 @@ class Clients:
 
     def send(self, requests: list[Any], first_node: int = 0) -> list[Any]:
         stores = itertools.islice(itertools.cycle(self.stores), first_node, None)
-        calls = [store.Write.future(request, timeout=30) for store, request in zip(stores, requests)]
+        calls = [store.Write.future(r, timeout=30) for store, r in zip(stores, requests)]
         return [call.result() for call in calls]
 
     def reserve(self, limit: int) -> list[Any]:
@@ -51,7 +51,8 @@ def check_limit(clients: Clients) -> None:
     limit = len(clients.done()) + 10
     refused = [answer for answer in clients.reserve(limit) if answer.refusal]
     assert len(refused) == IN_FLIGHT - 10, refused
-    assert {(a.refusal, a.index, a.number) for a in refused} == {(clients.kv.REFUSAL_BOUND, 0, limit)}
+    told = {(a.refusal, a.index, a.number) for a in refused}
+    assert told == {(clients.kv.REFUSAL_BOUND, 0, limit)}
 
 
 def check_replays(clients: Clients) -> None:

@@ -57,6 +57,14 @@ Test(range_partners, rare_commits_and_keys_of_no_other_replica_here_do_not_count
     expect_partners(0, 0);
 }
 
+Test(range_partners, a_group_counts_for_its_members) {
+    struct txn_part part = {.phase = TXN_PREWRITE, .anchor = SLICE_LITERAL("e"), .members = 30};
+    range_partners_note(script_find(2), &(struct txn_command){.part = &part, .op_count = 20});
+    part.anchor = SLICE_LITERAL("m");
+    range_partners_note(script_find(2), &(struct txn_command){.part = &part, .op_count = 2});
+    expect_partners(3, 0);
+}
+
 Test(range_partners, one_joins_the_worker_of_the_other) {
     commit_together_for(2);
     cr_assert(script_find(2)->worker->index == 0 && script_find(3)->worker->index == 0);
