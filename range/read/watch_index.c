@@ -10,6 +10,7 @@
 #include "range/read/internal.h"
 
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "range/read/intervals.h"
 #include "range/requests/requests.h"
 
@@ -90,10 +91,16 @@ void range_watch_set_closed_by_rounds(struct range_pending *pending, bool closed
     pending->sleeper->closed_by_rounds = closed;
 }
 
-/* On keys without locks, the command at hand writes and locks at its own timestamp. */
+/* On keys without locks, the command at hand writes and locks at its own timestamp. That of a group
+ * is the last of a block, which lies above the safe point as a whole. */
+static uint64_t below_command(const struct range_replica *replica) {
+    uint64_t last_ts = replica->apply.state.last_commit_ts;
+    return max_u64(last_ts - min_u64(last_ts, TXN_GROUP_MEMBERS_MAX),
+                   replica->range_state.safe_point);
+}
+
 void range_watch_wake_key(struct range_replica *replica, struct slice key) {
     struct range_interval *keys;
     while ((keys = range_intervals_find(&replica->watches->index, key)) != NULL)
-        wake(CONTAINER_OF(keys, struct range_sleeper, keys),
-             replica->apply.state.last_commit_ts - 1);
+        wake(CONTAINER_OF(keys, struct range_sleeper, keys), below_command(replica));
 }

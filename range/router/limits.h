@@ -118,4 +118,22 @@ _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX <= ROUT
 #define ROUTER_LINGER_US 2000u
 #define ROUTER_LINGER_SUSPEND_US 20000u
 
+/* Groups (coordinator/lane.h). More writes than these in a lane make it crowded, for a while. */
+#define ROUTER_LONE_WRITES_MAX_DEFAULT 8u
+#define ROUTER_LANE_CROWDED_US 100000u
+/* The next group waits no longer for the one before it. */
+#define ROUTER_LANE_PATIENCE_US 20000u
+/* After a group with fewer members per range than these, the next waits at most so long for their
+ * clients to write again. */
+#define ROUTER_GROUP_THIN_MEMBERS 8u
+#define ROUTER_LANE_RETURN_US 4000u
+/* No group is formed for so long after a range has refused one as invalid. */
+#define ROUTER_LANES_CLOSED_US 5000000u
+/* A group takes no further member once it has so many ranges, and none for a range that has owed an
+ * answer for so long. */
+#define ROUTER_GROUP_RANGES_MAX 32u
+#define ROUTER_GROUP_SILENCE_US 200000u
+/* A write goes alone when so many groups have not decided it. */
+#define ROUTER_GROUP_MISSES_MAX 8u
+
 #endif

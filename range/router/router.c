@@ -65,11 +65,19 @@ void router_submit(struct router *router, const struct router_request *request, 
     router_leave(router, outermost);
 }
 
+/* Groups begin last, so that they have all writes of the batch. */
+static bool has_frames(struct router *router, bool outermost) {
+    while (outermost && router_coordinator_begin_group(router->coordinator))
+        settle(router);
+    return !list_empty(&router->unflushed);
+}
+
 /* A node that does not take its frame makes its parts ready again, perhaps for other nodes; it is
  * then down, or they pause, so this ends. */
 void router_flush(struct router *router, uint64_t now_us) {
     bool outermost = router_enter(router, now_us);
-    while (!list_empty(&router->unflushed)) {
+    if (outermost) settle(router);
+    while (has_frames(router, outermost)) {
         router_node_send(router,
                          CONTAINER_OF(router->unflushed.next, struct router_node, in_unflushed));
         if (outermost) settle(router);

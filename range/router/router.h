@@ -46,7 +46,8 @@ struct router_config {
     uint32_t outstanding_max;    /* calls; beyond: BUSY */
     size_t outstanding_bytes_max;
     uint64_t seed;
-    uint64_t slow_us; /* calls that take so long are logged with their stages; 0: none */
+    uint64_t slow_us;         /* calls that take so long are logged with their stages; 0: none */
+    uint32_t lone_writes_max; /* of a lane, before they form groups; 8, or 1 if they conflict */
 };
 
 enum router_code {

@@ -64,6 +64,7 @@ test_sources = files(
   'router/coordinator/coordinator_conflicts_test.c',
   'router/coordinator/coordinator_stall_test.c',
   'router/coordinator/coordinator_test.c',
+  'router/coordinator/group_test.c',
   'router/coordinator/router_locks_test.c',
   'router/coordinator/router_transaction_test.c',
   'router/coordinator/state_test.c',

@@ -2,12 +2,13 @@
  * the next, and what the client hears. The core keeps the call and its deadline. */
 #include <inttypes.h>
 
-#include "range/router/coordinator/transaction.h"
+#include "range/router/coordinator/group.h"
 #include "range/router/metrics.h"
 
 static void on_end(void *ctx, const struct router_reply *reply) {
     struct coordinator_client *client = ctx;
     if (client->transaction) coordinator_client_detach(client->transaction);
+    coordinator_member_leave(client);
     coordinator_client_stop_waiting(client);
     client->done(client->ctx, reply);
 }
@@ -61,7 +62,10 @@ void coordinator_client_stop_waiting(struct coordinator_client *client) {
 
 void coordinator_client_detach(struct router_transaction *transaction) {
     coordinator_heartbeat_stop(transaction);
-    if (transaction->client) transaction->client->transaction = NULL;
+    if (transaction->group) coordinator_group_detach(transaction);
+    if (!transaction->client) return;
+    coordinator_member_leave(transaction->client);
+    transaction->client->transaction = NULL;
     transaction->client = NULL;
 }
 
@@ -74,6 +78,7 @@ static struct router_call *dismiss(struct coordinator_client *client) {
 
 void coordinator_client_answer(struct router_transaction *transaction) {
     struct coordinator_client *client = transaction->client;
+    if (transaction->group) coordinator_group_answer(transaction);
     if (!client) return;
     if (transaction->outcome)
         router_call_answer(dismiss(client), transaction->outcome);
@@ -101,6 +106,7 @@ static void blame_stalled_range(struct router_transaction *transaction) {
 /* After a commit whose results were lost, the next attempt finds them in the request's record. */
 void coordinator_client_give_back(struct router_transaction *transaction) {
     struct coordinator_client *client = transaction->client;
+    if (transaction->group) coordinator_group_give_back(transaction);
     if (!client) return;
     struct router_part *part = router_call_part(client->call);
     part->uncertain = client->was_uncertain || transaction->commit_ts > 0;

@@ -1,7 +1,7 @@
 /* Where work enters the coordinator: requests, writes that span ranges, and locks in the way. */
 #include "range/router/coordinator/coordinator.h"
 
-#include "range/router/coordinator/transaction.h"
+#include "range/router/coordinator/group.h"
 #include "range/router/metrics.h"
 #include "storage/mvcc.h"
 #include "txn/expiry.h"
@@ -28,6 +28,7 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
     coordinator->stall_us = ROUTER_STALL_ATTEMPT_TIMEOUTS * router->config.attempt_timeout_us;
     coordinator->linger_alarm.fire = coordinator_linger_alarm;
     list_init(&coordinator->lingering);
+    router_lanes_init(&coordinator->lanes, router);
     return coordinator;
 }
 
@@ -36,11 +37,21 @@ void router_coordinator_free(struct router_coordinator *coordinator) {
     bytesmap_done(&coordinator->transactions);
     idmap_done(&coordinator->heartbeats);
     txn_wait_table_done(&coordinator->key_waits.table);
+    router_lanes_done(&coordinator->lanes);
     memory_free(coordinator);
 }
 
 bool router_coordinator_idle(const struct router_coordinator *coordinator) {
-    return coordinator->transactions.count == 0 && coordinator->key_waits.table.queues.count == 0;
+    return coordinator->transactions.count == 0 && coordinator->key_waits.table.queues.count == 0 &&
+           coordinator->lanes.waiting == 0;
+}
+
+/* Then the clean-up that lingers travels with its group. */
+static bool may_wait_in_lane(const struct router_coordinator *coordinator,
+                             const struct router_request *request) {
+    return coordinator->router->now_us < coordinator->lanes.crowded_until_us &&
+           request->op == ROUTER_WRITE && request->command->op_count > 1 &&
+           request->command->guard_count == 0;
 }
 
 void router_coordinator_submit(struct router_coordinator *coordinator,
@@ -49,7 +60,8 @@ void router_coordinator_submit(struct router_coordinator *coordinator,
     const struct txn_part *header = request->op == ROUTER_WRITE ? request->command->part : NULL;
     if (coordinator->transactions.count > 0 && request->op != ROUTER_WRITE)
         coordinator_linger_suspend(coordinator);
-    else if (coordinator->transactions.count > 0 && !header)
+    else if (coordinator->transactions.count > 0 && !header &&
+             !may_wait_in_lane(coordinator, request))
         router_coordinator_drain(coordinator);
     router_call_start(coordinator->router, request,
                       header ? coordinator_service(header->phase) : CALL_CLIENT, 0, done, ctx);
@@ -89,6 +101,7 @@ static void begin_transaction(struct coordinator_client *client) {
         coordinator_new(client->coordinator, &id, COORDINATOR_OWNER);
     if (!coordinator_cut(transaction, call->command, &call->missing)) {
         call->missing = arena_copy(&call->arena, call->missing);
+        coordinator_member_leave(client);
         coordinator_end(transaction);
         router_part_await_map(part);
         return;
@@ -106,6 +119,40 @@ static void begin_transaction(struct coordinator_client *client) {
     coordinator_prewrite(transaction, stalled ? COORDINATOR_GIVING_UP : COORDINATOR_PREWRITING);
 }
 
+bool router_coordinator_begin_group(struct router_coordinator *coordinator) {
+    if (list_empty(&coordinator->lanes.due)) return false;
+    router_coordinator_drain(coordinator); /* it brings back the members that were left out */
+    struct router_lane *lane = router_lanes_depart(&coordinator->lanes);
+    if (!lane) return true;
+    const struct txn_id id = draw_id(coordinator);
+    struct router_transaction *transaction = coordinator_new(coordinator, &id, COORDINATOR_OWNER);
+    if (!coordinator_group_cut(transaction, lane)) {
+        coordinator_end(transaction);
+        return true;
+    }
+    metric_add(&metric_router_groups_total, 1);
+    metric_add(&metric_router_group_members_total, transaction->group->members);
+    metric_add(&metric_router_transactions_total, transaction->group->members);
+    coordinator_heartbeat_start(transaction);
+    bool stalled = coordinator_watch_for_stalls(transaction);
+    ASSERT(!stalled); /* such a range gets no members */
+    coordinator_prewrite(transaction, COORDINATOR_PREWRITING);
+    return true;
+}
+
+/* Not one that stands in another queue, or whose earlier attempt may be open. */
+static bool waits_in_lane(struct coordinator_client *client, const struct txn_command *command) {
+    return !client->member.alone && !client->key_wait.waiter.queue && !client->key_wait.claims &&
+           !router_call_part(client->call)->uncertain &&
+           router_lane_enter(&client->coordinator->lanes, &client->member.place, client->call,
+                             command);
+}
+
+static void await_turn(struct coordinator_client *client) {
+    coordinator_member_leave(client);
+    router_part_pause(router_call_part(client->call), LOOK_AGAIN_US);
+}
+
 void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call,
                               const struct txn_command *command) {
     struct coordinator_client *client = coordinator_client(coordinator, call);
@@ -114,11 +161,13 @@ void router_coordinator_begin(struct router_coordinator *coordinator, struct rou
         refuse_too_many_pieces(call);
     else if (part->uncertain && !call->has_request_id)
         router_call_abandon(call, SLICE_LITERAL("the range was split while it was written to"));
+    else if (waits_in_lane(client, command))
+        part->state = PART_HELD;
     else if (router_key_wait_take_turn(&coordinator->key_waits, &client->key_wait, call->age,
                                        command))
         begin_transaction(client);
     else
-        router_part_pause(part, LOOK_AGAIN_US);
+        await_turn(client);
 }
 
 /* The leader has waited for a while. Behind the lock that was met it may name all that are old

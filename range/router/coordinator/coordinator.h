@@ -23,6 +23,8 @@ void router_coordinator_on_attempt(const struct router_call *call);
  * have to wait for its turn or for the range map first; then it becomes ready again. */
 void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call,
                               const struct txn_command *command);
+/* Before frames are sent. False: no lane has writes that are due. */
+bool router_coordinator_begin_group(struct router_coordinator *coordinator);
 /* A leader has refused the part for the locks in `detail`. The part pauses, or its call ends. */
 void router_coordinator_on_locked(struct router_coordinator *coordinator, struct router_part *part,
                                   struct slice detail);

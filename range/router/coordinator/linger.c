@@ -25,17 +25,32 @@ void coordinator_linger_suspend(struct router_coordinator *coordinator) {
     router_coordinator_drain(coordinator);
 }
 
+/* Groups of other routers are likely to wait for the keys that it overwrites. */
+static bool holds_hot_key(const struct router_transaction *transaction) {
+    enum txn_patience patience = transaction->participants->patience;
+    if (transaction->state == COORDINATOR_COMMITTED) return patience != TXN_NEVER_WAITS;
+    return transaction->state == COORDINATOR_RECORDED && patience == TXN_WAITS;
+}
+
+/* A group waits for the next group, which comes within about the time that it has taken itself. */
+static uint64_t linger_us(const struct router_transaction *transaction) {
+    uint64_t taken_us = transaction->coordinator->router->now_us - transaction->begun_us;
+    if (!transaction->group || taken_us < ROUTER_LINGER_US) return ROUTER_LINGER_US;
+    return taken_us < ROUTER_LANE_PATIENCE_US ? taken_us : ROUTER_LANE_PATIENCE_US;
+}
+
 void coordinator_linger(struct router_transaction *transaction) {
     struct router_coordinator *coordinator = transaction->coordinator;
     struct router *router = coordinator->router;
     bool holds_locks = transaction->state != COORDINATOR_RELEASED;
     if (transaction->role == COORDINATOR_RECOVERER || transaction->client ||
+        holds_hot_key(transaction) ||
         (holds_locks && router->now_us < coordinator->linger_suspended_until_us)) {
         coordinator_resume(transaction);
         return;
     }
     if (list_empty(&coordinator->lingering))
         router_timer_set(router, &coordinator->linger_alarm.timer,
-                         router->now_us + ROUTER_LINGER_US);
+                         router->now_us + linger_us(transaction));
     list_push_back(&coordinator->lingering, &transaction->in_lingering);
 }

@@ -4,7 +4,7 @@
  * It begins with PUSH at the anchor. If the transaction has time to live, a second one follows when
  * that is over. A heartbeat in between ends the recovery. Time decides only when the participants
  * are checked, never what the outcome is. */
-#include "range/router/coordinator/transaction.h"
+#include "range/router/coordinator/group.h"
 #include "range/router/metrics.h"
 #include "txn/participant/transaction.h"
 
@@ -16,6 +16,7 @@ static void learn_participants(struct router_transaction *transaction,
         ARENA_NEW_ARRAY(arena, struct participant, prewritten->other_count + 1);
     struct decoder others = decoder_make(prewritten->others);
     struct decoder numbers = decoder_make(prewritten->numbers);
+    coordinator_group_learn(transaction, prewritten->members, SLICE_EMPTY);
     participants[0] = transaction->participants[0];
     for (uint32_t i = 1; i <= prewritten->other_count; i++)
         participants[i] = (struct participant){.transaction = transaction,
@@ -88,6 +89,7 @@ void coordinator_on_checked(struct participant *participant, const struct router
     participant->hold = outcome->result == TXN_COMMITTED ? HOLD_LOCKED : HOLD_NEVER;
     if (!anchor) return;
     participant->recorded = true;
+    coordinator_group_learn(transaction, 0, outcome->detail);
     if (outcome->result == TXN_COMMITTED)
         coordinator_set_committed(transaction, outcome->commit_ts);
     if (transaction->role == COORDINATOR_RECOVERER) release_met(transaction);

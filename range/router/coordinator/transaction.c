@@ -12,6 +12,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "range/router/coordinator/group.h"
 #include "txn/participant/transaction.h"
 
 /* Questions that fail again and again are left to whoever meets the locks. */
@@ -76,6 +77,7 @@ static void on_answer(void *ctx, const struct router_reply *reply);
 static uint64_t deadline_of(const struct participant *participant, enum txn_phase phase) {
     const struct router_transaction *transaction = participant->transaction;
     const struct router *router = transaction->coordinator->router;
+    if (transaction->group && phase == TXN_PREWRITE) return transaction->group->deadline_us - 1;
     if (!transaction->client) return 0;
     uint64_t client_us = transaction->client->call->deadline.node.key - 1;
     if (phase == TXN_PREWRITE || (phase == TXN_RELEASE && participant->stalled)) return client_us;
@@ -94,6 +96,7 @@ static void ask(struct participant *participant, enum txn_phase phase, struct tx
     header->age = transaction->age;
     header->anchor = transaction->anchor;
     header->key = participant->key;
+    if (transaction->group) coordinator_group_fill(participant, header);
     command->part = header;
     if (phase == TXN_PREWRITE) request.user = transaction->user;
     request.deadline_us = deadline_of(participant, phase);
@@ -191,6 +194,7 @@ static void release(struct router_transaction *transaction, enum coordinator_sta
         if ((locked || participant->stalled) && participant->first.len > 0)
             release_from(participant, participant->first);
     }
+    if (transaction->group) coordinator_group_give_back(transaction);
     close_one(transaction);
 }
 
@@ -301,6 +305,11 @@ static void follow_record(struct router_transaction *transaction) {
 }
 
 static void commit(struct router_transaction *transaction) {
+    if (transaction->group && !coordinator_group_decide(transaction)) {
+        log_error("router_group_undecided", "reason=\"a range's verdicts are malformed\"");
+        coordinator_end(transaction);
+        return;
+    }
     coordinator_set_committed(transaction, greatest_lock_ts(transaction));
     ASSERT(transaction->outcome); /* every lock has told its results */
     if (transaction->role == COORDINATOR_RECOVERER) {
@@ -363,6 +372,8 @@ static int64_t *copy_numbers(struct router_transaction *transaction,
 }
 
 void coordinator_keep_numbers(struct participant *participant, const struct txn_outcome *outcome) {
+    if (outcome->detail.len > 0)
+        participant->verdicts = arena_copy(&participant->transaction->arena, outcome->detail);
     participant->number_count = outcome->number_count;
     participant->numbers = copy_numbers(participant->transaction, outcome);
 }
@@ -447,6 +458,24 @@ static void meet_lock(struct participant *participant, struct slice detail) {
     prewrite(participant);
 }
 
+/* As meet_lock for a key that the group overwrites. Any other is kept for a write that waits at the
+ * leader, or locked for update: the group goes on without the members that need it. */
+static void meet_lock_in_group(struct participant *participant, struct slice detail) {
+    struct router_transaction *transaction = participant->transaction;
+    struct txn_lock lock;
+    if (txn_lock_decode(detail, &lock) != STATUS_OK) lock = (struct txn_lock){0};
+    if (!coordinator_group_waits_for(participant, lock.key)) {
+        if (!coordinator_group_withdraw(participant, lock.key)) return;
+    } else if (is_older(transaction, &lock)) {
+        coordinator_recover(transaction->coordinator, &lock);
+    } else {
+        const struct router_transaction *holder = coordinator_find(transaction->coordinator, &lock);
+        if (!holder || holder->commit_ts == 0 || participant->resends >= RESENDS_MAX) return;
+    }
+    participant->resends++;
+    prewrite(participant);
+}
+
 static void hear_time(struct router_coordinator *coordinator, const struct txn_outcome *outcome) {
     if (outcome->replayed || outcome->commit_ts <= coordinator->heard_ts) return;
     coordinator->heard_ts = outcome->commit_ts;
@@ -465,6 +494,8 @@ static void on_prewritten(struct participant *participant, const struct router_r
         if (participant->untouched) participant->hold = HOLD_NEVER;
         if (transaction->failed == ROUTER_OK) buf_append(&transaction->why, reply->text);
         transaction->failed = reply->code;
+    } else if (outcome->result == TXN_LOCKED && transaction->group) {
+        meet_lock_in_group(participant, outcome->detail);
     } else if (outcome->result == TXN_LOCKED) {
         meet_lock(participant, outcome->detail);
     } else if (outcome->replayed || outcome->result == TXN_REFUSED_REQUEST_ID_REUSED) {
@@ -508,6 +539,7 @@ static void on_finished(struct participant *participant, const struct router_rep
          * other locks: they are released, and the request is tried again. */
         transaction->outcome = NULL;
     } else if (outcome->result == TXN_COMMITTED) {
+        coordinator_group_learn(transaction, 0, txn_answered_decision(outcome->detail));
         if (transaction->commit_ts == 0) coordinator_set_committed(transaction, outcome->commit_ts);
         pass_over_anchor(participant, outcome->detail);
     } else if (outcome->result == TXN_ENDED) {

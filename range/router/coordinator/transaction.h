@@ -8,6 +8,7 @@
 
 #include "range/router/coordinator/coordinator.h"
 #include "range/router/coordinator/key_wait.h"
+#include "range/router/coordinator/lane.h"
 #include "range/router/coordinator/state.h"
 #include "txn/locks/locks.h"
 
@@ -15,6 +16,7 @@ struct router_coordinator {
     struct router *router;
     struct bytesmap transactions; /* by id */
     struct router_key_waits key_waits;
+    struct router_lanes lanes;
     uint64_t stall_us;                /* after which an unanswered participant is stalled */
     struct list_node lingering;       /* transactions */
     struct router_alarm linger_alarm; /* when the first has waited long enough */
@@ -22,6 +24,15 @@ struct router_coordinator {
     struct idmap heartbeats;        /* struct router_heartbeat, by range */
     uint64_t beats_singly_until_us; /* a range has refused a batch of heartbeats */
     uint64_t heard_ts, heard_us; /* the newest timestamp of a prewrite, and when it came; 0: none */
+};
+
+/* A client as a member of groups (group.h). */
+struct coordinator_member {
+    struct router_lane_place place;
+    struct router_transaction *of; /* NULL: it is in none */
+    uint32_t index;
+    uint32_t misses; /* groups that have not decided it */
+    bool alone;      /* it joins no more */
 };
 
 /* Lives in the arena of its call, from when the write first spans ranges or claims keys. */
@@ -32,6 +43,7 @@ struct coordinator_client {
     void *ctx;
     struct router_transaction *transaction; /* NULL: between two attempts */
     struct router_key_wait key_wait;
+    struct coordinator_member member;
     bool was_uncertain; /* before that transaction began */
     uint32_t stalls;    /* attempts that were given up, up to a maximum */
 };
@@ -61,6 +73,11 @@ struct participant {
     uint64_t lock_ts;
     uint32_t number_count, next_number; /* results of its adds */
     int64_t *numbers;
+    /* ---- of a group ---- */
+    uint32_t share_count;
+    struct txn_share *shares;
+    enum txn_patience patience;
+    struct slice verdicts;
 };
 
 struct router_transaction {
@@ -81,7 +98,8 @@ struct router_transaction {
     struct participant *participants; /* the first is the anchor's */
     uint32_t guard_count;             /* of the whole */
     uint32_t number_count;
-    uint32_t *number_sources; /* the participant of each result */
+    uint32_t *number_sources;   /* the participant of each result */
+    struct router_group *group; /* NULL: it is none, as far as is known */
     /* ---- what became of it ---- */
     uint64_t commit_ts;          /* 0: not committed, as far as is known */
     struct txn_outcome *outcome; /* a commit, or a refusal for good; NULL: none to tell */

@@ -70,6 +70,7 @@ void leader_set_range(uint64_t range_id, const char *start, const char *end) {
 void leader_init(void) {
     const struct router_config config = {.default_timeout_us = LEADER_TIMEOUT_US,
                                          .attempt_timeout_us = 10 * LEADER_TIMEOUT_US,
+                                         .lone_writes_max = UINT32_MAX,
                                          .backoff_min_us = ROUTER_LINGER_US / 2,
                                          .backoff_max_us = ROUTER_LINGER_US / 2};
     log_set_level(LOG_NONE);

@@ -17,6 +17,8 @@
 #include "txn/number.h"
 
 #define BANKERS 5u
+/* In half of the seeds more of them write without guards, so that routers form groups. */
+#define BANKERS_MAX 13u
 #define RETRY_US 20000u
 #define BALANCE_MAX 200
 #define KEY_BYTES 48
@@ -44,7 +46,8 @@ struct banker {
 struct sim_bank {
     uint32_t count;
     struct account accounts[BANK_ACCOUNTS_MAX];
-    struct banker bankers[BANKERS];
+    uint32_t banker_count;
+    struct banker bankers[BANKERS_MAX];
     uint32_t escrow_per_mille;
     uint64_t last_number;
     uint64_t newest_ts; /* of the events */
@@ -201,7 +204,8 @@ static void begin(struct banker *banker) {
     struct sim *sim = banker->sim;
     struct sim_bank *bank = sim->bank;
     banker->busy = true;
-    banker->looks = bank->verified || sim_chance(sim, 300);
+    bool of_crowd = banker >= bank->bankers + BANKERS;
+    banker->looks = bank->verified || (!of_crowd && sim_chance(sim, 300));
     banker->plainly = !bank->verified && sim_chance(sim, 500);
     for (uint32_t i = 0; i < bank->count; i++)
         banker->floors[i] = bank->accounts[i].done;
@@ -210,6 +214,7 @@ static void begin(struct banker *banker) {
     (void)snprintf(banker->request_id, sizeof(banker->request_id), "transfer-%" PRIu64,
                    banker->write.number);
     if (!banker->looks) draw_write(sim, &banker->write);
+    if (of_crowd) banker->write.guard = BANK_GUARD_NONE;
 }
 
 static struct txn_op add(const char *key, int64_t delta, int64_t bound, bool escrow) {
@@ -307,8 +312,9 @@ void sim_bank_start(struct sim *sim) {
     struct sim_bank *bank = MEMORY_NEW(struct sim_bank);
     sim->bank = bank;
     name_accounts(sim, bank);
+    bank->banker_count = sim_chance(sim, 500) ? BANKERS_MAX : BANKERS;
     bank->escrow_per_mille = sim_chance(sim, 700) ? 950 : 300;
-    for (uint32_t i = 0; i < BANKERS; i++) {
+    for (uint32_t i = 0; i < sim->bank->banker_count; i++) {
         struct banker *banker = &bank->bankers[i];
         banker->sim = sim;
         banker->router = i % SIM_ROUTERS;
@@ -329,19 +335,19 @@ void sim_bank_finish(struct sim *sim) {
 void sim_bank_go_on(struct sim *sim) {
     if (!sim->bank) return;
     sim->bank->finishing = false;
-    for (uint32_t i = 0; i < BANKERS; i++)
+    for (uint32_t i = 0; i < sim->bank->banker_count; i++)
         sim_timer_start(sim, &sim->bank->bankers[i].timer,
                         sim->now_us + sim_around(sim, sim->config.think_us));
 }
 
 bool sim_bank_idle(const struct sim *sim) {
-    for (uint32_t i = 0; sim->bank && i < BANKERS; i++)
+    for (uint32_t i = 0; sim->bank && i < sim->bank->banker_count; i++)
         if (sim->bank->bankers[i].busy) return false;
     return true;
 }
 
 void sim_bank_note_busy(struct sim *sim) {
-    for (uint32_t i = 0; sim->bank && i < BANKERS; i++) {
+    for (uint32_t i = 0; sim->bank && i < sim->bank->banker_count; i++) {
         const struct banker *banker = &sim->bank->bankers[i];
         if (!banker->busy) continue;
         sim_note(sim, "banker %u: %s through router %u, %s, last told %d", i,

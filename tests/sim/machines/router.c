@@ -50,6 +50,7 @@ void sim_router_start(struct sim_router *router) {
                                        router->host.sim->config.attempt_timeout_us};
     if (router->host.number == 1)
         config.default_timeout_us = router->host.sim->config.phase_timeout_us;
+    config.lone_writes_max = config.seed % 4 > 0; /* a few clients must make a crowd */
     struct router_io io = {.ctx = router, .send = send_requests, .refresh = refresh};
     router->book = (struct sim_book){0};
     router->map_asked = false;

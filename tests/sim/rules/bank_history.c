@@ -55,6 +55,9 @@ void sim_bank_judge(struct sim *sim, struct bank_event *events, size_t count) {
     qsort(events, count, sizeof(*events), compare_events);
     for (const struct bank_event *event = events; event < events + count; event++) {
         if (event->leg_count == 0) judge_read(sim, event, &states[event->account]);
+        if (event > events && event->leg_count > 0 && event[-1].ts == event->ts)
+            sim_broken(sim, "no two transfers share a version", "requests %" PRIu64 " and %" PRIu64,
+                       event[-1].number, event->number);
         judge_guard(sim, event, &states[event->account]);
         for (uint32_t i = 0; i < event->leg_count; i++)
             judge_leg(sim, event, &event->legs[i], &states[event->legs[i].account]);

@@ -437,6 +437,20 @@ static int64_t sum_of(const char *rows) {
     return sum;
 }
 
+static void name_if_empty(void *orphans, const struct txn_lock *lock) {
+    if (slice_equal(lock->key, lock->end)) txn_lock_encode(orphans, lock);
+}
+
+/* The part of a group that took no member is in nobody's way. Nodes report it as an orphan. */
+static void resolve_empty_parts(struct fake *fake) {
+    struct buf orphans = {0};
+    txn_locks_each_holder(fake->locks, SLICE_EMPTY, SLICE_EMPTY, UINT64_MAX, name_if_empty,
+                          &orphans);
+    router_resolve_locks(fake->router, slice_from_buf(&orphans), fake->now_us);
+    buf_done(&orphans);
+    run(fake);
+}
+
 /* Money is neither made nor lost, whatever happens to messages, ranges and routers. */
 Test(router_transaction, chaos_keeps_the_sum) {
     uint32_t done = 0;
@@ -470,6 +484,8 @@ Test(router_transaction, chaos_keeps_the_sum) {
             cr_assert(answer.times == 1 && answer.code == ROUTER_OK, "seed %lu %s", seed,
                       answer.text);
         }
+        for (uint32_t i = 0; i < fake->range_count; i++)
+            resolve_empty_parts(fake);
         cr_assert_eq(txn_locks_count(fake->locks), 0, "seed %lu", seed);
         cr_assert_eq(sum_of(rows(fake)), 50 * ACCOUNTS, "seed %lu: %s", seed, rows(fake));
         done += bank->done;

@@ -1,0 +1,164 @@
+/* The writes of a lane become the members of a group, which has a participant for each range that
+ * any of them writes. */
+#include "base/numbers.h"
+#include "range/router/coordinator/group.h"
+
+struct member {
+    struct coordinator_client *client;
+    struct txn_command command;           /* in the transaction's arena */
+    uint8_t range_of[TXN_MEMBER_OPS_MAX]; /* each operation's, in struct cut */
+};
+
+/* The last member may bring ranges beyond the limit. */
+struct cut {
+    struct router_transaction *transaction;
+    uint32_t member_count, range_count;
+    struct member members[TXN_GROUP_MEMBERS_MAX];
+    const struct route *routes[ROUTER_GROUP_RANGES_MAX + TXN_MEMBER_OPS_MAX];
+    uint32_t op_counts[ROUTER_GROUP_RANGES_MAX + TXN_MEMBER_OPS_MAX];
+};
+
+/* All members wait for the slowest range, so one that may be in trouble gets only lone writes. */
+static bool is_healthy(const struct router *router, const struct route *route) {
+    return route && route->leader_node != 0 && !route->searching &&
+           route->stalled_us <= route->heard_us &&
+           (route->unheard_us == 0 || router->now_us < route->unheard_us + ROUTER_GROUP_SILENCE_US);
+}
+
+/* False: a range is not fit, or one has all keys by now. */
+static bool find_routes(const struct router *router, const struct txn_command *command,
+                        const struct route **ret_routes) {
+    bool spans = false;
+    for (uint32_t i = 0; i < command->op_count; i++) {
+        ret_routes[i] = route_cache_find(&router->cache, command->ops[i].key);
+        if (!is_healthy(router, ret_routes[i])) return false;
+        spans |= ret_routes[i] != ret_routes[0];
+    }
+    return spans;
+}
+
+static uint8_t place_of(struct cut *cut, const struct route *route) {
+    uint32_t at = 0;
+    while (at < cut->range_count && cut->routes[at] != route)
+        at++;
+    if (at == cut->range_count) cut->routes[cut->range_count++] = route;
+    return (uint8_t)at;
+}
+
+/* The range of the lane's key is the anchor's, so that FINISH frees that key for the next group. */
+static bool take_member(struct cut *cut, struct coordinator_client *client, struct slice lane_key) {
+    const struct router *router = client->coordinator->router;
+    struct arena *arena = &cut->transaction->arena;
+    struct member *member = &cut->members[cut->member_count];
+    const struct route *routes[TXN_MEMBER_OPS_MAX] = {0};
+    if (client->call->deadline.node.key < router->now_us + ROUTER_LANE_PATIENCE_US ||
+        router->now_us < client->coordinator->lanes.closed_until_us)
+        return false;
+    enum status status =
+        txn_command_decode(arena_copy(arena, client->call->command), arena, &member->command);
+    ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
+    if (!find_routes(router, &member->command, routes)) return false;
+    if (cut->range_count == 0 && lane_key.len > 0)
+        cut->routes[cut->range_count++] = route_cache_find(&router->cache, lane_key);
+    for (uint32_t i = 0; i < member->command.op_count; i++) {
+        member->range_of[i] = place_of(cut, routes[i]);
+        cut->op_counts[member->range_of[i]]++;
+    }
+    member->client = client;
+    cut->member_count++;
+    return true;
+}
+
+static void take_members(struct cut *cut, struct router_lane *lane) {
+    for (uint32_t left = lane->waiting; left > 0 && cut->member_count < TXN_GROUP_MEMBERS_MAX &&
+                                        cut->range_count < ROUTER_GROUP_RANGES_MAX;
+         left--) {
+        struct coordinator_client *client =
+            CONTAINER_OF(router_lane_board(lane), struct coordinator_client, member.place);
+        if (!take_member(cut, client, lane->key)) coordinator_member_go_alone(client);
+    }
+}
+
+static void deal_shares(const struct cut *cut, uint8_t index) {
+    const struct member *member = &cut->members[index];
+    struct slice anchor = txn_command_anchor(&member->command);
+    for (uint32_t i = 0; i < member->command.op_count; i++) {
+        const struct txn_op *op = &member->command.ops[i];
+        struct participant *part = &cut->transaction->participants[member->range_of[i]];
+        if (part->share_count == 0 || part->shares[part->share_count - 1].member != index)
+            part->shares[part->share_count++] = (struct txn_share){.member = index};
+        struct txn_share *share = &part->shares[part->share_count - 1];
+        share->positions |= (uint8_t)(1U << i);
+        part->command.ops[part->command.op_count++] = *op;
+        if (txn_op_overwrites(op)) part->patience = TXN_WAITS;
+        if (!slice_equal(op->key, anchor)) continue;
+        share->request_id = member->command.request_id;
+        share->fingerprint = txn_command_fingerprint(member->client->call->command);
+    }
+}
+
+/* Nothing can be rolled back while the anchor's range is down, so most members should need it. */
+static void put_busiest_first(struct participant *parts, uint32_t count) {
+    struct participant *busiest = parts;
+    for (struct participant *part = parts; part < parts + count; part++)
+        if (part->share_count > busiest->share_count) busiest = part;
+    const struct participant first = *parts;
+    *parts = *busiest;
+    *busiest = first;
+}
+
+static void make_participants(const struct cut *cut) {
+    struct router_transaction *transaction = cut->transaction;
+    struct arena *arena = &transaction->arena;
+    struct participant *parts = ARENA_NEW_ARRAY(arena, struct participant, cut->range_count);
+    uint32_t waiting = 0;
+    transaction->participants = parts;
+    transaction->participant_count = cut->range_count;
+    for (uint32_t i = 0; i < cut->range_count; i++)
+        parts[i] = (struct participant){
+            .transaction = transaction,
+            .command.ops = ARENA_NEW_ARRAY(arena, struct txn_op, cut->op_counts[i]),
+            .shares = ARENA_NEW_ARRAY(arena, struct txn_share, cut->op_counts[i])};
+    for (uint32_t i = 0; i < cut->member_count; i++)
+        deal_shares(cut, (uint8_t)i);
+    for (struct participant *part = parts; part < parts + cut->range_count; part++) {
+        txn_command_span(&part->command, &part->first, &part->last);
+        part->key = part->first;
+        waiting += part->patience == TXN_WAITS;
+    }
+    if (waiting == 0) put_busiest_first(parts, cut->range_count);
+    if (waiting == 1) parts->patience = TXN_WAITS_ONLY_HERE;
+    transaction->anchor = parts->key;
+}
+
+/* It is as old as its oldest member. */
+static void attach_members(const struct cut *cut) {
+    struct router_transaction *transaction = cut->transaction;
+    struct arena *arena = &transaction->arena;
+    struct router_group *group = arena_alloc(arena, sizeof(*group));
+    *group = (struct router_group){
+        .members = cut->member_count,
+        .clients = ARENA_NEW_ARRAY(arena, struct coordinator_client *, cut->member_count),
+        .client_count = cut->member_count,
+        .deadline_us = UINT64_MAX};
+    transaction->group = group;
+    transaction->age = UINT64_MAX;
+    transaction->user = arena_copy(arena, cut->members[0].client->call->user);
+    for (uint32_t i = 0; i < cut->member_count; i++) {
+        struct coordinator_client *client = group->clients[i] = cut->members[i].client;
+        client->member.of = transaction;
+        client->member.index = i;
+        router_call_part(client->call)->uncertain = true; /* should its deadline pass meanwhile */
+        transaction->age = min_u64(transaction->age, client->call->age);
+        group->deadline_us = min_u64(group->deadline_us, client->call->deadline.node.key);
+    }
+}
+
+bool coordinator_group_cut(struct router_transaction *transaction, struct router_lane *lane) {
+    struct cut cut = {.transaction = transaction};
+    take_members(&cut, lane);
+    if (cut.member_count == 0) return false;
+    attach_members(&cut);
+    make_participants(&cut);
+    return true;
+}
