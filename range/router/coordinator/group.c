@@ -106,10 +106,12 @@ static void leave_out(struct coordinator_client *client) {
 }
 
 /* Each range costs a group an entry, however few members it has. Without this, clients that wait
- * for their answers would stay in two groups that take turns. */
+ * for their answers would stay in two groups that take turns. At a key that groups overwrite, the
+ * first client to return would use up a whole turn alone. */
 static void expect_return(const struct router_transaction *transaction) {
     const struct router_group *group = transaction->group;
-    if (group->members >= ROUTER_GROUP_THIN_MEMBERS * transaction->participant_count) return;
+    bool thin = group->members < ROUTER_GROUP_THIN_MEMBERS * transaction->participant_count;
+    if (!thin && transaction->participants->patience == TXN_NEVER_WAITS) return;
     for (uint32_t i = 0; i < group->members; i++)
         if (group->clients[i]) router_lane_expect_return(&group->clients[i]->member.place);
 }
