@@ -30,6 +30,11 @@ static void stall_disk(void) {
     solo.disk_held = true;
 }
 
+static void resume_disk(void) {
+    solo.disk_held = false;
+    solo_settle();
+}
+
 static void expect_all_rows(bool reverse) {
     scan.reverse = reverse;
     uint32_t count = 0;
@@ -40,8 +45,7 @@ static void expect_all_rows(bool reverse) {
             cr_assert(slice_equal(page->rows[i].key, slice_from_text(key)));
         }
         more = page->more;
-        solo.disk_held = false;
-        solo_settle();
+        resume_disk();
         stall_disk();
     }
     cr_assert_eq(count, ROWS);
@@ -64,8 +68,7 @@ Test(range_scan_ahead, an_early_request_waits_for_the_page_and_its_twin_does_not
     const struct range_reply *early = solo_ask(scan);
     SOLO_EXPECT(early, SOLO_WAITS);
     const struct range_reply *twin = next_page();
-    solo.disk_held = false;
-    solo_settle();
+    resume_disk();
     SOLO_EXPECT(early, RANGE_REPLY_OK);
     cr_assert(early->row_count == twin->row_count && slice_equal(early->resume, twin->resume));
 }
@@ -85,6 +88,7 @@ Test(range_scan_ahead, another_question_does_not_get_the_page) {
     for (size_t i = 0; i < SOLO_COUNT(others); i++)
         SOLO_EXPECT(solo_ask(others[i]), SOLO_WAITS);
     next_page();
+    resume_disk();
 }
 
 Test(range_scan_ahead, a_write_outdates_the_page) {
@@ -93,6 +97,7 @@ Test(range_scan_ahead, a_write_outdates_the_page) {
     solo_write(solo_put("c", "new"));
     stall_disk();
     SOLO_EXPECT(solo_ask(scan), SOLO_WAITS);
+    resume_disk();
 }
 
 Test(range_scan_ahead, a_page_that_nobody_wants_is_dropped) {
