@@ -10,6 +10,7 @@
 #define INCOMPLETE_TEXT "Result incomplete"
 #define DEADLINE_TEXT "Operation timed out: Deadline exceeded"
 #define READAHEAD_BYTES (256u << 10)
+#define READAHEAD_SPAN_BYTES_MIN (1u << 20)
 
 struct storage_rocksdb_snapshot {
     struct storage_snapshot base;
@@ -200,7 +201,9 @@ struct storage_iterator *storage_rocksdb_iterator_new_uncached(struct storage_en
     struct storage_rocksdb *engine = storage_rocksdb_of(base);
     struct storage_rocksdb_iterator *iterator = iterator_prepare(base, span->begin, span->end);
     rocksdb_readoptions_set_fill_cache(iterator->options, 0);
-    rocksdb_readoptions_set_readahead_size(iterator->options, READAHEAD_BYTES);
+    /* Every table is read ahead, also beyond the span. A small one would read mostly that. */
+    if (storage_rocksdb_approximate_bytes(base, span) >= READAHEAD_SPAN_BYTES_MIN)
+        rocksdb_readoptions_set_readahead_size(iterator->options, READAHEAD_BYTES);
     iterator->native =
         rocksdb_create_iterator_cf(engine->db, iterator->options, engine->families[span->family]);
     return &iterator->base;
