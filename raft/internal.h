@@ -58,6 +58,7 @@ struct raft {
 
     bool quiet;            /* quiesce.c: neither ticks nor heartbeats */
     uint32_t idle_elapsed; /* ticks since there was work, leaders only */
+    uint64_t read_us;      /* of the last read, leaders only; 0: none */
     bool leader_unheard;   /* woke without its leader, which was not heard since */
     bool declines;         /* stands for no election any more */
     bool forced;           /* force.c: `lost` leaves the configuration without a majority */

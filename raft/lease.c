@@ -73,6 +73,7 @@ bool raft_lease_valid(const struct raft *raft) {
 bool raft_lease_read(struct raft *raft, uint64_t *ret_index) {
     if (!raft_lease_valid(raft) || !raft_committed_in_term(raft)) return false;
     if (!raft->quiet) raft_unquiesce(raft);
+    raft->read_us = raft->now_us;
     *ret_index = raft->log.committed;
     return true;
 }

@@ -109,6 +109,12 @@ bool raft_maybe_quiesce(struct raft *raft) {
     return true;
 }
 
+void raft_quiesce_early(struct raft *raft, uint64_t unread_us) {
+    if (raft->role != RAFT_LEADER || raft->idle_elapsed + 1 < raft->config.heartbeat_ticks) return;
+    if (raft->read_us > 0 && raft->now_us - raft->read_us < unread_us) return;
+    raft->idle_elapsed = raft->config.quiesce_ticks;
+}
+
 bool raft_follow_quiesce(struct raft *raft, const struct raft_message *notice) {
     ASSERT(raft->role == RAFT_FOLLOWER && raft->leader == notice->from);
     const struct raft_core_log *log = &raft->log;

@@ -331,6 +331,9 @@ void raft_report_reachable(struct raft *raft, uint64_t id);
  * answers wakes it: proposals, reads, transfers, messages. The owner has to notice in the leader's
  * stead when the leader's node falls silent or has restarted. */
 bool raft_quiet(const struct raft *raft);
+/* Before a tick. A leader that was idle for a heartbeat interval, and was not read for `unread_us`,
+ * counts as idle for quiesce_ticks. */
+void raft_quiesce_early(struct raft *raft, uint64_t unread_us);
 /* Wakes it for no reason of its own. A woken leader sends heartbeats with the next tick, a woken
  * follower tells its leader. */
 void raft_wake(struct raft *raft);

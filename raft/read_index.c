@@ -86,6 +86,7 @@ static void accept_in_term(struct raft *raft, struct raft_read_request request) 
 enum status raft_accept_read(struct raft *raft, uint64_t from, uint64_t context) {
     ASSERT(raft->role == RAFT_LEADER);
     raft_unquiesce(raft);
+    raft->read_us = raft->now_us;
     if (waiting(&raft->reads) + waiting(&raft->early_reads) >= RAFT_READS_MAX) return STATUS_BUSY;
     struct raft_read_request request = {.from = from, .context = context};
     if (raft_committed_in_term(raft)) {

@@ -180,7 +180,11 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
     4096u /* states in one of them; further ones have rows of their own */
 
 /* ---- quiet ranges ---- */
-#define RANGE_WAKES_PER_TICK 256u /* of those that lost their leader's node, per worker */
+#define RANGE_RESTING_LEADS_MIN 32u       /* the heartbeats of fewer ranges cost little */
+#define RANGE_RESTING_UNREAD_US 60000000u /* since the last read, before a range goes quiet early \
+                                           */
+#define RANGE_RESTING_SHRINK_US 500000u   /* for which a quiet replica keeps its buffers */
+#define RANGE_WAKES_PER_TICK 256u         /* of those that lost their leader's node, per worker */
 
 /* ---- births by a split ---- */
 /* Messages kept for ranges that are not here yet, one for each, and the size of one. */

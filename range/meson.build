@@ -53,6 +53,7 @@ range_sources = files(
   'node/unsafe_state.c',
   'peers/liveness.c',
   'peers/outbox.c',
+  'peers/resting.c',
   'peers/transfer.c',
   'read/closed_ts.c',
   'read/closing.c',

@@ -94,6 +94,8 @@ struct range_store_config {
     bool lease_reads;          /* false: every linearizable read is a ReadIndex */
     uint64_t log_entries_kept; /* applied entries kept for slow followers before compaction */
     uint64_t log_bytes_kept;
+    /* A worker that leads so many ranges lets them go quiet between writes; 0: none does. */
+    uint32_t resting_leads_min;
     uint64_t shared_log_bytes;     /* memory for the shared logs of all workers; 0: none are used */
     uint32_t log_snapshot_entries; /* kept for who gets a snapshot; 0:
                                     * RANGE_LOG_SNAPSHOT_ENTRIES_MAX. Tests keep fewer. */

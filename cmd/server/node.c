@@ -294,6 +294,7 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .gather_apply_bytes = RANGE_GATHER_APPLY_BYTES,
         .quiesce_ticks =
             (uint32_t)((options->quiesce_ms + options->tick_ms - 1) / options->tick_ms),
+        .resting_leads_min = RANGE_RESTING_LEADS_MIN,
         .lease_drift_ppm = (uint32_t)options->lease_drift_ppm,
         .lease_reads = options->lease_reads,
         .log_entries_kept = options->log_entries_kept,

@@ -15,10 +15,12 @@ struct range_watch {
 /* Of a replica that may have to wake. */
 struct range_replica_waking {
     struct range_replica *replica;
-    struct list_node in_waking; /* liveness.waking: something happened to a node it relies on */
-    uint64_t suspected;         /* replica that led it when that one's node was lost; 0: none */
-    bool wake_leader;           /* a replica's node has restarted */
-    bool look_again;            /* a node that was silent is heard */
+    struct list_node in_waking;  /* liveness.waking: something happened to a node it relies on */
+    uint64_t suspected;          /* replica that led it when that one's node was lost; 0: none */
+    bool wake_leader;            /* a replica's node has restarted */
+    bool look_again;             /* a node that was silent is heard */
+    struct list_node in_resting; /* worker->liveness->resting */
+    uint64_t shrink_us;          /* when it leaves that list */
 };
 
 /* Whether another node is heard, for other threads. */
@@ -29,8 +31,9 @@ struct range_heard_node {
 
 /* Of a worker. */
 struct range_worker_liveness {
-    struct list_node waking; /* quiet ranges that have to look after their leaders, in turn */
-    uint32_t beat_elapsed;   /* ticks since the last beats */
+    struct list_node resting; /* replicas that went quiet, and still have their buffers */
+    struct list_node waking;  /* quiet ranges that have to look after their leaders, in turn */
+    uint32_t beat_elapsed;    /* ticks since the last beats */
     struct range_heard_node *heard; /* of each peer; under published_lock */
     uint32_t heard_count, heard_cap;
 };

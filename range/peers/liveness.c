@@ -240,8 +240,10 @@ void range_liveness_tick(struct range_worker *worker) {
 
 void range_liveness_attach(struct range_replica *replica) {
     list_init(&replica->waking->in_waking);
+    list_init(&replica->waking->in_resting);
 }
 
 void range_liveness_detach(struct range_replica *replica) {
     list_remove(&replica->waking->in_waking);
+    list_remove(&replica->waking->in_resting);
 }

@@ -45,6 +45,12 @@ void range_outbox_add_probe(struct range_worker *worker, uint64_t node_id,
                             const struct range_probe *probe);
 void range_outbox_free(struct range_worker *worker);
 
+/* ---- resting.c ---- */
+
+void range_resting_offer(struct range_replica *replica); /* before its Raft core is ticked */
+void range_resting_begin(struct range_replica *replica); /* it has gone quiet */
+void range_resting_tick(struct range_worker *worker);
+
 /* ---- transfer.c ---- */
 
 void range_transfer_request(struct range_pending *pending);

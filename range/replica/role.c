@@ -74,5 +74,5 @@ void range_replica_follow_quiet(struct range_replica *replica) {
         return;
     }
     list_remove(&replica->in_awake);
-    if (!replica->unsynced && !raft_has_ready(replica->raft)) raft_shrink(replica->raft);
+    range_resting_begin(replica);
 }

@@ -96,6 +96,7 @@ static void move_places(struct range_replica *replica, struct range_worker *to) 
     } places[] = {{&replica->in_touched, &to->touched},
                   {&replica->in_awake, &to->awake},
                   {&replica->waking->in_waking, &to->liveness->waking},
+                  {&replica->waking->in_resting, &to->liveness->resting},
                   {&replica->commands->in_waiting, &to->commands->waiting},
                   {&replica->reads->in_reading, &to->reads->reading},
                   {&replica->watches->in_changed, &to->watches->changed},

@@ -31,6 +31,7 @@ static void tick_ranges(struct range_worker *worker, uint32_t missed_ticks) {
         raft_set_now(replica->raft, worker->now_us);
         if (missed_ticks > 0) raft_miss_ticks(replica->raft, missed_ticks);
         if (!replica->descriptor.joint && raft_tick_if_uneventful(replica->raft)) continue;
+        range_resting_offer(replica);
         raft_tick(replica->raft);
         range_transfer_regain_lease(replica);
         range_replica_follow_role(replica);
@@ -95,6 +96,7 @@ void range_tick(struct range_worker *worker) {
         range_promise_tick(worker);
         tick_ranges(worker, i == 0 ? missed : 0);
     }
+    range_resting_tick(worker);
     expire_requests(worker);
     range_closing_tick(worker);
     range_lock_wait_tick(worker);

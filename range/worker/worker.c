@@ -65,6 +65,7 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
                                  &worker->touched,
                                  &worker->awake,
                                  &worker->liveness->waking,
+                                 &worker->liveness->resting,
                                  &worker->applying->round,
                                  &worker->clients->dirty,
                                  &worker->reads->reading,

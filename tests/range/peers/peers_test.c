@@ -430,3 +430,40 @@ Test(range_peers, a_message_for_a_later_replica_makes_this_one_ask_whether_it_is
     range_outbox_add(solo_replica(SOLO_LEFT), &for_successor); /* nobody knows where that is */
     cr_assert(list_empty(&solo.worker->outbox->dirty));
 }
+
+/* ---- going quiet between writes ---- */
+
+static void start_resting(uint32_t leads_min) {
+    solo.config.quiesce_ticks = 3 * solo.config.heartbeat_ticks;
+    solo.config.resting_leads_min = leads_min;
+    solo.config.lease_reads = true;
+    solo.peers[2].incarnation = solo.peers[3].incarnation = 1;
+    solo_start();
+}
+
+static bool rests_after_a_write(void) {
+    solo_write(solo_put("a", "1"));
+    solo_run_us((solo.config.heartbeat_ticks - 1) * SOLO_TICK_US);
+    cr_assert_not(is_quiet(SOLO_LEFT));
+    solo_run_us(SOLO_TICK_US);
+    return is_quiet(SOLO_LEFT);
+}
+
+Test(range_peers, only_one_of_many_leaders_goes_quiet_instead_of_a_heartbeat) {
+    start_resting(3);
+    cr_assert(rests_after_a_write());
+    solo.store->config.resting_leads_min = 4;
+    cr_assert_not(rests_after_a_write());
+}
+
+Test(range_peers, a_range_that_is_read_keeps_its_heartbeats_and_its_lease) {
+    start_resting(1);
+    for (uint32_t round = 0; round < 2; round++) { /* under a lease, and then without one */
+        SOLO_EXPECT(solo_ask(solo_get("a", RANGE_READ_LINEARIZABLE)), RANGE_REPLY_OK);
+        cr_assert_not(rests_after_a_write());
+        solo_run_us(RANGE_RESTING_UNREAD_US);
+        cr_assert(rests_after_a_write());
+        solo_run_us(SOLO_SECOND_US);
+        cr_assert(list_empty(&solo.worker->liveness->resting), "their buffers are freed");
+    }
+}
