@@ -236,6 +236,12 @@ static size_t plain_ascii_len(struct slice bytes) {
     return len;
 }
 
+static void append_escaped(struct buf *out, uint8_t byte, bool hex) {
+    static const char digits[] = "0123456789abcdef";
+    const char text[] = {'\\', 'x', digits[byte >> 4], digits[byte & 15]};
+    buf_append(out, hex ? slice_make(text + 2, 2) : slice_make(text, sizeof(text)));
+}
+
 void kv_append_word(struct buf *out, struct slice bytes, bool hex) {
     size_t at = hex ? 0 : plain_ascii_len(bytes);
     buf_append(out, slice_make(bytes.data, at));
@@ -248,7 +254,7 @@ void kv_append_word(struct buf *out, struct slice bytes, bool hex) {
         if (plain)
             buf_append(out, slice_make(rest.data, len));
         else
-            buf_printf(out, hex ? "%02x" : "\\x%02x", rest.data[0]);
+            append_escaped(out, rest.data[0], hex);
         at += plain ? len : 1;
     }
 }
