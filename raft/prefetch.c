@@ -18,14 +18,18 @@ static void prefetch_last_entries(const struct raft_core_log *log) {
         memory_prefetch(&log->ring[slot & (log->ring_cap - 1)], sizeof(struct raft_entry));
 }
 
-void raft_prefetch_lists(const struct raft *raft) {
+static void prefetch_sending(const struct raft *raft) {
     memory_prefetch(raft->progress.items, raft->progress.count * sizeof(struct raft_progress));
-    prefetch_last_entries(&raft->log);
     for (uint32_t at = 0; at < 2; at++) {
         memory_prefetch(raft->outbox[at].messages.items, MESSAGES_BYTES);
         memory_prefetch(raft->outbox[at].entries.items, sizeof(struct raft_entry));
     }
-    memory_prefetch(raft->after_append.items, MESSAGES_BYTES);
+}
+
+void raft_prefetch_lists(const struct raft *raft) {
+    if (raft->role == RAFT_LEADER) prefetch_sending(raft);
+    prefetch_last_entries(&raft->log);
+    memory_prefetch(raft->after_append.items, sizeof(struct raft_message));
     const struct raft_append_work *works[] = {raft->appending, raft->retired, raft->spare_appends};
     for (uint32_t at = 0; at < sizeof(works) / sizeof(works[0]); at++)
         memory_prefetch(works[at], sizeof(struct raft_append_work));

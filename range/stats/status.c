@@ -13,8 +13,8 @@ struct range_published {
     struct list_node link; /* worker->report->published */
     bool cursor;           /* no replica: how far somebody has read */
     struct range_status status;
-    struct range_descriptor descriptor; /* what status.descriptor points at */
     struct range_replica_rates rates;   /* as of the last look, maybe long ago: it rests */
+    struct range_descriptor descriptor; /* what status.descriptor points at */
 };
 
 static bool same_epoch(struct range_epoch a, struct range_epoch b) {
@@ -83,12 +83,24 @@ void range_status_stale(struct range_replica *replica) {
         list_push_back(&replica->worker->report->stale, &replica->report->in_stale);
 }
 
+static void prefetch_next_stale(const struct range_worker *worker) {
+    const struct list_node *next = worker->report->stale.next;
+    if (next == &worker->report->stale) return;
+    const struct range_replica_report *report =
+        CONTAINER_OF(next, struct range_replica_report, in_stale);
+    memory_prefetch(next->next, sizeof(*next));
+    memory_prefetch(report->published, offsetof(struct range_published, descriptor.replicas));
+    memory_prefetch(report->replica->rates, sizeof(struct range_replica_rates));
+    memory_prefetch(&report->replica->range_state.compared, 1);
+}
+
 void range_status_flush(struct range_worker *worker) {
     struct list_node *node;
     if (!list_empty(&worker->report->stale)) {
         mutex_lock(&worker->published_lock);
         while ((node = list_pop_front(&worker->report->stale)) != NULL) {
             struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_report, in_stale);
+            prefetch_next_stale(worker);
             if (replica->raft) publish(replica);
         }
         mutex_unlock(&worker->published_lock);

@@ -147,6 +147,8 @@ void range_step_early(struct range_worker *worker, uint64_t range_id) {
 
 /* Messages whose replicas are fetched together, before the first of them is stepped. */
 #define STEP_BATCH 8u
+/* Ready work is taken after so many batches, while their replicas are in the processor's cache. */
+#define READY_BATCHES 4u
 
 static uint32_t next_batch(const struct range_worker *worker, struct decoder *messages,
                            struct range_raft_envelope envelopes[STEP_BATCH]) {
@@ -185,7 +187,7 @@ void range_step_frame(struct range_worker *worker, uint64_t from_node, struct sl
     struct range_raft_envelope envelopes[STEP_BATCH];
     int64_t stepped = 0, dropped = 0;
     enum fate fate = STEPPED;
-    uint32_t count;
+    uint32_t count, batches = 0;
     while (fate != REFUSED && (count = next_batch(worker, &messages, envelopes)) > 0) {
         for (uint32_t i = 0; i < count && fate != REFUSED; i++) {
             if (envelopes[i].range_id == 0) {
@@ -196,6 +198,7 @@ void range_step_frame(struct range_worker *worker, uint64_t from_node, struct sl
             if (fate == STEPPED) stepped++;
             if (fate == DROPPED) dropped++;
         }
+        if (++batches % READY_BATCHES == 0) range_ready_take(worker);
     }
     metric_add(&metric_range_raft_messages_received_total, stepped);
     if (dropped > 0) metric_add(&metric_range_raft_messages_dropped_total, dropped);
