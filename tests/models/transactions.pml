@@ -16,7 +16,8 @@
  *   COLLECTOR      the safe point of range 1 is raised
  *   NEW_LEADER     range 1 gets another leader, once
  *   GIVES_UP       an owner, the coordinator that began an attempt, may roll it back at any time
- *   EARLY_RELEASE  an owner may release range 1 before the record says that it is committed
+ *   EARLY_RELEASE  an owner may tell the leaders "committed" before the record says so: they read
+ *                  from its locks, and range 1 releases them. That part's record may be collected
  *   EXPIRES        a range may let attempt 0 expire at any time, and drops its mark from then on;
  *                  the others are of a coordinator that gives them no date
  *   STAMPS         timestamps that are given out, at most
@@ -73,7 +74,8 @@ byte told[ATTEMPTS], told_stamp; /* to the client; the highest of those that wer
 byte floor_[ATTEMPTS];           /* told_stamp when its client began */
 
 bool gave_up[ATTEMPTS];        /* its owner has sent a roll-back to range 0 */
-bool released_early[ATTEMPTS]; /* its owner has told range 1 that it is committed */
+bool announced[ATTEMPTS];      /* its owner has told the leaders that it is committed */
+bool released_early[ATTEMPTS]; /* range 1 has a record that says so */
 
 #ifdef CROSSING
 #define WRITES(a, r) (a == r)
@@ -87,6 +89,7 @@ bool released_early[ATTEMPTS]; /* its owner has told range 1 that it is committe
 
 inline check_attempt(a) {
     assert(!(told[a] == COMMITTED && outcome[a] == ABORTED));
+    assert(!(announced[a] && outcome[a] == ABORTED));
     assert(!(told[a] == ABORTED && outcome[a] == COMMITTED));
     assert(outcome[a] != ABORTED || (version[PART(a, 0)] == 0 && version[PART(a, 1)] == 0));
     assert(version[PART(a, 0)] == 0 || version[PART(a, 1)] == 0 ||
@@ -332,11 +335,11 @@ inline look_for_lock(a, r) {
 #if !defined(GIVES_UP) || defined(OWNER_WAITS_FOR_EVERY_PART)
 #define MAY_GIVE_UP(a) false
 #elif defined(GIVES_UP_AFTER_TELLING_ITS_CLIENT)
-#define MAY_GIVE_UP(a) (!released_early[a])
+#define MAY_GIVE_UP(a) (!announced[a])
 #elif defined(GIVES_UP_AFTER_TELLING_A_RANGE)
 #define MAY_GIVE_UP(a) (told[a] != COMMITTED)
 #else
-#define MAY_GIVE_UP(a) (told[a] != COMMITTED && !released_early[a])
+#define MAY_GIVE_UP(a) (told[a] != COMMITTED && !announced[a])
 #endif
 
 /* Who may act on a commit that the record does not have yet: an owner that has not given up. */
@@ -361,6 +364,12 @@ inline look_for_lock(a, r) {
 #define NEEDS_RANGE_1(a)                                                       \
     (lock[0] == a + 1 && outcome[a] == NOTHING && !MAY_COMMIT(a) && !MAY_ABORT(a) && \
      !MAY_GIVE_UP(a))
+
+#ifdef COLLECTED_BEFORE_THE_OUTCOME
+#define MAY_COLLECT(a) true
+#else
+#define MAY_COLLECT(a) (outcome[a] != NOTHING)
+#endif
 
 inline part_steps(a, r) {
     if
@@ -401,9 +410,11 @@ inline steps_of(a) {
     :: atomic { NEEDS_RANGE_1(a) && message[PART(a, 1)] != NOT_SENT -> assert(false) }
 #endif
 #ifdef EARLY_RELEASE
-    :: atomic { lock[1] == a + 1 && outcome[a] == NOTHING && KNOWS_COMMITTED(a) &&
-                MAY_LOG_RELEASE(1) ->
-           released_early[a] = true; commit_stamp[a] = HIGHEST(a); release(a, 1); check() }
+    :: atomic { !announced[a] && KNOWS_COMMITTED(a) ->
+           announced[a] = true; commit_stamp[a] = HIGHEST(a); check() }
+    :: atomic { lock[1] == a + 1 && announced[a] && MAY_LOG_RELEASE(1) ->
+           released_early[a] = true; release(a, 1); check() }
+    :: atomic { released_early[a] && MAY_COLLECT(a) -> released_early[a] = false }
 #endif
     fi
 }
@@ -471,10 +482,23 @@ byte saw[2]; /* a bit per attempt */
 #define LOCK_PASSES(r) (lock[r] == 0 || lock_stamp[PART((lock[r] - 1), r)] > read_stamp)
 #endif
 
+#ifdef READS_A_LOCK_BELOW_ITS_COMMIT
+#define READS_LOCK(r) (lock[r] != 0 && announced[lock[r] - 1])
+#elif defined(READS_AN_UNDECIDED_LOCK)
+#define READS_LOCK(r) (!LOCK_PASSES(r))
+#else
+#define READS_LOCK(r) \
+    (lock[r] != 0 && announced[lock[r] - 1] && commit_stamp[lock[r] - 1] <= read_stamp)
+#endif
+
 inline reader_steps(r) {
-    atomic { read_stamp != 0 && !has_read[r] && NONE_PENDING(r) && LOCK_PASSES(r) ->
+    atomic { read_stamp != 0 && !has_read[r] && NONE_PENDING(r) &&
+             (LOCK_PASSES(r) || READS_LOCK(r)) ->
         has_read[r] = true;
-        saw[r] = SEES(0, r) + SEES(1, r);
+        saw[r] = SEES(0, r) + SEES(1, r) + (READS_LOCK(r) -> BIT(lock[r] - 1) : 0);
+#ifdef SHOW_READ_FROM_A_LOCK
+        assert(!READS_LOCK(r));
+#endif
         assert(!has_read[1 - r] || saw[0] == saw[1]); /* one cut */
 #ifdef SHOW_SNAPSHOT_WITH_A_TRANSACTION
         assert(saw[r] == 0 || !has_read[1 - r]);
