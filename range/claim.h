@@ -29,6 +29,7 @@ struct range_claim {
     enum range_claim_action action;
     bool holds_others; /* ACQUIRE: so somebody may be waiting for it */
     bool for_write;    /* a router's, for a write that waits: it keeps out claims, but no writes */
+    bool then_read;    /* ACQUIRE, to a router alone (router/claims/shortcuts.h) */
     int32_t priority;  /* the higher one goes first */
     uint64_t age;      /* the smaller one is older; with the id it names an attempt */
     struct slice request_id;

@@ -26,6 +26,7 @@
       "requests refused because this replica is not the leader")                                   \
     X(range_refused_locked_total, COUNTER, "requests", "requests sent back because of a lock")     \
     X(range_lock_waits_total, COUNTER, "waits", "times that a request waited for a lock")          \
+    X(range_reads_from_locks_total, COUNTER, "reads", "reads served from the locks of a commit")   \
     X(range_update_claims, GAUGE, "claims", "locks for update that are held or waited for")        \
     X(range_update_deadlocks_total, COUNTER, "transactions",                                       \
       "transactions that gave way at a lock for update to avoid a deadlock")                       \

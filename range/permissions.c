@@ -31,6 +31,8 @@ bool range_permits_scan(struct range_permission_check *check, struct slice start
 bool range_permits_get(struct range_permission_check *check, const struct slice *keys,
                        uint32_t key_count, const struct range_claim *claim) {
     if (claim && claim->action == RANGE_CLAIM_RELEASE) return true;
+    for (uint32_t i = 0; claim && claim->then_read && i < key_count; i++)
+        if (!range_permits_key(check, ACCESS_READ, keys[i])) return false;
     for (uint32_t i = 0; i < key_count; i++)
         if (!range_permits_key(check, claim ? ACCESS_WRITE : ACCESS_READ, keys[i])) return false;
     return true;

@@ -46,6 +46,8 @@
  *     PREWRITE         members u8 ‖ patience u8 ‖ shares (bytes)
  *     FINISH, RELEASE  decision (bytes)
  *
+ * Likewise bit 6 marks an `early` FORGET, or FINISH or RELEASE of a commit that is no group's.
+ *
  * The leader sets bit 7 of the version from cluster version 5 on, and clears it before.
  *
  * The fingerprint covers everything from offset 9 on. A future format version must keep encoding
@@ -62,6 +64,7 @@
 #define COMMAND_FORMAT_BUDGETED 4u
 #define FLAG_MARKS_PLAIN 0x80u
 #define PHASE_FLAG_GROUP 0x80u
+#define PHASE_FLAG_EARLY 0x40u
 #define OP_ADD_ESCROW 5u
 #define COMMIT_TS_OFFSET 1u
 #define CONTENT_OFFSET 9u
@@ -121,7 +124,7 @@ static void encode_group(struct buf *out, const struct txn_part *part) {
 }
 
 static void encode_part(struct buf *out, const struct txn_part *part) {
-    encode_u8(out, (uint8_t)part->phase);
+    encode_u8(out, (uint8_t)(part->phase | (part->early ? PHASE_FLAG_EARLY : 0)));
     if (txn_part_is_of_group(part)) encode_group(out, part);
     buf_append(out, slice_make(part->id.bytes, sizeof(part->id.bytes)));
     encode_varint(out, part->age);
@@ -313,6 +316,8 @@ static void decode_group(struct decoder *in, struct txn_part *part) {
 
 static void decode_part(struct decoder *in, struct txn_part *part) {
     *part = (struct txn_part){.phase = (enum txn_phase)decode_u8(in)};
+    part->early = part->phase & PHASE_FLAG_EARLY;
+    part->phase &= ~PHASE_FLAG_EARLY;
     if (part->phase & PHASE_FLAG_GROUP) decode_group(in, part);
     struct slice id = decode_fixed(in, sizeof(part->id.bytes));
     if (id.len == sizeof(part->id.bytes)) memcpy(part->id.bytes, id.data, id.len);
@@ -346,6 +351,12 @@ static void decode_part(struct decoder *in, struct txn_part *part) {
     in->failed = true;
 }
 
+static bool may_be_early(const struct txn_part *part) {
+    if (part->phase == TXN_FORGET) return true;
+    return part->commit_ts > 0 && !txn_part_is_of_group(part) &&
+           is_at_anchor(part) == (part->phase == TXN_FINISH);
+}
+
 static uint8_t version_in(uint8_t first_byte) {
     return first_byte & (uint8_t)~FLAG_MARKS_PLAIN;
 }
@@ -363,6 +374,7 @@ decode_head(struct decoder *in, struct txn_command *command, struct txn_part *pa
                                     .marks_plain = first & FLAG_MARKS_PLAIN};
     if (__builtin_expect(version >= COMMAND_FORMAT_PART, false)) {
         decode_part(in, part);
+        if (part->early && !may_be_early(part)) in->failed = true;
         part->budgeted = version == COMMAND_FORMAT_BUDGETED;
         command->part = part;
     }

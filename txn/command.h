@@ -101,6 +101,9 @@ struct txn_part {
     bool inserts;         /* FINISH: the whole request does (txn_command_inserts) */
     struct slice outcome; /* FINISH: what its retries shall hear, encoded; empty: it may be tried
                              again */
+    /* FINISH, RELEASE: the owner announces a commit that the anchor may not have recorded yet.
+     * FORGET: it ends the record of a part that was released so. Since cluster version 5. */
+    bool early;
     /* ---- of a group (group/group.h) ---- */
     uint8_t members; /* PREWRITE: of the whole group; 0: it is none */
     enum txn_patience patience;

@@ -24,6 +24,7 @@ txn_sources = files(
   'locks/escrow.c',
   'locks/lock_index.c',
   'locks/lock_rows.c',
+  'locks/lock_value.c',
   'locks/locks.c',
   'locks/member_writes.c',
   'locks/part_rows.c',

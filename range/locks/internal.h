@@ -23,7 +23,18 @@ struct range_replica_lock_waits {
     uint64_t orphans_due_us;   /* from when on orphans may be named again */
 };
 
+/* Announced commits that a worker remembers, and the keys of a get that may read their locks. */
+#define RANGE_ANNOUNCED_MAX 64u
+#define RANGE_ANNOUNCED_KEYS_MAX 16u
+
+struct range_announced {
+    struct txn_id id;
+    uint64_t commit_ts;
+};
+
 struct range_worker_lock_waits {
+    struct range_announced announced[RANGE_ANNOUNCED_MAX]; /* a ring */
+    uint32_t announced_total;
     struct list_node behind_locks, behind_claims; /* struct range_waiters */
     struct buf published; /* for operators (contention.c); under worker->published_lock */
 };

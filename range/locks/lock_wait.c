@@ -84,6 +84,7 @@ static void wait(struct range_pending *pending, struct slice detail) {
     }
     pending->since_us = worker->now_us;
     list_push_back(&waiters->requests, &pending->link);
+    range_gather_hurry(pending->replica);
     metric_add(&metric_range_lock_waits_total, 1);
     if (list_empty(&waiters->in_worker))
         list_push_back(&worker->lock_waits->behind_locks, &waiters->in_worker);

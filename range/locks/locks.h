@@ -8,6 +8,16 @@ struct range_client;
 struct range_pending;
 struct txn_lock;
 
+/* ---- announced.c ---- */
+
+/* An early FINISH or RELEASE was enqueued. It lingers, unless somebody may wait for its effects. */
+void range_announced_note(struct range_replica *replica, const struct txn_part *part,
+                          bool is_watched);
+/* For a read that has met a lock: each key's row as its lock has it, or NULL where no lock is in
+ * the way; in the worker's arena. NULL: the read has to wait. */
+const struct range_row **range_announced_read(const struct range_replica *replica,
+                                              const struct range_request *request);
+
 /* ---- lock_room.c ---- */
 
 /* Whether the node has memory for the locks that the command may take. False: it is answered. */

@@ -11,7 +11,9 @@
  * are blocked, so its lowest member gives way. A prewrite has locks elsewhere, and never waits:
  * its router claims the keys for it (range/router/coordinator/key_wait.h).
  *
- * A request waits for RANGE_CLAIM_PATIENCE_US at most, and is then sent again. */
+ * A waiter is answered as soon as its turn comes. After RANGE_CLAIM_PATIENCE_US it is sent back and
+ * asks again, which is how deadlocks are found. One that holds nothing is in none, and stays
+ * longer. */
 #include "range/locks/internal.h"
 
 #include "base/assert.h"
@@ -20,6 +22,9 @@
 #include "range/metrics.h"
 #include "range/requests/requests.h"
 #include "txn/status_probe.h"
+
+/* Well below the time after which a router takes a leader for silent. */
+#define LONG_PATIENCE_US (4 * (uint64_t)RANGE_CLAIM_PATIENCE_US)
 
 struct claim {
     struct txn_waiter waiter; /* the higher its priority, the lower its rank */
@@ -195,6 +200,11 @@ static void write_again(struct range_pending *pending) {
     arena_done(&arena);
 }
 
+static uint64_t patience_us(const struct range_pending *pending) {
+    bool has_time = pending->deadline.key > pending->admitted_us + 2 * LONG_PATIENCE_US;
+    return pending->holds_nothing && has_time ? LONG_PATIENCE_US : RANGE_CLAIM_PATIENCE_US;
+}
+
 static void wake(struct range_replica *replica) {
     LIST_FOR_EACH_SAFE (link, &replica->lock_waits->behind_claims.requests) {
         struct range_pending *pending = range_pending_of(link);
@@ -208,7 +218,7 @@ static void wake(struct range_replica *replica) {
                    slice_equal(pending->bytes, slice_make(&holder->id, sizeof(holder->id)))) {
             holder->granted = true;
             answer(pending, RANGE_CLAIM_HELD);
-        } else if (replica->worker->now_us >= pending->admitted_us + RANGE_CLAIM_PATIENCE_US ||
+        } else if (replica->worker->now_us >= pending->admitted_us + patience_us(pending) ||
                    (!claims && range_pending_near_deadline(pending))) {
             send_back(pending);
         }
@@ -237,6 +247,7 @@ static void wait_or_give_way(struct range_pending *pending, const struct claim *
     pending->admitted_us = pending->replica->worker->now_us;
     pending->since_us =
         claim->since_us < pending->admitted_us ? claim->since_us : pending->admitted_us;
+    pending->holds_nothing = !holds_others && pending->position == 0 && !claim->for_write;
     wait(pending, holder, true);
 }
 

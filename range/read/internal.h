@@ -128,7 +128,8 @@ void range_read_again(struct range_pending *pending);
 struct range_get {
     const struct slice *keys;
     uint32_t key_count;
-    uint64_t at; /* it sees versions up to this commit timestamp */
+    uint64_t at;                         /* it sees versions up to this commit timestamp */
+    const struct range_row **from_locks; /* as range_announced_read returns them; NULL: none */
 };
 
 struct range_scan {

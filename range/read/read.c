@@ -79,10 +79,12 @@ static uint64_t read_ts(const struct range_replica *replica, const struct range_
 }
 
 static void serve_get(struct range_replica *replica, struct range_client *client,
-                      const struct range_request *request) {
+                      const struct range_request *request, const struct range_row **from_locks) {
     struct range_reply reply = reply_to(replica, request);
-    struct range_get get = {
-        .keys = request->keys, .key_count = request->key_count, .at = read_ts(replica, request)};
+    struct range_get get = {.keys = request->keys,
+                            .key_count = request->key_count,
+                            .at = read_ts(replica, request),
+                            .from_locks = from_locks};
     uint32_t count = range_rows_get(replica, client, &reply, &get);
     for (uint32_t i = 0; i < count; i++)
         count_read(replica, request->keys[i]);
@@ -207,9 +209,19 @@ static void serve(struct range_replica *replica, struct range_client *client,
     if (read_ts(replica, request) < replica->range_state.safe_point)
         refuse_too_old(replica, client, request);
     else if (request->kind == RANGE_GET)
-        serve_get(replica, client, request);
+        serve_get(replica, client, request, NULL);
     else
         serve_scan(replica, client, request);
+}
+
+/* False: a lock in its way has no announced commit. */
+static bool serve_from_locks(struct range_replica *replica, struct range_client *client,
+                             const struct range_request *request) {
+    const struct range_row **from_locks = range_announced_read(replica, request);
+    if (!from_locks || request->at < replica->range_state.safe_point) return false;
+    metric_add(&metric_range_reads_from_locks_total, 1);
+    serve_get(replica, client, request, from_locks);
+    return true;
 }
 
 /* A hot key may never be without escrows. So a read of the newest state goes on as one at a
@@ -243,11 +255,11 @@ static void serve_pending(struct range_pending *pending) {
     } else if (request.kind == RANGE_WATCH) {
         range_watch_closed(pending);
         return;
-    } else if (meets_lock(replica, &request, &lock)) {
+    } else if (!meets_lock(replica, &request, &lock)) {
+        serve(replica, pending->client, &request);
+    } else if (!serve_from_locks(replica, pending->client, &request)) {
         wait_for_lock(pending, &lock);
         return;
-    } else {
-        serve(replica, pending->client, &request);
     }
     range_pending_free(pending);
 }

@@ -123,6 +123,7 @@ static void run_get(struct range_disk_read *base, uint32_t part) {
     for (uint32_t i = first; i < first + PART_KEYS && i < get->key_count; i++) {
         struct wanted_key *key = &get->keys[i];
         if (i > 0 && atomic_load(&get->value_bytes) >= RANGE_REPLY_BYTES_MAX) return;
+        if (key->is_read) continue;
         enum status status = get_row(&get->read.reader, key->key, get->at, &key->value, &key->row);
         range_slow_read_require(&get->read, "read", status);
         key->is_read = true;
@@ -152,6 +153,18 @@ static void free_get(struct range_disk_read *base) {
     memory_free(get);
 }
 
+static const struct range_row *row_from_lock(const struct range_get *get, uint32_t index) {
+    return get->from_locks ? get->from_locks[index] : NULL;
+}
+
+static struct wanted_key want_key(struct arena *arena, const struct range_get *get,
+                                  uint32_t index) {
+    const struct range_row *row = row_from_lock(get, index);
+    if (!row) return (struct wanted_key){.key = arena_copy(arena, get->keys[index])};
+    return (struct wanted_key){
+        .is_read = true, .row = {.version = row->version, .value = arena_copy(arena, row->value)}};
+}
+
 /* Returns how many of the keys it will read. */
 static uint32_t get_from_disk(struct range_replica *replica, struct range_client *client,
                               const struct range_reply *reply, const struct range_get *asked) {
@@ -169,7 +182,7 @@ static uint32_t get_from_disk(struct range_replica *replica, struct range_client
     get->key_count = count;
     get->keys = ARENA_NEW_ARRAY(arena, struct wanted_key, count);
     for (uint32_t i = 0; i < count; i++)
-        get->keys[i] = (struct wanted_key){.key = arena_copy(arena, asked->keys[i])};
+        get->keys[i] = want_key(arena, asked, i);
     range_slow_read_submit(&get->read, replica, client);
     return count;
 }
@@ -235,7 +248,11 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
     uint32_t count = 0;
     while (status == STATUS_OK && count < get->key_count && has_room(&tally, steps_max)) {
         struct range_row *row = &rows[count];
-        status = get_row(&reader, get->keys[count++], get->at, &worker->scratch, row);
+        if (row_from_lock(get, count))
+            *row = *row_from_lock(get, count);
+        else
+            status = get_row(&reader, get->keys[count], get->at, &worker->scratch, row);
+        count++;
         /* The scratch holds one value; a single one needs no copy. */
         if (get->key_count > 1) row->value = arena_copy(&worker->arena, row->value);
         count_row(&tally, row);

@@ -6,8 +6,10 @@
  * it saves nothing. So a way that is long has room for further rounds (`overlap`), and one begins
  * when it carries its share of the commands or the last one has had its share of the time.
  *
- * Nothing here needs a timer: commands wait only behind a round, whose end brings a turn. */
+ * The end of a round brings a turn. Only a command that lingers needs a timer. */
 #include "range/requests/internal.h"
+
+#define LINGER_US 2000u
 
 /* A way, and the rounds that are on it. */
 struct way {
@@ -27,6 +29,24 @@ static bool has_room(const struct range_worker *worker, const struct way *way, u
     uint64_t rounds = overlap(worker, way->round_trip_us);
     return rounds > 0 &&
            (waiting * rounds >= way->commands || way->newest_age_us * rounds >= way->round_trip_us);
+}
+
+/* ---- lingering ---- */
+
+void range_gather_linger(struct range_replica *replica) {
+    if (replica->commands->waiting_count != 1) return;
+    replica->commands->linger_until_us = replica->worker->now_us + LINGER_US;
+    replica->worker->commands->linger_until_us = replica->commands->linger_until_us;
+}
+
+void range_gather_hurry(struct range_replica *replica) {
+    replica->commands->linger_until_us = 0;
+}
+
+uint64_t range_gather_next_us(const struct range_worker *worker) {
+    const struct range_worker_commands *commands = worker->commands;
+    bool lingers = commands->linger_until_us > worker->now_us && !list_empty(&commands->waiting);
+    return lingers ? commands->linger_until_us : UINT64_MAX;
 }
 
 /* ---- the way to a quorum ---- */
@@ -68,6 +88,7 @@ bool range_gather_for_entry(const struct range_replica *replica) {
     const struct range_worker *worker = replica->worker;
     const struct range_replica_commands *commands = replica->commands;
     if (range_overload_log_room(replica) == 0) return true;
+    if (worker->now_us < commands->linger_until_us) return true;
     if (list_empty(&commands->proposed)) return false;
     if (commands->waiting_count >= RANGE_GATHER_COMMANDS_MAX) return false;
     uint64_t oldest_us = range_pending_of(commands->proposed.next)->since_us;

@@ -93,6 +93,7 @@ struct range_replica_commands {
     struct list_node proposed;   /* for their entries to be applied */
     uint32_t waiting_count, pending_count;
     size_t pending_bytes;
+    uint64_t linger_until_us;  /* the one that waits asks for no timestamp before then */
     uint64_t last_proposed_ts; /* of the present leadership; 0: none */
 };
 
@@ -103,6 +104,7 @@ struct range_ask {
 
 /* Of a worker: what it asks the oracle for. */
 struct range_worker_commands {
+    uint64_t linger_until_us;                     /* the latest of its replicas */
     struct list_node waiting;                     /* replicas with commands that wait */
     struct range_ask asks[RANGE_ORACLE_ASKS_MAX]; /* those under way, by number */
     struct round_trip oracle_trip;

@@ -48,6 +48,7 @@ struct range_pending {
     enum range_pending_state state;
     bool has_request_id; /* a command: asking again settles an unknown outcome */
     bool quorum;         /* READ: a ReadIndex whatever the lease says */
+    bool holds_nothing;  /* CLAIM: of a transaction that has no lock for update yet */
     uint32_t position;   /* PROPOSED: which command of its entry */
     bool changed;        /* CHANGE: its entry is applied; the joint configuration may not be left */
     struct raft_log_id id; /* PROPOSED, CHANGE, ADMIN */
@@ -158,6 +159,12 @@ bool range_authorize(struct range_worker *worker, struct range_client *client,
 bool range_may_see_locks(struct range_worker *worker, const struct range_client *client);
 
 /* ---- gather.c ---- */
+
+/* If only one command waits, it waits a little for the next one. */
+void range_gather_linger(struct range_replica *replica);
+void range_gather_hurry(struct range_replica *replica); /* ends that wait */
+/* When the worker needs a turn for it; UINT64_MAX: never. */
+uint64_t range_gather_next_us(const struct range_worker *worker);
 
 /* A message came from that node. Responses tell how far away it is. */
 void range_gather_hear(struct range_worker *worker, uint64_t from_node,

@@ -117,6 +117,9 @@ _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX <= ROUT
  * locks does after a read or a conflict (linger.c). */
 #define ROUTER_LINGER_US 2000u
 #define ROUTER_LINGER_SUSPEND_US 20000u
+#define ROUTER_HANDED_OVER_LINGER_US 20000u
+/* After a range has refused a hand-over for its cluster version, none is tried for so long. */
+#define ROUTER_HAND_OVER_PAUSE_US 1000000u
 
 /* Groups (coordinator/lane.h). More writes than these in a lane make it crowded, for a while. */
 #define ROUTER_LONE_WRITES_MAX_DEFAULT 8u

@@ -17,6 +17,8 @@
       "multi-range writes that were retried")                                                   \
     X(router_transactions_stalled_total, COUNTER, "transactions",                               \
       "multi-range writes abandoned because a range stalled")                                   \
+    X(router_transactions_handed_over_total, COUNTER, "transactions",                           \
+      "commits that passed their keys to the next lock for update in one round")                \
     X(router_transactions_recovered_total, COUNTER, "transactions",                             \
       "transactions finished on behalf of another coordinator")
 

@@ -6,7 +6,8 @@
  *   2. A read of now gives the horizon. Younger records are dropped from the batch.
  *   3. Each range in turn shows a closed timestamp at or above the horizon, as it would to a watch.
  *      So no write of those transactions is still locked.
- *   4. Each record gets its FORGET, and expires from then on.
+ *   4. Each record gets its FORGET, and expires from then on. That of a part that was released
+ *      early gets it only if its anchor has the outcome: a recovery would find the part missing.
  *
  * A pass reads `lock`, which holds only what is open. Before cluster version 5 the open records
  * lie in `meta`, among all that expire. So passes read that too, until one has found none there
@@ -60,6 +61,36 @@ static void submit(struct router_record_gc *gc, struct router_request request,
     router_submit(gc->router, &request, gc->router->now_us, done, gc);
 }
 
+static void forget_next(void *ctx, const struct router_reply *previous);
+
+static void send_step(struct router_record_gc *gc, const struct txn_part *part,
+                      router_done_fn *done) {
+    const struct txn_command command = {.part = part};
+    submit(gc, (struct router_request){.op = ROUTER_WRITE, .command = &command}, done);
+}
+
+static void forget_first(struct router_record_gc *gc) {
+    const struct txn_open_record *record = &gc->batch->record;
+    const struct txn_part part = {.phase = TXN_FORGET,
+                                  .id = record->id,
+                                  .anchor = record->key,
+                                  .key = record->key,
+                                  .early = record->anchor.len > 0};
+    gc->batch = gc->batch->next;
+    send_step(gc, &part, forget_next);
+}
+
+static void on_anchor_checked(void *ctx, const struct router_reply *reply) {
+    struct router_record_gc *gc = ctx;
+    enum txn_result result = reply->code == ROUTER_OK ? reply->outcome->result : TXN_DONE;
+    if (result == TXN_COMMITTED || result == TXN_ENDED) {
+        forget_first(gc);
+        return;
+    }
+    gc->batch = gc->batch->next;
+    forget_next(gc, reply);
+}
+
 static void forget_next(void *ctx, const struct router_reply *previous) {
     struct router_record_gc *gc = ctx;
     if (previous->code != ROUTER_OK || !gc->batch) {
@@ -67,11 +98,12 @@ static void forget_next(void *ctx, const struct router_reply *previous) {
         return;
     }
     const struct txn_open_record *record = &gc->batch->record;
-    const struct txn_part part = {
-        .phase = TXN_FORGET, .id = record->id, .anchor = record->key, .key = record->key};
-    const struct txn_command command = {.part = &part};
-    gc->batch = gc->batch->next;
-    submit(gc, (struct router_request){.op = ROUTER_WRITE, .command = &command}, forget_next);
+    const struct txn_part check = {
+        .phase = TXN_CHECK, .id = record->id, .anchor = record->anchor, .key = record->anchor};
+    if (record->anchor.len > 0)
+        send_step(gc, &check, on_anchor_checked);
+    else
+        forget_first(gc);
 }
 
 static void on_closed_ts(void *ctx, const struct router_reply *reply);
@@ -127,6 +159,7 @@ static void gather(void *ctx, const struct txn_open_record *record) {
     struct candidate *candidate = arena_alloc(&gc->arena, sizeof(*candidate));
     *candidate = (struct candidate){.record = *record, .next = gc->batch};
     candidate->record.key = arena_copy(&gc->arena, record->key);
+    candidate->record.anchor = arena_copy(&gc->arena, record->anchor);
     gc->batch = candidate;
 }
 

@@ -92,6 +92,7 @@ void router_tick(struct router *router, uint64_t now_us) {
 
 bool router_drain(struct router *router, uint64_t now_us) {
     bool outermost = router_enter(router, now_us);
+    router_coordinator_stop_handing_over(router->coordinator);
     router_coordinator_drain(router->coordinator);
     router_leave(router, outermost);
     LIST_FOR_EACH (link, &router->calls) { /* what watches ask holds nothing */

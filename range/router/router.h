@@ -98,15 +98,18 @@ struct router_request {
     uint32_t key_count;  /* GET: any number of keys, over any ranges */
     const struct slice *keys;
     /* GET; not NULL: the keys are locked or released, not read. ACQUIRE is answered for the first
-     * keys alone, those of one range. */
+     * keys alone, those of one range, unless it has `then_read`. */
     const struct range_claim *claim;
     struct slice start, end; /* SCAN, WATCH, over any ranges, in order; empty end: no end */
     bool reverse, keys_only;
     uint32_t row_limit, byte_limit;    /* SCAN; 0: the most there may be (range/request.h) */
     const struct txn_command *command; /* WRITE */
     enum txn_priority priority;        /* WRITE over several ranges */
-    uint64_t range_id;                 /* operators */
-    uint64_t to_node;                  /* TRANSFER, CLOSE */
+    /* WRITE; not 0: the claim of this age and the command's request id holds the keys that it
+     * writes. */
+    uint64_t claim_age;
+    uint64_t range_id; /* operators */
+    uint64_t to_node;  /* TRANSFER, CLOSE */
     /* CHANGE_REPLICAS: one step, for the descriptor of this epoch and no other. BUSY: it was not
      * made; the descriptor has changed, or the range is not ready for it. UNKNOWN: DESCRIBE tells.
      */
@@ -138,7 +141,8 @@ struct router_reply {
      * its own); 0: no more than that. */
     uint64_t as_of;
     const struct txn_outcome *outcome; /* WRITE, OK: done or refused */
-    struct slice anchor;               /* WRITE, OK or UNKNOWN, from a router itself: for Status */
+    bool released;       /* WRITE, OK: the router releases the claims of `claim_age` */
+    struct slice anchor; /* WRITE, OK or UNKNOWN, from a router itself: for Status */
     const struct range_replicas *replicas;  /* DESCRIBE, OK */
     const struct range_descriptor *right;   /* SPLIT, MERGE, OK: the range that has the key now */
     const struct range_watch_answer *watch; /* WATCH, OK */

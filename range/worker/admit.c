@@ -169,7 +169,7 @@ static bool check_part(const struct admission *call, const struct txn_part *part
     uint32_t needed = RANGE_VERSION_FIRST;
     if (part->phase >= TXN_HEARTBEAT || part->budgeted) needed = RANGE_VERSION_MAINTENANCE;
     if (part->phase == TXN_HEARTBEATS) needed = RANGE_VERSION_FINALIZED;
-    if (txn_part_is_of_group(part)) needed = RANGE_VERSION_FINALIZED;
+    if (txn_part_is_of_group(part) || part->early) needed = RANGE_VERSION_FINALIZED;
     if (range_store_version(call->worker->store) >= needed) return true;
     struct buf text = {0};
     buf_printf(&text, "this step of a transaction needs cluster version %u; upgrade all nodes",
@@ -234,6 +234,9 @@ static void admit_write(struct admission *call) {
         range_propose_enqueue(pending);
     if (command.part && command.part->phase == TXN_FINISH)
         range_lock_wait_hand_over(call->replica, command.part);
+    if (command.part && command.part->early && command.part->commit_ts > 0)
+        range_announced_note(call->replica, command.part,
+                             call->replica->watches->by_call.count > 0);
 }
 
 static bool check_key(const struct admission *call, struct slice key, struct buf *text) {

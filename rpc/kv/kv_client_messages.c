@@ -105,6 +105,7 @@ static Flotilla__V1__Claim *write_claim(struct arena *arena, const struct range_
     claim->age = from->age;
     claim->priority = from->priority;
     claim->holds_others = from->holds_others;
+    claim->then_read = from->then_read;
     return claim;
 }
 
@@ -165,6 +166,7 @@ void kv_request_to_proto(struct arena *arena, const struct router_request *reque
     case ROUTER_WRITE:
         ret_call->request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE;
         ret_call->write = write_command(arena, request->command);
+        ret_call->write->claim_age = request->claim_age;
         ret_call->write->priority = (Flotilla__V1__Priority)request->priority;
         break;
     case ROUTER_TRANSFER:
@@ -220,6 +222,7 @@ static void read_outcome(struct arena *arena, const Flotilla__V1__WriteResponse 
                                     .number_count = (uint32_t)write->n_numbers,
                                     .numbers = write->numbers};
     reply->outcome = outcome;
+    reply->released = write->released;
 }
 
 /* gRPC's core gives RESOURCE_EXHAUSTED too, but only a router adds one of these phrases. */

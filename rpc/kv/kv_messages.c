@@ -137,6 +137,7 @@ static bool read_claim(struct arena *arena, const Flotilla__V1__Claim *from,
     struct range_claim *claim = arena_alloc(arena, sizeof(*claim));
     *claim = (struct range_claim){.action = (enum range_claim_action)from->action,
                                   .holds_others = from->holds_others,
+                                  .then_read = from->then_read,
                                   .priority = from->priority,
                                   .age = from->age,
                                   .request_id = rpc_slice_from_bytes(from->request_id)};
@@ -271,6 +272,7 @@ static bool read_write(struct arena *arena, const Flotilla__V1__WriteRequest *wr
         return false;
     }
     request->priority = (enum txn_priority)write->priority;
+    request->claim_age = write->claim_age;
     struct txn_command *command =
         new_command(arena, write->request_id, write->n_guards, write->n_operations);
     for (size_t i = 0; i < write->n_guards; i++)
@@ -473,6 +475,7 @@ void kv_reply_to_proto(struct arena *arena, kv_request_case request_case,
         break;
     case FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE:
         ret_reply->write = write_outcome(arena, reply->outcome);
+        ret_reply->write->released = reply->released;
         ret_reply->write->anchor = rpc_bytes_from_slice(reply->anchor);
         break;
     default:

@@ -203,6 +203,7 @@ static void look_up_plaintext_id(const struct kv_caller *caller, struct router_r
     struct txn_status_probe probe;
     txn_status_probe_init(&probe, command->request_id, txn_command_anchor(command),
                           txn_command_inserts(command));
+    request.claim_age = 0;
     request.command = &probe.command;
     request.user = caller->user;
     submit(caller->backend, &request, on_looked_up, lookup);

@@ -385,7 +385,7 @@ static void choose_expiry(struct sim *sim) {
     config->attempt_life_ms = seed % 3 == 0 ? TXN_ATTEMPT_LIFE_MS : 100 + seed % 11 * 100;
     if (!config->programs || seed % 3 != 1) return;
     /* Only without faults is every client sure to have its answer in a fixed time. */
-    if (config->faultless) config->request_window_ms = 2000;
+    if (config->faultless) config->request_window_ms = 2000 + config->claim_wait_ms;
     config->tight_window = !config->faultless && config->programs == SIM_PROGRAMS_WORKLOADS;
 }
 

@@ -62,6 +62,8 @@ struct sim_options {
     X(write_skews, "snapshot-isolated runs with write skew")     \
     X(programs_committed, "programs committed")                  \
     X(programs_refused, "programs refused for a reason")         \
+    X(early_steps, "commits announced to a range early")         \
+    X(reads_from_locks, "reads served from their locks")         \
     X(programs_resent, "copies of their requests")               \
     X(programs_asked, "answers about their status")              \
     X(crash_points, "crash points")                              \

@@ -358,8 +358,9 @@ struct sim_config {
     uint64_t retention_ms;                       /* likewise */
     uint64_t request_window_ms, attempt_life_ms; /* likewise */
     uint64_t lock_bytes_max;                     /* likewise */
-    bool tight_window;     /* request ids expire as soon as their clients are done with them */
-    uint64_t finalized_us; /* until then, nodes write the formats of the last release */
+    uint64_t claim_wait_ms; /* without faults: for the locks for update of a silent router */
+    bool tight_window;      /* request ids expire as soon as their clients are done with them */
+    uint64_t finalized_us;  /* until then, nodes write the formats of the last release */
     uint32_t weights[SIM_FAULT_COUNT]; /* 0: never */
     uint64_t fault_pause_us;           /* between two faults, about */
     uint64_t while_max_us;             /* how long most faults last */

@@ -101,6 +101,23 @@ Test(txn_formats, parts_of_every_phase_are_read_back) {
     }
 }
 
+Test(txn_formats, only_commits_and_forget_are_early) {
+    for (unsigned i = 0; i < 4 * TXN_PUSH; i++) {
+        struct txn_part part = sound_part((enum txn_phase)(TXN_PREWRITE + i / 4));
+        bool at_anchor = i & 2;
+        part.early = true;
+        part.commit_ts = i & 1;
+        part.key = at_anchor ? part.anchor : text("elsewhere");
+        bool sound = part.phase == TXN_FORGET ||
+                     (part.commit_ts > 0 && part.phase == (at_anchor ? TXN_FINISH : TXN_RELEASE));
+        cr_assert_eq(round_trip((struct txn_command){.part = &part}),
+                     sound ? STATUS_OK : STATUS_CORRUPTION, "%u", i);
+        if (!sound) continue;
+        cr_assert(decoded.part->early && decoded.part->phase == part.phase);
+        expect_whole_only(read_command);
+    }
+}
+
 Test(txn_formats, heartbeats_name_an_id_and_an_anchor_each) {
     struct txn_part part = sound_part(TXN_HEARTBEATS);
     cr_assert_eq(round_trip((struct txn_command){.part = &part}), STATUS_CORRUPTION, "no ids");

@@ -125,7 +125,8 @@ enum status txn_forget(struct txn_evaluation *eval) {
     enum status status = txn_record_read(eval, &record);
     if (status != STATUS_OK) return status;
     if (record.state == COMMITTED) txn_record_end(eval);
-    if (record.state == PREWRITTEN && is_released(eval)) txn_record_end(eval);
+    bool may_be_checked = record.released_early && !eval->command->part->early;
+    if (record.state == PREWRITTEN && !may_be_checked && is_released(eval)) txn_record_end(eval);
     txn_answer(eval, TXN_DONE, 0);
     return STATUS_OK;
 }

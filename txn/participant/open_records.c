@@ -31,6 +31,7 @@ static enum status visit_row(const struct storage_iterator *rows, enum storage_f
     record.ts = decode_u64(&in);
     uint8_t state = decode_u8(&in);
     if (state == ENDED) return STATUS_OK;
+    record.anchor = state == RELEASED_EARLY ? decode_bytes(&in) : SLICE_EMPTY;
     record.undecided = state == PREWRITTEN && names_other_parts(&in);
     if (in.failed) return STATUS_CORRUPTION;
     record.key = slice_from_buf(user_key);

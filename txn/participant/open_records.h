@@ -12,6 +12,9 @@ struct txn_open_record {
     /* An anchor's record before FINISH. It may yet become the record of a commit, whose other locks
      * are younger than `ts`. Its own locks lead recovery to it. */
     bool undecided;
+    /* Of a part that was released early; else empty. The record must outlast an undecided anchor.
+     */
+    struct slice anchor;
 };
 
 typedef void txn_open_record_fn(void *ctx, const struct txn_open_record *record); /* borrowed */

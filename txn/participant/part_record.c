@@ -97,6 +97,11 @@ static enum status decode_record(const struct txn_evaluation *eval, struct slice
     uint8_t version = decode_u8(&in);
     ret_record->ts = decode_u64(&in);
     ret_record->state = (enum part_state)decode_u8(&in);
+    if (ret_record->state == RELEASED_EARLY) {
+        (void)decode_bytes(&in); /* the anchor, which only open_records.c needs */
+        ret_record->state = PREWRITTEN;
+        ret_record->released_early = true;
+    }
     ret_record->detail = decode_fixed(&in, decoder_left(&in));
     if (in.failed) return STATUS_CORRUPTION;
     /* An expired mark may be dropped on one replica and still be there on another. */
@@ -151,7 +156,7 @@ static void write_row(const struct txn_evaluation *eval, struct slice key,
 /* An open record stays in the family in which its prewrite has put it. */
 void txn_record_write(const struct txn_evaluation *eval, enum part_state state, uint64_t ts,
                       struct slice detail) {
-    const struct part_record record = {state, ts, detail};
+    const struct part_record record = {.state = state, .ts = ts, .detail = detail};
     struct txn_part_row *row = txn_record_row(eval);
     bool in_row = state == PREWRITTEN ? eval->command->marks_plain : row->record.len > 0;
     if (in_row)

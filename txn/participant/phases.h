@@ -8,12 +8,19 @@
 #include "txn/participant/transaction.h"
 #include "txn/wants.h"
 
-enum part_state { NO_RECORD = 0, PREWRITTEN = 1, COMMITTED = 2, ENDED = MVCC_TRANSACTION_ENDED };
+enum part_state {
+    NO_RECORD = 0,
+    PREWRITTEN = 1,
+    COMMITTED = 2,
+    ENDED = MVCC_TRANSACTION_ENDED,
+    RELEASED_EARLY = 4, /* it is read as PREWRITTEN, with `released_early` */
+};
 
 struct part_record {
     enum part_state state;
     uint64_t ts;
     struct slice detail;
+    bool released_early;
 };
 
 enum status txn_prewrite(struct txn_evaluation *eval) MUST_CHECK;

@@ -58,6 +58,12 @@ static bool is_budget_spent(const struct txn_evaluation *eval) {
            eval->steps > eval->apply->steps_max / TXN_RELEASE_SHARE;
 }
 
+/* A merge may have brought the locks of another part, whose record an early release leaves alone.
+ */
+static bool is_of_another_part(const struct txn_part *part, const struct txn_lock *lock) {
+    return part->early && part->phase == TXN_RELEASE && !slice_equal(lock->part, part->key);
+}
+
 /* The locks that the transaction has in this range become versions of `commit_ts`; 0: they go. In
  * key order, as far as the budget goes. */
 enum status txn_remove_locks(struct txn_evaluation *eval, uint64_t commit_ts) {
@@ -68,7 +74,7 @@ enum status txn_remove_locks(struct txn_evaluation *eval, uint64_t commit_ts) {
            txn_locks_first_of(eval->apply->locks, span->start, span->end, &eval->command->part->id,
                               eval->arena, &lock)) {
         if (!can_remove(eval, &lock, commit_ts)) break;
-        if (is_budget_spent(eval)) {
+        if (is_budget_spent(eval) || is_of_another_part(eval->command->part, &lock)) {
             eval->unreleased = lock.key;
             return eval->command->part->phase == TXN_FINISH ? unlock_anchor(eval, commit_ts)
                                                             : STATUS_OK;
@@ -79,8 +85,36 @@ enum status txn_remove_locks(struct txn_evaluation *eval, uint64_t commit_ts) {
     return status;
 }
 
+static void mark_released_early(const struct txn_evaluation *eval,
+                                const struct part_record *record) {
+    struct buf detail = {0};
+    encode_bytes(&detail, eval->command->part->anchor);
+    buf_append(&detail, record->detail);
+    txn_record_write(eval, RELEASED_EARLY, record->ts, slice_from_buf(&detail));
+    buf_done(&detail);
+}
+
+/* Locks go only in one step with the change of their record. Where that is not in its part's row
+ * here, nothing happens, the answer names no span, and the plain RELEASE does it all. */
+static enum status release_early(struct txn_evaluation *eval) {
+    const struct txn_part *part = eval->command->part;
+    struct txn_part_row *row;
+    struct part_record record;
+    txn_answer(eval, TXN_DONE, part->commit_ts);
+    if (!txn_span_contains(eval->span, part->key)) return STATUS_OK;
+    enum status status = txn_part_row_load(eval->apply, part->key, &part->id, &row);
+    if (status != STATUS_OK || row->record.len == 0) return status;
+    status = txn_record_read(eval, &record);
+    if (status != STATUS_OK || record.state != PREWRITTEN) return status;
+    mark_released_early(eval, &record);
+    status = txn_remove_locks(eval, part->commit_ts);
+    txn_answer_span(eval);
+    return status;
+}
+
 enum status txn_release(struct txn_evaluation *eval) {
     const struct txn_part *part = eval->command->part;
+    if (part->early) return release_early(eval);
     txn_group_take_decision(eval, part->decision, part->commit_ts);
     enum status status = txn_remove_locks(eval, part->commit_ts);
     if (status != STATUS_OK) return status;

@@ -12,7 +12,8 @@
  *             counts. It is rolled back when a part is known never to be locked, or by the router
  *             that began it, unless that has told anybody "committed". So nobody else may act on a
  *             commit before FINISH has answered.
- *   RELEASE   in the other ranges: their locks become versions, or go.
+ *   RELEASE   in the other ranges: their locks become versions, or go. An `early` one comes from
+ *             the owner, beside FINISH. Its part answers as locked until a plain RELEASE follows.
  *   FORGET    at the anchor's range, when all locks are gone. Since cluster version 4 it also ends
  *             the record of any other part whose locks are gone.
  *   HEARTBEAT at the anchor's range, before its prewrite too: renews the time to live.
@@ -26,6 +27,7 @@
  *   value  version u8 (1) ‖ timestamp u64 ‖ state u8 ‖ by state:
  *     PREWRITTEN  that of its locks; then struct txn_prewritten as bytes
  *     COMMITTED   that of the commit: until FORGET, in the anchor's range alone
+ *     RELEASED_EARLY  as PREWRITTEN, with the anchor (varint length, bytes) before that struct
  *     ENDED       that of the end: a message that is late finds that nothing is to be locked. This
  *                 mark expires (txn/expiry.h)
  *

@@ -41,6 +41,7 @@ struct router_request router_lock_set_request(struct router_lock_set *set,
                                      .key_count =
                                          action == RANGE_CLAIM_RELEASE ? set->count : set->held};
     set->claim.action = action;
+    set->claim.then_read = false;
     set->claim.holds_others = set->held > 0;
     if (action != RANGE_CLAIM_ACQUIRE) return request;
     uint32_t wanted = set->count - set->held;
@@ -69,8 +70,17 @@ bool router_lock_set_take(struct router_lock_set *set, const struct router_port 
     return true;
 }
 
+void router_lock_set_take_all(struct router_lock_set *set, const struct router_port *port) {
+    if (set->held == 0) set->renew_us = port->now_us(port->ctx) + RANGE_CLAIM_RENEW_US;
+    set->held = set->count;
+}
+
 void router_lock_set_release(struct router_lock_set *set, const struct router_port *port) {
     router_txn_notify(port, router_lock_set_request(set, RANGE_CLAIM_RELEASE));
+    router_lock_set_clear(set);
+}
+
+void router_lock_set_clear(struct router_lock_set *set) {
     bytesmap_done(&set->by_key);
     *set = (struct router_lock_set){0};
 }

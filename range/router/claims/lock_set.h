@@ -35,6 +35,10 @@ struct router_request router_lock_set_request(struct router_lock_set *set,
 /* Takes the answer to ACQUIRE. False: it must give way, at keys[held]. */
 bool router_lock_set_take(struct router_lock_set *set, const struct router_port *port,
                           const struct router_reply *reply);
+/* Takes an answer to ACQUIRE that has the values: all keys that were wanted are held. */
+void router_lock_set_take_all(struct router_lock_set *set, const struct router_port *port);
+/* Leaves the set empty, when somebody else has released its keys. */
+void router_lock_set_clear(struct router_lock_set *set);
 /* Submits a claim whose answer does not matter. */
 void router_txn_notify(const struct router_port *port, struct router_request request);
 /* Sends RELEASE, and leaves the set empty. */

@@ -28,6 +28,9 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
     coordinator->stall_us = ROUTER_STALL_ATTEMPT_TIMEOUTS * router->config.attempt_timeout_us;
     coordinator->linger_alarm.fire = coordinator_linger_alarm;
     list_init(&coordinator->lingering);
+    coordinator->handed_over_alarm.fire = coordinator_handed_over_alarm;
+    list_init(&coordinator->handed_over);
+    coordinator->shortcuts.port = coordinator->key_waits.port;
     router_lanes_init(&coordinator->lanes, router);
     return coordinator;
 }
@@ -36,9 +39,14 @@ void router_coordinator_free(struct router_coordinator *coordinator) {
     ASSERT(router_coordinator_idle(coordinator));
     bytesmap_done(&coordinator->transactions);
     idmap_done(&coordinator->heartbeats);
+    bytesmap_done(&coordinator->shortcuts.reads);
     txn_wait_table_done(&coordinator->key_waits.table);
     router_lanes_done(&coordinator->lanes);
     memory_free(coordinator);
+}
+
+void router_coordinator_stop_handing_over(struct router_coordinator *coordinator) {
+    coordinator->hands_over_from_us = UINT64_MAX;
 }
 
 bool router_coordinator_idle(const struct router_coordinator *coordinator) {
@@ -63,8 +71,11 @@ void router_coordinator_submit(struct router_coordinator *coordinator,
     else if (coordinator->transactions.count > 0 && !header &&
              !may_wait_in_lane(coordinator, request))
         router_coordinator_drain(coordinator);
+    const struct router_callback callback = router_shortcuts_attach(
+        &coordinator->shortcuts, request, (struct router_callback){done, ctx});
     router_call_start(coordinator->router, request,
-                      header ? coordinator_service(header->phase) : CALL_CLIENT, 0, done, ctx);
+                      header ? coordinator_service(header->phase) : CALL_CLIENT, 0, callback.done,
+                      callback.ctx);
 }
 
 static void refuse_too_many_pieces(struct router_call *call) {
@@ -110,6 +121,8 @@ static void begin_transaction(struct coordinator_client *client) {
     transaction->age = call->age;
     if (call->user.len > 0) transaction->user = arena_copy(&transaction->arena, call->user);
     transaction->client = client;
+    transaction->hands_over =
+        call->holds_claims && call->router->now_us >= client->coordinator->hands_over_from_us;
     client->transaction = transaction;
     client->was_uncertain = part->uncertain;
     part->state = PART_HELD;

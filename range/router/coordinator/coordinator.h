@@ -12,6 +12,8 @@ void router_coordinator_free(struct router_coordinator *coordinator); /* it is i
 bool router_coordinator_idle(const struct router_coordinator *coordinator);
 /* Sends the clean-up that lingers. */
 void router_coordinator_drain(struct router_coordinator *coordinator);
+/* For a router whose owner waits for the clean-up: leaders would let that of a hand-over linger. */
+void router_coordinator_stop_handing_over(struct router_coordinator *coordinator);
 
 /* Hands any request to the core, together with the clean-up that should travel with it. */
 void router_coordinator_submit(struct router_coordinator *coordinator,

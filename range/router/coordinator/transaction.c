@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "range/router/coordinator/group.h"
+#include "range/router/metrics.h"
 #include "txn/participant/transaction.h"
 
 /* Questions that fail again and again are left to whoever meets the locks. */
@@ -159,10 +160,11 @@ static void check_unknown(struct router_transaction *transaction) {
     close_one(transaction);
 }
 
-static void finish(struct router_transaction *transaction, enum coordinator_state state) {
+static void ask_to_finish(struct router_transaction *transaction, bool early) {
     struct txn_part header = {.fingerprint = transaction->fingerprint,
                               .commit_ts = transaction->commit_ts,
-                              .inserts = transaction->inserts};
+                              .inserts = transaction->inserts,
+                              .early = early};
     struct txn_command command = {.request_id = transaction->request_id};
     const struct txn_command *anchored = &transaction->participants->command;
     if (txn_command_is_attempt(anchored)) { /* its conflict is not for good */
@@ -172,9 +174,30 @@ static void finish(struct router_transaction *transaction, enum coordinator_stat
     struct buf outcome = {0};
     if (transaction->outcome) txn_outcome_encode(&outcome, transaction->outcome);
     header.outcome = slice_from_buf(&outcome);
-    begin_round(transaction, state);
     ask(transaction->participants, TXN_FINISH, &header, &command);
     buf_done(&outcome);
+}
+
+static void finish(struct router_transaction *transaction, enum coordinator_state state) {
+    begin_round(transaction, state);
+    ask_to_finish(transaction, false);
+    close_one(transaction);
+}
+
+/* All participants hear of the commit at once. Only an owner that can no longer give up may say so
+ * before the anchor has recorded it. */
+static void hand_over(struct router_transaction *transaction) {
+    ASSERT_CMP(transaction->state, ==, COORDINATOR_COMMITTED);
+    metric_add(&metric_router_transactions_handed_over_total, 1);
+    begin_round(transaction, COORDINATOR_COMMITTING);
+    ask_to_finish(transaction, true);
+    for (uint32_t i = 1; i < transaction->participant_count; i++) {
+        struct participant *participant = &transaction->participants[i];
+        struct txn_part header = {
+            .commit_ts = transaction->commit_ts, .from = participant->key, .early = true};
+        struct txn_command command = {0};
+        ask(participant, TXN_RELEASE, &header, &command);
+    }
     close_one(transaction);
 }
 
@@ -199,7 +222,9 @@ static void release(struct router_transaction *transaction, enum coordinator_sta
 }
 
 void coordinator_resume(struct router_transaction *transaction) {
-    if (transaction->state == COORDINATOR_COMMITTED) {
+    if (transaction->state == COORDINATOR_COMMITTED && transaction->hands_over) {
+        hand_over(transaction);
+    } else if (transaction->state == COORDINATOR_COMMITTED) {
         finish(transaction, COORDINATOR_COMMITTING);
     } else if (transaction->state == COORDINATOR_RECORDED) {
         release(transaction, COORDINATOR_RELEASING);
@@ -526,8 +551,18 @@ static void pass_over_anchor(struct participant *participant, struct slice detai
         participant->first = SLICE_EMPTY;
 }
 
+/* The cluster's version knows no early steps. */
+static void finish_plainly(struct router_transaction *transaction) {
+    struct router_coordinator *coordinator = transaction->coordinator;
+    uint64_t from_us = coordinator->router->now_us + ROUTER_HAND_OVER_PAUSE_US;
+    if (coordinator->hands_over_from_us < from_us) coordinator->hands_over_from_us = from_us;
+    transaction->hands_over = false;
+    ask_to_finish(transaction, false);
+}
+
 static void on_finished(struct participant *participant, const struct router_reply *reply) {
     struct router_transaction *transaction = participant->transaction;
+    if (reply->code == ROUTER_INVALID && transaction->hands_over) finish_plainly(transaction);
     if (reply->code != ROUTER_OK) return;
     const struct txn_outcome *outcome = reply->outcome;
     struct txn_lock lock;
@@ -560,8 +595,11 @@ static void on_released(struct participant *participant, const struct router_rep
     if (reply->code != ROUTER_OK) return;
     participant->stalled = false;
     if (txn_answered_span_decode(reply->outcome->detail, &start, &end_key) != STATUS_OK) return;
-    if (end_key.len > 0 &&
-        (reply->outcome->index > 0 || slice_compare(participant->last, end_key) >= 0))
+    bool has_more = end_key.len > 0 &&
+                    (reply->outcome->index > 0 || slice_compare(participant->last, end_key) >= 0);
+    if (participant->transaction->state == COORDINATOR_COMMITTING)
+        participant->released_early = !has_more;
+    else if (has_more)
         release_from(participant, arena_copy(&participant->transaction->arena, end_key));
     else
         participant->first = SLICE_EMPTY;

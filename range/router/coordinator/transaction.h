@@ -6,6 +6,7 @@
 #ifndef FLOTILLA_RANGE_ROUTER_COORDINATOR_TRANSACTION_H
 #define FLOTILLA_RANGE_ROUTER_COORDINATOR_TRANSACTION_H
 
+#include "range/router/claims/shortcuts.h"
 #include "range/router/coordinator/coordinator.h"
 #include "range/router/coordinator/key_wait.h"
 #include "range/router/coordinator/lane.h"
@@ -21,6 +22,10 @@ struct router_coordinator {
     struct list_node lingering;       /* transactions */
     struct router_alarm linger_alarm; /* when the first has waited long enough */
     uint64_t linger_suspended_until_us;
+    struct list_node handed_over; /* transactions that linger without locks, and for longer */
+    struct router_alarm handed_over_alarm;
+    uint64_t hands_over_from_us; /* no commit hands its keys over before then */
+    struct router_shortcuts shortcuts;
     struct idmap heartbeats;        /* struct router_heartbeat, by range */
     uint64_t beats_singly_until_us; /* a range has refused a batch of heartbeats */
     uint64_t heard_ts, heard_us; /* the newest timestamp of a prewrite, and when it came; 0: none */
@@ -70,6 +75,7 @@ struct participant {
     bool refused;   /* it was evaluated, and a guard or an operation failed */
     bool stalled;   /* its range was silent: the next attempt waits until that has released it */
     bool recorded;  /* the anchor alone: it has answered with the outcome, which is final */
+    bool released_early; /* all its locks are gone, and its record is left */
     uint64_t lock_ts;
     uint32_t number_count, next_number; /* results of its adds */
     int64_t *numbers;
@@ -110,6 +116,7 @@ struct router_transaction {
     struct router_heartbeat *heartbeat; /* NULL: it was stopped, with the client at the latest */
     struct list_node in_heartbeat;
     uint64_t begun_us;
+    bool hands_over; /* its commit goes to all participants at once */
     struct router_alarm stall_alarm;
     struct slice user; /* of its prewrites; the other steps must not depend on a permission */
     /* ---- of a recoverer ---- */
@@ -184,6 +191,7 @@ void coordinator_on_checked(struct participant *participant, const struct router
 /* ---- linger.c ---- */
 void coordinator_linger(struct router_transaction *transaction); /* resumes it now or soon */
 void coordinator_linger_alarm(struct router_alarm *alarm);
+void coordinator_handed_over_alarm(struct router_alarm *alarm);
 void coordinator_linger_suspend(struct router_coordinator *coordinator); /* a lock is waited for */
 
 /* ---- stall.c ---- */

@@ -279,9 +279,7 @@ static struct router_reply reply_of_ended(const struct router_txn *txn) {
     return (struct router_reply){.code = late ? ROUTER_TIMEOUT : ROUTER_INVALID, .text = text};
 }
 
-static void on_read(void *ctx, const struct router_reply *stored) {
-    struct router_txn *txn = ctx;
-    if (!take_answer(txn)) return;
+static void take_read(struct router_txn *txn, const struct router_reply *stored) {
     struct router_reply reply = *stored;
     struct arena arena = txn->call_arena; /* the callback may begin the next read */
     arena_init(&txn->call_arena, ARENA_BLOCK_BYTES);
@@ -298,6 +296,10 @@ static void on_read(void *ctx, const struct router_reply *stored) {
     if (!goes_on(txn)) reply = reply_of_ended(txn);
     txn->read_done(txn->ctx, &reply);
     arena_done(&arena);
+}
+
+static void on_read(void *ctx, const struct router_reply *stored) {
+    if (take_answer(ctx)) take_read(ctx, stored);
 }
 
 static void keep_request(struct router_txn *txn, const struct router_request *request) {
@@ -351,18 +353,54 @@ static void end_waiting(struct router_txn *txn, enum router_txn_state state, str
 }
 
 static void on_acquired(void *ctx, const struct router_reply *reply);
+static void read_locked(struct router_txn *txn);
+
+/* The router may read, too, if the request has just the keys of the read, and the leaders of the
+ * other locks are not waiting to hear that the transaction is no longer blocked. */
+static struct router_request acquisition(struct router_txn *txn) {
+    struct router_request request = router_lock_set_request(&txn->locks, RANGE_CLAIM_ACQUIRE);
+    txn->locks.claim.then_read = txn->after_locks == read_locked && !txn->locks.blocked &&
+                                 request.key_count == txn->read.key_count;
+    return request;
+}
+
+/* The rows come in the order of the locks, which ascend. */
+static void take_locked_values(struct router_txn *txn, const struct router_reply *sorted) {
+    const struct slice *keys = txn->locks.keys + txn->locks.held;
+    struct range_row *rows = ARENA_NEW_ARRAY(&txn->call_arena, struct range_row, sorted->row_count);
+    struct router_reply reply = *sorted;
+    for (uint32_t i = 0; i < sorted->row_count; i++) {
+        uint32_t at = 0;
+        while (!slice_equal(keys[at], txn->read.keys[i]))
+            at++;
+        rows[i] = sorted->rows[at];
+    }
+    reply.rows = rows;
+    router_lock_set_take_all(&txn->locks, &txn->port);
+    take_read(txn, &reply);
+}
+
+static bool has_values(const struct router_txn *txn, const struct router_reply *reply) {
+    return reply->code == ROUTER_OK && reply->as_of > 0 && txn->after_locks == read_locked &&
+           reply->row_count == txn->read.key_count &&
+           reply->row_count == txn->locks.count - txn->locks.held;
+}
 
 /* Goes on with after_locks when all that are wanted are held, or the transaction has ended. */
 static void acquire(struct router_txn *txn) {
     if (txn->locks.held == txn->locks.count)
         txn->after_locks(txn);
     else
-        submit(txn, router_lock_set_request(&txn->locks, RANGE_CLAIM_ACQUIRE), on_acquired);
+        submit(txn, acquisition(txn), on_acquired);
 }
 
 static void on_acquired(void *ctx, const struct router_reply *reply) {
     struct router_txn *txn = ctx;
     if (!take_answer(txn)) return;
+    if (has_values(txn, reply)) {
+        take_locked_values(txn, reply);
+        return;
+    }
     uint64_t now_us = txn->port.now_us(txn->port.ctx);
     /* A router tells of a deadline a little before it. */
     if (now_us >= txn->deadline_us ||
@@ -490,11 +528,20 @@ static void end_decided(struct router_txn *txn, const struct txn_outcome *outcom
         end_committed(txn, replayed || is_validated(txn) ? outcome->commit_ts : txn->start_ts);
 }
 
+/* The router releases the keys that were written. A renewal that comes behind that would lock them
+ * again, so a transaction that is old enough for one releases them once more. */
+static bool is_all_released(const struct router_txn *txn, const struct router_reply *reply) {
+    uint64_t begun_us = txn->deadline_us - txn->options.timeout_us;
+    return reply->released && txn->locks.count == txn->writes.by_key.count &&
+           txn->port.now_us(txn->port.ctx) < begun_us + RANGE_CLAIM_RENEW_US;
+}
+
 /* What is UNKNOWN stays so until it is decided. */
 static void on_commit(void *ctx, const struct router_reply *reply) {
     struct router_txn *txn = ctx;
     enum router_code code = reply->code;
     if (!take_answer(txn)) return;
+    if (is_all_released(txn, reply)) router_lock_set_clear(&txn->locks);
     if (code == ROUTER_OK)
         end_decided(txn, reply->outcome);
     else if (code == ROUTER_UNKNOWN && is_open(txn))
@@ -549,7 +596,10 @@ static void send_commit(struct router_txn *txn) {
         txn->commit_done(txn->ctx, &txn->outcome);
         return;
     }
-    submit(txn, (struct router_request){.op = ROUTER_WRITE, .command = &txn->command}, on_commit);
+    const struct router_request request = {.op = ROUTER_WRITE,
+                                           .command = &txn->command,
+                                           .claim_age = txn->locks.held > 0 ? txn->options.age : 0};
+    submit(txn, request, on_commit);
 }
 
 /* Who holds locks must not wait for others as a write does: no deadlock would be seen there. */

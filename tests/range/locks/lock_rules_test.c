@@ -359,6 +359,17 @@ Test(range_lock_rules, claim_stops_at_the_first_key_that_is_held) {
     SOLO_EXPECT(put("b"), SOLO_WAITS);
 }
 
+Test(range_lock_rules, waiter_that_holds_nothing_stays_longer) {
+    const struct range_claim claim = {.action = RANGE_CLAIM_ACQUIRE,
+                                      .request_id = SLICE_LITERAL("q")};
+    acquire('p', "a");
+    const struct range_reply *waiter = send_claim(claim, "a");
+    solo_run_us(3 * RANGE_CLAIM_PATIENCE_US);
+    cr_assert_str_eq(answers(waiter), "");
+    solo_run_us(RANGE_CLAIM_PATIENCE_US);
+    cr_assert_str_eq(answers(waiter), "W");
+}
+
 Test(range_lock_rules, claims_expire_one_by_one_and_leave_nothing) {
     acquire('p', "a");
     acquire('q', "b");

@@ -46,6 +46,9 @@ static const struct workload {
     {"lock for update",
      {"serializable claim:x put:x", "serializable claim:x claim:y put:z",
       "serializable get:z claim:xy get:x add:y", "write put:x put:y"}},
+    {"hand-over",
+     {"serializable claim:xy put:x put:y", "serializable claim:xy delete:x add:y put:z",
+      "snapshot claim:xy put:y", "serializable get:xyz"}},
     {"random", {NULL}},
     {"random", {NULL}},
 };

@@ -6,11 +6,13 @@
  * after none of them, after one, after two, and so on until the transaction is over before. Chance
  * only orders the messages of different streams, and picks the range and the cut.
  *
- * In the end each seed plays one transaction of which a range stalls. */
+ * In the end each seed plays one transaction of which a range stalls, and one that is handed over
+ * while its anchor hears nothing. */
 #include "range/router/core/core.h"
 #include "range/router/record_gc.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"
+#include "txn/participant/open_records.h"
 
 #define COORDINATOR 0u
 #define OTHER_ROUTER 1u
@@ -36,6 +38,7 @@ static const struct shape {
     {"serializable get:a-h put:a", false},
     {"write exists:d put:a insert:e put:i", true},
     {"anonymous add:a=1 add:d=1", false},
+    {"serializable claim:deh put:d delete:e put:h add:i=1", false},
 };
 
 enum event {
@@ -54,8 +57,8 @@ enum visitor { NOBODY, READER, WRITER, RETRY, STATUS, VISITORS };
 #define SHAPES (sizeof(shapes) / sizeof(shapes[0]))
 #define CASES (SHAPES * EVENTS * VISITORS * 2)
 /* Prime to CASES: a few seeds in a row differ in every respect. */
-#define STRIDE 117u
-_Static_assert(CASES == 400, "README.md names the number");
+#define STRIDE 119u
+_Static_assert(CASES == 480, "README.md names the number");
 
 struct crash_case {
     const struct shape *shape;
@@ -85,6 +88,8 @@ static bool loses_messages(enum event event) {
 void sim_crash_points_configure(struct sim *sim) {
     struct sim_config *config = &sim->config;
     config->members = 1;
+    if (strstr(case_of(sim).shape->program, "claim") && case_of(sim).visitor != READER)
+        config->claim_wait_ms = RANGE_CLAIM_TTL_US / 1000;
     config->delay_min_us = config->sync_us = 100;
     config->delay_max_us = 200;
     if (loses_messages(case_of(sim).event)) config->phase_timeout_us = PHASE_TIMEOUT_US;
@@ -240,7 +245,7 @@ static void visit(struct sim *sim, enum visitor visitor, struct sim_program *pro
     if (visitor == STATUS) sim_program_ask_status(program, OTHER_ROUTER);
     sim_run_us(sim, ROUND_US);
     sim_run_until(sim, other_router_rests, "a silent coordinator holds nobody up");
-    if (sim->now_us > began_us + VISIT_US_MAX)
+    if (sim->now_us > began_us + VISIT_US_MAX + sim->config.claim_wait_ms * 1000)
         sim_broken(sim, "a silent coordinator holds nobody up for long", "%u ms",
                    (unsigned)((sim->now_us - began_us) / 1000));
 }
@@ -317,6 +322,7 @@ struct stall {
     uint64_t range_id;
     enum sim_message_kind lost; /* if its replies are, all parts are locked */
     bool loses_heartbeats;      /* so that a recovery races with the coordinator */
+    bool spares_prewrites;
 };
 
 static bool is_lost(const struct sim *sim, const struct stall *stall,
@@ -338,6 +344,7 @@ static bool is_lost(const struct sim *sim, const struct stall *stall,
         ASSERT(txn_command_decode(request.command, &arena, &command) == STATUS_OK);
     bool heartbeat = command.part && (command.part->phase == TXN_HEARTBEAT ||
                                       command.part->phase == TXN_HEARTBEATS);
+    bool spared = stall->spares_prewrites && command.part && command.part->phase == TXN_PREWRITE;
     range_descriptor_done(&descriptor);
     arena_done(&arena);
     const struct idmap_node *attempt = idmap_get(&sim->routers[COORDINATOR].router->attempts,
@@ -345,7 +352,7 @@ static bool is_lost(const struct sim *sim, const struct stall *stall,
     if (!attempt) return true;
     const struct router_part *part = CONTAINER_OF(attempt, struct router_part, attempt);
     if (heartbeat) return stall->loses_heartbeats;
-    return message->kind == stall->lost && part->range_id == stall->range_id;
+    return !spared && message->kind == stall->lost && part->range_id == stall->range_id;
 }
 
 static void run_stalled(struct sim *sim, const struct stall *stall, uint64_t until_us) {
@@ -442,6 +449,55 @@ static void collect_records(struct sim *sim, const struct sim_node *node) {
     router_record_gc_free(gc);
 }
 
+struct early_parts {
+    struct slice anchor;
+    uint32_t count;
+};
+
+static void count_early_part(void *ctx, const struct txn_open_record *record) {
+    struct early_parts *parts = ctx;
+    parts->count += slice_equal(record->anchor, parts->anchor);
+}
+
+static void require_released_early(const struct sim_node *node, const struct sim_program *program,
+                                   const char *rule) {
+    struct early_parts parts = {.anchor = slice_from_buf(&program->anchor)};
+    struct buf cursor = {0};
+    ASSERT(txn_open_records_scan(node->host.engine, STORAGE_LOCK, &cursor, UINT32_MAX,
+                                 count_early_part, &parts) == STATUS_OK);
+    buf_done(&cursor);
+    if (parts.count != 2) sim_broken(program->sim, rule, "%u of 2 parts", parts.count);
+}
+
+/* The anchor's range has no write, so no lock holds the collection of records back. */
+static void play_hand_over(struct sim *sim) {
+    struct sim_host *coordinator = &sim->routers[COORDINATOR].host;
+    if (sim->config.finalized_us > 0) return;
+    run_alone(sim, setup, COORDINATOR);
+    struct sim_program *program =
+        sim_program_start(sim, "serializable claim:ae put:a put:e", COORDINATOR);
+    program->request_id[1] = 'l';
+    struct sim_gate gate = {.program = program};
+    const struct stall stall = {.range_id = range_of(sim, slice_from_text(program->request_id)),
+                                .lost = SIM_REQUESTS,
+                                .spares_prewrites = true};
+    list_init(&gate.held);
+    sim->gate = &gate;
+    sim_run_until(sim, holds_or_is_over, "a coordinator goes on");
+    run_stalled(sim, &stall, sim->now_us + SIM_SECOND_US / 4);
+    sim_host_stop(coordinator, SIM_END_KILL);
+    sim->gate = NULL;
+    for (struct list_node *link; (link = list_pop_front(&gate.held));)
+        sim_message_free(CONTAINER_OF(link, struct sim_message, in_backlog));
+    require_released_early(sim->nodes, program, "keys are handed over without the anchor");
+    collect_records(sim, sim->nodes);
+    require_released_early(sim->nodes, program,
+                           "an early release is kept until the anchor decides");
+    sim_host_start(coordinator);
+    if (sim_chance(sim, 500)) sim_program_ask_status(program, OTHER_ROUTER);
+    run_alone(sim, "read get:abcdefghi", OTHER_ROUTER);
+}
+
 static void check_records_end(struct sim *sim) {
     sim_orphans_start(sim);
     sim_run_until(sim, sim_rules_unlocked, "locks end though nobody meets them");
@@ -458,5 +514,6 @@ void sim_crash_points_run(struct sim *sim) {
         if (point == POINTS_MAX)
             sim_broken(sim, "a transaction takes few messages", "more than %u", POINTS_MAX);
     play_stall(sim);
+    play_hand_over(sim);
     check_records_end(sim);
 }

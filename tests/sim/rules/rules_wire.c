@@ -245,6 +245,8 @@ static void check_dated(struct sim *sim, const struct sim_node *node,
     uint64_t newest = 0;
     for (uint32_t i = 0; i < reply->row_count; i++)
         if (reply->rows[i].version > newest) newest = reply->rows[i].version;
+    /* At least these: a version is below the command that writes it. */
+    sim->life.reads_from_locks += newest > replica->applied.last_commit_ts;
     bool stale = call->read_mode == RANGE_READ_STALE;
     if (newest > reply->as_of || (stale && reply->as_of > replica->applied.last_commit_ts))
         sim_broken(sim, "a stale read shows what its replica had applied",
@@ -270,6 +272,12 @@ static bool is_part(struct slice encoded, struct arena *arena) {
     return txn_command_decode(encoded, arena, &command) == STATUS_OK && command.part;
 }
 
+static bool is_early(struct slice encoded, struct arena *arena) {
+    struct txn_command command;
+    return txn_command_decode(encoded, arena, &command) == STATUS_OK && command.part &&
+           command.part->early;
+}
+
 void sim_rules_requests(struct sim *sim, const struct sim_node *node, const struct sim_host *router,
                         struct slice frame) {
     struct decoder calls;
@@ -286,6 +294,7 @@ void sim_rules_requests(struct sim *sim, const struct sim_node *node, const stru
         if (range_request_decode(call, &arena, &request) != STATUS_OK) break;
         if (request.kind == RANGE_WRITE && txn_command_timestamps(request.command) > 1)
             sim->life.group_prewrites++;
+        sim->life.early_steps += request.kind == RANGE_WRITE && is_early(request.command, &arena);
         *call_slot(sim, node, router, call_id) = (struct call_rules){
             .call_id = call_id,
             .router_incarnation = router->incarnation,
