@@ -1,8 +1,7 @@
 #include "bench/hot_issuer.h"
 
-#include <inttypes.h>
-
 #include "base/assert.h"
+#include "bench/digits.h"
 #include "bench/issuers.h"
 #include "bench/limits.h"
 
@@ -63,7 +62,8 @@ static void reserve(struct hot_issuer *workload, uint64_t entry, uint32_t party)
     struct buf *amount = &workload->amounts[party];
     int64_t limit = issuer == HOTTEST ? ledger->hottest_limit : ledger->limit;
     buf_clear(amount);
-    buf_printf(amount, "%" PRId64, ledger_delta(ledger, entry));
+    if (ledger_delta(ledger, entry) < 0) buf_append_byte(amount, '-');
+    bench_append_decimal(amount, ledger->entries[entry].amount, 1);
     buf_clear(exposure_key);
     buf_clear(reservation_key);
     issuer_append_exposure_key(exposure_key, issuer);
@@ -82,7 +82,7 @@ static void reserve(struct hot_issuer *workload, uint64_t entry, uint32_t party)
 static void request(void *ctx, const struct bench_op *op, struct router_request *ret_request) {
     struct hot_issuer *workload = ctx;
     buf_clear(&workload->request_id);
-    buf_printf(&workload->request_id, "%016" PRIx64 "-%" PRIu64, workload->config.run, op->entry);
+    bench_append_id(&workload->request_id, workload->config.run, op->entry);
     for (uint32_t party = 0; party < parties(workload); party++)
         reserve(workload, op->entry + party, party);
     workload->command = (struct txn_command){.request_id = slice_from_buf(&workload->request_id),

@@ -1,9 +1,9 @@
 #include "bench/issuers.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "bench/digits.h"
 #include "bench/limits.h"
 
 /* Neighbouring popularity ranks get different sectors, so that sorting by name scatters the hot
@@ -12,7 +12,6 @@ static const char *const sectors[] = {"AGCY", "CORP", "CVRD", "HYLD",
                                       "MUNI", "PFND", "SOVR", "SUPR"};
 
 #define SECTOR_COUNT (sizeof(sectors) / sizeof(sectors[0]))
-#define RUN_DIGITS 16u
 #define OWN "bench/" /* below an issuer's prefix: what this workload writes */
 
 void issuer_append_name(struct buf *out, uint32_t issuer) {
@@ -21,8 +20,9 @@ void issuer_append_name(struct buf *out, uint32_t issuer) {
         return;
     }
     /* Numbers start at 100, so that none is MUNI-77 again. */
-    buf_printf(out, "%s-%u", sectors[issuer % SECTOR_COUNT],
-               (unsigned)(100u + issuer / SECTOR_COUNT));
+    buf_append(out, slice_from_text(sectors[issuer % SECTOR_COUNT]));
+    buf_append_byte(out, '-');
+    bench_append_decimal(out, 100u + issuer / SECTOR_COUNT, 1);
 }
 
 void issuer_append_prefix(struct buf *out, uint32_t issuer) {
@@ -38,7 +38,8 @@ void issuer_append_exposure_key(struct buf *out, uint32_t issuer) {
 
 void issuer_append_reservation_key(struct buf *out, uint32_t issuer, uint64_t run, uint64_t n) {
     issuer_append_prefix(out, issuer);
-    buf_printf(out, OWN "reservation/R-%016" PRIx64 "-%" PRIu64, run, n);
+    buf_append(out, SLICE_LITERAL(OWN "reservation/R-"));
+    bench_append_id(out, run, n);
 }
 
 static bool take_literal(struct slice *rest, struct slice literal) {
@@ -48,9 +49,9 @@ static bool take_literal(struct slice *rest, struct slice literal) {
 }
 
 static bool take_run(struct slice *rest, uint64_t *ret_run) {
-    if (rest->len < RUN_DIGITS) return false;
+    if (rest->len < BENCH_RUN_DIGITS) return false;
     uint64_t run = 0;
-    for (size_t i = 0; i < RUN_DIGITS; i++) {
+    for (size_t i = 0; i < BENCH_RUN_DIGITS; i++) {
         uint8_t c = rest->data[i];
         if (c >= '0' && c <= '9')
             run = run << 4 | (uint64_t)(c - '0');
@@ -60,7 +61,7 @@ static bool take_run(struct slice *rest, uint64_t *ret_run) {
             return false;
     }
     *ret_run = run;
-    *rest = slice_make(rest->data + RUN_DIGITS, rest->len - RUN_DIGITS);
+    *rest = slice_make(rest->data + BENCH_RUN_DIGITS, rest->len - BENCH_RUN_DIGITS);
     return true;
 }
 

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "bench/digits.h"
 #include "bench/limits.h"
 
 #define KEY_DIGITS 9
@@ -87,20 +88,25 @@ static bool next(void *ctx, struct bench_op *op) {
         op->subject = choose_key(workload);
         op->read = prng_below(&workload->prng, 100) < workload->config.read_percent ||
                    workload->config.read_modify_write;
+        op->writes_next = !op->read && workload->config.read_before_write;
+        if (op->writes_next) op->read = true;
     }
     op->entry = workload->sequence++;
     return true;
 }
 
 static void append_key(struct buf *out, uint64_t number) {
-    buf_printf(out, KEY_VALUE_PREFIX "%0*" PRIu64, KEY_DIGITS, number);
+    buf_append(out, SLICE_LITERAL(KEY_VALUE_PREFIX));
+    bench_append_decimal(out, number, KEY_DIGITS);
 }
 
 /* Short values have room for the last digits of the sequence only. */
 static void append_value(struct buf *out, uint64_t number, uint64_t sequence, uint32_t bytes) {
-    buf_printf(out, "%0*" PRIu64 " ", KEY_DIGITS, number);
+    bench_append_decimal(out, number, KEY_DIGITS);
+    buf_append_byte(out, ' ');
     size_t sequence_at = out->len;
-    buf_printf(out, "%" PRIu64 " ", sequence);
+    bench_append_decimal(out, sequence, 1);
+    buf_append_byte(out, ' ');
     size_t surplus = out->len > bytes ? out->len - bytes : 0;
     ASSERT_CMP(sequence_at + surplus, <, out->len);
     memmove(out->data + sequence_at, out->data + sequence_at + surplus,
@@ -159,8 +165,7 @@ static void describe_write(struct key_value *workload, const struct bench_op *op
             .kind = TXN_GUARD_VERSION, .key = workload->keys[i], .version = op->versions[i]};
     }
     buf_clear(&workload->request_id);
-    if (config->request_ids)
-        buf_printf(&workload->request_id, "%016" PRIx64 "-%" PRIu64, config->run, op->entry);
+    if (config->request_ids) bench_append_id(&workload->request_id, config->run, op->entry);
     bool guarded = config->read_modify_write && !workload->preloading;
     workload->command = (struct txn_command){.request_id = slice_from_buf(&workload->request_id),
                                              .guard_count = guarded ? count : 0,
@@ -287,6 +292,19 @@ static bool judge(void *ctx, const struct bench_op *op, const struct router_repl
     return false;
 }
 
+static enum bench_step step(void *ctx, struct bench_op *op, const struct router_reply *reply) {
+    struct key_value *workload = ctx;
+    if (workload->config.read_modify_write) return read_modify_write(workload, op, reply);
+    if (!op->writes_next) return BENCH_STEP_JUDGE;
+    struct buf error = {0};
+    enum bench_outcome outcome;
+    bool right = judge(workload, op, reply, &outcome, &error);
+    buf_done(&error);
+    if (!right) return BENCH_STEP_JUDGE; /* which fails the run, with the reason */
+    op->read = op->writes_next = false;
+    return BENCH_STEP_NEXT;
+}
+
 static void decided(void *ctx, const struct bench_op *op, enum bench_outcome outcome) {
     if (op->read || outcome != BENCH_DONE) return;
     for (uint32_t i = 0; i < keys_per_write(ctx); i++)
@@ -311,8 +329,7 @@ struct bench_workload key_value_workload(struct key_value *workload) {
     return (struct bench_workload){.ctx = workload,
                                    .next = next_of_run,
                                    .request = request,
-                                   .step = workload->config.read_modify_write ? read_modify_write
-                                                                              : NULL,
+                                   .step = step,
                                    .judge = judge,
                                    .decided = decided};
 }

@@ -30,6 +30,7 @@ struct key_value_config {
     uint32_t scan_rows;     /* a read fetches so many rows from its key on; 0: its key alone */
     uint32_t pair_distance; /* a write puts the key so much further on, too; 0: none */
     bool read_modify_write; /* a write reads its keys first, and guards their versions */
+    bool read_before_write; /* a write reads its key first, and guards nothing */
     bool request_ids;       /* writes carry a request id */
     bool snapshot_reads;    /* each at a timestamp of now */
     bool follower_reads;    /* unless they are stale */

@@ -30,8 +30,9 @@ struct bench_op {
     uint64_t entry;       /* the workload's own */
     uint64_t versions[2]; /* that an earlier request of it has read */
     bool read;
-    bool must_exist; /* a read of what was acknowledged before the read was issued */
-    bool watched;    /* counts for the watched gap too */
+    bool writes_next; /* the read is followed by a write */
+    bool must_exist;  /* a read of what was acknowledged before the read was issued */
+    bool watched;     /* counts for the watched gap too */
 };
 
 /* What follows an answer. */

@@ -14,7 +14,7 @@ struct key_value_options {
     char *distribution;
     double zipf;
     bool random_values, preload, request_ids, follower_reads, stale_reads, snapshot_reads,
-        read_modify_write;
+        read_modify_write, read_before_write;
 };
 
 #define OPTION(...) OPTION_OF(struct key_value_options, __VA_ARGS__)
@@ -42,10 +42,12 @@ struct key_value_options {
             OPTION("read-modify-write", CONFIG_BOOL, read_modify_write, "false", "", 0, 0,         \
                    "each operation reads its keys and writes them if they are unchanged, or "      \
                    "else backs off and retries (not for etcd)"),                                   \
+            OPTION("read-before-write", CONFIG_BOOL, read_before_write, "false", "", 0, 0,         \
+                   "each write reads its key first, without a guard, as in YCSB's workload F"),    \
             OPTION("preload", CONFIG_BOOL, preload, default_preload, "", 0, 0,                     \
                    "write every key once before the run"),                                         \
             OPTION("preload-batch", CONFIG_U64, preload_batch, "1", "keys", 1, 128,                \
-                   "keys in each write of the preload (not for etcd)"),                            \
+                   "keys in each write of the preload"),                                           \
             OPTION("request-ids", CONFIG_BOOL, request_ids, "false", "", 0, 0,                     \
                    "give writes a request id; without one, a retried put may be applied twice"),   \
             OPTION("follower-reads", CONFIG_BOOL, follower_reads, "false", "", 0, 0,               \
@@ -204,6 +206,7 @@ static int run_key_value(const struct config_table *table, const char *unit,
                                               .scan_rows = (uint32_t)options->scan_rows,
                                               .pair_distance = (uint32_t)options->pair_distance,
                                               .read_modify_write = options->read_modify_write,
+                                              .read_before_write = options->read_before_write,
                                               .request_ids = options->request_ids,
                                               .snapshot_reads = options->snapshot_reads,
                                               .follower_reads = options->follower_reads,

@@ -123,7 +123,7 @@ static void on_put(void *ctx, const struct rpc_status *status, struct slice byte
     on_written(ctx, &etcdserverpb__put_response__descriptor, status, bytes);
 }
 
-static void on_put_pair(void *ctx, const struct rpc_status *status, struct slice bytes) {
+static void on_put_batch(void *ctx, const struct rpc_status *status, struct slice bytes) {
     on_written(ctx, &etcdserverpb__txn_response__descriptor, status, bytes);
 }
 
@@ -166,14 +166,14 @@ static void refuse(enum router_code code, const char *text, router_done_fn *done
 static void dispatch(struct etcd_call *call, const struct router_request *request) {
     Etcdserverpb__RangeRequest range;
     Etcdserverpb__PutRequest put;
-    struct etcd_put_pair pair;
+    struct etcd_put_batch batch;
     if (request->op == ROUTER_WRITE) {
         if (etcd_put_of(request->command, &put)) {
             (void)etcd_call_send(call, ETCD_PUT, &put.base, on_put); /* answered if too late */
             return;
         }
-        if (etcd_put_pair_of(request->command, &pair)) {
-            (void)etcd_call_send(call, ETCD_TXN, &pair.request.base, on_put_pair); /* likewise */
+        if (etcd_put_batch_of(request->command, &batch)) {
+            (void)etcd_call_send(call, ETCD_TXN, &batch.request.base, on_put_batch); /* likewise */
             return;
         }
         if (etcd_update_of(request->command, &call->update)) {

@@ -4,6 +4,7 @@
  *
  *   GET of one key, SCAN                  Range
  *   WRITE of one put                      Put
+ *   WRITE of several puts                 Txn
  *   WRITE of an addition and an insert    an optimistic update (rpc/etcd/update.c): read value and
  *                                         revision, then a transaction that compares the revision,
  *                                         until one holds; also of two such pairs

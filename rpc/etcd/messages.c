@@ -73,17 +73,18 @@ static Etcdserverpb__RequestOp *put_op(Etcdserverpb__RequestOp *op, Etcdserverpb
     return op;
 }
 
-bool etcd_put_pair_of(const struct txn_command *command, struct etcd_put_pair *ret_pair) {
+bool etcd_put_batch_of(const struct txn_command *command, struct etcd_put_batch *ret_batch) {
     const struct txn_op *ops = command->ops;
-    if (command->guard_count != 0 || command->op_count != 2 || ops[0].kind != TXN_OP_PUT ||
-        ops[1].kind != TXN_OP_PUT)
-        return false;
-    for (uint32_t i = 0; i < 2; i++)
-        ret_pair->on_success[i] =
-            put_op(&ret_pair->ops[i], &ret_pair->puts[i], ops[i].key, ops[i].value);
-    etcdserverpb__txn_request__init(&ret_pair->request);
-    ret_pair->request.n_success = 2;
-    ret_pair->request.success = ret_pair->on_success;
+    uint32_t count = command->op_count;
+    if (command->guard_count != 0 || count == 0 || count > ETCD_BATCH_PUTS_MAX) return false;
+    for (uint32_t i = 0; i < count; i++)
+        if (ops[i].kind != TXN_OP_PUT) return false;
+    for (uint32_t i = 0; i < count; i++)
+        ret_batch->on_success[i] =
+            put_op(&ret_batch->ops[i], &ret_batch->puts[i], ops[i].key, ops[i].value);
+    etcdserverpb__txn_request__init(&ret_batch->request);
+    ret_batch->request.n_success = count;
+    ret_batch->request.success = ret_batch->on_success;
     return true;
 }
 

@@ -25,15 +25,17 @@ struct etcd_update {
     struct etcd_leg legs[ETCD_LEGS_MAX];
 };
 
-/* Two blind puts in one transaction. It points into itself, so it must not move. */
-struct etcd_put_pair {
+#define ETCD_BATCH_PUTS_MAX 128u /* etcd's default --max-txn-ops */
+
+/* Blind puts in one transaction. It points into itself, so it must not move. */
+struct etcd_put_batch {
     Etcdserverpb__TxnRequest request;
-    Etcdserverpb__RequestOp ops[2], *on_success[2];
-    Etcdserverpb__PutRequest puts[2];
+    Etcdserverpb__RequestOp ops[ETCD_BATCH_PUTS_MAX], *on_success[ETCD_BATCH_PUTS_MAX];
+    Etcdserverpb__PutRequest puts[ETCD_BATCH_PUTS_MAX];
 };
 
 /* False: the command is something else. */
-bool etcd_put_pair_of(const struct txn_command *command, struct etcd_put_pair *ret_pair);
+bool etcd_put_batch_of(const struct txn_command *command, struct etcd_put_batch *ret_batch);
 
 /* A counter as some revision of the store had it; absent: 0 at revision 0. */
 struct etcd_counter {

@@ -1,5 +1,6 @@
 #include <criterion/criterion.h>
 
+#include "bench/digits.h"
 #include "bench/issuers.h"
 
 static struct slice text(const char *bytes) {
@@ -85,4 +86,15 @@ Test(bench_issuers, refuses_more_ranges_than_issuers) {
     cr_expect_eq(issuer_append_split_keys(&cuts, 4, 5), STATUS_INVALID);
     cr_expect_eq(issuer_append_split_keys(&cuts, 4, 0), STATUS_INVALID);
     cr_expect_eq(cuts.len, 0);
+}
+
+Test(bench_issuers, ids_and_numbers_have_all_their_digits) {
+    struct buf text = {0};
+    bench_append_id(&text, UINT64_C(0x0123456789abcdef), UINT64_MAX);
+    cr_expect_str_eq(buf_text(&text), "0123456789abcdef-18446744073709551615");
+    buf_clear(&text);
+    bench_append_decimal(&text, 42, 5);
+    bench_append_decimal(&text, 0, 1);
+    cr_expect_str_eq(buf_text(&text), "000420");
+    buf_done(&text);
 }

@@ -494,3 +494,24 @@ Test(bench_key_value, read_modify_write_guards_both_keys_and_reads_again_after_a
     }
     key_value_done(&workload);
 }
+
+Test(bench_key_value, read_before_write_checks_the_value_and_then_writes_without_a_guard) {
+    struct key_value workload;
+    key_value_init(&workload, &(struct key_value_config){
+                                  .keys = 1, .value_bytes = 20, .read_before_write = true});
+    struct bench_workload run = key_value_workload(&workload);
+    struct bench_op op = {0};
+    struct router_request get = {0}, write = {0};
+    cr_assert(run.next(run.ctx, &op));
+    run.request(run.ctx, &op, &get);
+    cr_assert_eq(get.op, ROUTER_GET);
+    struct range_row row = {.version = 5, .value = SLICE_LITERAL("000000001 another's")};
+    struct router_reply reply = {.rows = &row, .row_count = 1};
+    cr_assert_eq(run.step(run.ctx, &op, &reply), BENCH_STEP_JUDGE);
+    row.value = SLICE_LITERAL("000000000 its own");
+    cr_assert_eq(run.step(run.ctx, &op, &reply), BENCH_STEP_NEXT);
+    run.request(run.ctx, &op, &write);
+    cr_assert(write.op == ROUTER_WRITE && write.command->guard_count == 0);
+    cr_assert_eq(run.step(run.ctx, &op, &(struct router_reply){0}), BENCH_STEP_JUDGE);
+    key_value_done(&workload);
+}

@@ -199,11 +199,25 @@ Test(rpc_etcd_messages, other_commands_are_neither_puts_nor_updates) {
     cr_expect(!etcd_put_of(&guarded, &put_request));
     cr_expect(!etcd_put_of(&pair, &put_request));
     cr_expect(!etcd_update_of(&pair, &update));
-    struct etcd_put_pair puts;
-    cr_assert(etcd_put_pair_of(&pair, &puts));
+    struct etcd_put_batch puts;
+    cr_assert(etcd_put_batch_of(&pair, &puts));
     cr_expect(puts.request.n_success == 2 && puts.puts[1].key.data[0] == 'l');
     guarded.op_count = 2;
-    cr_expect(!etcd_put_pair_of(&guarded, &puts));
+    cr_expect(!etcd_put_batch_of(&guarded, &puts));
+}
+
+Test(rpc_etcd_messages, a_batch_has_only_puts_and_no_more_than_etcd_takes) {
+    struct txn_op ops[ETCD_BATCH_PUTS_MAX + 1];
+    for (uint32_t i = 0; i <= ETCD_BATCH_PUTS_MAX; i++)
+        ops[i] = (struct txn_op){.kind = TXN_OP_PUT, .key = SLICE_LITERAL("k")};
+    struct txn_command command = {.op_count = ETCD_BATCH_PUTS_MAX + 1, .ops = ops};
+    struct etcd_put_batch batch;
+    cr_expect(!etcd_put_batch_of(&command, &batch));
+    command.op_count--;
+    cr_assert(etcd_put_batch_of(&command, &batch));
+    cr_expect_eq(batch.request.n_success, ETCD_BATCH_PUTS_MAX);
+    ops[ETCD_BATCH_PUTS_MAX - 1].kind = TXN_OP_INSERT;
+    cr_expect(!etcd_put_batch_of(&command, &batch));
 }
 
 /* ---- puts and reads ---- */
