@@ -23,22 +23,29 @@ Every option of the load generator:
     ./dev bench hot-issuer --help     (the binary's own text, once it is built)
     ./dev bench raft --help
 
-./dev bench compare [--quick] [--rounds N] [--workloads LIST] [--out DIR] [--resume] [--neighbours]
-                    [--with postgresql] [--tls]
+./dev bench compare [--quick] [--rows LIST] [--systems LIST] [--rounds N] [--neighbours] [--tls]
+                    [--workloads LIST] [--out DIR] [--resume]
 
 Measures the build that is shipped: the first run compiles its libraries (./dev libraries). With
 DEV_LIBRARIES=system it measures the demo's build; so do the experiments below. Values do not
 compress.
 
-Starts a cluster of three etcd members and one of three Flotilla nodes, alternately, each on this
-disk with fsync on, drives both through the same load generator, and writes medians, ratios and
-charts to build/benchmarks/. Ends with one line of JSON. --quick is one short round, under four
-minutes; a full run takes over an hour and can be interrupted and continued with --resume.
+Gives Flotilla, PostgreSQL and etcd the same loads in turns, each with three copies on this disk and
+fsync on. Prints Markdown tables of medians and ratios, then one line of JSON, and writes the
+details to build/benchmarks/. Exit code 1 when a floor is missed. --rows takes rows or whole tables:
+
+    main   transactions, puts and a hot issuer, with floors and goals against PostgreSQL
+    ycsb   YCSB A, B, C and F
+    own    snapshot scans against the last release, which is built once; 1,024 ranges against one;
+           a hot issuer that is cut against one that is not
+    etcd   gets, pipelined puts, memory, failover and restart, with goals against etcd
+
+--quick is one short round, about five minutes. Results are saved as they come, and --resume adds
+the missing ones. --workloads put,hot,read tries more numbers of clients, and draws charts.
 --neighbours measures everything a second time beside one nice-15 compute loop per processor; exit
-code 1 when a row falls below half of its quiet ratio. --tls measures both systems with mutual TLS
-too; exit code 1 when a row falls below 0.8 of its plaintext ratio. With --neighbours that must hold
-beside the loops too. --with postgresql adds a primary with two standbys to the comparison
-(pgbench). Every option:
+code 1 when a row falls below half of its quiet ratio. --tls measures Flotilla and etcd with mutual
+TLS too; exit code 1 when a row falls below 0.8 of its plaintext ratio. With --neighbours that must
+hold beside the loops too. FLOTILLA_BIN names a binary to measure instead. Every option:
 
     ./dev bench compare --options
 
@@ -52,8 +59,8 @@ bench scale --help
 
 ./dev bench transactions [--groups NAME...] [--rounds N] [--seconds S]
 
-Compares multi-range writes with single-range writes and with etcd, and measures snapshot scans and
-orphan locks, each against its target. Takes five minutes. Exit code 1 when one is missed.
+Compares multi-range writes with single-range writes, and measures fairness, contention, writers
+beside a scan, and orphan locks. Takes four minutes. Exit code 1 when a target is missed.
 The same as ./dev bench compare --transactions.
 
 ./dev bench watch [--groups NAME...] [--rounds N] [--puts N] [--idle-watches N] [--seconds S]
@@ -165,7 +172,6 @@ count_instructions() {
 run_experiment() { # the name of one in bench/experiments/, options...
     local program=bench/experiments/${1/-/_}.py packages=$packages_scale
     [[ $1 != slow-follower ]] || packages=$packages_slow
-    [[ $1 != transactions ]] || packages=$packages_compare
     [[ $1 != split && $1 != merge && $1 != grow && $1 != queue ]] || packages=$packages_split
     [[ $1 != watch ]] || packages="$packages_split etcd-server"
     [[ $1 != soak ]] || program=bench/soak/soak.py packages="$packages_split gnuplot-nox"
@@ -177,15 +183,43 @@ run_experiment() { # the name of one in bench/experiments/, options...
     FLOTILLA_BIN=$root/$flotilla exec "$program" "$@"
 }
 
+last_released_binary() (
+    # shellcheck source=/dev/null
+    source .dev/commands/upgrade-test.sh
+    released_binary "$last_release"
+)
+
+compares_with_release() { # options...
+    [[ " $*" != *" --release"* ]] || return 1
+    [[ ! " $*" =~ \ --(rows|workloads) || " $* " =~ [\ ,=](own|snapshot-scan)[\ ,] ]]
+}
+
+run_comparison() { # options...
+    local release scan=()
+    need "$packages_compare"
+    [[ $* == *--systems* && $* != *postgresql* ]] || need "$packages_postgresql"
+    if compares_with_release "$@"; then
+        need "$packages_build git lld"
+        release=$(last_released_binary) || exit 1
+        scan=(--release "$release")
+    fi
+    if [[ -z ${FLOTILLA_BIN:-} ]]; then
+        if [[ -n ${release:-} ]]; then # it is built as build/debug is
+            configure_debug >&2 || die "configuring failed; see above"
+            ninja -C build/debug cmd/flotilla >&2 || die "the build failed; see above"
+            scan+=(--like-release build/debug/cmd/flotilla)
+        fi
+        build_for_comparison
+    fi
+    FLOTILLA_BIN=${FLOTILLA_BIN:-$root/$flotilla} exec bench/compare/compare.py "${scan[@]}" "$@"
+}
+
 command_run() {
     if [[ ${1:-} == compare ]]; then
         shift
         [[ ${1:-} != --transactions ]] || run_experiment transactions "${@:2}"
         [[ ${1:-} != --options ]] || exec bench/compare/compare.py --help
-        need "$packages_compare"
-        [[ " $* " != *" --with postgresql "* && " $* " != *" --with=postgresql "* ]] || need "$packages_postgresql"
-        build_for_comparison
-        FLOTILLA_BIN=$root/$flotilla exec bench/compare/compare.py "$@"
+        run_comparison "$@"
     fi
     if [[ ${1:-} == soak || (-n ${1:-} && -x bench/experiments/${1//-/_}.py) ]]; then
         run_experiment "$@"

@@ -4,6 +4,7 @@
 import argparse
 import contextlib
 import dataclasses
+import functools
 import json
 import os
 import platform
@@ -45,6 +46,8 @@ def parse_arguments(words=None):
                         "(PostgreSQL if it is installed)")
     parser.add_argument("--release", type=os.path.abspath, metavar="BINARY",
                         help="the flotilla of release 747247ff, which the snapshot scan is compared with")
+    parser.add_argument("--like-release", type=os.path.abspath, metavar="BINARY",
+                        help="for that scan: this version, built with the options and libraries of --release")
     parser.add_argument("--large-keys", type=int,
                         help="of YCSB and the snapshot scan; default 1000000, with --quick 100000")
     parser.add_argument("--workloads", help="every load of these comma-separated groups, also those that no "
@@ -66,6 +69,8 @@ def parse_arguments(words=None):
                         help="directory for data (removed at the end) and finished pieces; default build/compare")
     parser.add_argument("--resume", action="store_true",
                         help="keep the pieces that are finished, make the missing ones")
+    parser.add_argument("--attempts", type=int, default=3,
+                        help="of a measurement during which a virtual machine's host takes processors away; default 3")
     parser.add_argument("--keep-going", action="store_true", help="after a measurement that failed")
     return parser.parse_args(words)
 
@@ -170,8 +175,26 @@ def label(system_class, beside=False):
             + (background.SUFFIX if beside else ""))
 
 
+def attempt(system, load, settings, beside):
+    """The figures of a load, and what else the processors did meanwhile."""
+    extra = {}
+    if getattr(system, "gathers", False):
+        workloads.gather_leads(system, load, settings)
+        extra["leading_nodes"] = system.leading_nodes()
+    with background.load(beside) as loops:
+        began, stolen_s = time.monotonic(), measure.stolen_s()
+        figures = load.run(system, settings) | extra
+        seconds = time.monotonic() - began
+        figures["neighbour_cores"] = sum(measure.account(loop.pid)["cpu_s"] for loop in loops) / seconds
+    stolen = (measure.stolen_s() - stolen_s) / seconds
+    say(f"    {load.name}{' beside load' if beside else ''}: {workloads.describe(figures)}; {stolen:.0%} stolen")
+    return figures | {"stolen_share": stolen}
+
+
 @dataclasses.dataclass
 class Run:
+    """Measures group after group; within each, the systems take turns in every round."""
+
     settings: workloads.Settings
     pieces: Pieces
     data: str  # the directory of the clusters
@@ -179,6 +202,7 @@ class Run:
     loads: set  # of chosen_loads
     neighbours: bool = False
     keep_going: bool = False
+    attempts: int = 1
     failures: int = 0
     began: float = dataclasses.field(default_factory=time.monotonic)
     running: dict = dataclasses.field(default_factory=dict)  # clusters, by their classes
@@ -187,7 +211,7 @@ class Run:
         """(round, system, [(load, beside other load)]) of what is still to be measured."""
         for number in range(1, self.settings.rounds + 1):
             for kind in self.systems:
-                steps = [(load, beside) for load in group.loads for beside in sorted({False, self.neighbours})
+                steps = [(load, beside) for beside in sorted({False, self.neighbours}) for load in group.loads
                          if kind.name in load.systems and (kind.name, load.name) in self.loads
                          and not self.pieces.has(load.name, number, label(kind, beside))]
                 if group.spoils:
@@ -220,23 +244,21 @@ class Run:
             system = self.running[kind] = group.new_system(kind, os.path.join(self.data, label(kind)))
             system.start()
             if group.keys:
-                workloads.preload(system, self.settings, group.keys)
+                workloads.preload(system, self.settings, group.keys, group.random_values)
                 measure.wait_quiet(system)
         return self.running[kind]
 
     def _turn(self, group, number, kind, steps):
-        system, settings = self._cluster(group, kind), self.settings
-        os.sync()  # or the kernel would write the files of the set-up during a measurement
+        system, warm = self._cluster(group, kind), set()
         for load, beside in steps:
-            with background.load(beside) as loops:
-                began = time.monotonic()
-                figures = group.measure(system, load, settings)
-                if loops:
-                    figures["neighbour_cores"] = sum(
-                        measure.account(loop.pid)["cpu_s"] for loop in loops) / (time.monotonic() - began)
-            say(f"    {load.name}{' beside load' if beside else ''}: {workloads.describe(figures)}")
+            if kind is postgresql.Postgresql:
+                system.share_session(beside)
+            os.sync()  # or the kernel would write earlier files during the measurement
+            settings = dataclasses.replace(self.settings, warm_up_s=0) if beside in warm else self.settings
+            warm.add(beside)
+            figures = measure.least_disturbed(functools.partial(attempt, system, load, settings, beside),
+                                              1 if group.spoils else self.attempts)
             self.pieces.put(load.name, number, label(kind, beside), {load.name: figures})
-            settings = dataclasses.replace(settings, warm_up_s=0)
         # While a secure cluster is open, the harness makes every client use its certificates.
         if group.keys and not kind.tls:
             measure.wait_quiet(system)
@@ -301,7 +323,7 @@ def main():
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     arguments = parse_arguments()
     settings = settings_of(arguments)
-    groups = workloads.groups(settings, arguments.release).values()
+    groups = workloads.groups(settings, arguments.release, arguments.like_release).values()
     chosen = chosen_systems(arguments), chosen_loads(arguments, groups)
     cluster.need_binary()
     out = arguments.out or (os.path.join(arguments.work, "quick") if arguments.quick
@@ -312,7 +334,7 @@ def main():
         sys.exit(f"compare: {data} lies in memory, where fsync costs nothing; give --work on a disk")
     kind = "quick-pieces" if arguments.quick else "pieces"
     pieces = Pieces(os.path.join(arguments.work, kind), settings, arguments.resume)
-    run = Run(settings, pieces, data, *chosen, arguments.neighbours, arguments.keep_going)
+    run = Run(settings, pieces, data, *chosen, arguments.neighbours, arguments.keep_going, arguments.attempts)
     try:
         for group in groups:
             run.group(group)

@@ -10,6 +10,7 @@ import cluster
 
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")
+STOLEN_SHARE_MAX = 0.04  # at 0.15, a lone client of any system has less than half its rate
 
 
 class Failed(Exception):
@@ -47,7 +48,21 @@ def accounts(pids):
     return {role: account(pid) for role, pid in pids.items()}
 
 
-def wait_quiet(system, limit_s=30):
+def stolen_s():
+    """The time per processor that the host of this virtual machine has given to others."""
+    with open("/proc/stat", encoding="ascii") as file:
+        return int(file.readline().split()[8]) / TICKS_PER_S / os.cpu_count()
+
+
+def least_disturbed(attempt, attempts):
+    """Measures again while the host takes processors away. The rate has no part in the choice."""
+    made = [attempt()]
+    while len(made) < attempts and made[-1]["stolen_share"] > STOLEN_SHARE_MAX:
+        made.append(attempt())
+    return min(made, key=lambda figures: figures["stolen_share"])
+
+
+def wait_quiet(system, limit_s=120):
     """Until its servers have finished their compactions, which would slow the next system's turn."""
     def cpu_s():
         return sum(account(process.child.pid)["cpu_s"] for process in system.processes().values())

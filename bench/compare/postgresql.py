@@ -17,7 +17,7 @@ import time
 
 import measure
 import sql
-from cluster import Process, free_port, wait_until
+from cluster import ROOT, Process, free_port, wait_until
 
 PROGRAMS = "/usr/lib/postgresql/15/bin"
 USER = "postgres"  # the server refuses to run as root
@@ -123,6 +123,24 @@ class Postgresql:
         wait_until("the primary answers", lambda: self._answers(0), 60)
         for member in self.members[1:]:
             member.launch()
+
+    def share_session(self, wanted):
+        """Each of its processes makes its own session. Beside nice loops that costs it up to four
+        fifths of its rate, which the other systems are spared; alone it gains a little by it. So
+        it is restarted in our session for the loops only."""
+        library = os.path.join(self.directory, "one_session.so")
+        wrapper = ["env", f"LD_PRELOAD={library}"] if wanted else []
+        if wrapper == self.members[0].wrapper:
+            return
+        self.stop_all()
+        if not os.path.exists(library):
+            source = os.path.join(ROOT, "bench", "harness", "one_session.c")
+            subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source], check=True)
+        for member in self.members:
+            member.wrapper = wrapper
+        self.relaunch()
+        if wanted and os.getsid(children_of(self.members[0].child.pid)[0]) != os.getsid(0):
+            raise measure.Failed(f"{library} did not keep PostgreSQL in this session")
 
     def fill(self, keys, value_bytes):
         """Rows as short as these are never compressed, so one value serves for all."""

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from statistics import median
 
 import background
+from measure import STOLEN_SHARE_MAX
 from rows import ROWS, TABLES
 from systems import TLS_SUFFIX
 
@@ -138,6 +139,14 @@ def cells(row, peers, rounds, settings):
     return found
 
 
+def disturbances(rounds):
+    """A warning, if one is due."""
+    found = [f"{name} ({system}, round {index})" for index, one_round in enumerate(rounds, 1)
+             for system, loads in one_round.items() for name, measured in loads.items()
+             if measured.get("stolen_share", 0) > STOLEN_SHARE_MAX]
+    return found and [f"The host took over {STOLEN_SHARE_MAX:.0%} of the processors during: {', '.join(found)}."]
+
+
 def row_tables(rounds, settings):
     """The tables of rows.py, without the rows and columns that have no figure."""
     found = []
@@ -148,7 +157,10 @@ def row_tables(rounds, settings):
         if columns:
             found.append(table([column[0][0] for column in columns],
                                [[text for _, text in line] for line in zip(*columns)]))
-    return found and [*found, "† The peers run with their best number of clients. "
+    builds = {f"The scan of {SYSTEM_NAMES[system]} used {r[system]['snapshot-scan']['build']}."
+              for r in rounds for system in SYSTEM_NAMES if "snapshot-scan" in r.get(system, {})}
+    return found and [*found, *sorted(builds), *disturbances(rounds),
+                      "† The peers run with their best number of clients. "
                       "For times and sizes, a lower ratio is better."]
 
 

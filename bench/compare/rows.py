@@ -32,7 +32,7 @@ def same(load: str, *systems: str) -> dict[str, Loads]:
 
 
 # The numbers of clients at which the peers are fastest. `--workloads bank,pair,hot` tries them all.
-BEST_BANK = {"postgresql": ("bank-16", "bank-32", "bank-64"), "etcd": ("bank-32-read",)}
+BEST_BANK = {"postgresql": ("bank-16", "bank-32", "bank-64"), "etcd": ("bank-64-known",)}
 BEST_PAIR = {"postgresql": ("pair-1", "pair-2", "pair-4"), "etcd": ("pair-1-known",)}
 BEST_HOT = {"postgresql": ("hot-one-1", "hot-one-2", "hot-one-4"), "etcd": ("hot-one-1-known",)}
 

@@ -8,6 +8,8 @@ exceptions are etcd's updates of hot rows, stale reads, and clients that must su
 
 import json
 import os
+import random
+import re
 import subprocess
 import threading
 import time
@@ -24,8 +26,7 @@ SCAN_ROWS = 100
 CLIENTS = (1, 2, 4, 8, 16, 32, 64)
 GATHER_S_MAX = 8
 MANY_RANGES = 1024
-# A log is first cut at 384 entries, and most of these puts are an entry each.
-PUTS_UNTIL_LOGS_ARE_CUT = 600 * MANY_RANGES
+PUTS_PER_CUT = 320 * MANY_RANGES  # a log is cut at least every 256 entries, of one or two puts
 NO_SPLITS = ("--split-bytes", 0, "--split-operations-per-s", 0)
 
 ALL = ("etcd", "flotilla", "postgresql")
@@ -65,13 +66,14 @@ class Load:
     systems: tuple = ALL  # that have such a thing
     spread: bool = False  # etcd: over the members in turn; else all to the leader
     everywhere: bool = False  # both: over the members in turn, because the leader goes, or any may answer
+    random_values: bool = True  # else text, which compresses
 
     def arguments(self, system_name, settings):
         """Options of the generator, without the time."""
         options = ["--clients", self.clients, "--in-flight", self.in_flight,
                    "--connections", min(self.clients, settings.connections), *self.options]
         spread = self.everywhere or (self.spread if system_name == "etcd" else settings.ranges > 1)
-        if self.workload in ("put", "get", "mixed", "scan"):
+        if self.random_values and self.workload in ("put", "get", "mixed", "scan"):
             options.append("--random-values")
         if not spread:
             options.append("--no-spread")
@@ -85,7 +87,9 @@ class Load:
             return system.run_load(self, settings)
         if self.workload == "increment":
             return self._increment(system, settings)
-        timed = ["--duration-s", settings.seconds, "--warm-up-s", settings.warm_up_s]
+        # With the same seed, a load would find the keys of the one before it in the caches.
+        timed = ["--duration-s", settings.seconds, "--warm-up-s", settings.warm_up_s,
+                 "--seed", random.getrandbits(32)]
         limit_s = 90 + settings.seconds + settings.warm_up_s
         return measure.run_load(
             system, self.workload, self.arguments(system.name, settings) + timed, limit_s)
@@ -128,7 +132,7 @@ def fill(system, settings, keys):
     return measure.run_load(system, load.workload, load.arguments(system.name, settings), 600)
 
 
-def preload(system, settings, keys):
+def preload(system, settings, keys, random_values):
     """Writes every key once, in batches. In etcd 3.4 a burst of puts slows later reads until the
     members restart, so it is restarted."""
     if system.name == "postgresql":
@@ -136,7 +140,7 @@ def preload(system, settings, keys):
         return
     load = Load("preload", "put", ["--keys", keys, "--value-bytes", VALUE_BYTES, "--preload",
                                    "--preload-batch", 125, "--count", 1, "--duration-s", 0,
-                                   "--timeout-ms", 30000, "--no-verify"], in_flight=32)
+                                   "--timeout-ms", 30000, "--no-verify"], in_flight=32, random_values=random_values)
     measure.run_load(system, load.workload, load.arguments(system.name, settings), 600)
     if system.name == "etcd":
         system.stop_all()
@@ -170,6 +174,7 @@ class Group:
     loads: list
     setups: dict = field(default_factory=dict)  # by system: arguments of its class
     keys: int = 0
+    random_values: bool = True  # of those keys
     spoils: bool = False  # a cluster serves for one measurement only
 
     def new_system(self, system_class, directory):
@@ -178,12 +183,6 @@ class Group:
         if callable(setup.get("cuts")):
             setup["cuts"] = setup["cuts"]()
         return system_class(directory, **setup)
-
-    def measure(self, system, load, settings):
-        if getattr(system, "gathers", False):
-            gather_leads(system, load, settings)
-            return {**load.run(system, settings), "leading_nodes": system.leading_nodes()}
-        return load.run(system, settings)
 
 
 def cut(workload, ranges, **sizes):
@@ -260,13 +259,14 @@ def ycsb_group(settings):
     return Group("ycsb", loads, {"flotilla": cut("put", settings.ranges, keys=keys)}, keys)
 
 
-def own_groups(settings, release):
-    """Flotilla against a baseline. `release` is the program of an earlier one, or None."""
+def own_groups(settings, release, like_release):
+    """Flotilla against a baseline. The programs are those of the scan, or None."""
     four = cut("put", 4, keys=settings.large_keys)
     unsplit = {"node_options": NO_SPLITS}
     return [
         Group("snapshot-scan", [Procedure("snapshot-scan", snapshot_scan, OWN if release else FLOTILLA)],
-              {"flotilla": four, "baseline": {**four, "program": release}}, settings.large_keys),
+              {"flotilla": {**four, "program": like_release}, "baseline": {**four, "program": release}},
+              settings.large_keys, random_values=False),  # or it would time the escaping of bytes
         Group("many-ranges", [Procedure("many-ranges", many_ranges, OWN)],
               {"flotilla": {**cut("put", MANY_RANGES, keys=settings.keys), **unsplit}, "baseline": unsplit}),
         Group("cut-issuer", [Load("cut-issuer", "hot-issuer", roomy(1), 64, systems=OWN)],
@@ -288,11 +288,29 @@ def snapshot_scan(system, settings):
             rows += chunk.count(b"\n")
     if child.returncode != 0 or rows != settings.large_keys:
         raise measure.Failed(f"the scan ended with {child.returncode} after {rows} rows")
-    return {"per_s": rows / (time.monotonic() - began)}
+    per_s = rows / (time.monotonic() - began)
+    version = subprocess.check_output([system.program, "version"], text=True)
+    return {"per_s": per_s, "build": "; ".join(version.splitlines())}
 
 
 def many_ranges(system, settings):
-    raise measure.Failed("not built yet")
+    """Pipelined puts through all nodes, for a whole cycle of cutting logs after the first cuts."""
+    def entries_cut():
+        _, page, _ = cluster.run(["admin", "metrics", "--address", f"127.0.0.1:{system.members[0].port}"])
+        return int(re.search(r"^\w*range_log_entries_compacted_total (\d+)", page, re.M)[1])
+
+    def put(count):
+        load = Load("puts", "put", ["--keys", settings.keys, "--value-bytes", VALUE_BYTES, "--no-verify",
+                                    "--count", count, "--duration-s", 0], 8, 128, everywhere=True)
+        return measure.run_load(system, load.workload, load.arguments(system.name, settings), 600)
+
+    cluster.wait_until("logs are cut", lambda: put(PUTS_PER_CUT // 8) and entries_cut(), 600)
+    before = entries_cut()
+    figures = put(PUTS_PER_CUT)
+    figures["entries_cut"] = entries_cut() - before
+    if not figures["entries_cut"]:
+        raise measure.Failed("no log was cut during the measurement")
+    return figures
 
 
 def failover(system, settings):
@@ -370,10 +388,10 @@ def disk_bytes(directory):
     return total
 
 
-def groups(settings, release=None):
+def groups(settings, release=None, like_release=None):
     """Every group, by name, in the order of a full run."""
     made = [*transaction_groups(), put_group(settings), hot_group(settings), read_group(settings),
-            ycsb_group(settings), *own_groups(settings, release),
+            ycsb_group(settings), *own_groups(settings, release, like_release),
             *(Group(run.__name__, [Procedure(run.__name__, run)], spoils=True)
               for run in (failover, restart, memory))]
     return {group.name: group for group in made}

@@ -1,12 +1,12 @@
 #!/usr/bin/python3
-"""The speed of writes over several ranges against its targets, beside etcd: one table of medians of
-interleaved rounds. Exit code 1 when a target is missed. Called by ./dev bench transactions."""
+"""How transactions behave: their cost against one range, fairness and contention, writers beside a
+scan, and orphan locks. ./dev bench compare has their speed against other systems.
+Exit code 1 when a target is missed. Called by ./dev bench transactions."""
 
 import argparse
 import collections
 import contextlib
 import itertools
-import json
 import os
 import re
 import statistics
@@ -25,14 +25,13 @@ from workloads import Load, Settings, describe, fill  # noqa: E402
 
 CLIENTS = (1, 4, 16, 64, 256)
 CONFLICTING_CLIENTS = (1, 4, 16, 64)
-ETCD_CLIENTS = (1, 4, 64)
 PATIENT = ["--timeout-ms", 30000]
 ROOMY = ["--zipf", 0, "--limit", 10**15, *PATIENT]
 UNCONTENDED_KEYS = 10_000_000
 ORPHANS = 10000
 
 # `met` is None where the row only informs.
-Row = collections.namedtuple("Row", "what measured target met etcd", defaults=[""])
+Row = collections.namedtuple("Row", "what measured target met")
 
 
 class Run:
@@ -55,8 +54,7 @@ class Run:
         print(f"{name}: {describe(figures)}", file=sys.stderr, flush=True)
 
     def load(self, system, name, workload, options, clients):
-        load = Load(name, workload, options, clients=clients,
-                    spread=clients > 1 and workload == "hot-pair")
+        load = Load(name, workload, options, clients=clients)
         warm_up_s = 0 if system in self.warm else self.options.warm_up_s
         self.warm.add(system)
         settings = Settings(seconds=self.options.seconds, warm_up_s=warm_up_s)
@@ -69,12 +67,11 @@ class Run:
         return [self.median(f"{name}-{n}") for n in counts]
 
 
-def ratio(what, figure, base, target, least=True, etcd=""):
+def ratio(what, figure, base, target, least=True):
     value = figure / base if base else float("inf")
     digits = 0 if least else 2
     return Row(what, f"{figure:,.{digits}f} / {base:,.{digits}f} = {value:.2f}",
-               f"{'≥' if least else '≤'} {target}", value >= target if least else value <= target,
-               etcd)
+               f"{'≥' if least else '≤'} {target}", value >= target if least else value <= target)
 
 
 def listed(numbers):
@@ -87,38 +84,25 @@ def listed(numbers):
 def uncontended(run):
     """The same write of two puts: of neighbours, and of keys that lie half the key space apart."""
     keys = ["--keys", UNCONTENDED_KEYS, "--no-verify", "--pair-distance"]
-    with run.system(systems.Flotilla, systems.cuts("put", 2, keys=UNCONTENDED_KEYS)) as own, \
-            run.system(systems.Etcd) as etcd:
+    with run.system(systems.Flotilla, systems.cuts("put", 2, keys=UNCONTENDED_KEYS)) as own:
         for n, _ in itertools.product((1, 256), run.rounds):
             run.load(own, "one", "put", [*keys, 1], n)
             run.load(own, "two", "put", [*keys, UNCONTENDED_KEYS // 2], n)
-            run.load(etcd, "etcd-two", "put", [*keys, UNCONTENDED_KEYS // 2], n)
     return [ratio("2 keys in 2 ranges / in one, 1 client, p50 ms", run.median("two-1", "p50_ms"),
-                  run.median("one-1", "p50_ms"), 1.5, least=False,
-                  etcd=f"{run.median('etcd-two-1', 'p50_ms'):.2f}"),
+                  run.median("one-1", "p50_ms"), 1.5, least=False),
             ratio("the same, 256 clients, uncontended, per s", run.median("two-256"),
-                  run.median("one-256"), 0.35, etcd=f"{run.median('etcd-two-256'):,.0f}")]
+                  run.median("one-256"), 0.35)]
 
 
 def hot(run):
-    """Of etcd's two ways to update, the better one counts. Clusters are fresh in each round, since
-    every load verifies all rows."""
+    """Clusters are fresh in each round, since every load verifies all rows."""
     for _ in run.rounds:
         with run.system(systems.Flotilla, systems.cuts("hot-issuer", 2, issuers=2)) as system:
             for n in CLIENTS:
                 run.load(system, "escrow", "hot-pair", ROOMY, n)
-        with run.system(systems.Etcd) as system:
-            for n in ETCD_CLIENTS:
-                run.load(system, "etcd-read", "hot-pair", ROOMY, n)
-                run.load(system, "etcd-known", "hot-pair", ["--etcd-remember", *ROOMY], n)
-    rates, own = run.rates("escrow", CLIENTS), run.median("escrow-64")
-    etcd = [*map(max, run.rates("etcd-read", ETCD_CLIENTS), run.rates("etcd-known", ETCD_CLIENTS))]
+    rates = run.rates("escrow", CLIENTS)
     share = min(run.median(f"escrow-{n}", "slowest_share") for n in CLIENTS)
-    return [ratio("hot pair, bounded adds with rows, 64 clients / etcd with 64, per s",
-                  own, etcd[-1], 60, etcd=f"{etcd[-1]:,.0f}"),
-            ratio("the same / etcd at its best", own, max(etcd), 8, etcd=f"{max(etcd):,.0f}"),
-            ratio("the same, 1 to 256 clients: lowest / best", min(rates), max(rates), 0.8),
-            Row(f"the same, with {listed(CLIENTS)} clients", listed(rates), "", None),
+    return [Row(f"hot pair with {listed(CLIENTS)} clients, per s", listed(rates), "", None),
             Row("the same, slowest client / median", f"{share:.2f}", "≥ 0.2", share >= 0.2)]
 
 
@@ -136,21 +120,7 @@ def conflicting(run):
         rates = run.rates(name, CONFLICTING_CLIENTS)
         rows.append(ratio(f"read-modify-write on one pair ({name}), 64 clients / its best, per s",
                           rates[-1], max(rates), 0.8))
-    return [locked_for_update(run), *rows]
-
-
-def locked_for_update(run):
-    with run.system(systems.Flotilla, "increment/1") as system:
-        for _, n in itertools.product(run.rounds, CONFLICTING_CLIENTS):
-            code, out, err = cluster.run([
-                "bench", "increment", "--router", f"127.0.0.1:{system.leader().port}",
-                "--clients", n, "--duration-s", run.options.seconds])
-            if code != 0:
-                raise RuntimeError(f"bench increment ended with {code}: {out}{err}")
-            run.note(f"increment-{n}", {"per_s": json.loads(out)["committed_per_s"]})
-    rates = run.rates("increment", CONFLICTING_CLIENTS)
-    return ratio("read-modify-write on one pair (locked for update), 64 clients / its best, per s",
-                 rates[-1], max(rates), 0.8)
+    return rows
 
 
 def one_range(_):
@@ -173,11 +143,10 @@ def scan_once(address, keys, stop):
     return rows
 
 
-def time_scans(run, name, address, until=None):
-    """Of one scan, or of one after another until that event is set."""
-    keys, began = run.options.keys, time.monotonic()
-    rows = scan_once(address, keys, until or threading.Event())
-    while until and not until.is_set():
+def time_scans(run, name, address, until):
+    """Of one scan after another, until that event is set."""
+    keys, began, rows = run.options.keys, time.monotonic(), 0
+    while not until.is_set():
         rows += scan_once(address, keys, until)
     run.note(name, {"rows_per_s": rows / (time.monotonic() - began)})
 
@@ -189,8 +158,6 @@ def scan(run):
     with run.system(systems.Flotilla, systems.cuts("put", 4, keys=keys)) as system:
         fill(system, Settings(), keys)
         address = f"127.0.0.1:{system.leader().port}"
-        for _ in run.rounds:
-            time_scans(run, "scan", address)
         for _ in run.rounds:
             run.load(system, "writers", "put", writes, 64)
             written = threading.Event()
@@ -204,10 +171,8 @@ def scan(run):
                 beside.join()
     if len(run.figures["scan-beside"]) < len(run.rounds):
         raise RuntimeError("a scan beside the writers has failed, see above")
-    alone, shared = (run.median(name, "rows_per_s") for name in ("scan", "scan-beside"))
-    return [Row(f"snapshot scan of {keys:,} keys, alone, rows/s", f"{alone:,.0f}", "≥ 500,000",
-                alone >= 500000),
-            ratio(f"64 writers beside it (at {shared:,.0f} rows/s) / alone, p99 ms",
+    shared = run.median("scan-beside", "rows_per_s")
+    return [ratio(f"64 writers beside a snapshot scan (at {shared:,.0f} rows/s) / alone, p99 ms",
                   run.median("writers-beside-64", "p99_ms"), run.median("writers-64", "p99_ms"),
                   1.3, least=False)]
 
@@ -273,10 +238,10 @@ def main():
                      "give --directory on a disk")
     run = Run(options)
     rows = [row for name in options.groups for row in GROUPS[name](run)]
-    print("| | measured | etcd | target | |\n|---|---|---|---|---|")
+    print("| | measured | target | |\n|---|---|---|---|")
     for row in rows:
         verdict = {True: "met", False: "MISSED", None: ""}[row.met]
-        print(f"| {row.what} | {row.measured} | {row.etcd} | {row.target} | {verdict} |")
+        print(f"| {row.what} | {row.measured} | {row.target} | {verdict} |")
     return 1 if any(row.met is False for row in rows) else 0
 
 

@@ -17,6 +17,7 @@ sys.path[:0] = [os.path.join(ROOT, "bench", "compare"), os.path.join(ROOT, "benc
 
 import background  # noqa: E402
 import charts  # noqa: E402
+import cluster  # noqa: E402
 import compare  # noqa: E402
 import measure  # noqa: E402
 import postgresql  # noqa: E402
@@ -190,6 +191,13 @@ class Turns(unittest.TestCase):
         self.assertEqual(self.turns("--workloads failover --systems etcd --neighbours"),
                          ["1 etcd failover", "1 etcd failover+"])
 
+    def test_a_disturbed_measurement_is_repeated_and_else_reported(self):
+        for shares, kept, warnings in (([0.01, 0], 0.01, 0), ([0.2, 0.01, 0], 0.01, 0),
+                                       ([0.3, 0.1, 0.2, 0], 0.1, 1)):
+            figures = measure.least_disturbed(({"stolen_share": s} for s in shares).__next__, 3)
+            self.assertEqual(figures["stolen_share"], kept)
+            self.assertEqual(len(report.disturbances([{"etcd": {"put-1": figures}}])), warnings)
+
     def test_an_unknown_name_is_refused(self):
         for option in ("--rows", "--systems", "--workloads"):
             with self.assertRaisesRegex(SystemExit, "there is no .* x; there are"):
@@ -221,10 +229,9 @@ class BesideOtherLoad(unittest.TestCase):
     def test_the_load_gives_way_and_ends_with_its_context(self):
         with background.load(loops=1) as children:
             pid = children[0].pid
-            self.assertGreaterEqual(os.getpriority(os.PRIO_PROCESS, pid), background.NICE)
-            self.assertEqual(os.getsid(pid), pid)
-            with contextlib.suppress(FileNotFoundError), open(f"/proc/{pid}/autogroup", encoding="ascii") as file:
-                self.assertIn(f"nice {background.NICE}", file.read())
+            nice = lambda: os.getpriority(os.PRIO_PROCESS, pid)  # noqa: E731
+            cluster.wait_until("the loop is nice", lambda: nice() >= background.NICE, 10)
+            self.assertEqual(os.getsid(pid), os.getsid(0))
         self.assertIsNotNone(children[0].returncode)
 
 
