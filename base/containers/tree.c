@@ -6,10 +6,12 @@ static int height(const struct tree_node *node) {
     return node ? node->height : 0;
 }
 
-static void refresh(const struct tree *tree, struct tree_node *node) {
-    int left = height(node->left), right = height(node->right);
+/* False: neither its height nor its summary has changed. */
+static bool refresh(const struct tree *tree, struct tree_node *node) {
+    int left = height(node->left), right = height(node->right), before = node->height;
     node->height = 1 + (left > right ? left : right);
-    if (tree->summarize) tree->summarize(node);
+    bool summary_changed = tree->summarize && tree->summarize(node);
+    return node->height != before || summary_changed;
 }
 
 /* Hangs `successor`, which may be NULL, where `node` hangs. */
@@ -38,7 +40,7 @@ static void lift(struct tree *tree, struct tree_node *node) {
     refresh(tree, node);
 }
 
-/* Returns the root of the subtree afterwards. */
+/* Returns the root of the subtree afterwards; NULL: to the nodes above it is the same as before. */
 static struct tree_node *balance(struct tree *tree, struct tree_node *node) {
     struct tree_node *outer, *inner, *child;
     if (node->left && node->left->height > height(node->right) + 1) {
@@ -50,8 +52,7 @@ static struct tree_node *balance(struct tree *tree, struct tree_node *node) {
         outer = child->right;
         inner = child->left;
     } else {
-        refresh(tree, node);
-        return node;
+        return refresh(tree, node) ? node : NULL;
     }
     if (inner && inner->height > height(outer)) {
         lift(tree, inner);
@@ -63,8 +64,17 @@ static struct tree_node *balance(struct tree *tree, struct tree_node *node) {
 
 /* Summaries may change all the way up, also where heights do not. */
 static void balance_upwards(struct tree *tree, struct tree_node *node) {
-    while (node)
-        node = balance(tree, node)->parent;
+    while (node && (node = balance(tree, node)))
+        node = node->parent;
+}
+
+/* For a path with a node that has moved: what that one knew before says nothing of its new place.
+ */
+static void balance_up_to_root(struct tree *tree, struct tree_node *node) {
+    while (node) {
+        struct tree_node *top = balance(tree, node);
+        node = (top ? top : node)->parent;
+    }
 }
 
 void tree_insert(struct tree *tree, struct tree_node *node) {
@@ -100,7 +110,7 @@ void tree_remove(struct tree *tree, struct tree_node *node) {
     next->right = node->right;
     if (next->left) next->left->parent = next;
     if (next->right) next->right->parent = next;
-    balance_upwards(tree, lowest_changed);
+    balance_up_to_root(tree, lowest_changed);
 }
 
 struct tree_node *tree_lower_bound(const struct tree *tree, const struct tree_node *probe) {

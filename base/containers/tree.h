@@ -6,6 +6,7 @@
 #ifndef FLOTILLA_BASE_TREE_H
 #define FLOTILLA_BASE_TREE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 struct tree_node {
@@ -18,8 +19,9 @@ struct tree {
     struct tree_node *root;
     /* A total order: no two nodes of the tree may compare as equal. */
     int (*compare)(const struct tree_node *a, const struct tree_node *b);
-    /* Computes a node's summary from the node and its children's summaries. NULL: none is kept. */
-    void (*summarize)(struct tree_node *node);
+    /* Computes a node's summary from the node and its children's summaries. False: it is certainly
+     * the same as before, which spares the nodes above. NULL: none is kept. */
+    bool (*summarize)(struct tree_node *node);
 };
 
 void tree_insert(struct tree *tree, struct tree_node *node);

@@ -27,11 +27,12 @@ static void extend_reach(struct range_interval *interval, const struct tree_node
         interval->reach = interval_of(child)->reach;
 }
 
-static void summarize(struct tree_node *node) {
+static bool summarize(struct tree_node *node) {
     struct range_interval *interval = interval_of(node);
     interval->reach = interval->end;
     extend_reach(interval, node->left);
     extend_reach(interval, node->right);
+    return true;
 }
 
 void range_intervals_init(struct tree *intervals) {

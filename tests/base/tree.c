@@ -31,8 +31,10 @@ static int height_of(const struct tree_node *node) {
     return node ? node->height : 0;
 }
 
-static void summarize(struct tree_node *node) {
+static bool summarize(struct tree_node *node) {
+    __typeof__(item_of(node)->sum) before = item_of(node)->sum;
     item_of(node)->sum = item_of(node)->value + sum_of(node->left) + sum_of(node->right);
+    return item_of(node)->sum != before;
 }
 
 static bool is_sound(const struct tree_node *node) {

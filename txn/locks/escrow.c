@@ -146,12 +146,16 @@ static enum status fold(struct txn_evaluation *eval, struct slice key) {
     return STATUS_OK;
 }
 
+/* A group's adds that are alone on their key become versions without passing through the table. */
 enum status txn_escrow_end(struct txn_evaluation *eval, struct txn_lock lock, uint64_t commit_ts) {
     txn_lock_delete(eval->apply, &lock);
     if (commit_ts > 0) {
         lock.kind = TXN_LOCK_ADDED;
         lock.ts = commit_ts;
         lock.request = 0; /* its record speaks for it now */
+        struct txn_lock lowest;
+        bool alone = lock.members.len > 0 && !find_lowest(eval, lock.key, &lowest);
+        if (alone) return fold_members(eval, lock);
         txn_lock_put(eval->apply, &lock);
     }
     return fold(eval, lock.key);

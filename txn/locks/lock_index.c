@@ -1,21 +1,18 @@
 #include "txn/locks/lock_index.h"
 
-#include "base/containers/list.h"
 #include "base/numbers.h"
 
 enum direction { BACKWARD, FORWARD };
-
-struct txn_lock_node *txn_lock_node_of(const struct tree_node *node) {
-    return CONTAINER_OF(node, struct txn_lock_node, node);
-}
 
 static uint64_t lowest_ts(const struct tree_node *node) {
     return node ? txn_lock_node_of(node)->lowest_ts : UINT64_MAX;
 }
 
-void txn_lock_node_summarize(struct tree_node *node) {
+bool txn_lock_node_summarize(struct tree_node *node) {
     struct txn_lock_node *own = txn_lock_node_of(node);
+    uint64_t before = own->lowest_ts;
     own->lowest_ts = min_u64(own->lock->ts, min_u64(lowest_ts(node->left), lowest_ts(node->right)));
+    return own->lowest_ts != before;
 }
 
 static bool is_since(const struct txn_lock_node *node, bool subtree, const void *ctx) {

@@ -3,6 +3,7 @@
 #ifndef FLOTILLA_TXN_LOCK_INDEX_H
 #define FLOTILLA_TXN_LOCK_INDEX_H
 
+#include "base/containers/list.h"
 #include "base/containers/tree.h"
 #include "txn/locks/locks.h"
 
@@ -13,9 +14,12 @@ struct txn_lock_node {
     uint64_t lowest_ts; /* of its subtree */
 };
 
-struct txn_lock_node *txn_lock_node_of(const struct tree_node *node);
+static inline struct txn_lock_node *txn_lock_node_of(const struct tree_node *node) {
+    return CONTAINER_OF(node, struct txn_lock_node, node);
+}
+
 /* The `summarize` of an index, or a part of it. */
-void txn_lock_node_summarize(struct tree_node *node);
+bool txn_lock_node_summarize(struct tree_node *node);
 
 /* What a search looks for. With `subtree` it says whether any lock at or below the node is wanted,
  * by the node's summary; otherwise whether the node's own lock is. */

@@ -34,7 +34,7 @@ struct txn_locks {
     _Atomic uint64_t last_reserver; /* the hash of its id */
     struct tree by_key[CATEGORIES]; /* every entry is owned by one of them */
     struct tree by_holder;          /* all but ADDED ones */
-    struct tree by_request;         /* those of single keys that name a request */
+    struct tree by_request;         /* shared ones of single keys that name a request */
 };
 
 static const uint64_t any_ts = UINT64_MAX;
@@ -91,12 +91,13 @@ static void extend_reach(struct entry *entry, const struct tree_node *child) {
         entry->reach = entry_of(lock_of(child))->reach;
 }
 
-static void summarize_intervals(struct tree_node *node) {
+static bool summarize_intervals(struct tree_node *node) {
     struct entry *entry = entry_of(lock_of(node));
     txn_lock_node_summarize(node);
     entry->reach = entry->lock.end;
     extend_reach(entry, node->left);
     extend_reach(entry, node->right);
+    return true;
 }
 
 struct txn_adds txn_adds_of_open(int64_t delta, int64_t minimum, int64_t maximum) {
@@ -131,12 +132,13 @@ void txn_adds_merge(struct txn_adds *sums, const struct txn_adds *more) {
     if (more->floor > sums->floor) sums->floor = more->floor;
 }
 
-static void summarize_adds(struct tree_node *node) {
+static bool summarize_adds(struct tree_node *node) {
     struct txn_adds *sums = entry_of(lock_of(node))->sums;
     txn_lock_node_summarize(node);
     *sums = sums_of(lock_of(node));
     if (node->left) txn_adds_merge(sums, entry_of(lock_of(node->left))->sums);
     if (node->right) txn_adds_merge(sums, entry_of(lock_of(node->right))->sums);
+    return true;
 }
 
 /* ---- changing ---- */
@@ -148,7 +150,7 @@ static enum lock_category category_of(enum txn_lock_kind kind) {
 }
 
 static bool is_indexed_by_request(const struct txn_lock *lock) {
-    return lock->request != 0 && lock->kind != TXN_LOCK_INTERVAL;
+    return lock->request != 0 && lock->kind >= TXN_LOCK_READ && lock->kind != TXN_LOCK_INTERVAL;
 }
 
 static size_t head_bytes(enum txn_lock_kind kind) {
@@ -177,7 +179,8 @@ void txn_locks_add(struct txn_locks *locks, const struct txn_lock *lock) {
     entry->lock.end = keep(&next, lock->end);
     entry->lock.members = keep(&next, lock->members);
     entry->lock.value = SLICE_EMPTY;
-    entry->by_key.lock = entry->by_holder.lock = entry->by_request.lock = &entry->lock;
+    entry->by_key = entry->by_holder = entry->by_request =
+        (struct txn_lock_node){.lock = &entry->lock};
     mutex_lock(&locks->mutex);
     tree_insert(&locks->by_key[category_of(lock->kind)], &entry->by_key.node);
     if (lock->kind != TXN_LOCK_ADDED) tree_insert(&locks->by_holder, &entry->by_holder.node);
@@ -365,20 +368,28 @@ bool txn_locks_last(struct txn_locks *locks, struct slice start, struct slice en
     return hand_out(locks, found ? search_from(locks, last->key, filter) : NULL, arena, ret_lock);
 }
 
-/* It walks the locks that attempts of one request have on one key. */
-static const struct txn_lock *search_request(const struct txn_locks *locks, struct slice key,
-                                             const struct txn_lock_filter *filter) {
+/* It walks the locks of one key: those of one request's attempts, or its only exclusive one. */
+static const struct txn_lock *search_request_in(const struct tree *index, struct slice key,
+                                                const struct txn_lock_filter *filter) {
     const struct txn_lock from = {.key = key, .request = filter->request};
     const struct txn_lock_node probe = {.lock = &from};
-    const struct tree_node *node = tree_lower_bound(&locks->by_request, &probe.node);
+    const struct tree_node *node = tree_lower_bound(index, &probe.node);
     for (; node; node = tree_next(node)) {
         const struct txn_lock *lock = lock_of(node);
-        if (lock->request != filter->request || !slice_equal(lock->key, key)) break;
-        if (category_matters(category_of(lock->kind), filter) &&
+        bool same = lock->request == filter->request;
+        if (!slice_equal(lock->key, key) || (!same && is_indexed_by_request(lock))) break;
+        if (same && category_matters(category_of(lock->kind), filter) &&
             (filter->at == 0 || lock->ts <= filter->at))
             return lock;
     }
     return NULL;
+}
+
+static const struct txn_lock *search_request(const struct txn_locks *locks, struct slice key,
+                                             const struct txn_lock_filter *filter) {
+    const struct txn_lock *shared = search_request_in(&locks->by_request, key, filter);
+    const struct txn_lock *exclusive = search_request_in(&locks->by_key[EXCLUSIVE], key, filter);
+    return !shared || (exclusive && compare_locks(exclusive, shared) < 0) ? exclusive : shared;
 }
 
 bool txn_locks_find(struct txn_locks *locks, struct slice key, const struct txn_lock_filter *filter,
@@ -458,6 +469,21 @@ bool txn_locks_first_of(struct txn_locks *locks, struct slice start, struct slic
     mutex_lock(&locks->mutex);
     const struct txn_lock *next = first_from(&locks->by_holder, &from);
     bool found = is_below(next, end) && txn_id_equal(&next->id, id);
+    return hand_out(locks, found ? next : NULL, arena, ret_lock);
+}
+
+bool txn_locks_first_unread_of(struct txn_locks *locks, struct slice start, struct slice end,
+                               const struct txn_part *part, struct arena *arena,
+                               struct txn_lock *ret_lock) {
+    const struct txn_lock from = {.id = part->id, .key = start};
+    mutex_lock(&locks->mutex);
+    const struct txn_lock *next = first_from(&locks->by_holder, &from);
+    while (next && txn_id_equal(&next->id, &part->id) && txn_members_only_put(next) &&
+           slice_equal(next->part, part->key)) {
+        const struct tree_node *node = tree_next(&entry_of(next)->by_holder.node);
+        next = node ? lock_of(node) : NULL;
+    }
+    bool found = is_below(next, end) && txn_id_equal(&next->id, &part->id);
     return hand_out(locks, found ? next : NULL, arena, ret_lock);
 }
 

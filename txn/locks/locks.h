@@ -107,6 +107,11 @@ bool txn_locks_covering(struct txn_locks *locks, struct slice start, struct slic
 /* The first lock in [start, end) that the transaction holds: of any kind but ADDED. */
 bool txn_locks_first_of(struct txn_locks *locks, struct slice start, struct slice end,
                         const struct txn_id *id, struct arena *arena, struct txn_lock *ret_lock);
+/* The same, but it walks past the part's own locks in which members of a group only put. They
+ * become versions without a read. */
+bool txn_locks_first_unread_of(struct txn_locks *locks, struct slice start, struct slice end,
+                               const struct txn_part *part, struct arena *arena,
+                               struct txn_lock *ret_lock);
 /* The first transaction that holds any, by id, behind `after`; NULL: of all. False: none. */
 bool txn_locks_next_holder(struct txn_locks *locks, const struct txn_id *after,
                            struct txn_id *ret_id);

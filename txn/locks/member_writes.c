@@ -42,6 +42,16 @@ bool txn_member_write_next(struct decoder *in, struct txn_member_write *ret_writ
     return !in->failed;
 }
 
+bool txn_members_only_put(const struct txn_lock *lock) {
+    struct txn_member_request request;
+    struct txn_member_write write;
+    if (lock->members.len == 0 || lock->kind != TXN_LOCK_PUT) return false;
+    struct decoder writes = txn_member_writes_open(lock, &request);
+    while (txn_member_write_next(&writes, &write))
+        if (write.kind != TXN_OP_PUT) return false;
+    return true;
+}
+
 bool txn_member_writes_are_sound(const struct txn_lock *lock) {
     struct txn_member_request request;
     struct txn_member_write write;

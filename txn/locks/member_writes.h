@@ -33,6 +33,7 @@ struct decoder txn_member_writes_open(const struct txn_lock *lock,
                                       struct txn_member_request *ret_request);
 /* False: there is no more, or `in` has failed. */
 bool txn_member_write_next(struct decoder *in, struct txn_member_write *ret_write);
+bool txn_members_only_put(const struct txn_lock *lock); /* false if it is no group's */
 bool txn_member_writes_are_sound(const struct txn_lock *lock);
 
 #endif

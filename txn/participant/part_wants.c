@@ -29,15 +29,6 @@ static bool want_record(const struct txn_wants *wants) {
     return (row && row->record.len > 0) || want(wants, TXN_WANT_PART, txn_record_key(wants->eval));
 }
 
-static bool has_deleting_member(const struct txn_lock *lock) {
-    struct txn_member_request request;
-    struct txn_member_write write;
-    struct decoder writes = txn_member_writes_open(lock, &request);
-    while (txn_member_write_next(&writes, &write))
-        if (write.kind == TXN_OP_DELETE) return true;
-    return false;
-}
-
 /* As remove_lock in release.c. */
 static bool want_for_lock(const struct txn_wants *wants, const struct txn_lock *lock) {
     const struct txn_evaluation *eval = wants->eval;
@@ -48,7 +39,7 @@ static bool want_for_lock(const struct txn_wants *wants, const struct txn_lock *
     if (lock->kind == TXN_LOCK_ESCROW || (commits && lock->kind == TXN_LOCK_DELETE))
         return want(wants, TXN_WANT_NEWEST, lock->key);
     if (lock->members.len > 0)
-        return !has_deleting_member(lock) || want(wants, TXN_WANT_NEWEST, lock->key);
+        return txn_members_only_put(lock) || want(wants, TXN_WANT_NEWEST, lock->key);
     if (!commits || lock->kind != TXN_LOCK_PUT) return true;
     struct slice key = txn_lock_row_key(eval->apply, lock);
     return (row && txn_part_row_lock(row, key)) || want(wants, TXN_WANT_LOCK, key);
@@ -69,8 +60,8 @@ static bool want_for_locks(const struct txn_wants *wants, struct slice start, ui
     const struct txn_evaluation *eval = wants->eval;
     struct txn_lock lock;
     for (uint64_t keys = 0; keys < keys_max; keys++) {
-        if (!txn_locks_first_of(eval->apply->locks, start, eval->span->end,
-                                &eval->command->part->id, eval->arena, &lock))
+        if (!txn_locks_first_unread_of(eval->apply->locks, start, eval->span->end,
+                                       eval->command->part, eval->arena, &lock))
             break;
         if (!want_for_lock(wants, &lock) || !want_behind_guard(wants, &lock)) return false;
         uint8_t *behind = arena_alloc(eval->arena, lock.key.len + 1);
