@@ -32,7 +32,7 @@ static int height_of(const struct tree_node *node) {
 }
 
 static bool summarize(struct tree_node *node) {
-    __typeof__(item_of(node)->sum) before = item_of(node)->sum;
+    int before = item_of(node)->sum;
     item_of(node)->sum = item_of(node)->value + sum_of(node->left) + sum_of(node->right);
     return item_of(node)->sum != before;
 }

@@ -147,8 +147,16 @@ static uint64_t pause_of(const struct router_transaction *transaction) {
     if (transaction->commit_ts > 0 || group->client_count == 0) return 0;
     while (!group->clients[first])
         first++;
-    return router_backoff_us(router, router->config.backoff_min_us, router->config.backoff_max_us,
+    return router_backoff_us(router, router->config.backoff_min_us, ROUTER_LANE_PATIENCE_US,
                              group->clients[first]->member.misses);
+}
+
+/* Of the writes that overwrite one key, only the first goes alone, and clears the way. Were it all,
+ * the groups behind them would lose to them and break up in turn, for ever. */
+static bool is_out_of_tries(struct coordinator_member *member, bool first) {
+    if (++member->misses < ROUTER_GROUP_MISSES_MAX) return false;
+    member->misses = 0;
+    return first || member->place.lane->key.len == 0;
 }
 
 void coordinator_group_give_back(struct router_transaction *transaction) {
@@ -164,7 +172,7 @@ void coordinator_group_give_back(struct router_transaction *transaction) {
         leave_out(client);
         leave_group(client);
         if (client->member.alone || transaction->failed != ROUTER_OK ||
-            ++client->member.misses == ROUTER_GROUP_MISSES_MAX)
+            is_out_of_tries(&client->member, group->client_count == 0))
             coordinator_member_go_alone(client);
         else
             router_lane_wait_again(&client->member.place, pause_us);

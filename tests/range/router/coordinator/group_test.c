@@ -17,9 +17,10 @@ struct reservation {
 
 static struct fake fake;
 static struct reservation writes[WRITES];
-static uint32_t prewrites, largest_group;
+static uint32_t prewrites, commits, largest_group;
 
 static void count(void *ctx, const struct txn_command *command, const struct txn_outcome *outcome) {
+    commits += outcome->result == TXN_COMMITTED;
     if (!command->part || command->part->phase != TXN_PREWRITE) return;
     prewrites++;
     if (command->part->members > largest_group) largest_group = command->part->members;
@@ -144,6 +145,21 @@ Test(router_group, stalled_range_holds_up_only_its_own_members_for_good) {
     run();
     for (uint32_t i = 0; i < WRITES; i++)
         cr_assert_eq(writes[i].answer.code == ROUTER_OK, i % 2 == 0, "%u", i);
+}
+
+Test(router_group, crowd_stays_together_behind_the_lock_of_a_dead_router) {
+    start(false, WRITES);
+    writes[0].request.priority = TXN_PRIORITY_HIGH;
+    fake_submit(&fake, &writes[0].request, &writes[0].answer);
+    while (writes[0].answer.times == 0)
+        fake_run(&fake, fake.now_us + 10);
+    fake_new_router(&fake);
+    cr_assert_gt(txn_locks_count(fake.locks), 0);
+    for (uint32_t i = 1; i < WRITES; i++)
+        fake_submit(&fake, &writes[i].request, &writes[i].answer);
+    run();
+    expect_done(WRITES);
+    cr_assert_lt(commits, WRITES / 2);
 }
 
 Test(router_group, router_dies_at_any_moment_and_each_retry_hears_the_same) {
