@@ -93,6 +93,9 @@ static uint64_t moment(const struct router_request *request) {
 }
 
 static Flotilla__V1__ReadMode mode_of(const struct router_request *request) {
+    /* An older router ignores the mode of a claim, whereas it would refuse a new field. */
+    if (request->claim && request->claim->then_read)
+        return FLOTILLA__V1__READ_MODE__READ_MODE_SNAPSHOT;
     if (request->follower && request->at != RANGE_AT_NOW)
         return FLOTILLA__V1__READ_MODE__READ_MODE_FOLLOWER;
     return (Flotilla__V1__ReadMode)request->read_mode;
@@ -105,7 +108,6 @@ static Flotilla__V1__Claim *write_claim(struct arena *arena, const struct range_
     claim->age = from->age;
     claim->priority = from->priority;
     claim->holds_others = from->holds_others;
-    claim->then_read = from->then_read;
     return claim;
 }
 

@@ -37,6 +37,7 @@ struct router_txn {
     uint64_t start_ts, deadline_us;
     bool pinned; /* something was read without a lock: start_ts moves no more */
     struct router_lock_set locks;
+    bool has_shortcuts; /* its router has read with a lock, so it knows `claim_age` too */
     struct router_write_buffer writes;
     struct conflict_span *last_span;
     struct bytesmap guarded_keys;
@@ -376,6 +377,7 @@ static void take_locked_values(struct router_txn *txn, const struct router_reply
         rows[i] = sorted->rows[at];
     }
     reply.rows = rows;
+    txn->has_shortcuts = true;
     router_lock_set_take_all(&txn->locks, &txn->port);
     take_read(txn, &reply);
 }
@@ -598,7 +600,8 @@ static void send_commit(struct router_txn *txn) {
     }
     const struct router_request request = {.op = ROUTER_WRITE,
                                            .command = &txn->command,
-                                           .claim_age = txn->locks.held > 0 ? txn->options.age : 0};
+                                           .claim_age =
+                                               txn->has_shortcuts && !again ? txn->options.age : 0};
     submit(txn, request, on_commit);
 }
 
