@@ -6,7 +6,7 @@ first_release=d9f6cc8c
 
 command_help() {
     cat <<TEXT
-./dev upgrade-test [--only rolling|cold] [--seed N] [--release BINARY] [--first-release BINARY]
+./dev upgrade-test [--only SCENARIO] [--seed N] [--release BINARY] [--first-release BINARY]
 
 Builds the releases $last_release and $first_release from git, once, into $cache.
 
@@ -14,6 +14,9 @@ rolling  Three members of placement, three nodes and a router go from $last_rele
          back, in several orders. Reservations and transactions over several ranges run meanwhile,
          some through the released libflotilla; no client may see an error, and the data is verified.
          Then the upgrade is finalized, and the old binary must be refused.
+contended
+         Servers are killed and upgraded while two hot pairs of keys have transactions open, before
+         and after finalizing. The released libflotilla reads them, and recovers what is left.
 cold     A rolling upgrade from $first_release must be refused with a clear message, and leave the old binary usable.
 
 Ends with a line "N passed, N failed". Exit code 0 only if none failed.

@@ -5,6 +5,7 @@ tries the cold upgrade from the first release. `./dev upgrade-test` is the front
 The steps of a scenario build on each other, so a scenario ends at its first failure."""
 
 import argparse
+import contextlib
 import os
 import random
 import signal
@@ -16,6 +17,7 @@ import traceback
 import cluster
 from certificates import hand_lead_to
 from cluster import Cluster, Process, run, wait_until
+from metrics import metric
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 RELEASED_VERSION = 4  # the cluster version of the last release
@@ -42,6 +44,14 @@ def caught_up(status):
         for node in status["nodes"])
 
 
+def link_to_release(c, name, options):
+    program = c.path(name)
+    subprocess.run(["gcc", "-O1", "-o", program, os.path.join(HERE, f"{name}.c"),
+                    f"-I{options.include}", f"-L{options.library}", "-lflotilla",
+                    f"-Wl,-rpath,{options.library}"], check=True)
+    return program
+
+
 class Load:
     """Reservations by the released command, lists by the new one, and transfers by the released
     library: once through the router, and once with the coordinator that the library carries."""
@@ -53,10 +63,7 @@ class Load:
             *cluster.paced(50), "--duration-s", 3600, "--limit", 10**15, "--clients", 2,
             "--settle-s", PATIENCE_S], program=options.release).launch()
         self.lists = c.bench("append", "--duration-s", 3600, "--clients", 2, "--think-ms", 50)
-        program = c.path("transfers")
-        subprocess.run(["gcc", "-O1", "-o", program, os.path.join(HERE, "transfers.c"),
-                        f"-I{options.include}", f"-L{options.library}", "-lflotilla",
-                        f"-Wl,-rpath,{options.library}"], check=True)
+        program = link_to_release(c, "transfers", options)
         self.transfers = [
             Process(f"transfers-{way}", c.directory, [way, addresses, f"counter/{way}"],
                     program=program).launch()
@@ -256,6 +263,113 @@ class Rolling:
         yield "an old router works in the finalized cluster"
 
 
+class Contended:
+    """Two hot pairs of keys always have transactions open: increments under locks for update, and
+    reservations that come in bursts, which a new router merges. The released library reads both
+    pairs with its own router, and so tries to recover what a dead router leaves."""
+
+    PAIRS = (("increment/0", "increment/1"),
+             ("issuer/CORP-100/bench/exposure", "issuer/MUNI-77/bench/exposure"))
+
+    def __init__(self, options):
+        self.options, self.old = options, options.release
+        self.c = Cluster(nodes=3, issuers=2, secure=False,
+                         split_keys="increment/,increment/1,issuer/MUNI-77/")
+        for process in self.c.processes():
+            process.program = self.old
+        self.clients = []
+        self.readers = []
+
+    def launch(self, program, *arguments):
+        client = Process(f"client-{len(self.clients)}", self.c.directory, list(arguments),
+                         program=program).launch()
+        self.clients.append(client)
+        return client
+
+    def values(self):
+        for reader in self.readers:
+            assert reader.running(), reader.tail()
+        return [reader.log().splitlines() for reader in self.readers]
+
+    def wait_read(self):
+        before = self.values()
+        wait_until("both pairs are read", lambda: all(
+            len(now) > len(then) + 1 for now, then in zip(self.values(), before)), PATIENCE_S)
+
+    @contextlib.contextmanager
+    def increments(self, program=NEW):
+        """The command ends with 0 only if both keys have grown by the number of its commits."""
+        seen = len(set(self.values()[0]))
+        load = self.launch(program, "bench", "increment", "--router", self.c.router_address,
+                           "--clients", 4, "--duration-s", 2)
+        wait_until("the increments have begun", lambda: not load.running() or
+                   len(set(self.values()[0])) > seen + 2, PATIENCE_S)
+        yield
+        assert load.wait(PATIENCE_S) == 0, load.tail()
+        self.wait_read()
+
+    def crash(self, process, program, client=NEW):
+        with self.increments(client):
+            process.kill()
+            if process is self.c.router:
+                self.wait_read()
+            process.program = program
+            process.start(PATIENCE_S)
+        self.c.wait_status("every node has caught up", caught_up, PATIENCE_S)
+
+    def reads_from_locks(self):
+        return sum(metric(node, "range_reads_from_locks_total") for node in self.c.nodes)
+
+    def takes_new_paths(self):
+        members = metric(self.c.router, "router_group_members_total")
+        reads = self.reads_from_locks()
+        with self.increments():
+            pass
+        return (self.reads_from_locks() > reads and
+                metric(self.c.router, "router_group_members_total") > members)
+
+    def roll(self):
+        c = self.c
+        for process in c.router, *c.nodes, c.placement:
+            self.crash(process, NEW)
+        assert self.reads_from_locks() == 0
+        self.crash(c.nodes[0], self.old)
+        self.crash(c.nodes[0], NEW, client=self.old)
+        yield "all go forward, and a node goes back, with transactions open"
+
+        finalize = ["admin", "upgrade", "finalize", "--placement", c.placement_address]
+        with self.increments():
+            wait_until("finalize succeeds", lambda: run(finalize)[0] == 0, PATIENCE_S, 0.2)
+        wait_until("keys are handed over and writes merged", self.takes_new_paths, PATIENCE_S)
+        yield "after finalizing, keys are handed over and writes are merged"
+
+        self.crash(c.router, NEW)
+        self.crash(c.nodes[c.leader_of("increment/1")[1]], NEW)
+        self.crash(c.router, NEW, client=self.old)
+        self.crash(c.router, self.old)
+        yield "the released library and router get past what a dead router has left"
+
+    def run(self):
+        with self.c as c:
+            try:
+                twins = link_to_release(c, "twins", self.options)
+                self.readers = [self.launch(twins, c.placement_address, *p) for p in self.PAIRS]
+                reservations = self.launch(
+                    self.old, "bench", "hot-pair", "--router", c.router_address, "--rate", 320,
+                    "--burst", 32, "--clients", 2, "--duration-s", 3600, "--limit", 10**15,
+                    "--settle-s", PATIENCE_S)
+                yield from self.roll()
+                reservations.child.send_signal(signal.SIGINT)
+                cluster.expect_clean(c.finish_bench(reservations, 2 * PATIENCE_S))
+                assert all(len(set(values)) > 1 for values in self.values())
+                c.admin("check", timeout_s=5 * PATIENCE_S)
+                yield "nothing was lost, doubled or seen in half"
+            finally:
+                for client in self.clients:
+                    if client.child is not None:
+                        client.kill()
+
+
 def cold(options):
     """Every way to roll from the first release is told, and leaves the way back open."""
     old, told = options.first_release, "speaks internal protocol version 1"
@@ -331,7 +445,8 @@ def cold(options):
         c.close()
 
 
-SCENARIOS = {"rolling": lambda options: Rolling(options).run(), "cold": cold}
+SCENARIOS = {"rolling": lambda options: Rolling(options).run(),
+             "contended": lambda options: Contended(options).run(), "cold": cold}
 
 
 def main():
