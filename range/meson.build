@@ -92,6 +92,7 @@ range_sources = files(
   'requests/gather.c',
   'requests/overload.c',
   'requests/propose.c',
+  'requests/ride.c',
   'router/record_gc.c',
   'router/router.c',
   'router/span_delete.c',

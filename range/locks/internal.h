@@ -21,6 +21,7 @@ struct range_replica_lock_waits {
     struct txn_wait_table claims;
     struct list_node expiring; /* the same claims, in the order in which they expire */
     uint64_t orphans_due_us;   /* from when on orphans may be named again */
+    struct txn_id finishing;   /* its FINISH has come, and no group has followed it yet */
 };
 
 /* Announced commits that a worker remembers, and the keys of a get that may read their locks. */

@@ -22,6 +22,8 @@
 #define PREWRITES_PER_LOOK 16u
 /* Commands that keep prewrites out, of those that have waited longest. */
 #define BARRIERS_MAX 16u
+/* Requests that one FINISH looks at. The others go on when it has been applied. */
+#define HAND_OVER_MAX 256u
 
 uint64_t range_closed_ts(const struct range_replica *replica) {
     struct txn_locks *locks = replica->worker->store->locks;
@@ -179,6 +181,34 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
     return false;
 }
 
+static void line_up(struct range_pending *pending, struct slice detail) {
+    range_ride_offer(pending->replica->worker);
+    pending->state = RANGE_PENDING_LOCKED_COMMAND;
+    wait(pending, detail);
+}
+
+/* It needs no entry to learn that another group has its first key. One group may follow that
+ * holder's FINISH into the log. */
+static bool line_up_first(struct range_pending *pending, const struct txn_command *command) {
+    struct range_worker *worker = pending->replica->worker;
+    struct txn_id *finishing = &pending->replica->lock_waits->finishing;
+    struct txn_lock lock;
+    if (command->op_count == 0 || !txn_op_overwrites(command->ops) ||
+        !txn_locks_find(worker->store->locks, command->ops->key, &(struct txn_lock_filter){0},
+                        &worker->arena, &lock) ||
+        lock.age != TXN_AGE_PAST_WAITING || txn_id_equal(&lock.id, &command->part->id))
+        return false;
+    if (txn_id_equal(&lock.id, finishing)) {
+        *finishing = (struct txn_id){0};
+        return false;
+    }
+    struct buf detail = {0};
+    txn_lock_encode(&detail, &lock);
+    line_up(pending, slice_from_buf(&detail));
+    buf_done(&detail);
+    return true;
+}
+
 bool range_lock_wait_in_line(struct range_pending *pending, const struct txn_command *command) {
     uint32_t looked = 0;
     if (command->part->patience != TXN_WAITS_ONLY_HERE) return false;
@@ -190,11 +220,10 @@ bool range_lock_wait_in_line(struct range_pending *pending, const struct txn_com
         if (lock.age != TXN_AGE_PAST_WAITING || txn_id_equal(&lock.id, &command->part->id) ||
             !would_lock(command, lock.key))
             continue;
-        pending->state = RANGE_PENDING_LOCKED_COMMAND;
-        wait(pending, range_item_bytes(ahead->lock));
+        line_up(pending, range_item_bytes(ahead->lock));
         return true;
     }
-    return false;
+    return line_up_first(pending, command);
 }
 
 /* ---- going on ---- */
@@ -209,22 +238,6 @@ static void go_on(struct range_pending *pending) {
     }
     pending->state = RANGE_PENDING_WAITING;
     range_propose_enqueue(pending);
-}
-
-void range_lock_wait_hand_over(struct range_replica *replica, const struct txn_part *finish) {
-    struct range_waiters *waiters = &replica->lock_waits->behind_locks;
-    uint32_t looked = 0;
-    LIST_FOR_EACH (link, &waiters->requests) {
-        struct range_pending *pending = range_pending_of(link);
-        if (looked++ == BARRIERS_MAX) return;
-        struct txn_lock lock = range_pending_awaited(pending);
-        if (pending->state != RANGE_PENDING_LOCKED_COMMAND || lock.age != TXN_AGE_PAST_WAITING ||
-            !txn_id_equal(&lock.id, &finish->id))
-            continue;
-        go_on(pending);
-        if (list_empty(&waiters->requests)) list_remove(&waiters->in_worker);
-        return;
-    }
 }
 
 /* Prewrites that go on: whoever waits for the same lock would only meet theirs. */
@@ -243,6 +256,31 @@ static bool is_prewrite(const struct range_pending *pending, struct arena *arena
     struct txn_command command;
     return pending->state == RANGE_PENDING_LOCKED_COMMAND &&
            txn_command_decode(pending->bytes, arena, &command) == STATUS_OK && command.part;
+}
+
+/* One-range writes leave the key free, so they all go ahead of the next prewrite. */
+void range_lock_wait_hand_over(struct range_replica *replica, const struct txn_part *finish) {
+    struct range_waiters *waiters = &replica->lock_waits->behind_locks;
+    struct range_pending *next = NULL;
+    uint32_t looked = 0;
+    uint32_t looks_max = txn_part_is_of_group(finish) ? HAND_OVER_MAX : BARRIERS_MAX;
+    LIST_FOR_EACH_SAFE (link, &waiters->requests) {
+        struct range_pending *pending = range_pending_of(link);
+        if (looked++ == looks_max) break;
+        struct txn_lock lock = range_pending_awaited(pending);
+        if (pending->state != RANGE_PENDING_LOCKED_COMMAND || lock.age != TXN_AGE_PAST_WAITING ||
+            !txn_id_equal(&lock.id, &finish->id))
+            continue;
+        if (!is_prewrite(pending, &replica->worker->arena))
+            go_on(pending);
+        else if (!next)
+            next = pending;
+    }
+    if (next)
+        go_on(next);
+    else
+        replica->lock_waits->finishing = finish->id;
+    if (list_empty(&waiters->requests)) list_remove(&waiters->in_worker);
 }
 
 /* A read waits for the lock that it met, a command until the key has none. */

@@ -41,10 +41,10 @@ void range_lock_wait_read(struct range_pending *pending, const struct txn_lock *
  * with `ret_detail` (borrowed): else shared locks could follow each other for ever. */
 bool range_lock_wait_bars(struct range_replica *replica, const struct txn_command *command,
                           struct slice *ret_detail);
-/* A FINISH is on its way into the log. The first command that waits for its group shares the entry.
- */
+/* A FINISH is on its way into the log. The one-range writes and the first prewrite that wait for
+ * its group share the entry. */
 void range_lock_wait_hand_over(struct range_replica *replica, const struct txn_part *finish);
-/* True: a group's prewrite, which is in no list yet, waits behind those that wait for its key.
+/* True: a group's prewrite, which is in no list yet, waits for its key, behind earlier ones.
  * Otherwise it would follow its router's FINISH into the log, and always pass them. */
 bool range_lock_wait_in_line(struct range_pending *pending, const struct txn_command *command);
 /* Something was applied or installed: whoever finds no lock any more goes on. */

@@ -9,6 +9,8 @@
  * The end of a round brings a turn. Only a command that lingers needs a timer. */
 #include "range/requests/internal.h"
 
+#include "base/numbers.h"
+
 #define LINGER_US 2000u
 
 /* A way, and the rounds that are on it. */
@@ -46,7 +48,7 @@ void range_gather_hurry(struct range_replica *replica) {
 uint64_t range_gather_next_us(const struct range_worker *worker) {
     const struct range_worker_commands *commands = worker->commands;
     bool lingers = commands->linger_until_us > worker->now_us && !list_empty(&commands->waiting);
-    return lingers ? commands->linger_until_us : UINT64_MAX;
+    return min_u64(lingers ? commands->linger_until_us : UINT64_MAX, range_ride_next_us(worker));
 }
 
 /* ---- the way to a quorum ---- */

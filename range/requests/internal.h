@@ -108,6 +108,7 @@ struct range_worker_commands {
     struct list_node waiting;                     /* replicas with commands that wait */
     struct range_ask asks[RANGE_ORACLE_ASKS_MAX]; /* those under way, by number */
     struct round_trip oracle_trip;
+    uint64_t ride_offered_us, ride_until_us; /* the last offer; the end of the first (ride.c) */
     struct range_distance nodes[RANGE_DISTANCES]; /* by node id; one may displace another */
 };
 
@@ -115,5 +116,11 @@ struct range_worker_commands {
 static inline struct range_ask *range_ask_of(const struct range_worker *worker, uint64_t number) {
     return &worker->commands->asks[number % RANGE_ORACLE_ASKS_MAX];
 }
+
+/* ---- ride.c ---- */
+
+/* True: all commands that wait are riders, so no ask is to be made yet. */
+bool range_ride_awaited(struct range_worker *worker);
+uint64_t range_ride_next_us(const struct range_worker *worker); /* UINT64_MAX: none waits */
 
 #endif

@@ -104,6 +104,7 @@ void range_propose_ask(struct range_worker *worker) {
         if (!range_gather_asks_overlap(worker)) return;
         if (range_gather_for_ask(worker, count_for_worker(worker, 0))) return;
     }
+    if (range_ride_awaited(worker)) return;
     uint32_t count = count_for_worker(worker, worker->oracle.asked + 1);
     if (count == 0) return;
     worker->oracle.time_wanted = false;

@@ -227,6 +227,7 @@ static void admit_write(struct admission *call) {
     pending->arrived_us = call->frame->arrived_us;
     pending->admitted_us = call->worker->now_us;
     pending->has_request_id = command.request_id.len > 0;
+    pending->may_ride = command.part && range_ride_suits(command.part);
     range_lock_room_reserve(pending, &command);
     if (call->replica->lock_waits->claims.queues.count > 0)
         range_update_locks_write(pending, &command);

@@ -55,6 +55,7 @@ test_sources = files(
   'requests/gather_test.c',
   'requests/overload_test.c',
   'requests/proposal_test.c',
+  'requests/ride_test.c',
   'router/router_chaos_test.c',
   'router/router_ordered_test.c',
   'router/router_positions_test.c',
