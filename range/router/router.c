@@ -30,7 +30,10 @@ static void dispatch(struct router *router, struct router_part *part) {
     struct txn_command command;
     if (!route) return;
     if (call->op == ROUTER_WRITE) router_coordinator_on_attempt(call);
-    if (call->op != ROUTER_WRITE || router_write_fits(part, route, &command))
+    bool fits = call->op != ROUTER_WRITE || router_write_fits(part, route, &command);
+    if (fits && call->op == ROUTER_WRITE && router_coordinator_hold(router->coordinator, call))
+        return;
+    if (fits)
         router_part_dispatch(part, route);
     else if (call->service == CALL_CLIENT)
         router_coordinator_begin(router->coordinator, call, &command);

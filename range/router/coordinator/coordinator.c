@@ -31,7 +31,7 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
     coordinator->handed_over_alarm.fire = coordinator_handed_over_alarm;
     list_init(&coordinator->handed_over);
     coordinator->shortcuts.port = coordinator->key_waits.port;
-    router_lanes_init(&coordinator->lanes, router);
+    router_lanes_init(&coordinator->lanes, router, &coordinator->key_waits.table);
     return coordinator;
 }
 
@@ -153,12 +153,28 @@ bool router_coordinator_begin_group(struct router_coordinator *coordinator) {
     return true;
 }
 
-/* Not one that stands in another queue, or whose earlier attempt may be open. */
+/* Not one that has claims, or whose earlier attempt may be open. One that has taken turns at a key
+ * makes way for the next, so a queue of lone writes turns into a group. */
 static bool waits_in_lane(struct coordinator_client *client, const struct txn_command *command) {
-    return !client->member.alone && !client->key_wait.waiter.queue && !client->key_wait.claims &&
-           !router_call_part(client->call)->uncertain &&
-           router_lane_enter(&client->coordinator->lanes, &client->member.place, client->call,
-                             command);
+    struct router_coordinator *coordinator = client->coordinator;
+    bool skips = client->member.skips_lane;
+    client->member.skips_lane = false;
+    if (skips || client->member.alone || client->key_wait.claims ||
+        router_call_part(client->call)->uncertain ||
+        !router_lane_enter(&coordinator->lanes, &client->member.place, client->call, command))
+        return false;
+    router_key_wait_leave(&coordinator->key_waits, &client->key_wait);
+    return true;
+}
+
+bool router_coordinator_hold(struct router_coordinator *coordinator, struct router_call *call) {
+    struct router_lane *lane = router_lanes_find_departing(&coordinator->lanes, call);
+    if (!lane) return false;
+    struct coordinator_member *member = &coordinator_client(coordinator, call)->member;
+    if (member->alone || member->skips_lane) return false;
+    router_lane_ride(lane, &member->place);
+    router_call_part(call)->state = PART_HELD;
+    return true;
 }
 
 static void await_turn(struct coordinator_client *client) {

@@ -25,6 +25,9 @@ void router_coordinator_on_attempt(const struct router_call *call);
  * have to wait for its turn or for the range map first; then it becomes ready again. */
 void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call,
                               const struct txn_command *command);
+/* True: a client's write that fits its range waits for a group that is about to leave, to share its
+ * log entry. It stays a command of its own, and becomes ready again. */
+bool router_coordinator_hold(struct router_coordinator *coordinator, struct router_call *call);
 /* Before frames are sent. False: no lane has writes that are due. */
 bool router_coordinator_begin_group(struct router_coordinator *coordinator);
 /* A leader has refused the part for the locks in `detail`. The part pauses, or its call ends. */

@@ -18,7 +18,7 @@ void coordinator_member_leave(struct coordinator_client *client) {
 
 void coordinator_member_go_alone(struct coordinator_client *client) {
     coordinator_member_leave(client);
-    client->member.alone = true;
+    client->member.skips_lane = true;
     router_part_pause(router_call_part(client->call), 0);
 }
 
@@ -171,8 +171,10 @@ void coordinator_group_give_back(struct router_transaction *transaction) {
         metric_add(&metric_router_transactions_retried_total, 1);
         leave_out(client);
         leave_group(client);
-        if (client->member.alone || transaction->failed != ROUTER_OK ||
+        if (transaction->failed != ROUTER_OK ||
             is_out_of_tries(&client->member, group->client_count == 0))
+            client->member.alone = true;
+        if (client->member.alone)
             coordinator_member_go_alone(client);
         else
             router_lane_wait_again(&client->member.place, pause_us);

@@ -27,7 +27,7 @@ bool coordinator_group_cut(struct router_transaction *transaction, struct router
 /* ---- group.c ---- */
 /* The write leaves its lane and its group, if it has any. */
 void coordinator_member_leave(struct coordinator_client *client);
-void coordinator_member_go_alone(struct coordinator_client *client);
+void coordinator_member_go_alone(struct coordinator_client *client); /* for one attempt */
 /* Adds what a question has because it is a group's. */
 void coordinator_group_fill(const struct participant *participant, struct txn_part *header);
 /* Whether the part waits for a lock on the key. */

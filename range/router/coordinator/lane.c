@@ -46,8 +46,9 @@ static void on_alarm(struct router_alarm *alarm) {
     review(CONTAINER_OF(alarm, struct router_lane, alarm));
 }
 
-void router_lanes_init(struct router_lanes *lanes, struct router *router) {
-    *lanes = (struct router_lanes){.router = router};
+void router_lanes_init(struct router_lanes *lanes, struct router *router,
+                       const struct txn_wait_table *turns) {
+    *lanes = (struct router_lanes){.router = router, .turns = turns};
     list_init(&lanes->due);
 }
 
@@ -70,16 +71,24 @@ static uint8_t priority_of(const struct router_call *call) {
     return (uint8_t)(call->age >> TXN_AGE_TS_BITS);
 }
 
-static struct router_lane *lane_for(struct router_lanes *lanes, const struct router_call *call,
-                                    struct slice key) {
+/* Leaves its name in lanes->name. */
+static struct router_lane *find_lane(struct router_lanes *lanes, const struct router_call *call,
+                                     struct slice key) {
     struct buf *name = &lanes->name;
     buf_clear(name);
     encode_u8(name, key.len > 0 ? 0 : priority_of(call));
     encode_bytes(name, call->user);
     buf_append(name, key);
     struct bytesmap_node *node = bytesmap_get(&lanes->by_name, slice_from_buf(name));
-    if (node) return CONTAINER_OF(node, struct router_lane, by_name);
-    struct router_lane *lane = memory_alloc(sizeof(*lane) + name->len);
+    return node ? CONTAINER_OF(node, struct router_lane, by_name) : NULL;
+}
+
+static struct router_lane *lane_for(struct router_lanes *lanes, const struct router_call *call,
+                                    struct slice key) {
+    const struct buf *name = &lanes->name;
+    struct router_lane *lane = find_lane(lanes, call, key);
+    if (lane) return lane;
+    lane = memory_alloc(sizeof(*lane) + name->len);
     *lane = (struct router_lane){
         .lanes = lanes, .alarm.fire = on_alarm, .departure = 1, .priority = priority_of(call)};
     memcpy(lane->name, name->data, name->len);
@@ -124,7 +133,9 @@ static bool is_crowded(struct router_lane *lane) {
     const struct router *router = lane->lanes->router;
     uint32_t room = router->config.lone_writes_max;
     if (room == 0) room = lane->key.len > 0 ? 1 : ROUTER_LONE_WRITES_MAX_DEFAULT;
-    if (lane->waiting + lane->under_way >= room)
+    const struct txn_wait_queue *turns =
+        lane->key.len > 0 ? txn_wait_find(lane->lanes->turns, lane->key) : NULL;
+    if (lane->waiting + lane->under_way + (turns ? turns->length - 1 : 0) >= room)
         lane->lanes->crowded_until_us = lane->crowded_until_us =
             router->now_us + ROUTER_LANE_CROWDED_US;
     return router->now_us < lane->crowded_until_us;
@@ -150,6 +161,32 @@ bool router_lane_enter(struct router_lanes *lanes, struct router_lane_place *pla
     else
         set_out(place);
     return place->waits;
+}
+
+struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
+                                                const struct router_call *call) {
+    struct router *router = lanes->router;
+    struct txn_command command;
+    if (router->now_us >= lanes->crowded_until_us || call->service != CALL_CLIENT ||
+        call->attempts > 0 || router_call_part(call)->uncertain ||
+        call->deadline.node.key < router->now_us + ROUTER_LANE_PATIENCE_US)
+        return NULL;
+    struct router_lane *lane = find_lane(lanes, call, SLICE_EMPTY);
+    if (!lane || lane->under_way > 0 || !is_held(lane) ||
+        lane->held_until_us > router->now_us + ROUTER_LANE_RETURN_US)
+        return NULL;
+    enum status status = txn_command_decode(call->command, &router->scratch, &command);
+    ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
+    bool alike = txn_group_admits(&command) && txn_command_has_escrow(&command) &&
+                 first_overwritten(&command).len == 0;
+    return alike ? lane : NULL;
+}
+
+void router_lane_ride(struct router_lane *lane, struct router_lane_place *place) {
+    ASSERT(!place->lane);
+    place->lane = lane;
+    lane->writes++;
+    wait_before(place, &lane->queue);
 }
 
 void router_lane_leave(struct router_lane_place *place) {

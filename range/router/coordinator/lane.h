@@ -10,9 +10,11 @@
 #define FLOTILLA_RANGE_ROUTER_COORDINATOR_LANE_H
 
 #include "range/router/core/core.h"
+#include "txn/locks/wait_queue.h"
 
 struct router_lanes {
     struct router *router;
+    const struct txn_wait_table *turns; /* of lone writes (key_wait.h) */
     struct bytesmap by_name;
     struct list_node due;      /* lanes whose next group begins at the next flush */
     uint64_t closed_until_us;  /* a range has shown that it knows no groups */
@@ -50,11 +52,17 @@ struct router_lane_place {
     uint64_t departure; /* with which it is under way; 0: none */
 };
 
-void router_lanes_init(struct router_lanes *lanes, struct router *router);
+void router_lanes_init(struct router_lanes *lanes, struct router *router,
+                       const struct txn_wait_table *turns);
 void router_lanes_done(struct router_lanes *lanes); /* no write is left */
 /* True: the write waits. False: it is to go alone now, and leaves when that attempt is over. */
 bool router_lane_enter(struct router_lanes *lanes, struct router_lane_place *place,
                        const struct router_call *call, const struct txn_command *command);
+/* For a new write of one range with an escrow add: the lane in which it would wait if it spanned
+ * ranges, provided that its next group leaves within ROUTER_LANE_RETURN_US. Else NULL. */
+struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
+                                                const struct router_call *call);
+void router_lane_ride(struct router_lane *lane, struct router_lane_place *place);
 void router_lane_leave(struct router_lane_place *place); /* if it is in one */
 /* Its group has left it out, so nobody waits for it. */
 void router_lane_arrive(struct router_lane_place *place);

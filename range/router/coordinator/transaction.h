@@ -38,6 +38,7 @@ struct coordinator_member {
     uint32_t index;
     uint32_t misses; /* groups that have not decided it */
     bool alone;      /* it joins no more */
+    bool skips_lane; /* its next attempt goes alone */
 };
 
 /* Lives in the arena of its call, from when the write first spans ranges or claims keys. */

@@ -162,6 +162,20 @@ Test(router_group, crowd_stays_together_behind_the_lock_of_a_dead_router) {
     cr_assert_lt(commits, WRITES / 2);
 }
 
+Test(router_group, crowd_that_an_election_has_scattered_gathers_again) {
+    start(false, WRITES);
+    fake_lead(&fake, "a", 0);
+    fake_submit(&fake, &writes[0].request, &writes[0].answer);
+    fake_run(&fake, fake.now_us + 10000);
+    for (uint32_t i = 1; i < WRITES; i++)
+        fake_submit(&fake, &writes[i].request, &writes[i].answer);
+    fake_run(&fake, fake.now_us + 200000);
+    fake_lead(&fake, "a", 2);
+    run();
+    expect_done(WRITES);
+    cr_assert_lt(commits, WRITES / 2);
+}
+
 Test(router_group, router_dies_at_any_moment_and_each_retry_hears_the_same) {
     for (uint64_t step = 0; step < 60; step++) {
         uint64_t told_ts[WRITES];
