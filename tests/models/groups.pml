@@ -1,6 +1,6 @@
 /* A group of two members over two ranges (txn/group/group.h). Each member adds 1 to a counter in
  * range 0 and hears the sum, and inserts a row in range 1, which keeps its request record. Range 0
- * is the group's anchor. A range may leave out any member, and the counter has a limit.
+ * is the group's anchor. A range may leave out any member, and either may refuse it.
  *
  * The owner and a recoverer may each stop anywhere. A second recoverer knows no groups. Member 0
  * may also be sent through another router, where it is one atomic write. How timestamps order
@@ -35,7 +35,8 @@ inline check_member(m) {
     assert(!AT_REST || (adds[m] == rows[m] && (rows[m] == 1) == (record[m] == DONE)));
     assert(!AT_REST || told[m] == NONE || told[m] == record[m]);
     assert(!AT_REST || told[m] != DONE || told_sum[m] == result[m]);
-    assert(!AT_REST || record[m] != REFUSED || counter == LIMIT || limit_raised)
+    assert(!AT_REST || record[m] != REFUSED || counter == LIMIT || limit_raised ||
+           verdict[2 + m] == REFUSED)
 }
 
 inline check() {
@@ -72,6 +73,7 @@ inline judge_insert(m) {
     :: verdict[2 + m] = DONE
 #else
     :: record[m] == NONE -> verdict[2 + m] = DONE
+    :: record[m] == NONE -> verdict[2 + m] = REFUSED
 #endif
     :: skip
     fi
@@ -91,7 +93,7 @@ inline release_add(m) {
 inline release_insert(m, outcome) {
     if
     :: outcome == DONE -> rows[m]++; record[m] = DONE
-    :: outcome == REFUSED && verdict[2 + m] == DONE -> record[m] = REFUSED /* the lock has its id */
+    :: outcome == REFUSED && verdict[2 + m] != OUT -> record[m] = REFUSED /* the lock has its id */
     :: else
     fi
 }
@@ -101,6 +103,7 @@ inline release_insert(m, outcome) {
 inline decide() {
     commit_stamp = (stamp[0] > stamp[1] -> stamp[0] : stamp[1]);
     fate[0] = (verdict[2] == OUT -> OUT : verdict[0]);
+    fate[0] = (verdict[2] == REFUSED && verdict[0] != OUT -> REFUSED : fate[0]);
     fate[1] = (verdict[3] == OUT -> OUT : verdict[1]);
 #ifdef REFUSED_WITHOUT_ITS_ANCHOR
     fate[1] = (verdict[1] == REFUSED -> REFUSED : fate[1]);
@@ -108,6 +111,7 @@ inline decide() {
 #ifndef FOLLOWS_THE_LEFT_OUT
     fate[1] = (follows && fate[0] != DONE -> OUT : fate[1]);
 #endif
+    fate[1] = (verdict[3] == REFUSED && verdict[1] != OUT -> REFUSED : fate[1])
 }
 
 inline tell(m) {
@@ -121,7 +125,7 @@ inline tell(m) {
 #ifdef REFUSAL_HOLDS_NO_REQUEST
 #define REQUEST_HELD (LOCKED(1) && verdict[2] == DONE && verdict[0] != REFUSED)
 #else
-#define REQUEST_HELD (LOCKED(1) && verdict[2] == DONE)
+#define REQUEST_HELD (LOCKED(1) && verdict[2] != OUT)
 #endif
 #define COUNTER_HELD (LOCKED(0) && (verdict[0] == DONE || verdict[1] == DONE))
 

@@ -201,6 +201,16 @@ Test(txn_group, result_that_counted_on_a_replayed_member_is_void) {
     cr_assert_eq(alone(&group.members[1]).numbers[0], 3);
 }
 
+Test(txn_group, refusal_elsewhere_stands_beside_a_void_result) {
+    static const char *const rows[] = {"x", "y"};
+    for (int i = 0; i < 2; i++)
+        build_add(reserve(&group, rows[i], 1, false), "n", -1, 0, 0);
+    decide(&group);
+    release(&group);
+    cr_assert(group.outcomes[1].result == TXN_REFUSED_BOUND && group.outcomes[1].index == 2);
+    expect_decided(&group, 1);
+}
+
 Test(txn_group, request_that_comes_twice_is_done_once) {
     for (int i = 0; i < 2; i++) {
         struct build *member = reserve(&group, "x", 1, true);

@@ -12,6 +12,7 @@ struct part {
 /* What the parts have said of one member so far. */
 struct fate {
     struct txn_outcome outcome;
+    bool voided; /* a verdict has counted on a member that does not commit */
     uint8_t positions;
     int64_t numbers[TXN_MEMBER_OPS_MAX]; /* by position */
 };
@@ -51,11 +52,11 @@ static bool overrules(const struct txn_outcome *outcome, const struct txn_outcom
 }
 
 static void weigh(struct fate *fate, const struct part *part) {
-    static const struct txn_outcome void_verdict = {.result = TXN_LOCKED};
     const struct txn_member_verdict *verdict = &part->next;
-    const struct txn_outcome *outcome =
-        verdict->follows && part->misled ? &void_verdict : &verdict->outcome;
-    if (overrules(outcome, &fate->outcome))
+    const struct txn_outcome *outcome = &verdict->outcome;
+    if (verdict->follows && part->misled && !txn_member_is_left_out(outcome))
+        fate->voided = true;
+    else if (overrules(outcome, &fate->outcome))
         fate->outcome = (struct txn_outcome){
             .result = outcome->result, .index = outcome->index, .number = outcome->number};
     fate->positions |= verdict->positions;
@@ -80,6 +81,8 @@ static bool decide_member(uint32_t member, struct part *parts, uint32_t count, s
     bool known = false;
     for (uint32_t i = 0; i < count; i++)
         if (speaks_of(&parts[i], member)) weigh(&fate, &parts[i]);
+    /* Another part's refusal stands, or a group would settle only the first of many. */
+    if (fate.voided && fate.outcome.result == TXN_DONE) fate.outcome.result = TXN_LOCKED;
     for (struct part *part = parts; part < parts + count; part++) {
         if (!speaks_of(part, member)) continue;
         known = true;
