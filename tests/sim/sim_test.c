@@ -70,6 +70,13 @@ Test(sim, runs_programs_and_repeats_them) {
     cr_assert_eq(run(13, "workloads").trace_hash, run(13, "workloads").trace_hash);
 }
 
+Test(sim, forms_groups) {
+    uint64_t prewrites = 0;
+    for (uint64_t seed = 1; seed <= 10 && prewrites == 0; seed++)
+        prewrites = run(seed, "calm").life.group_prewrites;
+    cr_assert_gt(prewrites, 0);
+}
+
 /* Ten thousand seeds are worth nothing if they are all the same run. */
 Test(sim, makes_another_run_of_another_seed) {
     cr_assert_neq(run(1, "mixed").trace_hash, run(2, "mixed").trace_hash);
