@@ -7,8 +7,9 @@
 #include "range/metrics.h"
 
 /* Such a turn serves few: more requests under way, or larger frames, are worth a thread that works
- * while the network goes on and gathers the next ones. */
-#define INLINE_PENDING_MAX 4u
+ * while the network goes on and gathers the next ones. A lone transaction of two ranges fits, with
+ * the clean-up of earlier ones. Requests that wait for a lock are no work. */
+#define INLINE_PENDING_MAX 6u
 #define INLINE_BYTES_MAX 2048u
 /* It holds up the network for as long as its disk write: not on a disk whose last one took
  * longer than this. */
@@ -58,7 +59,8 @@ void range_worker_run(struct range_worker *worker) {
 /* ---- turns on the caller's thread ---- */
 
 static bool worth_running_inline(const struct range_worker *worker) {
-    return !worker->stopped && worker->clients->pending_count <= INLINE_PENDING_MAX &&
+    uint32_t active = worker->clients->pending_count - range_pending_lock_wait_count(worker);
+    return !worker->stopped && active <= INLINE_PENDING_MAX &&
            atomic_load(&worker->queued_bytes) <= INLINE_BYTES_MAX &&
            worker->last_sync_us <= INLINE_SYNC_US_MAX;
 }
