@@ -538,11 +538,18 @@ static bool is_all_released(const struct router_txn *txn, const struct router_re
            txn->port.now_us(txn->port.ctx) < begun_us + RANGE_CLAIM_RENEW_US;
 }
 
+static void send_commit(struct router_txn *txn);
+
 /* What is UNKNOWN stays so until it is decided. */
 static void on_commit(void *ctx, const struct router_reply *reply) {
     struct router_txn *txn = ctx;
     enum router_code code = reply->code;
     if (!take_answer(txn)) return;
+    if (code == ROUTER_INVALID && txn->has_shortcuts) { /* an older router may have taken over */
+        txn->has_shortcuts = false;
+        send_commit(txn);
+        return;
+    }
     if (is_all_released(txn, reply)) router_lock_set_clear(&txn->locks);
     if (code == ROUTER_OK)
         end_decided(txn, reply->outcome);

@@ -697,3 +697,47 @@ Test(router_interactive_rules, question_for_a_status_is_checked) {
         cr_assert_eq(told.state, i == 0 ? ROUTER_TXN_COMMITTED : ROUTER_TXN_INVALID);
     }
 }
+
+/* ---- a router that takes shortcuts ---- */
+
+static void lock_with_values(void) {
+    const struct range_row rows[] = {{.value = SLICE_LITERAL("1"), .version = 3},
+                                     {.value = SLICE_LITERAL("2"), .version = 4}};
+    router_txn_lock(txn, get_of("ba"), on_read, &trace);
+    cr_assert(call.request.claim->then_read);
+    reply_with((struct router_reply){.row_count = 2, .rows = rows, .as_of = 5});
+    TRACED("acquire ab;b2,a1,");
+}
+
+static void commit_and_hear_released(void) {
+    commit();
+    cr_assert_neq(call.request.claim_age, 0);
+    buf_clear(&trace);
+    reply_with(
+        (struct router_reply){.outcome = &(struct txn_outcome){.commit_ts = 9}, .released = true});
+}
+
+Test(router_interactive_rules, releases_only_what_its_router_may_have_left) {
+    for (int left = 0; left < 3; left++) {
+        begin();
+        lock_with_values();
+        put("a", "");
+        if (left != 1) put("b", "");
+        if (left == 2) now_us += RANGE_CLAIM_RENEW_US;
+        commit_and_hear_released();
+        TRACED(left ? "release ab;" : "");
+    }
+}
+
+Test(router_interactive_rules, names_no_claim_to_an_older_router) {
+    lock_with_values();
+    commit();
+    fail(ROUTER_INVALID);
+    cr_assert_eq(call.request.claim_age, 0);
+    fail(ROUTER_INVALID);
+    cr_assert_eq(told.state, ROUTER_TXN_INVALID);
+    begin();
+    lock("a", 5);
+    commit();
+    cr_assert_eq(call.request.claim_age, 0);
+}
