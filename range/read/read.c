@@ -224,10 +224,11 @@ static bool serve_from_locks(struct range_replica *replica, struct range_client 
     return true;
 }
 
-/* A hot key may never be without escrows. So a read of the newest state goes on as one at a
- * timestamp of now, and waits only for those below that. */
+/* A hot key may never be without escrows, or may pass from lock to lock within one entry. So a read
+ * of the newest state goes on as one at a timestamp of now, and waits only for those below that. */
 static void wait_for_lock(struct range_pending *pending, const struct txn_lock *lock) {
-    if (lock->kind == TXN_LOCK_ESCROW && pending->at == 0 && pending->index > 0 &&
+    bool has_waited = pending->resume != NULL;
+    if ((lock->kind == TXN_LOCK_ESCROW || has_waited) && pending->at == 0 && pending->index > 0 &&
         range_replica_may_propose(pending->replica)) {
         list_remove(&pending->link);
         range_read_at_enqueue(pending, RANGE_AT_NOW);

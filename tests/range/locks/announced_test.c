@@ -76,6 +76,18 @@ Test(range_announced, a_read_that_has_to_wait_ends_the_lingering) {
     SOLO_EXPECT(release, RANGE_REPLY_OK);
 }
 
+Test(range_announced, a_plain_read_gets_past_a_key_that_goes_from_lock_to_lock) {
+    uint64_t commit_ts = prewrite(1, "a", "1");
+    const struct range_reply *read = solo_ask(solo_get("a", RANGE_READ_LINEARIZABLE));
+    for (uint8_t who = 1; who <= 2; who++) {
+        struct txn_part part = part_of(who, TXN_RELEASE, "a");
+        part.commit_ts = commit_ts;
+        solo_send(solo_command((struct txn_command){.part = &part}));
+        commit_ts = prewrite(who + 1, "a", "1");
+    }
+    SOLO_EXPECT(read, RANGE_REPLY_OK);
+}
+
 Test(range_announced, nothing_lingers_in_a_watched_range) {
     uint64_t commit_ts = prewrite(1, "a", "1");
     SOLO_EXPECT(solo_ask(solo_watch("a", "b", commit_ts - 1)), SOLO_WAITS);
