@@ -36,3 +36,15 @@ void raft_prefetch_lists(const struct raft *raft) {
     memory_prefetch(raft->applying, sizeof(struct raft_apply_work));
     memory_prefetch(raft->spare_apply, sizeof(struct raft_apply_work));
 }
+
+void raft_prefetch_items(const struct raft *raft) {
+    const struct raft_core_log *log = &raft->log;
+    if (log->ring_first <= log->last.index) {
+        uint64_t last = log->ring_head + log->last.index - log->ring_first;
+        memory_prefetch(log->ring[last & (log->ring_cap - 1)].payload, 1);
+    }
+    const struct raft_append_work *work = raft->retired ? raft->retired : raft->spare_appends;
+    if (work) memory_prefetch(work->entries.items, sizeof(struct raft_entry));
+    if (raft->spare_apply)
+        memory_prefetch(raft->spare_apply->entries.items, sizeof(struct raft_entry));
+}

@@ -221,6 +221,7 @@ void raft_free(struct raft *raft);
  * arrived, what its next steps will need of its lists. Hints only. */
 void raft_prefetch(const struct raft *raft);
 void raft_prefetch_lists(const struct raft *raft);
+void raft_prefetch_items(const struct raft *raft); /* what those lists point at */
 
 /* Time, monotonic microseconds, never backwards. Set it at the start of every turn, and read the
  * clock AFTER the turn's messages and reads were taken out of their queue: leases need a time that

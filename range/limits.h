@@ -114,7 +114,7 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
  * have done would fill memory with it, and every new entry would come to lie where none was before.
  */
 #define RANGE_CACHE_BYTES_MAX (256u << 10)
-#define RANGE_CACHE_APPLIED_BYTES_MAX (4u << 10)
+#define RANGE_CACHE_APPLIED_BYTES_MAX 256u
 
 /* ---- reads ---- */
 #define RANGE_READ_ROUNDS_MAX 8u /* ReadIndex contexts of one range under way */
@@ -180,11 +180,12 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
     4096u /* states in one of them; further ones have rows of their own */
 
 /* ---- quiet ranges ---- */
-#define RANGE_RESTING_LEADS_MIN 32u       /* the heartbeats of fewer ranges cost little */
-#define RANGE_RESTING_UNREAD_US 60000000u /* since the last read, before a range goes quiet early \
-                                           */
-#define RANGE_RESTING_SHRINK_US 500000u   /* for which a quiet replica keeps its buffers */
-#define RANGE_WAKES_PER_TICK 256u         /* of those that lost their leader's node, per worker */
+#define RANGE_RESTING_LEADS_MIN 32u /* the heartbeats of fewer ranges cost little */
+#define RANGE_RESTING_UNREAD_US                                                                 \
+    60000000u                           /* since the last read, before a range goes quiet early \
+                                         */
+#define RANGE_RESTING_SHRINK_US 500000u /* for which a quiet replica keeps its buffers */
+#define RANGE_WAKES_PER_TICK 256u       /* of those that lost their leader's node, per worker */
 
 /* ---- births by a split ---- */
 /* Messages kept for ranges that are not here yet, one for each, and the size of one. */

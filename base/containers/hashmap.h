@@ -16,6 +16,7 @@ struct idmap {
 
 void idmap_done(struct idmap *map);                        /* frees the buckets, not the nodes */
 void idmap_prefetch(const struct idmap *map, uint64_t id); /* a hint: soon it is asked for */
+void idmap_prefetch_node(const struct idmap *map, uint64_t id); /* a while after that hint */
 struct idmap_node *idmap_get(const struct idmap *map, uint64_t id);
 void idmap_put(struct idmap *map, struct idmap_node *node, uint64_t id); /* id must be absent */
 struct idmap_node *idmap_remove(struct idmap *map, uint64_t id);         /* NULL when absent */

@@ -285,6 +285,7 @@ static void prefetch_jobs(const struct range_worker *worker, uint32_t at) {
     if (at + 2 < worker->applying->job_count) {
         const struct list_node *first = jobs[at + 2].replica->commands->proposed.next;
         memory_prefetch(jobs[at + 2].entries[0].payload, PREFETCHED_PAYLOAD_BYTES);
+        range_prefetch_applying(jobs[at + 2].replica);
         memory_prefetch(range_pending_of((struct list_node *)first), sizeof(struct range_pending));
     }
 }

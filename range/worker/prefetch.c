@@ -18,3 +18,15 @@ void range_prefetch_core(const struct range_replica *replica) {
 void range_prefetch_lists(const struct range_replica *replica) {
     if (replica->raft) raft_prefetch_lists(replica->raft);
 }
+
+void range_prefetch_applying(const struct range_replica *replica) {
+    memory_prefetch(&replica->range_state, sizeof(replica->range_state));
+    memory_prefetch(replica->size, sizeof(*replica->size));
+    memory_prefetch(replica->watches, sizeof(*replica->watches));
+    memory_prefetch(replica->effects, sizeof(*replica->effects));
+    memory_prefetch(replica->lock_waits, sizeof(*replica->lock_waits));
+    memory_prefetch(replica->changes, sizeof(*replica->changes));
+    memory_prefetch(replica->admin, sizeof(*replica->admin));
+    memory_prefetch(replica->descriptor.start.data, 1);
+    memory_prefetch(replica->descriptor.end.data, 1);
+}

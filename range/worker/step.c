@@ -156,6 +156,8 @@ static uint32_t next_batch(const struct range_worker *worker, struct decoder *me
     uint32_t count = 0, known = 0;
     while (count < STEP_BATCH && range_raft_frame_next(messages, &envelopes[count]))
         idmap_prefetch(&worker->ranges, envelopes[count++].range_id);
+    for (uint32_t i = 0; i < count; i++)
+        idmap_prefetch_node(&worker->ranges, envelopes[i].range_id);
     for (uint32_t i = 0; i < count; i++) {
         const struct range_replica *replica = range_worker_find(worker, envelopes[i].range_id);
         if (!replica) continue;
@@ -166,6 +168,8 @@ static uint32_t next_batch(const struct range_worker *worker, struct decoder *me
         range_prefetch_core(replicas[i]);
     for (uint32_t i = 0; i < known; i++)
         range_prefetch_lists(replicas[i]);
+    for (uint32_t i = 0; i < known; i++)
+        raft_prefetch_items(replicas[i]->raft);
     return count;
 }
 

@@ -121,6 +121,7 @@ void range_migration_follow(struct range_worker *worker);
 void range_prefetch_replica(const struct range_replica *replica);
 void range_prefetch_core(const struct range_replica *replica);
 void range_prefetch_lists(const struct range_replica *replica);
+void range_prefetch_applying(const struct range_replica *replica); /* the parts that a round asks */
 
 /* ---- ready.c ---- */
 
