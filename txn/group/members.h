@@ -38,10 +38,11 @@ struct txn_group_keys {
 static inline struct txn_command txn_share_command(const struct txn_command *prewrite,
                                                    const struct txn_share *share,
                                                    uint32_t first_op) {
+    uint32_t count = txn_share_op_count(share);
     return (struct txn_command){.request_id = share->request_id,
                                 .commit_ts = prewrite->commit_ts,
-                                .op_count = txn_share_op_count(share),
-                                .ops = share->positions ? prewrite->ops + first_op : NULL};
+                                .op_count = count,
+                                .ops = count > 0 ? prewrite->ops + first_op : NULL};
 }
 
 /* ---- keys.c ---- */
