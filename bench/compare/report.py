@@ -109,6 +109,8 @@ def table(header, rows):
 
 
 def verdict(row, ratio):
+    if row.floor and not ratio:
+        return "not compared"
     if not ratio or not (row.floor or row.goal):
         return "–"
     if row.goal and row.reaches(ratio.median, row.goal):

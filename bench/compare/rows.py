@@ -40,6 +40,7 @@ TABLES = {
     "main": [
         Row("bank-64", "Transfers among 256 accounts in 16 ranges, 64 clients, per s †",
             BEST_BANK, 1.25, 2),
+        Row("bank-spread", "The same through all three nodes, per s †", BEST_BANK),
         Row("pair-64", "Hot pair in two ranges, 64 clients, per s †", BEST_PAIR, 7, 12),
         Row("pair-1024", "Hot pair, 1,024 in flight, per s †", BEST_PAIR, 11, 25),
         Row("pair-1", "Hot pair, one client, median ms",
@@ -66,6 +67,8 @@ TABLES = {
             same("many-ranges", "baseline"), 0.5),
         Row("cut-issuer", "A hot issuer cut in two against an uncut one, 64 clients, per s",
             same("cut-issuer", "baseline"), 0.5),
+        Row("cut-spread", "The same, both through all three nodes, per s",
+            same("cut-spread", "baseline"), 0.5),
     ],
     "etcd": [
         Row("hot-zipf-64", "Reservations on 256 issuers (Zipf), 64 clients, per s",

@@ -227,8 +227,10 @@ def hot_group(settings):
 
 def transaction_groups():
     locked = [Load(f"locked-{n}", "increment", [], n, systems=NO_ETCD) for n in (1, 4, 16, 64)]
+    bank = [*reservations("bank", "bank", ISSUERS, {}),
+            Load("bank-spread", "bank", roomy(ISSUERS), 64, systems=FLOTILLA, everywhere=True)]
     return [Group(name, loads, {"flotilla": {**setup, "gathers": True}}) for name, loads, setup in (
-        ("bank", reservations("bank", "bank", ISSUERS, {}), cut("hot-issuer", 16, issuers=ISSUERS)),
+        ("bank", bank, cut("hot-issuer", 16, issuers=ISSUERS)),
         ("pair", reservations("pair", "hot-pair", 2, {"1024": 1024}), cut("hot-issuer", 2, issuers=2)),
         ("locked", locked, {"cuts": "increment/1"}))]
 
@@ -269,7 +271,8 @@ def own_groups(settings, release, like_release):
               settings.large_keys, random_values=False),  # or it would time the escaping of bytes
         Group("many-ranges", [Procedure("many-ranges", many_ranges, OWN)],
               {"flotilla": {**cut("put", MANY_RANGES, keys=settings.keys), **unsplit}, "baseline": unsplit}),
-        Group("cut-issuer", [Load("cut-issuer", "hot-issuer", roomy(1), 64, systems=OWN)],
+        Group("cut-issuer", [Load("cut-issuer", "hot-issuer", roomy(1), 64, systems=OWN),
+                             Load("cut-spread", "hot-issuer", roomy(1), 64, systems=OWN, everywhere=True)],
               {"flotilla": {"cuts": "issuer/MUNI-77/bench/reservation/", "gathers": True},
                "baseline": unsplit})]
 
