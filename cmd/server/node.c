@@ -294,7 +294,9 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .gather_apply_bytes = RANGE_GATHER_APPLY_BYTES,
         .quiesce_ticks =
             (uint32_t)((options->quiesce_ms + options->tick_ms - 1) / options->tick_ms),
-        .resting_leads_min = RANGE_RESTING_LEADS_MIN,
+        /* An operator who has raised --quiesce-ms wants ranges to stay awake. */
+        .resting_leads_min =
+            options->quiesce_ms <= options->election_timeout_ms ? RANGE_RESTING_LEADS_MIN : 0,
         .lease_drift_ppm = (uint32_t)options->lease_drift_ppm,
         .lease_reads = options->lease_reads,
         .log_entries_kept = options->log_entries_kept,
