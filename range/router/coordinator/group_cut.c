@@ -25,16 +25,16 @@ static bool is_healthy(const struct router *router, const struct route *route) {
            (route->unheard_us == 0 || router->now_us < route->unheard_us + ROUTER_GROUP_SILENCE_US);
 }
 
-/* False: a range is not fit, or one has all keys by now. */
+/* False: a range is not fit, or one has all keys of a write that `must_span`. */
 static bool find_routes(const struct router *router, const struct txn_command *command,
-                        const struct route **ret_routes) {
+                        bool must_span, const struct route **ret_routes) {
     bool spans = false;
     for (uint32_t i = 0; i < command->op_count; i++) {
         ret_routes[i] = route_cache_find(&router->cache, command->ops[i].key);
         if (!is_healthy(router, ret_routes[i])) return false;
         spans |= ret_routes[i] != ret_routes[0];
     }
-    return spans;
+    return spans || !must_span;
 }
 
 static uint8_t place_of(struct cut *cut, const struct route *route) {
@@ -57,7 +57,7 @@ static bool take_member(struct cut *cut, struct coordinator_client *client, stru
     enum status status =
         txn_command_decode(arena_copy(arena, client->call->command), arena, &member->command);
     ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
-    if (!find_routes(router, &member->command, routes)) return false;
+    if (!find_routes(router, &member->command, lane_key.len == 0, routes)) return false;
     if (cut->range_count == 0 && lane_key.len > 0)
         cut->routes[cut->range_count++] = route_cache_find(&router->cache, lane_key);
     for (uint32_t i = 0; i < member->command.op_count; i++) {
@@ -157,7 +157,11 @@ static void attach_members(const struct cut *cut) {
 bool coordinator_group_cut(struct router_transaction *transaction, struct router_lane *lane) {
     struct cut cut = {.transaction = transaction};
     take_members(&cut, lane);
-    if (cut.member_count == 0) return false;
+    if (cut.range_count < 2) { /* its members need no transaction */
+        for (uint32_t i = 0; i < cut.member_count; i++)
+            coordinator_member_go_alone(cut.members[i].client);
+        return false;
+    }
     attach_members(&cut);
     make_participants(&cut);
     return true;

@@ -163,6 +163,18 @@ bool router_lane_enter(struct router_lanes *lanes, struct router_lane_place *pla
     return place->waits;
 }
 
+static bool departs_soon(const struct router_lane *lane) {
+    return lane->under_way == 0 && is_held(lane) &&
+           lane->held_until_us <= lane->lanes->router->now_us + ROUTER_LANE_RETURN_US;
+}
+
+/* Alone, the write would wait at the leader, and keep the next group out meanwhile. */
+static bool keeps_key_locked(const struct router_lane *lane, const struct router_call *call) {
+    uint64_t now_us = call->router->now_us;
+    return now_us < lane->crowded_until_us && now_us >= lane->mixed_until_us &&
+           priority_of(call) == lane->priority;
+}
+
 struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
                                                 const struct router_call *call) {
     struct router *router = lanes->router;
@@ -171,15 +183,13 @@ struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
         call->attempts > 0 || router_call_part(call)->uncertain ||
         call->deadline.node.key < router->now_us + ROUTER_LANE_PATIENCE_US)
         return NULL;
-    struct router_lane *lane = find_lane(lanes, call, SLICE_EMPTY);
-    if (!lane || lane->under_way > 0 || !is_held(lane) ||
-        lane->held_until_us > router->now_us + ROUTER_LANE_RETURN_US)
-        return NULL;
     enum status status = txn_command_decode(call->command, &router->scratch, &command);
     ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
-    bool alike = txn_group_admits(&command) && txn_command_has_escrow(&command) &&
-                 first_overwritten(&command).len == 0;
-    return alike ? lane : NULL;
+    if (!txn_group_admits(&command)) return NULL;
+    struct router_lane *lane = find_lane(lanes, call, first_overwritten(&command));
+    if (!lane) return NULL;
+    if (lane->key.len > 0) return keeps_key_locked(lane, call) ? lane : NULL;
+    return departs_soon(lane) && txn_command_has_escrow(&command) ? lane : NULL;
 }
 
 void router_lane_ride(struct router_lane *lane, struct router_lane_place *place) {

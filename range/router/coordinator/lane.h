@@ -58,8 +58,9 @@ void router_lanes_done(struct router_lanes *lanes); /* no write is left */
 /* True: the write waits. False: it is to go alone now, and leaves when that attempt is over. */
 bool router_lane_enter(struct router_lanes *lanes, struct router_lane_place *place,
                        const struct router_call *call, const struct txn_command *command);
-/* For a new write of one range with an escrow add: the lane in which it would wait if it spanned
- * ranges, provided that its next group leaves within ROUTER_LANE_RETURN_US. Else NULL. */
+/* For a new write of one range: the lane in which it would wait if it spanned ranges, provided that
+ * groups take turns at its key. With only escrow adds and inserts: provided that the next group
+ * leaves within ROUTER_LANE_RETURN_US. Else NULL. */
 struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
                                                 const struct router_call *call);
 void router_lane_ride(struct router_lane *lane, struct router_lane_place *place);

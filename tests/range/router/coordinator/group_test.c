@@ -101,6 +101,19 @@ Test(router_group, escrows_that_depend_on_open_ones_join_a_later_group) {
     cr_assert_lt(prewrites, WRITES);
 }
 
+Test(router_group, writes_of_one_range_join_the_crowd_at_their_key) {
+    start(false, 25);
+    for (uint32_t i = 2; i < WRITES; i += 2)
+        writes[i].row[0] = 'b';
+    submit_all();
+    run();
+    expect_done(25);
+    cr_assert_eq(largest_group, WRITES - 1);
+    submit_all();
+    run();
+    expect_done(25);
+}
+
 Test(router_group, users_and_priorities_stay_apart) {
     start(true, WRITES);
     for (uint32_t i = 0; i < WRITES; i++) {
