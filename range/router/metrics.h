@@ -12,7 +12,7 @@
     X(router_stage_total_us, HISTOGRAM, "us", "total time of a write at the router")            \
     X(router_transactions_total, COUNTER, "transactions", "writes that span several ranges")    \
     X(router_groups_total, COUNTER, "groups", "transactions that multi-range writes shared")    \
-    X(router_group_members_total, COUNTER, "writes", "members of those groups")                 \
+    X(router_group_members_total, COUNTER, "writes", "writes that shared a transaction")        \
     X(router_transactions_retried_total, COUNTER, "transactions",                               \
       "multi-range writes that were retried")                                                   \
     X(router_transactions_stalled_total, COUNTER, "transactions",                               \
