@@ -62,10 +62,14 @@ struct id_text {
     char text[2 * ID_BYTES_SHOWN + 1];
 };
 
+/* Folded, since neither half tells ids apart: an attempt's has a date, and a claim's an age. */
 static struct id_text id_text(struct slice id) {
     struct id_text hex = {""};
+    uint8_t folded[ID_BYTES_SHOWN] = {0};
+    for (size_t i = 0; i < id.len; i++)
+        folded[i % ID_BYTES_SHOWN] ^= id.data[i];
     for (size_t i = 0; i < id.len && i < ID_BYTES_SHOWN; i++)
-        (void)snprintf(hex.text + 2 * i, 3, "%02x", id.data[i]); /* it fits */
+        (void)snprintf(hex.text + 2 * i, 3, "%02x", folded[i]); /* it fits */
     return hex;
 }
 
