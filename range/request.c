@@ -321,7 +321,7 @@ static void decode_read_mode(struct decoder *in, uint8_t mode, struct range_requ
 
 static const struct range_claim *decode_claim(struct decoder *in, struct arena *arena) {
     struct range_claim *claim = arena_alloc(arena, sizeof(*claim));
-    claim->action = (enum range_claim_action)decode_u8(in);
+    *claim = (struct range_claim){.action = (enum range_claim_action)decode_u8(in)};
     uint8_t flags = decode_u8(in);
     int64_t priority = decode_zigzag(in);
     claim->holds_others = flags & CLAIM_HOLDS_OTHERS;
