@@ -231,7 +231,7 @@ Test(range_worker, only_light_turns_run_on_the_callers_thread) {
     cr_assert_eq(pthread_mutex_lock(&solo.worker->turn_lock), 0);
     cr_assert(!is_served_inline("a"));
     cr_assert_eq(pthread_mutex_unlock(&solo.worker->turn_lock), 0);
-    for (uint32_t i = 0; i < 5; i++) {
+    for (uint32_t i = 0; i < 7; i++) {
         cr_assert(is_served_inline("a"));
         solo_ask(solo_watch("a", "b", 0));
     }

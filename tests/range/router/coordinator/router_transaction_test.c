@@ -454,7 +454,7 @@ static void resolve_empty_parts(struct fake *fake) {
 /* Money is neither made nor lost, whatever happens to messages, ranges and routers. */
 Test(router_transaction, chaos_keeps_the_sum) {
     uint32_t done = 0;
-    for (uint64_t seed = 1; seed <= seeds_of(60); seed++) {
+    for (uint64_t seed = 1; seed <= seeds_of(120); seed++) {
         struct bank *bank = calloc(1, sizeof(*bank));
         struct fake *fake = &bank->fake;
         fake_start_warm(fake, 1);
@@ -492,7 +492,7 @@ Test(router_transaction, chaos_keeps_the_sum) {
         fake_done(fake);
         free(bank);
     }
-    cr_assert_gt(done, 5 * seeds_of(60), "only %u", done);
+    cr_assert_gt(done, 5 * seeds_of(120), "only %u", done);
 }
 
 /* Who has lost a race hears of the conflict, which is worth a retry, whichever range is quicker. */
