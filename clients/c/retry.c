@@ -69,20 +69,25 @@ void library_read(struct library_client *client, const struct router_request *re
 /* ---- scans ---- */
 
 struct pages {
+    struct library_client *client;
     const struct library_scan *scan;
     struct router_request request; /* of the next page */
     struct buf resume;
-    uint64_t rows_left;
+    uint64_t rows_left, taken;
     bool more;
+    bool settled; /* no page that was asked for ahead is under way */
 };
 
-static void on_page(void *ctx, const struct router_reply *reply) {
-    struct pages *pages = ctx;
+static void on_page(void *ctx, const struct router_reply *reply);
+
+static void limit_page(struct pages *pages, uint32_t rows) {
+    pages->request.row_limit = pages->rows_left < rows ? (uint32_t)pages->rows_left : rows;
+}
+
+static void advance(struct pages *pages, const struct router_reply *reply) {
     struct router_request *next = &pages->request;
-    pages->more =
-        pages->scan->page(pages->scan->ctx, reply) && reply->code == ROUTER_OK && reply->more;
-    if (!pages->more) return;
     pages->rows_left -= reply->row_count;
+    limit_page(pages, PAGE_ROWS);
     buf_assign(&pages->resume, reply->resume);
     *(next->reverse ? &next->end : &next->start) = slice_from_buf(&pages->resume);
     if (next->read_mode == RANGE_READ_STALE || reply->as_of == 0) return;
@@ -90,14 +95,49 @@ static void on_page(void *ctx, const struct router_reply *reply) {
     next->at = reply->as_of;
 }
 
+/* A slow reader may have used up its time, so after a failure the page is asked for as usual. */
+static void on_page_ahead(void *ctx, const struct router_reply *reply) {
+    struct pages *pages = ctx;
+    pages->settled = true;
+    if (pages->more && reply->code == ROUTER_OK) on_page(pages, reply);
+}
+
+/* The servers read the next page while the reader takes this one. Only in a snapshot, whose rows do
+ * not depend on when they are read, and not before the reader has wanted a second page. A router
+ * of our own sends nothing while it calls back. */
+static void ask_ahead(struct pages *pages) {
+    if (pages->taken == 0 || pages->rows_left == 0 || pages->request.read_mode != RANGE_READ_AT ||
+        library_client_interrupted(pages->client) ||
+        library_route_router(library_client_route(pages->client)))
+        return;
+    const struct router_port port = library_client_port(pages->client);
+    struct router_request request = pages->request;
+    request.deadline_us = library_client_now_us(pages->client) + pages->scan->timeout_us;
+    pages->settled = false;
+    port.submit(port.ctx, &request, on_page_ahead, pages);
+    library_route_flush(library_client_route(pages->client));
+}
+
+static void on_page(void *ctx, const struct router_reply *reply) {
+    struct pages *pages = ctx;
+    bool goes_on = reply->code == ROUTER_OK && reply->more;
+    if (goes_on) advance(pages, reply);
+    if (goes_on) ask_ahead(pages);
+    pages->more = pages->scan->page(pages->scan->ctx, reply) && goes_on;
+    pages->taken++;
+}
+
 void library_scan(struct library_client *client, const struct library_scan *scan) {
-    struct pages pages = {.scan = scan,
+    struct pages pages = {.client = client,
+                          .scan = scan,
                           .request = scan->request,
                           .rows_left = scan->row_limit ? scan->row_limit : UINT64_MAX,
-                          .more = true};
-    for (uint32_t rows = FIRST_PAGE_ROWS; pages.more && pages.rows_left > 0; rows = PAGE_ROWS) {
-        pages.request.row_limit = pages.rows_left < rows ? (uint32_t)pages.rows_left : rows;
+                          .more = true,
+                          .settled = true};
+    limit_page(&pages, FIRST_PAGE_ROWS);
+    while (pages.more && pages.rows_left > 0) {
         library_read(client, &pages.request, scan->timeout_us, on_page, &pages);
+        library_client_await(client, &pages.settled);
     }
     buf_done(&pages.resume);
 }

@@ -83,6 +83,10 @@ enum router_code library_route_failure(const struct library_route *route, struct
     return code;
 }
 
+void library_route_flush(struct library_route *route) {
+    if (route->routers) kv_client_flush(route->routers);
+}
+
 bool library_route_drain(struct library_route *route) {
     if (!route->own) return kv_client_outstanding(route->routers) == 0;
     struct router *router = router_runtime_router(route->own);

@@ -31,6 +31,9 @@ bool library_route_ready(const struct library_route *route);
 /* Why it is not ready, as far as it knows: UNAVAILABLE, BUSY or DENIED, and a sentence is
  * appended to `why`. Otherwise OK. */
 enum router_code library_route_failure(const struct library_route *route, struct buf *why);
+/* For a callback that will take long: what was submitted leaves now, unless the router is its own.
+ */
+void library_route_flush(struct library_route *route);
 /* Hurries what goes on behind the answers. True: nothing is under way. */
 bool library_route_drain(struct library_route *route);
 

@@ -249,8 +249,7 @@ static bool has_newest_token(const struct kv_client *client) {
     return client->pipe_login == rpc_login_generation(rpc_loop_login(client->loop));
 }
 
-static void end_of_turn(struct rpc_turn_hook *hook) {
-    struct kv_client *client = CONTAINER_OF(hook, struct kv_client, hook);
+void kv_client_flush(struct kv_client *client) {
     if (client->pipe_open && !list_empty(&client->unsent)) {
         /* A pipe ends with its credentials, so it is drained and replaced while they hold. */
         if (has_newest_token(client) && !client->pipe_outdated)
@@ -259,6 +258,10 @@ static void end_of_turn(struct rpc_turn_hook *hook) {
             rpc_stream_close(client->pipe, RPC_CANCELLED, "there are newer credentials");
     }
     arm_deadlines(client);
+}
+
+static void end_of_turn(struct rpc_turn_hook *hook) {
+    kv_client_flush(CONTAINER_OF(hook, struct kv_client, hook));
 }
 
 static void on_pipe_up(void *ctx, struct rpc_stream *stream) {

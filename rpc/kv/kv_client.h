@@ -47,6 +47,8 @@ void kv_client_free(struct kv_client *client);
  */
 void kv_client_submit(struct kv_client *client, const struct router_request *request,
                       router_done_fn *done, void *ctx);
+/* Sends what was submitted now, instead of at the end of the turn. A callback may call it. */
+void kv_client_flush(struct kv_client *client);
 
 bool kv_client_connected(const struct kv_client *client); /* unary: true */
 /* Why requests do not wait for the connection: DENIED, or with fail_fast UNAVAILABLE or BUSY. A
