@@ -703,6 +703,9 @@ static void run_to_commit(struct sim *sim, const char *text) {
     static const char *const rule = "all keys can be read and written in the end";
     const struct sim_program *program;
     uint32_t attempts = 0;
+    /* A full table refuses a write that tries again, so it cannot wait for these by itself. */
+    if (sim->config.lock_bytes_max > 0)
+        sim_run_until(sim, sim_rules_unclaimed, "abandoned locks for update expire");
     do { /* its snapshot may be forgotten while it waits for locks */
         if (sim->config.lock_bytes_max > 0)
             sim_run_until(sim, sim_rules_unlocked, "a full table of locks becomes empty");

@@ -1,5 +1,6 @@
 /* What transactions hold in routers and nodes, and must give back. */
 #include "base/log.h"
+#include "range/locks/internal.h"
 #include "range/router/coordinator/coordinator.h"
 #include "storage/mvcc.h"
 #include "tests/sim/rules/rules.h"
@@ -55,6 +56,20 @@ bool sim_rules_unlocked(struct sim *sim) {
         if (!node->store || txn_locks_bytes(node->store->locks) > 0) return false;
         if (held_by(node).locks) return false;
     }
+    return true;
+}
+
+static bool has_claims(const struct range_worker *worker) {
+    LIST_FOR_EACH (at, &worker->all)
+        if (CONTAINER_OF(at, struct range_replica, in_all)->lock_waits->claims.queues.count > 0)
+            return true;
+    return false;
+}
+
+bool sim_rules_unclaimed(struct sim *sim) {
+    for (const struct sim_node *node = sim->nodes; node < sim->nodes + sim->config.nodes; node++)
+        for (uint32_t i = 0; node->fate == SIM_LIVES && node->store && i < sim->config.workers; i++)
+            if (has_claims(range_store_worker(node->store, i))) return false;
     return true;
 }
 
