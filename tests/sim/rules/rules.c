@@ -98,19 +98,24 @@ static struct applied_entry *applied_slot(struct range_rules *rules, uint64_t in
 
 /* As soon as the leader commits it, if its own disk has it by then: a majority that is seen now may
  * be gone when the entry is applied, because some of it was removed. */
-static void judge_committed(struct sim *sim, struct sim_node *node,
-                            const struct range_replica *replica, uint64_t commit) {
+static void judge_early(struct sim *sim, struct sim_node *node, const struct range_replica *replica,
+                        uint64_t index) {
     uint64_t range_id = range_replica_id(replica);
     struct range_rules *rules = &sim->rules->ranges[sim_range_slot(sim, range_id)];
-    for (uint64_t index = replica->applied.applied.index + 1; index <= commit; index++) {
-        struct applied_entry *entry = entry_slot(rules, index);
-        struct buf bytes = {0};
-        if (!entry->judged && sim_disk_entry(&node->host, range_id, index, &bytes) == STATUS_OK) {
-            uint64_t checksum = entry_checksum(slice_from_buf(&bytes));
-            if (sim_rules_quorum_has(sim, replica, index, checksum, true)) entry->judged = checksum;
-        }
-        buf_done(&bytes);
+    struct applied_entry *entry = entry_slot(rules, index);
+    struct buf bytes = {0};
+    if (entry->checksum != 0 || entry->judged != 0) return;
+    if (sim_disk_entry(&node->host, range_id, index, &bytes) == STATUS_OK) {
+        uint64_t checksum = entry_checksum(slice_from_buf(&bytes));
+        if (sim_rules_quorum_has(sim, replica, index, checksum, true)) entry->judged = checksum;
     }
+    buf_done(&bytes);
+}
+
+static void judge_committed(struct sim *sim, struct sim_node *node,
+                            const struct range_replica *replica, uint64_t commit) {
+    for (uint64_t index = replica->applied.applied.index + 1; index <= commit; index++)
+        judge_early(sim, node, replica, index);
 }
 
 static void judge_applied(struct sim *sim, const struct range_replica *replica, uint64_t index,
@@ -209,7 +214,9 @@ static void check_applied(struct sim *sim, struct sim_node *node,
     check_cut(sim, node, replica);
     uint64_t from = seen->applied + 1;
     if (from < replica->host.log.first_index) {
-        from = replica->host.log.first_index;
+        /* A round may cut what it applies. The disk has those entries until its next sync. */
+        for (; from < replica->host.log.first_index; from++)
+            if (from > RANGE_INITIAL_INDEX) judge_early(sim, node, replica, from);
         changed = change_is_compacted(sim, node, replica);
     }
     for (uint64_t index = from; index <= applied; index++)
