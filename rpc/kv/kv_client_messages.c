@@ -93,9 +93,6 @@ static uint64_t moment(const struct router_request *request) {
 }
 
 static Flotilla__V1__ReadMode mode_of(const struct router_request *request) {
-    /* An older router ignores the mode of a claim, whereas it would refuse a new field. */
-    if (request->claim && request->claim->then_read)
-        return FLOTILLA__V1__READ_MODE__READ_MODE_SNAPSHOT;
     if (request->follower && request->at != RANGE_AT_NOW)
         return FLOTILLA__V1__READ_MODE__READ_MODE_FOLLOWER;
     return (Flotilla__V1__ReadMode)request->read_mode;
@@ -129,7 +126,7 @@ static void write_get(struct arena *arena, const struct router_request *request,
     call->batch_get->mode = mode;
     if (request->claim) call->batch_get->claim = write_claim(arena, request->claim);
     call->batch_get->per_range = request->per_range;
-    call->batch_get->at = at;
+    call->batch_get->at = request->claim && request->claim->then_read ? KV_CLAIM_THEN_READ : at;
     call->batch_get->max_age_ms = request->max_age_ms;
     call->batch_get->n_keys = request->key_count;
     call->batch_get->keys = ARENA_NEW_ARRAY(arena, ProtobufCBinaryData, request->key_count);

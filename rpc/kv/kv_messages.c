@@ -137,7 +137,7 @@ static bool read_claim(struct arena *arena, const Flotilla__V1__Claim *from,
     struct range_claim *claim = arena_alloc(arena, sizeof(*claim));
     *claim = (struct range_claim){.action = (enum range_claim_action)from->action,
                                   .holds_others = from->holds_others,
-                                  .then_read = request->read_mode == RANGE_READ_AT,
+                                  .then_read = request->at == KV_CLAIM_THEN_READ,
                                   .priority = from->priority,
                                   .age = from->age,
                                   .request_id = rpc_slice_from_bytes(from->request_id)};
