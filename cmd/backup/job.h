@@ -1,0 +1,85 @@
+/* What the commands of backup, restore and feed share: their options, and a loop with the ports
+ * that the state machines of range/backup/ run on. Threads: the main thread, which is the loop's.
+ */
+#ifndef FLOTILLA_CMD_BACKUP_JOB_H
+#define FLOTILLA_CMD_BACKUP_JOB_H
+
+#include "cmd/common.h"
+#include "rpc/router/router_runtime.h"
+
+/* The field `job` of a command's options. What the command's table lacks stays NULL. */
+struct job_options {
+    struct common_options common;
+    char *placement;
+    uint64_t timeout_ms;
+    char *url, *key_file;
+    char *s3_endpoint, *s3_region, *s3_credentials_file, *s3_ca_file;
+};
+
+#define JOB_OPTION(type, name, kind, field, fallback, help) \
+    OPTION_OF(type, name, kind, job.field, fallback, "", 0, 0, help)
+
+/* For a command that talks to a cluster. */
+#define JOB_CLUSTER_OPTIONS(type)                                                           \
+    JOB_OPTION(type, "placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",            \
+               "addresses of placement's members, comma-separated"),                        \
+        OPTION_OF(type, "timeout-ms", CONFIG_U64, job.timeout_ms, "10000", "ms", 1, 600000, \
+                  "give up if the cluster does not answer within this time at the start"),  \
+        SECURITY_OPTIONS(offsetof(type, job.common.security)),                              \
+        LOG_LEVEL_OPTION(offsetof(type, job.common.log_level), "error", "the lowest level to log")
+
+#define JOB_S3_OPTIONS(type)                                                                   \
+    JOB_OPTION(type, "s3-endpoint", CONFIG_TEXT, s3_endpoint, "",                              \
+               "the S3 server, as https://HOST[:PORT]"),                                       \
+        JOB_OPTION(type, "s3-region", CONFIG_TEXT, s3_region, "", "the region of the bucket"), \
+        JOB_OPTION(type, "s3-credentials-file", CONFIG_PATH, s3_credentials_file, "",          \
+                   "read S3 credentials from this file instead of AWS_ACCESS_KEY_ID and "      \
+                   "AWS_SECRET_ACCESS_KEY"),                                                   \
+        JOB_OPTION(type, "s3-ca-file", CONFIG_PATH, s3_ca_file, "",                            \
+                   "trust the certificate authority in this file for the S3 server")
+
+/* For a command that opens a backup. `flag`: "to" or "from". */
+#define JOB_TARGET_OPTIONS(type, flag)                                         \
+    JOB_OPTION(type, flag, CONFIG_TEXT, url, NULL,                             \
+               "the backup's location: a directory, or s3://BUCKET/PATH"),     \
+        JOB_OPTION(type, "key-file", CONFIG_PATH, key_file, "",                \
+                   "the file with the key that the backup is encrypted with"), \
+        JOB_S3_OPTIONS(type)
+
+struct job {
+    const char *command; /* "backup run" */
+    const struct job_options *options;
+    struct rpc_loop *loop;
+    /* After job_connect. */
+    struct router_runtime *runtime;
+    struct router *router;
+    const struct backup_control *control;
+    /* After job_open_target. */
+    const struct backup_objects *objects;
+    const struct backup_key *key; /* NULL: no --key-file */
+
+    uint32_t signals; /* how many SIGINT and SIGTERM have come during job_run */
+    struct buf error; /* job_main prints it, if it is not empty */
+};
+
+/* Loads the command's options into `values`, of which `options` is a member, and calls `body`.
+ * Returns the exit code, which is that of `body`. Outside of job_run a signal ends the process. */
+int job_main(const struct command_args *args, void *values, const struct job_options *options,
+             int (*body)(struct job *job, void *values));
+
+/* These two return CMD_OK, or the exit code with a sentence in `error`. */
+int job_connect(struct job *job) MUST_CHECK; /* waits for the first range map */
+/* Opens options->url and reads the key file. `writes`: also creates and probes the target. */
+int job_open_target(struct job *job, bool writes) MUST_CHECK;
+
+/* Runs the loop, and calls `tick` after every turn, until it returns JOB_DONE. Otherwise it returns
+ * when it is due at the latest (UINT64_MAX: no matter). It must look at job->signals. */
+#define JOB_DONE (UINT64_MAX - 1)
+typedef uint64_t job_tick_fn(void *ctx, uint64_t now_us);
+void job_run(struct job *job, job_tick_fn *tick, void *ctx);
+
+/* Frees the router and the ports, which answer their outstanding calls. Call it before freeing a
+ * state machine that those callbacks would touch; otherwise job_main does it. */
+void job_close(struct job *job);
+
+#endif
