@@ -220,17 +220,23 @@ static uint8_t is_special(uint8_t byte) {
     return (uint8_t)((byte < 0x20) | (byte >= 0x7f) | (byte == '\\'));
 }
 
-/* The front part that is ASCII and printed as it is. By blocks, which compilers test at once. */
+#define BLOCK_BYTES 16u
+
+/* A vector type, because GCC at -O3 unrolls a loop over 16 bytes instead of vectorising it. */
+static bool block_has_special(const uint8_t *bytes) {
+    int8_t block __attribute__((vector_size(BLOCK_BYTES))); /* signed: non-ASCII is negative */
+    memcpy(&block, bytes, sizeof(block));
+    block = (block < 0x20) | (block == 0x7f) | (block == '\\');
+    uint64_t halves[2];
+    memcpy(halves, &block, sizeof(halves));
+    return (halves[0] | halves[1]) != 0;
+}
+
+/* The front part that is ASCII and printed as it is. */
 static size_t plain_ascii_len(struct slice bytes) {
-    enum { BLOCK = 16 };
     size_t len = 0;
-    for (; len + BLOCK <= bytes.len; len += BLOCK) {
-        const uint8_t *block = bytes.data + len;
-        uint8_t special = 0;
-        for (size_t i = 0; i < BLOCK; i++)
-            special |= is_special(block[i]);
-        if (special) break;
-    }
+    while (len + BLOCK_BYTES <= bytes.len && !block_has_special(bytes.data + len))
+        len += BLOCK_BYTES;
     while (len < bytes.len && !is_special(bytes.data[len]))
         len++;
     return len;

@@ -59,12 +59,21 @@ static bool withholds(struct range_session *session, const struct range_reply *r
            session->is_behind && session->is_behind(session);
 }
 
+/* A frame that grew row by row would be copied at each doubling. */
+static void reserve_page(struct buf *frame, const struct range_reply *reply) {
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < reply->row_count; i++)
+        bytes += RANGE_ROW_BYTES + reply->rows[i].key.len + reply->rows[i].value.len;
+    buf_reserve(frame, bytes);
+}
+
 /* A few bytes can ask for megabytes, and a worker reads faster than a router takes its replies. A
  * read has changed nothing, so its answer can give way to BUSY without a pause (request.h). */
 void range_client_reply(struct range_worker *worker, struct range_client *client,
                         const struct range_reply *reply) {
     if (client->frame.len == 0) range_frame_begin(&client->frame);
     size_t before = client->frame.len;
+    if (reply->kind == RANGE_SCAN) reserve_page(&client->frame, reply);
     range_reply_encode(&client->frame, reply);
     if (withholds(client->session, reply, client->frame.len - before)) {
         limit_reached(LIMIT_SESSION_REPLIES);
