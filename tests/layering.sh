@@ -7,7 +7,7 @@ cd "${1:-$(dirname "$0")/..}"
 
 folders="base raft storage txn range placement rpc clients bench cmd"
 # Libraries inside of a folder, with dependencies of their own.
-inner_folders="raft/host placement/plan"
+inner_folders="raft/host placement/plan range/backup rpc/backup"
 
 # What each folder may include besides itself.
 allowed_for() {
@@ -21,6 +21,8 @@ allowed_for() {
     placement) echo placement/plan raft raft/host txn storage base ;;
     range) echo raft raft/host txn storage base ;;
     rpc) echo range placement placement/plan raft raft/host txn storage base ;;
+    range/backup) echo range txn storage base ;;
+    rpc/backup) echo rpc range/backup "$(allowed_for rpc)" ;;
     clients) echo rpc range placement txn base ;;
     bench | cmd | tests) echo "$folders $inner_folders" ;;
     esac
@@ -34,14 +36,18 @@ range_order="formats core apply node inbox disk requests stats snapshot peers lo
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
 declare -A orders=([range/router]="claims core coordinator watching . interactive"
+    [range/backup]=". archive agent restore feed"
     [placement]="plan state oracle view service . report driver")
 SOURCES_PER_FOLDER_MAX=32
 
 # Libraries that belong to one folder: a pattern of the header and who may include it.
 library_rules() {
     cat <<'RULES'
-^grpc/ rpc tests
-^protobuf-c/ rpc tests
+^grpc/ rpc rpc/backup tests
+^protobuf-c/ rpc rpc/backup tests
+^curl/ rpc/backup
+^librdkafka/ rpc/backup tests
+^zstd\.h$ range/backup
 ^google/ rpc tests
 ^microhttpd\.h$ rpc
 ^gnutls/ rpc
@@ -52,7 +58,7 @@ RULES
 }
 
 # Deterministic state machines are handed time, threads, disk and network; they fetch none of it.
-pure_folders="raft raft/host txn placement/plan"
+pure_folders="raft raft/host txn placement/plan range/backup"
 impure_headers='^(pthread|threads|time|unistd|fcntl|poll|signal|sys/.*|netinet/.*|arpa/.*)(\.h)?$|^base/(containers/mailbox|mutex)\.h$'
 
 libraries=$(library_rules)
@@ -81,12 +87,12 @@ check_own() { # file folder included
     local first=$owner
     if [[ $3 != */* ]]; then
         # Files next to each other in tests/ may be named briefly; elsewhere paths start at the root.
-        [[ $2 == tests || $2 == rpc ]] || complain "$1" "\"$3\" must be named by its path from the root"
+        [[ $2 == tests || $2 == rpc* ]] || complain "$1" "\"$3\" must be named by its path from the root"
     elif contains "$folders $inner_folders tests" "$first"; then
         [[ $first == "$2" ]] || contains "$(allowed_for "$2")" "$first" ||
             complain "$1" "$2/ must not include \"$3\""
     else
-        contains "rpc tests" "$2" || complain "$1" "\"$3\" is in no folder of this project"
+        contains "rpc rpc/backup tests" "$2" || complain "$1" "\"$3\" is in no folder of this project"
     fi
 }
 
@@ -103,7 +109,8 @@ check_range() { # file included
     [[ $2 =~ ^range/([a-z_]+)/(.*)$ && $1 != tests/* ]] || return 0
     local theirs=${BASH_REMATCH[1]} header=${BASH_REMATCH[2]} own=""
     [[ ! $1 =~ ^range/([a-z_]+)/ ]] || own=${BASH_REMATCH[1]}
-    if [[ $own == "$theirs" || ($theirs == router && $1 != range/*) ]]; then
+    [[ $theirs != backup ]] || return 0 # a library of its own, which check_own covers
+    if [[ $own == "$theirs" || ($theirs == router && ($1 != range/* || $own == backup)) ]]; then
         return 0
     elif ! is_below "$theirs" "$own" "$range_order"; then
         complain "$1" "\"$2\" is not below it (range_order in tests/layering.sh)"

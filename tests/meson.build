@@ -7,6 +7,11 @@ memory_engine_dep = declare_dependency(dependencies: storage_dep,
     'memory_engine/memory_table.c', 'memory_engine/memory_write.c', dependencies: storage_dep,
     implicit_include_directories: false, build_by_default: false))
 
+# Their target for backups.
+memory_objects_dep = declare_dependency(dependencies: base_dep,
+  link_with: static_library('memory_objects', 'range/backup/memory_objects.c', dependencies: base_dep,
+    implicit_include_directories: false, build_by_default: false))
+
 criterion_dep = dependency('criterion', required: get_option('tests'))
 if criterion_dep.found()
   # Under the name that Criterion asks for, it is loaded in the place of the system's.

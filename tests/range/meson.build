@@ -106,6 +106,7 @@ test_sources = files(
 if not threads_only
   test('range', executable('test_range', test_sources,
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 900, priority: 2)
+  subdir('backup')
 endif
 
 # The tests that start threads: all that the thread sanitizer runs of this folder.

@@ -1,0 +1,2 @@
+cmd_sources += files(
+)
