@@ -119,6 +119,20 @@ need_program_of() { # package, program
         die "the package $1 cannot be had; see above"
 }
 
+# Installs a program that Debian lacks into the cache. Without it, the tests that need it are
+# skipped; in continuous integration that would hide them, so there a failed install is fatal.
+want_from_conda_forge() { # directory in the cache, program, packages...
+    local prefix=$cache/$1 why="micromamba is not installed"
+    if [[ -x $prefix/bin/$2 ]] || command -v "$2" >/dev/null; then return; fi
+    if command -v micromamba >/dev/null; then
+        say "Installing ${*:3} from conda-forge into $prefix"
+        micromamba create -q -y -p "$prefix" -c conda-forge "${@:3}" </dev/null >&2 && return
+        why="micromamba could not install ${*:3}"
+        [[ -z ${CI:-} ]] || die "$why"
+    fi
+    say "The tests that need $2 will be skipped: $why"
+}
+
 # ---- building ----------------------------------------------------------------------------------
 
 # shellcheck source=.dev/sources.sh

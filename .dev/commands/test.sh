@@ -469,5 +469,6 @@ TEXT
 command_run() {
     need "$packages_build $packages_test"
     need_program_of prometheus promtool
+    want_from_conda_forge minio minio minio-server
     run_tests "$@"
 }

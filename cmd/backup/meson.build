@@ -1,2 +1,3 @@
 cmd_sources += files(
+  'moment.c',
 )

@@ -13,6 +13,7 @@ fuzz_targets = [
   ['http_host', [rpc_dep]],
   ['json_row', [cmd_dep]],
   ['maintenance', [range_dep, placement_dep, memory_engine_dep]],
+  ['moment', [cmd_dep]],
   ['mvcc_key', [txn_dep, memory_engine_dep]],
   ['placement_command', [placement_dep, memory_engine_dep]],
   ['placement_roster', [rpc_dep], [rpc_proto_headers], rpc_proto_inc],
