@@ -233,8 +233,6 @@ static void note_config(struct sim *sim) {
 }
 
 static void create(struct sim *sim) {
-    sim->now_us = SIM_SECOND_US;
-    prng_init(&sim->prng, sim->options.seed);
     sim_config_make(sim);
     note_config(sim);
     sim_trace_cluster(sim);
@@ -283,7 +281,19 @@ static void destroy(struct sim *sim) {
     for (uint32_t i = 0; i < SIM_ROUTERS; i++)
         sim_watcher_free(&sim->routers[i]);
     sim_rules_free(sim);
-    memory_free(sim);
+}
+
+void sim_replace_cluster(struct sim *sim) {
+    sim_note(sim, "the cluster is destroyed");
+    destroy(sim);
+    *sim = (struct sim){.options = sim->options,
+                        .prng = sim->prng,
+                        .now_us = sim->now_us,
+                        .night_ms = sim->night_ms,
+                        .events = sim->events,
+                        .trace_hash = sim->trace_hash,
+                        .life = sim->life};
+    create(sim);
 }
 
 /* Of every node of this process; one run, mostly. */
@@ -321,14 +331,7 @@ static bool version_is_free(struct sim *sim) {
     return leader && leader->driver->state.range_version >= RANGE_VERSION_MAINTENANCE;
 }
 
-void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
-    struct sim *sim = MEMORY_NEW(struct sim);
-    sim->options = *options;
-    current = sim;
-    note_count = 0;
-    (void)signal(SIGABRT, on_signal);
-    (void)signal(SIGALRM, on_signal);
-    create(sim);
+static void run_phases(struct sim *sim, struct sim_result *ret_result) {
     sim_auditor_start(sim);
     sim_planning_start(sim);
     sim_run_us(sim, PEACE_AT_START_US);
@@ -374,8 +377,21 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
         sim_run_until(sim, sim_rules_quiet, "ranges that nobody uses go quiet");
     sim_rules_await_status(sim);
     lose_a_leader(sim);
-    *ret_result = (struct sim_result){0};
     sim_clients_judge(sim, &ret_result->histories, &ret_result->undecided);
+}
+
+void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
+    struct sim *sim = MEMORY_NEW(struct sim);
+    sim->options = *options;
+    sim->now_us = SIM_SECOND_US;
+    prng_init(&sim->prng, options->seed);
+    current = sim;
+    note_count = 0;
+    (void)signal(SIGABRT, on_signal);
+    (void)signal(SIGALRM, on_signal);
+    create(sim);
+    *ret_result = (struct sim_result){0};
+    run_phases(sim, ret_result);
     ret_result->trace_hash = sim->trace_hash;
     ret_result->life = sim->life;
     ret_result->life.snapshots = metric_of(&metric_range_snapshots_installed_total);
@@ -388,6 +404,7 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     ret_result->virtual_us = sim->now_us - SIM_SECOND_US;
     ret_result->operations = sim_clients_decided(sim);
     destroy(sim);
+    memory_free(sim);
     current = NULL;
     (void)signal(SIGABRT, SIG_DFL);
 }

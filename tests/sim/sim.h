@@ -67,6 +67,15 @@ struct sim_options {
     X(programs_resent, "copies of their requests")               \
     X(programs_asked, "answers about their status")              \
     X(crash_points, "crash points")                              \
+    X(jobs, "agents, feeds, prunes and restores started")        \
+    X(agents_fenced, "agents that were fenced")                  \
+    X(manifests, "manifests stored")                             \
+    X(pieces_pruned, "pieces pruned")                            \
+    X(plans_checked, "plans of a restore that were checked")     \
+    X(fed, "changes that feeds delivered")                       \
+    X(restores, "restores completed")                            \
+    X(requests_kept, "commits that a restore kept")              \
+    X(requests_redone, "that were done anew after it")           \
     X(busy, "requests refused by a full queue")                  \
     X(memory_mib, "MiB at most, all processes, summed over seeds")
 

@@ -292,6 +292,13 @@ struct sim_way {
 
 #define SIM_KEY_BYTES_MAX 128u
 
+/* Code that embeds a router, and so lives in its process. */
+struct sim_guest {
+    /* After each batch of events. Returns when it is next due, by the host's clock. */
+    uint64_t (*turn)(struct sim_guest *guest, uint64_t host_us);
+    void (*stop)(struct sim_guest *guest); /* the process ends; its router is still there */
+};
+
 struct sim_router {
     struct sim_host host;
     struct router *router;
@@ -304,6 +311,7 @@ struct sim_router {
     uint8_t lacks_key[SIM_KEY_BYTES_MAX];
     struct sim_timer map_timeout;
     struct sim_watcher *watcher; /* of a client that outlives the process; NULL: none */
+    struct sim_guest *guest;     /* NULL: none */
 };
 
 /* ---- scenarios ---- */
@@ -341,7 +349,12 @@ enum sim_fault {
     SIM_FAULT_COUNT,
 };
 
-enum sim_programs_kind { SIM_PROGRAMS_NONE, SIM_PROGRAMS_WORKLOADS, SIM_PROGRAMS_CRASH_POINTS };
+enum sim_programs_kind {
+    SIM_PROGRAMS_NONE,
+    SIM_PROGRAMS_WORKLOADS,
+    SIM_PROGRAMS_CRASH_POINTS,
+    SIM_PROGRAMS_BACKUP, /* their keys only, for the clients of backup/ */
+};
 
 struct sim_config {
     enum sim_programs_kind programs; /* who starts those of programs.h */
@@ -466,6 +479,8 @@ struct sim {
 /* They run the world: not for its timers. A condition that does not come true breaks the rule. */
 void sim_run_us(struct sim *sim, uint64_t us);
 void sim_run_until(struct sim *sim, bool (*condition)(struct sim *sim), const char *rule);
+/* Destroys every machine and timer, and starts an empty cluster of another shape. Time goes on. */
+void sim_replace_cluster(struct sim *sim);
 void sim_timer_start(struct sim *sim, struct sim_timer *timer, uint64_t at_us); /* or moves it */
 void sim_timer_stop(struct sim *sim, struct sim_timer *timer);
 void sim_trace(struct sim *sim, uint64_t what, struct slice bytes); /* into the hash */

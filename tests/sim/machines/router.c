@@ -65,16 +65,18 @@ void sim_router_stop(struct sim_router *router) {
     sim_timer_stop(router->host.sim, &router->map_timeout);
     sim_detours_stop(router);
     sim_watcher_stop(router);
+    if (router->guest) router->guest->stop(router->guest);
     struct router *old = router->router;
     router->router = NULL;
     router_free(old);
 }
 
-static void schedule(struct sim_router *router) {
+static void schedule(struct sim_router *router, uint64_t guest_us) {
     struct sim *sim = router->host.sim;
     if (!router->host.up || router->host.paused) return;
     uint64_t next_us = router_next_us(router->router), watch_us = sim_watcher_next_us(router);
     if (watch_us < next_us) next_us = watch_us;
+    if (guest_us < next_us) next_us = guest_us;
     if (next_us == UINT64_MAX) {
         sim_timer_stop(sim, &router->host.wake);
         return;
@@ -85,10 +87,12 @@ static void schedule(struct sim_router *router) {
 
 void sim_router_settle(struct sim_router *router) {
     if (!router->host.up) return;
-    sim_watcher_turn(router, sim_host_now_us(&router->host));
-    router_flush(router->router, sim_host_now_us(&router->host));
+    uint64_t host_us = sim_host_now_us(&router->host);
+    sim_watcher_turn(router, host_us);
+    uint64_t guest_us = router->guest ? router->guest->turn(router->guest, host_us) : UINT64_MAX;
+    router_flush(router->router, host_us);
     sim_rules_router(router->host.sim, &router->host, router->router);
-    schedule(router);
+    schedule(router, guest_us);
 }
 
 void sim_router_wake(struct sim_router *router) {
