@@ -1,0 +1,126 @@
+/* What backups, feeds and restores ask of placement. Both sides need these types, and neither may
+ * include the other: range/backup/control.h is the port, and placement/admin.h has the entry point.
+ *
+ * A history hold keeps every range's safe point at or below its timestamp. Every request may be
+ * sent again after an unknown outcome. */
+#ifndef FLOTILLA_BASE_CONTROL_CONTROL_H
+#define FLOTILLA_BASE_CONTROL_CONTROL_H
+
+#include "base/codec.h"
+#include "base/status.h"
+
+#define HISTORY_HOLDS_MAX 128u
+#define HISTORY_HOLD_NAME_BYTES_MAX 128u
+#define HISTORY_HOLD_NOTE_BYTES_MAX 1024u
+#define HISTORY_HOLD_LIFETIME_MS (24ull * 3600 * 1000)
+#define HISTORY_HOLD_LIFETIME_MS_MAX (366 * HISTORY_HOLD_LIFETIME_MS)
+
+enum history_hold_kind {
+    HISTORY_HOLD_BACKUP = 1, /* runs now and then */
+    HISTORY_HOLD_CONTINUOUS_BACKUP = 2,
+    HISTORY_HOLD_FEED = 3,
+};
+
+/* A hold that has ended holds nothing. It stays listed, with its progress, until it is dropped. */
+enum history_hold_state { HISTORY_HOLD_ACTIVE, HISTORY_HOLD_RELEASED, HISTORY_HOLD_EXPIRED };
+
+struct history_hold {
+    struct slice name; /* of [A-Za-z0-9._/-] */
+    enum history_hold_kind kind;
+    uint64_t owner;       /* a random number of the process, not 0 */
+    uint64_t ts;          /* reads at it, and the changes after it, stay possible */
+    uint64_t progress_ts; /* the newest restorable moment, or a feed's resolved mark; 0: none yet */
+    uint64_t lifetime_ms; /* it expires if `ts` stands still for so long; 0: the default */
+    struct slice note;    /* the owner's own bytes, which placement does not read */
+    /* ---- set by placement ---- */
+    uint64_t generation; /* rises with each new owner, also across a drop */
+    uint64_t moved_ts;   /* when `ts` last rose */
+    enum history_hold_state state;
+};
+
+enum control_op {
+    /* Only what every reply has. */
+    CONTROL_FACTS = 1,
+    /* All holds, by name. */
+    CONTROL_LIST,
+    /* Creates `hold` at its `ts`, or takes it over. A `ts` of 0 keeps an existing hold where it is,
+     * and puts a new one at the present. An existing hold keeps its progress and its note.
+     * COMPACTED: history at that timestamp is not certain any more. EXISTS: a feed and a backup
+     * cannot share a name. TOO_LARGE: there are too many holds. */
+    CONTROL_ACQUIRE,
+    /* Raises `ts` and `progress_ts` of the hold with this name and generation; lower values change
+     * nothing. A note that is not empty replaces the old one. MISMATCH: it was taken over.
+     * COMPACTED: it has ended. NOT_FOUND: it was dropped. */
+    CONTROL_MOVE,
+    /* The same, and then ends the hold. */
+    CONTROL_RELEASE,
+    /* Removes the hold with this name and generation (0: any). MISMATCH, NOT_FOUND: as above. */
+    CONTROL_DROP,
+    /* Placement's backup, unless users, roles, rules and settings still have this `digest`. */
+    CONTROL_BACKUP,
+    /* Enters the state "restoring": nodes refuse reads, writes and watches, forget nothing, and do
+     * not merge ranges. BUSY until every live node has heard. Check that the cluster is empty
+     * before, to spare one that is in use, and again afterwards. Raises the oracle well above
+     * `above_ts` and the wall clock. `backup` is only checked. EXISTS: a restore with another id is
+     * under way, or this one has finished. */
+    CONTROL_RESTORE_BEGIN,
+    /* Adopts users, roles, rules and settings from `backup` (empty: none), ends all holds, and
+     * opens the cluster. MISMATCH: this restore has not begun. */
+    CONTROL_RESTORE_FINISH,
+    /* Opens the cluster as it is. Only for a restore that has imported nothing. */
+    CONTROL_RESTORE_CANCEL,
+};
+
+struct control_request {
+    enum control_op op;
+    struct history_hold hold;
+    uint64_t digest;     /* BACKUP; 0: none is known */
+    uint64_t restore_id; /* RESTORE_*: not 0, and the same for the same backup and moment */
+    uint64_t above_ts;   /* RESTORE_BEGIN: the highest timestamp that the archive knows */
+    struct slice backup; /* RESTORE_BEGIN, RESTORE_FINISH */
+};
+
+struct control_facts {
+    uint64_t now_ts; /* from the oracle, given out after the request was made */
+    uint64_t cluster_id;
+    uint32_t cluster_version;
+    uint32_t node_count;
+    uint64_t permitted_ts; /* a hold is granted at or above it */
+    uint64_t restore_id;   /* of the restore that is under way or has finished; 0: none */
+    bool restoring;
+};
+
+/* Borrowed until the callback returns. */
+struct control_reply {
+    /* Besides the above: UNSUPPORTED below cluster version 5; INVALID, also for a missing
+     * permission; and those of control_may_pass. */
+    enum status status;
+    struct slice text;          /* unless OK: the reason and the way out */
+    struct control_facts facts; /* OK */
+    uint32_t hold_count;        /* LIST; 1 after ACQUIRE, MOVE and RELEASE */
+    const struct history_hold *holds;
+    uint64_t digest;     /* BACKUP; never 0 */
+    struct slice backup; /* BACKUP; empty: the digest is the same */
+};
+
+typedef void control_done_fn(void *ctx, const struct control_reply *reply);
+
+/* The request may or may not have had its effect: send it again after a pause. */
+static inline bool control_may_pass(enum status status) {
+    return status == STATUS_UNAVAILABLE || status == STATUS_TIMEOUT || status == STATUS_BUSY ||
+           status == STATUS_NOT_LEADER || status == STATUS_SHUTDOWN;
+}
+
+/* ---- bytes (layouts in control.c). What is decoded borrows from them. ---- */
+void history_hold_encode(struct buf *out, const struct history_hold *hold);
+bool history_hold_decode(struct decoder *in, struct history_hold *ret_hold) MUST_CHECK;
+void control_request_encode(struct buf *out, const struct control_request *request);
+/* CORRUPTION. */
+enum status control_request_decode(struct slice bytes,
+                                   struct control_request *ret_request) MUST_CHECK;
+void control_reply_encode(struct buf *out, const struct control_reply *reply);
+/* The reply points into `holds`. CORRUPTION. */
+enum status control_reply_decode(struct slice bytes, struct history_hold holds[HISTORY_HOLDS_MAX],
+                                 struct control_reply *ret_reply) MUST_CHECK;
+
+#endif

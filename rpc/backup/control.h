@@ -1,0 +1,13 @@
+/* The port to a real placement (range/backup/control.h). Threads: the client's loop. */
+#ifndef FLOTILLA_RPC_BACKUP_CONTROL_H
+#define FLOTILLA_RPC_BACKUP_CONTROL_H
+
+#include "range/backup/control.h"
+
+struct placement_client;
+
+struct backup_control *rpc_backup_control_new(struct placement_client *client);
+/* Before the client is freed. Nothing calls back any more. NULL is fine. */
+void rpc_backup_control_free(struct backup_control *control);
+
+#endif
