@@ -7,3 +7,5 @@ foreach name, sources : backup_tests
     dependencies: [criterion_dep, backup_dep, memory_objects_dep, range_cluster_dep,
                    single_threaded_dep]), timeout: 300)
 endforeach
+
+subdir('archive')
