@@ -1,9 +1,20 @@
 rpc_backup_sources = files(
+  'blocking.c',
+  'library.c',
+  'settings.c',
+  'target.c',
+  'target/directory.c',
+  'target/s3.c',
+  'target/s3_credentials.c',
+  'target/s3_http.c',
+  'target/s3_reply.c',
+  'target/store.c',
+  'url.c',
 )
 
 # Only their headers: the libraries are loaded when a target needs them.
 on_demand = []
-foreach name : ['libcurl', 'rdkafka']
+foreach name : ['expat', 'libcurl', 'rdkafka']
   on_demand += dependency(name).partial_dependency(compile_args: true, includes: true)
 endforeach
 

@@ -1,0 +1,21 @@
+/* The XML that S3 answers with: a page of a listing, or an error. Expat reads it. */
+#ifndef FLOTILLA_RPC_BACKUP_TARGET_S3_REPLY_H
+#define FLOTILLA_RPC_BACKUP_TARGET_S3_REPLY_H
+
+#include "base/slice.h"
+#include "base/status.h"
+
+struct backup_s3_reply {
+    struct buf code; /* of an error: "NoSuchKey". Its other fields may quote credentials. */
+    bool is_listing, truncated;
+    struct buf keys;  /* each followed by a NUL */
+    struct buf token; /* continues a truncated listing */
+};
+
+/* Loads Expat; call it on the main thread before any parsing. */
+enum status backup_s3_reply_prepare(struct buf *error) MUST_CHECK;
+/* Anything but a complete document gives an empty reply. Any thread. */
+struct backup_s3_reply backup_s3_reply_parse(struct slice xml);
+void backup_s3_reply_done(struct backup_s3_reply *reply);
+
+#endif
