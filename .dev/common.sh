@@ -6,7 +6,7 @@
 packages_build="gcc g++ dpkg-dev patch libc6-dev meson ninja-build pkg-config libgrpc-dev librocksdb-dev libprotobuf-c-dev
     protobuf-c-compiler protobuf-compiler libcriterion-dev libjemalloc-dev libyaml-dev libxxhash-dev
     libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev
-    libzstd-dev libcurl4-openssl-dev librdkafka-dev"
+    libzstd-dev libcurl4-openssl-dev libexpat1-dev librdkafka-dev"
 packages_test="git clang lld libclang-rt-14-dev llvm-14 valgrind python3 python3-grpcio python3-protobuf
     protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver"
 packages_model="spin gcc libc6-dev python3"
