@@ -14,7 +14,10 @@
  *   DESCRIBE  nothing; whatever the epoch says
  *   SPLIT     key, to the end of the call
  *   MERGE     likewise
- *   WATCH     flags u8 (bit 0 previous values) ‖ position (watch_message.h) ‖ start ‖ end
+ *   WATCH     flags u8 (1 previous values, or 2 exports) ‖ position (watch_message.h) ‖
+ *             within, if it exports ‖ start ‖ end
+ *   EXPORT    start ‖ end ‖ see export_message.h
+ *   IMPORT    start ‖ end ‖ what is imported, to the end of the call
  *   CLOSE     see close_message.h; the range id only selects a worker, and the epoch is ignored
  *
  * and of replies, by code:
@@ -32,7 +35,10 @@
  *                           (replica id varint ‖ match varint ‖ flags u8 (bit 0 active, bit 1 gets
  *                           a snapshot))*
  *     SPLIT                 descriptor of the left half ‖ descriptor of the right half
- *     WATCH                 flags u8 (bit 0 compacted) ‖ position ‖ count varint ‖ events
+ *     WATCH                 flags u8 (bit 0 compacted, bit 1 exports) ‖ position ‖
+ *                           count varint ‖ events, or if it exports: within ‖ rows
+ *     EXPORT                see export_message.h
+ *     IMPORT                nothing
  *     MERGE                 descriptor
  *     CLOSE                 see close_message.h
  *   NOT_LEADER            leader_node varint ‖ present u8 ‖ descriptor when present is 1
@@ -60,6 +66,7 @@
 #define REPLY_MORE 1u
 #define WATCH_PREVIOUS_VALUES 1u
 #define WATCH_COMPACTED 1u
+#define WATCH_EXPORTS 2u
 #define PROGRESS_ACTIVE 1u
 #define PROGRESS_SNAPSHOT 2u
 #define PROGRESS_LOG_LOST 4u
@@ -112,6 +119,18 @@ static void encode_claim(struct buf *frame, const struct range_claim *claim) {
     encode_bytes(frame, claim->request_id);
 }
 
+static void encode_span(struct buf *frame, const struct range_request *request) {
+    encode_bytes(frame, request->start);
+    encode_bytes(frame, request->end);
+}
+
+static void encode_watch(struct buf *frame, const struct range_watch_question *watch) {
+    encode_u8(frame, (watch->previous_values ? WATCH_PREVIOUS_VALUES : 0) |
+                         (watch->exports ? WATCH_EXPORTS : 0));
+    range_watch_position_encode(frame, &watch->position);
+    if (watch->exports) encode_bytes(frame, watch->position.within);
+}
+
 void range_request_encode(struct buf *frame, const struct range_request *request) {
     size_t length_at = call_begin(frame);
     encode_varint(frame, request->call_id);
@@ -160,10 +179,16 @@ void range_request_encode(struct buf *frame, const struct range_request *request
         range_close_request_encode(frame, request->close);
         break;
     case RANGE_WATCH:
-        encode_u8(frame, request->watch->previous_values ? WATCH_PREVIOUS_VALUES : 0);
-        range_watch_position_encode(frame, &request->watch->position);
-        encode_bytes(frame, request->start);
-        encode_bytes(frame, request->end);
+        encode_watch(frame, request->watch);
+        encode_span(frame, request);
+        break;
+    case RANGE_EXPORT:
+        encode_span(frame, request);
+        range_export_question_encode(frame, request->export);
+        break;
+    case RANGE_IMPORT:
+        encode_span(frame, request);
+        buf_append(frame, request->import);
         break;
     }
     call_end(frame, length_at);
@@ -203,6 +228,18 @@ static void encode_progress(struct buf *frame, const struct range_reply *reply) 
     }
 }
 
+static void encode_watch_reply(struct buf *frame, const struct range_watch_answer *watch) {
+    encode_u8(frame,
+              (watch->compacted ? WATCH_COMPACTED : 0) | (watch->exports ? WATCH_EXPORTS : 0));
+    range_watch_position_encode(frame, &watch->position);
+    if (watch->exports) {
+        encode_bytes(frame, watch->position.within);
+        encode_bytes(frame, watch->rows);
+    } else {
+        range_events_encode(frame, watch->events, watch->event_count);
+    }
+}
+
 static void encode_result(struct buf *frame, const struct range_reply *reply) {
     encode_u8(frame, (uint8_t)reply->kind);
     switch (reply->kind) {
@@ -214,6 +251,7 @@ static void encode_result(struct buf *frame, const struct range_reply *reply) {
         txn_outcome_encode(frame, &reply->outcome);
         break;
     case RANGE_TRANSFER:
+    case RANGE_IMPORT:
         break;
     case RANGE_CHANGE_REPLICAS:
     case RANGE_MERGE:
@@ -231,9 +269,10 @@ static void encode_result(struct buf *frame, const struct range_reply *reply) {
         range_close_reply_encode(frame, reply->close);
         break;
     case RANGE_WATCH:
-        encode_u8(frame, reply->watch->compacted ? WATCH_COMPACTED : 0);
-        range_watch_position_encode(frame, &reply->watch->position);
-        range_events_encode(frame, reply->watch->events, reply->watch->event_count);
+        encode_watch_reply(frame, reply->watch);
+        break;
+    case RANGE_EXPORT:
+        range_export_answer_encode(frame, reply->export);
         break;
     }
 }
@@ -374,15 +413,27 @@ static void decode_changes(struct decoder *in, struct arena *arena, struct range
     }
 }
 
+static void decode_span(struct decoder *in, struct range_request *request) {
+    request->start = decode_bytes(in);
+    request->end = decode_bytes(in);
+}
+
+static void decode_position(struct decoder *in, bool exports,
+                            struct range_watch_position *position) {
+    range_watch_position_decode(in, position);
+    position->within = exports ? decode_bytes(in) : SLICE_EMPTY;
+    if (position->within.len > RANGE_EXPORT_WITHIN_BYTES_MAX) in->failed = true;
+}
+
 static void decode_watch(struct decoder *in, struct arena *arena, struct range_request *request) {
     struct range_watch_question *watch = arena_alloc(arena, sizeof(*watch));
     uint8_t flags = decode_u8(in);
-    if (flags > WATCH_PREVIOUS_VALUES) in->failed = true;
+    if (flags > WATCH_EXPORTS) in->failed = true;
     watch->previous_values = flags & WATCH_PREVIOUS_VALUES;
-    range_watch_position_decode(in, &watch->position);
+    watch->exports = flags & WATCH_EXPORTS;
+    decode_position(in, watch->exports, &watch->position);
     request->watch = watch;
-    request->start = decode_bytes(in);
-    request->end = decode_bytes(in);
+    decode_span(in, request);
 }
 
 static struct slice decode_user(struct decoder *in) {
@@ -430,6 +481,14 @@ enum status range_request_decode(struct slice call, struct arena *arena,
         break;
     case RANGE_WATCH:
         decode_watch(&in, arena, request);
+        break;
+    case RANGE_EXPORT:
+        decode_span(&in, request);
+        request->export = range_export_question_decode(&in, arena);
+        break;
+    case RANGE_IMPORT:
+        decode_span(&in, request);
+        request->import = decode_fixed(&in, decoder_left(&in));
         break;
     default:
         return STATUS_UNSUPPORTED;
@@ -499,10 +558,14 @@ static enum status decode_sibling(struct decoder *in, struct arena *arena,
 static void decode_watch_reply(struct decoder *in, struct arena *arena, struct range_reply *reply) {
     struct range_watch_answer *watch = arena_alloc(arena, sizeof(*watch));
     uint8_t flags = decode_u8(in);
-    if (flags > WATCH_COMPACTED) in->failed = true;
-    watch->compacted = flags & WATCH_COMPACTED;
-    range_watch_position_decode(in, &watch->position);
-    range_events_decode(in, arena, &watch->events, &watch->event_count);
+    if (flags > (WATCH_COMPACTED | WATCH_EXPORTS)) in->failed = true;
+    *watch = (struct range_watch_answer){.compacted = flags & WATCH_COMPACTED,
+                                         .exports = flags & WATCH_EXPORTS};
+    decode_position(in, watch->exports, &watch->position);
+    if (watch->exports)
+        watch->rows = range_export_rows_decode(in);
+    else
+        range_events_decode(in, arena, &watch->events, &watch->event_count);
     reply->watch = watch;
 }
 
@@ -517,6 +580,7 @@ static enum status decode_result(struct decoder *in, struct arena *arena,
     case RANGE_WRITE:
         return txn_outcome_decode(in, arena, &reply->outcome);
     case RANGE_TRANSFER:
+    case RANGE_IMPORT:
         return STATUS_OK;
     case RANGE_CHANGE_REPLICAS:
     case RANGE_MERGE:
@@ -533,6 +597,9 @@ static enum status decode_result(struct decoder *in, struct arena *arena,
         return decode_sibling(in, arena, reply);
     case RANGE_CLOSE:
         reply->close = range_close_reply_decode(in, arena);
+        return STATUS_OK;
+    case RANGE_EXPORT:
+        reply->export = range_export_answer_decode(in, arena);
         return STATUS_OK;
     case RANGE_WATCH:
         decode_watch_reply(in, arena, reply);

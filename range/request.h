@@ -15,6 +15,7 @@
 #include "range/claim.h"
 #include "range/close_message.h"
 #include "range/descriptor.h"
+#include "range/export_message.h"
 #include "range/watch_message.h"
 #include "txn/command.h"
 
@@ -44,6 +45,8 @@ enum range_request_kind {
     RANGE_MERGE = 8,           /* admin: with the right neighbour */
     RANGE_WATCH = 9,           /* what became of an interval (watch_message.h) */
     RANGE_CLOSE = 10,          /* up to when nothing did (close_message.h); cluster version 5 */
+    RANGE_EXPORT = 11,         /* rows for a backup (export_message.h); cluster version 5 */
+    RANGE_IMPORT = 12,         /* rows from a backup; cluster version 5 */
 };
 
 /* One change of a range's replicas, named by the node. */
@@ -88,13 +91,14 @@ struct range_request {
                             limit */
     uint32_t key_count;  /* GET */
     struct slice *keys;
-    struct slice start, end; /* SCAN, WATCH [start, end), empty end: to the end of the range */
+    struct slice start, end; /* SCAN, WATCH, EXPORT, IMPORT; empty end: to the range's end */
     bool reverse;
     bool keys_only;
     uint32_t row_limit;  /* SCAN; 0 or above RANGE_SCAN_ROWS_MAX: that maximum */
     uint32_t byte_limit; /* SCAN, of rows; 0 or above RANGE_REPLY_BYTES_MAX: that maximum */
     union {
         struct slice command;   /* WRITE: encoded, unstamped */
+        struct slice import;    /* IMPORT: encoded */
         struct slice split_key; /* SPLIT, MERGE: the first of the right one */
     };
     uint64_t to_node; /* TRANSFER */
@@ -104,9 +108,10 @@ struct range_request {
     uint32_t change_count;
     struct range_replica_change *changes;
     union {
-        const struct range_watch_question *watch; /* WATCH; decoded: in the arena */
-        const struct range_claim *claim;          /* GET, likewise; NULL: it reads */
-        const struct range_close_request *close;  /* CLOSE, likewise */
+        const struct range_watch_question *watch;   /* WATCH; decoded: in the arena */
+        const struct range_claim *claim;            /* GET, likewise; NULL: it reads */
+        const struct range_export_question *export; /* EXPORT, likewise */
+        const struct range_close_request *close;    /* CLOSE, likewise */
     };
 };
 
@@ -165,8 +170,9 @@ struct range_reply {
         /* STALE_EPOCH: the right half that was split off last, or NULL; SPLIT. With `descriptor`
          * only. Decoded: in the arena, never to be freed. */
         const struct range_descriptor *sibling;
-        const struct range_watch_answer *watch; /* WATCH; decoded: in the arena */
-        const struct range_close_reply *close;  /* CLOSE, likewise */
+        const struct range_watch_answer *watch;   /* WATCH; decoded: in the arena */
+        const struct range_export_answer *export; /* EXPORT, likewise */
+        const struct range_close_reply *close;    /* CLOSE, likewise */
     };
     /* BUSY. 0, of a read or a watch: the range is not overloaded, but the answer was withheld
      * because the router has not taken the earlier ones. */

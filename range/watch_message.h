@@ -28,6 +28,7 @@ struct range_watch_position {
     uint64_t after, until;
     struct slice key;
     uint64_t key_after;
+    struct slice within; /* replaces `key_after` if the watch exports (export_message.h) */
 };
 
 struct range_event {
@@ -43,6 +44,7 @@ struct range_event {
 struct range_watch_question {
     struct range_watch_position position;
     bool previous_values; /* events have them, too */
+    bool exports;         /* it asks for rows in place of events; cluster version 5 */
 };
 
 /* Where to go on, and what happened up to there; after the time-out perhaps nothing. */
@@ -51,6 +53,8 @@ struct range_watch_answer {
     bool compacted; /* what happened is forgotten, up to position.after at least */
     uint32_t event_count;
     const struct range_event *events;
+    bool exports;      /* as the question said */
+    struct slice rows; /* if it exports */
 };
 
 void range_watch_position_encode(struct buf *out, const struct range_watch_position *position);

@@ -70,8 +70,27 @@ static bool permits_range_admin(struct range_permission_check *check,
                               slice_from_buf(&replica->descriptor.end));
 }
 
+static bool exports(const struct range_request *request) {
+    return request->kind == RANGE_EXPORT ||
+           (request->kind == RANGE_WATCH && request->watch->exports);
+}
+
+/* A record's outcome may tell of any key of its request. A direct session sees the bounds of
+ * ranges, which are keys too. */
+static bool permits_export(struct range_permission_check *check,
+                           const struct range_request *request, bool direct) {
+    if (permits_everywhere(check, ACCESS_BACKUP)) return true;
+    if (request->kind == RANGE_WATCH || request->export->records) return false;
+    return range_permits_span(check, ACCESS_BACKUP, request->start, request->end) &&
+           (!direct || permits_direct(check, request));
+}
+
 static bool permits(struct range_permission_check *check, struct range_worker *worker,
                     const struct range_request *request, bool direct) {
+    if (exports(request)) return permits_export(check, request, direct);
+    /* Agents of backups and feeds watch directly. That shows nothing that an export would not. */
+    bool follows = request->kind == RANGE_WATCH || request->kind == RANGE_CLOSE;
+    if (direct && follows && permits_everywhere(check, ACCESS_BACKUP)) return true;
     if (direct && !permits_direct(check, request)) return false;
     switch (request->kind) {
     case RANGE_GET:
@@ -94,6 +113,10 @@ static bool permits(struct range_permission_check *check, struct range_worker *w
     case RANGE_DESCRIBE:
     case RANGE_CLOSE: /* it speaks of watches that were permitted */
         return permits_direct(check, request);
+    case RANGE_IMPORT:
+        return permits_everywhere(check, ACCESS_ADMIN);
+    case RANGE_EXPORT: /* decided above */
+        break;
     }
     return false;
 }
@@ -107,6 +130,8 @@ static const struct {
     [RANGE_WRITE] = {"range write", false},
     [RANGE_WATCH] = {"range watch", false},
     [RANGE_CLOSE] = {"range close", false},
+    [RANGE_EXPORT] = {"range export", false},
+    [RANGE_IMPORT] = {"range import", false},
     [RANGE_DESCRIBE] = {"range describe", false},
     [RANGE_TRANSFER] = {"range transfer", true},
     [RANGE_CHANGE_REPLICAS] = {"range change-replicas", true},

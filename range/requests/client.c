@@ -53,8 +53,8 @@ static void send_frame(struct range_client *client) {
 
 static bool withholds(struct range_session *session, const struct range_reply *reply,
                       size_t bytes) {
-    bool reads =
-        reply->kind == RANGE_GET || reply->kind == RANGE_SCAN || reply->kind == RANGE_WATCH;
+    bool reads = reply->kind == RANGE_GET || reply->kind == RANGE_SCAN ||
+                 reply->kind == RANGE_WATCH || reply->kind == RANGE_EXPORT;
     return bytes > ALWAYS_SENT_BYTES && reply->code == RANGE_REPLY_OK && reads &&
            session->is_behind && session->is_behind(session);
 }

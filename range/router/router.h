@@ -70,10 +70,12 @@ enum router_op {
     ROUTER_TRANSFER,
     ROUTER_CHANGE_REPLICAS,
     ROUTER_DESCRIBE,
-    ROUTER_SPLIT, /* the range that holds the given key, before it */
-    ROUTER_MERGE, /* the range that begins at the given key, with the one before it */
-    ROUTER_WATCH, /* of range/router/watch.h alone */
-    ROUTER_CLOSE, /* likewise; to the given node */
+    ROUTER_SPLIT,  /* the range that holds the given key, before it */
+    ROUTER_MERGE,  /* the range that begins at the given key, with the one before it */
+    ROUTER_WATCH,  /* of range/router/watch.h alone */
+    ROUTER_CLOSE,  /* likewise; to the given node */
+    ROUTER_EXPORT, /* of range/router/export.h alone */
+    ROUTER_IMPORT, /* to the range that holds `start` */
 };
 
 /* A client's request. Slices are copied by router_submit. */
@@ -116,9 +118,11 @@ struct router_request {
     struct range_epoch epoch;
     uint32_t change_count;
     const struct range_replica_change *changes;
-    struct slice split_key;                   /* SPLIT, MERGE */
-    const struct range_watch_question *watch; /* WATCH */
-    const struct range_close_request *close;  /* CLOSE */
+    struct slice split_key;                     /* SPLIT, MERGE */
+    const struct range_watch_question *watch;   /* WATCH */
+    const struct range_close_request *close;    /* CLOSE */
+    const struct range_export_question *export; /* EXPORT, of [start, end) */
+    struct slice import;                        /* IMPORT, into [start, end): encoded */
 };
 
 /* Valid during the callback. */
@@ -143,10 +147,11 @@ struct router_reply {
     const struct txn_outcome *outcome; /* WRITE, OK: done or refused */
     bool released;       /* WRITE, OK: the router releases the claims of `claim_age` */
     struct slice anchor; /* WRITE, OK or UNKNOWN, from a router itself: for Status */
-    const struct range_replicas *replicas;  /* DESCRIBE, OK */
-    const struct range_descriptor *right;   /* SPLIT, MERGE, OK: the range that has the key now */
-    const struct range_watch_answer *watch; /* WATCH, OK */
-    const struct range_close_reply *close;  /* CLOSE, OK */
+    const struct range_replicas *replicas;    /* DESCRIBE, OK */
+    const struct range_descriptor *right;     /* SPLIT, MERGE, OK: the range that has the key now */
+    const struct range_watch_answer *watch;   /* WATCH, OK */
+    const struct range_close_reply *close;    /* CLOSE, OK */
+    const struct range_export_answer *export; /* EXPORT, OK */
 };
 typedef void router_done_fn(void *ctx, const struct router_reply *reply);
 

@@ -43,6 +43,7 @@ struct router_watch *router_watch_new(struct router *router,
                                       const struct router_interval *intervals, uint32_t count,
                                       uint64_t after, bool previous_values,
                                       const struct router_watch_events *events, void *ctx) {
+    ASSERT(!events->exported || (after != RANGE_WATCH_FROM_NOW && !previous_values));
     struct router_watch *watch = MEMORY_NEW(struct router_watch);
     watch->router = router;
     watch->previous_values = previous_values;
@@ -62,7 +63,7 @@ void router_watch_set_user(struct router_watch *watch, struct slice user) {
 }
 
 void router_watch_set_ordered(struct router_watch *watch, size_t backlog_bytes_max) {
-    ASSERT(watch->events->committed);
+    ASSERT(watch->events->committed && !watch->events->exported);
     watch->ordered = true;
     watch->backlog_bytes_max =
         backlog_bytes_max > 0 ? backlog_bytes_max : ROUTER_WATCH_BACKLOG_BYTES_DEFAULT;

@@ -33,6 +33,11 @@ struct router_watch_events {
      * last comes alone, with a progress of 0. False: as for `changed`. */
     bool (*committed)(void *ctx, const struct range_event *events, uint32_t count,
                       uint64_t progress);
+    /* If set, it comes in place of `changed`, and the watch follows for a backup: it tells versions
+     * and request records as encoded rows (range/export_message.h), each once. Only the rows of one
+     * call are in order. `progress` covers records as well. Such a watch begins at a timestamp,
+     * cannot be ordered, and needs the permission `backup`. False: as for `changed`. */
+    bool (*exported)(void *ctx, struct slice rows);
     /* An ordered watch holds back this many bytes of events. Returns how many it may hold. It drops
      * the newest ones to comply, and fetches them again later; but it keeps the batch that is being
      * told, and one more transaction. Freeing the watch frees them unreported. May be NULL. */

@@ -175,6 +175,8 @@ void kv_request_to_proto(struct arena *arena, const struct router_request *reque
     case ROUTER_MERGE:
     case ROUTER_WATCH:
     case ROUTER_CLOSE:
+    case ROUTER_EXPORT:
+    case ROUTER_IMPORT:
         ASSERT(!"not part of the public API");
     }
 }

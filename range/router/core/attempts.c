@@ -53,7 +53,9 @@ enum range_request_kind router_request_kind(enum router_op op) {
                                                     [ROUTER_SPLIT] = RANGE_SPLIT,
                                                     [ROUTER_MERGE] = RANGE_MERGE,
                                                     [ROUTER_WATCH] = RANGE_WATCH,
-                                                    [ROUTER_CLOSE] = RANGE_CLOSE};
+                                                    [ROUTER_CLOSE] = RANGE_CLOSE,
+                                                    [ROUTER_EXPORT] = RANGE_EXPORT,
+                                                    [ROUTER_IMPORT] = RANGE_IMPORT};
     return kinds[op];
 }
 
@@ -80,6 +82,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
     /* Whoever is looked for is to answer at once, not when something happens. */
     if (call->op == ROUTER_WATCH)
         request.timeout_us = route->searching ? 1 : router_watch_wait_us(call);
+    if (call->op == ROUTER_EXPORT) router_export_fill(call, &request);
     if (call->op == ROUTER_CLOSE) request.close = call->close;
     if (call->op == ROUTER_GET) {
         request.key_count = part->last - part->first;

@@ -117,6 +117,10 @@ static bool call_begin(struct router_call *call, const struct router_request *re
         return router_split_begin(call, request);
     case ROUTER_WATCH:
         return router_watch_begin(call, request);
+    case ROUTER_EXPORT:
+        return router_export_begin(call, request);
+    case ROUTER_IMPORT:
+        break;
     case ROUTER_CLOSE:
         return router_close_begin(call, request);
     case ROUTER_TRANSFER:

@@ -34,6 +34,14 @@ void router_watch_fill(const struct router_call *call, struct range_request *req
 enum status router_watch_reply(struct router_part *part,
                                const struct range_reply *reply) MUST_CHECK;
 
+/* An export is fitted like a watch. */
+bool router_export_begin(struct router_call *call, const struct router_request *request);
+void router_export_fill(const struct router_call *call, struct range_request *request);
+/* They are in order, and of the keys that the export or the watch has asked for. */
+bool router_export_rows_are_sound(const struct router_call *call, struct slice rows);
+enum status router_export_reply(struct router_part *part,
+                                const struct range_reply *reply) MUST_CHECK;
+
 bool router_close_begin(struct router_call *call, const struct router_request *request);
 void router_close_dispatch(struct router_part *part, struct route *route);
 /* Takes refusals, too. */

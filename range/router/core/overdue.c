@@ -43,8 +43,9 @@ void router_overdue_forget(struct router_part *part) {
 void router_overdue_note(struct router_part *part) {
     struct router_call *call = part->call;
     ASSERT_CMP(part->state, ==, PART_SENT);
+    bool reads = call->op == ROUTER_GET || call->op == ROUTER_SCAN || call->op == ROUTER_EXPORT;
     /* A claim changes the node's queues, so only the answer to its last attempt is true. */
-    if ((call->op != ROUTER_GET && call->op != ROUTER_SCAN) || call->claim) return;
+    if (!reads || call->claim) return;
     if (part->overdue_count == OVERDUE_MAX) forget_oldest(part);
     struct overdue *overdue = MEMORY_NEW(struct overdue);
     *overdue = (struct overdue){.part = part,

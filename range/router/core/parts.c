@@ -50,5 +50,6 @@ struct slice router_part_key(const struct router_part *part) {
     const struct router_call *call = part->call;
     if (call->op == ROUTER_GET) return call->keys[call->order[part->first]];
     if (call->missing.len > 0) return call->missing;
-    return call->op == ROUTER_SCAN || call->op == ROUTER_WATCH ? call->start : call->anchor;
+    bool of_span = call->op == ROUTER_SCAN || call->op == ROUTER_WATCH || call->op == ROUTER_EXPORT;
+    return of_span ? call->start : call->anchor;
 }

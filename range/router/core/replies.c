@@ -48,6 +48,9 @@ static enum status on_ok(struct router_part *part, const struct range_reply *rep
         return router_merge_reply(part, reply);
     case ROUTER_WATCH:
         return router_watch_reply(part, reply);
+    case ROUTER_EXPORT:
+        return router_export_reply(part, reply);
+    case ROUTER_IMPORT:
     case ROUTER_CLOSE: /* it does not come here */
         break;
     }
@@ -133,7 +136,8 @@ static void on_busy(struct router_part *part, const struct range_reply *reply) {
                                                   "way, or the learner has not caught up yet"));
         return;
     }
-    bool reads = call->op == ROUTER_GET || call->op == ROUTER_SCAN || call->op == ROUTER_WATCH;
+    bool reads = call->op == ROUTER_GET || call->op == ROUTER_SCAN || call->op == ROUTER_WATCH ||
+                 call->op == ROUTER_EXPORT;
     if (reply->retry_after_us == 0 && reads) {
         hear_leader(part);
         router_room_wait(part); /* the node has withheld its answer (range/request.h) */

@@ -72,7 +72,9 @@ static void trace(const struct router_call *call, enum router_code code) {
                                       [ROUTER_DESCRIBE] = "describe",
                                       [ROUTER_SPLIT] = "split",
                                       [ROUTER_MERGE] = "merge",
-                                      [ROUTER_WATCH] = "watch"};
+                                      [ROUTER_WATCH] = "watch",
+                                      [ROUTER_EXPORT] = "export",
+                                      [ROUTER_IMPORT] = "import"};
     struct router *router = call->router;
     uint64_t total_us = router->now_us - call->begun_us;
     if (call->op == ROUTER_WATCH || call->op == ROUTER_CLOSE) return; /* nobody's request */

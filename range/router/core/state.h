@@ -232,7 +232,8 @@ struct router_call {
     struct range_replica_change *changes;
     /* ---- WATCH: [start, piece_end) of [start, end) ---- */
     struct range_watch_question *watch;
-    struct range_close_request *close; /* CLOSE */
+    struct range_close_request *close;    /* CLOSE */
+    struct range_export_question *export; /* EXPORT, with a span like that of WATCH */
 };
 
 /* An attempt whose call was over before it was answered. */

@@ -7,6 +7,7 @@ bool router_watch_begin(struct router_call *call, const struct router_request *r
     call->watch = arena_alloc(&call->arena, sizeof(*call->watch));
     *call->watch = *request->watch;
     call->watch->position.key = arena_copy(&call->arena, request->watch->position.key);
+    call->watch->position.within = arena_copy(&call->arena, request->watch->position.within);
     return true;
 }
 
@@ -27,6 +28,7 @@ struct range_watch_position router_position_within(const struct range_watch_posi
     if (slice_compare(position->key, start) < 0) {
         within.key = start;
         within.key_after = position->after;
+        within.within = SLICE_EMPTY;
     }
     return within;
 }
@@ -47,10 +49,13 @@ void router_watch_fill(const struct router_call *call, struct range_request *req
     struct range_watch_question *watch = arena_alloc(&call->router->scratch, sizeof(*watch));
     watch->position = router_position_within(&call->watch->position, call->start, call->piece_end);
     watch->previous_values = call->watch->previous_values;
+    watch->exports = call->watch->exports;
     request->watch = watch;
 }
 
 static bool events_are_sound(const struct router_call *call, const struct range_reply *reply) {
+    if (reply->watch->exports != call->watch->exports) return false;
+    if (reply->watch->exports) return router_export_rows_are_sound(call, reply->watch->rows);
     for (uint32_t i = 0; i < reply->watch->event_count; i++) {
         const struct range_event *event = &reply->watch->events[i];
         if (event->version <= event->previous_version ||

@@ -3,6 +3,18 @@
 
 #include "base/numbers.h"
 
+/* The pause of a watch that exports, after it has caught up with a busy range. Larger answers cost
+ * the range less, but the effects ring must remember what happens meanwhile. */
+#define EXPORT_PAUSE_US 20000U
+
+static void set_position(struct watch_piece *piece, const struct range_watch_position *position) {
+    buf_assign(&piece->key, position->key);
+    buf_assign(&piece->within, position->within);
+    piece->position = *position;
+    piece->position.key = slice_from_buf(&piece->key);
+    piece->position.within = slice_from_buf(&piece->within);
+}
+
 /* It enters the watch's list behind `before`. */
 static struct watch_piece *piece_new(struct router_watch *watch, struct list_node *before,
                                      struct slice start, struct slice end,
@@ -11,9 +23,7 @@ static struct watch_piece *piece_new(struct router_watch *watch, struct list_nod
     piece->watch = watch;
     piece->start = buf_from_slice(start);
     piece->end = buf_from_slice(end);
-    piece->key = buf_from_slice(position->key);
-    piece->position = *position;
-    piece->position.key = slice_from_buf(&piece->key);
+    set_position(piece, position);
     piece->wait_us = ROUTER_WATCH_WAIT_US_MIN;
     list_push_front(before, &piece->link);
     watch->piece_count++;
@@ -44,6 +54,7 @@ static void piece_free(struct watch_piece *piece) {
     buf_done(&piece->start);
     buf_done(&piece->end);
     buf_done(&piece->key);
+    buf_done(&piece->within);
     memory_free(piece);
 }
 
@@ -88,9 +99,7 @@ static struct range_watch_position clamp(struct range_watch_position position, u
 static void go_to(struct watch_piece *piece, const struct range_watch_position *position) {
     struct range_watch_position next =
         clamp(*position, piece->position.after, piece->watch->horizon);
-    buf_assign(&piece->key, next.key);
-    piece->position = next;
-    piece->position.key = slice_from_buf(&piece->key);
+    set_position(piece, &next);
     watch_moved(piece->watch);
 }
 
@@ -179,6 +188,7 @@ void router_pieces_fit_backlog(struct router_watch *watch) {
 
 /* False: the client has no room for the events. */
 static bool take_events(struct router_watch *watch, const struct range_watch_answer *answer) {
+    if (answer->rows.len > 0) return watch->events->exported(watch->ctx, answer->rows);
     bool (*take)(void *, const struct range_event *, uint32_t) =
         watch->ordered ? watch->events->may_hold : watch->events->changed;
     if (take && answer->event_count > 0 && !take(watch->ctx, answer->events, answer->event_count))
@@ -200,7 +210,7 @@ static void ask(struct watch_piece *piece);
 static uint64_t next_wait_us(const struct watch_piece *piece,
                              const struct range_watch_answer *answer) {
     const struct router_watch *watch = piece->watch;
-    bool idle = answer->event_count == 0 && answer->position.until == 0;
+    bool idle = answer->event_count == 0 && answer->rows.len == 0 && answer->position.until == 0;
     if (idle && watch->router->watching.closes) return ROUTER_WATCH_WAIT_US_MAX;
     if (!idle || watch->ordered) return ROUTER_WATCH_WAIT_US_MIN;
     return min_u64(2 * piece->wait_us, ROUTER_WATCH_WAIT_US_MAX);
@@ -225,6 +235,12 @@ static void on_answer(struct watch_piece *piece, const struct router_reply *repl
     else
         watch->held = true;
     if (watch->ordered && answer->event_count > 0) router_pieces_fit_backlog(watch);
+    if (answer->rows.len > 0 && answer->position.until == 0) {
+        /* The pauses of all pieces end together, so that they share a turn and their frames. */
+        piece->retry_us = (watch->router->now_us / EXPORT_PAUSE_US + 1) * EXPORT_PAUSE_US;
+        watch_wake_at(watch, piece->retry_us);
+        return;
+    }
     ask(piece);
 }
 
@@ -313,7 +329,8 @@ static void ask(struct watch_piece *piece) {
     if (watch->held || watch->over || piece->position.after >= watch->horizon) return;
     cut_by_cache(piece);
     struct range_watch_question question = {.position = piece->position,
-                                            .previous_values = watch->previous_values};
+                                            .previous_values = watch->previous_values,
+                                            .exports = watch->events->exported != NULL};
     uint64_t deadline_us = router->now_us + piece->wait_us + ROUTER_WATCH_MARGIN_US;
     submit(piece, &(struct router_request){.op = ROUTER_WATCH,
                                            .deadline_us = deadline_us,

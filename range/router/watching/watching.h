@@ -21,8 +21,8 @@ struct watch_piece {
     struct list_node link; /* watch->pieces */
     struct router_watch *watch;
     struct buf start, end;
-    struct range_watch_position position; /* its key is `key` */
-    struct buf key;
+    struct range_watch_position position; /* it borrows from these two */
+    struct buf key, within;
     struct router_call *question; /* under way; NULL: none is */
     uint64_t wait_us;             /* of the next question */
     uint64_t retry_us;            /* it is not asked before */

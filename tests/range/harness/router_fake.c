@@ -324,6 +324,8 @@ static void serve_as_leader(struct fake *fake, struct fake_range *range,
     case RANGE_MERGE:
         cr_assert_fail("the fake neither splits nor merges ranges");
         break;
+    case RANGE_EXPORT:
+    case RANGE_IMPORT:
     case RANGE_CLOSE: /* as a node of cluster version 4 */
         reply->code = RANGE_REPLY_INVALID;
         break;
