@@ -1,2 +1,17 @@
 backup_sources += files(
+  'append.c',
+  'block.c',
+  'catalog.c',
+  'key.c',
+  'load.c',
+  'manifest.c',
+  'names.c',
+  'piece_reader.c',
+  'piece_writer.c',
+  'plan.c',
+  'prune.c',
+  'runs.c',
+  'state.c',
+  'verify.c',
+  'walk.c',
 )

@@ -9,8 +9,9 @@
 #define FLOTILLA_RANGE_BACKUP_ARCHIVE_PIECE_H
 
 #include "range/backup/archive/archive.h"
+#include "range/export_message.h"
 
-struct range_export_row;
+#define BACKUP_PIECE_HEADER SLICE_LITERAL("FLOTPIEC\x01")
 
 /* End a piece once it has this many bytes of rows, or earlier. */
 #define BACKUP_PIECE_BYTES_MAX (64u << 20)

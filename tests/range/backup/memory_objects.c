@@ -131,7 +131,8 @@ static void do_list(const struct memory_objects *store, const struct memory_call
     struct backup_object_result result = {.names = names};
     size_t page = store->faults.page_names ? store->faults.page_names : BACKUP_LIST_NAMES_MAX;
     size_t folder_len = strlen(call->name);
-    for (size_t i = lower_bound(store, call->name); i < store->count && !result.more; i++) {
+    const char *from = strcmp(call->after, call->name) > 0 ? call->after : call->name;
+    for (size_t i = lower_bound(store, from); i < store->count && !result.more; i++) {
         const char *name = store->items[i].name;
         if (strncmp(name, call->name, folder_len) != 0) break;
         if (strchr(name + folder_len, '/') || strcmp(name, call->after) <= 0) continue;
