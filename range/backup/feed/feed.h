@@ -45,6 +45,7 @@ struct backup_feed_report {
     /* Once ended. INVALID: refused as it was asked for. MISMATCH: another process took it over.
      * NOT_FOUND: dropped. COMPACTED: its history is gone. IO: the sink failed. */
     enum status status;
+    bool denied;      /* it failed because the user may not read the prefix */
     const char *text; /* why it failed, or else why it is waiting; or NULL */
 };
 

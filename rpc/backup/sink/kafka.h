@@ -1,0 +1,22 @@
+/* Writes a feed to a Kafka topic: one message for each event, keyed by the event's key, and each
+ * mark to every partition. librdkafka repeats for ever what may pass. */
+#ifndef FLOTILLA_RPC_BACKUP_SINK_KAFKA_H
+#define FLOTILLA_RPC_BACKUP_SINK_KAFKA_H
+
+#include "rpc/backup/sink/threaded.h"
+#include "rpc/backup/url.h"
+
+struct backup_kafka_config {
+    struct backup_url url;
+    const char *properties_file; /* of librdkafka, for TLS and SASL; empty: none */
+    struct backup_line_style style;
+    bool ordered;                     /* all events go to partition 0 */
+    uint64_t timeout_ms;              /* for finding the topic at the start */
+    void (*warn)(const char *reason); /* a write is held up; called on the writer's thread */
+};
+
+/* Blocks until it has found the topic. Fails with a sentence; INVALID: the settings are wrong. */
+enum status backup_kafka_open(const struct backup_kafka_config *config, struct buf *error,
+                              struct backup_writer **ret_writer) MUST_CHECK;
+
+#endif

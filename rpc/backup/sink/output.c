@@ -1,0 +1,99 @@
+/* The helpers here return 0 or an errno. */
+#include "rpc/backup/sink/output.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+
+struct output {
+    struct backup_writer writer;
+    struct backup_line_style style;
+    mode_t type;
+    bool torn; /* the file ends inside a line, which must not swallow our first one */
+};
+
+/* A pipe with room takes PIPE_BUF bytes without blocking, and as a whole. */
+static size_t chunk_len(struct slice rest) {
+    if (rest.len <= PIPE_BUF) return rest.len;
+    const uint8_t *newline = memrchr(rest.data, '\n', PIPE_BUF);
+    return newline ? (size_t)(newline - rest.data) + 1 : PIPE_BUF;
+}
+
+static int write_lines(const struct output *output, struct slice rest,
+                       const _Atomic bool *cancelled) {
+    while (rest.len > 0) {
+        if (*cancelled) return ECANCELED;
+        struct pollfd room = {.fd = STDOUT_FILENO, .events = POLLOUT};
+        if (poll(&room, 1, BACKUP_WRITER_POLL_MS) == 0) continue;
+        const ssize_t written =
+            write(STDOUT_FILENO, rest.data, S_ISREG(output->type) ? rest.len : chunk_len(rest));
+        if (written < 0 && errno != EINTR && errno != EAGAIN) return errno;
+        if (written > 0) rest = slice_make(rest.data + written, rest.len - (size_t)written);
+    }
+    return 0;
+}
+
+/* What is left in a pipe is lost with its reader. No event tells that a pipe has become empty. */
+static int await_reader(const _Atomic bool *cancelled) {
+    bool reader_left = false;
+    for (int pause_ms = 1; !*cancelled; pause_ms += pause_ms < BACKUP_WRITER_POLL_MS) {
+        int unread = 0;
+        if (ioctl(STDOUT_FILENO, FIONREAD, &unread) != 0) return errno;
+        if (unread == 0) return 0;
+        if (reader_left) return EPIPE;
+        reader_left = poll(&(struct pollfd){.fd = STDOUT_FILENO}, 1, pause_ms) > 0;
+    }
+    return ECANCELED;
+}
+
+static int settle(const struct output *output, const _Atomic bool *cancelled) {
+    if (S_ISFIFO(output->type)) return await_reader(cancelled);
+    return S_ISREG(output->type) && fdatasync(STDOUT_FILENO) != 0 ? errno : 0;
+}
+
+static enum status write_batch(struct backup_writer *self, const struct backup_feed_batch *batch,
+                               const _Atomic bool *cancelled, struct buf *error) {
+    struct output *output = CONTAINER_OF(self, struct output, writer);
+    struct buf lines = {0};
+    if (output->torn) buf_append_byte(&lines, '\n');
+    output->torn = false;
+    backup_lines_of_batch(&lines, batch, output->style);
+    int failure = write_lines(output, slice_from_buf(&lines), cancelled);
+    buf_done(&lines);
+    /* Only a mark moves the feed's position. */
+    if (!failure && batch->resolved_ts > 0) failure = settle(output, cancelled);
+    if (!failure) return STATUS_OK;
+    char text[128];
+    buf_printf(error, "cannot write to standard output: %s; the next run repeats what is missing",
+               strerror_r(failure, text, sizeof(text)));
+    return STATUS_IO;
+}
+
+static void close_output(struct backup_writer *self) {
+    memory_free(CONTAINER_OF(self, struct output, writer));
+}
+
+static bool ends_with_newline(off_t size) {
+    const int fd = open("/proc/self/fd/1", O_RDONLY | O_CLOEXEC); /* ours is for writing only */
+    if (fd < 0) return false;
+    char last = 0;
+    const bool complete = pread(fd, &last, 1, size - 1) == 1 && last == '\n';
+    close(fd);
+    return complete;
+}
+
+struct backup_writer *backup_output_open(struct backup_line_style style) {
+    struct output *output = MEMORY_NEW(struct output);
+    *output = (struct output){.writer = {write_batch, close_output}, .style = style};
+    struct stat file;
+    if (fstat(STDOUT_FILENO, &file) != 0) return &output->writer; /* the first write tells why */
+    output->type = file.st_mode;
+    output->torn = S_ISREG(file.st_mode) && file.st_size > 0 && !ends_with_newline(file.st_size);
+    return &output->writer;
+}
