@@ -18,6 +18,7 @@ base_sources = files(
   'access/access_change.c',
   'access/audit.c',
   'access/secret.c',
+  'control/control.c',
   'config/config.c',
   'config/config_names.c',
   'config/config_text.c',

@@ -5,6 +5,7 @@
 #define FLOTILLA_PLACEMENT_ADMIN_H
 
 #include "base/access/access_change.h"
+#include "base/control/control.h"
 #include "placement/state/join_tokens.h"
 #include "placement/state/options.h"
 
@@ -70,5 +71,10 @@ void placement_driver_admin(struct placement_driver *driver,
 void placement_driver_join_token(struct placement_driver *driver,
                                  const struct placement_join_token *token, uint64_t now_us,
                                  placement_admin_fn *done, void *ctx);
+/* For backups, feeds and restores. Copies the request. The callback comes exactly once: at once, or
+ * from a later turn. */
+void placement_driver_control(struct placement_driver *driver,
+                              const struct control_request *request, uint64_t now_us,
+                              control_done_fn *done, void *ctx);
 
 #endif

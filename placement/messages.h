@@ -115,6 +115,7 @@ struct placement_register_reply {
     uint32_t retry_after_ms; /* 0 on a refusal for good */
     bool wrong_certificate;  /* MISMATCH: it is another node's */
     uint64_t cluster_id, node_id;
+    uint64_t restore_phase; /* state/history.h */
 };
 
 /* ---- heartbeats ---- */
@@ -197,6 +198,8 @@ struct placement_heartbeat_request {
     uint64_t synced_sequence;      /* of the engine, now */
     uint64_t wall_ms;              /* what the node's clock shows; 0: not told */
     uint64_t address_book_version; /* newest that the node has; 0: none */
+    uint64_t retention_ms;         /* of its versions; 0: for ever, or not told */
+    uint64_t restore_phase;        /* the highest that it has heard */
     uint32_t range_ids_wanted;     /* for ranges that it will split off; 0: it has enough */
     bool leaving;                  /* clean stop: not heard from again until it registers */
     bool complete;                 /* every replica is reported; else only those that changed */
@@ -243,7 +246,9 @@ struct placement_heartbeat_reply {
     uint32_t range_ids_count;
     uint32_t range_version; /* that every node understands, and always will */
     bool all_current;       /* every node is there, and none has a replica that is outdated */
-    uint32_t wanted_count;  /* ranges whose leader shall report the descriptor */
+    uint64_t permitted_ts;  /* no safe point may pass it (state/history.h) */
+    uint64_t restore_phase;
+    uint32_t wanted_count; /* ranges whose leader shall report the descriptor */
     const uint64_t *wanted;
     uint32_t order_count; /* for ranges that this node leads */
     const struct placement_order *orders;
@@ -351,6 +356,10 @@ struct placement_status {
     uint32_t replicas_unconfirmed;              /* of ranges that are as they were born */
     const struct placement_range_entry *ranges; /* in key order */
     struct placement_damage damage;
+    bool restoring;
+    uint32_t hold_count;
+    const struct history_hold *holds; /* base/control/control.h */
+    uint64_t now_ts;                  /* about what the oracle would say */
     uint64_t timestamp_next, timestamp_bound;
     /* By so much the leading member's wall clock is ahead of the time that timestamps are made of.
      */

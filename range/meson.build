@@ -22,6 +22,7 @@ range_sources = files(
   'core/life.c',
   'core/log_sharing.c',
   'core/replica_state.c',
+  'core/history.c',
   'core/version.c',
   'disk/crowd.c',
   'disk/fetch.c',

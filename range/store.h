@@ -218,8 +218,17 @@ void range_store_create(struct range_store *store, const struct range_descriptor
                         bool campaign);
 
 /* Of the ranges that this node leads no history behind that commit timestamp is given up from now
- * on, until 0 is said: somebody is reading it, page by page. */
+ * on, until 0 is said. A node says RANGE_HISTORY_ALL before its first turn, and then placement's
+ * permitted safe point whenever it hears one. */
+#define RANGE_HISTORY_ALL UINT64_C(1)
 void range_store_hold_history(struct range_store *store, uint64_t commit_ts);
+uint64_t range_store_retention_ms(const struct range_store *store);
+/* Placement counts the beginnings and ends of restores, and the store keeps the highest count.
+ * While it is odd, the store refuses clients and forgets nothing. Always set from the same thread.
+ */
+void range_store_set_restore_phase(struct range_store *store, uint64_t phase);
+uint64_t range_store_restore_phase(const struct range_store *store);
+bool range_store_restoring(const struct range_store *store);
 /* Ids that placement has set aside for this node: first .. first+count-1. What is not above all
  * earlier ones came twice, and is ignored. */
 void range_store_give_ids(struct range_store *store, uint64_t first, uint32_t count);

@@ -95,6 +95,7 @@ rpc_sources = files(
   'placement/member_requests.c',
   'placement/member_service.c',
   'placement/placement_client.c',
+  'placement/placement_control.c',
   'placement/placement_cursor.c',
   'placement/placement_distances.c',
   'placement/placement_heartbeat.c',

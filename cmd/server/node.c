@@ -368,6 +368,9 @@ static void registered(void *ctx, enum status status, struct slice text,
         daemon_fail(&process->daemon);
         goto out;
     }
+    range_store_hold_history(process->store, RANGE_HISTORY_ALL);
+    range_store_set_restore_phase(process->store,
+                                  placement_client_restore_phase(process->placement));
     process->daemon.state = DAEMON_SERVING;
     start_workers(process);
     struct rpc_identity rpc_identity = {

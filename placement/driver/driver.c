@@ -238,6 +238,7 @@ static void begin_serving(struct placement_driver *driver) {
     placement_timestamps_begin(&driver->timestamps, driver->state.timestamp_bound);
     placement_driver_begin_clock(driver);
     driver->housekeeping_index = 0;
+    driver->permit_index = 0;
     driver->range_ids = (struct placement_range_ids){0};
     driver->note_synced_us = driver->now_us;
     placement_view_done(&driver->view);

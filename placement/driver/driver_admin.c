@@ -619,7 +619,8 @@ void placement_driver_answer_admin(struct placement_driver *driver, struct raft_
     struct placement_admin_wait wait = take_first(&driver->admin_waits);
     struct slice only = SLICE_EMPTY;
     char node_id[24];
-    if (outcome->status || command->kind == PLACEMENT_JOIN_TOKEN) {
+    if (outcome->status || command->kind == PLACEMENT_JOIN_TOKEN ||
+        command->kind == PLACEMENT_CONTROL) {
         wait.done(wait.ctx, &(struct placement_admin_reply){.status = outcome->status,
                                                             .text = slice_from_buf(outcome->text)});
         return;

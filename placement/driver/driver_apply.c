@@ -108,6 +108,10 @@ static void follow_command(struct placement_driver *driver, const struct placeme
     case PLACEMENT_SETTING_SET:
     case PLACEMENT_RULE_SET:
     case PLACEMENT_JOIN_TOKEN:
+    case PLACEMENT_PERMIT:
+        return;
+    case PLACEMENT_CONTROL:
+        placement_driver_follow_control(driver, &command->control);
         return;
     case PLACEMENT_FINALIZE:
         log_info("placement_finalized", "cluster_version=%u", state->range_version);

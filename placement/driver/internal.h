@@ -46,6 +46,11 @@ void placement_driver_answer_admin(struct placement_driver *driver, struct raft_
                                    const struct placement_outcome *outcome);
 void placement_driver_fail_admin(struct placement_driver *driver, enum status status);
 
+/* driver_control.c: what a command that was applied means to the member that serves. */
+
+void placement_driver_follow_control(struct placement_driver *driver,
+                                     const struct placement_control *control);
+
 /* driver_upgrade.c: when the leading member may finalize an upgrade. Inside placement/ only.
  *
  * FINALIZE is the first entry that an older program cannot read, so there is no way back once it is

@@ -23,6 +23,18 @@ static enum status check_empty(struct storage_engine *engine, struct buf *error)
     return status;
 }
 
+/* Holds stay, because their jobs may have moved them on and still run. If one was dropped since,
+ * the ranges refuse to export what they have forgotten. No restore of data is under way any more.
+ */
+static void skip_history(struct placement_state *state, uint64_t skipped) {
+    struct placement_history *history = &state->history;
+    if (history->permitted_ts == 0) return;
+    history->last_generation += skipped;
+    history->restore_phase += 2 * skipped + history->restore_phase % 2;
+    for (uint32_t i = 0; i < history->hold_count; i++)
+        history->holds[i].moved_ts = state->timestamp_bound;
+}
+
 static void skip_ahead(struct placement_backup *backup, const struct placement_restore *restore) {
     struct placement_state *state = &backup->state;
     uint64_t age_ms = restore->wall_ms - backup->wall_ms;
@@ -36,6 +48,7 @@ static void skip_ahead(struct placement_backup *backup, const struct placement_r
     state->book_version += skipped * PLACEMENT_NODES_MAX;
     state->members = (struct placement_members){.next_id = state->members.next_id + skipped};
     backup->term += skipped;
+    skip_history(state, skipped);
 }
 
 /* A replica that the backup still waits for may have been made, and moved away since. Made again,

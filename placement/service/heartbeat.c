@@ -204,6 +204,7 @@ static void answer_heartbeat(struct heartbeat_call *call) {
                  reply->wanted_count;
     reply->next_heartbeat_ms =
         eager ? PLACEMENT_EAGER_HEARTBEAT_MS : (uint32_t)driver->config.node_heartbeat_ms;
+    placement_driver_tell_history(driver, request, reply);
 }
 
 void placement_driver_heartbeat(struct placement_driver *driver,

@@ -82,6 +82,9 @@ void placement_driver_plan(struct placement_driver *driver) {
     struct placement_settings settings;
     if (!is_round_due(driver) || !driver->state.born) return;
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
+    /* A restore splits first, and fills the empty ranges later. */
+    if (placement_history_restoring(&driver->state.history))
+        settings.plan.paused |= 1u << PLAN_MERGE;
     placement_survey_take(&planning->survey, &driver->state, &driver->view, &settings,
                           driver->now_us, driver->config.silence_ms * 1000);
     planner_round(planning->planner, &planning->survey.view);

@@ -297,6 +297,7 @@ void placement_driver_answer_waiter(struct placement_driver *driver, struct raft
         .text = slice_from_buf(outcome->text),
         .cluster_id = driver->state.cluster_id,
         .node_id = outcome->node_id,
+        .restore_phase = driver->state.history.restore_phase,
     };
     end_waiter(driver, waiter, &reply);
 }

@@ -68,6 +68,15 @@ void placement_driver_range_ids_taken(struct placement_driver *driver, uint64_t 
 /* Proposes SYNCED when it is due. In every turn of a member that serves. */
 void placement_driver_note_synced(struct placement_driver *driver);
 
+/* history.c: telling nodes what they may forget, and whether a restore is under way. Their
+ * heartbeats also drive the permitted safe point, so it follows the shortest retention. */
+
+void placement_driver_tell_history(struct placement_driver *driver,
+                                   const struct placement_heartbeat_request *request,
+                                   struct placement_heartbeat_reply *reply);
+/* A live node that has not confirmed the restore's phase; 0: there is none. */
+uint64_t placement_driver_node_behind_restore(struct placement_driver *driver);
+
 /* planning.c: the leading member plans: rounds of the planner over a fresh survey, orders for the
  * leaders of ranges in the answers to heartbeats, and what comes of them.
  *

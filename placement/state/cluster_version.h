@@ -15,6 +15,7 @@
 #include "base/slice.h"
 
 #define PLACEMENT_CLUSTER_VERSION_AUTOMATIC 4u /* the last that needs no finalizing */
+#define PLACEMENT_CLUSTER_VERSION_HISTORY 5u   /* history holds and restores */
 #define PLACEMENT_CLUSTER_VERSION_NEWEST 5u
 
 /* What a node runs. */

@@ -21,6 +21,8 @@
  *   4: SETTING_SET  key, value: varint length ‖ bytes, each
  *   4: RULE_SET     rule (options.h); 5 with followers_only
  *   5: ACCESS       change (base/access/access_change.h)
+ *   6: PERMIT       now, wanted: u64 each
+ *   6: CONTROL      now u64 ‖ request (base/control/control.c, restoring.h)
  *   6 and later: FINALIZE   cluster version varint, the one that has this version of commands
  *
  * Release d9f6cc8c wrote version 1. No release wrote version 2, and it is refused. */
@@ -31,6 +33,8 @@
 uint32_t placement_command_version(const struct placement_command *command) {
     if (command->kind == PLACEMENT_FINALIZE)
         return PLACEMENT_COMMAND_VERSION_OF(command->cluster_version);
+    if (command->kind == PLACEMENT_PERMIT || command->kind == PLACEMENT_CONTROL)
+        return PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_CLUSTER_VERSION_HISTORY);
     if (command->kind == PLACEMENT_JOIN_TOKEN) return PLACEMENT_COMMAND_VERSION_JOIN_TOKEN;
     if (command->kind == PLACEMENT_RULE_SET && command->rule.followers_only)
         return PLACEMENT_COMMAND_VERSION_FOLLOWERS;
@@ -117,6 +121,14 @@ void placement_command_encode(struct buf *out, const struct placement_command *c
         return;
     case PLACEMENT_FINALIZE:
         encode_varint(out, command->cluster_version);
+        return;
+    case PLACEMENT_PERMIT:
+        encode_u64(out, command->permit.now_ts);
+        encode_u64(out, command->permit.wanted_ts);
+        return;
+    case PLACEMENT_CONTROL:
+        encode_u64(out, command->control.now_ts);
+        control_request_encode(out, &command->control.request);
         return;
     }
     ASSERT(!"unknown placement command");
@@ -244,6 +256,20 @@ static void decode_finalize(struct decoder *in, uint8_t version,
         in->failed = true;
 }
 
+static void decode_permit(struct decoder *in, struct placement_permit *permit) {
+    permit->now_ts = decode_u64(in);
+    permit->wanted_ts = decode_u64(in);
+    if (!permit->now_ts || permit->wanted_ts > permit->now_ts) in->failed = true;
+}
+
+static void decode_control(struct decoder *in, struct placement_control *control) {
+    control->now_ts = decode_u64(in);
+    if (control_request_decode(decode_fixed(in, decoder_left(in)), &control->request) ||
+        !control->now_ts ||
+        !(placement_control_is_of_hold(control) || placement_control_is_of_restore(control)))
+        in->failed = true;
+}
+
 enum status placement_command_decode(struct slice bytes, struct placement_command *ret_command) {
     struct decoder in = decoder_make(bytes);
     struct placement_command command = {0};
@@ -294,6 +320,12 @@ enum status placement_command_decode(struct slice bytes, struct placement_comman
         break;
     case PLACEMENT_FINALIZE:
         decode_finalize(&in, version, &command);
+        break;
+    case PLACEMENT_PERMIT:
+        decode_permit(&in, &command.permit);
+        break;
+    case PLACEMENT_CONTROL:
+        decode_control(&in, &command.control);
         break;
     default:
         return STATUS_CORRUPTION;

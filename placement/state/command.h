@@ -5,6 +5,7 @@
 
 #include "base/access/access_change.h"
 #include "placement/state/cluster_version.h"
+#include "placement/state/history.h"
 #include "placement/state/join_tokens.h"
 #include "placement/state/members.h"
 #include "placement/state/options.h"
@@ -40,6 +41,8 @@ enum placement_command_kind {
     PLACEMENT_RULE_SET = 10,
     PLACEMENT_ACCESS = 16,   /* a user or a role changes */
     PLACEMENT_FINALIZE = 18, /* the cluster version rises, and older programs are refused */
+    PLACEMENT_PERMIT = 19,   /* ranges may forget more */
+    PLACEMENT_CONTROL = 20,  /* a history hold changes, or a restore begins or ends */
 };
 
 struct placement_form {
@@ -62,6 +65,8 @@ struct placement_command {
     enum placement_command_kind kind;
     union {
         struct placement_form form;
+        struct placement_permit permit;
+        struct placement_control control;
         struct placement_join_token_command join_token;
         struct placement_register_request registration;
         struct {

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "placement/state/birth.h"
+#include "placement/state/restoring.h"
 
 void placement_state_init(struct placement_state *state) {
     *state = (struct placement_state){.next_node_id = 1,
@@ -34,6 +35,7 @@ void placement_state_done(struct placement_state *state) {
     access_policy_unref(state->policy);
     buf_done(&state->split_keys);
     placement_options_done(&state->options);
+    placement_history_done(&state->history);
     *state = (struct placement_state){0};
 }
 
@@ -396,6 +398,17 @@ static enum status apply_member(struct placement_state *state,
     return STATUS_MISMATCH;
 }
 
+static void apply_control(struct placement_state *state, const struct placement_control *control,
+                          struct storage_batch *batch, struct placement_outcome *outcome) {
+    struct buf unwanted = {0};
+    struct buf *why = outcome->text ? outcome->text : &unwanted;
+    outcome->status = placement_control_is_of_hold(control)
+                          ? placement_history_apply(&state->history, control, why)
+                          : placement_apply_restore(state, control, batch, why);
+    if (outcome->status == STATUS_OK) placement_put_history(state, batch);
+    buf_done(&unwanted);
+}
+
 void placement_state_apply(struct placement_state *state, const struct placement_command *command,
                            struct storage_batch *batch, struct placement_outcome *outcome) {
     outcome->status = STATUS_OK;
@@ -453,6 +466,13 @@ void placement_state_apply(struct placement_state *state, const struct placement
     case PLACEMENT_FINALIZE:
         apply_finalize(state, command->cluster_version, batch);
         return;
+    case PLACEMENT_PERMIT:
+        placement_history_permit(&state->history, command->permit);
+        placement_put_history(state, batch);
+        return;
+    case PLACEMENT_CONTROL:
+        apply_control(state, &command->control, batch, outcome);
+        return;
     }
     ASSERT(!"a decoded command has a known kind");
 }
@@ -489,6 +509,7 @@ void placement_state_check(const struct placement_state *state) {
         ASSERT(placement_state_node_by_uuid(state, &state->nodes[i].uuid) == &state->nodes[i]);
     }
     check_ranges(state);
+    ASSERT(placement_history_valid(&state->history));
     placement_members_check(&state->members);
     placement_options_check(&state->options);
 }

@@ -15,6 +15,7 @@
  *
  * Records in STORAGE_META, all under the prefix 0x00 ‖ 'p':
  *   's'                      small state (layout in state_records.c)
+ *   'h'                      history holds and restores (history.h), from their first command on
  *   'j'                      join tokens, from the first one on
  *   'k'                      split keys, until birth
  *   'n' ‖ node id (8, BE)    a node
@@ -71,6 +72,7 @@ struct placement_state {
     uint32_t command_version; /* the highest that was ever applied: all members understand it */
     struct placement_option_set options;
     struct placement_join_tokens join_tokens;
+    struct placement_history history;
 };
 
 /* What the member that proposed a command tells whoever waits for it. */
@@ -173,6 +175,7 @@ void placement_put_options(const struct placement_state *state, struct storage_b
 void placement_put_policy(const struct placement_state *state, struct storage_batch *batch);
 void placement_put_split_keys(const struct placement_state *state, struct storage_batch *batch);
 void placement_put_members(const struct placement_state *state, struct storage_batch *batch);
+void placement_put_history(const struct placement_state *state, struct storage_batch *batch);
 void placement_put_join_tokens(const struct placement_state *state, struct storage_batch *batch);
 
 /* Reads the state back from the engine into an initialised, empty one. CORRUPTION, IO. */

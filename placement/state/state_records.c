@@ -16,6 +16,7 @@
  *   members      members.h
  *   options      command version varint ‖ settings and rules (options.h)
  *   join tokens  join_tokens.h
+ *   history      history.h
  *
  *   snapshot     version u8 = 1 ‖ (key, value: varint length ‖ bytes)* */
 #include "base/access/access_rows.h"
@@ -39,6 +40,7 @@ enum record_kind {
     RECORD_MEMBERS = 'm',
     RECORD_OPTIONS = 'o',
     RECORD_JOIN_TOKENS = 'j',
+    RECORD_HISTORY = 'h',
 };
 
 static uint8_t newest_version(uint8_t kind) {
@@ -144,6 +146,15 @@ static void make_join_tokens(struct record *record, const struct placement_state
     placement_join_tokens_encode(&record->value, &state->join_tokens);
 }
 
+static bool has_history(const struct placement_state *state) {
+    return state->history.permitted_ts > 0;
+}
+
+static void make_history(struct record *record, const struct placement_state *state) {
+    begin_record(record, RECORD_HISTORY, 0);
+    placement_history_encode(&record->value, &state->history);
+}
+
 void placement_state_records(const struct placement_state *state, placement_record_fn *emit,
                              void *ctx) {
     struct record record = {0};
@@ -171,6 +182,10 @@ void placement_state_records(const struct placement_state *state, placement_reco
     }
     if (state->join_tokens.count) {
         make_join_tokens(&record, state);
+        emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
+    }
+    if (has_history(state)) {
+        make_history(&record, state);
         emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
     }
     if (state->members.next_id > 1) {
@@ -241,6 +256,13 @@ void placement_put_members(const struct placement_state *state, struct storage_b
 void placement_put_join_tokens(const struct placement_state *state, struct storage_batch *batch) {
     struct record record = {0};
     make_join_tokens(&record, state);
+    put_and_free(&record, batch);
+}
+
+void placement_put_history(const struct placement_state *state, struct storage_batch *batch) {
+    if (!has_history(state)) return;
+    struct record record = {0};
+    make_history(&record, state);
     put_and_free(&record, batch);
 }
 
@@ -370,6 +392,11 @@ static enum status load_record(struct placement_state *state, struct slice key,
         break;
     case RECORD_JOIN_TOKENS:
         placement_join_tokens_decode(&in, &state->join_tokens);
+        if (!decoder_finished(&in)) return STATUS_CORRUPTION;
+        break;
+    case RECORD_HISTORY:
+        if (has_history(state)) return STATUS_CORRUPTION;
+        placement_history_decode(&in, &state->history);
         if (!decoder_finished(&in)) return STATUS_CORRUPTION;
         break;
     default:

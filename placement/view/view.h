@@ -59,6 +59,7 @@ struct placement_view_node {
     uint64_t beat;       /* number of its last heartbeat; 0: none */
     bool set_back;       /* a registration was refused: placement_state_is_set_back */
     uint64_t synced_sequence; /* newest of its heartbeats */
+    uint64_t restore_phase;   /* as its last heartbeat had it */
     struct placement_heard_clock clock;
     struct placement_store_figures figures;
     bool slow; /* slow.c writes both */

@@ -91,6 +91,19 @@ static bool check_recovered(const struct admission *call) {
     return false;
 }
 
+/* No client may see a cluster that is half restored. Routers retry until their deadline. */
+static bool check_open(const struct admission *call) {
+    if (!range_store_restoring(call->worker->store)) return true;
+    enum range_request_kind kind = call->request.kind;
+    if (kind != RANGE_GET && kind != RANGE_SCAN && kind != RANGE_WRITE && kind != RANGE_WATCH &&
+        kind != RANGE_MERGE)
+        return true;
+    range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
+                      SLICE_LITERAL("the cluster is being restored; it opens when `flotilla "
+                                    "restore` has finished"));
+    return false;
+}
+
 static bool check_room(const struct admission *call, size_t bytes) {
     const struct range_worker *worker = call->worker;
     const struct range_replica *replica = call->replica;
@@ -462,6 +475,7 @@ static void admit_call(struct admission *call) {
         return;
     }
     if (!range_authorize(call->worker, call->client, &call->request)) return;
+    if (!check_open(call)) return;
     if (call->request.kind == RANGE_CLOSE) {
         admit_close(call);
         return;

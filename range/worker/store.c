@@ -123,8 +123,4 @@ struct range_worker *range_store_worker(struct range_store *store, uint32_t work
     return store->workers[worker];
 }
 
-void range_store_hold_history(struct range_store *store, uint64_t commit_ts) {
-    atomic_store(&store->history_held, commit_ts == 0 ? UINT64_MAX : commit_ts);
-}
-
 _Static_assert(RANGE_WORKERS_MAX == 64, "the text of check_config names it");

@@ -1,5 +1,6 @@
 rpc_backup_sources = files(
   'blocking.c',
+  'control.c',
   'library.c',
   'settings.c',
   'sink/kafka.c',

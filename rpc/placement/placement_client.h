@@ -97,6 +97,8 @@ void placement_client_register(struct placement_client *client,
                                placement_registered_fn *done, void *ctx);
 /* Of this process, from then on. */
 uint64_t placement_client_incarnation(const struct placement_client *client);
+/* As the registration told it: for range_store_set_restore_phase, before the store serves. */
+uint64_t placement_client_restore_phase(const struct placement_client *client);
 
 /* ---- heartbeats (nodes, after registration) ---- */
 struct placement_client_node {
@@ -165,5 +167,11 @@ void placement_client_status(struct placement_client *client, placement_status_f
 void placement_client_admin(struct placement_client *client,
                             const struct placement_admin_request *request,
                             placement_status_fn *done, void *ctx);
+
+/* One attempt at each member. Calls back once, never from inside this call, and with SHUTDOWN if
+ * the client is freed first. */
+void placement_client_control(struct placement_client *client,
+                              const struct control_request *request, control_done_fn *done,
+                              void *ctx);
 
 #endif

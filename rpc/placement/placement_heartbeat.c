@@ -172,6 +172,12 @@ static void add_disk(const struct placement_heartbeats *heartbeats,
     request->available_bytes = disk.free_bytes;
 }
 
+static void add_history(const struct range_store *store, Flotilla__V1__HeartbeatRequest *request) {
+    if (range_store_version(store) < RANGE_VERSION_FINALIZED) return;
+    request->retention_ms = range_store_retention_ms(store);
+    request->restore_phase = range_store_restore_phase(store);
+}
+
 /* One that gets lost with this heartbeat comes again when placement repeats the order. */
 static void add_refusals(struct range_store *store, struct arena *arena,
                          Flotilla__V1__HeartbeatRequest *request) {
@@ -259,6 +265,7 @@ static void send_heartbeat(struct placement_client *client, bool leaving) {
     request.reports = list.items;
     add_refusals(heartbeats->node.store, &list.arena, &request);
     add_disk(heartbeats, &request);
+    add_history(heartbeats->node.store, &request);
     placement_distances_report(client, &list.arena, &request);
     heartbeats->in_flight = true;
     heartbeats->again = false;
@@ -327,6 +334,14 @@ static void obey(struct range_store *store, const Flotilla__V1__HeartbeatRespons
     }
 }
 
+/* A placement of an older release tells no permitted point, and grants no holds. */
+static void follow_history(struct range_store *store,
+                           const Flotilla__V1__HeartbeatResponse *response) {
+    bool none_yet = !response->permitted_ts && response->range_version >= RANGE_VERSION_FINALIZED;
+    range_store_set_restore_phase(store, response->restore_phase);
+    range_store_hold_history(store, none_yet ? RANGE_HISTORY_ALL : response->permitted_ts);
+}
+
 static void follow_answer(struct placement_client *client,
                           const Flotilla__V1__HeartbeatResponse *response) {
     struct placement_heartbeats *heartbeats = &client->heartbeats;
@@ -337,6 +352,7 @@ static void follow_answer(struct placement_client *client,
     if (response->want_complete) heartbeats->want_complete = true;
     if (heartbeats->more && !heartbeats->left) heartbeats->again = true;
     follow_addresses(client, response);
+    follow_history(heartbeats->node.store, response);
     range_store_set_version(heartbeats->node.store, response->range_version);
     client->distances.understood = response->range_version >= RANGE_VERSION_FINALIZED;
     if (response->all_current) range_store_all_current(heartbeats->node.store);

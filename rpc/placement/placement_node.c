@@ -50,6 +50,10 @@ struct placement_uuid placement_uuid_new(void) {
     return uuid;
 }
 
+uint64_t placement_client_restore_phase(const struct placement_client *client) {
+    return client->restore_phase;
+}
+
 static void finish_registration(struct placement_client *client, enum status status,
                                 struct slice text) {
     placement_registered_fn *done = client->registered;
@@ -99,6 +103,7 @@ static enum placement_verdict on_registered(void *ctx, enum status status, struc
         ASSERT(answer);
         client->identity.cluster_id = answer->cluster_id;
         client->identity.node_id = answer->node_id;
+        client->restore_phase = answer->restore_phase;
         placement_oracle_start(client);
         finish_registration(client, STATUS_OK, SLICE_EMPTY);
     } else if (may_pass(client, status, retry_after_ms)) {

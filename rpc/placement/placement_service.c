@@ -83,6 +83,7 @@ static void registered(void *ctx, const struct placement_register_reply *reply) 
                                             reply->text, reply->retry_after_ms);
     response.cluster_id = reply->cluster_id;
     response.node_id = reply->node_id;
+    response.restore_phase = reply->restore_phase;
     if (reply->wrong_certificate) audit_wrong_certificate(registration->call, reply->text);
     rpc_call_reply_message(registration->call, &response.base);
     arena_done(&arena);
@@ -185,6 +186,8 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
     response.want_complete = reply->want_complete;
     response.next_heartbeat_ms = reply->next_heartbeat_ms;
     response.range_ids_first = reply->range_ids_first;
+    response.permitted_ts = reply->permitted_ts;
+    response.restore_phase = reply->restore_phase;
     response.all_current = reply->all_current;
     response.range_ids_count = reply->range_ids_count;
     response.range_version = reply->range_version;
@@ -241,6 +244,8 @@ static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes
         .wall_ms = message->wall_ms,
         .address_book_version = message->address_book_version,
         .range_ids_wanted = message->range_ids_wanted,
+        .retention_ms = message->retention_ms,
+        .restore_phase = message->restore_phase,
         .part = message->part,
         .more = message->more,
         .gone_count = (uint32_t)message->n_gone,
@@ -398,6 +403,46 @@ static void serve_admin(void *ctx, struct rpc_call *call, struct slice bytes) {
     placement_driver_admin(service->driver, &request, now_us(service), admin_done, late);
 }
 
+/* ---- backups, feeds and restores ---- */
+
+static void control_done(void *ctx, const struct control_reply *reply) {
+    struct admin_call *late = ctx;
+    struct buf bytes = {0};
+    struct arena arena;
+    arena_init(&arena, 1024);
+    control_reply_encode(&bytes, reply);
+    Flotilla__V1__ControlResponse response = FLOTILLA__V1__CONTROL_RESPONSE__INIT;
+    bool elsewhere = reply->status == STATUS_NOT_LEADER;
+    response.outcome =
+        placement_outcome_of(&arena, late->driver, elsewhere ? reply->status : STATUS_OK,
+                             elsewhere ? reply->text : SLICE_EMPTY, 0);
+    response.reply = rpc_bytes_from_slice(slice_from_buf(&bytes));
+    admin_guard_finish_control(late->call, &late->record, reply);
+    rpc_call_reply_message(late->call, &response.base);
+    arena_done(&arena);
+    buf_done(&bytes);
+    memory_free(late);
+}
+
+static void serve_control(void *ctx, struct rpc_call *call, struct slice bytes) {
+    struct placement_service *service = ctx;
+    const Flotilla__V1__ControlRequest *message =
+        rpc_call_unpack(call, &service->arena, &flotilla__v1__control_request__descriptor, bytes);
+    if (!message) return;
+    struct control_request request;
+    if (control_request_decode(rpc_slice_from_bytes(message->request), &request)) {
+        rpc_call_fail(call, RPC_INVALID_ARGUMENT,
+                      "the request is malformed, or from a newer release than placement");
+        return;
+    }
+    struct admin_record record;
+    if (!admin_guard_admit_control(rpc_server_policy(service->server), call, &request, &record))
+        return;
+    struct admin_call *late = MEMORY_NEW(struct admin_call);
+    *late = (struct admin_call){service->driver, call, record};
+    placement_driver_control(service->driver, &request, now_us(service), control_done, late);
+}
+
 /* ---- timestamps ---- */
 
 static void unref_stream(struct timestamp_stream *stream) {
@@ -541,6 +586,7 @@ static const struct rpc_method methods[] = {
     {RPC_METHOD(PLACEMENT_METHOD("Status"), RPC_ROLE_MONITOR), .unary = serve_status},
     {RPC_METHOD(PLACEMENT_METHOD("Admin"), RPC_ROLE_USER), .unary = serve_admin,
      .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
+    {RPC_METHOD(PLACEMENT_METHOD("Control"), RPC_ROLE_OPERATOR), .unary = serve_control},
     /* Who takes timestamps faster than the clock makes them moves the cluster's time forward. */
     {RPC_METHOD(PLACEMENT_METHOD("Timestamps"), RPC_ROLE_NODE_OR_ADMIN), .open = open_timestamps,
      .handshake = true,

@@ -150,3 +150,50 @@ bool admin_guard_admit(const struct access_policy *policy, struct rpc_call *call
     if (!looks) describe(request, ret_record);
     return true;
 }
+
+/* ---- Placement/Control ---- */
+
+static const struct {
+    struct admin_command command;
+    enum access_permission also; /* will do as well, as admin does then; 0: nothing else does */
+    bool audited;
+} controls[] = {
+    [CONTROL_FACTS] = {{"a backup or feed", ACCESS_BACKUP}, ACCESS_ADMIN, false},
+    [CONTROL_LIST] = {{"holds list", ACCESS_MONITOR}, ACCESS_BACKUP, false},
+    [CONTROL_ACQUIRE] = {{"holds acquire", ACCESS_BACKUP}, ACCESS_ADMIN, true},
+    [CONTROL_MOVE] = {{"holds move", ACCESS_BACKUP}, ACCESS_ADMIN, false},
+    [CONTROL_RELEASE] = {{"holds release", ACCESS_BACKUP}, ACCESS_ADMIN, true},
+    [CONTROL_DROP] = {{"holds drop", ACCESS_BACKUP}, ACCESS_ADMIN, true},
+    [CONTROL_BACKUP] = {{"placement backup", ACCESS_BACKUP}, 0, true},
+    [CONTROL_RESTORE_BEGIN] = {{"restore begin", ACCESS_ADMIN}, 0, true},
+    [CONTROL_RESTORE_FINISH] = {{"restore finish", ACCESS_ADMIN}, 0, true},
+    [CONTROL_RESTORE_CANCEL] = {{"restore cancel", ACCESS_ADMIN}, 0, true},
+};
+
+bool admin_guard_admit_control(const struct access_policy *policy, struct rpc_call *call,
+                               const struct control_request *request,
+                               struct admin_record *ret_record) {
+    const struct principal *caller = rpc_call_principal(call);
+    struct admin_command command = controls[request->op].command;
+    enum access_permission also = controls[request->op].also;
+    bool is_admin = has(policy, caller, ACCESS_ADMIN);
+    if (!has(policy, caller, command.needs) && !(also && (is_admin || has(policy, caller, also)))) {
+        refuse(call, command);
+        return false;
+    }
+    *ret_record = (struct admin_record){.delegated = !is_admin};
+    if (!controls[request->op].audited) return true;
+    ret_record->action = command.name;
+    add_text(&ret_record->detail, "name", request->hold.name);
+    add_number(&ret_record->detail, "restore", request->restore_id);
+    return true;
+}
+
+void admin_guard_finish_control(const struct rpc_call *call, struct admin_record *record,
+                                const struct control_reply *reply) {
+    bool unchanged = reply->status == STATUS_OK && reply->digest && reply->backup.len == 0;
+    if (unchanged)
+        buf_done(&record->detail);
+    else
+        admin_guard_finish(call, record, reply->status);
+}

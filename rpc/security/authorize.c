@@ -31,6 +31,8 @@ static const struct rule {
     [RPC_ROLE_ADMIN] = {0, ACCESS_ADMIN, "the permission admin on the whole cluster"},
     [RPC_ROLE_OBSERVER] = {ROUTERS | NODES, ACCESS_MONITOR | ACCESS_ADMIN,
                            "the permission monitor"},
+    [RPC_ROLE_OPERATOR] = {0, ACCESS_MONITOR | ACCESS_BACKUP | ACCESS_ADMIN,
+                           "the permission backup on the whole cluster"},
     [RPC_ROLE_REQUESTER] = {ROUTERS | NODES | USERS, 0, "a router's or a user's certificate"},
     [RPC_ROLE_CLUSTER] = {SERVERS, 0, "a server's certificate"},
     [RPC_ROLE_ROUTER] = {ROUTERS | NODES, 0, "a router's certificate"},

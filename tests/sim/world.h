@@ -123,6 +123,9 @@ struct sim_body {
     uint32_t range_version;               /* REGISTER, HEARTBEAT_ANSWER */
     uint32_t range_ids_wanted;            /* HEARTBEAT */
     uint64_t range_ids_first;             /* HEARTBEAT_ANSWER */
+    uint64_t retention_ms;                /* HEARTBEAT */
+    uint64_t permitted_ts;                /* HEARTBEAT_ANSWER */
+    uint64_t restore_phase;               /* REGISTERED, HEARTBEAT, HEARTBEAT_ANSWER */
     uint32_t range_ids_count;
     bool all_current, want_complete;
     uint64_t beat; /* HEARTBEAT, HEARTBEAT_ANSWER: which of the process */
@@ -374,6 +377,9 @@ struct sim_config {
     uint64_t claim_wait_ms; /* without faults: for the locks for update of a silent router */
     bool tight_window;      /* request ids expire as soon as their clients are done with them */
     uint64_t finalized_us;  /* until then, nodes write the formats of the last release */
+    /* Nodes wait for placement's permitted safe point, as real ones do. Without it they forget as
+     * early as they can, which makes more races with reads and transactions. */
+    bool history_holds;
     uint32_t weights[SIM_FAULT_COUNT]; /* 0: never */
     uint64_t fault_pause_us;           /* between two faults, about */
     uint64_t while_max_us;             /* how long most faults last */

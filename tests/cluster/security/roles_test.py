@@ -51,6 +51,7 @@ ALLOWED = {
     "Node/TakeActivity": {"placement"},
     "Placement/Admin": USERS,
     "Placement/Console": MONITORS,
+    "Placement/Control": MONITORS,
     "Placement/CreateJoinToken": ADMINS,
     "Placement/ForwardConsole": {"placement"},
     "Placement/ForwardLogin": ROUTERS,

@@ -101,6 +101,22 @@ uint32_t range_store_version(const struct range_store *store) {
     return store->version;
 }
 
+void range_store_hold_history(struct range_store *store, uint64_t commit_ts) {
+    store->history_held = commit_ts;
+}
+
+uint64_t range_store_retention_ms(const struct range_store *store) {
+    return 0; /* it has no versions */
+}
+
+void range_store_set_restore_phase(struct range_store *store, uint64_t phase) {
+    store->restore_phase = phase;
+}
+
+uint64_t range_store_restore_phase(const struct range_store *store) {
+    return store->restore_phase;
+}
+
 uint32_t range_store_leader_count(struct range_store *store) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < store->range_count; i++)

@@ -16,6 +16,7 @@ struct range_store {
     uint64_t term, synced_sequence;
     uint64_t first_id; /* of the ranges' ids that came last */
     uint32_t id_count, version;
+    uint64_t history_held, restore_phase;
     uint32_t range_count, creations; /* creations: calls, repeated ones too */
     struct range_order order;        /* that came last, without its key */
     uint32_t order_count, oracle_moves;

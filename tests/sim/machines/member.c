@@ -180,6 +180,7 @@ static void on_registered(void *ctx, const struct placement_register_reply *repl
     body->status = reply->status;
     body->cluster_id = reply->cluster_id;
     body->node_id = reply->node_id;
+    body->restore_phase = reply->restore_phase;
     answer(ctx, SIM_REGISTERED, body);
 }
 
@@ -277,6 +278,8 @@ static void receive_heartbeat(struct sim_member *member, const struct sim_messag
                                                   .wall_ms = asked->wall_ms,
                                                   .address_book_version = asked->book_version,
                                                   .range_ids_wanted = asked->range_ids_wanted,
+                                                  .retention_ms = asked->retention_ms,
+                                                  .restore_phase = asked->restore_phase,
                                                   .complete = asked->complete,
                                                   .part = asked->part,
                                                   .more = asked->more,
@@ -306,6 +309,8 @@ static void receive_heartbeat(struct sim_member *member, const struct sim_messag
         ASSERT_CMP(reply.wanted_count, <=, SIM_RANGES_MAX);
         body->range_ids_first = reply.range_ids_first;
         body->range_ids_count = reply.range_ids_count;
+        body->permitted_ts = reply.permitted_ts;
+        body->restore_phase = reply.restore_phase;
         body->all_current = reply.all_current;
         body->range_version = reply.range_version;
         sim_rules_range_ids(member->host.sim, reply.range_ids_first, reply.range_ids_count);

@@ -66,6 +66,9 @@ static void send_heartbeat(struct sim_node *node) {
     body->node_id = node->node_id;
     body->incarnation = incarnation(node);
     body->book_version = node->book.version;
+    if (node->host.sim->config.history_holds)
+        body->retention_ms = range_store_retention_ms(node->store);
+    body->restore_phase = range_store_restore_phase(node->store);
     body->range_ids_wanted = range_store_ids_wanted(node->store);
     body->wall_ms = clock_wall_ms(&node->host.clock);
     body->number = storage_synced_sequence(node->host.engine);
@@ -150,6 +153,13 @@ void sim_node_placement_start(struct sim_node *node) {
 
 /* ---- answers ---- */
 
+static void follow_history(struct sim_node *node, const struct sim_body *body) {
+    range_store_set_restore_phase(node->store, body->restore_phase);
+    if (!node->host.sim->config.history_holds) return;
+    range_store_hold_history(node->store,
+                             body->permitted_ts ? body->permitted_ts : RANGE_HISTORY_ALL);
+}
+
 static void registered(struct sim_node *node, const struct sim_message *message) {
     const struct sim_body *body = message->body;
     if (node->store || message->to_incarnation != node->host.incarnation) return;
@@ -161,6 +171,7 @@ static void registered(struct sim_node *node, const struct sim_message *message)
         sim_note(node->host.sim, "node %u: registered as %u", node->host.number,
                  (unsigned)body->node_id);
         sim_node_open(node);
+        follow_history(node, body);
         return;
     }
     /* EXISTS: placement still takes the incarnation before for alive. */
@@ -202,6 +213,7 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
     bool early = body->range_version > RANGE_VERSION_MAINTENANCE &&
                  node->host.sim->now_us < node->host.sim->config.finalized_us;
     range_store_set_version(node->store, early ? RANGE_VERSION_MAINTENANCE : body->range_version);
+    follow_history(node, body);
     if (body->all_current) range_store_all_current(node->store);
     range_store_give_ids(node->store, body->range_ids_first, body->range_ids_count);
     obey(node, body);

@@ -1,0 +1,225 @@
+/* What backups, feeds and restores ask of the leading member (base/control/control.h). A request
+ * first waits for a timestamp, which also proves the lease. One that changes something then goes
+ * through the log, among the requests of admins. */
+#include <inttypes.h>
+
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "placement/driver/internal.h"
+#include "placement/service/service.h"
+#include "placement/state/backup.h"
+#include "placement/state/restoring.h"
+
+/* By so much the lost oracle may have been ahead of both its last backup and this clock. The time
+ * in timestamps stands still for as long, and dead routers' locks do not run out meanwhile. */
+#define RESTORE_MARGIN_TS (UINT64_C(10000) << PLACEMENT_TIMESTAMP_COUNTER_BITS)
+#define CONFIGURATION_BYTES_MAX (PLACEMENT_COMMAND_BYTES_MAX - 1024)
+
+struct control_call {
+    struct placement_driver *driver;
+    struct buf bytes; /* of the request, which borrows from them */
+    struct placement_control control;
+    struct buf text, backup;
+    struct control_reply reply;
+    control_done_fn *done;
+    void *ctx;
+};
+
+static void answer_take(struct control_call *call, enum status status) {
+    const struct placement_state *state = &call->driver->state;
+    if (status && call->text.len == 0) buf_printf(&call->text, "%s", status_text(status));
+    call->reply.status = status;
+    call->reply.text = slice_from_buf(&call->text);
+    call->reply.facts = (struct control_facts){
+        .now_ts = call->control.now_ts,
+        .cluster_id = state->cluster_id,
+        .cluster_version = state->range_version,
+        .node_count = placement_state_present(state),
+        .permitted_ts = state->history.permitted_ts,
+        .restore_id = state->history.restore_id,
+        .restoring = placement_history_restoring(&state->history),
+    };
+    call->done(call->ctx, &call->reply);
+    buf_done(&call->bytes);
+    buf_done(&call->text);
+    buf_done(&call->backup);
+    memory_free(call);
+}
+
+/* ---- questions ---- */
+
+static enum status add_backup(struct control_call *call) {
+    struct placement_driver *driver = call->driver;
+    placement_configuration_encode(&call->backup, &driver->state);
+    bool fits = call->backup.len <= CONFIGURATION_BYTES_MAX;
+    call->reply.digest = checksum64(slice_from_buf(&call->backup)) | 1;
+    if (call->reply.digest == call->control.request.digest) return STATUS_OK;
+    const struct placement_backup backup = {.term = driver->serving_term,
+                                            .wall_ms = placement_driver_wall_ms(driver),
+                                            .state = driver->state};
+    placement_backup_encode(&backup, &call->backup);
+    if (!fits || call->backup.len > PLACEMENT_BACKUP_BYTES_MAX) {
+        buf_printf(&call->text, "placement's state is too large for a backup: remove some rules");
+        return STATUS_TOO_LARGE;
+    }
+    call->reply.backup = slice_from_buf(&call->backup);
+    return STATUS_OK;
+}
+
+static enum status answer_question(struct control_call *call) {
+    if (call->control.request.op == CONTROL_BACKUP) return add_backup(call);
+    if (call->control.request.op == CONTROL_LIST) {
+        call->reply.holds = call->driver->state.history.holds;
+        call->reply.hold_count = call->driver->state.history.hold_count;
+    }
+    return STATUS_OK;
+}
+
+/* ---- changes ---- */
+
+/* `applied` frees the call. */
+static void propose_take(struct control_call *call, const struct control_request *request,
+                         placement_admin_fn *applied) {
+    struct placement_admin_waits *waits = &call->driver->admin_waits;
+    const struct placement_command command = {.kind = PLACEMENT_CONTROL,
+                                              .control = {call->control.now_ts, *request}};
+    struct placement_admin_wait wait = {.done = applied, .ctx = call};
+    if (waits->count == PLACEMENT_ADMIN_WAITS_MAX ||
+        placement_driver_propose(call->driver, &command, &wait.id) != STATUS_OK)
+        answer_take(call, STATUS_BUSY);
+    else
+        waits->items[waits->count++] = wait;
+}
+
+static void hold_changed(void *ctx, const struct placement_admin_reply *outcome) {
+    struct control_call *call = ctx;
+    buf_assign(&call->text, outcome->text);
+    if (outcome->status == STATUS_OK)
+        call->reply.holds =
+            placement_history_find(&call->driver->state.history, call->control.request.hold.name);
+    call->reply.hold_count = call->reply.holds != NULL;
+    answer_take(call, outcome->status);
+}
+
+static void change_hold(struct control_call *call) {
+    const struct control_request *asked = &call->control.request;
+    enum status status = placement_history_check_request(&call->control, &call->text);
+    if (status != STATUS_OK)
+        answer_take(call, status);
+    else
+        propose_take(call, &(struct control_request){.op = asked->op, .hold = asked->hold},
+                     hold_changed);
+}
+
+/* Whether the applied state, and the call's timestamp, are what the request asks for. */
+static bool is_in_phase(const struct control_call *call) {
+    const struct placement_history *history = &call->driver->state.history;
+    const struct control_request *asked = &call->control.request;
+    bool restoring = placement_history_restoring(history);
+    bool same = history->restore_id == asked->restore_id;
+    if (asked->op == CONTROL_RESTORE_BEGIN)
+        return restoring && same && call->control.now_ts > asked->above_ts;
+    return !restoring && same;
+}
+
+static enum status check_nodes_heard(struct control_call *call) {
+    uint64_t node_id = placement_driver_node_behind_restore(call->driver);
+    if (node_id == 0) return STATUS_OK;
+    buf_printf(&call->text, "node %" PRIu64 " has yet to hear of the restore's state", node_id);
+    return STATUS_BUSY;
+}
+
+static void phase_changed(void *ctx, const struct placement_admin_reply *outcome) {
+    struct control_call *call = ctx;
+    enum status status = outcome->status;
+    buf_assign(&call->text, outcome->text);
+    if (status == STATUS_OK) status = check_nodes_heard(call);
+    /* The call's timestamp is from before the oracle was raised. */
+    if (status == STATUS_OK && call->control.request.op == CONTROL_RESTORE_BEGIN)
+        status = STATUS_BUSY;
+    answer_take(call, status);
+}
+
+static enum status read_configuration(struct control_call *call) {
+    if (call->control.request.backup.len == 0) return STATUS_OK;
+    struct placement_backup lost = {0};
+    enum status status = placement_backup_decode(call->control.request.backup, &lost, &call->text);
+    if (status == STATUS_OK) placement_configuration_encode(&call->backup, &lost.state);
+    placement_state_done(&lost.state);
+    return call->backup.len > CONFIGURATION_BYTES_MAX ? STATUS_TOO_LARGE : status;
+}
+
+static void change_phase(struct control_call *call) {
+    const struct control_request *asked = &call->control.request;
+    if (!asked->restore_id ||
+        asked->above_ts >> PLACEMENT_TIMESTAMP_COUNTER_BITS >= PLACEMENT_WALL_MS_MAX) {
+        buf_printf(&call->text, "the restore has no id, or an impossible timestamp");
+        answer_take(call, STATUS_INVALID);
+        return;
+    }
+    if (is_in_phase(call)) {
+        answer_take(call, check_nodes_heard(call));
+        return;
+    }
+    enum status status = read_configuration(call);
+    struct control_request request = {
+        .op = asked->op, .restore_id = asked->restore_id, .backup = slice_from_buf(&call->backup)};
+    if (asked->op == CONTROL_RESTORE_BEGIN)
+        request.above_ts = max_u64(asked->above_ts, call->control.now_ts) + RESTORE_MARGIN_TS;
+    if (status != STATUS_OK)
+        answer_take(call, status);
+    else
+        propose_take(call, &request, phase_changed);
+}
+
+void placement_driver_follow_control(struct placement_driver *driver,
+                                     const struct placement_control *control) {
+    if (!placement_control_is_of_restore(control)) return;
+    driver->timestamps.next = max_u64(driver->timestamps.next, control->request.above_ts);
+    log_info("placement_restore", "restore=%016" PRIx64 " restoring=%d",
+             control->request.restore_id, placement_history_restoring(&driver->state.history));
+}
+
+/* ---- the entry point ---- */
+
+static enum status check_cluster(struct control_call *call) {
+    const struct placement_state *state = &call->driver->state;
+    if (!state->born) {
+        buf_printf(&call->text, "the cluster has no ranges yet: start its nodes first");
+        return STATUS_UNAVAILABLE;
+    }
+    if (state->range_version >= PLACEMENT_CLUSTER_VERSION_HISTORY) return STATUS_OK;
+    buf_printf(&call->text,
+               "backups, restores and feeds need cluster version %u, and this cluster has %u: "
+               "upgrade all servers, then run `flotilla admin upgrade finalize`",
+               PLACEMENT_CLUSTER_VERSION_HISTORY, state->range_version);
+    return STATUS_UNSUPPORTED;
+}
+
+static void stamped(void *ctx, enum status status, uint64_t first, uint32_t count) {
+    struct control_call *call = ctx;
+    call->control.now_ts = first;
+    if (status == STATUS_NOT_LEADER)
+        buf_assign(&call->text, placement_driver_not_leader_text(call->driver));
+    if (status == STATUS_OK) status = check_cluster(call);
+    if (status != STATUS_OK)
+        answer_take(call, status);
+    else if (placement_control_is_of_hold(&call->control))
+        change_hold(call);
+    else if (placement_control_is_of_restore(&call->control))
+        change_phase(call);
+    else
+        answer_take(call, answer_question(call));
+}
+
+void placement_driver_control(struct placement_driver *driver,
+                              const struct control_request *request, uint64_t now_us,
+                              control_done_fn *done, void *ctx) {
+    struct control_call *call = MEMORY_NEW(struct control_call);
+    *call = (struct control_call){.driver = driver, .done = done, .ctx = ctx};
+    control_request_encode(&call->bytes, request);
+    if (control_request_decode(slice_from_buf(&call->bytes), &call->control.request))
+        answer_take(call, STATUS_INVALID);
+    else
+        placement_driver_timestamps(driver, 1, now_us, stamped, call);
+}

@@ -1,0 +1,67 @@
+#include "base/numbers.h"
+#include "placement/service/service.h"
+
+/* The permitted point runs a quarter of the retention ahead of what a node wants to forget, and
+ * rises in steps of an eighth. So without a hold it does not delay the node. */
+#define STEPS_PER_RETENTION 8u
+#define STEPS_AHEAD 2u
+#define QUICK_HEARTBEAT_MS 100u
+
+static void raise_permitted(struct placement_driver *driver, uint64_t retention_ms) {
+    if (driver->permit_index > driver->applied.index) return;
+    uint64_t now_ms = placement_driver_timestamp_ms(driver);
+    uint64_t step_ms = min_u64(retention_ms, now_ms) / STEPS_PER_RETENTION;
+    uint64_t kept_ms = step_ms * (STEPS_PER_RETENTION - STEPS_AHEAD);
+    struct placement_command command = {.kind = PLACEMENT_PERMIT};
+    struct placement_permit *permit = &command.permit;
+    permit->now_ts = now_ms << PLACEMENT_TIMESTAMP_COUNTER_BITS;
+    permit->wanted_ts = retention_ms ? (now_ms - kept_ms) << PLACEMENT_TIMESTAMP_COUNTER_BITS : 0;
+    if (!placement_history_is_due(&driver->state.history, *permit,
+                                  step_ms << PLACEMENT_TIMESTAMP_COUNTER_BITS))
+        return;
+    /* Taking a timestamp keeps all later ones above the point, even if the clock goes back. After
+     * a failure, the next heartbeat tries again. */
+    struct raft_log_id id;
+    if (placement_timestamps_take(&driver->timestamps, now_ms, 1, &permit->now_ts) &&
+        placement_driver_propose(driver, &command, &id) == STATUS_OK)
+        driver->permit_index = id.index;
+}
+
+/* A restore waits for the nodes at both ends, and a node should hear every step. */
+static uint64_t pause_ms_max(const struct placement_history *history,
+                             const struct placement_heartbeat_request *request) {
+    if (request->restore_phase < history->restore_phase) return PLACEMENT_EAGER_HEARTBEAT_MS;
+    if (placement_history_restoring(history)) return QUICK_HEARTBEAT_MS;
+    if (request->retention_ms == 0) return UINT64_MAX;
+    return max_u64(request->retention_ms / STEPS_PER_RETENTION, QUICK_HEARTBEAT_MS);
+}
+
+void placement_driver_tell_history(struct placement_driver *driver,
+                                   const struct placement_heartbeat_request *request,
+                                   struct placement_heartbeat_reply *reply) {
+    const struct placement_history *history = &driver->state.history;
+    if (driver->state.range_version < PLACEMENT_CLUSTER_VERSION_HISTORY) {
+        /* The first point that is replicated after the upgrade will not be lower. */
+        reply->permitted_ts = driver->timestamps.next;
+        return;
+    }
+    raise_permitted(driver, request->retention_ms);
+    placement_view_node(&driver->view, request->node_id)->restore_phase = request->restore_phase;
+    reply->permitted_ts = history->permitted_ts;
+    reply->restore_phase = history->restore_phase;
+    reply->next_heartbeat_ms =
+        (uint32_t)min_u64(reply->next_heartbeat_ms, pause_ms_max(history, request));
+}
+
+uint64_t placement_driver_node_behind_restore(struct placement_driver *driver) {
+    for (uint32_t i = 0; i < driver->state.node_count; i++) {
+        const struct placement_node *node = &driver->state.nodes[i];
+        if (node->state != PLACEMENT_NODE_GONE &&
+            placement_view_alive(&driver->view, node->node_id, driver->now_us,
+                                 driver->config.silence_ms * 1000) &&
+            placement_view_node(&driver->view, node->node_id)->restore_phase <
+                driver->state.history.restore_phase)
+            return node->node_id;
+    }
+    return 0;
+}

@@ -1,0 +1,271 @@
+/* History holds and the permitted safe point. */
+#include "placement/state/history.h"
+
+#include <inttypes.h>
+
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "placement/oracle/timestamps.h"
+
+#define NAME_OF(hold) (int)(hold)->name.len, (const char *)(hold)->name.data
+
+/* ---- the table ---- */
+
+static void replace_bytes(struct slice *owned, struct slice bytes) {
+    memory_free((void *)owned->data);
+    *owned = (struct slice){0};
+    if (bytes.len == 0) return;
+    *owned = slice_make(memcpy(memory_alloc(bytes.len), bytes.data, bytes.len), bytes.len);
+}
+
+static struct history_hold *insert(struct placement_history *history,
+                                   const struct history_hold *from) {
+    MEMORY_RESERVE(history->holds, history->hold_cap, history->hold_count + 1);
+    uint32_t at = history->hold_count++;
+    for (; at > 0 && slice_compare(history->holds[at - 1].name, from->name) > 0; at--)
+        history->holds[at] = history->holds[at - 1];
+    struct history_hold *hold = &history->holds[at];
+    *hold = *from;
+    hold->name = hold->note = (struct slice){0};
+    replace_bytes(&hold->name, from->name);
+    replace_bytes(&hold->note, from->note);
+    return hold;
+}
+
+static void erase(struct placement_history *history, struct history_hold *hold) {
+    replace_bytes(&hold->name, SLICE_EMPTY);
+    replace_bytes(&hold->note, SLICE_EMPTY);
+    history->hold_count--;
+    memmove(hold, hold + 1, (size_t)(history->holds + history->hold_count - hold) * sizeof(*hold));
+}
+
+void placement_history_done(struct placement_history *history) {
+    while (history->hold_count > 0)
+        erase(history, &history->holds[history->hold_count - 1]);
+    memory_free(history->holds);
+    *history = (struct placement_history){0};
+}
+
+struct history_hold *placement_history_find(const struct placement_history *history,
+                                            struct slice name) {
+    for (uint32_t i = 0; i < history->hold_count; i++)
+        if (slice_equal(history->holds[i].name, name)) return &history->holds[i];
+    return NULL;
+}
+
+/* ---- the permitted point ---- */
+
+static bool is_overdue(const struct history_hold *hold, uint64_t now_ts) {
+    return hold->state == HISTORY_HOLD_ACTIVE && now_ts > hold->moved_ts &&
+           (now_ts - hold->moved_ts) >> PLACEMENT_TIMESTAMP_COUNTER_BITS >= hold->lifetime_ms;
+}
+
+/* Before the first command, nodes of an older cluster version may have forgotten anything. */
+static uint64_t permitted_at(const struct placement_history *history, uint64_t now_ts) {
+    return history->permitted_ts ? history->permitted_ts : now_ts;
+}
+
+static uint64_t allowed_by_holds(const struct placement_history *history, uint64_t ts) {
+    for (uint32_t i = 0; i < history->hold_count; i++)
+        if (history->holds[i].state == HISTORY_HOLD_ACTIVE) ts = min_u64(ts, history->holds[i].ts);
+    return ts;
+}
+
+bool placement_history_is_due(const struct placement_history *history,
+                              struct placement_permit permit, uint64_t step_ts) {
+    for (uint32_t i = 0; i < history->hold_count; i++)
+        if (is_overdue(&history->holds[i], permit.now_ts)) return true;
+    uint64_t allowed_ts = allowed_by_holds(history, permit.wanted_ts);
+    return allowed_ts > history->permitted_ts && allowed_ts - history->permitted_ts >= step_ts;
+}
+
+void placement_history_permit(struct placement_history *history, struct placement_permit permit) {
+    for (uint32_t i = 0; i < history->hold_count; i++)
+        if (is_overdue(&history->holds[i], permit.now_ts))
+            history->holds[i].state = HISTORY_HOLD_EXPIRED;
+    history->permitted_ts =
+        max_u64(permitted_at(history, permit.now_ts), allowed_by_holds(history, permit.wanted_ts));
+}
+
+/* ---- requests ---- */
+
+static bool is_name(struct slice name) {
+    for (size_t i = 0; i < name.len; i++) {
+        uint8_t c = name.data[i];
+        bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+        if (!letter && !(c >= '0' && c <= '9') && c != '.' && c != '_' && c != '/' && c != '-')
+            return false;
+    }
+    return name.len > 0 && name.len <= HISTORY_HOLD_NAME_BYTES_MAX;
+}
+
+enum status placement_history_check_request(const struct placement_control *control,
+                                            struct buf *why) {
+    const struct history_hold *asked = &control->request.hold;
+    if (!is_name(asked->name))
+        buf_printf(why, "a history hold's name must have 1 to %u letters, digits and . _ / -",
+                   HISTORY_HOLD_NAME_BYTES_MAX);
+    else if (asked->note.len > HISTORY_HOLD_NOTE_BYTES_MAX)
+        buf_printf(why, "a history hold's note may have at most %u bytes",
+                   HISTORY_HOLD_NOTE_BYTES_MAX);
+    else if (asked->lifetime_ms > HISTORY_HOLD_LIFETIME_MS_MAX)
+        buf_printf(why, "a history hold may stand still for a year at most");
+    else if (control->request.op == CONTROL_ACQUIRE && (!asked->kind || !asked->owner))
+        buf_printf(why, "a history hold needs a kind and an owner");
+    else if (max_u64(asked->ts, asked->progress_ts) > control->now_ts)
+        buf_printf(why, "version %" PRIu64 " is in this cluster's future: choose an earlier one",
+                   max_u64(asked->ts, asked->progress_ts));
+    else
+        return STATUS_OK;
+    return STATUS_INVALID;
+}
+
+static enum status check_name_free(const struct placement_history *history,
+                                   const struct history_hold *asked, struct buf *why) {
+    const struct history_hold *hold = placement_history_find(history, asked->name);
+    if (hold && (hold->kind == HISTORY_HOLD_FEED) != (asked->kind == HISTORY_HOLD_FEED)) {
+        buf_printf(why, "the history hold %.*s belongs to a %s: choose another name", NAME_OF(hold),
+                   hold->kind == HISTORY_HOLD_FEED ? "feed" : "backup");
+        return STATUS_EXISTS;
+    }
+    return STATUS_OK;
+}
+
+/* Backups to ever new targets leave holds behind, so the oldest that has ended makes room. A feed's
+ * hold never does: its next run would take itself for new, and skip changes without a word. */
+static bool make_room(struct placement_history *history) {
+    if (history->hold_count < HISTORY_HOLDS_MAX) return true;
+    struct history_hold *oldest = NULL;
+    for (uint32_t i = 0; i < history->hold_count; i++) {
+        struct history_hold *hold = &history->holds[i];
+        if (hold->kind != HISTORY_HOLD_BACKUP || hold->state == HISTORY_HOLD_ACTIVE) continue;
+        if (!oldest || hold->moved_ts < oldest->moved_ts) oldest = hold;
+    }
+    if (oldest) erase(history, oldest);
+    return oldest != NULL;
+}
+
+static enum status acquire(struct placement_history *history, const struct history_hold *asked,
+                           uint64_t now_ts, struct buf *why) {
+    struct history_hold *hold = placement_history_find(history, asked->name);
+    uint64_t permitted_ts = permitted_at(history, now_ts), ts = asked->ts;
+    if (ts == 0) ts = hold ? hold->ts : now_ts;
+    enum status status = check_name_free(history, asked, why);
+    if (status != STATUS_OK) return status;
+    if (ts < permitted_ts) {
+        buf_printf(why,
+                   "%.*s needs the history from version %" PRIu64
+                   " on, but the cluster keeps it only from version %" PRIu64,
+                   NAME_OF(asked), ts, permitted_ts);
+        return STATUS_COMPACTED;
+    }
+    if (!hold && !make_room(history)) {
+        buf_printf(why,
+                   "there are %u history holds, which is the limit: `flotilla admin holds drop`",
+                   HISTORY_HOLDS_MAX);
+        return STATUS_TOO_LARGE;
+    }
+    if (!hold)
+        hold = insert(history, &(struct history_hold){.name = asked->name,
+                                                      .note = asked->note,
+                                                      .progress_ts = asked->progress_ts});
+    if (hold->owner != asked->owner) hold->generation = ++history->last_generation;
+    /* A job that only ever restarts must not keep history for ever. */
+    if (ts > hold->ts || hold->state != HISTORY_HOLD_ACTIVE) hold->moved_ts = now_ts;
+    hold->owner = asked->owner;
+    hold->kind = asked->kind;
+    hold->ts = ts;
+    hold->lifetime_ms = asked->lifetime_ms ? asked->lifetime_ms : HISTORY_HOLD_LIFETIME_MS;
+    hold->state = HISTORY_HOLD_ACTIVE;
+    history->permitted_ts = permitted_ts;
+    return STATUS_OK;
+}
+
+static enum status check_holder(const struct history_hold *hold,
+                                const struct control_request *request, struct buf *why) {
+    const struct history_hold *asked = &request->hold;
+    if (!hold) {
+        buf_printf(why, "there is no history hold %.*s: see `flotilla admin holds`",
+                   NAME_OF(asked));
+        return STATUS_NOT_FOUND;
+    }
+    if (request->op == CONTROL_DROP && asked->generation == 0) return STATUS_OK;
+    if (asked->generation != hold->generation) {
+        buf_printf(why, "another process has taken over the history hold %.*s: run only one",
+                   NAME_OF(hold));
+        return STATUS_MISMATCH;
+    }
+    if (request->op != CONTROL_MOVE || hold->state == HISTORY_HOLD_ACTIVE) return STATUS_OK;
+    buf_printf(why, "the history hold %.*s %s", NAME_OF(hold),
+               hold->state == HISTORY_HOLD_EXPIRED ? "has expired" : "was released");
+    return STATUS_COMPACTED;
+}
+
+static void move(struct history_hold *hold, const struct history_hold *asked, uint64_t now_ts) {
+    if (asked->ts > hold->ts) {
+        hold->ts = asked->ts;
+        hold->moved_ts = now_ts;
+    }
+    hold->progress_ts = max_u64(hold->progress_ts, asked->progress_ts);
+    if (asked->note.len > 0) replace_bytes(&hold->note, asked->note);
+}
+
+enum status placement_history_apply(struct placement_history *history,
+                                    const struct placement_control *control, struct buf *why) {
+    const struct control_request *request = &control->request;
+    enum status status = placement_history_check_request(control, why);
+    if (status != STATUS_OK) return status;
+    if (placement_history_restoring(history) && request->op != CONTROL_DROP) {
+        buf_printf(why,
+                   "the cluster is being restored: wait until `flotilla restore` has finished");
+        return STATUS_BUSY;
+    }
+    if (request->op == CONTROL_ACQUIRE)
+        return acquire(history, &request->hold, control->now_ts, why);
+    struct history_hold *hold = placement_history_find(history, request->hold.name);
+    status = check_holder(hold, request, why);
+    if (status != STATUS_OK) return status;
+    if (request->op == CONTROL_RELEASE) hold->state = HISTORY_HOLD_RELEASED;
+    if (request->op == CONTROL_DROP)
+        erase(history, hold);
+    else
+        move(hold, &request->hold, control->now_ts);
+    return STATUS_OK;
+}
+
+/* ---- the record ---- */
+
+void placement_history_encode(struct buf *out, const struct placement_history *history) {
+    encode_varint(out, history->permitted_ts);
+    encode_varint(out, history->last_generation);
+    encode_varint(out, history->restore_phase);
+    encode_varint(out, history->restore_id);
+    encode_varint(out, history->hold_count);
+    for (uint32_t i = 0; i < history->hold_count; i++)
+        history_hold_encode(out, &history->holds[i]);
+}
+
+void placement_history_decode(struct decoder *in, struct placement_history *history) {
+    history->permitted_ts = decode_varint(in);
+    history->last_generation = decode_varint(in);
+    history->restore_phase = decode_varint(in);
+    history->restore_id = decode_varint(in);
+    uint64_t count = decode_varint(in);
+    if (count > HISTORY_HOLDS_MAX || history->permitted_ts == 0) in->failed = true;
+    struct history_hold hold;
+    for (uint64_t i = 0; i < count && history_hold_decode(in, &hold); i++) {
+        const struct history_hold *kept = insert(history, &hold);
+        if (kept != &history->holds[i]) in->failed = true; /* out of order */
+    }
+    if (!placement_history_valid(history)) in->failed = true;
+}
+
+bool placement_history_valid(const struct placement_history *history) {
+    for (uint32_t i = 0; i < history->hold_count; i++) {
+        const struct history_hold *hold = &history->holds[i];
+        if (!is_name(hold->name) || !hold->kind || hold->generation > history->last_generation ||
+            (i > 0 && slice_compare(history->holds[i - 1].name, hold->name) >= 0))
+            return false;
+    }
+    return allowed_by_holds(history, UINT64_MAX) >= history->permitted_ts;
+}

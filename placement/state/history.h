@@ -1,0 +1,70 @@
+/* Which history the ranges may forget, as part of the replicated state: the permitted safe point,
+ * the history holds (base/control/control.h), and whether a restore is under way.
+ *
+ * Invariants (placement_history_valid):
+ * 1. The permitted point only grows, and no range passes what its node has heard of it.
+ * 2. No active hold is below the permitted point. So a hold is true as soon as it is granted.
+ * 3. A generation is given out once. */
+#ifndef FLOTILLA_PLACEMENT_STATE_HISTORY_H
+#define FLOTILLA_PLACEMENT_STATE_HISTORY_H
+
+#include "base/control/control.h"
+
+struct placement_history {
+    uint64_t permitted_ts; /* 0 until the first command */
+    uint64_t last_generation;
+    /* Rises when a restore begins and when it ends, so it is odd while one is under way. Nodes
+     * keep the highest that they have heard, and a late answer cannot undo a change. */
+    uint64_t restore_phase;
+    uint64_t restore_id;
+    struct history_hold *holds; /* ascending by name; it owns their names and notes */
+    uint32_t hold_count, hold_cap;
+};
+
+/* Lets overdue holds expire, and raises the permitted point as far as the others allow. */
+struct placement_permit {
+    uint64_t now_ts, wanted_ts;
+};
+
+/* A request that changes something, with a timestamp that the leader took for it. */
+struct placement_control {
+    uint64_t now_ts;
+    struct control_request request;
+};
+
+static inline bool placement_control_is_of_hold(const struct placement_control *control) {
+    return control->request.op >= CONTROL_ACQUIRE && control->request.op <= CONTROL_DROP;
+}
+
+static inline bool placement_control_is_of_restore(const struct placement_control *control) {
+    return control->request.op >= CONTROL_RESTORE_BEGIN;
+}
+
+static inline bool placement_history_restoring(const struct placement_history *history) {
+    return history->restore_phase % 2 == 1;
+}
+
+void placement_history_done(struct placement_history *history);
+/* NULL: there is none. Valid until the next change. */
+struct history_hold *placement_history_find(const struct placement_history *history,
+                                            struct slice name);
+/* Whether `permit` would end a hold, or raise the permitted point by `step_ts` at least. */
+bool placement_history_is_due(const struct placement_history *history,
+                              struct placement_permit permit, uint64_t step_ts);
+void placement_history_permit(struct placement_history *history, struct placement_permit permit);
+
+/* The checks of ACQUIRE, MOVE, RELEASE and DROP that need no state. INVALID, with a sentence. */
+enum status placement_history_check_request(const struct placement_control *control,
+                                            struct buf *why) MUST_CHECK;
+/* Applies one of these four. A refusal appends a sentence and changes nothing. */
+enum status placement_history_apply(struct placement_history *history,
+                                    const struct placement_control *control,
+                                    struct buf *why) MUST_CHECK;
+
+/* permitted ts, last generation, restore phase, restore id, count: varints ‖ hold* */
+void placement_history_encode(struct buf *out, const struct placement_history *history);
+/* Into an empty one. A failure sticks to the decoder. */
+void placement_history_decode(struct decoder *in, struct placement_history *history);
+bool placement_history_valid(const struct placement_history *history);
+
+#endif

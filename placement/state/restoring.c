@@ -1,0 +1,184 @@
+#include "placement/state/restoring.h"
+
+#include "base/access/access_rows.h"
+#include "base/numbers.h"
+#include "placement/state/settings.h"
+
+/* ---- adopting a configuration ---- */
+
+struct configuration {
+    struct access_policy *policy; /* NULL: the cluster's own stays */
+    struct placement_option_set options;
+};
+
+void placement_configuration_encode(struct buf *out, const struct placement_state *state) {
+    encode_bytes(out, state->policy ? access_policy_bytes(state->policy) : SLICE_EMPTY);
+    placement_options_encode(out, &state->options);
+}
+
+static void configuration_done(struct configuration *configuration) {
+    access_policy_unref(configuration->policy);
+    placement_options_done(&configuration->options);
+}
+
+/* Whether `policy` has the user or role that the row belongs to. */
+static bool has_subject(const struct access_policy *policy, const struct access_row *row) {
+    enum access_row_kind kind = row->kind <= ACCESS_ROW_MEMBER ? ACCESS_ROW_USER : ACCESS_ROW_ROLE;
+    return access_rows_of(policy, kind, row->name).count > 0;
+}
+
+static void merge_rows(struct buf *out, const struct access_policy *own,
+                       const struct access_policy *lost) {
+    struct access_rows ours = access_rows_all(own), theirs = access_rows_all(lost);
+    for (size_t i = 0, j = 0; i < ours.count || j < theirs.count;) {
+        if (i == ours.count ||
+            (j < theirs.count && access_row_compare(&theirs.items[j], &ours.items[i]) < 0)) {
+            if (!has_subject(own, &theirs.items[j])) access_row_encode(out, &theirs.items[j]);
+            j++;
+            continue;
+        }
+        struct access_row row = ours.items[i++];
+        /* Every cluster has root and monitor, but their passwords have to come back too. */
+        if (row.kind == ACCESS_ROW_USER && row.value.len == 0)
+            row.value = access_verifier_of(lost, row.name);
+        access_row_encode(out, &row);
+    }
+}
+
+static enum status merge_policies(const struct placement_state *state, struct slice lost_bytes,
+                                  struct access_policy **ret_policy) {
+    struct access_policy *lost = NULL;
+    enum status status = access_policy_decode(lost_bytes, &lost);
+    if (status != STATUS_OK) return status;
+    struct access_policy *own = placement_state_policy(state);
+    struct buf bytes = {0};
+    encode_u8(&bytes, ACCESS_POLICY_VERSION);
+    merge_rows(&bytes, own, lost);
+    status = bytes.len > ACCESS_POLICY_BYTES_MAX
+                 ? STATUS_TOO_LARGE
+                 : access_policy_decode(slice_from_buf(&bytes), ret_policy);
+    buf_done(&bytes);
+    access_policy_unref(own);
+    access_policy_unref(lost);
+    return status;
+}
+
+/* Adds the settings that `into` lacks, and the rules that overlap none of its own. */
+static enum status add_options(struct placement_option_set *into,
+                               const struct placement_option_set *from) {
+    for (uint32_t i = 0; i < from->setting_count; i++) {
+        struct slice key = slice_from_buf(&from->settings[i].key);
+        if (placement_options_get(into, key).len == 0 &&
+            placement_options_set(into, key, slice_from_buf(&from->settings[i].value)))
+            return STATUS_TOO_LARGE;
+    }
+    for (uint32_t i = 0; i < from->rule_count; i++) {
+        const struct placement_rule *rule = &from->rules[i].rule;
+        if (!placement_options_rule(into, rule->start) &&
+            placement_options_set_rule(into, rule) == STATUS_TOO_LARGE)
+            return STATUS_TOO_LARGE;
+    }
+    return STATUS_OK;
+}
+
+/* Into a zeroed `merged`, which the caller frees also after a failure. */
+static enum status merge(const struct placement_state *state, struct slice lost_bytes,
+                         struct configuration *merged, struct buf *why) {
+    struct placement_option_set lost = {0};
+    struct decoder in = decoder_make(lost_bytes);
+    struct slice policy = SLICE_EMPTY;
+    if (lost_bytes.len > 0) {
+        policy = decode_bytes(&in);
+        placement_options_decode(&in, &lost);
+    }
+    enum status status = decoder_finished(&in) ? STATUS_OK : STATUS_CORRUPTION;
+    /* This setting names a member of the lost placement. */
+    if (!status)
+        status = placement_options_set(&lost, SLICE_LITERAL(PLACEMENT_KEEP_LEAD_KEY), SLICE_EMPTY);
+    if (!status) status = add_options(&merged->options, &state->options);
+    if (!status) status = add_options(&merged->options, &lost);
+    if (!status && policy.len > 0) status = merge_policies(state, policy, &merged->policy);
+    if (status)
+        buf_printf(why, "the backup's users, roles, rules and settings %s",
+                   status == STATUS_TOO_LARGE
+                       ? "do not fit beside this cluster's: remove some first"
+                       : "are damaged");
+    placement_options_done(&lost);
+    return status;
+}
+
+static void adopt_take(struct placement_state *state, struct configuration *merged,
+                       struct storage_batch *batch) {
+    placement_options_done(&state->options);
+    state->options = merged->options;
+    placement_put_options(state, batch);
+    if (merged->policy) {
+        access_policy_unref(state->policy);
+        state->policy = merged->policy;
+        placement_put_policy(state, batch);
+    }
+    *merged = (struct configuration){0};
+}
+
+/* ---- the phases ---- */
+
+static enum status begin(struct placement_state *state, const struct placement_control *control,
+                         struct storage_batch *batch, struct buf *why) {
+    struct placement_history *history = &state->history;
+    bool restoring = placement_history_restoring(history);
+    if (restoring != (history->restore_id == control->request.restore_id)) {
+        buf_printf(why, restoring ? "a restore of another backup or moment has begun in this "
+                                    "cluster: run that one again, or start a new cluster"
+                                  : "this restore has finished already");
+        return STATUS_EXISTS;
+    }
+    if (!restoring) history->restore_phase++;
+    history->restore_id = control->request.restore_id;
+    placement_history_permit(history, (struct placement_permit){.now_ts = control->now_ts});
+    state->timestamp_bound = max_u64(state->timestamp_bound, control->request.above_ts);
+    placement_put_small(state, batch);
+    return STATUS_OK;
+}
+
+/* Imported rows have old versions, which a backup or feed of the empty cluster would miss. */
+static void finish(struct placement_history *history, uint64_t now_ts) {
+    for (uint32_t i = 0; i < history->hold_count; i++)
+        history->holds[i].state = HISTORY_HOLD_EXPIRED;
+    placement_history_permit(history,
+                             (struct placement_permit){.now_ts = now_ts, .wanted_ts = now_ts});
+    history->restore_phase++;
+}
+
+static enum status end(struct placement_state *state, const struct placement_control *control,
+                       struct configuration *merged, struct storage_batch *batch, struct buf *why) {
+    struct placement_history *history = &state->history;
+    bool restoring = placement_history_restoring(history);
+    bool cancels = control->request.op == CONTROL_RESTORE_CANCEL;
+    if (cancels && !restoring) return STATUS_OK;
+    if (history->restore_id != control->request.restore_id) {
+        buf_printf(why, "this restore has not begun in this cluster");
+        return STATUS_MISMATCH;
+    }
+    if (cancels) {
+        history->restore_id = 0;
+        history->restore_phase++;
+    } else if (restoring) {
+        adopt_take(state, merged, batch);
+        finish(history, control->now_ts);
+    }
+    return STATUS_OK;
+}
+
+enum status placement_apply_restore(struct placement_state *state,
+                                    const struct placement_control *control,
+                                    struct storage_batch *batch, struct buf *why) {
+    /* BEGIN merges as well, to refuse before the long part what FINISH would refuse after it. */
+    struct configuration merged = {0};
+    enum status status = merge(state, control->request.backup, &merged, why);
+    if (status == STATUS_OK)
+        status = control->request.op == CONTROL_RESTORE_BEGIN
+                     ? begin(state, control, batch, why)
+                     : end(state, control, &merged, batch, why);
+    configuration_done(&merged);
+    return status;
+}

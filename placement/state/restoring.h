@@ -1,0 +1,20 @@
+/* Placement's side of `flotilla restore`: closing the cluster, and opening it with the users,
+ * roles, rules and settings of the lost one. Together those are its configuration:
+ *
+ *   policy bytes (base/access/access_rows.h; empty: never changed) ‖ options (options.h)
+ *
+ * What the new cluster already has stays, so that whoever restores is not locked out. */
+#ifndef FLOTILLA_PLACEMENT_STATE_RESTORING_H
+#define FLOTILLA_PLACEMENT_STATE_RESTORING_H
+
+#include "placement/state/state.h"
+
+void placement_configuration_encode(struct buf *out, const struct placement_state *state);
+/* Applies RESTORE_BEGIN, RESTORE_FINISH or RESTORE_CANCEL. In the log, a request's `backup` is only
+ * the configuration, and its `above_ts` includes the margin. A refusal appends a sentence and
+ * changes nothing. The caller writes the record of the history. */
+enum status placement_apply_restore(struct placement_state *state,
+                                    const struct placement_control *control,
+                                    struct storage_batch *batch, struct buf *why) MUST_CHECK;
+
+#endif
