@@ -16,7 +16,6 @@ struct backup_agent_config {
     struct router *router;
     struct backup_control *control;
     struct backup_archive *archive; /* not yet claimed; a failure of it ends the agent */
-    const char *owner;              /* of the history hold, for people; borrowed */
     bool continuous;
     bool full;            /* takes a new base of all keys, even if increments would do */
     bool keeps_history;   /* a single run leaves its hold, so that the next can be an increment */
@@ -37,7 +36,7 @@ struct backup_agent_report {
     bool denied;         /* a permission is missing */
     const char *error;   /* a sentence, unless the status is OK */
     const char *trouble; /* why a call to the cluster is being repeated; else NULL */
-    uint64_t moment_ts;  /* the newest restorable moment; 0: none */
+    uint64_t moment_ts;  /* the newest moment that this run has made restorable; 0: none */
     uint64_t gap_ts;     /* not 0: the changes after this were forgotten, so it takes a new base */
     bool took_base;      /* of some keys, in this run */
     bool took_increment; /* likewise */
@@ -46,14 +45,16 @@ struct backup_agent_report {
 };
 
 struct backup_agent *backup_agent_new(const struct backup_agent_config *config);
-/* At any moment outside of callbacks, before the archive, the ports and the router. */
+/* At any moment outside of callbacks, before the archive, the ports and the router. Free the
+ * archive before the next turn, because its operation would call back. */
 void backup_agent_free(struct backup_agent *agent);
 
 /* Call after every turn. Returns when it is next due, or UINT64_MAX. */
 uint64_t backup_agent_tick(struct backup_agent *agent, uint64_t now_us);
 
 /* Lists what is stored, and ends. A continuous backup first makes a last cut, which has every write
- * that was acknowledged before this call. The hold stays, so that the next run goes on. */
+ * that was acknowledged before this call, or else ends with SHUTDOWN. The hold stays, so that the
+ * next run goes on. */
 void backup_agent_stop(struct backup_agent *agent);
 
 /* Its texts are valid until the next turn. */

@@ -1,2 +1,9 @@
 backup_sources += files(
+  'agent.c',
+  'batches.c',
+  'follow.c',
+  'keeper.c',
+  'pass.c',
+  'scan.c',
+  'state.c',
 )
