@@ -54,6 +54,9 @@ extern const struct command command_txn, command_cert, command_top;
 extern const struct command command_completion, command_manual, command_shell, command_export,
     command_import;
 
+/* cmd/backup/ */
+extern const struct command command_backup, command_backup_run;
+
 /* admin's */
 extern const struct command command_admin_status, command_admin_contention, command_admin_ranges,
     command_admin_nodes, command_admin_node, command_admin_operators, command_admin_schedulers,

@@ -5,6 +5,7 @@
 #define FLOTILLA_CMD_BACKUP_JOB_H
 
 #include "cmd/common.h"
+#include "range/backup/archive/archive.h"
 #include "rpc/router/router_runtime.h"
 
 /* The field `job` of a command's options. What the command's table lacks stays NULL. */
@@ -50,13 +51,15 @@ struct job {
     const char *command; /* "backup run" */
     const struct job_options *options;
     struct rpc_loop *loop;
+    uint64_t patience_us; /* 30 s, unless it is set before job_open_target; UINT64_MAX: no end */
+    bool shares_files;    /* likewise: new files get the mode that the umask allows */
     /* After job_connect. */
     struct router_runtime *runtime;
     struct router *router;
-    const struct backup_control *control;
+    struct backup_control *control;
     /* After job_open_target. */
-    const struct backup_objects *objects;
-    const struct backup_key *key; /* NULL: no --key-file */
+    struct backup_objects *objects; /* repeats failed calls for `patience_us` */
+    const struct backup_key *key;   /* NULL: no --key-file */
 
     uint32_t signals; /* how many SIGINT and SIGTERM have come during job_run */
     struct buf error; /* job_main prints it, if it is not empty */
@@ -71,6 +74,11 @@ int job_main(const struct command_args *args, void *values, const struct job_opt
 int job_connect(struct job *job) MUST_CHECK; /* waits for the first range map */
 /* Opens options->url and reads the key file. `writes`: also creates and probes the target. */
 int job_open_target(struct job *job, bool writes) MUST_CHECK;
+/* The archive at the open target. Free it before job_close. */
+struct backup_archive *job_archive_new(const struct job *job);
+
+/* Tells the user now and then why the job makes no progress. NULL: it does. */
+void job_warn_of_retry(struct job *job, const char *reason);
 
 /* Runs the loop, and calls `tick` after every turn, until it returns JOB_DONE. Otherwise it returns
  * when it is due at the latest (UINT64_MAX: no matter). It must look at job->signals. */
@@ -78,7 +86,7 @@ int job_open_target(struct job *job, bool writes) MUST_CHECK;
 typedef uint64_t job_tick_fn(void *ctx, uint64_t now_us);
 void job_run(struct job *job, job_tick_fn *tick, void *ctx);
 
-/* Frees the router and the ports, which answer their outstanding calls. Call it before freeing a
+/* Frees the ports, and the router, which answers its outstanding calls. Call it before freeing a
  * state machine that those callbacks would touch; otherwise job_main does it. */
 void job_close(struct job *job);
 

@@ -1,3 +1,6 @@
 cmd_sources += files(
+  'backup.c',
+  'job.c',
   'moment.c',
+  'run.c',
 )

@@ -1,0 +1,208 @@
+#include "cmd/backup/job.h"
+
+#include <unistd.h>
+
+#include "base/access/secret.h"
+#include "base/config/config_names.h"
+#include "base/numbers.h"
+#include "base/prng.h"
+#include "cmd/admin/admin.h"
+#include "cmd/signals.h"
+#include "range/backup/retrying.h"
+#include "rpc/backup/control.h"
+#include "rpc/backup/target.h"
+
+#define PATIENCE_US 30000000u
+#define WARN_EVERY_US 30000000u
+/* A callback may come from a hook that runs after the tick. */
+#define TICK_US_MAX 100000u
+
+struct running_job {
+    struct job job;
+    struct backup_objects *target;
+    struct backup_retrying *retrying;
+    struct backup_key key;
+    struct rpc_turn_hook hook;
+    struct rpc_timer timer;
+    job_tick_fn *tick; /* NULL outside of job_run */
+    void *ctx;
+    bool done;
+    bool answered; /* placement has sent a map, or has refused the user */
+    uint64_t warn_at_us;
+};
+
+static struct running_job *running_of(struct job *job) {
+    return CONTAINER_OF(job, struct running_job, job);
+}
+
+/* ---- the loop ---- */
+
+void job_warn_of_retry(struct job *job, const char *reason) {
+    struct running_job *running = running_of(job);
+    uint64_t now_us = rpc_loop_now_us(job->loop);
+    if (!reason || now_us < running->warn_at_us) return;
+    running->warn_at_us = now_us + WARN_EVERY_US;
+    common_complain_text(job->command, "%s; trying again", reason);
+}
+
+static void end_of_turn(struct rpc_turn_hook *hook) {
+    struct running_job *running = CONTAINER_OF(hook, struct running_job, hook);
+    uint64_t now_us = rpc_loop_now_us(running->job.loop), due_us = now_us + TICK_US_MAX;
+    if (running->tick && !running->done) {
+        uint64_t next_us = running->tick(running->ctx, now_us);
+        running->done = next_us == JOB_DONE;
+        due_us = min_u64(due_us, next_us);
+    }
+    if (running->retrying) {
+        due_us = min_u64(due_us, backup_retrying_tick(running->retrying, now_us));
+        job_warn_of_retry(&running->job, backup_retrying_trouble(running->retrying));
+    }
+    rpc_timer_start(running->job.loop, &running->timer, due_us);
+}
+
+/* The timer only causes a turn. */
+static void wake(struct rpc_timer *timer) {}
+
+void job_run(struct job *job, job_tick_fn *tick, void *ctx) {
+    struct running_job *running = running_of(job);
+    running->tick = tick;
+    running->ctx = ctx;
+    running->done = false;
+    rpc_timer_start(job->loop, &running->timer, rpc_loop_now_us(job->loop));
+    rpc_loop_wait(job->loop, &running->done);
+    running->tick = NULL;
+}
+
+static void caught(void *ctx, uint32_t number) {
+    struct running_job *running = ctx;
+    running->job.signals = number;
+    if (running->tick) return;
+    common_complain_text(running->job.command, "interrupted");
+    _exit(CMD_FAILED);
+}
+
+/* ---- the cluster ---- */
+
+static void map_changed(void *ctx, struct slice why) {
+    struct running_job *running = ctx;
+    struct buf text = {0};
+    running->answered =
+        why.len == 0 ||
+        (running->job.runtime &&
+         router_runtime_explain(running->job.runtime, ROUTER_UNAVAILABLE, &text) == ROUTER_DENIED);
+    buf_done(&text);
+}
+
+int job_connect(struct job *job) {
+    struct running_job *running = running_of(job);
+    const struct router_runtime_config config = {
+        .placement = job->options->placement,
+        .router = {.default_timeout_us = 10000000,
+                   .backoff_min_us = 2000,
+                   .backoff_max_us = 200000,
+                   .attempt_timeout_us = 2000000,
+                   .outstanding_max = 1u << 20, /* one for each range that is followed */
+                   .outstanding_bytes_max = 256u << 20,
+                   .seed = prng_seed_from_system()},
+        .unmapped = map_changed,
+        .ctx = running,
+    };
+    if (refused_by_placement(config.placement, &job->error)) return CMD_UNAVAILABLE;
+    if (router_runtime_new(job->loop, &config, &job->error, &job->runtime) != STATUS_OK)
+        return CMD_USAGE;
+    bool answered =
+        rpc_loop_run_until(job->loop, &running->answered, job->options->timeout_ms * 1000);
+    if (!router_runtime_mapped(job->runtime)) {
+        router_runtime_explain_unmapped(job->runtime, &job->error);
+        return answered ? CMD_DENIED : CMD_UNAVAILABLE;
+    }
+    job->router = router_runtime_router(job->runtime);
+    job->control = rpc_backup_control_new(router_runtime_placement(job->runtime));
+    return CMD_OK;
+}
+
+/* ---- the target ---- */
+
+static bool read_key(struct running_job *running) {
+    struct job *job = &running->job;
+    const char *path = job->options->key_file;
+    struct secret text = {0};
+    if (!path || !path[0]) return true;
+    if (!job->options->common.security.core_dumps) secret_forbid_core_dumps();
+    if (secret_read_file(path, &job->error, &text) != STATUS_OK) return false;
+    if (backup_key_parse(slice_from_secret(&text), &running->key))
+        job->key = &running->key;
+    else
+        buf_printf(&job->error, "--key-file %s has no key: " BACKUP_KEY_FILE_HELP, path);
+    secret_done(&text);
+    return job->key != NULL;
+}
+
+int job_open_target(struct job *job, bool writes) {
+    struct running_job *running = running_of(job);
+    const struct job_options *options = job->options;
+    if (!read_key(running)) return CMD_USAGE;
+    const struct backup_target_config config = {.url = options->url,
+                                                .s3_endpoint = options->s3_endpoint,
+                                                .s3_region = options->s3_region,
+                                                .s3_credentials_file = options->s3_credentials_file,
+                                                .s3_ca_file = options->s3_ca_file,
+                                                .writes = writes,
+                                                .shared = job->shares_files};
+    enum status status = backup_target_open(job->loop, &config, &job->error, &running->target);
+    if (status != STATUS_OK) return common_exit_code(status);
+    running->retrying = backup_retrying_new(running->target, job->patience_us);
+    job->objects = backup_retrying_objects(running->retrying);
+    return CMD_OK;
+}
+
+struct backup_archive *job_archive_new(const struct job *job) {
+    struct backup_archive_config config = {.objects = job->objects, .key = job->key};
+    for (size_t i = 0; i < sizeof config.entropy / sizeof config.entropy[0]; i++)
+        config.entropy[i] = prng_seed_from_system();
+    return backup_archive_new(&config);
+}
+
+/* ---- the command ---- */
+
+void job_close(struct job *job) {
+    struct running_job *running = running_of(job);
+    rpc_backup_control_free(job->control);
+    router_runtime_free(job->runtime);
+    if (running->retrying) backup_retrying_free(running->retrying);
+    backup_target_close(running->target);
+    running->retrying = NULL;
+    running->target = NULL;
+    job->runtime = NULL;
+    job->router = NULL;
+    job->control = NULL;
+    job->objects = NULL;
+}
+
+int job_main(const struct command_args *args, void *values, const struct job_options *options,
+             int (*body)(struct job *job, void *values)) {
+    bool has_cluster = config_find_option(args->table, SLICE_LITERAL("placement")) != NULL;
+    int exit_code = common_load(args->table, args, values, has_cluster ? &options->common : NULL);
+    if (exit_code != COMMON_GO_ON) return exit_code;
+    struct running_job running = {.job = {.command = args->table->command,
+                                          .options = options,
+                                          .loop = security_loop_new(),
+                                          .patience_us = PATIENCE_US},
+                                  .hook.end_of_turn = end_of_turn,
+                                  .timer.fire = wake};
+    struct job *job = &running.job;
+    /* Ahead of the router's hook, which then sends what a tick has submitted. */
+    rpc_loop_add_hook(job->loop, &running.hook);
+    struct signals *signals = signals_watch(job->loop, caught, &running);
+    exit_code = body(job, values);
+    signals_free(signals);
+    job_close(job);
+    rpc_loop_remove_hook(job->loop, &running.hook);
+    rpc_timer_stop(job->loop, &running.timer);
+    rpc_loop_free(job->loop);
+    if (job->error.len > 0) common_complain(job->command, &job->error);
+    buf_done(&job->error);
+    explicit_bzero(&running.key, sizeof running.key);
+    config_free_values(args->table, values);
+    return exit_code;
+}

@@ -1,0 +1,183 @@
+/* `flotilla backup run`: the agent on real ports, and what it tells the user. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/numbers.h"
+#include "cmd/backup/job.h"
+#include "cmd/backup/moment.h"
+#include "cmd/cli/terminal.h"
+#include "range/backup/agent/agent.h"
+
+#define STOP_US 20000000u
+
+struct run_options {
+    struct job_options job;
+    bool continuous, full, keep_history, json;
+    uint64_t interval_ms, base_every_s, rate_limit, retry_for_s;
+};
+
+#define OPTION(...) OPTION_OF(struct run_options, __VA_ARGS__)
+
+static const struct config_option run_options[] = {
+    JOB_TARGET_OPTIONS(struct run_options, "to"),
+    OPTION("continuous", CONFIG_BOOL, continuous, "false", "", 0, 0,
+           "keep running, and store the changes at every --interval"),
+    OPTION("full", CONFIG_BOOL, full, "false", "", 0, 0,
+           "copy all keys again, even if the changes would do"),
+    OPTION("keep-history", CONFIG_BOOL, keep_history, "false", "", 0, 0,
+           "have the cluster keep its history for up to 24 hours after this run, so that the next "
+           "one can be incremental"),
+    OPTION("interval", CONFIG_U64, interval_ms, "10000", "ms", 100, 3600000,
+           "how often to store the changes, or the progress of a copy"),
+    OPTION("full-every", CONFIG_U64, base_every_s, "86400", "s", 1, 366 * 86400ull,
+           "with --continuous: copy each key again after this long, which keeps restores short "
+           "and lets prune remove older pieces"),
+    OPTION("rate-limit", CONFIG_U64, rate_limit, "0", "bytes/s", 0, 0,
+           "scan at most this much, before compression; 0 for no limit"),
+    OPTION("retry-for", CONFIG_U64, retry_for_s, "300", "s", 1, 86400,
+           "without --continuous: give up when the target or the cluster fails for this long"),
+    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0,
+           "print lines of JSON instead of text; with --continuous, one for each new moment"),
+    JOB_CLUSTER_OPTIONS(struct run_options),
+};
+
+static const struct config_table run_table = {
+    .command = "backup run",
+    .synopsis =
+        "Backs up a running cluster: its keys, request records, users and settings. The first run "
+        "copies everything. A later run to the same place adds only the changes, provided that the "
+        "cluster still has their history. An interrupted run goes on where it stopped. With "
+        "--continuous, every moment after the first copy can be restored; SIGTERM or Ctrl-C stores "
+        "the last changes and ends the command.",
+    .examples =
+        "  flotilla backup run --to /mnt/backups/ledger\n"
+        "  flotilla backup run --to /mnt/backups/ledger --keep-history --rate-limit 20MiB\n"
+        "  flotilla backup run --to s3://backups/ledger --continuous --key-file backup.key\n",
+    TABLE_OPTIONS(run_options),
+};
+
+struct run {
+    struct job *job;
+    const struct run_options *options;
+    struct backup_agent *agent;
+    struct progress progress;
+    uint64_t told_ts; /* the last moment that was printed */
+    bool told_gap;
+    uint64_t well_us;    /* when the cluster last gave no trouble */
+    uint64_t stop_by_us; /* 0: no signal has come */
+};
+
+static const char *kind_of(const struct run *run, const struct backup_agent_report *report) {
+    if (run->options->continuous) return "continuous";
+    return report->took_base ? "full" : "incremental";
+}
+
+static void print_moment(struct run *run, const struct backup_agent_report *report) {
+    struct moment_text time = moment_format(report->moment_ts);
+    struct buf version = {0};
+    buf_printf(&version, "%" PRIu64, report->moment_ts);
+    if (run->options->json) {
+        cJSON *line = cJSON_CreateObject();
+        json_add_text(line, "kind", kind_of(run, report));
+        json_add_text(line, "time", time.text);
+        json_add_text(line, "version", buf_text(&version));
+        json_add_u64(line, "rows", report->rows);
+        json_add_u64(line, "row_bytes", report->row_bytes);
+        json_add_u64(line, "stored_bytes", report->stored_bytes);
+        common_print_json_take(line);
+    } else {
+        printf("%s backup: restorable to %s (version %s); %.1f MiB stored\n", kind_of(run, report),
+               time.text, buf_text(&version), (double)report->stored_bytes / (1 << 20));
+    }
+    (void)fflush(stdout); /* a reader who has left must not end the backup */
+    buf_done(&version);
+    run->told_ts = report->moment_ts;
+}
+
+static void tell_news(struct run *run, const struct backup_agent_report *report) {
+    if (report->gap_ts && !run->told_gap)
+        common_complain_text(run_table.command,
+                             "the cluster no longer has the history after %s, so all keys are "
+                             "copied again, and the moments in between cannot be restored%s",
+                             moment_format(report->gap_ts).text,
+                             run->options->continuous || run->options->keep_history
+                                 ? ""
+                                 : "; for incremental backups, use --keep-history");
+    run->told_gap = report->gap_ts != 0;
+    job_warn_of_retry(run->job, report->trouble);
+    run->progress.rows = report->rows;
+    run->progress.bytes = report->row_bytes;
+    if (!report->moment_ts) progress_show(&run->progress);
+    if (report->moment_ts == run->told_ts) return;
+    if (!run->told_ts) progress_finish(&run->progress);
+    if (!run->told_ts || run->options->json || report->over) print_moment(run, report);
+}
+
+static bool gives_up(struct run *run, const struct backup_agent_report *report, uint64_t now_us) {
+    if (!report->trouble) run->well_us = now_us;
+    if (run->job->signals > 1 || (run->stop_by_us && now_us >= run->stop_by_us))
+        buf_printf(&run->job->error, "stopped before everything was stored");
+    else if (now_us - run->well_us > run->job->patience_us)
+        buf_printf(&run->job->error, "%s", report->trouble);
+    else
+        return false;
+    buf_printf(&run->job->error, "; run the command again to go on");
+    return true;
+}
+
+static uint64_t tick(void *ctx, uint64_t now_us) {
+    struct run *run = ctx;
+    if (run->job->signals > 0 && !run->stop_by_us) {
+        run->stop_by_us = now_us + STOP_US;
+        backup_agent_stop(run->agent);
+    }
+    uint64_t due_us = backup_agent_tick(run->agent, now_us);
+    struct backup_agent_report report = backup_agent_report(run->agent);
+    tell_news(run, &report);
+    if (report.over || gives_up(run, &report, now_us)) return JOB_DONE;
+    return run->stop_by_us ? min_u64(due_us, run->stop_by_us) : due_us;
+}
+
+static int conclude(const struct run *run) {
+    struct backup_agent_report report = backup_agent_report(run->agent);
+    if (!report.over) return CMD_FAILED;
+    if (report.status == STATUS_OK) return CMD_OK;
+    buf_printf(&run->job->error, "%s", report.error);
+    return report.denied ? CMD_DENIED : CMD_FAILED;
+}
+
+static int back_up(struct job *job, void *values) {
+    const struct run_options *options = values;
+    job->patience_us = options->continuous ? UINT64_MAX : options->retry_for_s * 1000000;
+    int exit_code = job_connect(job);
+    if (exit_code == CMD_OK) exit_code = job_open_target(job, true);
+    if (exit_code != CMD_OK) return exit_code;
+    const struct backup_agent_config config = {.router = job->router,
+                                               .control = job->control,
+                                               .archive = job_archive_new(job),
+                                               .continuous = options->continuous,
+                                               .full = options->full,
+                                               .keeps_history = options->keep_history,
+                                               .bytes_per_s = options->rate_limit,
+                                               .cut_us = options->interval_ms * 1000,
+                                               .base_age_ms = options->base_every_s * 1000};
+    struct run run = {.job = job, .options = options, .agent = backup_agent_new(&config)};
+    progress_init(&run.progress, "copied");
+    job_run(job, tick, &run);
+    exit_code = conclude(&run);
+    backup_agent_free(run.agent);
+    backup_archive_free(config.archive);
+    return exit_code;
+}
+
+static int run_command(const struct command_args *args) {
+    struct run_options options = {0};
+    return job_main(args, &options, &options.job, back_up);
+}
+
+const struct command command_backup_run = {
+    .name = "run",
+    .help = "back up a running cluster, once or continuously",
+    .run = run_command,
+    .table = &run_table,
+};
