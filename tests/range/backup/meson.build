@@ -9,3 +9,4 @@ foreach name, sources : backup_tests
 endforeach
 
 subdir('archive')
+subdir('agent')
