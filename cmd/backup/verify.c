@@ -1,0 +1,95 @@
+/* flotilla backup verify */
+#include <stdio.h>
+
+#include "cmd/backup/moment.h"
+#include "cmd/backup/upkeep.h"
+#include "cmd/cli/terminal.h"
+
+struct verify_options {
+    struct job_options job;
+    bool json;
+};
+
+struct verify_run {
+    struct backup_verify found;
+    struct progress progress;
+};
+
+static const struct config_option option_table[] = {UPKEEP_OPTIONS(struct verify_options)};
+
+static const struct config_table verify_table = {
+    .command = "backup verify",
+    .synopsis = "Reads every byte of a backup, and names the objects that are damaged or missing. "
+                "It needs no cluster, and may run while the backup grows. Exit codes: 0 intact, 1 "
+                "damaged, unreadable or without a restorable moment, 2 usage error.",
+    .examples = "  flotilla backup verify --from /mnt/backups/ledger --key-file backup.key\n",
+    TABLE_OPTIONS(option_table),
+};
+
+static void show_progress(void *ctx) {
+    struct verify_run *run = ctx;
+    run->progress.rows = run->found.rows;
+    run->progress.bytes = run->found.bytes;
+    progress_show(&run->progress);
+}
+
+static void print_json(const struct backup_verify *found, bool ok, uint64_t newest_ts) {
+    cJSON *object = json_object();
+    json_add_bool(object, "ok", ok);
+    upkeep_add_moment(object, "newest", newest_ts);
+    json_add_u64(object, "manifests", found->manifests);
+    json_add_u64(object, "pieces", found->pieces);
+    json_add_u64(object, "rows", found->rows);
+    json_add_u64(object, "bytes", found->bytes);
+    json_add_u64(object, "problem_count", found->problem_count);
+    cJSON *problems = json_add_array(object, "problems");
+    const struct buf *lines = &found->problems;
+    for (size_t begin = 0, end = 0; end < lines->len; end++) {
+        if (lines->data[end] != '\n') continue;
+        json_add_escaped(problems, NULL, slice_make(lines->data + begin, end - begin));
+        begin = end + 1;
+    }
+    common_print_json_take(object);
+}
+
+static int verify(struct upkeep *upkeep, struct verify_run *run, bool json) {
+    backup_archive_verify(upkeep->archive, &run->found, upkeep_answer, upkeep);
+    int exit_code = upkeep_wait(upkeep);
+    progress_finish(&run->progress);
+    fputs(buf_text(&run->found.problems), stderr);
+    uint64_t newest_ts = 0;
+    if (exit_code == CMD_OK) {
+        newest_ts = backup_catalog_newest_moment(backup_archive_catalog(upkeep->archive));
+        if (newest_ts == 0) buf_printf(&upkeep->job->error, UPKEEP_INCOMPLETE);
+    }
+    bool ok = newest_ts > 0;
+    if (json)
+        print_json(&run->found, ok, newest_ts);
+    else if (ok)
+        printf("the backup is intact; its newest moment is %s\n", moment_format(newest_ts).text);
+    return ok ? CMD_OK : CMD_FAILED;
+}
+
+static int run_verify(struct job *job, void *values) {
+    const struct verify_options *options = values;
+    struct verify_run run = {0};
+    progress_init(&run.progress, "verified");
+    struct upkeep upkeep = {job, .each_turn = show_progress, .ctx = &run};
+    int exit_code = upkeep_open(&upkeep);
+    if (exit_code == CMD_OK) exit_code = verify(&upkeep, &run, options->json);
+    backup_archive_free(upkeep.archive);
+    buf_done(&run.found.problems);
+    return exit_code;
+}
+
+static int cmd_verify(const struct command_args *args) {
+    struct verify_options options = {0};
+    return job_main(args, &options, &options.job, run_verify);
+}
+
+const struct command command_backup_verify = {
+    .name = "verify",
+    .help = "read a whole backup and report damage",
+    .run = cmd_verify,
+    .table = &verify_table,
+};
