@@ -52,6 +52,8 @@
     X(range_closings_unproven_total, COUNTER, "watches",                                           \
       "watches whose range was woken because no majority confirmed its leader in time")            \
     X(range_watch_events_total, COUNTER, "events", "events sent to watches")                       \
+    X(range_export_bytes_total, COUNTER, "bytes", "rows read for backups")                         \
+    X(range_export_scans_total, COUNTER, "pages", "pages of rows for backups that needed a scan")  \
     X(range_apply_latency_us, HISTOGRAM, "us",                                                     \
       "duration of one apply round, including the engine write")                                   \
     X(range_commit_latency_us, HISTOGRAM, "us", "time from a command's proposal to its outcome")   \

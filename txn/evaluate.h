@@ -48,6 +48,10 @@ struct txn_observer {
     void (*wrote)(void *ctx, struct slice key, uint64_t commit_ts);
     /* The key has gained or lost a lock that may become a version. */
     void (*lock_changed)(void *ctx, struct slice key);
+    /* The key has got a request record; `id` is its tag ‖ request id, `ts` its effective time. */
+    void (*recorded)(void *ctx, struct slice key, struct slice id, uint64_t ts);
+    /* The key has gained or lost a lock for reading, which a record may follow. */
+    void (*read_lock_changed)(void *ctx, struct slice key);
 };
 
 /* The spans that it knows to be deleted, for reads between its rounds (dead_spans.h). */

@@ -313,6 +313,14 @@ void txn_evaluation_stage_record(struct txn_evaluation *eval) {
     eval->record_staged = true;
 }
 
+static void tell_observer(const struct txn_evaluation *eval, struct slice record_key, uint64_t ts) {
+    const struct txn_overlay *overlay = &eval->apply->overlay;
+    if (!overlay->observer) return;
+    size_t id_len = 1 + eval->command->request_id.len;
+    overlay->observer->recorded(overlay->observer_ctx, txn_command_anchor(eval->command),
+                                slice_make(record_key.data + record_key.len - id_len, id_len), ts);
+}
+
 void txn_evaluation_remember(struct txn_evaluation *eval, bool plain) {
     struct txn_apply *apply = eval->apply;
     struct txn_request_record record = txn_evaluation_record(eval);
@@ -326,6 +334,7 @@ void txn_evaluation_remember(struct txn_evaluation *eval, bool plain) {
         txn_overlay_know_record(&apply->overlay, key, value);
     else
         txn_overlay_write_record(&apply->overlay, apply->batch, key, value);
+    tell_observer(eval, key, txn_request_record_effective_ts(&record));
 }
 
 /* ---- locks ---- */

@@ -1,4 +1,4 @@
-/* Request records: the stored outcome of a command that carried a request id. Folder-private.
+/* Request records: the stored outcome of a command that carried a request id.
  *
  * The record lies with the command's anchor key, so that a split takes it along, in one of two
  * places:
@@ -30,6 +30,13 @@ struct txn_request_record {
     bool plain; /* it is known to be of a write that is no attempt (attempt.h) */
     struct txn_outcome outcome;
 };
+
+/* The state at T has the request's effects if this is at most T. The record of a transaction is
+ * stamped by a later command than its commit. */
+static inline uint64_t txn_request_record_effective_ts(const struct txn_request_record *record) {
+    bool committed = record->outcome.result == TXN_DONE && record->outcome.commit_ts > 0;
+    return committed ? record->outcome.commit_ts : record->commit_ts;
+}
 
 void txn_request_record_key(struct buf *out, const struct txn_command *command);
 void txn_request_record_encode_note(struct buf *out, struct slice request_id,

@@ -290,7 +290,8 @@ static bool find_holder(const struct range_pending *pending, const struct txn_lo
     struct txn_locks *locks = worker->store->locks;
     struct slice start = slice_from_buf(&pending->replica->descriptor.start);
     bool reads = pending->state == RANGE_PENDING_LOCKED_READ;
-    const struct txn_lock_filter filter = {.writes_only = reads, .at = reads ? awaited->ts : 0};
+    const struct txn_lock_filter filter = {.writes_only = reads && !pending->minds_read_locks,
+                                           .at = reads ? awaited->ts : 0};
     return txn_locks_find(locks, awaited->key, &filter, &worker->arena, ret_lock) ||
            (!reads &&
             txn_locks_covering(locks, start, awaited->key, false, &worker->arena, ret_lock));

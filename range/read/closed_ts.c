@@ -2,6 +2,7 @@
  * so it is at least that of the whole range (range_closed_ts), which bounds the safe point. */
 #include "range/read/internal.h"
 
+#include "base/numbers.h"
 #include "txn/locks/locks.h"
 
 struct interval {
@@ -20,11 +21,19 @@ static bool interval_in_range(const struct range_replica *replica,
     return end.len == 0 || slice_compare(start, end) < 0;
 }
 
+/* A transaction's record may come to a key that it has locked only for reading. */
+static bool minds_read_locks(const struct range_request *request) {
+    return request->kind == RANGE_WATCH && request->watch->exports;
+}
+
 static uint64_t lowest_lock_of_interval(const struct range_replica *replica,
                                         const struct range_request *request) {
     struct interval interval;
     if (!interval_in_range(replica, request, &interval)) return UINT64_MAX;
-    return txn_locks_lowest(replica->worker->store->locks, interval.start, interval.end);
+    struct txn_locks *locks = replica->worker->store->locks;
+    uint64_t lowest = txn_locks_lowest(locks, interval.start, interval.end);
+    if (!minds_read_locks(request)) return lowest;
+    return min_u64(lowest, txn_locks_lowest_read(locks, interval.start, interval.end));
 }
 
 static uint64_t lowest_lock_of_keys(const struct range_replica *replica,
@@ -50,7 +59,7 @@ uint64_t range_closed_ts_of(const struct range_replica *replica,
 bool range_closed_ts_obstacle(const struct range_replica *replica,
                               const struct range_request *request, struct txn_lock *ret_lock) {
     struct range_worker *worker = replica->worker;
-    const struct txn_lock_filter lowest = {.writes_only = true,
+    const struct txn_lock_filter lowest = {.writes_only = !minds_read_locks(request),
                                            .at = range_closed_ts_of(replica, request) + 1};
     struct interval interval;
     return interval_in_range(replica, request, &interval) &&

@@ -8,7 +8,10 @@
  *
  * The effects of a range are a chain from the newest to the oldest. It stays true when the range is
  * split: each half goes on with the chain, and passes over the other's keys. After anything else
- * that changes what the range holds (a snapshot, a merge) the chain begins anew. */
+ * that changes what the range holds (a snapshot, a merge) the chain begins anew.
+ *
+ * Once a backup follows the worker, request records are effects too, since a refusal changes no
+ * key. */
 #include "range/read/internal.h"
 
 #include <stdlib.h>
@@ -17,12 +20,16 @@
 #include "base/numbers.h"
 #include "txn/evaluate.h"
 
+/* A backup that falls out of the ring has to scan whole ranges, so it gets a larger one. */
+#define FOLLOWED_FACTOR 4U
+
 /* A record lies in one piece; what is too short at the ring's end for one is passed over. */
 struct record {
     uint64_t before; /* position of the range's effect before this one; 0: none */
     uint64_t commit_ts;
     uint64_t before_ts; /* no version that the range got earlier is above it */
     uint32_t key_len;
+    uint32_t id_len; /* of a request record; its id follows the key */
 };
 
 static size_t record_bytes(size_t key_len) {
@@ -35,7 +42,8 @@ static uint8_t *place(const struct range_worker_effects *effects, uint64_t posit
 
 /* NULL: forgotten, or never was. */
 static const struct record *find(const struct range_worker_effects *effects, uint64_t position) {
-    if (position == 0 || position + effects->bytes < effects->end) return NULL;
+    if (position == 0 || position < effects->first || position + effects->bytes < effects->end)
+        return NULL;
     return (const struct record *)(const void *)place(effects, position);
 }
 
@@ -47,6 +55,21 @@ static void make_ring(struct range_worker *worker) {
     effects->end = effects->bytes; /* position 0 is none */
 }
 
+/* Each part of the new ring is a copy of the old one, so every position keeps its record. */
+void range_effects_follow(struct range_worker *worker) {
+    struct range_worker_effects *effects = worker->effects;
+    if (effects->followed) return;
+    if (!effects->ring) make_ring(worker);
+    uint8_t *ring = memory_alloc(FOLLOWED_FACTOR * effects->bytes);
+    for (size_t i = 0; i < FOLLOWED_FACTOR; i++)
+        memcpy(ring + i * effects->bytes, effects->ring, effects->bytes);
+    memory_free(effects->ring);
+    effects->ring = ring;
+    effects->first = effects->end - effects->bytes;
+    effects->bytes *= FOLLOWED_FACTOR;
+    effects->followed = true;
+}
+
 /* Room for a record of so many bytes; all that begins a ring's length before the end is gone. */
 static uint64_t make_room(struct range_worker_effects *effects, size_t bytes) {
     size_t left = effects->bytes - effects->end % effects->bytes;
@@ -55,22 +78,41 @@ static uint64_t make_room(struct range_worker_effects *effects, size_t bytes) {
     return position;
 }
 
-static void on_version(void *ctx, struct slice key, uint64_t commit_ts) {
-    struct range_replica *replica = ctx;
+static void note(struct range_replica *replica, struct slice key, struct slice id,
+                 uint64_t commit_ts) {
     struct range_worker_effects *all = replica->worker->effects;
     struct range_replica_effects *own = replica->effects;
-    struct record record = {own->newest, commit_ts, own->highest_ts, (uint32_t)key.len};
-    range_watch_wake_key(replica, key);
+    struct record record = {own->newest, commit_ts, own->highest_ts, (uint32_t)key.len,
+                            (uint32_t)id.len};
     if (!all->ring) make_ring(replica->worker);
     own->highest_ts = max_u64(own->highest_ts, commit_ts);
-    if (record_bytes(key.len) > all->bytes) { /* in a test */
+    if (record_bytes(key.len + id.len) > all->bytes) { /* in a test */
         own->newest = 0;
         return;
     }
-    own->newest = make_room(all, record_bytes(key.len));
+    own->newest = make_room(all, record_bytes(key.len + id.len));
     uint8_t *at = place(all, own->newest);
     memcpy(at, &record, sizeof(record));
     memcpy(at + sizeof(record), key.data, key.len);
+    if (id.len > 0) memcpy(at + sizeof(record) + key.len, id.data, id.len);
+}
+
+static void on_version(void *ctx, struct slice key, uint64_t commit_ts) {
+    range_watch_wake_key(ctx, key);
+    note(ctx, key, SLICE_EMPTY, commit_ts);
+}
+
+static void on_request_record(void *ctx, struct slice key, struct slice id, uint64_t ts) {
+    struct range_replica *replica = ctx;
+    range_watch_wake_exporting(replica, key);
+    if (replica->worker->effects->followed)
+        note(replica, key, id, ts);
+    else
+        replica->effects->unnoted_ts = max_u64(replica->effects->unnoted_ts, ts);
+}
+
+static void on_read_lock(void *ctx, struct slice key) {
+    range_watch_wake_exporting(ctx, key);
 }
 
 static void on_lock(void *ctx, struct slice key) {
@@ -78,7 +120,10 @@ static void on_lock(void *ctx, struct slice key) {
 }
 
 void range_effects_observe(struct range_replica *replica, struct txn_span *span) {
-    static const struct txn_observer observer = {.wrote = on_version, .lock_changed = on_lock};
+    static const struct txn_observer observer = {.wrote = on_version,
+                                                 .lock_changed = on_lock,
+                                                 .recorded = on_request_record,
+                                                 .read_lock_changed = on_read_lock};
     struct range_replica_effects *own = replica->effects;
     if (!own->observed) own->highest_ts = replica->apply.state.last_commit_ts;
     own->observed = true;
@@ -91,9 +136,10 @@ void range_effects_forget(struct range_replica *replica) {
 }
 
 static struct range_effect effect_of(const struct record *record) {
-    return (struct range_effect){
-        .key = slice_make((const uint8_t *)record + sizeof(*record), record->key_len),
-        .commit_ts = record->commit_ts};
+    const uint8_t *key = (const uint8_t *)record + sizeof(*record);
+    return (struct range_effect){.key = slice_make(key, record->key_len),
+                                 .record_id = slice_make(key + record->key_len, record->id_len),
+                                 .commit_ts = record->commit_ts};
 }
 
 uint32_t range_effects_newest(const struct range_replica *replica, struct range_effect *effects,
@@ -102,7 +148,7 @@ uint32_t range_effects_newest(const struct range_replica *replica, struct range_
     const struct record *record = find(all, replica->effects->newest);
     uint32_t count = 0;
     for (; record && count < most; record = find(all, record->before))
-        effects[count++] = effect_of(record);
+        if (record->id_len == 0) effects[count++] = effect_of(record);
     return count;
 }
 
@@ -142,6 +188,7 @@ static int compare(const void *a, const void *b) {
 
 static bool is_sought(const struct range_effects_search *search,
                       const struct range_effect *effect) {
+    if (effect->record_id.len > 0 && !search->records) return false;
     return effect->commit_ts > search->after && effect->commit_ts <= search->until &&
            slice_compare(effect->key, search->start) >= 0 &&
            (search->end.len == 0 || slice_compare(effect->key, search->end) < 0);
@@ -150,6 +197,7 @@ static bool is_sought(const struct range_effects_search *search,
 bool range_effects_find(const struct range_replica *replica, struct arena *arena,
                         struct range_effects_search *search) {
     if (search->after < replica->effects->lost_ts) return false;
+    if (search->records && search->after < replica->effects->unnoted_ts) return false;
     struct walk walk = walk_begin(replica);
     uint32_t cap = 0;
     while (walk.highest_ts > search->after) {
@@ -166,7 +214,8 @@ bool range_effects_find(const struct range_replica *replica, struct arena *arena
         }
         search->found[search->count++] = effect;
     }
-    if (search->count > 1) qsort(search->found, search->count, sizeof(*search->found), compare);
+    if (search->count > 1 && !search->unsorted)
+        qsort(search->found, search->count, sizeof(*search->found), compare);
     return true;
 }
 
@@ -204,7 +253,7 @@ uint64_t range_effects_sift(const struct range_replica *replica,
         struct range_effect effect;
         while (!next->suspected && walk.highest_ts > next->after &&
                next->after >= replica->effects->lost_ts && walk_back(&walk, &effect)) {
-            suspect_covering(&open, effect.key);
+            if (effect.record_id.len == 0) suspect_covering(&open, effect.key);
             passed++;
         }
         if (next->suspected) continue;

@@ -33,9 +33,11 @@ struct range_closings {
 
 /* Of a worker. */
 struct range_worker_effects {
-    uint8_t *ring; /* NULL until there is an effect */
-    size_t bytes;  /* of the ring */
-    uint64_t end;  /* position behind the newest; positions only grow, and 0 is none */
+    uint8_t *ring;  /* NULL until there is an effect */
+    size_t bytes;   /* of the ring */
+    uint64_t end;   /* position behind the newest; positions only grow, and 0 is none */
+    uint64_t first; /* no earlier position is in the ring */
+    bool followed;  /* by a backup, once: the ring is larger, and has request records too */
 };
 
 /* Of a replica. */
@@ -43,6 +45,7 @@ struct range_replica_effects {
     uint64_t newest;     /* position; 0: none is known */
     uint64_t highest_ts; /* no version of the range is above it */
     uint64_t lost_ts;    /* a search from below it is known to need effects that are forgotten */
+    uint64_t unnoted_ts; /* no request record that the chain lacks is above it */
     bool observed;       /* false: `highest_ts` is unknown, but for the last command's timestamp */
 };
 
@@ -51,11 +54,16 @@ struct range_effects_search {
     struct slice start, end; /* empty end: no end */
     uint64_t after, until;
     uint32_t most;
+    bool records;  /* it seeks request records as well */
+    bool unsorted; /* any order will do */
     /* Its results: */
     struct range_effect *found; /* in the arena, in order of time, then of keys */
     uint32_t count;
     uint64_t passed; /* effects that were looked at, those of other keys included */
 };
+
+/* A backup follows ranges of this worker. It invalidates the keys of earlier results. */
+void range_effects_follow(struct range_worker *worker);
 
 /* False: some are forgotten by now, or there are more than `most`. */
 bool range_effects_find(const struct range_replica *replica, struct arena *arena,
@@ -72,6 +80,15 @@ struct range_effects_suspect {
  * pointers. */
 uint64_t range_effects_sift(const struct range_replica *replica,
                             struct range_effects_suspect **suspects, uint32_t count);
+
+/* ---- export.c ---- */
+
+/* The EXPORT's index is applied. It is answered, or waits for a lock. */
+void range_export_serve(struct range_pending *pending, const struct range_request *request);
+/* Answers a watch that exports with its rows up to `closed`, frees it, and adds to `steps`. False:
+ * there is nothing for it yet. */
+bool range_export_tell(struct range_pending *pending, const struct range_request *request,
+                       uint64_t closed, uint64_t *steps);
 
 /* ---- read.c ---- */
 
@@ -174,7 +191,8 @@ struct range_replica_watches {
     struct list_node asleep;  /* until something happens to its keys; also in `index` */
     struct list_node ahead;   /* its position is of a replica that has applied more */
     struct tree index;        /* struct range_sleeper (watch_index.c) */
-    struct idmap by_call;     /* the same, by their sessions and call ids */
+    struct tree exporting;    /* in place of `index`, for those that export */
+    struct idmap by_call;     /* all of them, by their sessions and call ids */
     uint64_t sleepers_total;
     struct list_node in_changed; /* worker->watches->changed */
 };
@@ -206,5 +224,7 @@ bool range_watch_is_closed_by_rounds(const struct range_pending *pending);
 void range_watch_set_closed_by_rounds(struct range_pending *pending, bool closed);
 /* The command that is being applied changes the key or its locks: the key's watches become due. */
 void range_watch_wake_key(struct range_replica *replica, struct slice key);
+/* Likewise for its records or its locks for reading, which concern only watches that export. */
+void range_watch_wake_exporting(struct range_replica *replica, struct slice key);
 
 #endif

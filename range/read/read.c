@@ -256,6 +256,9 @@ static void serve_pending(struct range_pending *pending) {
     } else if (request.kind == RANGE_WATCH) {
         range_watch_closed(pending);
         return;
+    } else if (request.kind == RANGE_EXPORT) {
+        range_export_serve(pending, &request);
+        return;
     } else if (!meets_lock(replica, &request, &lock)) {
         serve(replica, pending->client, &request);
     } else if (!serve_from_locks(replica, pending->client, &request)) {

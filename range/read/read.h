@@ -28,6 +28,7 @@ struct txn_span;
 struct range_effect {
     struct slice key; /* borrowed until the next command is applied */
     uint64_t commit_ts;
+    struct slice record_id; /* of a request record, as in range_export_row; empty: a version */
 };
 
 /* The next commands of the replica are evaluated in `span`: their versions are noted, and the
@@ -39,6 +40,14 @@ void range_effects_forget(struct range_replica *replica);
 uint32_t range_effects_newest(const struct range_replica *replica, struct range_effect *effects,
                               uint32_t most);
 void range_effects_done(struct range_worker *worker);
+
+/* ---- export.c ---- */
+
+/* Why the EXPORT, or the WATCH that exports, is invalid; NULL: it is sound. */
+const char *range_export_problem(const struct range_replica *replica,
+                                 const struct range_request *request);
+void range_export_enqueue(struct range_pending *pending,
+                          const struct range_export_question *question);
 
 /* ---- follower.c ---- */
 

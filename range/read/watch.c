@@ -67,7 +67,8 @@ void range_watch_enqueue(struct range_pending *pending) {
 
 /* An answer without events. */
 static void answer(const struct look *look, const struct range_watch_position *position) {
-    struct range_watch_answer watch = {.position = *position};
+    struct range_watch_answer watch = {.position = *position,
+                                       .exports = look->request.watch->exports};
     struct range_reply reply = {.call_id = look->pending->call_id,
                                 .code = RANGE_REPLY_OK,
                                 .kind = RANGE_WATCH,
@@ -149,6 +150,8 @@ static bool look_at(struct look *look) {
         return true;
     }
     pending->seen = max_u64(pending->seen, look->at.after);
+    if (look->request.watch->exports)
+        return range_export_tell(pending, &look->request, look->closed, &look->steps);
     if (look->at.until == 0) return look_in_order(look);
     if (look->at.until > look->closed) return false;
     tell(look, look->at.until, NULL, 0);
@@ -188,11 +191,12 @@ static void go_on_waiting(const struct look *look) {
 }
 
 /* A watch that has no time to wait is answered by its first look. `unchanged`: its keys are known
- * to have no version above its position. */
+ * to have no version above its position; they may have request records. */
 static void look_at_due(struct range_pending *pending, bool unchanged) {
     struct range_worker *worker = pending->replica->worker;
     struct look look = begin_look(pending);
-    if (unchanged) pending->seen = max_u64(pending->seen, look.closed);
+    if (unchanged && !look.request.watch->exports)
+        pending->seen = max_u64(pending->seen, look.closed);
     if (!look_at(&look)) {
         if (pending->deadline.key <= worker->now_us && begins_in_past(&look))
             answer_seen(&look, 0);

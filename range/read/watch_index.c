@@ -15,7 +15,8 @@
 #include "range/requests/requests.h"
 
 struct range_sleeper {
-    struct range_interval keys; /* in replica->watches->index; its bounds are in `bytes` */
+    struct range_interval keys; /* its bounds are in `bytes` */
+    struct tree *index;         /* of replica->watches, which has `keys` */
     struct idmap_node by_call;  /* in replica->watches->by_call, unless another one has its id */
     struct range_pending *pending;
     bool behind_lock; /* a lock holds the closed timestamp of its keys back */
@@ -29,6 +30,7 @@ static uint64_t id_of_call(const struct range_session *session, uint64_t call_id
 
 void range_watch_index_init(struct range_replica_watches *watches) {
     range_intervals_init(&watches->index);
+    range_intervals_init(&watches->exporting);
     list_init(&watches->asleep);
 }
 
@@ -45,7 +47,8 @@ void range_watch_sleep(struct range_pending *pending, const struct range_request
                                .behind_lock = behind_lock};
     if (start.len > 0) memcpy(sleeper->bytes, start.data, start.len);
     if (end.len > 0) memcpy(sleeper->bytes + start.len, end.data, end.len);
-    tree_insert(&watches->index, &sleeper->keys.node);
+    sleeper->index = request->watch->exports ? &watches->exporting : &watches->index;
+    tree_insert(sleeper->index, &sleeper->keys.node);
     uint64_t id = id_of_call(pending->client->session, pending->call_id);
     if (!idmap_get(&watches->by_call, id)) idmap_put(&watches->by_call, &sleeper->by_call, id);
     pending->sleeper = sleeper;
@@ -57,7 +60,7 @@ static void wake(struct range_sleeper *sleeper, uint64_t unchanged_ts) {
     struct range_pending *pending = sleeper->pending;
     struct range_replica_watches *watches = pending->replica->watches;
     if (!sleeper->behind_lock && pending->seen < unchanged_ts) pending->seen = unchanged_ts;
-    tree_remove(&watches->index, &sleeper->keys.node);
+    tree_remove(sleeper->index, &sleeper->keys.node);
     if (idmap_get(&watches->by_call, sleeper->by_call.id) == &sleeper->by_call)
         idmap_remove(&watches->by_call, sleeper->by_call.id);
     memory_free(sleeper);
@@ -99,8 +102,17 @@ static uint64_t below_command(const struct range_replica *replica) {
                    replica->range_state.safe_point);
 }
 
-void range_watch_wake_key(struct range_replica *replica, struct slice key) {
+static void wake_covering(struct range_replica *replica, struct tree *index, struct slice key) {
     struct range_interval *keys;
-    while ((keys = range_intervals_find(&replica->watches->index, key)) != NULL)
+    while ((keys = range_intervals_find(index, key)) != NULL)
         wake(CONTAINER_OF(keys, struct range_sleeper, keys), below_command(replica));
+}
+
+void range_watch_wake_exporting(struct range_replica *replica, struct slice key) {
+    wake_covering(replica, &replica->watches->exporting, key);
+}
+
+void range_watch_wake_key(struct range_replica *replica, struct slice key) {
+    wake_covering(replica, &replica->watches->index, key);
+    range_watch_wake_exporting(replica, key);
 }

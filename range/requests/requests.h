@@ -46,11 +46,12 @@ struct range_pending {
     struct slice bytes; /* a command: encoded; a read, a watch: the whole call */
     uint64_t call_id;
     enum range_pending_state state;
-    bool has_request_id;  /* a command: asking again settles an unknown outcome */
-    bool quorum;          /* READ: a ReadIndex whatever the lease says */
-    bool holds_nothing;   /* CLAIM: of a transaction that has no lock for update yet */
-    bool may_ride, rides; /* WAITING: by its kind, and by its time of arrival too (ride.c) */
-    uint32_t position;    /* PROPOSED: which command of its entry */
+    bool has_request_id;   /* a command: asking again settles an unknown outcome */
+    bool quorum;           /* READ: a ReadIndex whatever the lease says */
+    bool minds_read_locks; /* READ: it exports records, so locks for reading delay it too */
+    bool holds_nothing;    /* CLAIM: of a transaction that has no lock for update yet */
+    bool may_ride, rides;  /* WAITING: by its kind, and by its time of arrival too (ride.c) */
+    uint32_t position;     /* PROPOSED: which command of its entry */
     bool changed; /* CHANGE: its entry is applied; the joint configuration may not be left */
     struct raft_log_id id; /* PROPOSED, CHANGE, ADMIN */
     uint64_t arrived_us;   /* a command: when its frame came in */

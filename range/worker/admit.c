@@ -330,6 +330,25 @@ static void admit_follower_read(struct admission *call) {
         range_read_enqueue(make_pending_read(call));
 }
 
+/* A node that has just started may not have heard the cluster version, so routers try again. */
+static bool check_export(const struct admission *call) {
+    bool understood = range_store_version(call->worker->store) >= RANGE_VERSION_FINALIZED;
+    const char *problem =
+        understood
+            ? range_export_problem(call->replica, &call->request)
+            : "a backup needs cluster version 5; upgrade all servers and finalize the upgrade";
+    if (problem)
+        range_refuse_text(call->worker, call->client, call->request.call_id,
+                          understood ? RANGE_REPLY_INVALID : RANGE_REPLY_UNAVAILABLE,
+                          slice_from_text(problem));
+    return !problem;
+}
+
+static void admit_export(const struct admission *call) {
+    if (check_export(call) && check_room(call, 0))
+        range_export_enqueue(make_pending_read(call), call->request.export);
+}
+
 /* It may wait for long, so it keeps a copy of its call instead of the frame. */
 static void admit_watch(const struct admission *call) {
     const struct range_request *request = &call->request;
@@ -345,6 +364,7 @@ static void admit_watch(const struct admission *call) {
         refuse_invalid(call, &text);
         return;
     }
+    if (request->watch->exports && !check_export(call)) return;
     if (call->worker->clients->watch_count >= RANGE_WATCHES_MAX) {
         limit_reached(LIMIT_RANGE_WATCHES);
         refuse(call, RANGE_REPLY_BUSY);
@@ -509,6 +529,8 @@ static void admit_call(struct admission *call) {
         admit_change(call);
     else if (call->request.kind == RANGE_WATCH)
         admit_watch(call);
+    else if (call->request.kind == RANGE_EXPORT)
+        admit_export(call);
     else if (call->request.kind == RANGE_SPLIT || call->request.kind == RANGE_MERGE)
         admit_admin(call);
     else

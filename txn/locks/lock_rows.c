@@ -54,7 +54,10 @@ struct slice txn_lock_row_key(struct txn_apply *apply, const struct txn_lock *lo
 }
 
 static void tell_observer(const struct txn_overlay *overlay, const struct txn_lock *lock) {
-    if (overlay->observer && lock->kind != TXN_LOCK_READ && lock->kind != TXN_LOCK_INTERVAL)
+    if (!overlay->observer || lock->kind == TXN_LOCK_INTERVAL) return;
+    if (lock->kind == TXN_LOCK_READ)
+        overlay->observer->read_lock_changed(overlay->observer_ctx, lock->key);
+    else
         overlay->observer->lock_changed(overlay->observer_ctx, lock->key);
 }
 

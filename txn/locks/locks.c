@@ -447,6 +447,16 @@ uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct sl
     return lowest;
 }
 
+uint64_t txn_locks_lowest_read(struct txn_locks *locks, struct slice start, struct slice end) {
+    const struct txn_lock from = {.key = start}, at_end = {.key = end};
+    uint64_t lowest = UINT64_MAX;
+    mutex_lock(&locks->mutex);
+    txn_lock_index_fold(&locks->by_key[READS], &from, end.len > 0 ? &at_end : NULL, fold_lowest,
+                        &lowest);
+    mutex_unlock(&locks->mutex);
+    return lowest;
+}
+
 static void fold_sums(void *ctx, const struct txn_lock_node *node, bool subtree) {
     const struct txn_adds more = subtree ? *entry_of(node->lock)->sums : sums_of(node->lock);
     txn_adds_merge(ctx, &more);

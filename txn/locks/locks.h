@@ -126,6 +126,8 @@ bool txn_locks_any_since(struct txn_locks *locks, struct slice start, struct sli
 /* The lowest timestamp at which anything of [start, end) may still commit; UINT64_MAX: nothing is
  * locked for writing there. */
 uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct slice end);
+/* The same of the READ locks there. */
+uint64_t txn_locks_lowest_read(struct txn_locks *locks, struct slice start, struct slice end);
 
 /* Sums of many deltas need more than 64 bits. */
 __extension__ typedef __int128 txn_wide_int;

@@ -85,7 +85,7 @@ static void check_woken(const struct range_replica *replica) {
     ASSERT((list_empty(&watches->arrived) && list_empty(&watches->due)) ||
            (replica->leads && !list_empty(&watches->in_changed)));
     ASSERT(list_empty(&watches->ahead) || replica->leads);
-    ASSERT(list_empty(&watches->asleep) == !watches->index.root);
+    ASSERT(list_empty(&watches->asleep) == (!watches->index.root && !watches->exporting.root));
     LIST_FOR_EACH (node, &watches->asleep)
         ASSERT(replica->leads && replica->life == RANGE_ACTIVE && range_pending_of(node)->sleeper);
     LIST_FOR_EACH (node, &replica->admin->requests)
