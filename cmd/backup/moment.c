@@ -3,14 +3,14 @@
 #include "cmd/backup/moment.h"
 
 #include "base/assert.h"
+#include "storage/mvcc.h"
 
 #include <ctype.h>
 #include <stdio.h>
 #include <strings.h>
 #include <time.h>
 
-#define COUNTER_BITS 18
-#define COUNTER_MASK ((UINT64_C(1) << COUNTER_BITS) - 1)
+#define COUNTER_MASK ((UINT64_C(1) << MVCC_TS_COUNTER_BITS) - 1)
 #define DAY_S 86400
 /* The years 2000 to 2149. A Unix time in any unit, read as a version, lies outside of them. */
 #define EARLIEST_MS INT64_C(946684800000)
@@ -185,7 +185,7 @@ static const char *read_version(struct slice digits, struct moment *ret_moment) 
         for (size_t i = 0; i < digits.len; i++)
             ts = ts * 10 + (uint64_t)(digits.data[i] - '0');
     }
-    if (!in_range((int64_t)(ts >> COUNTER_BITS))) {
+    if (!in_range((int64_t)(ts >> MVCC_TS_COUNTER_BITS))) {
         return "is not a version; if it is a Unix time, write it like '2026-12-26 14:05:07 UTC'";
     }
     *ret_moment = (struct moment){ts, ts};
@@ -204,7 +204,7 @@ static const char *read_moment(struct slice text, uint64_t now_ms, struct moment
     const char *wrong = dated ? read_absolute(text, &ms) : read_relative(text, now_ms, &ms);
     if (wrong) return wrong;
     if (!in_range(ms)) return out_of_range;
-    uint64_t ts = (uint64_t)ms << COUNTER_BITS;
+    uint64_t ts = (uint64_t)ms << MVCC_TS_COUNTER_BITS;
     *ret_moment = (struct moment){ts, ts | COUNTER_MASK};
     return NULL;
 }
@@ -223,7 +223,7 @@ enum status moment_parse(struct slice text, uint64_t now_ms, struct buf *error,
 }
 
 struct moment_text moment_format(uint64_t ts) {
-    uint64_t ms = ts >> COUNTER_BITS;
+    uint64_t ms = ts >> MVCC_TS_COUNTER_BITS;
     time_t seconds = (time_t)(ms / 1000);
     struct tm parts;
     ASSERT(gmtime_r(&seconds, &parts)); /* the highest timestamp is in the year 4199 */
