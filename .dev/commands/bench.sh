@@ -79,6 +79,13 @@ the data. That limit is a new cgroup below the benchmark's own; where none may b
 SKIPPED. Takes about ten minutes and 15 GB of disk, and ends with one line of JSON. Exit code 1 when
 a target is missed. With --directory the stores are kept, and a later run does not load them again.
 
+./dev bench backup [--groups NAME...] [--rounds N] [--seconds S] [--ranges N] [--mib SMALL LARGE]
+
+Measures against targets: puts and 10,000 idle ranges beside a continuous backup, and its lag; a
+full backup and a restore of 2 GiB beside pg_dump and pg_restore; and their time and memory beside
+those of 200 MiB. Needs about 25 GB of disk, and ends with one line of JSON. Exit code 1 when a
+target is missed.
+
 ./dev bench stalled-clients [--watchers N] [--scans N] [--memory-mib N] [--router] [--tls]
 
 Measures a server's resident memory while thousands of watchers have stopped reading and hundreds of
@@ -173,6 +180,7 @@ run_experiment() { # the name of one in bench/experiments/, options...
     local program=bench/experiments/${1/-/_}.py packages=$packages_scale
     [[ $1 != slow-follower ]] || packages=$packages_slow
     [[ $1 != split && $1 != merge && $1 != grow && $1 != queue ]] || packages=$packages_split
+    [[ $1 != backup ]] || packages="python3 $packages_postgresql"
     [[ $1 != watch ]] || packages="$packages_split etcd-server"
     [[ $1 != soak ]] || program=bench/soak/soak.py packages="$packages_split gnuplot-nox"
     [[ $1 != placement ]] || packages=$packages_placement
