@@ -15,12 +15,17 @@ static void list_after(struct backup_archive *archive, const char *after) {
 }
 
 static void on_bad_manifest(struct backup_archive *archive) {
-    if (archive->walk.status != STATUS_CORRUPTION || ++archive->load.attempts == ATTEMPTS_MAX) {
+    if (archive->walk.status != STATUS_CORRUPTION) {
         backup_archive_fail_walk(archive);
-        return;
+    } else if (++archive->load.attempts == ATTEMPTS_MAX) {
+        backup_archive_fail(archive, STATUS_CORRUPTION,
+                            "%s; put back a good copy. Failing that, a copy of the backup without "
+                            "this manifest and all later ones may restore earlier moments",
+                            buf_text(&archive->walk.error));
+    } else {
+        backup_walk_stop(&archive->walk);
+        list_after(archive, backup_manifest_name(archive->load.newest).text);
     }
-    backup_walk_stop(&archive->walk);
-    list_after(archive, backup_manifest_name(archive->load.newest).text);
 }
 
 static void apply_arrived(void *ctx) {
