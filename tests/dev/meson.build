@@ -5,7 +5,8 @@ test('version', find_program('version_test.py'), suite: 'program')
 test('symbol_checks', find_program('symbol_checks_test.py'), suite: 'program')
 
 libraries = [base_lib, storage_lib, storage_rocksdb_lib, raft_host_lib, txn_lib, range_lib, plan_lib,
-             placement_lib, rpc_lib, rpc_etcd_lib, http_lib, library_lib, bench_lib, cmd_lib]
+             placement_lib, rpc_lib, rpc_etcd_lib, http_lib, library_lib, bench_lib, cmd_lib,
+             backup_lib, rpc_backup_lib]
 
 # Raft's core is one state machine, whose files may call each other.
 foreach library : libraries
