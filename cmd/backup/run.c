@@ -25,14 +25,14 @@ static const struct config_option run_options[] = {
     OPTION("full", CONFIG_BOOL, full, "false", "", 0, 0,
            "copy all keys again, even if the changes would do"),
     OPTION("keep-history", CONFIG_BOOL, keep_history, "false", "", 0, 0,
-           "have the cluster keep its history for up to 24 hours after this run, so that the next "
+           "have the cluster keep its history for up to 36 hours after this run, so that the next "
            "one can be incremental"),
     OPTION("interval", CONFIG_U64, interval_ms, "10000", "ms", 100, 3600000,
            "how often to store the changes, or the progress of a copy"),
     OPTION("full-every", CONFIG_U64, base_every_s, "86400", "s", 1, 366 * 86400ull,
            "with --continuous: copy each key again after this long, which keeps restores short "
            "and lets prune remove older pieces"),
-    OPTION("rate-limit", CONFIG_U64, rate_limit, "0", "bytes/s", 0, 0,
+    OPTION("rate-limit", CONFIG_U64, rate_limit, "0", "bytes/s", 0, 100000000000,
            "scan at most this much, before compression; 0 for no limit"),
     OPTION("retry-for", CONFIG_U64, retry_for_s, "300", "s", 1, 86400,
            "without --continuous: give up when the target or the cluster fails for this long"),

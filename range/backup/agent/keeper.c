@@ -29,11 +29,14 @@ static const struct history_hold *find_hold(const struct agent_keeper *keeper,
     return NULL;
 }
 
+static bool knows_archive(const struct agent_keeper *keeper, const struct history_hold *hold) {
+    struct decoder note = decoder_make(hold->note);
+    return decode_u64(&note) >= catalog_of(keeper)->newest_ts;
+}
+
 /* Chains that reach this far can be continued. Those below the hold were given up earlier. */
 static uint64_t continuable_ts(const struct agent_keeper *keeper, const struct history_hold *hold) {
-    if (!hold) return UINT64_MAX;
-    struct decoder note = decoder_make(hold->note);
-    if (decode_u64(&note) < catalog_of(keeper)->newest_ts) return UINT64_MAX;
+    if (!hold || !knows_archive(keeper, hold)) return UINT64_MAX;
     return max_u64(hold->ts, keeper->facts.permitted_ts);
 }
 
@@ -43,7 +46,7 @@ static void choose_held_ts(struct agent_keeper *keeper, const struct history_hol
         agent_fail(state, STATUS_MISMATCH,
                    SLICE_LITERAL("the backup has versions that the cluster has not reached; check "
                                  "placement's clock, or back up to a new location"));
-    keeper->held_ts = keeper->facts.now_ts;
+    keeper->held_ts = hold ? keeper->facts.now_ts : 0; /* a new hold starts at the present */
     if (state->config.full && !state->config.continuous) return;
     uint64_t lowest_ts = continuable_ts(keeper, hold);
     struct backup_chains chains = backup_catalog_chains(catalog_of(keeper), UINT64_MAX);
@@ -58,14 +61,23 @@ static void choose_held_ts(struct agent_keeper *keeper, const struct history_hol
     backup_chains_done(&chains);
 }
 
+/* Before it gives up any history, the agent makes sure that its catalog is still the newest. */
+static enum agent_step survey(struct agent_keeper *keeper, const struct history_hold *hold) {
+    choose_held_ts(keeper, hold);
+    bool raises = hold && hold->state == HISTORY_HOLD_ACTIVE && keeper->held_ts > hold->ts;
+    return raises ? AGENT_PROBE : AGENT_ACQUIRE;
+}
+
 /* ---- placement ---- */
 
+/* A late request can lower the timestamp or the note, but not both. */
 static enum agent_step check_hold(const struct agent_keeper *keeper,
                                   const struct history_hold *hold) {
     if (hold && hold->generation > keeper->generation) return AGENT_PROBE;
     if (!hold || hold->state != HISTORY_HOLD_ACTIVE)
         agent_lose_history(state_of(keeper), HOLD_LOST);
-    else if (hold->generation < keeper->generation || hold->ts < keeper->held_ts)
+    else if (hold->generation < keeper->generation ||
+             (hold->ts < keeper->held_ts && !knows_archive(keeper, hold)))
         agent_lose_history(state_of(keeper), "the cluster was set back to an older state");
     return AGENT_PLACEMENT;
 }
@@ -89,8 +101,7 @@ static enum agent_step after_success(struct agent_keeper *keeper,
         keeper->owner = reply->facts.now_ts; /* no other process is given this number */
         return AGENT_CLAIM;
     case AGENT_SURVEY:
-        choose_held_ts(keeper, find_hold(keeper, reply));
-        return AGENT_ACQUIRE;
+        return survey(keeper, find_hold(keeper, reply));
     case AGENT_CHECK:
         return check_hold(keeper, find_hold(keeper, reply));
     case AGENT_PLACEMENT:
@@ -188,7 +199,7 @@ static void on_manifest(void *ctx, enum status status, const char *error) {
         buf_printf(&keeper->name, "backup/%016" PRIx64, catalog_of(keeper)->backup_id);
         keeper->step = AGENT_SURVEY;
     } else if (keeper->step == AGENT_PROBE) {
-        keeper->step = AGENT_REGAIN;
+        keeper->step = keeper->generation ? AGENT_REGAIN : AGENT_ACQUIRE;
     } else {
         agent_batches_note_listed(keeper->batches, keeper->batch_count);
         buf_done(&keeper->placement);

@@ -1,6 +1,6 @@
 /* Keeps the archive and the history hold in step, by one call at a time.
  *
- *   start        FACTS, CLAIM, SURVEY, ACQUIRE
+ *   start        FACTS, CLAIM, SURVEY, perhaps PROBE, ACQUIRE
  *   a manifest   CHECK, PLACEMENT, ANNOUNCE, APPEND, MOVE
  *   hold taken   PROBE, REGAIN, and the manifest from its beginning
  *

@@ -287,6 +287,23 @@ Test(backup_agent, leaves_the_backup_to_the_last_claim_whoever_has_the_hold) {
     expect_to_catch_up(&second);
 }
 
+Test(backup_agent, takes_no_history_from_an_agent_that_claimed_later) {
+    START();
+    while (!backup_archive_catalog(first.archive)->last_manifest) {
+        tick(&first);
+        source_step();
+        settle(store);
+    }
+    struct process paused = first;
+    first = (struct process){0};
+    follow();
+    kill_process(&first);
+    first = paused;
+    expect_end(STATUS_LOCKED);
+    follow();
+    cr_assert_eq(first.report.gap_ts, 0);
+}
+
 Test(backup_agent, adds_no_changes_of_a_cluster_that_was_set_back) {
     static struct source copy;
     follow();

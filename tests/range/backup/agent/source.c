@@ -62,12 +62,14 @@ static enum status apply(const struct control_request *request) {
     struct history_hold *hold = &source.hold;
     const struct history_hold *asked = &request->hold;
     if (request->op == CONTROL_ACQUIRE) {
-        if (asked->ts < permitted_ts) return STATUS_COMPACTED;
+        uint64_t ts = asked->ts;
+        if (!ts) ts = hold->generation ? hold->ts : next_ts();
+        if (ts < permitted_ts) return STATUS_COMPACTED;
         memcpy(hold_name, asked->name.data, asked->name.len);
         hold->name = slice_make(hold_name, asked->name.len);
         hold->generation++;
         hold->state = HISTORY_HOLD_ACTIVE;
-        hold->ts = asked->ts;
+        hold->ts = ts;
     }
     if (request->op != CONTROL_MOVE && request->op != CONTROL_RELEASE) return STATUS_OK;
     if (!hold->generation) return STATUS_NOT_FOUND;
