@@ -55,7 +55,7 @@ installs_and_starts_nothing() {
 
 units_are_valid_and_hardened() {
     local unit
-    systemd-analyze verify "${units[@]/%/.service}" 2>&1 | tee /test/warnings
+    systemd-analyze verify "${units[@]/%/.service}" flotilla-backup@1.service 2>&1 | tee /test/warnings
     [[ ! -s /test/warnings ]]
     for unit in /lib/systemd/system/flotilla-*@.service; do
         systemd-analyze security --offline=true --threshold=24 "$unit" | tail -n 1
