@@ -13,6 +13,7 @@
 #include "range/read/export_page.h"
 
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "range/locks/locks.h"
 #include "range/metrics.h"
 #include "range/read/slow_read.h"
@@ -161,7 +162,8 @@ static void submit(const struct range_pending *pending, const struct plan *plan)
     range_slow_read_submit(&export->read, replica, pending->client);
 }
 
-/* Returns the steps that it took. Of the newest versions it learns only whether there are any. */
+/* Returns the steps that it took, a turn's at most; the ring's size bounds the work. Of the newest
+ * versions it learns only whether there are any. */
 static uint64_t search_effects(struct range_replica *replica, struct plan *plan) {
     const struct range_export_question *question = &plan->page.question;
     if (question->after == 0) return 1;
@@ -173,7 +175,8 @@ static uint64_t search_effects(struct range_replica *replica, struct plan *plan)
                                                  .records = question->records,
                                                  .unsorted = true};
     plan->known = range_effects_find(replica, &replica->worker->arena, &plan->search);
-    return 1 + (plan->search.passed + plan->search.count) / EFFECTS_PER_STEP;
+    return min_u64(1 + (plan->search.passed + plan->search.count) / EFFECTS_PER_STEP,
+                   range_read_steps_max(replica->worker));
 }
 
 static bool is_empty(const struct plan *plan) {

@@ -45,6 +45,8 @@ static void feed_router(struct slice frame) {
         {.op = ROUTER_WATCH, .watch = &watch},
         {.op = ROUTER_SPLIT, .split_key = keys[1]},
         {.op = ROUTER_CLOSE, .to_node = 1, .close = &close},
+        {.op = ROUTER_EXPORT, .export = &(struct range_export_question){.until = 9}},
+        {.op = ROUTER_WATCH, .watch = &(struct range_watch_question){.exports = true}},
     };
     uint32_t answered = 0, count = sizeof(requests) / sizeof(requests[0]);
     router_set_ranges(router, &range, 1, 1);

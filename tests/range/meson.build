@@ -106,6 +106,9 @@ test_sources = files(
 if not threads_only
   test('range', executable('test_range', test_sources,
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 900, priority: 2)
+  test('range_export', executable('test_range_export', 'read/export_test.c',
+    'router/router_export_test.c', 'harness/solo.c', 'harness/router_wire.c',
+    dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
   subdir('backup')
 endif
 
