@@ -2,7 +2,7 @@
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 fuzz_targets() {
-    find tests/fuzz -maxdepth 1 -name 'fuzz_*.c' -printf '%f\n' | sed 's/^fuzz_//; s/\.c$//' | sort
+    find tests/fuzz -maxdepth 2 -name 'fuzz_*.c' -printf '%f\n' | sed 's/^fuzz_//; s/\.c$//' | sort
 }
 
 # libFuzzer's lines go to the log; a word from them to the terminal now and then.
@@ -59,7 +59,7 @@ run_fuzz() {
             ;;
         -*) die "fuzz: unknown option '$1'; see ./dev fuzz --help" ;;
         *)
-            [[ -f tests/fuzz/fuzz_$1.c ]] || die "fuzz: there is no target '$1'; there are: $(fuzz_targets | xargs)"
+            [[ -f tests/fuzz/fuzz_$1.c || -f tests/fuzz/range/fuzz_$1.c ]] || die "fuzz: there is no target '$1'; there are: $(fuzz_targets | xargs)"
             names+=("$1")
             ;;
         esac

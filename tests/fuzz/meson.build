@@ -1,5 +1,5 @@
 # One line per fuzz target: [name, dependencies, further sources, include directories]. Its source is fuzz_<name>.c with LLVMFuzzerTestOneInput, its
-# corpus the directory corpus/<name>/ with at least one file.
+# corpus the directory corpus/<name>/ with at least one file. The sources of range_* are in range/.
 #
 # Always: fuzz_<name>_replay runs the committed corpus as an ordinary test. With -Dfuzz=true (clang): fuzz_<name>
 # is the libFuzzer program.
@@ -40,7 +40,8 @@ fuzz_targets = [
 
 foreach target : fuzz_targets
   name = target[0]
-  fuzz_source = files('fuzz_' + name + '.c') + target.get(2, [])
+  folder = name.startswith('range_') ? 'range/' : ''
+  fuzz_source = files(folder + 'fuzz_' + name + '.c') + target.get(2, [])
   if get_option('fuzz')
     executable('fuzz_' + name, fuzz_source, include_directories: target.get(3, []), dependencies: target[1], link_args: '-fsanitize=fuzzer')
   else
