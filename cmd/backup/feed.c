@@ -1,0 +1,206 @@
+/* The group `flotilla feed`, with `list` and `drop`, which each ask placement one question. */
+#include "cmd/backup/feed.h"
+
+#include <stdio.h>
+
+#include "base/table.h"
+#include "cmd/admin/admin.h"
+#include "cmd/backup/moment.h"
+#include "range/backup/control.h"
+#include "range/backup/feed/definition.h"
+#include "storage/mvcc.h"
+
+#define RETRY_US 200000u
+
+struct options {
+    struct job_options job;
+    struct config_list name;
+    bool json, yes;
+};
+
+struct question {
+    struct job *job;
+    const struct options *options;
+    struct control_request request;
+    bool answered;
+    enum status status;
+};
+
+/* ---- what is printed ---- */
+
+struct listed_feed {
+    struct slice name;
+    struct backup_feed_definition definition;
+    const char *state;
+    uint64_t resolved_ts, lag_ms;
+};
+
+static bool describe(const struct history_hold *hold, uint64_t now_ts,
+                     struct listed_feed *ret_feed) {
+    const struct slice prefix = SLICE_LITERAL(BACKUP_FEED_HOLD_PREFIX);
+    if (hold->kind != HISTORY_HOLD_FEED || !slice_has_prefix(hold->name, prefix)) return false;
+    *ret_feed = (struct listed_feed){
+        .name = slice_make(hold->name.data + prefix.len, hold->name.len - prefix.len),
+        .state = hold->progress_ts > 0 ? "active" : "starting",
+        .resolved_ts = hold->progress_ts,
+        .lag_ms = now_ts > hold->ts ? (now_ts - hold->ts) >> MVCC_TS_COUNTER_BITS : 0};
+    if (!backup_feed_definition_decode(hold->note, &ret_feed->definition))
+        ret_feed->state = "unknown";
+    if (hold->state != HISTORY_HOLD_ACTIVE) ret_feed->state = "expired";
+    return true;
+}
+
+static void add_json(cJSON *feeds, const struct listed_feed *feed) {
+    cJSON *object = json_add_object(feeds, NULL);
+    json_add_escaped(object, "name", feed->name);
+    json_add_text(object, "state", feed->state);
+    json_add_bytes(object, "prefix", feed->definition.prefix, false);
+    json_add_bytes(object, "sink", feed->definition.sink, false);
+    json_add_bool(object, "ordered", feed->definition.ordered);
+    json_add_bool(object, "previous", feed->definition.previous);
+    json_add_bool(object, "scan", feed->definition.scan);
+    json_add_known(object, "resolved", feed->resolved_ts > 0 ? feed->resolved_ts : UINT64_MAX);
+    json_add_u64(object, "lag_ms", feed->lag_ms);
+}
+
+static void add_row(struct table *table, const struct listed_feed *feed) {
+    const struct moment_text resolved = moment_format(feed->resolved_ts);
+    table_add(table, feed->name);
+    table_add(table, slice_from_text(feed->state));
+    table_add(table, feed->definition.prefix);
+    table_add(table, slice_from_text(feed->resolved_ts > 0 ? resolved.text : "-"));
+    table_add_number(table, feed->lag_ms / 1000);
+    table_add(table, feed->definition.sink);
+}
+
+static void print_json(const struct control_reply *reply) {
+    cJSON *object = json_object(), *feeds = json_add_array(object, "feeds");
+    struct listed_feed feed;
+    for (uint32_t i = 0; i < reply->hold_count; i++)
+        if (describe(&reply->holds[i], reply->facts.now_ts, &feed)) add_json(feeds, &feed);
+    common_print_json_take(object);
+}
+
+static void print_table(const struct control_reply *reply) {
+    static const struct table_column columns[] = {{"feed", TABLE_TEXT},
+                                                  {"state", TABLE_TEXT},
+                                                  {"prefix", TABLE_KEY},
+                                                  {"resolved", TABLE_TEXT},
+                                                  {"lag (s)", TABLE_NUMBER},
+                                                  {"sink", TABLE_TEXT},
+                                                  {0}};
+    struct table table = {.columns = columns};
+    struct listed_feed feed;
+    for (uint32_t i = 0; i < reply->hold_count; i++)
+        if (describe(&reply->holds[i], reply->facts.now_ts, &feed)) add_row(&table, &feed);
+    struct buf out = {0};
+    table_print_take(&table, &out);
+    printf("%s", out.len > 0 ? buf_text(&out) : "no feeds; `flotilla feed run` creates one\n");
+    buf_done(&out);
+}
+
+/* ---- asking ---- */
+
+static void on_reply(void *ctx, const struct control_reply *reply) {
+    struct question *question = ctx;
+    /* An attempt without an answer may have dropped it. */
+    const bool dropped = reply->status == STATUS_NOT_FOUND && control_may_pass(question->status);
+    question->answered = true;
+    question->status = dropped ? STATUS_OK : reply->status;
+    buf_clear(&question->job->error);
+    if (question->status == STATUS_NOT_FOUND)
+        buf_printf(&question->job->error, "there is no such feed; see `flotilla feed list`");
+    else if (question->status != STATUS_OK)
+        buf_append(&question->job->error, reply->text);
+    else if (question->request.op == CONTROL_LIST && question->options->json)
+        print_json(reply);
+    else if (question->request.op == CONTROL_LIST)
+        print_table(reply);
+}
+
+static int ask(struct job *job, const struct options *options, struct control_request request) {
+    const int exit_code = job_connect(job);
+    if (exit_code != CMD_OK) return exit_code;
+    const uint64_t deadline_us = rpc_loop_now_us(job->loop) + options->job.timeout_ms * 1000;
+    struct question question = {.job = job, .options = options, .request = request};
+    for (;;) {
+        question.answered = false;
+        job->control->call(job->control, &request, on_reply, &question);
+        rpc_loop_wait(job->loop, &question.answered);
+        if (question.status == STATUS_OK) return CMD_OK;
+        if (!control_may_pass(question.status)) return CMD_FAILED;
+        if (rpc_loop_now_us(job->loop) >= deadline_us)
+            return request.op == CONTROL_LIST ? CMD_UNAVAILABLE : CMD_UNKNOWN;
+        rpc_loop_pause(job->loop, RETRY_US);
+    }
+}
+
+static int list_feeds(struct job *job, void *values) {
+    return ask(job, values, (struct control_request){.op = CONTROL_LIST});
+}
+
+static int drop_feed(struct job *job, void *values) {
+    const struct options *options = values;
+    const char *name = options->name.items[0].text;
+    if (!feed_check_name(name, &job->error)) return CMD_USAGE;
+    if (!confirm(job->command, options->yes, "Feed %s will lose its position", name))
+        return CMD_FAILED;
+    struct buf hold = {0};
+    buf_printf(&hold, BACKUP_FEED_HOLD_PREFIX "%s", name);
+    const int exit_code =
+        ask(job, options,
+            (struct control_request){.op = CONTROL_DROP,
+                                     .hold = {slice_from_buf(&hold), HISTORY_HOLD_FEED}});
+    buf_done(&hold);
+    if (exit_code == CMD_OK) printf("dropped feed %s\n", name);
+    return exit_code;
+}
+
+/* ---- the commands ---- */
+
+static const struct config_option list_options[] = {
+    OPTION_OF(struct options, "json", CONFIG_BOOL, json, "false", "", 0, 0,
+              "print JSON instead of a table"),
+    JOB_CLUSTER_OPTIONS(struct options),
+};
+
+static const struct config_option drop_options[] = {
+    OPTION_OF(struct options, "yes", CONFIG_BOOL, yes, "false", "", 0, 0,
+              "do not ask for confirmation"),
+    JOB_CLUSTER_OPTIONS(struct options),
+};
+
+static const struct config_table list_table = {
+    .command = "feed list",
+    .synopsis = "Lists the feeds, with their last resolved mark and how far it trails the present. "
+                "A feed whose process has stopped stays active, and its lag grows, until it "
+                "expires.",
+    .examples = "  flotilla feed list\n",
+    TABLE_OPTIONS(list_options),
+};
+
+static const struct config_table drop_table = {
+    .command = "feed drop",
+    .synopsis = "Removes a feed, so that the cluster keeps no more history for it. A process that "
+                "runs the feed stops. The sink is left as it is.",
+    .examples = "  flotilla feed drop audit --yes\n",
+    TABLE_OPTIONS(drop_options),
+    FEED_NAME_OPERAND(struct options),
+};
+
+static int cmd_ask(const struct command_args *args) {
+    struct options options = {0};
+    return job_main(args, &options, &options.job,
+                    args->table == &list_table ? list_feeds : drop_feed);
+}
+
+static const struct command command_feed_list = {
+    .name = "list", .help = "list the feeds and their lag", .run = cmd_ask, .table = &list_table};
+static const struct command command_feed_drop = {
+    .name = "drop", .help = "remove a feed", .run = cmd_ask, .table = &drop_table};
+
+static const struct command *const feed_parts[] = {&command_feed_run, &command_feed_list,
+                                                   &command_feed_drop, NULL};
+
+const struct command command_feed = {
+    .name = "feed", .help = "deliver changes to files, S3 or Kafka", .parts = feed_parts};
