@@ -1,5 +1,7 @@
 cmd_sources += files(
   'backup.c',
+  'feed.c',
+  'feed_run.c',
   'job.c',
   'list.c',
   'moment.c',
