@@ -110,6 +110,8 @@
     X(change_members_response, SMALL_BYTES, 0, SLACK)                                              \
     X(admin_request, SMALL_BYTES, 0, SLACK)                                                        \
     X(admin_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                             \
+    X(control_request, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                            \
+    X(control_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                           \
     X(console_request, SMALL_BYTES, RPC_CONSOLE_PARAMETERS_MAX, SLACK)                             \
     X(console_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                           \
     X(take_activity_request, SMALL_BYTES, 0, SLACK)                                                \
