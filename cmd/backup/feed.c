@@ -82,12 +82,12 @@ static void print_json(const struct control_reply *reply) {
 }
 
 static void print_table(const struct control_reply *reply) {
-    static const struct table_column columns[] = {{"feed", TABLE_TEXT},
-                                                  {"state", TABLE_TEXT},
-                                                  {"prefix", TABLE_KEY},
-                                                  {"resolved", TABLE_TEXT},
-                                                  {"lag (s)", TABLE_NUMBER},
-                                                  {"sink", TABLE_TEXT},
+    static const struct table_column columns[] = {{"FEED", TABLE_TEXT},
+                                                  {"STATE", TABLE_TEXT},
+                                                  {"PREFIX", TABLE_KEY},
+                                                  {"RESOLVED", TABLE_TEXT},
+                                                  {"LAG (s)", TABLE_NUMBER},
+                                                  {"SINK", TABLE_TEXT},
                                                   {0}};
     struct table table = {.columns = columns};
     struct listed_feed feed;
@@ -143,7 +143,7 @@ static int drop_feed(struct job *job, void *values) {
     const struct options *options = values;
     const char *name = options->name.items[0].text;
     if (!feed_check_name(name, &job->error)) return CMD_USAGE;
-    if (!confirm(job->command, options->yes, "Feed %s will lose its position", name))
+    if (!confirm(job->command, options->yes, "feed %s will lose its position", name))
         return CMD_FAILED;
     struct buf hold = {0};
     buf_printf(&hold, BACKUP_FEED_HOLD_PREFIX "%s", name);

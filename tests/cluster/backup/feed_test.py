@@ -1,0 +1,214 @@
+#!/usr/bin/python3
+"""Feeds deliver every change to each kind of sink, whatever is killed on the way."""
+
+# Takes about 12 s.
+
+import itertools
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import unittest
+
+import cluster
+import kafka_mock
+
+
+def parsed(text):
+    return [json.loads(line) for line in text.splitlines()]
+
+
+def in_files(directory):
+    return parsed("".join(path.read_text() for path in sorted(directory.glob("changes/*"))))
+
+
+class Feeds(unittest.TestCase):
+    numbers = itertools.count()
+
+    @classmethod
+    def setUpClass(cls):
+        cls.c = cls.enterClassContext(cluster.Cluster(nodes=1, ranges=2, secure=True))
+
+    def setUp(self):
+        self.name = f"feed{next(self.numbers)}"
+        self.prefix = self.name + "/"
+        self.path = pathlib.Path(self.c.path(self.name))
+        self.written = {}  # each key's values in order; None is a deletion
+        self.c.admin("range", "split", "--key", self.prefix + "m")
+
+    def write(self, **values):
+        options = []
+        for name, value in values.items():
+            key = self.prefix + name
+            options += ["--delete", key] if value is None else ["--put", f"{key} {value}"]
+            self.written.setdefault(key, []).append(value)
+        code, _, error = cluster.run(["write", "--router", self.c.router_address, *options])
+        self.assertEqual(code, 0, error)
+
+    def command(self, *words, code=0):
+        """Returns the output, or the complaint."""
+        actual, output, error = cluster.run(
+            ["feed", *words, "--placement", self.c.placement_address])
+        self.assertEqual(actual, code, error)
+        return error if code else output
+
+    def run_words(self, sink, *options):
+        return ["run", self.name, "--prefix", self.prefix, "--to", str(sink), *options]
+
+    def once(self, sink, *options, code=0):
+        return self.command(*self.run_words(sink, "--once", *options), code=code)
+
+    def launch(self, sink, *options, output=None):
+        process = self.enterContext(subprocess.Popen(
+            [cluster.BIN, "feed", *self.run_words(sink, *options), "--interval", "50ms",
+             "--placement", self.c.placement_address],
+            stdout=output, stderr=subprocess.PIPE, text=True, env=cluster.environment()))
+        self.addCleanup(process.kill)
+        self.assertIn("after version", process.stderr.readline())
+        return process
+
+    def expect_end(self, process, code, words=""):
+        self.assertEqual(process.wait(30), code)
+        self.assertIn(words, process.stderr.read())
+
+    def listed(self):
+        feeds = json.loads(self.command("list", "--json"))["feeds"]
+        return {feed["name"]: feed for feed in feeds}.get(self.name)
+
+    def consume(self, lines, ordered=False):
+        """Drops repeats and checks the marks. Returns each key's values."""
+        values, seen, resolved, newest = {}, set(), 0, 0
+        for line in lines:
+            resolved = max(resolved, int(line.get("resolved", 0)))
+            if "version" not in line or (line["key"], line["version"]) in seen:
+                continue
+            seen.add((line["key"], line["version"]))
+            self.assertGreater(int(line["version"]), max(resolved, newest - 1 if ordered else 0))
+            newest = int(line["version"])
+            values.setdefault(line["key"], []).append(None if line["deleted"] else line["value"])
+        return values
+
+    def test_standard_output_scans_and_then_continues(self):
+        self.write(a="grüß", z="1")
+        first = parsed(self.once("-", "--scan", "--previous"))
+        self.write(a=None, z="2")
+        second = parsed(self.once("-", "--scan", "--previous"))
+        self.assertEqual(self.consume(first + second), self.written)
+        self.assertCountEqual([line["previous_value"] for line in second if "key" in line],
+                              ["grüß", "1"])
+        self.assertEqual(self.listed()["resolved"], second[-1]["resolved"])
+        self.assertIn(self.prefix, self.command("list"))
+        self.command("drop", self.name, "--yes")
+        again = parsed(self.once("-", "--after", first[-1]["resolved"]))
+        self.assertEqual(self.consume(again), self.consume(second))
+
+    def test_what_a_pipe_never_passed_on_is_repeated_behind_a_torn_line(self):
+        self.once("-")
+        self.write(a="1")
+        feed = self.launch("-", "--once", output=subprocess.PIPE)
+        self.read_up_to_change(feed)
+        feed.stdout.close()
+        self.expect_end(feed, 1, "Broken pipe")
+        self.path.write_text('{"key":"to')
+        with self.path.open("a") as output:
+            self.expect_end(self.launch("-", "--once", output=output), 0)
+        self.assertEqual(self.consume(parsed(self.path.read_text().split("\n", 1)[1])),
+                         self.written)
+
+    @staticmethod
+    def read_up_to_change(feed):
+        text = b""
+        while not text.endswith(b'{"key'):
+            byte = os.read(feed.stdout.fileno(), 1)
+            assert byte, text
+            text += byte
+
+    def test_files_survive_kills_a_takeover_and_a_lost_volume(self):
+        feed = self.launch(self.path, "--ordered")
+        self.write(a="1", z="1")
+        feed.kill()
+        self.write(z="2")
+        self.write(a=None)
+        feed = self.launch(self.path, "--ordered")
+        self.c.nodes[0].kill()
+        self.c.nodes[0].start()
+        self.write(a="3", z="3")
+        successor = self.launch(self.path, "--ordered")
+        self.expect_end(feed, 1, "taken over")
+        away = self.path.rename(self.path.with_suffix(".away"))
+        self.write(a="4", z=None)
+        self.assertIn("trying again", successor.stderr.readline())
+        away.rename(self.path)
+        cluster.wait_until("all is delivered",
+                           lambda: self.consume(in_files(self.path), True) == self.written)
+        successor.terminate()
+        self.expect_end(successor, 0)
+        self.assertEqual(self.listed()["resolved"], in_files(self.path)[-1]["resolved"])
+
+    def test_mistakes_lose_nothing(self):
+        self.assertNotIn("hunter2", self.once("s3://key:hunter2@bucket", code=2))
+        self.assertIn("future", self.once("-", "--after", "2090-01-01 00:00Z", code=2))
+        self.assertIn("--scan", self.once("-", "--after", "2020-01-01 00:00Z", code=1))
+        self.assertIsNone(self.listed())
+        self.once(self.path)
+        self.assertIn("was created with", self.once(self.path, "--ordered", code=2))
+        self.assertIn("--new-sink", self.once("-", code=2))
+        self.once("-", "--new-sink")
+        self.assertIn("would be missing", self.once(self.path, "--new-sink", code=1))
+        feed = self.launch("-", output=subprocess.DEVNULL)
+        self.assertIn("--yes", self.command("drop", self.name, code=1))
+        self.command("drop", self.name, "--yes")
+        self.expect_end(feed, 1, "was dropped")
+        self.assertIn("no such feed", self.command("drop", self.name, "--yes", code=1))
+
+    def test_an_expired_feed_does_not_skip_ahead(self):
+        self.once("-", "--expire-after", "2s")
+        cluster.wait_until("it expires", lambda: self.listed()["state"] == "expired", 60, 0.5)
+        self.assertIn("no longer retained", self.once("-", code=1))
+
+    def kafka(self):
+        if not shutil.which("kcat"):
+            self.skipTest("kcat is not installed")
+        mock = kafka_mock.KafkaMock()
+        self.addCleanup(mock.close)
+        return mock, mock.create("changes")
+
+    def test_kafka_gets_each_key_in_order_in_spite_of_errors(self):
+        mock, url = self.kafka()
+        self.write(**dict.fromkeys("abcdwxyz", "1"))
+        mock.fail_next_writes(kafka_mock.NOT_ENOUGH_REPLICAS, kafka_mock.DISCONNECT,
+                              kafka_mock.TIMED_OUT, kafka_mock.NOT_LEADER)
+        self.once(url, "--scan")
+        feed = self.launch(url, "--scan")
+        mock.fail_next_writes(kafka_mock.NOT_ENOUGH_REPLICAS)
+        self.write(a="2", z=None)
+        feed.kill()
+        self.write(a="3", z="3")
+        self.once(url, "--scan")
+        values, resolved = [], self.listed()["resolved"]
+        for messages in mock.read("changes"):
+            self.assertTrue(all(key == line.get("key", "") for key, line in messages), messages)
+            self.assertEqual(messages[-1][1], {"resolved": resolved})
+            values += self.consume(line for _, line in messages).items()
+        self.assertCountEqual(values, self.written.items())
+
+    def test_kafka_refusing_a_message_stops_the_feed_before_its_mark(self):
+        mock, url = self.kafka()
+        self.write(a="x" * 5000, b="1")
+        mock.fail_next_writes(kafka_mock.TOO_LARGE)
+        self.assertIn(f'"{self.prefix}a"', self.once(url, "--scan", "--ordered", code=1))
+        self.assertEqual(mock.read("changes"), [[], [], []])
+        self.path.touch(0o600)
+        for line in "acks=1", "security.protocol=hunter2", "hunter2":
+            self.path.write_text(f"# comment\r\n{line}\r\n")
+            error = self.once(url, "--kafka-config-file", self.path, code=2)
+            self.assertTrue("line 2" in error and "hunter2" not in error, error)
+        self.path.write_text("\ufeffcompression.type = gzip\r\n")
+        self.once(url, "--scan", "--ordered", "--kafka-config-file", self.path)
+        self.assertEqual(self.consume(line for _, line in mock.read("changes")[0]), self.written)
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    unittest.main()
