@@ -8,7 +8,7 @@ packages_build="gcc g++ dpkg-dev patch libc6-dev meson ninja-build pkg-config li
     libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev
     libzstd-dev libcurl4-openssl-dev libexpat1-dev librdkafka-dev"
 packages_test="git clang lld libclang-rt-14-dev llvm-14 valgrind python3 python3-grpcio python3-protobuf
-    protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver"
+    protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver kcat curl"
 packages_model="spin gcc libc6-dev python3"
 packages_libraries="cmake liblz4-dev libprotobuf-dev libprotoc-dev"
 packages_compare="etcd-server etcd-client gnuplot-nox python3"

@@ -7,6 +7,7 @@ fuzz_targets = [
   ['certificate', [rpc_dep]],
   ['access', [rpc_dep]],
   ['backup_archive', [backup_dep, memory_objects_dep]],
+  ['backup_inputs', [rpc_backup_dep]],
   ['config', [base_dep], files('../base/config_print.c')],
   ['console_parameters', [cmd_dep]],
   ['decoder', [base_dep]],

@@ -10,3 +10,4 @@ endforeach
 
 subdir('archive')
 subdir('agent')
+subdir('feed')
