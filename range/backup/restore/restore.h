@@ -1,0 +1,69 @@
+/* Restores one moment of a backup: everything into a new cluster, or one prefix into a live one.
+ *
+ * It runs on the thread of its router and ports, and retries the cluster's failures without limit.
+ * It may be freed at any time, before the archive, the ports and the router. A new restore of the
+ * same moment into the same cluster goes on from what the cluster holds. */
+#ifndef FLOTILLA_RANGE_BACKUP_RESTORE_RESTORE_H
+#define FLOTILLA_RANGE_BACKUP_RESTORE_RESTORE_H
+
+#include "range/backup/archive/archive.h"
+#include "range/backup/control.h"
+#include "range/router/router.h"
+
+struct backup_restore;
+
+/* A temporary file. A failure appends a sentence to `error`. */
+struct backup_scratch {
+    enum status (*append)(struct backup_scratch *self, struct slice bytes, struct buf *error);
+    /* Appends `extent` of the file to `out`. */
+    enum status (*read)(struct backup_scratch *self, struct backup_extent extent, struct buf *out,
+                        struct buf *error);
+};
+
+struct backup_restore_config {
+    struct router *router;
+    struct backup_control *control;
+    struct backup_archive *archive; /* the restore opens it */
+    struct backup_scratch *scratch; /* for more than `fan_in` increments; NULL: memory serves */
+    uint64_t entropy[6];            /* random: for request ids, and the key of the scratch file */
+    /* It takes the lowest restorable moment of these. Zeros: the newest of the backup, or that of
+     * the cluster's unfinished restore. */
+    struct backup_window at;
+
+    /* Not empty: only the keys with `prefix` are written, as ordinary writes, with `into` in the
+     * prefix's place. Both are borrowed for the restore's life. */
+    struct slice prefix, into;
+    bool overwrites; /* otherwise no key may begin with `into` */
+
+    /* 0 for the defaults. */
+    uint64_t split_bytes; /* of rows in a new range: 48 MiB */
+    uint32_t check_bytes; /* of rows under one hash: 8 MiB */
+    uint32_t batch_bytes; /* of rows in a request: 512 KiB */
+    uint32_t fan_in;      /* increments that are read at once, at least 2: 64 */
+    uint32_t retry_us;    /* the pause after a failure: 50 ms */
+};
+
+/* Valid until the next turn. */
+struct backup_restore_report {
+    uint64_t at_ts;                    /* 0 until the moment is chosen */
+    uint64_t keys, records, row_bytes; /* that the cluster is known to hold */
+    uint64_t kept_bytes;               /* those of `row_bytes` that an earlier run had imported */
+    const char *trouble;               /* why a request is being repeated, or NULL */
+    bool begun;                        /* the cluster may be closed, or the prefix partly written */
+    bool over;
+    /* ---- when it is over ---- */
+    /* Beside those of the archive: NOT_FOUND, the moment is not restorable; EXISTS, the cluster or
+     * the prefix is not empty, or another restore has begun. */
+    enum status status;
+    const char *error;
+    bool denied;          /* a node has missed a permission */
+    bool finished_before; /* OK: an earlier run had opened the cluster, and nothing has changed */
+};
+
+struct backup_restore *backup_restore_new(const struct backup_restore_config *config);
+void backup_restore_free(struct backup_restore *restore);
+/* Call after every turn, and flush the router then. Returns when it is next due, or UINT64_MAX. */
+uint64_t backup_restore_tick(struct backup_restore *restore, uint64_t now_us);
+struct backup_restore_report backup_restore_report(const struct backup_restore *restore);
+
+#endif
