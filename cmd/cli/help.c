@@ -104,9 +104,9 @@ static void print_options(FILE *out, const struct config_table *table) {
 
 static void print_parts(FILE *out, const struct command *group) {
     const struct command_heading *heading = group->headings;
-    if (!heading) fputs("\nCommands:\n", out);
+    fputs(heading ? "\n" : "\nCommands:\n", out);
     for (const struct command *const *part = group->parts; *part; part++) {
-        if (heading && heading->first == *part) fprintf(out, "\n%s:\n", (heading++)->title);
+        if (heading && heading->first == *part) fprintf(out, "%s:\n", (heading++)->title);
         char name[COMMAND_HELP_COLUMN];
         snprintf(name, sizeof(name), "%s%s", (*part)->name, (*part)->parts ? " ..." : "");
         print_entry(out, name, COMMAND_HELP_COLUMN, (*part)->help);
