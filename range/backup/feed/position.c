@@ -78,7 +78,10 @@ static void explain(struct backup_position *position, const struct control_reply
         buf_printf(&position->text, "another process has taken over feed %s", name);
     else if (held && reply->status == STATUS_NOT_FOUND)
         buf_printf(&position->text, "feed %s was dropped", name);
-    else if (reply->status == STATUS_COMPACTED && (held || position->existed))
+    else if (held && reply->status == STATUS_COMPACTED)
+        buf_printf(&position->text,
+                   "feed %s has expired; run it again with a longer --expire-after", name);
+    else if (reply->status == STATUS_COMPACTED && position->existed)
         buf_printf(&position->text,
                    "feed %s stood still for too long, and its changes are no longer retained; run "
                    "`flotilla feed drop %s`, and begin again with --scan",

@@ -160,6 +160,7 @@ static enum status perform(struct backup_store *self, struct backup_request *req
                                    ? list(s3, request, thread_idx)
                                    : send_for_object(s3, request, thread_idx);
     if (status == STATUS_OK) buf_clear(&request->error);
+    if (status != STATUS_OK || request->verb != BACKUP_VERB_GET) buf_done(&request->received);
     return status;
 }
 

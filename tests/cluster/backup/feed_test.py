@@ -162,10 +162,11 @@ class Feeds(unittest.TestCase):
         self.expect_end(feed, 1, "was dropped")
         self.assertIn("no such feed", self.command("drop", self.name, "--yes", code=1))
 
-    def test_an_expired_feed_does_not_skip_ahead(self):
-        self.once("-", "--expire-after", "2s")
+    def test_an_expired_feed_continues_while_its_history_lasts(self):
+        self.once("-", "--expire-after", "1s", "--interval", "100ms")
+        self.write(a="1")
         cluster.wait_until("it expires", lambda: self.listed()["state"] == "expired", 60, 0.5)
-        self.assertIn("no longer retained", self.once("-", code=1))
+        self.assertEqual(self.consume(parsed(self.once("-"))), self.written)
 
     def kafka(self):
         if not shutil.which("kcat"):

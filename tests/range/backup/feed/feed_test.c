@@ -45,8 +45,9 @@ static void apply(const struct control_request *request) {
 static void serve_call(void) {
     control_done_fn *reply = world.reply;
     world.reply = NULL;
-    if (world.refusal == STATUS_OK) apply(&world.request);
-    reply(world.reply_ctx, &(struct control_reply){.status = world.refusal,
+    const enum status status = world.request.op == CONTROL_LIST ? STATUS_OK : world.refusal;
+    if (status == STATUS_OK) apply(&world.request);
+    reply(world.reply_ctx, &(struct control_reply){.status = status,
                                                    .facts.now_ts = 20,
                                                    .hold_count = world.hold.generation > 0,
                                                    .holds = &world.hold});
@@ -175,6 +176,7 @@ Test(feed, a_slow_sink_stops_the_reading) {
     start_following();
     commit(11);
     commit(12);
+    commit(13); /* it was asked for already, and finds no room */
     pass(MARK_US);
     cr_assert_null(asked(RANGE_WATCH));
     acknowledge(1, 11);
@@ -244,6 +246,14 @@ Test(feed, a_takeover_is_noticed_while_the_sink_hangs) {
     world.refusal = STATUS_MISMATCH;
     pass(MARK_US);
     expect_end(STATUS_MISMATCH, "taken over");
+}
+
+Test(feed, one_whose_history_is_gone_does_not_begin_anew) {
+    start_following();
+    world.refusal = STATUS_COMPACTED;
+    start();
+    expect_end(STATUS_COMPACTED, "flotilla feed drop f");
+    cr_assert_null(world.batch);
 }
 
 Test(feed, another_definition_is_refused_before_the_hold_is_taken) {
