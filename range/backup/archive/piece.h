@@ -1,4 +1,4 @@
-/* Writing and reading pieces: rows by ascending key, in sealed blocks (block.h).
+/* Writing and reading pieces: rows by range_export_row_compare, in sealed blocks (block.h).
  *
  *   piece = "FLOTPIEC" ‖ format u8 (1) ‖ block of rows* ‖ block of the index
  *   rows  = row*, as range/export_message.h encodes them

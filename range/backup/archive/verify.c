@@ -11,7 +11,8 @@ struct check {
     struct backup_piece_reader *reader; /* NULL: unused */
     struct backup_piece piece;
     struct arena keys;
-    struct buf last_key;
+    struct range_export_row last; /* without its value */
+    struct buf last_key, last_id;
     uint64_t rows;
     bool misfit; /* a row is out of order, or outside the coverage */
 };
@@ -35,6 +36,7 @@ static void check_done(struct check *check) {
     backup_piece_reader_free(check->reader);
     arena_done(&check->keys);
     buf_done(&check->last_key);
+    buf_done(&check->last_id);
     *check = (struct check){0};
 }
 
@@ -44,16 +46,19 @@ static void start_check(struct backup_archive *archive, struct check *check,
     check->reader = backup_piece_reader_new(archive, piece, &options);
     check->piece = *piece;
     check->piece.coverage = backup_coverage_copy(&piece->coverage, &check->keys);
-    buf_assign(&check->last_key, piece->coverage.begin);
 }
 
 static void check_row(struct check *check, const struct range_export_row *row) {
     const struct backup_coverage *coverage = &check->piece.coverage;
-    check->misfit |= slice_compare(row->key, slice_from_buf(&check->last_key)) < 0 ||
-                     !backup_is_before_end(row->key, coverage->end) ||
+    check->misfit |= check->rows ? range_export_row_compare(row, &check->last) < 0
+                                 : slice_compare(row->key, coverage->begin) < 0;
+    check->misfit |= !backup_is_before_end(row->key, coverage->end) ||
                      row->ts > coverage->until_ts ||
                      (!backup_is_base(coverage) && row->ts <= coverage->after_ts);
     buf_assign(&check->last_key, row->key);
+    buf_assign(&check->last_id, row->id);
+    check->last = (struct range_export_row){row->kind, slice_from_buf(&check->last_key), row->ts,
+                                            slice_from_buf(&check->last_id)};
     check->rows++;
 }
 

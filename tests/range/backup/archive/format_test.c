@@ -159,6 +159,20 @@ Test(backup_format, verify_compares_pieces_with_their_descriptions) {
     cr_assert_eq(verified.problem_count, 4);
 }
 
+Test(backup_format, verify_refuses_versions_that_a_restore_could_not_merge) {
+    struct backup_archive *archive = new_writer();
+    struct backup_piece_writer *writer = backup_piece_writer_new(archive);
+    for (uint64_t ts = 2; ts <= 3; ts++) {
+        struct range_export_row row = make_row(SLICE_LITERAL("a"), ts, SLICE_EMPTY);
+        backup_piece_writer_add(writer, &row);
+    }
+    struct backup_coverage coverage = cover("", "", 1, 3);
+    MUST(backup_piece_writer_store, writer, &coverage);
+    cr_assert_eq(list_piece(archive, *backup_piece_writer_piece(writer)), STATUS_OK);
+    expect_named(name_of(*backup_piece_writer_piece(writer)).text);
+    backup_piece_writer_free(writer);
+}
+
 static size_t objects_with(const char *text) {
     size_t count = 0;
     for (size_t i = 0; i < store->count; i++)
