@@ -10,6 +10,7 @@ cmd_sources = files(
   'admin/admin_check.c',
   'admin/admin_contention.c',
   'admin/admin_health.c',
+  'admin/admin_holds.c',
   'admin/admin_join_token.c',
   'admin/admin_members.c',
   'admin/admin_placement.c',

@@ -15,6 +15,7 @@ placement_sources = files(
   'report/admin_access.c',
   'report/admin_print.c',
   'report/admin_ranges.c',
+  'report/holds.c',
   'report/inspect.c',
   'report/status_print.c',
   'report/upgrade.c',

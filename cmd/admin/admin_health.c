@@ -162,6 +162,9 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
         judge_counts(&verdict, status);
         judge_damage(&verdict, status);
     }
+    if (cJSON_IsTrue(admin_item(status, "restoring")))
+        find(&verdict, NULL, "the cluster is being restored and serves no clients", NULL,
+             "wait for `flotilla restore`; if it has stopped, run the same command again");
     if (admin_number(status, "members_silent"))
         find(&verdict, NULL, "a member of placement is silent",
              leaderless_ms ? leaderless_ms : since(status, "members_silent"),

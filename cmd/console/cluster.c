@@ -179,6 +179,8 @@ void console_add_overview(const struct console_status *status, cJSON *object) {
                                         "data_bytes",
                                         "operators",
                                         "problems",
+                                        "backup_age_ms",
+                                        "holds",
                                         "load",
                                         NULL};
     json_add_text(object, "version", common_version());

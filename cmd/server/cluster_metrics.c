@@ -3,12 +3,14 @@
 #include <inttypes.h>
 
 #include "base/telemetry/prometheus.h"
+#include "placement/report/status_print.h"
 
 static void render_ranges(const struct placement_status *status, struct buf *out) {
     const struct {
         const char *name, *help;
         uint32_t value;
     } gauges[] = {
+        {"flotilla_cluster_restoring", "1 while a restore keeps clients out", status->restoring},
         {"flotilla_cluster_ranges", "ranges", status->range_count},
         {"flotilla_cluster_ranges_without_leader", "ranges without a known leader",
          status->ranges_without_leader},
@@ -41,10 +43,52 @@ static void render_nodes(const struct placement_status *status, struct buf *out)
                    !status->nodes[i].down);
 }
 
+static void render_backup_age(const struct placement_holds *holds, struct buf *out) {
+    const char *name = "flotilla_cluster_backup_age_seconds";
+    uint64_t age_ms = placement_holds_backup_age_ms(holds);
+    prometheus_describe(out, name, "gauge",
+                        "age of the newest moment that any backup can restore; absent without one");
+    if (age_ms != UINT64_MAX) buf_printf(out, "%s %.3f\n", name, (double)age_ms / 1000);
+}
+
+/* The name of a hold has no character that needs escaping. */
+static void render_hold(const char *name, const struct history_hold *hold, double value,
+                        struct buf *out) {
+    buf_printf(out, "%s{name=\"%.*s\",kind=\"%s\"} %.3f\n", name, (int)hold->name.len,
+               (const char *)hold->name.data, placement_hold_kind_name(hold->kind), value);
+}
+
+static void render_lags(const struct placement_holds *holds, struct buf *out) {
+    const char *name = "flotilla_cluster_hold_lag_seconds";
+    prometheus_describe(out, name, "gauge", "how far a continuous backup or a feed is behind");
+    for (uint32_t i = 0; i < holds->count; i++) {
+        const struct history_hold *hold = &holds->items[i];
+        if (hold->kind == HISTORY_HOLD_BACKUP) continue;
+        uint64_t reached_ts = hold->progress_ts ? hold->progress_ts : hold->ts;
+        render_hold(name, hold, (double)placement_holds_age_ms(holds, reached_ts) / 1000, out);
+    }
+}
+
+static void render_lifetimes(const struct placement_holds *holds, struct buf *out) {
+    const char *name = "flotilla_cluster_hold_idle_ratio";
+    prometheus_describe(out, name, "gauge",
+                        "time since a history hold moved, as a share of the time until it expires");
+    for (uint32_t i = 0; i < holds->count; i++) {
+        const struct history_hold *hold = &holds->items[i];
+        if (hold->state != HISTORY_HOLD_ACTIVE) continue;
+        uint64_t idle_ms = placement_holds_age_ms(holds, hold->moved_ts);
+        render_hold(name, hold, (double)idle_ms / (double)hold->lifetime_ms, out);
+    }
+}
+
 void cluster_metrics_render(struct placement_driver *driver, uint64_t now_us, struct buf *out) {
     if (!placement_driver_is_current(driver, now_us)) return;
     struct placement_status status;
     placement_driver_status(driver, now_us, &status);
     render_ranges(&status, out);
     render_nodes(&status, out);
+    const struct placement_holds holds = placement_status_holds(&status);
+    render_backup_age(&holds, out);
+    render_lags(&holds, out);
+    render_lifetimes(&holds, out);
 }

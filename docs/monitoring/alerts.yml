@@ -82,6 +82,36 @@ groups:
           summary: "{{ $labels.job }}: the replicas of a range were not compared for three days."
           description: "Start all nodes, finalize the upgrade, or raise --compare-bytes-per-s."
 
+      - alert: FlotillaBackupBehind
+        expr: max by (job, name) (flotilla_cluster_hold_lag_seconds{kind="continuous-backup"}) > 300
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.name }} is {{ $value | humanizeDuration }} behind."
+          description: "Check `flotilla backup run` and its target, or `flotilla admin holds drop`."
+
+      - alert: FlotillaBackupOld
+        expr: max by (job) (flotilla_cluster_backup_age_seconds) > 2 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: the newest backup is {{ $value | humanizeDuration }} old."
+          description: "Run `flotilla backup run`, and check whatever should have started it."
+
+      - alert: FlotillaFeedBehind
+        expr: max by (job, name) (flotilla_cluster_hold_lag_seconds{kind="feed"}) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.name }} is {{ $value | humanizeDuration }} behind."
+          description: "Check `flotilla feed run` and its sink, or `flotilla admin holds drop`."
+
+      - alert: FlotillaHistoryHoldExpiresSoon
+        expr: max by (job, name) (flotilla_cluster_hold_idle_ratio) > 0.75
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.name }} will soon lose the history that it needs."
+          description: "Start the job. `flotilla admin holds list` shows the time that is left."
+
       - alert: FlotillaWritesSlow
         expr: |
           histogram_quantile(0.99,

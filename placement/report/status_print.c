@@ -16,6 +16,7 @@
  *   ranges_oversized (they have twice the size of a range, and are not cut),
  *   ranges_damaged, ranges_never_compared, oldest_comparison_ms_ago (null: there was none),
  *   damaged: [{range, unreadable_node (0: the replicas differ), since_ms_ago}]
+ *   restoring, and the fields of holds.h
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
  * above 2^53, as the timestamps are, are strings (base/json.h). */
@@ -39,6 +40,10 @@ const char *placement_node_state_name(enum placement_node_state state) {
         [PLACEMENT_NODE_GONE] = "forgotten",
     };
     return names[state];
+}
+
+struct placement_holds placement_status_holds(const struct placement_status *status) {
+    return (struct placement_holds){status->holds, status->hold_count, status->now_ts};
 }
 
 static bool sizes_known(const struct placement_node_status *node) {
@@ -214,6 +219,8 @@ void placement_status_print(const struct placement_status *status, struct buf *o
                    status->problem_total);
         print_problems(status, 0, out);
     }
+    const struct placement_holds holds = placement_status_holds(status);
+    placement_holds_print_summary(&holds, out);
     if (status->leader_member == status->member_id && !status->serves)
         buf_printf(
             out,
@@ -327,6 +334,9 @@ void placement_status_print_json(const struct placement_status *status, struct b
     json_add_u64(object, "operators", status->operator_count);
     json_add_u64(object, "problems_total", status->problem_total);
     json_add_u64(object, "leader_ms", status->leader_ms);
+    json_add_bool(object, "restoring", status->restoring);
+    const struct placement_holds holds = placement_status_holds(status);
+    placement_holds_add_json(&holds, object);
     add_damage(&status->damage, object);
     add_alarms(status, json_add_object(object, "alarms_ms"));
     add_problems(status, 0, json_add_array(object, "problems"));

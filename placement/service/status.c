@@ -229,6 +229,12 @@ void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
         count_range(driver, &ranges[i], &status);
         count_replicas(nodes, status.node_count, &driver->view, &ranges[i]);
     }
+    status.restoring = placement_history_restoring(&state->history);
+    status.holds = state->history.holds;
+    status.hold_count = state->history.hold_count;
+    /* Only a member that serves knows how far its clock is to be believed. */
+    status.now_ts = (driver->serving_term ? now_ms : clock_wall_ms(driver->clock))
+                    << PLACEMENT_TIMESTAMP_COUNTER_BITS;
     status.nodes = nodes;
     status.ranges = ranges;
     for (uint32_t i = 0; i < PLACEMENT_ALARMS; i++)

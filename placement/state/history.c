@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "placement/oracle/timestamps.h"
+#include "storage/mvcc.h"
 
 #define NAME_OF(hold) (int)(hold)->name.len, (const char *)(hold)->name.data
 
@@ -57,7 +57,7 @@ struct history_hold *placement_history_find(const struct placement_history *hist
 
 static bool is_overdue(const struct history_hold *hold, uint64_t now_ts) {
     return hold->state == HISTORY_HOLD_ACTIVE && now_ts > hold->moved_ts &&
-           (now_ts - hold->moved_ts) >> PLACEMENT_TIMESTAMP_COUNTER_BITS >= hold->lifetime_ms;
+           (now_ts - hold->moved_ts) >> MVCC_TS_COUNTER_BITS >= hold->lifetime_ms;
 }
 
 /* Before the first command, nodes of an older cluster version may have forgotten anything. */
@@ -185,7 +185,7 @@ static enum status check_holder(const struct history_hold *hold,
                                 const struct control_request *request, struct buf *why) {
     const struct history_hold *asked = &request->hold;
     if (!hold) {
-        buf_printf(why, "there is no history hold %.*s: see `flotilla admin holds`",
+        buf_printf(why, "there is no history hold %.*s: see `flotilla admin holds list`",
                    NAME_OF(asked));
         return STATUS_NOT_FOUND;
     }

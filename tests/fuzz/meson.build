@@ -10,6 +10,7 @@ fuzz_targets = [
   ['backup_inputs', [rpc_backup_dep]],
   ['config', [base_dep], files('../base/config_print.c')],
   ['console_parameters', [cmd_dep]],
+  ['control', [base_dep]],
   ['decoder', [base_dep]],
   ['header_limit', [rpc_dep]],
   ['http_host', [rpc_dep]],

@@ -42,6 +42,11 @@ if test_sources.length() > 0
   test('placement', executable('test_placement', test_sources, dependencies: [criterion_dep, placement_dep]), timeout: 300)
 endif
 
+test('placement_history', executable('test_placement_history',
+  'history/codec_test.c', 'history/fixture.c', 'history/holds_test.c', 'history/restoring_test.c',
+  'harness/calls.c', 'harness/group.c', 'harness/same_state.c',
+  dependencies: [criterion_dep, placement_dep]), timeout: 300)
+
 # The planner, without the rest of placement.
 plan_test_sources = files(
   'plan/plan_balance_test.c',

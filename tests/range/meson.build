@@ -109,6 +109,8 @@ if not threads_only
   test('range_export', executable('test_range_export', 'read/export_test.c',
     'router/router_export_test.c', 'harness/solo.c', 'harness/router_wire.c',
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
+  test('range_restoring', executable('test_range_restoring', 'gc/restoring_test.c', 'harness/solo.c',
+    dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
   subdir('backup')
 endif
 

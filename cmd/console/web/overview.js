@@ -94,6 +94,25 @@ const members = (cluster) => card("Members of placement", null, table("Members o
   { title: "State", cell: memberState },
 ], cluster.members));
 
+const KINDS = { backup: "Backup", "continuous-backup": "Continuous backup", feed: "Feed" };
+const HOLD_TONES = { active: "good", released: "plain", expired: "bad" };
+const duration = (ms) => (ms === null ? format.UNKNOWN : format.duration(ms));
+
+function holds({ holds: all, backup_age_ms: ageMs }) {
+  // Each nightly backup to a new target leaves a released hold. Only the newest is of interest.
+  const shown = all.filter((o) =>
+    o.kind !== "backup" || o.state === "active" || o.lag_ms === ageMs);
+  const note = ageMs === null
+    ? "No restorable moment" : `Newest restorable moment: ${duration(ageMs)} ago`;
+  return card("Backups and feeds", note, table("Backups and feeds", [
+    { title: "Name", cell: (o) => h("code", o.name) },
+    { title: "Kind", cell: (o) => KINDS[o.kind] },
+    { title: "Behind by", cell: (o) => duration(o.lag_ms) },
+    { title: "History hold", cell: (o) => badge(HOLD_TONES[o.state], format.sentence(o.state)) },
+    { title: "Expires in", cell: (o) => duration(o.expires_in_ms) },
+  ], shown));
+}
+
 export default {
   path: "overview",
   title: "Overview",
@@ -105,6 +124,7 @@ export default {
   render: ({ cluster, load }) => [
     h("div.verdicts", health(cluster), cluster.insecure && insecure()),
     load && [tiles(cluster), charts(load)],
+    cluster.holds?.length > 0 && holds(cluster),
     members(cluster),
   ],
 };

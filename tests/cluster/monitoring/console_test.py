@@ -343,5 +343,7 @@ if __name__ == "__main__":
                         f"role grant issuer read {HOT_KEY}", "user grant clerk issuer"):
             c.admin(*command.split())
         c.admin("check")  # so that the ranges have a last comparison
+        assert cluster.run(["backup", "run", "--to", c.path("backup"), "--keep-history",
+                            "--placement", c.placement_address])[0] == 0
         load = c.steady_load(200)
         assert unittest.main(exit=False).result.wasSuccessful()

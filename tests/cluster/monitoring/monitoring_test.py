@@ -20,6 +20,7 @@ import unittest
 import cluster
 from cluster import Cluster, Process, run, wait_until
 from http_port import EVERYWHERE, get, scrape
+from placement_control import ACQUIRE, CONTINUOUS_BACKUP, FEED, control
 from stopped_engine import plant_row
 
 DOCS = pathlib.Path(cluster.ROOT, "docs", "monitoring")
@@ -133,6 +134,15 @@ class Incidents(unittest.TestCase):
             during = {series: value for series, value in during.items() if "_disk_" not in series}
         expect_firing(self.before, during, [], ".*")
 
+    def test_1_backups_and_a_feed_stand_still(self):
+        for alert, part, value in [("BackupBehind", 'lag_seconds.*name="ledger"', 600),
+                                   ("FeedBehind", 'lag_seconds.*name="orders"', 600),
+                                   ("BackupOld", "backup_age", 3 * 86400),
+                                   ("HistoryHoldExpiresSoon", "idle_ratio", 0.8)]:
+            later = {series: value if re.search(part, series) else now for series, now in self.before.items()}
+            self.provoked.add(f"Flotilla{alert}")
+            expect_firing(self.before, later, [f"Flotilla{alert}"], "Flotilla(Backup|Feed|History).*")
+
     def test_1_placement_stalls_a_write(self):
         def arrivals():
             return sum(sample(c.router, f"flotilla_rpc_server_{kind}_total") for kind in ("calls", "streams"))
@@ -239,4 +249,6 @@ if __name__ == "__main__":
     with c:
         for server in c.processes():
             wait_until(f"{server.name} is ready", lambda: get(server, "/readyz", c.certs("monitor")).status == 200)
+        assert run(["backup", "run", "--to", c.path("backup"), "--keep-history", "--placement", c.placement_address])[0] == 0
+        assert control(c, ACQUIRE, "ledger", CONTINUOUS_BACKUP) and control(c, ACQUIRE, "orders", FEED)
         assert unittest.main(exit=False).result.wasSuccessful()

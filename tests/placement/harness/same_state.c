@@ -6,6 +6,20 @@
 #define SAME(field) ASSERT(a->field == b->field)
 #define SAME_BYTES(field) ASSERT(slice_equal(slice_from_buf(&a->field), slice_from_buf(&b->field)))
 
+static void same_history(const struct placement_history *a, const struct placement_history *b) {
+    SAME(permitted_ts);
+    SAME(last_generation);
+    SAME(restore_phase);
+    SAME(restore_id);
+    SAME(hold_count);
+    for (uint32_t i = 0; i < a->hold_count; i++) {
+        ASSERT(slice_equal(a->holds[i].name, b->holds[i].name));
+        SAME(holds[i].ts);
+        SAME(holds[i].generation);
+        SAME(holds[i].state);
+    }
+}
+
 static void same_node(const struct placement_node *a, const struct placement_node *b) {
     ASSERT(placement_uuid_equal(&a->uuid, &b->uuid));
     SAME(node_id);
@@ -89,6 +103,7 @@ void assert_same_state(const struct placement_state *a, const struct placement_s
     }
     for (uint32_t i = 0; i < a->options.rule_count; i++)
         SAME_BYTES(options.rules[i].bytes);
+    same_history(&a->history, &b->history);
     SAME(join_tokens.count);
     for (uint32_t i = 0; i < a->join_tokens.count; i++)
         same_token(&a->join_tokens.items[i], &b->join_tokens.items[i]);

@@ -1,0 +1,100 @@
+#!/usr/bin/python3
+"""History holds and the restoring state on real servers, across restarts, and who may use them."""
+
+import json
+import unittest
+
+import cluster
+import placement_control as ops
+from cluster import Cluster, run, wait_until
+from placement_control import control
+
+try:
+    import grpc
+except ImportError:
+    cluster.skip("python3-grpcio is not installed")
+
+
+def client(*arguments):
+    return run([*arguments, "--router", c.router_address])
+
+
+def admin(*arguments):
+    return run(["admin", *arguments, "--placement", c.placement_address])
+
+
+def put(value):
+    code, _, err = client("put", "key", value, "--timeout-ms", 30000)
+    assert code == 0, err
+    return json.loads(client("get", "key", "--json")[1])["version"]
+
+
+def forgotten(version):
+    code, _, err = client("get", "key", "--at", version)
+    assert code == 0 or str(version) in err, err
+    return code != 0
+
+
+def crash():
+    for process in c.nodes[0], c.placement:
+        process.kill()
+    for process in c.placement, c.nodes[0]:
+        process.start()
+
+
+class Holds(unittest.TestCase):
+    def test_1_a_backup_keeps_history_across_a_crash_until_its_hold_is_dropped(self):
+        code, _, err = run(["backup", "run", "--to", c.path("backup"), "--keep-history",
+                            "--placement", c.placement_address, "--certs-dir", c.certs("keeper")])
+        self.assertEqual(code, 0, err)
+        held = put("held")
+        crash()
+        put("newer")
+        age_ms = c.admin("holds", "list")["backup_age_ms"]
+        c.wait_status("the retention has passed again", lambda s: s["backup_age_ms"] > age_ms + 1000)
+        self.assertFalse(forgotten(held))
+        self.assertIn("the newest restorable moment is", admin("status")[1])
+
+        hold, = c.admin("holds", "list")["holds"]
+        self.assertRegex(admin("holds", "list")[1], hold["name"] + " +backup +active .* 36.0 h")
+        self.assertIn("--yes", admin("holds", "drop", hold["name"])[2])
+        self.assertIn("there is no history hold typo", admin("holds", "drop", "typo", "--yes")[2])
+        self.assertEqual(c.admin("holds", "drop", hold["name"], "--yes")["holds"], [])
+        wait_until("the history goes", lambda: forgotten(held), poll_s=0.1)
+
+    def test_2_each_request_needs_its_permission(self):
+        def allowed(user, op):
+            try:
+                control(c, op, user=user)
+            except grpc.RpcError as error:
+                self.assertEqual(error.code(), grpc.StatusCode.PERMISSION_DENIED)
+                return False
+            return True
+        for user, expected in ("tenant", []), ("monitor", [ops.LIST]), ("keeper", range(1, ops.BACKUP + 1)):
+            self.assertEqual([op for op in range(1, ops.RESTORE_CANCEL + 1) if allowed(user, op)], list(expected), user)
+
+    def test_3_a_restore_keeps_clients_out_across_a_crash(self):
+        wait_until("it has begun", lambda: control(c, ops.RESTORE_BEGIN))
+        crash()
+
+        def told():
+            code, _, err = client("get", "key", "--timeout-ms", 500)
+            self.assertEqual(code, 3, err)
+            return "being restored" in err
+        wait_until("a client is told why", told)
+        self.assertIn("NOT HEALTHY: the cluster is being restored", admin("status")[1])
+        wait_until("it has finished", lambda: control(c, ops.RESTORE_FINISH))
+        put("open")
+
+
+if __name__ == "__main__":
+    with Cluster(nodes=1, ranges=1, secure=True, node_options=["--retention-s", 1, "--testing-short-retention"]) as c:
+        c.issue("monitor", "user:monitor")
+        for name, prefix in ("keeper", ""), ("tenant", "tenant/"):
+            c.issue(name, f"user:{name}")
+            c.admin("user", "add", name)
+            c.admin("role", "add", name)
+            c.admin("role", "grant", name, "backup", prefix)
+            c.admin("user", "grant", name, name)
+        wait_until("the node knows them", lambda: client("scan", "--certs-dir", c.certs("keeper"))[0] == 0)
+        assert unittest.main(exit=False).result.wasSuccessful()

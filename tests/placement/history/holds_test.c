@@ -1,0 +1,148 @@
+/* No node is ever permitted to forget what a granted hold keeps, and no hold keeps it for ever. */
+#include <stdio.h>
+
+#include "tests/placement/history/fixture.h"
+
+TestSuite(placement_holds, .init = fixture_begin, .fini = fixture_end);
+
+static struct history_hold feed(const char *name) {
+    return (struct history_hold){
+        .name = slice_from_text(name), .kind = HISTORY_HOLD_FEED, .owner = 1};
+}
+
+static struct history_hold acquire(struct history_hold hold) {
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_OK);
+    hold.ts = reply.holds[0].ts;
+    hold.generation = reply.holds[0].generation;
+    return hold;
+}
+
+Test(placement_holds, without_holds_the_permitted_point_delays_no_node) {
+    uint64_t permitted_ts = beat_for_ms(2000);
+    cr_assert_geq(permitted_ts, now_ts() - TS_OF_MS(RETENTION_MS));
+    cr_assert_lt(permitted_ts, now_ts() - TS_OF_MS(RETENTION_MS / 2));
+}
+
+Test(placement_holds, the_permitted_point_follows_the_oldest_hold_across_a_crash) {
+    struct history_hold older = acquire(feed("b"));
+    beat_for_ms(500);
+    struct history_hold newer = acquire(feed("a"));
+    crash_all();
+    cr_assert_eq(beat_for_ms(2000), older.ts);
+    older.ts = now_ts();
+    cr_assert_eq(on_hold(CONTROL_MOVE, older), STATUS_OK);
+    cr_assert_eq(beat_for_ms(2000), newer.ts);
+    cr_assert_eq(on_hold(CONTROL_RELEASE, newer), STATUS_OK);
+    cr_assert_eq(on_hold(CONTROL_RELEASE, newer), STATUS_OK);
+    cr_assert_eq(beat_for_ms(2000), older.ts);
+    cr_assert_eq(on_hold(CONTROL_DROP, feed("b")), STATUS_OK);
+    cr_assert_gt(beat_for_ms(200), older.ts);
+    cr_assert_eq(on_hold(CONTROL_MOVE, older), STATUS_NOT_FOUND);
+}
+
+Test(placement_holds, a_hold_is_judged_by_a_point_that_is_still_in_the_log) {
+    struct history_hold hold = feed("a");
+    hold.ts = beat_for_ms(2000); /* the last heartbeats have proposed the next one */
+    cr_assert_eq(driver->state.history.permitted_ts, hold.ts);
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_COMPACTED);
+    hold.ts = reply.facts.permitted_ts;
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_OK);
+}
+
+Test(placement_holds, a_new_owner_inherits_the_position_and_fences_the_old_one) {
+    struct history_hold first = acquire(feed("a")), second = feed("a");
+    cr_assert_eq(acquire(feed("a")).generation, first.generation, "a retry is no new owner");
+    struct history_hold late = first;
+    first.ts = first.progress_ts = now_ts();
+    first.note = TEXT("scanned");
+    cr_assert_eq(on_hold(CONTROL_MOVE, first), STATUS_OK);
+    cr_assert_eq(on_hold(CONTROL_MOVE, late), STATUS_OK);
+    second.owner = 2;
+    cr_assert_eq(acquire(second).ts, first.ts);
+    cr_assert(reply.holds[0].progress_ts == first.ts && reads(reply.holds[0].note, "scanned"));
+    for (enum control_op op = CONTROL_MOVE; op <= CONTROL_DROP; op++)
+        cr_assert_eq(on_hold(op, first), STATUS_MISMATCH);
+    cr_assert_eq(on_hold(CONTROL_DROP, feed("a")), STATUS_OK);
+    acquire(second);
+    cr_assert_eq(on_hold(CONTROL_MOVE, first), STATUS_MISMATCH);
+}
+
+Test(placement_holds, only_moving_keeps_a_hold_from_expiring) {
+    struct history_hold stuck = feed("stuck"), moving = feed("moving");
+    stuck.lifetime_ms = moving.lifetime_ms = 1400;
+    moving = acquire(moving);
+    for (; stuck.owner <= 3; stuck.owner++) {
+        stuck = acquire(stuck);
+        cr_assert_eq(on_hold(CONTROL_MOVE, stuck), STATUS_OK);
+        moving.ts = now_ts();
+        cr_assert_eq(on_hold(CONTROL_MOVE, moving), STATUS_OK);
+        beat_for_ms(500);
+    }
+    cr_assert_gt(beat_for_ms(200), stuck.ts);
+    cr_assert_eq(on_hold(CONTROL_MOVE, moving), STATUS_OK);
+    cr_assert_eq(on_hold(CONTROL_MOVE, stuck), STATUS_COMPACTED);
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed("stuck")), STATUS_COMPACTED, "it must not skip");
+    stuck.ts = now_ts();
+    cr_assert_eq(on_hold(CONTROL_MOVE, acquire(stuck)), STATUS_OK);
+}
+
+Test(placement_holds, only_a_finished_backup_makes_room_in_a_full_table) {
+    char name[16];
+    for (uint32_t i = 0; i < HISTORY_HOLDS_MAX; i++) {
+        cr_assert_gt(snprintf(name, sizeof(name), "h%u", i), 0);
+        struct history_hold hold = feed(name);
+        if (i > 0) hold.kind = HISTORY_HOLD_BACKUP;
+        hold = acquire(hold);
+        if (i < 2) cr_assert_eq(on_hold(CONTROL_RELEASE, hold), STATUS_OK);
+    }
+    acquire(feed("a"));
+    cr_assert_null(placement_history_find(&driver->state.history, TEXT("h1")));
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed("b")), STATUS_TOO_LARGE);
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed("h2")), STATUS_EXISTS);
+}
+
+Test(placement_holds, bad_requests_stay_out_of_the_log) {
+    struct history_hold bad[] = {feed("a"), feed("a"), feed("a"),   feed("a"),
+                                 feed("a"), feed(""),  feed("a\"b")};
+    bad[0].name = letters(HISTORY_HOLD_NAME_BYTES_MAX + 1);
+    bad[1].note = letters(HISTORY_HOLD_NOTE_BYTES_MAX + 1);
+    bad[2].ts = now_ts() + TS_OF_MS(1000);
+    bad[3].owner = 0;
+    bad[4].lifetime_ms = HISTORY_HOLD_LIFETIME_MS_MAX + 1;
+    uint64_t before = last_index();
+    for (size_t i = 0; i < COUNT(bad); i++)
+        cr_assert_eq(on_hold(CONTROL_ACQUIRE, bad[i]), STATUS_INVALID, "%zu", i);
+    cr_assert_eq(last_index(), before);
+    driver = follower(0)->driver;
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed("a")), STATUS_NOT_LEADER);
+}
+
+Test(placement_holds, the_status_tells_the_newest_backup_and_each_feed) {
+    const char *const names[] = {"old", "new", "orders"};
+    for (size_t i = 0; i < COUNT(names); i++) {
+        struct history_hold hold = feed(names[i]);
+        if (i < 2) hold.kind = HISTORY_HOLD_BACKUP;
+        hold.progress_ts = now_ts();
+        acquire(hold);
+        beat_for_ms(1000);
+    }
+    struct placement_status status = group_status(&group);
+    struct buf text = {0};
+    placement_status_print(&status, &text);
+    cr_assert(
+        strstr(buf_text(&text), "moment is 2.0 s old\nFeed:        orders is behind by 1.0 s"),
+        "%s", buf_text(&text));
+    buf_done(&text);
+}
+
+Test(placement_holds_upgrade, no_hold_reaches_back_before_it, .init = calls_begin,
+     .fini = fixture_end) {
+    struct history_hold hold = feed("a");
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_UNSUPPORTED);
+    hold.ts = beat_for_ms(200) - 1;
+    cr_assert_leq(driver->state.command_version, PLACEMENT_COMMAND_VERSION_AUTOMATIC);
+    commit_command((struct placement_command){
+        .kind = PLACEMENT_FINALIZE, .cluster_version = PLACEMENT_CLUSTER_VERSION_HISTORY});
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_COMPACTED);
+    cr_assert_gt(beat_for_ms(200), hold.ts);
+}

@@ -1,0 +1,132 @@
+/* A restore closes the cluster first, repeats no timestamp, and brings the configuration back. */
+#include "base/access/access_rows.h"
+#include "tests/placement/history/fixture.h"
+
+TestSuite(placement_restoring, .init = fixture_begin, .fini = fixture_end);
+
+static struct control_request restore = {.restore_id = 7};
+
+static enum status ask(enum control_op op) {
+    restore.op = op;
+    return control(restore);
+}
+
+static void pass(enum control_op op) {
+    cr_assert_eq(ask(op), STATUS_BUSY);
+    cr_assert_eq(ask(op), STATUS_BUSY, "the nodes have not heard");
+    beat_for_ms(200);
+    cr_assert_eq(ask(op), STATUS_OK);
+    cr_assert_eq(reply.facts.restoring, op == CONTROL_RESTORE_BEGIN);
+}
+
+Test(placement_restoring, the_oracle_stays_above_the_lost_cluster) {
+    restore.above_ts = now_ts() + TS_OF_MS(3600000);
+    pass(CONTROL_RESTORE_BEGIN);
+    cr_assert_geq(reply.facts.now_ts, restore.above_ts + TS_OF_MS(10000));
+    crash_all();
+    cr_assert_geq(now_ts(), restore.above_ts + TS_OF_MS(10000));
+    cr_assert(reply.facts.restoring);
+}
+
+Test(placement_restoring, only_the_same_restore_goes_on_and_none_begins_twice) {
+    cr_assert_eq(ask(CONTROL_RESTORE_FINISH), STATUS_MISMATCH);
+    pass(CONTROL_RESTORE_BEGIN);
+    pass(CONTROL_RESTORE_CANCEL);
+    pass(CONTROL_RESTORE_BEGIN);
+    restore.restore_id++;
+    cr_assert_eq(ask(CONTROL_RESTORE_BEGIN), STATUS_EXISTS);
+    cr_assert_eq(ask(CONTROL_RESTORE_FINISH), STATUS_MISMATCH);
+    cr_assert_eq(ask(CONTROL_RESTORE_CANCEL), STATUS_MISMATCH);
+    restore.restore_id--;
+    pass(CONTROL_RESTORE_FINISH);
+    cr_assert_eq(ask(CONTROL_RESTORE_BEGIN), STATUS_EXISTS);
+    cr_assert_not(reply.facts.restoring);
+}
+
+Test(placement_restoring, no_hold_spans_a_restore) {
+    struct history_hold hold = {.name = TEXT("a"), .kind = HISTORY_HOLD_BACKUP, .owner = 1};
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_OK);
+    hold.generation = reply.holds[0].generation;
+    pass(CONTROL_RESTORE_BEGIN);
+    hold.ts = now_ts();
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_BUSY);
+    pass(CONTROL_RESTORE_FINISH);
+    cr_assert_eq(on_hold(CONTROL_MOVE, hold), STATUS_COMPACTED);
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_COMPACTED);
+}
+
+static void change(struct access_change access) {
+    commit_command((struct placement_command){.kind = PLACEMENT_ACCESS, .access = access});
+}
+
+static void set_password(struct slice user, uint8_t first_byte) {
+    const struct access_verifier verifier = {.public_key = {first_byte}};
+    change((struct access_change){.kind = ACCESS_USER_PASSWORD,
+                                  .user = user,
+                                  .verifier = slice_make(&verifier, sizeof(verifier))});
+}
+
+static void add_user(struct slice user, struct slice role) {
+    change((struct access_change){.kind = ACCESS_USER_ADD, .user = user});
+    change((struct access_change){.kind = ACCESS_USER_GRANT, .user = user, .role = role});
+}
+
+static void set(struct slice key, struct slice value) {
+    commit_command(
+        (struct placement_command){.kind = PLACEMENT_SETTING_SET, .setting = {key, value}});
+}
+
+static struct buf back_up_and_lose_a_cluster(void) {
+    change((struct access_change){.kind = ACCESS_ROLE_ADD, .role = TEXT("teller")});
+    change((struct access_change){
+        .kind = ACCESS_ROLE_GRANT, .role = TEXT("teller"), .permissions = ACCESS_READ});
+    add_user(TEXT("zoe"), TEXT("teller"));
+    add_user(TEXT("both"), TEXT("root"));
+    set_password(TEXT("both"), 1);
+    set_password(TEXT("root"), 1);
+    set(TEXT("moves"), TEXT("1"));
+    set(TEXT("transfers"), TEXT("1"));
+    set(TEXT(PLACEMENT_KEEP_LEAD_KEY), TEXT("9"));
+    commit_command((struct placement_command){.kind = PLACEMENT_RULE_SET,
+                                              .rule = {.start = TEXT("m"), .replicas = 5}});
+    cr_assert_eq(control((struct control_request){.op = CONTROL_BACKUP}), STATUS_OK);
+    struct buf backup = buf_from_slice(reply.backup);
+    fixture_end();
+    fixture_begin();
+    return backup;
+}
+
+Test(placement_restoring, the_configuration_comes_back_beside_what_the_cluster_has) {
+    struct buf backup = back_up_and_lose_a_cluster();
+    add_user(TEXT("both"), TEXT("monitor"));
+    set_password(TEXT("both"), 2);
+    set(TEXT("moves"), TEXT("2"));
+    restore.backup = slice_make(backup.data, backup.len - 1);
+    cr_assert_eq(ask(CONTROL_RESTORE_BEGIN), STATUS_CORRUPTION);
+    cr_assert_not(reply.facts.restoring);
+    restore.backup = slice_from_buf(&backup);
+    pass(CONTROL_RESTORE_BEGIN);
+    cr_assert_not(access_has_user(driver->state.policy, TEXT("zoe")));
+    pass(CONTROL_RESTORE_FINISH);
+    crash_all();
+    const struct placement_state *state = &driver->state;
+    cr_assert(access_allows_some_key(state->policy, TEXT("zoe"), ACCESS_READ));
+    cr_assert_not(access_allows_some_key(state->policy, TEXT("both"), ACCESS_ADMIN));
+    cr_assert_eq(access_verifier_of(state->policy, TEXT("both")).data[0], 2);
+    cr_assert_eq(access_verifier_of(state->policy, TEXT("root")).data[0], 1);
+    cr_assert(reads(placement_options_get(&state->options, TEXT("moves")), "2"));
+    cr_assert(reads(placement_options_get(&state->options, TEXT("transfers")), "1"));
+    cr_assert(reads(placement_options_get(&state->options, TEXT(PLACEMENT_KEEP_LEAD_KEY)), ""));
+    cr_assert_eq(placement_options_rule(&state->options, TEXT("x"))->replicas, 5);
+    buf_done(&backup);
+}
+
+Test(placement_restoring, a_backup_is_sent_again_only_when_the_configuration_has_changed) {
+    struct control_request request = {.op = CONTROL_BACKUP};
+    cr_assert(control(request) == STATUS_OK && reply.backup.len > 0);
+    request.digest = reply.digest;
+    beat_for_ms(2000);
+    cr_assert(control(request) == STATUS_OK && reply.backup.len == 0);
+    set_password(TEXT("root"), 1);
+    cr_assert(control(request) == STATUS_OK && reply.backup.len > 0);
+}
