@@ -44,9 +44,12 @@ static void prepare_request(struct request *request, const struct txn_evaluation
                                             .fingerprint = named->fingerprint};
 }
 
-static void record_request(struct request *request) {
+/* A member hears of its refusal before this release. The record therefore bears the group's
+ * timestamp, so that a backup has it at every moment after that answer. */
+static void record_request(struct request *request, uint64_t group_ts) {
     struct buf *key = &request->eval.apply->record_key;
     if (request->named.id.len == 0 || txn_member_is_left_out(&request->outcome)) return;
+    if (request->outcome.result != TXN_DONE) request->command.commit_ts = group_ts;
     buf_clear(key);
     txn_request_record_key(key, &request->command);
     txn_evaluation_remember(&request->eval, !request->named.inserts);
@@ -106,6 +109,6 @@ enum status txn_group_commit_lock(struct txn_evaluation *eval, const struct txn_
         status = write_versions(eval, lock, &writes, &request);
         txn_lock_delete(eval->apply, lock);
     }
-    if (status == STATUS_OK) record_request(&request);
+    if (status == STATUS_OK) record_request(&request, commit_ts);
     return status;
 }

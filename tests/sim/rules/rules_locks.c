@@ -116,7 +116,7 @@ static bool has_reason_to_wait(const struct range_pending *pending, const struct
     const struct range_replica *replica = pending->replica;
     struct txn_locks *locks = replica->worker->store->locks;
     bool reads = pending->state == RANGE_PENDING_LOCKED_READ;
-    const struct txn_lock_filter filter = {.writes_only = reads};
+    const struct txn_lock_filter filter = {.writes_only = reads && !pending->minds_read_locks};
     struct txn_lock holder;
     if (txn_locks_find(locks, awaited->key, &filter, arena, &holder)) return true;
     if (reads) return false;
