@@ -49,8 +49,8 @@ enum control_op {
      * cannot share a name. TOO_LARGE: there are too many holds. */
     CONTROL_ACQUIRE,
     /* Raises `ts` and `progress_ts` of the hold with this name and generation; lower values change
-     * nothing. A note that is not empty replaces the old one. MISMATCH: it was taken over.
-     * COMPACTED: it has ended. NOT_FOUND: it was dropped. */
+     * nothing. A note that is not empty replaces the old one, but a backup's only if it sorts
+     * higher. MISMATCH: it was taken over. COMPACTED: it has ended. NOT_FOUND: it was dropped. */
     CONTROL_MOVE,
     /* The same, and then ends the hold. */
     CONTROL_RELEASE,

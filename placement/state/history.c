@@ -207,7 +207,9 @@ static void move(struct history_hold *hold, const struct history_hold *asked, ui
         hold->moved_ts = now_ts;
     }
     hold->progress_ts = max_u64(hold->progress_ts, asked->progress_ts);
-    if (asked->note.len > 0) replace_bytes(&hold->note, asked->note);
+    /* A request that arrives late must not take a backup's note back. */
+    bool is_late = hold->kind != HISTORY_HOLD_FEED && slice_compare(asked->note, hold->note) < 0;
+    if (asked->note.len > 0 && !is_late) replace_bytes(&hold->note, asked->note);
 }
 
 enum status placement_history_apply(struct placement_history *history,

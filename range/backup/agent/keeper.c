@@ -31,7 +31,7 @@ static const struct history_hold *find_hold(const struct agent_keeper *keeper,
 
 static bool knows_archive(const struct agent_keeper *keeper, const struct history_hold *hold) {
     struct decoder note = decoder_make(hold->note);
-    return decode_u64(&note) >= catalog_of(keeper)->newest_ts;
+    return decode_u64_be(&note) >= catalog_of(keeper)->newest_ts;
 }
 
 /* Chains that reach this far can be continued. Those below the hold were given up earlier. */
@@ -70,7 +70,7 @@ static enum agent_step survey(struct agent_keeper *keeper, const struct history_
 
 /* ---- placement ---- */
 
-/* A late request can lower the timestamp or the note, but not both. */
+/* A lower timestamp alone may come from a late ACQUIRE. */
 static enum agent_step check_hold(const struct agent_keeper *keeper,
                                   const struct history_hold *hold) {
     if (hold && hold->generation > keeper->generation) return AGENT_PROBE;
@@ -179,7 +179,7 @@ static void call_placement(struct agent_keeper *keeper) {
     struct control_request request = {
         .op = ops[keeper->step], .hold = hold_of(keeper), .digest = keeper->digest};
     struct buf note = {0};
-    if (keeper->step == AGENT_ANNOUNCE) encode_u64(&note, keeper->facts.now_ts);
+    if (keeper->step == AGENT_ANNOUNCE) encode_u64_be(&note, keeper->facts.now_ts);
     request.hold.note = slice_from_buf(&note);
     control->call(control, &request, on_reply, keeper);
     buf_done(&note);

@@ -306,6 +306,7 @@ Test(backup_agent, takes_no_history_from_an_agent_that_claimed_later) {
 
 Test(backup_agent, adds_no_changes_of_a_cluster_that_was_set_back) {
     static struct source copy;
+    source.history_ms = 10000;
     follow();
     copy = source;
     write_for(30);

@@ -31,7 +31,7 @@ uint64_t source_put(unsigned key) {
     return source.last_ts;
 }
 
-/* ---- placement, which forgets whatever is not held, but for the last 50 ms ---- */
+/* ---- placement, which forgets whatever is not held, but for `history_ms` ---- */
 
 static struct call {
     struct buf request;
@@ -101,13 +101,14 @@ void source_init(uint64_t seed) {
     memset(&source, 0, sizeof source);
     source.control = (struct backup_control){call, cancel};
     source.now_us = 1000000000;
+    source.history_ms = 50;
     permitted_ts = 0;
     prng_init(&source.prng, seed);
 }
 
 void source_step(void) {
     source.now_us += 1000;
-    uint64_t ts = next_ts() - (UINT64_C(50) << MVCC_TS_COUNTER_BITS);
+    uint64_t ts = next_ts() - (source.history_ms << MVCC_TS_COUNTER_BITS);
     if (source.hold.generation && source.hold.state == HISTORY_HOLD_ACTIVE)
         ts = min_u64(ts, source.hold.ts);
     permitted_ts = max_u64(permitted_ts, ts);

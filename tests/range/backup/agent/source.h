@@ -16,7 +16,7 @@
 extern struct source {
     struct backup_control control;
     struct prng prng;
-    uint64_t now_us, last_ts;
+    uint64_t now_us, last_ts, history_ms;
     struct range_export_row rows[SOURCE_ROWS_MAX]; /* oldest first */
     size_t row_count;
     struct history_hold hold; /* generation 0: none */
