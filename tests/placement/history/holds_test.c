@@ -67,6 +67,17 @@ Test(placement_holds, a_new_owner_inherits_the_position_and_fences_the_old_one) 
     cr_assert_eq(on_hold(CONTROL_MOVE, first), STATUS_MISMATCH);
 }
 
+Test(placement_holds, a_late_request_does_not_lower_the_note_of_a_backup) {
+    struct history_hold hold = feed("a");
+    hold.kind = HISTORY_HOLD_BACKUP;
+    hold = acquire(hold);
+    hold.note = TEXT("2");
+    cr_assert_eq(on_hold(CONTROL_MOVE, hold), STATUS_OK);
+    hold.note = TEXT("1");
+    cr_assert_eq(on_hold(CONTROL_MOVE, hold), STATUS_OK);
+    cr_assert(reads(reply.holds[0].note, "2"));
+}
+
 Test(placement_holds, only_moving_keeps_a_hold_from_expiring) {
     struct history_hold stuck = feed("stuck"), moving = feed("moving");
     stuck.lifetime_ms = moving.lifetime_ms = 1400;
