@@ -55,7 +55,7 @@ extern const struct command command_completion, command_manual, command_shell, c
     command_import;
 
 /* cmd/backup/ */
-extern const struct command command_backup, command_backup_run, command_feed;
+extern const struct command command_backup, command_backup_run, command_restore, command_feed;
 
 /* admin's */
 extern const struct command command_admin_status, command_admin_contention, command_admin_ranges,

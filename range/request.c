@@ -17,7 +17,7 @@
  *   WATCH     flags u8 (1 previous values, or 2 exports) ‖ position (watch_message.h) ‖
  *             within, if it exports ‖ start ‖ end
  *   EXPORT    start ‖ end ‖ see export_message.h
- *   IMPORT    start ‖ end ‖ what is imported, to the end of the call
+ *   IMPORT    start ‖ end ‖ see import_message.h
  *   CLOSE     see close_message.h; the range id only selects a worker, and the epoch is ignored
  *
  * and of replies, by code:
@@ -38,7 +38,7 @@
  *     WATCH                 flags u8 (bit 0 compacted, bit 1 exports) ‖ position ‖
  *                           count varint ‖ events, or if it exports: within ‖ rows
  *     EXPORT                see export_message.h
- *     IMPORT                nothing
+ *     IMPORT                as_of varint: older request records may have expired
  *     MERGE                 descriptor
  *     CLOSE                 see close_message.h
  *   NOT_LEADER            leader_node varint ‖ present u8 ‖ descriptor when present is 1
@@ -251,7 +251,9 @@ static void encode_result(struct buf *frame, const struct range_reply *reply) {
         txn_outcome_encode(frame, &reply->outcome);
         break;
     case RANGE_TRANSFER:
+        break;
     case RANGE_IMPORT:
+        encode_varint(frame, reply->as_of);
         break;
     case RANGE_CHANGE_REPLICAS:
     case RANGE_MERGE:
@@ -580,7 +582,9 @@ static enum status decode_result(struct decoder *in, struct arena *arena,
     case RANGE_WRITE:
         return txn_outcome_decode(in, arena, &reply->outcome);
     case RANGE_TRANSFER:
+        return STATUS_OK;
     case RANGE_IMPORT:
+        reply->as_of = decode_varint(in);
         return STATUS_OK;
     case RANGE_CHANGE_REPLICAS:
     case RANGE_MERGE:

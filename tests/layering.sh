@@ -32,7 +32,7 @@ allowed_for() {
 # one header range/NAME/NAME.h; formats/ has no state, and a header for each format. Only the two
 # that orchestrate include the state of others. Headers directly in range/ are everybody's.
 range_order="formats core apply node inbox disk requests stats snapshot peers locks read compare size gc
-    split_merge admin replica repair worker"
+    import split_merge admin replica repair worker"
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
 declare -A orders=([range/router]="claims core coordinator watching . interactive"

@@ -6,7 +6,9 @@ cmd_sources += files(
   'list.c',
   'moment.c',
   'prune.c',
+  'restore.c',
   'run.c',
+  'scratch.c',
   'upkeep.c',
   'verify.c',
 )

@@ -120,6 +120,7 @@ void range_expiry_tick(struct range_worker *worker) {
     struct range_worker_forgetting *forgetting = worker->forgetting;
     uint64_t period_us = worker->store->config.attempt_life_ms * 1000;
     if (period_us == 0 || worker->now_us < forgetting->expiry_us) return;
+    if (range_store_restoring(worker->store)) return; /* a restore reads its records back */
     if (range_store_version(worker->store) >= RANGE_VERSION_FINALIZED && !propose_some(worker))
         return;
     forgetting->expiry_round++;

@@ -30,6 +30,9 @@ void range_expiry_apply(struct range_replica *replica, const struct raft_entry *
 
 /* ---- safe_point.c ---- */
 
+/* While an entry is applied: the range has no history up to `ts`, and so no deleted keys. */
+void range_safe_point_start_at(struct range_replica *replica, uint64_t ts);
+
 /* struct range_entry_type */
 enum status range_safe_point_check(struct slice body, struct buf *why) MUST_CHECK;
 bool range_safe_point_alone(struct slice body);

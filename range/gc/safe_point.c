@@ -77,6 +77,11 @@ static void raise_swept(struct range_replica *replica, uint64_t swept) {
     replica->apply.record_changed = true;
 }
 
+void range_safe_point_start_at(struct range_replica *replica, uint64_t ts) {
+    raise_safe_point(replica, ts);
+    raise_swept(replica, ts);
+}
+
 /* Where the entry sweeps. The span borrows `behind`. */
 static struct txn_span swept_span(const struct range_replica *replica,
                                   const struct range_safe_point *change, struct buf *behind) {

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "range/import/import.h"
 #include "range/metrics.h"
 
 /* One call on its way through the checks. */
@@ -423,15 +424,23 @@ static void admit_change(struct admission *call) {
     range_pending_release_frame(pending);
 }
 
+static enum status propose_admin(const struct admission *call, struct buf *text,
+                                 struct raft_log_id *ret_id) {
+    const struct range_request *request = &call->request;
+    if (request->kind == RANGE_IMPORT)
+        return range_import_propose(call->replica, request->import, text, ret_id);
+    if (request->kind == RANGE_SPLIT)
+        return range_split_propose(call->replica, request->split_key, text, ret_id);
+    return range_merge_propose(call->replica, request->split_key, text, ret_id);
+}
+
 /* An admin command that waits for its entry, or for what comes of it. */
 static void admit_admin(const struct admission *call) {
     struct buf text = {0};
     struct raft_log_id id;
-    struct slice key = call->request.split_key;
+    if (call->request.kind == RANGE_IMPORT && !check_disk(call)) return;
     if (!check_room(call, 0)) return;
-    enum status status = call->request.kind == RANGE_SPLIT
-                             ? range_split_propose(call->replica, key, &text, &id)
-                             : range_merge_propose(call->replica, key, &text, &id);
+    enum status status = propose_admin(call, &text, &id);
     if (status == STATUS_INVALID) {
         refuse_invalid(call, &text);
         return;
@@ -531,7 +540,8 @@ static void admit_call(struct admission *call) {
         admit_watch(call);
     else if (call->request.kind == RANGE_EXPORT)
         admit_export(call);
-    else if (call->request.kind == RANGE_SPLIT || call->request.kind == RANGE_MERGE)
+    else if (call->request.kind == RANGE_SPLIT || call->request.kind == RANGE_MERGE ||
+             call->request.kind == RANGE_IMPORT)
         admit_admin(call);
     else
         admit_read(call);

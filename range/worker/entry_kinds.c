@@ -4,6 +4,7 @@
 #include "range/worker/worker.h"
 
 #include "range/formats/verdict.h"
+#include "range/import/import.h"
 
 static const struct range_entry_type types[RANGE_ENTRY_KIND_COUNT] = {
     [RANGE_ENTRY_SPLIT] = {"split", range_split_check, NULL, range_split_apply},
@@ -16,6 +17,7 @@ static const struct range_entry_type types[RANGE_ENTRY_KIND_COUNT] = {
     [RANGE_ENTRY_SAFE_POINT] = {"safe_point", range_safe_point_check, range_safe_point_alone,
                                 range_safe_point_apply},
     [RANGE_ENTRY_EXPIRY] = {"expiry", range_expiry_check, NULL, range_expiry_apply},
+    [RANGE_ENTRY_IMPORT] = {"import", range_import_check, range_import_alone, range_import_apply},
     [RANGE_ENTRY_CHECKSUM] = {"checksum", range_checksum_check, range_checksum_alone,
                               range_compare_apply_checksum},
     [RANGE_ENTRY_VERDICT] = {"verdict", range_verdict_check, NULL, range_compare_apply_verdict},

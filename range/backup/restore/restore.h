@@ -1,8 +1,8 @@
 /* Restores one moment of a backup: everything into a new cluster, or one prefix into a live one.
  *
  * It runs on the thread of its router and ports, and retries the cluster's failures without limit.
- * It may be freed at any time, before the archive, the ports and the router. A new restore of the
- * same moment into the same cluster goes on from what the cluster holds. */
+ * It may be freed at any time, just before its archive, while the ports and the router live. A new
+ * restore of the same moment into the same cluster goes on from what the cluster holds. */
 #ifndef FLOTILLA_RANGE_BACKUP_RESTORE_RESTORE_H
 #define FLOTILLA_RANGE_BACKUP_RESTORE_RESTORE_H
 
@@ -46,7 +46,7 @@ struct backup_restore_config {
 /* Valid until the next turn. */
 struct backup_restore_report {
     uint64_t at_ts;                    /* 0 until the moment is chosen */
-    uint64_t keys, records, row_bytes; /* that the cluster is known to hold */
+    uint64_t keys, records, row_bytes; /* so far */
     uint64_t kept_bytes;               /* those of `row_bytes` that an earlier run had imported */
     const char *trouble;               /* why a request is being repeated, or NULL */
     bool begun;                        /* the cluster may be closed, or the prefix partly written */

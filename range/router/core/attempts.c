@@ -83,6 +83,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
     if (call->op == ROUTER_WATCH)
         request.timeout_us = route->searching ? 1 : router_watch_wait_us(call);
     if (call->op == ROUTER_EXPORT) router_export_fill(call, &request);
+    if (call->op == ROUTER_IMPORT) router_import_fill(call, &request);
     if (call->op == ROUTER_CLOSE) request.close = call->close;
     if (call->op == ROUTER_GET) {
         request.key_count = part->last - part->first;

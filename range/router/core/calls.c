@@ -244,6 +244,7 @@ static enum router_code describe_obstacle(const struct router_part *part, struct
 }
 
 static const char *uncertain_advice(const struct router_call *call) {
+    if (call->op == ROUTER_IMPORT) return ""; /* a restore sends it again */
     if (call->op == ROUTER_CHANGE_REPLICAS)
         return "; the outcome is unknown: check the range's replicas";
     if (call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE)

@@ -12,7 +12,7 @@ static inline bool router_call_by_range(const struct router_call *call) {
 
 static inline bool router_call_changes(const struct router_call *call) {
     return call->op == ROUTER_WRITE || call->op == ROUTER_CHANGE_REPLICAS ||
-           call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE;
+           call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE || call->op == ROUTER_IMPORT;
 }
 
 static inline bool router_part_repeatable(const struct router_part *part) {

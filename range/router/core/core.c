@@ -120,7 +120,7 @@ static bool call_begin(struct router_call *call, const struct router_request *re
     case ROUTER_EXPORT:
         return router_export_begin(call, request);
     case ROUTER_IMPORT:
-        break;
+        return router_import_begin(call, request);
     case ROUTER_CLOSE:
         return router_close_begin(call, request);
     case ROUTER_TRANSFER:

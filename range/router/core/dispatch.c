@@ -28,7 +28,8 @@ void router_part_dispatch(struct router_part *part, struct route *route) {
     if (part->call->op == ROUTER_SCAN) router_scan_fit(part, route);
     if (part->call->op == ROUTER_SPLIT && !router_split_fit(part, route)) return;
     if (part->call->op == ROUTER_MERGE && !router_merge_fit(part, route)) return;
-    if (part->call->op == ROUTER_WATCH || part->call->op == ROUTER_EXPORT)
+    if (part->call->op == ROUTER_WATCH || part->call->op == ROUTER_EXPORT ||
+        part->call->op == ROUTER_IMPORT)
         router_watch_fit(part, route);
     if (part->call->op == ROUTER_CLOSE) {
         router_close_dispatch(part, route);

@@ -42,6 +42,11 @@ bool router_export_rows_are_sound(const struct router_call *call, struct slice r
 enum status router_export_reply(struct router_part *part,
                                 const struct range_reply *reply) MUST_CHECK;
 
+/* So is an import. Its answer has `more` and `resume` like that of a scan. */
+bool router_import_begin(struct router_call *call, const struct router_request *request);
+void router_import_fill(const struct router_call *call, struct range_request *request);
+void router_import_reply(struct router_part *part, const struct range_reply *reply);
+
 bool router_close_begin(struct router_call *call, const struct router_request *request);
 void router_close_dispatch(struct router_part *part, struct route *route);
 /* Takes refusals, too. */

@@ -1,0 +1,219 @@
+/* `flotilla restore`: the restore on real ports, and what it tells the user. */
+#include "range/backup/restore/restore.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/prng.h"
+#include "cmd/backup/job.h"
+#include "cmd/backup/moment.h"
+#include "cmd/backup/scratch.h"
+#include "cmd/cli/terminal.h"
+#include "cmd/kv/kv.h"
+
+struct restore_options {
+    struct job_options job;
+    char *at, *prefix, *into, *temp_dir;
+    bool hex, overwrite, json;
+    uint64_t retry_for_s;
+};
+
+#define OPTION(...) OPTION_OF(struct restore_options, __VA_ARGS__)
+
+static const struct config_option restore_options[] = {
+    JOB_TARGET_OPTIONS(struct restore_options, "from"),
+    OPTION("at", CONFIG_TEXT, at, "", "", 0, 0,
+           "the moment to restore instead of the newest: a time (2026-12-26 14:05, local or with "
+           "a zone), an age (-10m) or a version"),
+    OPTION("prefix", CONFIG_TEXT, prefix, "", "", 0, 0,
+           "write only the keys with this prefix, into a cluster that may be in use"),
+    OPTION("into", CONFIG_TEXT, into, "", "", 0, 0, "replace --prefix by this in every key"),
+    OPTION("overwrite", CONFIG_BOOL, overwrite, "false", "", 0, 0,
+           "with --prefix: replace existing keys; those that the backup lacks stay"),
+    OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "read --prefix and --into as hexadecimal"),
+    OPTION("temp-dir", CONFIG_PATH, temp_dir, "", "", 0, 0,
+           "merge a long chain of increments here instead of in TMPDIR or /var/tmp"),
+    OPTION("retry-for", CONFIG_U64, retry_for_s, "300", "s", 1, 86400,
+           "give up when the backup's location or the cluster fails for this long"),
+    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "print the result as JSON"),
+    JOB_CLUSTER_OPTIONS(struct restore_options),
+};
+
+static const struct config_table restore_table = {
+    .command = "restore",
+    .synopsis =
+        "Restores a backup into a new cluster of any size: keys with their versions, request "
+        "records, users and settings. The cluster must never have been written to, and serves no "
+        "client until the restore has finished. An interrupted restore goes on when you run it "
+        "again. With --prefix, it copies some keys into a live cluster instead; they get new "
+        "versions, and do not appear all at once.",
+    .examples =
+        "  flotilla restore --from /mnt/backups/ledger\n"
+        "  flotilla restore --from s3://backups/ledger --at '2026-12-26 14:05 UTC'\n"
+        "  flotilla restore --from /mnt/backups/ledger --at -10m --prefix a/ --into old/a/\n",
+    TABLE_OPTIONS(restore_options),
+};
+
+struct run {
+    struct job *job;
+    const struct restore_options *options;
+    struct moment at;
+    struct buf prefix, into;
+    struct backup_restore *restore;
+    struct progress progress;
+    uint64_t well_us; /* when the cluster last took rows, or gave no trouble */
+};
+
+/* ---- options ---- */
+
+static bool parse_prefix(const struct run *run, const char *flag, const char *text,
+                         struct buf *out) {
+    struct buf *error = &run->job->error;
+    if (!run->options->hex)
+        buf_assign(out, slice_from_text(text));
+    else if (text[0] && !kv_parse_hex(slice_from_text(text), out))
+        buf_printf(error, "with --hex, --%s must be pairs of hexadecimal digits", flag);
+    if (error->len == 0 && out->len > TXN_KEY_BYTES_MAX)
+        buf_printf(error, "--%s has %zu bytes, and a key has %u at most", flag, out->len,
+                   TXN_KEY_BYTES_MAX);
+    return error->len == 0;
+}
+
+static bool parse_options(struct run *run) {
+    const struct restore_options *options = run->options;
+    if (!options->prefix[0] && (options->into[0] || options->overwrite)) {
+        buf_printf(&run->job->error, "--into and --overwrite need --prefix");
+        return false;
+    }
+    if (options->at[0] && moment_parse(slice_from_text(options->at), clock_wall_ms(clock_system()),
+                                       &run->job->error, &run->at) != STATUS_OK)
+        return false;
+    return parse_prefix(run, "prefix", options->prefix, &run->prefix) &&
+           parse_prefix(run, "into", options->into, &run->into);
+}
+
+/* ---- the outcome ---- */
+
+static void print_json(const struct backup_restore_report *report) {
+    struct buf version = {0};
+    buf_printf(&version, "%" PRIu64, report->at_ts);
+    cJSON *result = cJSON_CreateObject();
+    json_add_text(result, "time", moment_format(report->at_ts).text);
+    json_add_text(result, "version", buf_text(&version));
+    json_add_u64(result, "keys", report->keys);
+    json_add_u64(result, "request_records", report->records);
+    json_add_u64(result, "row_bytes", report->row_bytes);
+    json_add_u64(result, "resumed_bytes", report->kept_bytes);
+    common_print_json_take(result);
+    buf_done(&version);
+}
+
+static void print_text(const struct run *run, const struct backup_restore_report *report) {
+    printf("restored %" PRIu64 " key%s", report->keys, report->keys == 1 ? "" : "s");
+    if (run->prefix.len == 0)
+        printf(" and %" PRIu64 " request record%s", report->records,
+               report->records == 1 ? "" : "s");
+    printf(" as of %s (version %" PRIu64 ")\n", moment_format(report->at_ts).text, report->at_ts);
+}
+
+static void explain_remains(const struct run *run, const struct backup_restore_report *report) {
+    struct buf *error = &run->job->error;
+    if (run->prefix.len > 0)
+        buf_printf(error,
+                   ". Some keys may have been written; to complete them, run the command again "
+                   "with --overwrite --at %" PRIu64,
+                   report->at_ts);
+    else
+        buf_printf(error,
+                   ". The cluster stays closed until the restore has finished; to go on, run it "
+                   "again with --at %" PRIu64 ". Another moment needs a new cluster",
+                   report->at_ts);
+}
+
+static int conclude(struct run *run) {
+    struct backup_restore_report report = backup_restore_report(run->restore);
+    if (report.keys + report.records > 0) progress_finish(&run->progress);
+    if (!report.over || report.status != STATUS_OK) {
+        buf_printf(&run->job->error, "%s", report.error);
+        if (report.begun && report.status != STATUS_MISMATCH) explain_remains(run, &report);
+        return report.denied ? CMD_DENIED : CMD_FAILED;
+    }
+    /* Clients may have written since, so success would be an untrue promise. */
+    if (report.finished_before) {
+        buf_printf(&run->job->error, "the cluster is not empty: this restore has finished "
+                                     "already, and the cluster is open. Nothing was changed");
+        return CMD_FAILED;
+    }
+    if (run->options->json)
+        print_json(&report);
+    else
+        print_text(run, &report);
+    return CMD_OK;
+}
+
+/* ---- running ---- */
+
+static uint64_t tick(void *ctx, uint64_t now_us) {
+    struct run *run = ctx;
+    struct job *job = run->job;
+    uint64_t due_us = backup_restore_tick(run->restore, now_us);
+    struct backup_restore_report report = backup_restore_report(run->restore);
+    if (!report.trouble || report.row_bytes > run->progress.bytes) run->well_us = now_us;
+    run->progress.rows = report.keys + report.records;
+    run->progress.bytes = report.row_bytes;
+    if (report.over) return JOB_DONE;
+    progress_show(&run->progress);
+    job_warn_of_retry(job, report.trouble);
+    if (job->signals > 0)
+        buf_printf(&job->error, "interrupted");
+    else if (report.trouble && now_us - run->well_us > job->patience_us)
+        buf_printf(&job->error, "%s", report.trouble);
+    return job->error.len > 0 ? JOB_DONE : due_us;
+}
+
+static int run_restore(struct run *run) {
+    struct scratch_file scratch;
+    scratch_file_init(&scratch, run->options->temp_dir);
+    struct backup_restore_config config = {.router = run->job->router,
+                                           .control = run->job->control,
+                                           .archive = job_archive_new(run->job),
+                                           .scratch = &scratch.port,
+                                           .at = {run->at.first_ts, run->at.last_ts},
+                                           .prefix = slice_from_buf(&run->prefix),
+                                           .into = slice_from_buf(&run->into),
+                                           .overwrites = run->options->overwrite};
+    for (size_t i = 0; i < sizeof config.entropy / sizeof config.entropy[0]; i++)
+        config.entropy[i] = prng_seed_from_system();
+    run->restore = backup_restore_new(&config);
+    progress_init(&run->progress, "imported");
+    job_run(run->job, tick, run);
+    int exit_code = conclude(run);
+    backup_restore_free(run->restore);
+    backup_archive_free(config.archive);
+    scratch_file_done(&scratch);
+    return exit_code;
+}
+
+static int restore(struct job *job, void *values) {
+    struct run run = {.job = job, .options = values};
+    job->patience_us = run.options->retry_for_s * 1000000;
+    int exit_code = parse_options(&run) ? job_open_target(job, false) : CMD_USAGE;
+    if (exit_code == CMD_OK) exit_code = job_connect(job);
+    if (exit_code == CMD_OK) exit_code = run_restore(&run);
+    buf_done(&run.prefix);
+    buf_done(&run.into);
+    return exit_code;
+}
+
+static int run_command(const struct command_args *args) {
+    struct restore_options options = {0};
+    return job_main(args, &options, &options.job, restore);
+}
+
+const struct command command_restore = {
+    .name = "restore",
+    .help = "restore a backup to any moment that it covers",
+    .run = run_command,
+    .table = &restore_table,
+};

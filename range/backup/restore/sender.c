@@ -1,0 +1,168 @@
+#include "range/backup/restore/sender.h"
+
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "range/import_message.h"
+
+struct call {
+    struct list_node link;
+    struct backup_sender *sender; /* NULL: it is gone, and the router's answer frees the call */
+    uint64_t number;
+    enum router_op op;
+    struct buf start, end;
+    struct buf bytes;  /* IMPORT: the import; WRITE: the rows */
+    size_t head_bytes; /* before the rows */
+    uint64_t due_us;   /* UINT64_MAX: the router has it */
+    struct buf why;    /* its last attempt failed */
+};
+
+static void call_free(struct call *call) {
+    if (call->sender) call->sender->count--;
+    list_remove(&call->link);
+    buf_done(&call->start);
+    buf_done(&call->end);
+    buf_done(&call->bytes);
+    buf_done(&call->why);
+    memory_free(call);
+}
+
+void backup_sender_init(struct backup_sender *sender, struct backup_restoring *state) {
+    *sender = (struct backup_sender){.state = state};
+    list_init(&sender->calls);
+}
+
+void backup_sender_done(struct backup_sender *sender) {
+    LIST_FOR_EACH_SAFE (node, &sender->calls) {
+        struct call *call = CONTAINER_OF(node, struct call, link);
+        list_remove(node);
+        call->sender = NULL;
+        if (call->due_us != UINT64_MAX) call_free(call);
+    }
+}
+
+void backup_sender_add(struct backup_sender *sender, const struct backup_send *send) {
+    struct call *call = MEMORY_NEW(struct call);
+    *call = (struct call){.sender = sender,
+                          .number = ++sender->made,
+                          .op = send->op,
+                          .start = buf_from_slice(send->start),
+                          .end = buf_from_slice(send->end)};
+    const struct range_import head = {.begun_ts = sender->state->begun_ts, .seals = send->seals};
+    if (send->op == ROUTER_IMPORT) range_import_encode(&call->bytes, &head);
+    call->head_bytes = call->bytes.len;
+    buf_append(&call->bytes, send->rows);
+    list_push_back(&sender->calls, &call->link);
+    sender->count++;
+}
+
+bool backup_sender_passed(const struct backup_sender *sender, uint64_t number) {
+    return sender->count == 0 ||
+           CONTAINER_OF(sender->calls.next, struct call, link)->number > number;
+}
+
+/* ---- answers ---- */
+
+static void go_on_at(struct call *call, struct slice key) {
+    if (call->op == ROUTER_IMPORT) {
+        struct buf *bytes = &call->bytes;
+        size_t left = range_import_bytes_from(slice_from_buf(bytes), key);
+        memmove(bytes->data + call->head_bytes, bytes->data + bytes->len - left, left);
+        bytes->len = call->head_bytes + left;
+    }
+    buf_assign(&call->start, key);
+    buf_clear(&call->why);
+    call->due_us = 0;
+}
+
+static void on_served(struct call *call, const struct router_reply *reply) {
+    struct backup_sender *sender = call->sender;
+    enum txn_result result = call->op == ROUTER_WRITE ? reply->outcome->result : TXN_DONE;
+    if (reply->row_count > 0 || result == TXN_REFUSED_EXISTS)
+        backup_restoring_fail(sender->state, STATUS_EXISTS,
+                              "the prefix to restore into is not empty; choose another with "
+                              "--into, or replace its keys with --overwrite");
+    else if (result != TXN_DONE)
+        backup_restoring_fail(sender->state, STATUS_INVALID,
+                              "the cluster has refused a write, with result %d", (int)result);
+    if (call->op == ROUTER_IMPORT) sender->records_end = max_u64(sender->records_end, reply->as_of);
+    if (reply->more)
+        go_on_at(call, reply->resume);
+    else
+        call_free(call);
+}
+
+static void on_failure(struct call *call, const struct router_reply *reply) {
+    struct backup_restoring *state = call->sender->state;
+    call->due_us = state->now_us + state->config.retry_us;
+    buf_assign(&call->why, reply->text);
+    if (reply->code != ROUTER_INVALID && reply->code != ROUTER_DENIED) return;
+    state->report.denied = reply->code == ROUTER_DENIED;
+    backup_restoring_fail_with(state, STATUS_INVALID, reply->text);
+}
+
+static void answered(void *ctx, const struct router_reply *reply) {
+    struct call *call = ctx;
+    if (!call->sender) {
+        call_free(call);
+        return;
+    }
+    /* An answer may come from inside the tick, which then has to run again. */
+    call->sender->state->due_us = call->sender->state->now_us;
+    if (reply->code == ROUTER_OK)
+        on_served(call, reply);
+    else
+        on_failure(call, reply);
+}
+
+/* ---- attempts ---- */
+
+/* The request id keeps a late attempt from undoing what a client has written since. */
+static void submit_write(struct call *call) {
+    const struct backup_restoring *state = call->sender->state;
+    const uint64_t id[] = {state->config.entropy[0], state->config.entropy[1], call->number};
+    struct txn_command command = {.request_id = slice_make(id, sizeof id)};
+    struct decoder rows = decoder_make(slice_from_buf(&call->bytes));
+    struct range_export_row row;
+    for (size_t cap = 0; range_export_row_decode(&rows, &row);) {
+        MEMORY_RESERVE(command.ops, cap, command.op_count + 1);
+        command.ops[command.op_count++] =
+            (struct txn_op){.kind = state->config.overwrites ? TXN_OP_PUT : TXN_OP_INSERT,
+                            .key = row.key,
+                            .value = row.value};
+    }
+    const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
+    router_submit(state->config.router, &request, state->now_us, answered, call);
+    memory_free(command.ops);
+}
+
+static void submit(struct call *call) {
+    const struct backup_restoring *state = call->sender->state;
+    const struct router_request request = {.op = call->op,
+                                           .start = slice_from_buf(&call->start),
+                                           .end = slice_from_buf(&call->end),
+                                           .keys_only = true,
+                                           .row_limit = 1,
+                                           .split_key = slice_from_buf(&call->start),
+                                           .import = slice_from_buf(&call->bytes)};
+    call->due_us = UINT64_MAX;
+    if (call->op == ROUTER_WRITE)
+        submit_write(call);
+    else
+        router_submit(state->config.router, &request, state->now_us, answered, call);
+}
+
+static struct call *first_due(const struct backup_sender *sender) {
+    LIST_FOR_EACH (node, &sender->calls) {
+        struct call *call = CONTAINER_OF(node, struct call, link);
+        if (call->due_us <= sender->state->now_us) return call;
+        backup_restoring_wait(sender->state, call->due_us, slice_from_buf(&call->why));
+    }
+    return NULL;
+}
+
+/* Submitting one call may answer and free any other, so each search starts anew. */
+void backup_sender_tick(struct backup_sender *sender) {
+    struct call *call;
+    while (!sender->state->report.over && (call = first_due(sender)) != NULL)
+        submit(call);
+}
