@@ -19,6 +19,7 @@ sys.path.insert(0, str(ROOT / "bench" / "harness"))
 
 import cluster  # noqa: E402
 import trend  # noqa: E402
+from agents import ContinuousBackup, Feed  # noqa: E402
 from client import Client, say  # noqa: E402
 from loads import LOADS, SPLIT_KEYS, Task  # noqa: E402
 from watchers import StalledWatcher, Watcher  # noqa: E402
@@ -28,6 +29,7 @@ RETENTION_S = 30
 REQUEST_WINDOW_S = 60
 DOWN_S = 5
 SAMPLES_MIN = 24
+BASES = 10  # that the backup takes in a run
 # Small, so that caches fill and ranges split within the first minutes.
 NODE_OPTIONS = ["--memory", "256MiB", "--split-bytes", "4MiB", "--retention-s", RETENTION_S,
                 "--testing-short-retention", "--request-window-s", REQUEST_WINDOW_S]
@@ -78,6 +80,10 @@ class Soak:
         self.kills_s: list[float] = []
         self.processes_lock = threading.Lock()
         self.processor_s: dict[int, float] = {}
+        self.start = client.must_write(client.kv.Operation(key=b"soak", put=b"begun"))
+        self.backup = ContinuousBackup(servers, client, max(int(60 * arguments.minutes / BASES), 5))
+        self.feed = Feed(servers, client, b"account/", self.start)
+        self.agents = [self.backup.process, self.feed.process.launch()]
         self.began = time.monotonic()
 
     def thread(self, work: Callable[..., None], *arguments: Any) -> threading.Thread:
@@ -105,19 +111,35 @@ class Soak:
             self.client.tally.count(task.name, time.monotonic() - began)
 
     def kill_nodes(self, stalled: StalledWatcher) -> None:
-        """The first node is spared, since a restart would hide a leak. On the main thread, since a
-        process ends with the thread that has started it."""
+        """The first node is spared, since a restart would hide a leak; so are the backup and the
+        feed after the first third. On the main thread, since a process ends with the thread that
+        has started it."""
         stalled.replace()
         while not self.over.wait(self.arguments.kill_every_s - DOWN_S):
             node = self.servers.nodes[1 + len(self.kills_s) % 2]
             self.kills_s.append(time.monotonic() - self.began)
+            early = self.kills_s[-1] < 60 * self.arguments.minutes / 3
+            victims = [node, *self.agents] if early else [node]
             with self.processes_lock:
-                node.kill()
+                for victim in victims:
+                    victim.kill()
             self.over.wait(DOWN_S)
             with self.processes_lock:
-                node.launch()
+                for victim in victims:
+                    victim.launch()
             node.wait_ready(60)
             stalled.replace()
+
+    def prune_backup(self) -> None:
+        while not self.over.wait(self.backup.period_s):
+            self.backup.prune()
+
+    def agents_mib(self) -> float:
+        with self.processes_lock:
+            running = [each for each in self.agents if each.child]
+            if ended := [each for each in running if not each.running()]:
+                raise RuntimeError(f"{ended[0].name} has ended by itself:\n{ended[0].tail()}")
+            return sum(map(resident_mib, running))
 
     def processor_s_since(self) -> float:
         with self.processes_lock:
@@ -139,6 +161,7 @@ class Soak:
             "processor_us": 1e6 * self.processor_s_since() / max(len(latencies_ms), 1),
             "memory_mib": sum(map(resident_mib,
                                   (servers.nodes[0], servers.router, servers.placement))),
+            "agents_mib": self.agents_mib(),
             "disk_mib": sum(disk_mib(servers.path(node.name)) for node in servers.nodes),
             "ranges": len(self.client.insist("admin status", servers.status)["ranges"])}
         if int(now_s / 60) > int((now_s - elapsed_s) / 60):
@@ -153,16 +176,15 @@ class Soak:
         self.over.set()
 
     def run(self) -> None:
-        client = self.client
-        start = client.must_write(client.kv.Operation(key=b"soak", put=b"begun"))
+        client, start = self.client, self.start
         loads = [make(client) for make in LOADS]
         watchers = [Watcher(client, b"account/", start, ordered=True),
-                    Watcher(client, b"issuer/MUNI-77/exposure", start, ordered=False)]
+                    Watcher(client, b"issuer/MUNI-77/exposure", start, ordered=False), self.feed]
         stalled = StalledWatcher(client, b"log/")
         for watcher in watchers:
             self.thread(watcher.follow)
         threads = [self.thread(self.repeat, task) for load in loads for task in load.tasks()]
-        threads.append(self.thread(self.sample_to_the_end))
+        threads += [self.thread(self.sample_to_the_end), self.thread(self.prune_backup)]
         self.kill_nodes(stalled)
         for thread in threads:
             thread.join()
@@ -177,6 +199,10 @@ class Soak:
         for watcher in watchers:
             watcher.stop()
             client.tally.done["events"] += watcher.events
+        if not self.failures:
+            self.backup.verify(end)
+        for agent in self.agents:
+            agent.kill()
 
     def report(self) -> bool:
         tally, out = self.client.tally, pathlib.Path(self.arguments.out)

@@ -10,6 +10,7 @@ Sample = dict[str, float]
 SERIES = {"per_s": "operations per second", "p99_ms": "99th percentile, ms",
           "processor_us": "servers' processor time per operation, µs",
           "memory_mib": "memory of the servers that are never killed, MiB",
+          "agents_mib": "memory of the backup and the feed, MiB",
           "disk_mib": "data directories, MiB", "ranges": "ranges"}
 POINTS_MAX = 400
 
@@ -35,8 +36,8 @@ def second_half(samples: list[Sample]) -> dict[str, dict[str, float]]:
 
 
 def draw(samples: list[Sample], kills_s: list[float], path: str) -> None:
-    lines = ["set terminal svg size 1200,900 font 'sans-serif,12' background '#ffffff'",
-             "set output '" + path.replace("'", "''") + "'", "set multiplot layout 3,2",
+    lines = ["set terminal svg size 1200,1200 font 'sans-serif,12' background '#ffffff'",
+             "set output '" + path.replace("'", "''") + "'", "set multiplot layout 4,2",
              "set xlabel 'minutes; dotted: a node is killed'", "set yrange [0:*]", "set grid ytics",
              f"set xrange [0:{samples[-1]['s'] / 60}]", "unset key"]
     lines += [f"set arrow from {at / 60}, graph 0 to {at / 60}, graph 1 nohead dashtype 3"

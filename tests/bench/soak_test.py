@@ -11,6 +11,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "bench" / "soak"))
 
+import agents  # noqa: E402
 import client  # noqa: E402
 import loads  # noqa: E402
 import trend  # noqa: E402
@@ -69,6 +70,20 @@ class Judges(unittest.TestCase):
             store = Store({})
             watchers.Watcher(store, b"", 1, ordered=True).take(response(*events))
             self.assertEqual(store.found(), expected, events)
+
+    def test_a_feed_may_repeat_but_not_skip(self):
+        def event(version, previous):
+            return {"key": "a", "value": "0", "version": version, "previous_version": previous}
+        first, second, mark = event("2", "0"), event("3", "2"), {"resolved": "3"}
+        servers = types.SimpleNamespace(path=str, directory="", placement_address="")
+        for lines, expected in (([first, second, mark, first, second], set()), ([second], {"lost"}),
+                                ([first, mark, second], {"wrong"})):
+            store = Store({})
+            store.kv = types.SimpleNamespace(Event=types.SimpleNamespace)
+            feed = agents.Feed(servers, store, b"", 1)
+            for line in lines:
+                feed.take_line(line)
+            self.assertEqual(store.found(), expected, lines)
 
     def test_a_trend_is_a_drift_and_spikes_are_none(self):
         chance, times = random.Random(1), list(range(180))
