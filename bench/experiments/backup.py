@@ -191,7 +191,8 @@ def flotilla_costs(directory: str, rows: int) -> dict[str, Cost]:
                   b'{"key":"%s","value":"%s"}\n', rows)
         expected = digest(servers)
         wait_rested(servers)
-        backup = cost_of([cluster.BIN, *Backup(target).agent(servers).arguments])
+        backup = cost_of([cluster.BIN, "backup", "run", "--to", target,
+                          "--placement", servers.placement_address])
     with cluster.Cluster(ranges=1, schedulers=True) as servers:
         restore = cost_of([cluster.BIN, "restore", "--from", target,
                            "--placement", servers.placement_address])
