@@ -164,7 +164,8 @@ longer, or the key keeps its history.
 Runs reservations, transfers, interactive transactions, a queue, watchers, scans and deletions at
 once, while ranges split and merge and nodes are killed. The live data stays constant. Verifies it,
 and draws rate, p99, processor time, memory, disk and ranges into build/benchmarks/soak.svg. Exit
-code 1 when data is wrong, or one of those figures drifts by a fifth in the second half.
+code 1 when data is wrong, or one of those figures drifts by a fifth in the second half. A feed and
+a continuous backup run throughout. The backup is pruned, and at the end restored and compared.
 TEXT
     [[ ${1:-} != compare ]] || return 0
     help_of_program "$flotilla" bench "$@"

@@ -7,6 +7,7 @@ command_help() {
            [--data-dir DIR]
 ./dev demo --workload bank|counterparties [the same options]
 ./dev demo --story [--nodes 5] [--rate 300]
+./dev demo --disaster [--seconds 25] [--nodes 3] [--rate 500] [--interval-s 10] [--secure]
 
 Builds Flotilla and starts a whole cluster on this machine, as separate processes with data on
 disk: placement, nodes, router. Loads it with reservations against issuers, of which one is hot,
@@ -16,7 +17,9 @@ nothing was lost, doubled or overbooked.
     ./dev demo --seconds 20 --kill-leader
     ./dev demo --seconds 20 --ranges 1 --grow     one range becomes many, under load
     ./dev demo --nodes 5 --story                  nodes come, go, fail and restart, with commentary
+    ./dev demo --disaster                         all disks are lost; restore, and retry every write
 TEXT
+    [[ " $* " != *" --disaster "* ]] || return 0
     help_of_program "$flotilla" demo "$@"
 }
 
@@ -25,6 +28,10 @@ command_run() {
     if [[ " $* " == *" --story "* ]]; then
         need python3
         FLOTILLA_BIN=$root/$flotilla exec bench/story.py "$@"
+    fi
+    if [[ " $* " == *" --disaster "* ]]; then
+        need "$packages_split"
+        FLOTILLA_BIN=$root/$flotilla exec bench/disaster/disaster.py "$@"
     fi
     exec "$flotilla" demo "$@"
 }
