@@ -1,4 +1,5 @@
-sim_sources = files(
+subdir('backup')
+sim_sources = sim_backup_sources + files(
   'planning.c',
   'ranges.c',
   'scenario.c',
@@ -50,7 +51,8 @@ sim_sources = files(
   'rules/serial.c',
 )
 # Neither gRPC nor RocksDB: if this does not link, the layering is broken.
-sim_deps = [base_dep, memory_engine_dep, raft_dep, txn_dep, range_dep, placement_dep]
+sim_deps = [base_dep, memory_engine_dep, raft_dep, txn_dep, range_dep, placement_dep, backup_dep,
+            memory_objects_dep]
 sim_lib = static_library('sim', sim_sources, dependencies: sim_deps, implicit_include_directories: false)
 sim_deps += single_threaded_dep
 

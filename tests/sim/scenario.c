@@ -156,6 +156,10 @@ static const struct scenario scenarios[] = {
     {.name = "commands",
      .what = "each admin command's target or leader dies or pauses midway; service is demanded",
      .commands = true},
+    {.name = "backup",
+     .what = "backups and a feed under any fault; then a restore, and every request once more",
+     .faults = EVERYTHING,
+     .programs = SIM_PROGRAMS_BACKUP},
     {"oracle", "trouble at placement and with its clocks",
      BIT(PLACEMENT) | BIT(MOVE) | BIT(CLOCK) | BIT(PAUSE) | BIT(KILL) | BIT(SYNC_FAILURE) |
          BIT(DISK_FULL) | BIT(READ_ERROR),
@@ -389,6 +393,19 @@ static void choose_expiry(struct sim *sim) {
     config->tight_window = !config->faultless && config->programs == SIM_PROGRAMS_WORKLOADS;
 }
 
+/* Only history holds keep what a backup needs, and every request id is used again in the end. */
+static void choose_backup(struct sim *sim) {
+    struct sim_config *config = &sim->config;
+    config->history_holds = true;
+    config->finalized_us = 0;
+    config->command_steps_max = 0;
+    config->ranges = (uint32_t)prng_between(&sim->prng, 1, config->ranges);
+    config->split_pause_us *= 2;
+    config->weights[SIM_FAULT_ROUTER] /= 2;
+    if (sim_chance(sim, 800)) config->retention_ms = prng_between(&sim->prng, 100, 600);
+    if (sim_chance(sim, 700)) config->effects_bytes = 1000u << prng_below(&sim->prng, 8);
+}
+
 void sim_config_make(struct sim *sim) {
     const struct scenario *scenario = find(sim->options.scenario);
     struct sim_config *config = &sim->config;
@@ -444,6 +461,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->transactions) choose_transactions(sim);
     if (scenario->programs) choose_programs(sim);
     if (!speed) choose_expiry(sim);
+    if (scenario->programs == SIM_PROGRAMS_BACKUP) choose_backup(sim);
     if (scenario->plans) choose_fates(sim);
     if (scenario->commands) choose_commands(sim);
     if (!scenario->members) return;

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "range/metrics.h"
+#include "tests/sim/backup/backup.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
 #include "tests/sim/trace.h"
@@ -378,6 +379,7 @@ static void run_phases(struct sim *sim, struct sim_result *ret_result) {
     sim_rules_await_status(sim);
     lose_a_leader(sim);
     sim_clients_judge(sim, &ret_result->histories, &ret_result->undecided);
+    ret_result->operations = sim_clients_decided(sim);
 }
 
 void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
@@ -391,7 +393,10 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     (void)signal(SIGALRM, on_signal);
     create(sim);
     *ret_result = (struct sim_result){0};
-    run_phases(sim, ret_result);
+    if (sim->config.programs == SIM_PROGRAMS_BACKUP)
+        ret_result->operations = sim_backup_run(sim);
+    else
+        run_phases(sim, ret_result);
     ret_result->trace_hash = sim->trace_hash;
     ret_result->life = sim->life;
     ret_result->life.snapshots = metric_of(&metric_range_snapshots_installed_total);
@@ -402,7 +407,6 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     ret_result->life.busy = metric_of(&metric_range_refused_busy_total);
     ret_result->events = sim->events;
     ret_result->virtual_us = sim->now_us - SIM_SECOND_US;
-    ret_result->operations = sim_clients_decided(sim);
     destroy(sim);
     memory_free(sim);
     current = NULL;

@@ -70,6 +70,17 @@ Test(sim, runs_programs_and_repeats_them) {
     cr_assert_eq(run(13, "workloads").trace_hash, run(13, "workloads").trace_hash);
 }
 
+/* A backup of nothing equals its model, too. */
+Test(sim, restores_some_requests_and_loses_others) {
+    struct sim_result result = {0};
+    uint64_t seed = 0;
+    while (seed < 20 && !(result.life.requests_kept && result.life.requests_redone))
+        result = run(++seed, "backup");
+    cr_assert(result.life.requests_kept > 0 && result.life.requests_redone > 0);
+    cr_assert_gt(result.life.plans_checked, 0);
+    cr_assert_eq(run(seed, "backup").trace_hash, result.trace_hash);
+}
+
 Test(sim, forms_groups) {
     uint64_t prewrites = 0;
     for (uint64_t seed = 1; seed <= 10 && prewrites == 0; seed++)

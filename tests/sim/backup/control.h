@@ -1,0 +1,22 @@
+/* A router's port to placement, as rpc/backup/ has it. Requests and replies are lost and delayed
+ * like other messages, so a request may take effect long after its sender has died. */
+#ifndef FLOTILLA_TESTS_SIM_BACKUP_CONTROL_H
+#define FLOTILLA_TESTS_SIM_BACKUP_CONTROL_H
+
+#include "range/backup/control.h"
+#include "tests/sim/world.h"
+
+struct sim_control {
+    struct backup_control port;
+    struct sim_router *router;
+    struct list_node calls;
+    uint64_t last_serial;
+    uint32_t member;            /* that is asked next */
+    struct control_facts facts; /* of the last successful reply */
+    bool restore_begun;         /* placement has said so */
+};
+
+/* It holds nothing once all calls are answered or cancelled. */
+void sim_control_init(struct sim_control *control, struct sim_router *router);
+
+#endif

@@ -1,0 +1,225 @@
+#include "tests/sim/backup/recovery.h"
+
+#include <inttypes.h>
+
+#include "range/backup/restore/restore.h"
+#include "tests/sim/backup/survey.h"
+#include "tests/sim/rules/rules.h"
+
+#define RULE_ONCE "a request has its effect exactly once across a restore"
+#define AIM_US 30000u
+#define HURT_US_MAX (6 * SIM_SECOND_US)
+
+struct recovery {
+    struct site site;
+    struct site_job job;
+    struct backup_restore *restore;
+    struct backup_restore_config config;
+    struct backup_scratch scratch;
+    struct buf scratch_bytes;
+    struct ledger *ledger;
+    uint64_t at_ts;
+    uint64_t lost_ts;       /* the last timestamp of the old cluster */
+    uint64_t hurt_until_us; /* unless the restore is complete before */
+    uint64_t progress;      /* of the restore, when faults were last aimed at it */
+    struct sim_timer crash;
+    bool impatient; /* clients retry as soon as the restore has closed the cluster */
+    bool complete;
+};
+
+/* ---- the restore ---- */
+
+static enum status append_scratch(struct backup_scratch *self, struct slice bytes,
+                                  struct buf *error) {
+    buf_append(&CONTAINER_OF(self, struct recovery, scratch)->scratch_bytes, bytes);
+    return STATUS_OK;
+}
+
+static enum status read_scratch(struct backup_scratch *self, struct backup_extent extent,
+                                struct buf *out, struct buf *error) {
+    const struct buf *bytes = &CONTAINER_OF(self, struct recovery, scratch)->scratch_bytes;
+    ASSERT_CMP(extent.offset + extent.len, <=, bytes->len);
+    buf_append(out, slice_make(bytes->data + extent.offset, extent.len));
+    return STATUS_OK;
+}
+
+static void choose_config(struct recovery *recovery) {
+    struct backup_restore_config *config = &recovery->config;
+    struct site *site = &recovery->site;
+    recovery->scratch = (struct backup_scratch){append_scratch, read_scratch};
+    config->scratch = &recovery->scratch;
+    config->at = (struct backup_window){recovery->at_ts, recovery->at_ts};
+    /* A request leaves some 70 bytes, so there are a few ranges at most. */
+    config->split_bytes = (uint64_t)site_some_size(site, 15, 60) * recovery->ledger->count;
+    config->check_bytes = site_some_size(site, 200, 4000);
+    config->batch_bytes = site_some_size(site, 100, 2000);
+    config->fan_in = site_some_size(site, 2, 6);
+}
+
+static void start_restore(struct site_job *job) {
+    struct recovery *recovery = CONTAINER_OF(job, struct recovery, job);
+    struct backup_restore_config config = recovery->config;
+    config.router = job->router;
+    config.control = job->control;
+    config.archive = job->archive;
+    for (size_t i = 0; i < sizeof(config.entropy) / sizeof(config.entropy[0]); i++)
+        config.entropy[i] = prng_next(&job->site->sim->prng);
+    recovery->restore = backup_restore_new(&config);
+}
+
+/* A restore mostly waits for heartbeats. Its work takes milliseconds, and faults would miss it. */
+static void aim_faults(struct recovery *recovery, uint64_t progress) {
+    struct sim *sim = recovery->site.sim;
+    if (!sim->hurting || progress <= recovery->progress) return;
+    recovery->progress = progress;
+    if (sim_chance(sim, 600))
+        sim_timer_start(sim, &sim->nemesis, sim->now_us + prng_below(&sim->prng, AIM_US));
+    if (sim_chance(sim, 300))
+        sim_timer_start(sim, &recovery->job.timer, sim->now_us + prng_below(&sim->prng, AIM_US));
+    if (sim_chance(sim, 300))
+        sim_timer_start(sim, &recovery->crash, sim->now_us + prng_below(&sim->prng, AIM_US));
+}
+
+static void crash_a_leader(struct sim *sim, struct sim_timer *timer) {
+    struct sim_node *leader = sim_rules_leader(sim, sim_some_range(sim));
+    if (!leader || !sim->hurting) return;
+    sim_host_stop(&leader->host, SIM_END_CRASH);
+    sim_timer_start(sim, &leader->host.restart, sim->now_us + sim_around(sim, 200000));
+}
+
+static uint64_t tick_restore(struct site_job *job, uint64_t host_us) {
+    struct recovery *recovery = CONTAINER_OF(job, struct recovery, job);
+    uint64_t due_us = backup_restore_tick(recovery->restore, host_us);
+    const struct backup_restore_report report = backup_restore_report(recovery->restore);
+    aim_faults(recovery, job->home->control.restore_begun + report.row_bytes);
+    site_note_trouble(job, report.trouble);
+    if (recovery->impatient && job->home->control.restore_begun && !recovery->ledger->repeating)
+        ledger_repeat(recovery->ledger);
+    job->over = report.over;
+    if (!report.over || site_target_may_cause(report.status)) return due_us;
+    if (report.status != STATUS_OK)
+        sim_broken(job->site->sim, "a restore completes", "%s", report.error);
+    recovery->complete = job->retired = true;
+    return due_us;
+}
+
+static void stop_restore(struct site_job *job) {
+    struct recovery *recovery = CONTAINER_OF(job, struct recovery, job);
+    backup_restore_free(recovery->restore);
+    buf_done(&recovery->scratch_bytes);
+}
+
+static bool has_suffered(void *ctx) {
+    const struct recovery *recovery = ctx;
+    return recovery->complete || recovery->site.sim->now_us >= recovery->hurt_until_us;
+}
+
+static bool is_complete(void *ctx) {
+    return ((const struct recovery *)ctx)->complete;
+}
+
+static void restore(struct recovery *recovery) {
+    static const struct site_job_kind kind = {"restore", start_restore, tick_restore, stop_restore};
+    struct site *site = &recovery->site;
+    struct sim *sim = site->sim;
+    choose_config(recovery);
+    recovery->crash.fire = crash_a_leader;
+    recovery->impatient = sim_chance(sim, 300);
+    recovery->hurt_until_us = sim->now_us + prng_below(&sim->prng, HURT_US_MAX);
+    recovery->job = (struct site_job){&kind, .life_us = 100000u << prng_below(&sim->prng, 6),
+                                      .pause_us = 30000};
+    site_add(site, &recovery->job);
+    sim->config.fault_pause_us /= 3; /* a restore is short */
+    sim_nemesis_start(sim);
+    sim_operator_start(sim);
+    sim_splitter_start(sim);
+    sim_orphans_start(sim);
+    site_await(site, has_suffered, recovery, "a restore completes");
+    sim_timer_stop(sim, &recovery->crash);
+    sim_nemesis_heal(sim, 0);
+    site_await(site, is_complete, recovery, "a restore completes");
+    sim->life.restores++;
+}
+
+/* ---- the restored cluster ---- */
+
+static bool is_at_rest(struct sim *sim) {
+    return sim->errands == 0 && sim_operator_tidied(sim) && sim_rules_unlocked(sim) &&
+           sim_rules_none_frozen(sim) && sim_rules_converged(sim);
+}
+
+static void judge_content(struct survey *survey) {
+    struct sim *sim = survey->ledger->sim;
+    sim_run_until(sim, is_at_rest, "a restored cluster comes to rest");
+    sim_rules_compare_content(sim);
+    survey_cluster(survey);
+}
+
+/* Else an old watcher would go on as if nothing had been lost. */
+static void judge_safe_points(const struct recovery *recovery) {
+    struct sim *sim = recovery->site.sim;
+    SIM_EACH_RANGE(sim, slot, range_id) {
+        const struct range_replica *leader =
+            sim_replica_on(sim_rules_leader(sim, range_id), range_id);
+        if (leader->range_state.safe_point <= recovery->lost_ts)
+            sim_broken(sim, "a restored cluster serves no moment of the old one",
+                       "range %" PRIu64 " has the safe point %" PRIu64 ", not above %" PRIu64,
+                       range_id, leader->range_state.safe_point, recovery->lost_ts);
+    }
+}
+
+static void judge_answer(const struct recovery *recovery, const struct ledger_request *request) {
+    struct sim *sim = recovery->site.sim;
+    const struct ledger_answer *first = &request->first, *again = &request->again;
+    bool kept = model_record_at(request, recovery->at_ts) == MODEL_PRESENT;
+    bool same =
+        again->replayed && again->result == first->result && again->commit_ts == first->commit_ts;
+    /* A fresh answer may be replayed as well, to a router that had to ask twice. */
+    bool fresh = again->result == TXN_DONE ? again->commit_ts > recovery->lost_ts
+                                           : again->result != TXN_REFUSED_REQUEST_ID_REUSED;
+    if (kept ? !same : !fresh)
+        sim_broken(sim, RULE_ONCE,
+                   "restored to %" PRIu64 ": %.*s heard %s at %" PRIu64 ", then %s at %" PRIu64,
+                   recovery->at_ts, (int)request->command.request_id.len,
+                   (const char *)request->command.request_id.data, txn_result_text(first->result),
+                   first->commit_ts, txn_result_text(again->result), again->commit_ts);
+    if (first->result != TXN_DONE || again->result != TXN_DONE) return;
+    *(kept ? &sim->life.requests_kept : &sim->life.requests_redone) += 1;
+}
+
+static bool all_are_decided(void *ledger) {
+    return ledger_is_idle(ledger);
+}
+
+static void judge_retries(struct recovery *recovery) {
+    struct ledger *ledger = recovery->ledger;
+    struct model model;
+    site_await(&recovery->site, all_are_decided, ledger, "a restored cluster serves its clients");
+    for (uint32_t i = 0; i < ledger->count; i++)
+        judge_answer(recovery, ledger->requests[i]);
+    model_init(&model, ledger, RULE_ONCE);
+    judge_content(&(struct survey){ledger, &model, UINT64_MAX - 1, RULE_ONCE});
+    model_done(&model);
+}
+
+void recovery_run(struct ledger *ledger, const struct model *model, struct moment moment) {
+    struct sim *sim = ledger->sim;
+    struct recovery recovery = {
+        .ledger = ledger, .at_ts = moment.ts, .lost_ts = sim->rules->last_timestamp};
+    /* A restore knows only the backup and the time of day. */
+    if (site_oracle_is_ahead(sim)) recovery.lost_ts = moment.newest_ts;
+    /* Request ids are remembered for a day. */
+    if (sim_chance(sim, 200)) sim->night_ms = prng_below(&sim->prng, UINT64_C(20) * 3600000);
+    sim_replace_cluster(sim);
+    sim_note(sim, "%" PRIu64 " is to be restored", moment.ts);
+    site_open(&recovery.site, sim, moment.target);
+    restore(&recovery);
+    if (!ledger->repeating) {
+        judge_content(
+            &(struct survey){ledger, model, moment.ts, "a restored cluster equals the model"});
+        ledger_repeat(ledger);
+    }
+    judge_retries(&recovery);
+    judge_safe_points(&recovery);
+    site_close(&recovery.site);
+}
